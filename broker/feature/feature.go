@@ -1,0 +1,17 @@
+// Package feature numbers the generations of stored formats. A cluster writes the record kinds of a level only after all
+// its members can read them, so that an upgrade can proceed node by node, and can be undone until the level is raised.
+// The package is internal to the broker.
+package feature
+
+// A Level is a set of record kinds. Each level includes the lower ones. The values are on disk.
+type Level uint32
+
+const (
+	// Base has the kinds of a broker that never had peers or further shards.
+	Base Level = 0
+	// Replication adds members, the slot table, and the kinds that several nodes need.
+	Replication Level = 1
+
+	// Supported is the highest level that this program reads.
+	Supported = Replication
+)
