@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -16,6 +17,7 @@ import (
 type State struct {
 	Index  uint64 // of the newest entry in it; the file has it in its header
 	LastID uint64 // newest id of a session's queue or of a producer
+	Level  feature.Level
 
 	Queues      []Queue
 	DeadLetters []Queue // pending ones, without Next; the priority of an item is the reason of its death
@@ -111,7 +113,7 @@ type PartMessages struct {
 // Write writes a captured state. It sorts the state's lists, so that the bytes do not depend on the order of maps.
 func (s *State) Write(w *cluster.CheckpointWriter) {
 	c := &codec{w: w}
-	for _, code := range s.sections() {
+	for _, code := range s.writtenSections() {
 		code(c)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -73,6 +74,15 @@ func (c *codec) transaction(id *record.TransactionID) {
 		return
 	}
 	copy(id[:], c.r.Bytes(len(id)))
+}
+
+func (c *codec) level(level *feature.Level) {
+	if c.w != nil {
+		c.w.Uvarint(uint64(*level))
+		return
+	}
+	parsed, err := feature.Parse(c.r.Uvarint())
+	*level, c.invalid = parsed, cmp.Or(c.invalid, err)
 }
 
 func (c *codec) items(items *[]queue.Item) {

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"encoding/binary"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
@@ -29,6 +30,7 @@ const (
 	digestAnnotations
 	digestOwner
 	digestDead
+	digestLevel
 )
 
 // digester sums up parts, whatever their order.
@@ -164,6 +166,10 @@ func (s *State) Digest() object.Sum {
 	for _, o := range s.Owners {
 		d.begin(digestOwner, o.ID)
 		d.text(string(o.Identity))
+		d.end()
+	}
+	if s.Level > feature.Base {
+		d.begin(digestLevel, uint64(s.Level))
 		d.end()
 	}
 	return d.total

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -13,6 +14,9 @@ type section func(*codec)
 
 // requiredSections is the number of sections that every checkpoint has. Older ones end before one of the others.
 const requiredSections = 7
+
+// baseSections is the number of sections at feature.Base. Versions without feature levels refuse a file with more.
+const baseSections = 18
 
 // sections returns the sections in the order of the file, each with its elements, their fields and their order. A new
 // section goes to the end.
@@ -37,7 +41,17 @@ func (s *State) sections() []section {
 		sorted(&s.Owners, (*codec).owner, func(a, b record.Owner) int { return cmp.Compare(a.ID, b.ID) }),
 		sorted(&s.DeadLetters, (*codec).deadLetters, compareQueues),
 		sorted(&s.Shares, (*codec).share, compareShares),
+
+		func(c *codec) { c.level(&s.Level) },
 	}
+}
+
+// writtenSections returns the sections that the feature level of the state has.
+func (s *State) writtenSections() []section {
+	if s.Level == feature.Base {
+		return s.sections()[:baseSections]
+	}
+	return s.sections()
 }
 
 func (c *codec) session(v *Session) {

@@ -3,6 +3,8 @@
 // The package is internal to the broker.
 package feature
 
+import "fmt"
+
 // A Level is a set of record kinds. Each level includes the lower ones. The values are on disk.
 type Level uint32
 
@@ -15,3 +17,12 @@ const (
 	// Supported is the highest level that this program reads.
 	Supported = Replication
 )
+
+// Parse returns the level with a stored number. It fails if this program cannot read that level.
+func Parse(stored uint64) (Level, error) {
+	if stored > uint64(Supported) {
+		return 0, fmt.Errorf("the data has feature level %d, and this version reads levels up to %d: "+
+			"start the version that wrote it, or a newer one, or restore a backup from before the upgrade", stored, Supported)
+	}
+	return Level(stored), nil
+}

@@ -149,7 +149,7 @@ func Open(o Options) (*Hub, error) {
 	}
 	h.store = shard.NewStore(n, shard.Options{
 		Marker: shutdown.NewMarker(o.FS, o.Dir), Keys: arguments.KeyReaders{Group: o.Group, Header: o.Header},
-		Metadata: h.metadata.Ask, SettingsAt: h.settingsAt,
+		Metadata: h.metadata.Ask, FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt,
 		Settings: func(q *shard.Queue) shard.Settings { return hostOf(q).settings(q) },
 	})
 	h.running = h.store.Running()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -49,6 +50,15 @@ func (h *Hub) Changes(ctx context.Context, revision uint64) ([]catalog.Change, e
 // Revision returns the revision of the metadata.
 func (h *Hub) Revision() uint64 { return h.metadata.Revision() }
 
+// FeatureLevel returns the feature level of the metadata.
+func (h *Hub) FeatureLevel() feature.Level { return h.metadata.FeatureLevel() }
+
+// RaiseFeatureLevel raises the feature level, unless it is as high already. Versions that do not support the level cannot
+// open the data directory afterwards.
+func (h *Hub) RaiseFeatureLevel(ctx context.Context, level feature.Level) error {
+	return h.metadata.RaiseFeatureLevel(ctx, level)
+}
+
 // OwnerOf returns the owner of an object of the catalogue; empty when it has none, or when there is no such object.
 func (h *Hub) OwnerOf(k object.Key) string {
 	o, _ := h.metadata.Get(k)
@@ -78,6 +88,9 @@ func (r runtime) Install(ctx context.Context, changes []catalog.Change) {
 		r.permissionsChanged()
 	}
 }
+
+// FollowFeatureLevel passes a new feature level on to the shards.
+func (r runtime) FollowFeatureLevel() { r.store.FollowFeatureLevel() }
 
 // DeleteUnbound deletes the durable exchanges that were removed with their last binding.
 func (r runtime) DeleteUnbound(hosts []string) error {

@@ -8,16 +8,12 @@ package metadata
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Store has the objects of one broker. Its methods are safe for concurrent use.
@@ -37,6 +33,7 @@ type Store struct {
 
 	mu    sync.RWMutex // guards state; taken for writing only to apply an entry
 	state *catalog.State
+	level atomic.Uint32 // a feature.Level; written by the owner of the group
 
 	policyChanges []PolicyChange // since the checkpoint, during recovery
 }
@@ -60,6 +57,8 @@ type Runtime interface {
 	EndReservations()
 	// Install applies durable changes to the running broker.
 	Install(ctx context.Context, changes []catalog.Change)
+	// FollowFeatureLevel is called when the feature level has risen.
+	FollowFeatureLevel()
 	// DeleteUnbound deletes the exchanges of virtual hosts that were removed with their last binding, by ApplyHeld.
 	DeleteUnbound(hosts []string) error
 }
@@ -142,82 +141,6 @@ func (s *Store) Exclusively(fn func()) {
 	s.change.Lock()
 	defer s.change.Unlock()
 	fn()
-}
-
-// proposal is one change on its way through the log.
-type proposal struct {
-	applied []catalog.Change
-	done    chan error
-}
-
-// command begins an entry of the log: a command of package catalog follows.
-const command byte = 1
-
-// machine is the store as the state machine of its group.
-type machine struct{ *Store }
-
-// Apply applies an entry of the log.
-func (m machine) Apply(e cluster.Entry, proposed any) {
-	if e.Data[0] != command {
-		panic(cluster.Unreadable{Err: fmt.Errorf("metadata entry %d is of kind %d: it was written by a newer version", e.Index, e.Data[0])})
-	}
-	m.mu.Lock()
-	applied, err := m.state.Apply(e.Data[1:])
-	m.mu.Unlock()
-	if err != nil {
-		panic(cluster.Unreadable{Err: fmt.Errorf("metadata entry %d: %w", e.Index, err)}) // otherwise the plan that made it would have failed
-	}
-	if p, ok := proposed.(*proposal); ok {
-		p.applied = applied
-		p.done <- nil
-		return
-	}
-	m.rememberPolicies(e.Index, applied)
-}
-
-// Dropped notifies the caller that its change was not made.
-func (m machine) Dropped(proposed any, err error) { proposed.(*proposal).done <- err }
-
-// Restore reads the state that Capture wrote.
-func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
-	encoded := r.Block()
-	if err := r.Err(); err != nil {
-		return err
-	}
-	return m.state.Restore(encoded)
-}
-
-// Capture captures the whole catalogue.
-func (m machine) Capture() func(*cluster.CheckpointWriter) error {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	encoded := m.state.Snapshot()
-	return func(w *cluster.CheckpointWriter) error {
-		w.Block(encoded)
-		return nil
-	}
-}
-
-// commit writes an entry of the log, and returns its changes when it is applied.
-func (s *Store) commit(ctx context.Context, change []byte) ([]catalog.Change, error) {
-	entry := append([]byte{command}, change...)
-	p := &proposal{done: make(chan error, 1)}
-	if !s.loop.Do(func(g *cluster.Group) {
-		if err := g.Propose(cluster.Proposal{Data: entry, Essential: true, Tag: p}); err != nil {
-			p.done <- err
-		}
-	}) {
-		return nil, status.ErrClosed
-	}
-	switch err := <-p.done; {
-	case errors.Is(err, journal.ErrTooLarge):
-		return nil, status.Errorf(status.Unavailable, "change of %d bytes does not fit into a segment of the log: send fewer objects at a time, or raise storage.segmentBytes", len(entry))
-	case err != nil:
-		return nil, status.Errorf(status.Unavailable, "change could not be stored: %v", err)
-	}
-	s.runtime.Install(ctx, p.applied)
-	s.watches.add(p.applied)
-	return p.applied, nil
 }
 
 // Get returns an object.

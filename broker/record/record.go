@@ -33,6 +33,7 @@
 //	delete queue    26 | queue uvarint: it is gone, with its messages
 //	enqueue         27 | count uvarint | count × (queue uvarint | item uvarint | qos and flags u8 | expiry varint, if flagged
 //	                     | key u64, if flagged) | message
+//	feature level   32 | level uvarint: later records may be of its kinds
 //	retain          33 | vhost text | message (an empty payload clears the topic)
 //	owner           34 | queue of a session, or producer, uvarint | identity text
 //	dead            37 | reason u8 (0 rejected, 1 expired, 2 maxlen, 3 delivery limit) | as settle: the items died and are pending dead letters
@@ -48,7 +49,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
-// The kinds are written to disk: never renumber them.
+// The kinds are written to disk: never renumber them. Each has a line in levels.
 const (
 	kindEnqueue1 byte = 1 + iota
 	kindSettle
@@ -77,11 +78,11 @@ const (
 	_ // 25 is free
 	kindDeleteQueue
 	kindEnqueue
-	_ // 28 to 32 are free
+	_ // 28 to 31 are free
 	_
 	_
 	_
-	_
+	kindFeatureLevel
 	kindRetain
 	kindOwner
 	_ // 35 and 36 are free
@@ -136,6 +137,8 @@ func Append(dst []byte, rec Record) []byte {
 		return AppendForget(dst, r.ID)
 	case *DropVirtualHost:
 		return AppendDropVirtualHost(dst, r.Name)
+	case *FeatureLevel:
+		return appendFeatureLevel(dst, r.Level)
 	}
 	panic(fmt.Sprintf("record: cannot append %T", rec))
 }
@@ -258,6 +261,8 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 		rec = d.resolveWill()
 	case kindDropVirtualHost:
 		rec = &DropVirtualHost{Name: d.text()}
+	case kindFeatureLevel:
+		rec = d.featureLevel()
 	default:
 		return nil, nil, fmt.Errorf("command %d is unknown: it was written by a newer version", kind)
 	}

@@ -109,6 +109,8 @@ func (a *applier) apply(rec record.Record) {
 		delete(s.decided, rec.ID)
 	case *record.DropVirtualHost:
 		a.dropVirtualHost(rec)
+	case *record.FeatureLevel:
+		s.level = max(s.level, rec.Level)
 	default:
 		panic(fmt.Sprintf("cannot apply %T", rec))
 	}

@@ -49,7 +49,7 @@ func (s *Shard) logCurrentDigest(when string) {
 // snapshot captures the shard's durable state as it is. It costs the shard little: packed items are shared, and finish,
 // which sorts the delayed messages, may run on another goroutine.
 func (s *Shard) snapshot() (finish func() *checkpoint.State) {
-	c := &checkpoint.State{Index: s.Group().Applied(), LastID: s.lastID, Decided: slices.Collect(maps.Keys(s.decided))}
+	c := &checkpoint.State{Index: s.Group().Applied(), LastID: s.lastID, Level: s.level, Decided: slices.Collect(maps.Keys(s.decided))}
 	s.captureClients(c)
 	for _, q := range s.queues {
 		q.capture(c)
@@ -138,7 +138,7 @@ func (s *Shard) Restore(g *cluster.Group, r *cluster.CheckpointReader) error {
 	if err != nil {
 		return err
 	}
-	s.lastID = max(s.lastID, c.LastID)
+	s.lastID, s.level = max(s.lastID, c.LastID), c.Level
 	if err := errors.Join(s.restoreClients(c), s.restoreQueues(c), s.restoreRetained(c)); err != nil {
 		return err
 	}

@@ -90,6 +90,7 @@ func (o *recordOp) Fail(s *Shard, err error) {
 func (s *Shard) writeRecord(now int64, d journal.Durability, rec record.Record) uint32 {
 	entry, at := s.Write(now, d)
 	*entry = record.Append(*entry, rec)
+	s.checkLevel(rec, (*entry)[at:])
 	return at
 }
 

@@ -35,6 +35,7 @@ func (o *serveOp) Abandon()    { o.begun <- struct{}{} }
 
 func (o *serveOp) Run(s *Shard, now int64) {
 	s.serving = true
+	s.followFeatureLevel(now)
 	for _, step := range s.early {
 		step.Run(s, now)
 	}

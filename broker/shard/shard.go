@@ -24,6 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/delay"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -48,6 +49,7 @@ type Shard struct {
 	nextDue *delay.Timer
 
 	// The durable state, which follows from the log. The pipeline's goroutine owns it.
+	level          feature.Level // see feature.go
 	queues         map[uint64]*Queue
 	lastID         uint64              // newest id of a session's queue or of a producer
 	sessions       map[*Session]uint32 // with their expiry as in the log

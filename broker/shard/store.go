@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/compaction"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/delay"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/shutdown"
@@ -42,6 +43,8 @@ type Options struct {
 	Keys   arguments.KeyReaders
 	// Metadata runs a question on the goroutine that owns the group of the metadata; it returns false if that has ended.
 	Metadata func(question func(*cluster.Group)) bool
+	// FeatureLevel returns the feature level of the metadata.
+	FeatureLevel func() feature.Level
 	// Settings returns the current settings of a queue. The queue's owner calls it.
 	Settings func(*Queue) Settings
 	// SettingsAt returns the settings that a queue had when an entry of a shard was written; see undecided.go.

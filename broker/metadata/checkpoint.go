@@ -1,0 +1,56 @@
+package metadata
+
+import (
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
+)
+
+// A checkpoint is a block with the catalogue, followed by a block for each further section of the state. A section has the
+// form of the entry that sets it: its kind, then its data. At feature.Base there are no sections; otherwise the feature
+// level is the first one.
+
+// sections returns the state beside the catalogue; mu is held.
+func (m machine) sections() (all [][]byte) {
+	if level := m.FeatureLevel(); level > feature.Base {
+		all = append(all, featureLevelEntry(level))
+	}
+	return all
+}
+
+// Capture captures the whole state.
+func (m machine) Capture() func(*cluster.CheckpointWriter) error {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	objects, sections := m.state.Snapshot(), m.sections()
+	return func(w *cluster.CheckpointWriter) error {
+		w.Block(objects)
+		for _, section := range sections {
+			w.Block(section)
+		}
+		return nil
+	}
+}
+
+// Restore reads the state that Capture wrote. The catalogue is decoded last: the feature level says whether it is readable.
+func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
+	objects := r.Block()
+	for r.Err() == nil && r.More() {
+		if err := m.restoreSection(r.Block()); err != nil {
+			return err
+		}
+	}
+	if err := r.Err(); err != nil {
+		return err
+	}
+	return m.state.Restore(objects)
+}
+
+func (m machine) restoreSection(section []byte) error {
+	if len(section) == 0 {
+		return fmt.Errorf("a section is empty: %w", cluster.ErrDamaged)
+	}
+	_, err := m.apply(section[0], section[1:])
+	return err
+}

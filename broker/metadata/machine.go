@@ -1,0 +1,58 @@
+package metadata
+
+import (
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
+)
+
+// An entry of the log begins with its kind. The kinds are written to disk: never renumber them.
+const (
+	kindCommand      byte = 1 // a command of package catalog
+	kindFeatureLevel byte = 3 // level uvarint
+)
+
+// levels has the feature level that introduced each kind.
+var levels = map[byte]feature.Level{
+	kindCommand:      feature.Base,
+	kindFeatureLevel: feature.Replication,
+}
+
+// machine is the store as the state machine of its group.
+type machine struct{ *Store }
+
+// Apply applies an entry of the log.
+func (m machine) Apply(e cluster.Entry, proposed any) {
+	applied, err := m.apply(e.Data[0], e.Data[1:])
+	if err != nil {
+		panic(cluster.Unreadable{Err: fmt.Errorf("metadata entry %d: %w", e.Index, err)}) // otherwise the plan that made it would have failed
+	}
+	if p, ok := proposed.(*proposal); ok {
+		p.applied = applied
+		p.done <- nil
+		return
+	}
+	m.rememberPolicies(e.Index, applied)
+}
+
+// apply applies the data of an entry, and returns its changes of objects.
+func (m machine) apply(kind byte, data []byte) ([]catalog.Change, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch kind {
+	case kindCommand:
+		return m.state.Apply(data)
+	case kindFeatureLevel:
+		return nil, m.applyFeatureLevel(data)
+	}
+	return nil, unknownKind(kind)
+}
+
+func unknownKind(kind byte) error {
+	return fmt.Errorf("kind %d is unknown: it was written by a newer version", kind)
+}
+
+// Dropped notifies the caller that its change was not made.
+func (m machine) Dropped(proposed any, err error) { proposed.(*proposal).done <- err }

@@ -1,0 +1,69 @@
+package record
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/feature"
+)
+
+// levels has the feature level that introduced each kind. A released level gets no further kinds. The kinds above
+// feature.Base are written by Append alone, whose caller compares LevelOf with the level of its log.
+var levels = map[byte]feature.Level{
+	kindEnqueue1:        feature.Base,
+	kindSettle:          feature.Base,
+	kindSession:         feature.Base,
+	kindEndSession:      feature.Base,
+	kindRetain1:         feature.Base,
+	kindPrepare:         feature.Base,
+	kindDecide:          feature.Base,
+	kindResolve:         feature.Base,
+	kindForget:          feature.Base,
+	kindReturn:          feature.Base,
+	kindReceive:         feature.Base,
+	kindDedupPacket:     feature.Base,
+	kindCompletePackets: feature.Base,
+	kindDelay:           feature.Base,
+	kindDue:             feature.Base,
+	kindWill:            feature.Base,
+	kindResolveWill:     feature.Base,
+	kindChangeSession:   feature.Base,
+	kindProducer:        feature.Base,
+	kindEndProducer:     feature.Base,
+	kindDedupTag:        feature.Base,
+	kindCompleteTags:    feature.Base,
+	kindDropVirtualHost: feature.Base,
+	kindAnnotate:        feature.Base,
+	kindDeleteQueue:     feature.Base,
+	kindEnqueue:         feature.Base,
+	kindRetain:          feature.Base,
+	kindOwner:           feature.Base,
+	kindDead:            feature.Base,
+	kindDedupShare:      feature.Base,
+
+	kindFeatureLevel: feature.Replication,
+}
+
+// LevelOf returns the feature level of the record at the start of data.
+func LevelOf(data []byte) feature.Level {
+	level, known := levels[data[0]]
+	if !known {
+		panic(fmt.Sprintf("record: kind %d has no feature level", data[0]))
+	}
+	return level
+}
+
+// FeatureLevel raises the feature level of a shard.
+type FeatureLevel struct{ Level feature.Level }
+
+func appendFeatureLevel(dst []byte, level feature.Level) []byte {
+	return binary.AppendUvarint(append(dst, kindFeatureLevel), uint64(level))
+}
+
+func (d *decoder) featureLevel() *FeatureLevel {
+	level, err := feature.Parse(d.number())
+	if err != nil {
+		d.fail(err)
+	}
+	return &FeatureLevel{Level: level}
+}

@@ -1,0 +1,39 @@
+package record
+
+import (
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/feature"
+)
+
+func TestEveryKindHasALevel(t *testing.T) {
+	for kind := range math.MaxUint8 + 1 {
+		_, err := ReadAt(0, []byte{byte(kind)})
+		readable := err == nil || !strings.Contains(err.Error(), "is unknown")
+		if level, listed := levels[byte(kind)]; listed != readable || level > feature.Supported {
+			t.Errorf("kind %d: readable %t, listed %t, with level %d", kind, readable, listed, level)
+		}
+	}
+}
+
+// TestBaseIsClosed lists the kinds that versions without feature levels read.
+func TestBaseIsClosed(t *testing.T) {
+	for kind, level := range levels {
+		old := kind <= 24 || kind == 26 || kind == 27 || kind == 33 || kind == 34 || kind == 37 || kind == 38
+		if old != (level == feature.Base) {
+			t.Errorf("kind %d has level %d", kind, level)
+		}
+	}
+}
+
+func TestFeatureLevel(t *testing.T) {
+	rec, err := ReadAt(0, Append(nil, &FeatureLevel{Level: feature.Supported}))
+	if got, ok := rec.(*FeatureLevel); !ok || got.Level != feature.Supported {
+		t.Errorf("read %v, %v", rec, err)
+	}
+	if _, err := ReadAt(0, Append(nil, &FeatureLevel{Level: feature.Supported + 1})); err == nil {
+		t.Error("a level of a newer version was read")
+	}
+}
