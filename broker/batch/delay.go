@@ -23,10 +23,24 @@ func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []str
 		b.transientDelays = append(b.transientDelays, shard.TransientDelay{Due: due, Value: d})
 		return nil
 	}
-	*b.addTo(b.shardEntries(b.host.Store().ShardFor(b.host.Name(), key))) = entry{
+	*b.addTo(b.shardEntries(b.delayShard(key))) = entry{
 		message: b.Add(m), dedup: b.once.tag, token: token, delay: &shard.Delay{Host: b.host, Due: due, ExtraKeys: slices.Clone(extraKeys)},
 	}
 	return nil
+}
+
+// delayShard returns the shard in which the current message waits. A repetition goes to the shard that has the deduplication
+// entry of its first copy, even if shards were added since.
+func (b *Batch) delayShard(key string) *shard.Shard {
+	store := b.host.Store()
+	if b.IsRepeated() {
+		for s := range store.ShardsEverFor(b.host.Name(), key) {
+			if slices.Contains(b.once.set.Shards(b.once.tag.MessageID), s) {
+				return s
+			}
+		}
+	}
+	return store.ShardFor(b.host.Name(), key)
 }
 
 // Move moves due messages from their shard to the durable queues that they go to, as one transaction. Submit handles

@@ -116,7 +116,7 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 		return usageError{fmt.Errorf("name a command, such as serve, status or queues (see %s --help)", cmd.CommandPath())}
 	}
 	root.SetVersionTemplate(b.line())
-	root.AddCommand(serve(b, stderr), checkConfig(stdout), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), showVersion(b, stdout))
+	root.AddCommand(serve(b, stderr), checkConfig(stdout), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout), showVersion(b, stdout))
 	root.AddGroup(&cobra.Group{ID: "broker", Title: "Run and maintain a broker:"}, &cobra.Group{ID: "manage", Title: "Manage a running broker:"})
 	for _, c := range root.Commands() {
 		c.GroupID = "broker"

@@ -281,7 +281,7 @@ type Storage struct {
 	Durability string `json:"durability,omitempty"`
 	// SyncIntervalMillis is the time between two fsyncs with the durability interval.
 	SyncIntervalMillis int `json:"syncIntervalMillis,omitempty"`
-	// Shards is how many goroutines with logs of their own share the queues. It is fixed when the data directory is created.
+	// Shards is how many goroutines with logs of their own share the queues. It applies to new data directories; turnstone add-shards raises it later.
 	Shards int `json:"shards,omitempty"`
 }
 

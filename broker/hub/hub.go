@@ -118,10 +118,31 @@ type Hub struct {
 //  2. Replay the metadata, and install its virtual hosts, exchanges, queues and bindings.
 //  3. Restore each shard from its checkpoint and its log, and adopt its sessions and producers.
 //  4. Start the groups, and wait until all take proposals.
-//  5. Finish the transactions and deletions that a crash left open.
+//  5. Finish the transactions and deletions that a crash left open, and move retained messages to the shards of their slots.
 //  6. Start expiry, dead-lettering, delayed messages and wills.
-//  7. Move data that an older version left in other shards, and create the virtual host "/" in a new directory.
+//  7. Move messages that an older version left in other shards, and create the virtual host "/" in a new directory.
 func Open(o Options) (*Hub, error) {
+	h, err := newHub(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.recover(); err != nil {
+		h.closed = true
+		return nil, errors.Join(err, h.store.Journal().Close())
+	}
+	h.running.Go(h.publishEvents) // ends when events is closed
+	if err := h.start(); err != nil {
+		return nil, errors.Join(err, h.Close(context.Background()))
+	}
+	h.running.Go(h.followPermissions) // ends when the store stops
+	if err := h.ensureDefaults(); err != nil {
+		return nil, errors.Join(err, h.Close(context.Background()))
+	}
+	return h, nil
+}
+
+// newHub opens the journal, and returns a hub without objects and shards.
+func newHub(o Options) (*Hub, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -154,31 +175,30 @@ func Open(o Options) (*Hub, error) {
 	})
 	h.running = h.store.Running()
 	h.authority = auth.New(h.Configuration)
-	if err := h.recover(); err != nil {
-		h.closed = true
-		return nil, errors.Join(err, n.Journal().Close())
-	}
-	h.running.Go(h.publishEvents) // ends when events is closed
-	if err := h.start(); err != nil {
-		return nil, errors.Join(err, h.Close(context.Background()))
-	}
-	h.running.Go(h.followPermissions) // ends when the store stops
-	if err := h.ensureDefaults(); err != nil {
-		return nil, errors.Join(err, h.Close(context.Background()))
-	}
 	return h, nil
 }
 
-// start starts the groups and the expiry of unused objects.
-func (h *Hub) start() error {
+// startMetadata starts the group of the metadata.
+func (h *Hub) startMetadata() error {
 	if err := h.metadata.Start(); err != nil {
 		return err
 	}
 	h.running.Go(h.metadata.Run) // ends when Close closes it
+	return nil
+}
+
+// start starts the groups and the expiry of unused objects.
+func (h *Hub) start() error {
+	if err := h.startMetadata(); err != nil {
+		return err
+	}
 	if err := h.store.Start(h.metadata.Leads()); err != nil {
 		return err
 	}
 	if err := transaction.Recover(h.store.Shards(), h.logger); err != nil {
+		return err
+	}
+	if err := migration.MoveRetained(h.store); err != nil {
 		return err
 	}
 	if err := h.store.Serve(); err != nil {
@@ -187,7 +207,7 @@ func (h *Hub) start() error {
 	for _, v := range h.hosts {
 		v.serve()
 	}
-	return migration.MoveMisplaced(h.store)
+	return migration.MoveQueued(h.store)
 }
 
 // serve starts the expiry of queues and sessions. The first may end while the last begin.

@@ -14,11 +14,11 @@ import (
 // then the shards.
 func (h *Hub) recover() (err error) {
 	defer h.store.RefuseReplay(&err)
-	if err := h.metadata.Recover(h.store.MetadataGroup); err != nil {
-		return fmt.Errorf("recover metadata: %w", err)
+	if err := h.recoverMetadata(); err != nil {
+		return err
 	}
 	objects, revision := h.metadata.List("", "")
-	h.store.MakeShards(revision == 0)
+	h.store.MakeShards(h.metadata.Slots(), revision == 0)
 	for _, o := range objects {
 		h.install(context.Background(), catalog.Change{Revision: o.Revision, After: &o})
 	}
@@ -30,6 +30,14 @@ func (h *Hub) recover() (err error) {
 		h.logger.Info("recovered", "messages", messages, "revision", revision)
 	}
 	return err
+}
+
+func (h *Hub) recoverMetadata() (err error) {
+	defer h.store.RefuseReplay(&err)
+	if err := h.metadata.Recover(h.store.MetadataGroup); err != nil {
+		return fmt.Errorf("recover metadata: %w", err)
+	}
+	return nil
 }
 
 // adoptClients takes over the producers and sessions in the log, and adds their subscriptions to the router.

@@ -16,6 +16,9 @@ func (m machine) sections() (all [][]byte) {
 	if level := m.FeatureLevel(); level > feature.Base {
 		all = append(all, featureLevelEntry(level))
 	}
+	if m.slots != nil {
+		all = append(all, slotsEntry(m.slots))
+	}
 	return all
 }
 

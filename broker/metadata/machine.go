@@ -6,18 +6,21 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // An entry of the log begins with its kind. The kinds are written to disk: never renumber them.
 const (
 	kindCommand      byte = 1 // a command of package catalog
 	kindFeatureLevel byte = 3 // level uvarint
+	kindSlots        byte = 5 // a slot.Layout
 )
 
 // levels has the feature level that introduced each kind.
 var levels = map[byte]feature.Level{
 	kindCommand:      feature.Base,
 	kindFeatureLevel: feature.Replication,
+	kindSlots:        feature.Replication,
 }
 
 // machine is the store as the state machine of its group.
@@ -46,6 +49,10 @@ func (m machine) apply(kind byte, data []byte) ([]catalog.Change, error) {
 		return m.state.Apply(data)
 	case kindFeatureLevel:
 		return nil, m.applyFeatureLevel(data)
+	case kindSlots:
+		var err error
+		m.slots, err = slot.Decode(data)
+		return nil, err
 	}
 	return nil, unknownKind(kind)
 }

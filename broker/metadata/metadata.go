@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // A Store has the objects of one broker. Its methods are safe for concurrent use.
@@ -31,8 +32,9 @@ type Store struct {
 	leads chan struct{} // closed when the group takes proposals
 	lead  sync.Once
 
-	mu    sync.RWMutex // guards state; taken for writing only to apply an entry
+	mu    sync.RWMutex // guards state and slots; taken for writing only to apply an entry
 	state *catalog.State
+	slots *slot.Layout  // nil until shards are added
 	level atomic.Uint32 // a feature.Level; written by the owner of the group
 
 	policyChanges []PolicyChange // since the checkpoint, during recovery

@@ -1,22 +1,37 @@
-// Package migration brings the data directory of an older version up to date at a start, before clients are admitted. It is
-// internal to the broker.
+// Package migration brings a data directory up to date at a start, before clients are admitted: after an older version
+// wrote it, or shards were added. It is internal to the broker.
 package migration
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/batch"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 )
 
-// MoveMisplaced moves queued and retained messages to the shards of their names; see shard.Misplaced.
-func MoveMisplaced(store *shard.Store) error {
+// MoveRetained moves retained messages to the shards of their topics; see shard.Misplaced. It is called before the shards
+// serve: a will or a delayed message that clears a topic must find its message.
+func MoveRetained(store *shard.Store) error {
 	for _, s := range store.Shards() {
-		misplaced := s.Misplaced()
-		for q, declared := range misplaced.Queues {
+		for host, topics := range s.Misplaced().Retained {
+			for some := range slices.Chunk(topics, maxMoved) {
+				if err := s.MoveRetained(host, some); err != nil {
+					return fmt.Errorf("move retained messages of vhost %q to their shards: %w", host.Name(), err)
+				}
+			}
+			store.Logger().Info("retained messages were moved to the shards of their topics", "vhost", host.Name(), "from", s.Number(), "messages", len(topics))
+		}
+	}
+	return nil
+}
+
+// MoveQueued moves queued messages to the shards of their queues; see shard.Misplaced.
+func MoveQueued(store *shard.Store) error {
+	for _, s := range store.Shards() {
+		for q, declared := range s.Misplaced().Queues {
 			if q.Stats().Ready > 0 {
 				// Messages in the declared queue are newer: they are first moved behind the others.
 				if err := errors.Join(moveMessages(store, declared, q), moveMessages(store, q, declared)); err != nil {
@@ -26,18 +41,11 @@ func MoveMisplaced(store *shard.Store) error {
 			}
 			q.End()
 		}
-		for host, topics := range misplaced.Retained {
-			for _, topic := range topics {
-				if err := moveRetained(s, host, topic); err != nil {
-					return fmt.Errorf("move the retained message of topic %q in vhost %q to its shard: %w", topic, host.Name(), err)
-				}
-			}
-		}
 	}
 	return nil
 }
 
-// maxMoved is the largest number of messages that one transaction moves.
+// maxMoved is the largest number of messages that are moved together.
 const maxMoved = 256
 
 // moveMessages moves all messages of a queue to the end of another one, in their order.
@@ -76,19 +84,3 @@ type discardSink struct{}
 func (discardSink) Deliver(*shard.Consumer, []queue.Delivery) bool { return true }
 
 func (discardSink) Cancelled(*shard.Consumer) {}
-
-// moveRetained retains a message in the shard of its topic, unless that has a newer one, and removes it from its old shard.
-func moveRetained(from *shard.Shard, host *shard.Host, topic string) error {
-	if !host.Retained().Has(topic) {
-		m, err := from.ReadMisplaced(host, topic)
-		if err != nil {
-			return err
-		}
-		b := batch.New(host, nil)
-		b.Stage(b.Add(m), 0)
-		if err := b.RetainAll(); err != nil {
-			return err
-		}
-	}
-	return from.ClearMisplaced(host, topic)
-}

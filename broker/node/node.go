@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/pressure"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 	"github.com/turnstone-mq/turnstone/broker/stats"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
@@ -180,18 +181,27 @@ func (n *Node) Await(c <-chan struct{}) error {
 	}
 }
 
-// ShardCount returns how many shards the broker has: as many as its data directory, or storage.shards for a new
-// directory, one whose first start has not ended.
-func (n *Node) ShardCount(isNew bool) int {
-	wanted, has := n.config.Load().Storage.Shards, 0
-	for n.groups.Has(uint32(has + 1)) {
-		has++
+// ShardGroups returns how many shards have a group in the journal.
+func (n *Node) ShardGroups() (count int) {
+	for n.groups.Has(uint32(count + 1)) {
+		count++
 	}
-	switch {
-	case isNew:
-		return max(wanted, has)
-	case has != wanted:
-		n.logger.Warn("storage.shards applies to new data directories only", "storage.shards", wanted, "shards of this directory", has)
+	return count
+}
+
+// SlotLayout returns the slot tables of the data directory: the stored ones, or those of the shards that it has. A new
+// directory, one whose first start has not ended, gets storage.shards.
+func (n *Node) SlotLayout(stored *slot.Layout, isNew bool) *slot.Layout {
+	wanted, l := n.config.Load().Storage.Shards, stored
+	if isNew {
+		return slot.Initial(max(wanted, n.ShardGroups()))
 	}
-	return has
+	if l == nil {
+		l = slot.Initial(n.ShardGroups())
+	}
+	if l.Shards() != wanted {
+		n.logger.Warn("storage.shards applies to new data directories only; turnstone add-shards adds shards to an existing one",
+			"storage.shards", wanted, "shards of this directory", l.Shards())
+	}
+	return l
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/node"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // A start has these stages. Durable state is complete after the third, and nothing is written before the fourth.
@@ -16,9 +17,10 @@ import (
 //	Start       has the shards take proposals; the hub then finishes open transactions
 //	Serve       ends open deletions, and starts expiry, dead-lettering and the leases of unused queues
 
-// MakeShards makes the shards. IsNew means that the first start of the data directory has not ended.
-func (st *Store) MakeShards(isNew bool) {
-	for i := range st.ShardCount(isNew) {
+// MakeShards makes the shards; see node.Node.SlotLayout.
+func (st *Store) MakeShards(stored *slot.Layout, isNew bool) {
+	st.slots = st.SlotLayout(stored, isNew)
+	for i := range st.slots.Shards() {
 		st.shards = append(st.shards, newShard(st, i))
 	}
 	st.compactor = st.newCompactor()

@@ -1,16 +1,20 @@
 package shard
 
 import (
+	"cmp"
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
-// A name belongs to a shard by its hash and the number of shards, which a data directory keeps. Some older versions opened a
-// directory with more shards than it was made with. Data stored before that is misplaced: in another shard than that of its
-// name. Recovery keeps it there, in queues and retained messages that clients cannot see, and package migration moves it before
-// clients are admitted. Sessions, their queues, producers and delayed messages know their shard and stay where they are.
+// Data is misplaced when it is in another shard than that of its name: retained messages whose slot has gone to a new shard (see
+// slots.go), and the data of a directory that some older versions opened with more shards than it was made with. Recovery keeps
+// it where it is, in queues and retained messages that clients cannot see, and package migration moves it before clients are
+// admitted.
 
 // declaredElsewhere returns the declared queue with an id, which belongs to another shard; nil if there is none.
 func (s *Shard) declaredElsewhere(id uint64) *Queue {
@@ -62,18 +66,75 @@ func (s *Shard) Misplaced() Misplaced {
 	return m
 }
 
-// ReadMisplaced returns a misplaced retained message.
-func (s *Shard) ReadMisplaced(h *Host, topic string) (m *message.Message, err error) {
-	if !s.Ask(func(s *Shard) { m, err = s.bodies.Read(s.misplaced[retainedTopic{h, topic}]) }) {
+// MoveRetained retains misplaced messages in the shards of their topics, unless those have newer ones, and then removes them
+// from this shard. After a crash in between, the next call finds the copies.
+func (s *Shard) MoveRetained(h *Host, topics []string) error {
+	var copies, removals []<-chan error
+	for _, topic := range topics {
+		if h.retained.Has(topic) {
+			continue
+		}
+		m, err := s.readMisplaced(retainedTopic{h, topic})
+		if err != nil {
+			return fmt.Errorf("topic %q: %w", topic, err)
+		}
+		copies = append(copies, s.store.ShardFor(h.name, topic).copyRetained(h, m))
+	}
+	if err := firstError(copies); err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		empty := &message.Message{Encoding: message.MQTT, Key: topic, Durable: true, Retain: true}
+		removals = append(removals, s.send(h, &record.Retain{VirtualHost: h.name, Message: empty}))
+	}
+	return firstError(removals)
+}
+
+// firstError waits for all outcomes, and returns the first error.
+func firstError(outcomes []<-chan error) (err error) {
+	for _, done := range outcomes {
+		err = cmp.Or(err, <-done)
+	}
+	return err
+}
+
+func (s *Shard) readMisplaced(t retainedTopic) (m *message.Message, err error) {
+	if !s.Ask(func(s *Shard) {
+		m, err = s.bodies.Read(s.misplaced[t])
+		s.Group().EndRead()
+	}) {
 		return nil, status.ErrClosed
 	}
 	return m, err
 }
 
-// ClearMisplaced removes a misplaced retained message.
-func (s *Shard) ClearMisplaced(h *Host, topic string) error {
-	empty := &message.Message{Encoding: message.MQTT, Key: topic, Durable: true, Retain: true}
-	return <-s.send(h, &record.Retain{VirtualHost: h.name, Message: empty})
+func (s *Shard) copyRetained(h *Host, m *message.Message) <-chan error {
+	done := make(chan error, 1)
+	s.Post(&copyRetainedOp{host: h, record: record.Retain{VirtualHost: h.name, Message: m}, done: done})
+	return done
+}
+
+// copyRetainedOp retains a message that another shard has retained before. Unlike retainOp it ignores limits.retainedMessages.
+type copyRetainedOp struct {
+	host   *Host
+	record record.Retain
+	done   chan<- error
+}
+
+func (o *copyRetainedOp) Size() int64              { return int64(o.record.Message.Size()) }
+func (o *copyRetainedOp) Abandon()                 { o.done <- status.ErrClosed }
+func (o *copyRetainedOp) Fail(_ *Shard, err error) { o.done <- unavailable(err) }
+
+func (o *copyRetainedOp) Run(s *Shard, now int64) {
+	o.record.Offset = s.writeRecord(now, journal.Always, &o.record)
+	s.SetHasMessages()
+	s.OnCommit(o)
+	s.ProposeIfFull(now)
+}
+
+func (o *copyRetainedOp) Commit(s *Shard, now int64, index uint64) {
+	s.applyProposed(now, index, o.host, &o.record)
+	o.done <- nil
 }
 
 // spreadIDs makes shards give different ids to the queues of sessions: each counts in steps of the number of shards.

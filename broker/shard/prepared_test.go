@@ -19,6 +19,11 @@ import (
 // TestPreparedDelaysOutliveCheckpoints ends the process when parts of two transactions are in checkpoints, of which one is
 // decided: its delayed messages are scheduled afterwards, and the other one's messages are gone.
 func TestPreparedDelaysOutliveCheckpoints(t *testing.T) {
+	t.Run("same shards", func(t *testing.T) { testPreparedDelays(t, 4) })
+	t.Run("added shards", func(t *testing.T) { testPreparedDelays(t, 7) })
+}
+
+func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 	c := config.Default()
 	c.Storage.Shards = 4
 	fs := vfs.NewMemory()
@@ -64,6 +69,9 @@ func TestPreparedDelaysOutliveCheckpoints(t *testing.T) {
 	v.Store().Checkpoint()
 	for range 2 {
 		if err := h.Close(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := hub.AddShards(t.Context(), hub.Options{Config: c, FS: fs, Dir: "data"}, shardsAfterwards); err != nil {
 			t.Fatal(err)
 		}
 		h, v = start()

@@ -46,7 +46,7 @@ func (h *Host) NewQueue(name string, spec object.QueueSpec, i Identity) *Queue {
 	q.state = queue.New(s.Options)
 	q.apply(s)
 	if i.Durable {
-		q.shard = h.store.ShardFor(h.name, name)
+		q.shard = h.store.shardOfQueue(h.name, name, i.ID)
 		q.shard.adopt(q)
 	}
 	return q

@@ -98,7 +98,7 @@ func newShard(st *Store, number int) *Shard {
 		orphans:        make(map[*Host]bool),
 		wills:          make(map[*Session]*StoredWill),
 		scheduledWills: make(map[delayed]*Session),
-		lastID:         sessionQueueBit | uint64(number),
+		lastID:         st.firstID(number),
 	}
 	s.Pipeline = commit.New(s, st.Now, func() int64 { return st.Limits().ShardInboxBytes })
 	s.bodies = body.NewReader(s.Group)

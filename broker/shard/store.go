@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/shutdown"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // A Store has the shards of one node and the state that they share.
@@ -22,6 +23,7 @@ type Store struct {
 	running         *crash.Group // of the node
 	options         Options
 	shards          []*Shard
+	slots           *slot.Layout
 	compactor       *compaction.Compactor
 	clock           *delay.Clock
 	transientDelays *delay.Transient[*Host]
@@ -106,7 +108,7 @@ func (st *Store) keepBody(q *Queue, size int64) bool {
 
 // ShardFor returns the shard of a name in a virtual host. It is part of the format of a data directory.
 func (st *Store) ShardFor(vhost, name string) *Shard {
-	return st.shards[Hash(vhost, name)%uint64(len(st.shards))]
+	return st.shards[st.slots.Shard(Hash(vhost, name))]
 }
 
 // damaged reports that the log lacks messages that a queue refers to.

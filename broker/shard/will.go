@@ -96,7 +96,9 @@ func (s *Session) PublishWill() error {
 
 // AwaitWills returns when the stored wills of the session's client that are due have been published, or when ctx ends.
 func (s *Session) AwaitWills(ctx context.Context) {
-	s.host.store.ShardFor(s.host.name, s.clientID).nextDue.Await(ctx)
+	for shard := range s.host.store.ShardsEverFor(s.host.name, s.clientID) {
+		shard.nextDue.Await(ctx)
+	}
 }
 
 // decide runs an operation on the will of a session and returns when it is committed or failed. Until then no other

@@ -1,0 +1,43 @@
+package hub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/slot"
+)
+
+// AddShards raises the number of shards of a data directory that no broker uses, and returns the number before. It writes to
+// the log of the metadata alone, so that nothing expires or is delivered, and a crash leaves either number. The next Open
+// makes the new shards, and moves the retained messages of their slots.
+func AddShards(ctx context.Context, o Options, shards int) (before int, err error) {
+	h, err := newHub(o)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, h.store.Shutdown(h.metadata.Close)) }()
+	if err := h.recoverMetadata(); err != nil {
+		return 0, err
+	}
+	if h.metadata.Revision() == 0 {
+		return 0, errors.New("no broker has started in it yet: set storage.shards instead")
+	}
+	current := h.metadata.Slots()
+	if current == nil {
+		current = slot.Initial(h.store.ShardGroups())
+	}
+	if shards == current.Shards() {
+		return shards, nil
+	}
+	if err := h.store.Journal().CheckSpace(); err != nil {
+		return 0, fmt.Errorf("moving data to new shards needs free space: %w", err)
+	}
+	if err := h.startMetadata(); err != nil {
+		return 0, err
+	}
+	if err := h.store.AwaitLeadership(h.metadata.Leads()); err != nil {
+		return 0, err
+	}
+	return current.Shards(), h.metadata.AddShards(ctx, current, shards)
+}

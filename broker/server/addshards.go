@@ -1,0 +1,35 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+)
+
+// AddShards raises the number of shards in the data directory of a stopped broker, and returns the number before.
+func AddShards(ctx context.Context, c config.Config, shards int) (before int, err error) {
+	journal := filepath.Join(c.DataDir, journalFolder)
+	if _, err := os.Stat(journal); errors.Is(err, fs.ErrNotExist) {
+		return 0, fmt.Errorf("%s is not a data directory: name one with --data, or set storage.shards for a new one", c.DataDir)
+	}
+	release, err := lock(c.DataDir)
+	if err != nil {
+		return 0, owned(err)
+	}
+	defer func() { err = errors.Join(err, release()) }()
+	if _, err := identity(c.DataDir); err != nil {
+		return 0, err
+	}
+	before, err = hub.AddShards(ctx, hub.Options{Config: c, FS: vfs.NewBounded(vfs.OS, shareFiles().journal), Dir: journal}, shards)
+	if err != nil {
+		return 0, fmt.Errorf("add shards to data directory %s: %w", c.DataDir, err)
+	}
+	return before, nil
+}
