@@ -11,6 +11,9 @@ func (h *Hub) Audit() error {
 	return h.store.Audit(queues)
 }
 
+// StateOf returns the shards' state of a virtual host.
+func StateOf(v *VirtualHost) *shard.Host { return v.state }
+
 // Review reviews the subscriptions of all sessions, as after a change of permissions.
 func Review(v *VirtualHost) { v.hub.review() }
 

@@ -1,12 +1,8 @@
 package hub_test
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"strings"
 	"testing"
@@ -19,36 +15,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
-// recoveredDigests starts and stops a broker, and returns the digest of each shard after recovery, with its index.
-func recoveredDigests(t *testing.T, fs vfs.FS) map[int]string {
-	t.Helper()
-	var log bytes.Buffer
-	logger := slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data", Group: groupOfBody, Header: headerOfBody, Logger: logger})
-	if err == nil {
-		err = h.Close(context.Background())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	digests := make(map[int]string)
-	for text := range bytes.Lines(log.Bytes()) {
-		var line struct {
-			Digest, When string
-			Shard        int
-		}
-		if json.Unmarshal(text, &line) == nil && line.When == "recovered" {
-			digests[line.Shard] = line.Digest
-		}
-	}
-	return digests
-}
-
 // expectRaised checks that every shard has another digest than before.
-func expectRaised(t *testing.T, before, after map[int]string) {
+func expectRaised(t *testing.T, before, after map[string]string) {
 	t.Helper()
 	for shard := range small().Storage.Shards {
-		if before[shard] == after[shard] {
+		if name := fmt.Sprint("shard ", shard); before[name] == after[name] {
 			t.Errorf("shard %d did not follow the feature level", shard)
 		}
 	}

@@ -2,11 +2,11 @@ package hub_test
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -20,12 +20,13 @@ import (
 // unpack returns a file system with the journal of a data directory that an older version wrote.
 func unpack(t *testing.T, name string) vfs.FS {
 	t.Helper()
-	f, err := os.Open(filepath.Join("testdata", "released", name+".tar.gz"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close() //nolint:errcheck // it is read
-	z, err := gzip.NewReader(f)
+	return extract(t, readReleased(t, name, ".tar.gz"))
+}
+
+// extract returns a file system with the journal in an archive.
+func extract(t *testing.T, archive []byte) vfs.FS {
+	t.Helper()
+	z, err := gzip.NewReader(bytes.NewReader(archive))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,12 @@
 package hub_test
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -16,24 +21,63 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// released are data directories that version 0.1.0 wrote; testdata/released/README.md says how.
-var released = []struct {
-	name string
-	made int64    // when, in seconds since 1970
-	user string   // of the clients
-	has  []string // clients with a persistent session
-}{
-	{"everything", 1797578957, "ann", []string{"exact", "meter", "phone"}},
-	{"retained-replaced", 1797579183, "guest", nil},
-	{"retained-moved", 1797579192, "guest", nil},
-	{"upgraded", 1797582600, "ann", []string{"exact", "meter", "phone", "member", "sharer"}},
+// A releasedDirectory describes a data directory that an earlier version wrote; see testdata/released/README.md.
+type releasedDirectory struct {
+	Made     int64    `json:"made"`               // in seconds since 1970
+	User     string   `json:"user,omitempty"`     // of the clients; empty if there is no text with the contents
+	Sessions []string `json:"sessions,omitempty"` // clients whose persistent sessions the contents list
+	// Digests are those of the metadata and of each shard after recovery.
+	Digests map[string]string `json:"digests"`
 }
 
-// unpackReleased returns the journal of a directory, an hour after it was made.
-func unpackReleased(t *testing.T, i int) vfs.FS {
+func releasedFile(name, suffix string) string {
+	return filepath.Join("testdata", "released", name+suffix)
+}
+
+func readReleased(t *testing.T, name, suffix string) []byte {
 	t.Helper()
-	time.Sleep(time.Until(time.Unix(released[i].made, 0).Add(time.Hour)))
-	return unpack(t, released[i].name)
+	content, err := os.ReadFile(releasedFile(name, suffix))
+	check(t, err)
+	return content
+}
+
+// unpackReleased returns the description and the journal of a directory, an hour after it was made.
+func unpackReleased(t *testing.T, name string) (r releasedDirectory, fs vfs.FS) {
+	t.Helper()
+	check(t, json.Unmarshal(readReleased(t, name, ".json"), &r))
+	time.Sleep(time.Until(time.Unix(r.Made, 0).Add(time.Hour)))
+	return r, unpack(t, name)
+}
+
+// recoveredDigests starts and stops a broker, and returns the digests of its metadata and of each shard after recovery.
+func recoveredDigests(t *testing.T, fs vfs.FS) map[string]string {
+	t.Helper()
+	var log bytes.Buffer
+	logger := slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data", Group: groupOfBody, Header: headerOfBody, Logger: logger})
+	check(t, err)
+	digests := map[string]string{"metadata": metadataDigest(h)}
+	check(t, h.Close(t.Context()))
+	for text := range bytes.Lines(log.Bytes()) {
+		var line struct {
+			Msg, Digest, When string
+			Shard             int
+		}
+		if json.Unmarshal(text, &line) == nil && line.Msg == "shard digest" && line.When == "recovered" {
+			digests[fmt.Sprint("shard ", line.Shard)] = line.Digest
+		}
+	}
+	return digests
+}
+
+func metadataDigest(h *hub.Hub) string {
+	objects, revision := h.Objects("", "")
+	sum := sha256.New()
+	fmt.Fprintln(sum, revision)
+	for _, o := range objects {
+		fmt.Fprintf(sum, "%s %q %q %q %d %d %s\n", o.Kind, o.VirtualHost, o.Name, o.Owner, o.ID, o.Revision, o.Spec)
+	}
+	return hex.EncodeToString(sum.Sum(nil))
 }
 
 // openAs opens a broker that has a user, and waits until expired data is removed.
@@ -45,34 +89,46 @@ func openAs(t *testing.T, user string, fs vfs.FS) *bench {
 	return b
 }
 
-// TestReleasedData compares the contents of each directory with the data that its clients stored, after the first start and
-// after another one.
+// TestReleasedData replays each directory to its digests, and compares its contents with the data that its clients stored.
 func TestReleasedData(t *testing.T) {
-	for i, r := range released {
-		t.Run(r.name, func(t *testing.T) {
-			want, err := os.ReadFile(filepath.Join("testdata", "released", r.name+".txt"))
-			if err != nil {
-				t.Fatal(err)
-			}
+	archives, err := filepath.Glob(releasedFile("*", ".tar.gz"))
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("%d archives: %v", len(archives), err)
+	}
+	for _, archive := range archives {
+		name := strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
+		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fs := unpackReleased(t, i)
-				for range 2 {
-					b := openAs(t, r.user, fs)
-					compareLines(t, b.contents(r.has), string(want))
-					if err := b.hub.Audit(); err != nil {
-						t.Error(err)
-					}
-					b.close()
+				r, fs := unpackReleased(t, name)
+				if got := recoveredDigests(t, unpack(t, name)); !maps.Equal(got, r.Digests) {
+					t.Errorf("digests %v, want %v", got, r.Digests)
+				}
+				if r.User != "" {
+					r.checkContents(t, fs, string(readReleased(t, name, ".txt")))
 				}
 			})
 		})
 	}
 }
 
+// checkContents compares the contents of a directory with a text, after the first start and after another one.
+func (r *releasedDirectory) checkContents(t *testing.T, fs vfs.FS, want string) {
+	t.Helper()
+	for range 2 {
+		b := openAs(t, r.User, fs)
+		compareLines(t, b.contents(r.Sessions), want)
+		if err := b.hub.Audit(); err != nil {
+			t.Error(err)
+		}
+		b.close()
+	}
+}
+
 // TestReleasedDelays lets the day pass after which delayed messages and a will of an older version are due.
 func TestReleasedDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := openAs(t, "ann", unpackReleased(t, 0))
+		r, fs := unpackReleased(t, "everything")
+		b := openAs(t, r.User, fs)
 		time.Sleep(24 * time.Hour)
 		if got, want := b.browse("later"), []string{`"1 in a day"`, `"2 in a day"`}; !slices.Equal(got, want) {
 			t.Errorf("queue has %s, want %s", got, want)

@@ -73,6 +73,7 @@ func (q *Queue) bodyBytes() (inMemory, inCache int64) {
 		}
 	}
 	q.state.Each(add)
+	q.state.EachAnnotation(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
 	if q.dead.Pending() != nil {
 		q.dead.Pending().Each(add)
 	}
