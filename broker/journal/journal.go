@@ -99,15 +99,15 @@ type Journal struct {
 	pool     pool
 	done     chan struct{} // closed when the goroutine has ended
 	left     atomic.Int64  // bytes left in the current segment
+	backlog  atomic.Int64  // bytes of appends that are not done
+	durable  atomic.Uint64 // see End: segment << 32 | offset
 
 	// The request queue and the segments, shared by callers and the journal's goroutine.
 
 	mu       sync.Mutex
 	filled   sync.Cond // something was appended, or the journal was closed
-	room     sync.Cond // waiting records were taken
 	idle     sync.Cond // a segment has no more readers
 	waiting  []request // guarded by mu, as all below
-	bytes    int       // of the waiting records
 	closed   bool
 	syncDue  bool // an Interval is over
 	ended    bool // the files are closed
@@ -151,13 +151,13 @@ const (
 	minSegment     = 4 << 10
 	maxSegment     = 1<<32 - 1 // offsets have 32 bits
 	maxBatch       = 4 << 20   // bytes of one write, unless one append is larger
-	maxWaiting     = 64 << 20  // bytes from which Append blocks
+	maxBacklog     = 64 << 20  // bytes from which the journal is Behind
 	// ownCommits is the number of releases for which each segment has a reserve: Release must be possible when the disk is full.
 	ownCommits = 4
 )
 
-// Append queues records for writing. It blocks only while more than 64 MiB wait. The records and their data belong to the
-// journal until done was called: by the journal's goroutine, in the order of appends, with the position of each
+// Append queues records for writing. It never waits for the disk: callers hold back while the journal is Behind. The
+// records and their data belong to the journal until done was called: by the journal's goroutine, in the order of appends, with the position of each
 // record (valid during the call) when all of them are durable, or with the reason why they never will be. Done must
 // not call Append, Release or Close: it would wait for itself.
 func (j *Journal) Append(records []Record, done func(at []Position, err error)) {
@@ -175,6 +175,20 @@ func (j *Journal) AppendAs(d Durability, records []Record, done func(at []Positi
 	}
 	j.enqueue(r)
 }
+
+// AppendNow appends a record and waits until it is durable.
+func (j *Journal) AppendNow(r Record) error {
+	done := make(chan error, 1)
+	j.Append([]Record{r}, func(_ []Position, err error) { done <- err })
+	j.CommitOnce()
+	if j.manual && len(done) == 0 {
+		return ErrFull
+	}
+	return <-done
+}
+
+// SegmentBytes returns the size of new segments.
+func (j *Journal) SegmentBytes() int64 { return j.pool.size }
 
 // MaxAppend is about how many bytes of records, RecordOverhead included, one Append should have if the records can be split.
 func (j *Journal) MaxAppend() int { return int(j.pool.size / 4) }
@@ -196,11 +210,21 @@ func (j *Journal) CheckSpace() error {
 	return nil
 }
 
+// Behind reports whether so many bytes wait for the disk that callers should append only what they must.
+func (j *Journal) Behind() bool { return j.backlog.Load() > maxBacklog }
+
+// End returns the position up to which the journal is durable. It never decreases, not by a crash either: a journal that
+// opens with a lower end than it once reported has lost data.
+func (j *Journal) End() Position {
+	end := j.durable.Load()
+	return Position{Segment: end >> 32, Offset: uint32(end)}
+}
+
+// markDurable records that all written data are durable.
+func (j *Journal) markDurable() { j.durable.Store(j.current.sequence<<32 | uint64(j.end)) }
+
 func (j *Journal) enqueue(r request) {
 	j.mu.Lock()
-	for j.bytes > maxWaiting && !j.closed {
-		j.room.Wait()
-	}
 	if j.closed {
 		j.mu.Unlock()
 		<-j.done // after the earlier appends
@@ -208,7 +232,7 @@ func (j *Journal) enqueue(r request) {
 		return
 	}
 	j.waiting = append(j.waiting, r)
-	j.bytes += r.bytes
+	j.backlog.Add(int64(r.bytes))
 	j.mu.Unlock()
 	j.filled.Signal()
 }
@@ -244,7 +268,7 @@ func (j *Journal) CommitOnce() bool {
 	}
 	j.mu.Lock()
 	taken := j.waiting
-	j.waiting, j.bytes = nil, 0
+	j.waiting = nil
 	j.mu.Unlock()
 	if len(taken) == 0 {
 		return false
@@ -278,8 +302,7 @@ func (j *Journal) take(spare []request) (taken []request, due, ok bool) {
 	}
 	due, j.syncDue = j.syncDue, false
 	taken = j.waiting
-	j.waiting, j.bytes = spare, 0
-	j.room.Broadcast()
+	j.waiting = spare
 	return taken, due, true
 }
 
@@ -321,12 +344,17 @@ func (j *Journal) commit(requests []request) int {
 		if errors.Is(err, ErrFull) && !j.closing() {
 			return 0
 		}
+		j.backlog.Add(-int64(requests[0].bytes))
 		requests[0].done(nil, err)
 		return 1
 	}
-	n := j.fit(requests)
+	n, bytes := j.fit(requests), 0
+	for i := range requests[:n] {
+		bytes += requests[i].bytes
+	}
 	j.encode(requests[:n])
 	err := j.flush(need(requests[:n]))
+	j.backlog.Add(-int64(bytes))
 	at := j.at
 	for i := range requests[:n] {
 		r := &requests[i]
@@ -486,6 +514,9 @@ func (j *Journal) flush(d Durability) error {
 	}
 	j.end += int64(len(j.buf))
 	j.measure()
+	if d == Always {
+		j.markDurable()
+	}
 	if !j.wanted && j.end > j.current.size/2 {
 		j.wanted = true
 		j.pool.want()
@@ -531,7 +562,6 @@ func (j *Journal) Close() error {
 	j.closed = true
 	j.mu.Unlock()
 	j.filled.Broadcast()
-	j.room.Broadcast()
 	if first && j.manual {
 		j.endManual()
 	}

@@ -69,13 +69,14 @@ func Open(o Options) (*Journal, error) {
 			wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
 		},
 	}
-	j.filled.L, j.room.L, j.idle.L, j.pool.change.L = &j.mu, &j.mu, &j.mu, &j.pool.mu
+	j.filled.L, j.idle.L, j.pool.change.L = &j.mu, &j.mu, &j.pool.mu
 	if err := j.fs.MkdirAll(j.dir); err != nil {
 		return nil, fmt.Errorf("journal directory: %w", err)
 	}
 	if err := j.recover(); err != nil {
 		return nil, errors.Join(err, j.closeFiles(), j.pool.closeFiles())
 	}
+	j.markDurable()
 	if !j.manual {
 		j.pool.start()
 		crash.Go(j.run) // ends when Close closes the journal

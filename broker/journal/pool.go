@@ -281,6 +281,9 @@ func (p *pool) take() (*segment, error) {
 
 // lean returns why no file can be made beside the reserve, or nil.
 func (p *pool) lean() error {
+	if p.manual {
+		p.refill()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.files) <= p.reserve && p.failed != nil {

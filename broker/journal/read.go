@@ -90,6 +90,18 @@ func (j *Journal) Newest() uint64 {
 	return j.newest
 }
 
+// HasAny reports whether the journal has a segment from first to last.
+func (j *Journal) HasAny(first, last uint64) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for n := max(first, j.oldest); n <= min(last, j.newest); n++ {
+		if j.segments[n] != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // Release releases segments that are no longer needed; those that are not in the journal are ignored, and the newest
 // is always kept. The log records the release first, durably, to distinguish a missing file from a released one;
 // then the files are used again. Release waits for the disk: do not call it from a done function.

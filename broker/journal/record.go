@@ -33,11 +33,20 @@ const (
 	Free       Type = 7 // the released segments beside those before the oldest
 	Membership Type = 8 // an entry that changes the members of its group
 	LooseBatch Type = 9 // a Batch before which not everything was durable when it was written
+
+	// Only nodes with peers write these.
+
+	Received Type = 10 // pieces of an entry that came with a snapshot; the term is the index of its checkpoint
+	Node     Type = 11 // the identity of the node, and what it remembers of its peers
 )
 
 // callers reports whether Append takes records of the type.
 func (t Type) callers() bool {
-	return t == Entry || t == HardState || t == Relocation || t == Checkpoint || t == Membership
+	switch t {
+	case Entry, HardState, Relocation, Checkpoint, Membership, Received, Node:
+		return true
+	}
+	return false
 }
 
 // Record is one record. For the lifetime of Data see Replay and Read.
@@ -89,7 +98,7 @@ func decodeRecord(src []byte, segment uint64) (r Record, size int, err error) {
 		return r, 0, errChecksum
 	}
 	r.Type = Type(src[8])
-	if r.Type < Entry || r.Type > LooseBatch || src[9]|src[10]|src[11] != 0 {
+	if r.Type < Entry || r.Type > Node || src[9]|src[10]|src[11] != 0 {
 		return r, 0, fmt.Errorf("the record has type %d, which this program does not know", binary.LittleEndian.Uint32(src[8:]))
 	}
 	r.Group = binary.LittleEndian.Uint32(src[12:])

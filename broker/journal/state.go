@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// carried are the newest HardState and Checkpoint records of each group and the newest Free record. The first commit
-// of each segment repeats them, so that older segments are not needed for them. It belongs to the journal's goroutine.
+// carried are the newest HardState and Checkpoint records of each group and the newest Node and Free records. The first
+// commit of each segment repeats them, so that older segments are not needed for them. It belongs to the journal's goroutine.
 type carried struct {
 	records map[carryKey]Record
 	due     bool // the current segment does not have them yet
@@ -22,7 +22,7 @@ type carryKey struct {
 	group uint32
 }
 
-func (t Type) carried() bool { return t == HardState || t == Checkpoint || t == Free }
+func (t Type) carried() bool { return t == HardState || t == Checkpoint || t == Node || t == Free }
 
 // keep remembers a record that is written or was found, if it is one to carry; its data are copied.
 func (c *carried) keep(r *Record) {
@@ -64,7 +64,7 @@ func (c *carried) list() []Record {
 // size returns how many bytes they take in a new segment, footer included.
 func (c *carried) size() int64 { return int64(c.bytes) + int64(len(c.records))*maxIndexed }
 
-// State returns the newest record of a type (HardState, Checkpoint) and group that Open found; its data must not be
+// State returns the newest record of a type (HardState, Checkpoint, Node) and group that Open found; its data must not be
 // changed. It may be called before the first Append.
 func (j *Journal) State(t Type, group uint32) (Record, bool) {
 	r, ok := j.carried.records[carryKey{t, group}]

@@ -39,7 +39,7 @@ func (c *counters) synced(took time.Duration) {
 // Stats returns the counters.
 func (j *Journal) Stats() Stats {
 	j.mu.Lock()
-	s := Stats{Segments: len(j.segments), Waiting: j.bytes}
+	s := Stats{Segments: len(j.segments), Waiting: int(j.backlog.Load())}
 	j.mu.Unlock()
 	c := &j.counters
 	s.Commits, s.Records, s.Bytes, s.Refused = c.commits.Load(), c.records.Load(), c.bytes.Load(), c.refused.Load()
