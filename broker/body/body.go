@@ -22,7 +22,7 @@ type Reader struct {
 // NewReader returns a reader for a group, which need not exist yet.
 func NewReader(group func() *cluster.Group) *Reader { return &Reader{group: group} }
 
-// Reset empties the cache, after entries have moved.
+// Reset empties the cache.
 func (r *Reader) Reset() { clear(r.cache[:]) }
 
 // cachedEntry is an entry read from the log: the bodies of a backlog lie side by side.

@@ -11,6 +11,11 @@
 // GroupOptions.Notify; the owner passes it to HandleWritten and then calls Advance, as it does after Propose, Step and Tick.
 // Advance hands entries to the journal, applies committed ones and sends messages. Loop is an owner for groups that have no other.
 //
+// # Peers
+//
+// Replicas exchange Messages, which may be lost. Besides raft's own, they carry snapshots (send.go, receive.go) and the bodies that
+// a replica cannot read from its disk (repair.go). Package replication decides which nodes may exchange them, and who the members are.
+//
 // # Positions of entries
 //
 // The layers above identify an entry by its index: it is the same on every replica. Only this package knows its position
@@ -21,10 +26,13 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -36,7 +44,19 @@ type Options struct {
 	Dir     string // of the journal; checkpoints lie beside its segments
 	Journal *journal.Journal
 	Logger  *slog.Logger
+
+	// Seed differs for every start of every node; zero draws one. Election timeouts follow from it.
+	Seed uint64
+	// MaxLagBytes is how much of the journal an absent peer may hold back. Beyond it the peer gets a snapshot; 1 GiB.
+	MaxLagBytes int64
+	// SnapshotRate is how many bytes a second each snapshot is sent with; 50 MB.
+	SnapshotRate int64
 }
+
+const (
+	defaultMaxLag       = 1 << 30
+	defaultSnapshotRate = 50_000_000
+)
 
 // Store is the log and the checkpoints of a node's groups.
 type Store struct {
@@ -46,6 +66,12 @@ type Store struct {
 	logger  *slog.Logger
 	found   map[uint32][]found // records that Open found, until the group is made
 
+	seed         uint64
+	maxLag       int64
+	snapshotRate int64
+
+	sending  atomic.Int32 // snapshots
+	shortage atomic.Bool  // see SetShortage
 	replaced replaced
 	gauges   sync.Map // *gauge by group ID
 }
@@ -61,13 +87,16 @@ type found struct {
 
 // Open reads the journal's records of each group, without reading entries.
 func Open(o Options) (*Store, error) {
-	s := &Store{fs: o.FS, dir: o.Dir, journal: o.Journal, logger: o.Logger, found: make(map[uint32][]found)}
+	s := &Store{
+		fs: o.FS, dir: o.Dir, journal: o.Journal, logger: o.Logger, found: make(map[uint32][]found),
+		seed: cmp.Or(o.Seed, rand.Uint64()), maxLag: cmp.Or(o.MaxLagBytes, defaultMaxLag), snapshotRate: cmp.Or(o.SnapshotRate, defaultSnapshotRate),
+	}
 	if s.logger == nil {
 		s.logger = slog.New(slog.DiscardHandler)
 	}
 	for _, segment := range s.journal.Segments() {
 		err := s.journal.Index(segment.Sequence, func(x journal.Indexed) error {
-			if x.Type == journal.Entry || x.Type == journal.Relocation {
+			if isEntry(x.Type) || x.Type == journal.Relocation || x.Type == journal.Received {
 				s.found[x.Group] = append(s.found[x.Group], found{x.Type, segment.Sequence, x.Offset, x.Index, x.Term})
 			}
 			return nil
@@ -92,12 +121,12 @@ func (s *Store) Replay(groups ...*Group) error {
 	from := s.journal.Newest() + 1
 	for _, g := range groups {
 		byID[g.id] = g
-		if p := g.log.places.get(g.applied + 1); g.applied < g.replayTo() && p != gone {
+		if p := g.log.places.get(g.log.applied + 1); g.log.applied < g.replayTo() && p != gone {
 			from = min(from, p.segment())
 		}
 	}
 	err := s.journal.Replay(from, func(r journal.Record, at journal.Position) error {
-		if g := byID[r.Group]; g != nil && r.Type == journal.Entry {
+		if g := byID[r.Group]; g != nil && isEntry(r.Type) {
 			return g.replay(r, at)
 		}
 		return nil
@@ -106,8 +135,8 @@ func (s *Store) Replay(groups ...*Group) error {
 		return err
 	}
 	for _, g := range groups {
-		if g.applied < g.replayTo() {
-			return fmt.Errorf("group %d: entry %d is not in the journal: %w", g.id, g.applied+1, ErrDamaged)
+		if g.log.applied < g.replayTo() {
+			return fmt.Errorf("group %d: entry %d is not in the journal: %w", g.id, g.log.applied+1, ErrDamaged)
 		}
 	}
 	return nil

@@ -10,17 +10,32 @@ import (
 )
 
 // log is a group's log as raft reads it: the entries on this node's disk. [raft.Storage]
+//
+//	relocated or released │ whole, for peers │ whole, for recovery │ not applied
+//	                    first          checkpoint              applied       last
 type log struct {
 	group   uint32
 	journal *journal.Journal
 	places  places
 	shares  shares
+	voids   voids
 	terms   []termRun // of the entries from first-1 on, oldest first
-	first   uint64    // the oldest entry that raft may ask for; earlier ones are in the checkpoint
-	last    uint64    // zero entries: first-1
-	hard    *raftpb.HardState
-	conf    *raftpb.ConfState // as of the checkpoint, or of the replayed entries
-	recent  []*raftpb.Entry   // the newest entries without a gap, up to last: those that are not applied, and more for peers
+
+	first      uint64     // the oldest entry that raft may ask for
+	checkpoint Checkpoint // the newest durable one
+	applied    uint64
+	last       uint64 // zero entries: first-1
+
+	hard      *raftpb.HardState
+	conf      *raftpb.ConfState // as of applied
+	confIndex uint64            // since which it holds, at the latest
+
+	recent      []*raftpb.Entry // the newest entries without a gap, up to last: those that are not applied, and more for peers
+	recentBytes int
+
+	wanted     uint64 // the index that a checkpoint must reach before a snapshot can be sent
+	damaged    uint64 // the newest applied entry that could not be read
+	unreadable error  // why an entry that is not applied could not be read
 }
 
 // termRun is a run of entries with one term, from an index on.
@@ -41,21 +56,30 @@ func (l *log) Term(i uint64) (uint64, error) {
 	if i > l.last {
 		return 0, raft.ErrUnavailable
 	}
-	for k := len(l.terms) - 1; k >= 0; k-- {
-		if l.terms[k].from <= i {
-			return l.terms[k].term, nil
-		}
+	return l.term(i), nil
+}
+
+// term is Term for an index from first-1 to last.
+func (l *log) term(i uint64) uint64 {
+	k := len(l.terms) - 1
+	for l.terms[k].from > i {
+		k--
 	}
-	return 0, raft.ErrCompacted
+	return l.terms[k].term
 }
 
-// Snapshot returns none yet: a group keeps the entries that a voter may lack.
+// Snapshot describes the newest checkpoint; its data travel beside raft. Raft ignores a snapshot whose members lack the receiver, so
+// the checkpoint must have the present members.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
-	return nil, raft.ErrSnapshotTemporarilyUnavailable
+	if l.wanted = max(l.wanted, l.confIndex); l.wanted > l.checkpoint.Index {
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	}
+	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.checkpoint.Index), Term: new(l.checkpoint.Term), ConfState: l.conf}}, nil
 }
 
+// Entries returns entries. An applied one that cannot be read counts as compacted, so that peers get a snapshot in its place.
 func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	if lo < l.first {
+	if lo < l.first || lo <= l.damaged {
 		return nil, raft.ErrCompacted
 	}
 	if hi > l.last+1 {
@@ -65,10 +89,14 @@ func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	size := uint64(0)
 	for i := lo; i < hi; i++ {
 		e, err := l.entry(i)
-		if err != nil {
-			return nil, err
+		if err != nil && i <= l.applied {
+			l.markDamaged(i)
+			return nil, raft.ErrCompacted
+		} else if err != nil {
+			l.unreadable = fmt.Errorf("entry %d: %w: %w", i, err, ErrDamaged)
+			return nil, l.unreadable
 		}
-		if size += uint64(len(e.Data)) + entryOverhead; size > maxBytes && len(all) > 0 {
+		if size += uint64(sizeOf(e)); size > maxBytes && len(all) > 0 {
 			break
 		}
 		all = append(all, e)
@@ -76,17 +104,20 @@ func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	return all, nil
 }
 
-// entryOverhead is about how many bytes an entry's term, index and type count beside its data.
-const entryOverhead = 24
+// markDamaged asks for a checkpoint that has an applied entry which cannot be read.
+func (l *log) markDamaged(index uint64) {
+	l.damaged, l.wanted = max(l.damaged, index), max(l.wanted, index)
+}
 
+// sizeOf returns about how many bytes an entry has, with its term, index and type.
+func sizeOf(e *raftpb.Entry) int { return len(e.Data) + 24 }
+
+// entry returns an entry from first to last.
 func (l *log) entry(i uint64) (*raftpb.Entry, error) {
-	if n := uint64(len(l.recent)); n > 0 && i+n > l.last {
+	if n := uint64(len(l.recent)); i+n > l.last {
 		return l.recent[i+n-l.last-1], nil
 	}
 	p := l.places.get(i)
-	if p == gone || p.moved() {
-		return nil, raft.ErrUnavailable
-	}
 	r, err := l.journal.Read(p.position(), nil)
 	if err != nil {
 		return nil, err
@@ -99,10 +130,10 @@ func (l *log) entry(i uint64) (*raftpb.Entry, error) {
 
 // append adds entries that are durable now; from the first of them on they replace existing ones.
 func (l *log) append(entries []*raftpb.Entry, at []journal.Position) {
-	first := entries[0].GetIndex()
-	l.cut(first)
+	l.cut(entries[0].GetIndex())
 	for i, e := range entries {
 		l.place(e.GetIndex(), e.GetTerm(), newPlace(at[i], false))
+		l.recentBytes += sizeOf(e)
 	}
 	l.recent = append(l.recent, entries...)
 }
@@ -112,57 +143,89 @@ func (l *log) cut(from uint64) {
 	if from > l.last {
 		return
 	}
-	if n := l.last + 1 - from; n >= uint64(len(l.recent)) {
-		l.recent = nil
-	} else {
-		l.recent = l.recent[:uint64(len(l.recent))-n]
-	}
-	for i := from; i <= l.last; i++ {
+	l.voids = append(l.voids, l.tail(from))
+	for i := l.last; i >= from; i-- {
+		if n := len(l.recent); n > 0 {
+			l.recentBytes -= sizeOf(l.recent[n-1])
+			l.recent = l.recent[: n-1 : n-1]
+		}
+		if x := l.shares[l.places.get(i).segment()]; x != nil {
+			x.newest = min(x.newest, from-1)
+		}
 		l.places.set(i, gone)
 	}
-	for len(l.terms) > 0 && l.terms[len(l.terms)-1].from >= from {
+	for l.terms[len(l.terms)-1].from >= from {
 		l.terms = l.terms[:len(l.terms)-1]
 	}
 	l.last = from - 1
 }
 
+// tail returns the places of the entries from an index to the last one.
+func (l *log) tail(from uint64) void { return void{l.places.get(from), l.places.get(l.last)} }
+
 // place records the place of the entry after the last one.
 func (l *log) place(index, term uint64, p place) {
-	l.places.set(index, p)
-	l.shares.add(index, p)
+	l.locate(index, p)
 	l.last = index
-	if n := len(l.terms); n == 0 || l.terms[n-1].term != term {
+	if l.terms[len(l.terms)-1].term != term {
 		l.terms = append(l.terms, termRun{from: index, term: term})
 	}
 }
 
-// applied drops recent entries that are not needed soon.
-func (l *log) applied(index uint64) {
-	n := uint64(len(l.recent))
-	if n == 0 {
-		return
+// locate records the place of an entry.
+func (l *log) locate(index uint64, p place) {
+	l.places.set(index, p)
+	l.shares.add(index, p)
+}
+
+// maxRecent is how many bytes of entries stay in memory for peers that are slightly behind.
+const maxRecent = 4 << 20
+
+// trimRecent drops applied entries from memory.
+func (l *log) trimRecent(hasPeers bool) {
+	for len(l.recent) > 0 && l.recent[0].GetIndex() <= l.applied && (!hasPeers || l.recentBytes > maxRecent) {
+		l.recentBytes -= sizeOf(l.recent[0])
+		l.recent[0] = nil
+		l.recent = l.recent[1:]
 	}
-	first := l.last + 1 - n
-	if index < first {
-		return
-	}
-	drop := index + 1 - first
-	clear(l.recent[:drop])
-	if l.recent = l.recent[drop:]; len(l.recent) == 0 {
+	if len(l.recent) == 0 {
 		l.recent = nil
 	}
 }
 
-// compact drops the entries up to an index, which a durable checkpoint has.
-func (l *log) compact(index, term uint64) {
-	l.first = index + 1
-	for len(l.terms) > 1 && l.terms[1].from <= index {
+// compact drops the entries before an index; a durable checkpoint has them.
+func (l *log) compact(first uint64) {
+	l.first = max(l.first, first)
+	for len(l.terms) > 1 && l.terms[1].from < l.first {
 		l.terms = l.terms[1:]
 	}
-	if len(l.terms) == 0 || l.terms[0].from > index {
-		l.terms = append([]termRun{{from: index, term: term}}, l.terms...)
+}
+
+// reset makes the log one without entries that begins at a checkpoint. Earlier entries keep their places.
+func (l *log) reset(c Checkpoint) {
+	l.checkpoint, l.first, l.applied, l.last = c, c.Index+1, c.Index, c.Index
+	l.terms = []termRun{{from: c.Index, term: c.Term}}
+	l.recent, l.recentBytes = nil, 0
+}
+
+// bytesAfter returns about how many bytes the entries after an index have. For entries that have left memory it counts
+// the segments that they lie in.
+func (l *log) bytesAfter(index uint64) (n int64) {
+	if index >= l.last {
+		return 0
 	}
-	l.last = max(l.last, index)
+	if behind := l.last - index; behind <= uint64(len(l.recent)) {
+		for _, e := range l.recent[uint64(len(l.recent))-behind:] {
+			n += int64(sizeOf(e))
+		}
+		return n
+	}
+	for _, x := range l.shares {
+		if x.last > index {
+			n += l.journal.SegmentBytes()
+		}
+	}
+	return max(n, maxRecent)
 }
 
 // record returns the journal's record of an entry.
@@ -173,6 +236,9 @@ func record(group uint32, e *raftpb.Entry) journal.Record {
 	}
 	return r
 }
+
+// isEntry reports whether records of a type are whole entries.
+func isEntry(t journal.Type) bool { return t == journal.Entry || t == journal.Membership }
 
 // decodeEntry is the reverse of record; the entry aliases the record's data.
 func decodeEntry(r journal.Record) (*raftpb.Entry, error) {

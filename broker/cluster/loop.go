@@ -18,7 +18,7 @@ func NewLoop() *Loop {
 }
 
 // Notify is GroupOptions.Notify.
-func (l *Loop) Notify(w *Write) { l.put(func(g *Group) { g.HandleWritten(w) }) }
+func (l *Loop) Notify(w *Write) { l.Post(func(g *Group) { g.HandleWritten(w) }) }
 
 // Do has the owner run a function; it returns false if the loop is closed and did not accept it.
 func (l *Loop) Do(f func(*Group)) bool {
@@ -32,7 +32,8 @@ func (l *Loop) Do(f func(*Group)) bool {
 	return true
 }
 
-func (l *Loop) put(f func(*Group)) {
+// Post has the owner run a function, also while a closed loop waits for its writes.
+func (l *Loop) Post(f func(*Group)) {
 	l.mu.Lock()
 	l.todo = append(l.todo, f)
 	l.mu.Unlock()
@@ -40,7 +41,9 @@ func (l *Loop) put(f func(*Group)) {
 }
 
 // Run is the owner's goroutine for a group that was started; it ends when the loop is closed and no write is under way.
+// Proposals that still wait for peers are dropped then.
 func (l *Loop) Run(g *Group) {
+	defer g.Stop()
 	for g.Advance(); ; g.Advance() {
 		todo, ok := l.take(g.Pending())
 		if !ok {

@@ -48,6 +48,16 @@ func (ps *places) get(index uint64) place {
 	return ps.chunks[n-ps.base].at[index&(chunkLen-1)]
 }
 
+// next returns an index from from on before which no entry has a place; limit at most.
+func (ps *places) next(from, limit uint64) uint64 {
+	for n := max(from>>chunkBits, ps.base); n < ps.base+uint64(len(ps.chunks)); n++ {
+		if ps.chunks[n-ps.base] != nil {
+			return min(max(from, n<<chunkBits), limit)
+		}
+	}
+	return limit
+}
+
 func (ps *places) set(index uint64, p place) {
 	n := index >> chunkBits
 	if len(ps.chunks) == 0 {
@@ -95,7 +105,7 @@ func (ps *places) trim() {
 // share is a group's use of one segment.
 type share struct {
 	first, last uint64 // entries whose place is or was there
-	newest      uint64 // the last whole entry there, which is therefore needed until a checkpoint has it
+	newest      uint64 // the last whole entry there, which is therefore needed until the log is compacted
 	live        int64  // bytes of it that the machine needs, from AddLive
 }
 

@@ -41,11 +41,11 @@ func (m *gauge) startTiming(entries []*raftpb.Entry) {
 
 // publishProgress updates the group's gauge.
 func (g *Group) publishProgress() {
-	m, committed := &g.gauge, max(g.log.hard.GetCommit(), g.applied)
+	m, committed := &g.gauge, max(g.log.hard.GetCommit(), g.log.applied)
 	update(&m.written, g.log.last)
 	update(&m.committed, committed)
-	update(&m.applied, g.applied)
-	update(&m.checkpoint, g.checkpoint.Index)
+	update(&m.applied, g.log.applied)
+	update(&m.checkpoint, g.log.checkpoint.Index)
 	update(&m.term, g.log.hard.GetTerm())
 	update(&m.segments, uint64(len(g.log.shares)))
 	if m.timed != 0 && m.timed <= committed {

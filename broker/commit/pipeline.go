@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
-// A Pipeline commits the operations on one state. Post, Ask, Do and Close are safe for concurrent use; all other methods are for
+// A Pipeline commits the operations on one state. Post, PostToGroup, Ask and Close are safe for concurrent use; all other methods are for
 // operations and actions, on the pipeline's goroutine.
 type Pipeline[S State] struct {
 	state S
@@ -91,6 +91,9 @@ func (p *Pipeline[S]) Run() {
 	var ops []Op[S]
 	p.work(p.now())
 	for {
+		if p.group.Congested() {
+			p.awaitRoom()
+		}
 		var ok bool
 		if ops, ok = p.inbox.take(ops, p.open != nil || len(p.flight) > 0 || p.group.Pending()); !ok {
 			p.state.Stopped()
@@ -108,6 +111,23 @@ func (p *Pipeline[S]) Run() {
 		p.work(now)
 	}
 }
+
+// congestionInterval is how often a congested pipeline looks again although its group has no news.
+const congestionInterval = 100 * time.Millisecond
+
+// awaitRoom serves the group alone while it is congested. The inbox fills meanwhile, and publishers wait.
+func (p *Pipeline[S]) awaitRoom() {
+	for p.group.Congested() {
+		again := crash.AfterFunc(congestionInterval, func() { p.inbox.putAlways(&timeoutOp[S]{}) })
+		p.inbox.takeExpected().Run(p.state, p.now())
+		again.Stop()
+		p.work(p.now())
+	}
+}
+
+// PostToGroup has the pipeline's goroutine call a function with its group. It never blocks, and the function does not wait
+// for operations that are held back.
+func (p *Pipeline[S]) PostToGroup(fn func(*cluster.Group)) { p.inbox.putAlways(&groupOp[S]{p, fn}) }
 
 // work proposes the records of operations, and applies committed entries, until nothing is left to do.
 func (p *Pipeline[S]) work(now int64) {
@@ -289,6 +309,17 @@ func (o *writtenOp[S]) Size() int64  { return 0 }
 func (o *writtenOp[S]) Abandon()     {}
 func (o *writtenOp[S]) Run(S, int64) { o.pipeline.group.HandleWritten(o.write) }
 func (o *writtenOp[S]) expected()    {}
+
+// groupOp is a call of PostToGroup.
+type groupOp[S State] struct {
+	pipeline *Pipeline[S]
+	call     func(*cluster.Group)
+}
+
+func (o *groupOp[S]) Size() int64  { return 0 }
+func (o *groupOp[S]) Abandon()     {}
+func (o *groupOp[S]) Run(S, int64) { o.call(o.pipeline.group) }
+func (o *groupOp[S]) expected()    {}
 
 // urgentOp ends the wait of an entry for more records.
 type urgentOp[S State] struct{ pipeline *Pipeline[S] }

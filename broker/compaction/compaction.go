@@ -8,6 +8,7 @@ package compaction
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -21,24 +22,15 @@ import (
 type Options struct {
 	Journal      *journal.Journal
 	Log          *cluster.Store
-	Groups       []Group // all groups of the log
+	Groups       []Owner // of all groups of the log
 	SegmentBytes func() int64
-	// Length returns the length of the record at the beginning of data, see cluster.Store.Relocate.
-	Length func(data []byte) (int, error)
-	Logger *slog.Logger
+	Logger       *slog.Logger
+	// Yield, if set, is called instead of blocking while the journal works. For simulations under one seed.
+	Yield func()
 }
 
-// A Group is a group of the log, with access by way of its owner.
-type Group struct {
-	ID uint32
-	// Ask runs a question on the goroutine that owns the group; it returns false if that has ended.
-	Ask func(question func(*cluster.Group)) bool
-	// Live returns entries of a segment that the group needs, some of them at a time. Nil for a group that needs
-	// entries for recovery only.
-	Live func(segment uint64) (moves []cluster.Move, ok bool)
-	// Moved gets the new positions of entries of Live.
-	Moved func(moves []cluster.Move) bool
-}
+// An Owner runs a question on the goroutine that owns a group, and waits for it. It returns false if that has ended.
+type Owner func(question func(*cluster.Group)) bool
 
 // A Compactor belongs to one goroutine; Checkpoint is safe for concurrent use.
 type Compactor struct {
@@ -65,21 +57,21 @@ func (c *Compactor) Run() {
 func (c *Compactor) CheckpointAll() {
 	for _, own := range c.o.Groups {
 		var write func(func(cluster.Checkpoint, error))
-		if own.Ask(func(g *cluster.Group) { write = g.Capture() }); write != nil {
+		if own(func(g *cluster.Group) { write = g.Capture() }); write != nil {
 			c.Checkpoint(own, write)
 		}
 	}
 }
 
 // checkpointStale makes checkpoints of groups whose recovery begins too far back: four segments, or twice the size
-// of the checkpoint itself.
+// of the checkpoint itself. A group may also ask for one.
 func (c *Compactor) checkpointStale() {
 	newest, segment := c.o.Journal.Newest(), c.o.SegmentBytes()
 	for _, own := range c.o.Groups {
 		var write func(func(cluster.Checkpoint, error))
-		own.Ask(func(g *cluster.Group) {
+		own(func(g *cluster.Group) {
 			oldest := g.Oldest()
-			if allowed := max(spareSegments, uint64(2*g.Checkpoint().Size/segment)); oldest != 0 && oldest+allowed <= newest {
+			if allowed := max(spareSegments, uint64(2*g.Checkpoint().Size/segment)); oldest != 0 && oldest+allowed <= newest || g.NeedsCheckpoint() {
 				write = g.Capture()
 			}
 		})
@@ -90,14 +82,14 @@ func (c *Compactor) checkpointStale() {
 }
 
 // Checkpoint writes a checkpoint that a group has captured, and returns when the group has recorded it.
-func (c *Compactor) Checkpoint(own Group, write func(func(cluster.Checkpoint, error))) {
+func (c *Compactor) Checkpoint(own Owner, write func(func(cluster.Checkpoint, error))) {
 	type result struct {
 		checkpoint cluster.Checkpoint
 		err        error
 	}
 	done := make(chan result, 1)
 	write(func(written cluster.Checkpoint, err error) { done <- result{written, err} })
-	r := <-done
+	r := await(c, done)
 	switch failed := r.err != nil; { // Run tries again every second
 	case failed == c.failed.Swap(failed):
 	case failed:
@@ -105,7 +97,15 @@ func (c *Compactor) Checkpoint(own Group, write func(func(cluster.Checkpoint, er
 	default:
 		c.o.Logger.Info("checkpoints are written again")
 	}
-	own.Ask(func(g *cluster.Group) { g.Captured(r.checkpoint, r.err) })
+	own(func(g *cluster.Group) { g.Captured(r.checkpoint, r.err) })
+}
+
+// await returns the outcome of an append.
+func await[T any](c *Compactor, done <-chan T) T {
+	for c.o.Yield != nil && len(done) == 0 {
+		c.o.Yield()
+	}
+	return <-done
 }
 
 // usage is how much all groups together need of a segment.
@@ -113,8 +113,8 @@ type usage struct {
 	sequence uint64
 	bytes    int64
 	live     int64
-	needed   bool // by a group, for live entries or for recovery
-	replayed bool // recovery needs it
+	needed   bool // by a group, for live entries or because it is pinned
+	pinned   bool // see cluster.SegmentUse
 }
 
 // usages asks every group about the sealed segments; it returns false if one has ended.
@@ -125,12 +125,12 @@ func (c *Compactor) usages() (all []usage, ok bool) {
 		}
 	}
 	for _, own := range c.o.Groups {
-		if !own.Ask(func(g *cluster.Group) {
+		if !own(func(g *cluster.Group) {
 			for i := range all {
-				u, _ := g.Segment(all[i].sequence)
+				u := g.Segment(all[i].sequence)
 				all[i].live += u.Live
-				all[i].replayed = all[i].replayed || u.Replayed
-				all[i].needed = all[i].needed || u.Replayed || u.Live != 0
+				all[i].pinned = all[i].pinned || u.Pinned
+				all[i].needed = all[i].needed || u.Pinned || u.Live != 0
 			}
 		}) {
 			return nil, false
@@ -155,10 +155,8 @@ func (c *Compactor) release() bool {
 		return true
 	}
 	for _, own := range c.o.Groups {
-		if !own.Ask(func(g *cluster.Group) {
-			for _, n := range free {
-				g.ReleaseSegment(n)
-			}
+		if !own(func(g *cluster.Group) {
+			free = slices.DeleteFunc(free, func(n uint64) bool { return !g.ReleaseSegment(n) })
 		}) {
 			return false
 		}
@@ -171,81 +169,92 @@ func (c *Compactor) release() bool {
 }
 
 // compactSparsest moves the live entries of the segment with the fewest live bytes, when the log holds more than twice the
-// live bytes, and that segment is less than half alive. On a full disk it does so whatever the log holds: the moved
-// entries fit into the journal's reserve and free a segment. It returns false when there is nothing to move, or no room. A
+// live bytes, and that segment is less than half alive. It returns false when there is nothing to move, or no room. A
 // segment that cannot be moved, or is still needed afterwards, is stuck: it is skipped, so that the others are compacted.
 func (c *Compactor) compactSparsest() bool {
-	all, ok := c.usages()
+	segment, ok := c.sparsest()
 	if !ok {
 		return false
 	}
+	for _, own := range c.o.Groups {
+		var unreadable *cluster.ReadError
+		switch err := c.compactSegment(own, segment); {
+		case errors.Is(err, status.ErrClosed) || errors.Is(err, journal.ErrClosed):
+			return false
+		case errors.As(err, &unreadable) && c.repair(own, unreadable.Index):
+			return false // a later run finds the entry elsewhere
+		case err != nil:
+			c.stuck[segment] = true
+			c.o.Logger.Error("cannot compact segment before the next start", "segment", segment, "error", err)
+			return true
+		}
+	}
+	return true
+}
+
+// sparsest returns the segment to compact. On a full disk there is one whatever the log holds: the moved entries fit into the
+// journal's reserve and free a segment.
+func (c *Compactor) sparsest() (segment uint64, ok bool) {
+	all, _ := c.usages()
 	full := c.o.Journal.CheckSpace() != nil
 	var live, bytes int64
 	var sparse []usage
 	for _, u := range all {
 		live, bytes = live+u.live, bytes+u.bytes
-		if !u.replayed && 2*u.live < u.bytes && !c.stuck[u.sequence] {
+		if !u.pinned && 2*u.live < u.bytes && !c.stuck[u.sequence] {
 			sparse = append(sparse, u)
 		}
 	}
 	if len(sparse) == 0 || !full && bytes <= 2*live+spareSegments*c.o.SegmentBytes() {
-		return false
+		return 0, false
 	}
 	minimum := slices.MinFunc(sparse, func(a, b usage) int { return cmp.Compare(a.live, b.live) })
-	if full && 2*minimum.live > c.o.Journal.SpaceWhenFull() { // other entries may have to be written, too
-		return false
-	}
-	for _, own := range c.o.Groups {
-		if own.Live == nil {
-			continue
-		}
-		switch err := c.compactSegment(own, minimum.sequence); {
-		case errors.Is(err, status.ErrClosed) || errors.Is(err, journal.ErrClosed):
-			return false
-		case err != nil:
-			c.stuck[minimum.sequence] = true
-			c.o.Logger.Error("cannot compact segment before the next start", "segment", minimum.sequence, "error", err)
-			return true
-		}
-	}
-	all, ok = c.usages()
-	for _, u := range all {
-		if u.sequence == minimum.sequence && u.needed {
-			c.stuck[u.sequence] = true
-			c.o.Logger.Error("segment cannot be released before the next start: it counts bytes that no message has", "segment", u.sequence, "bytes", u.live)
-		}
-	}
-	return ok
+	return minimum.sequence, !full || 2*minimum.live <= c.o.Journal.SpaceWhenFull() // other entries may have to be written, too
+}
+
+// repair has a group fetch an entry from its peers, and reports whether it does.
+func (c *Compactor) repair(own Owner, index uint64) (repairs bool) {
+	own(func(g *cluster.Group) {
+		_, err := g.Read(index)
+		g.EndRead()
+		repairs = err != nil && g.HasPeers()
+	})
+	return repairs
 }
 
 // compactSegment moves the entries that a group needs of a segment, some of them at a time, so that traffic continues.
-func (c *Compactor) compactSegment(own Group, segment uint64) error {
+func (c *Compactor) compactSegment(own Owner, segment uint64) error {
 	for {
-		moves, ok := own.Live(segment)
-		if !ok {
+		var group *cluster.Group
+		var moves []cluster.Move
+		var left cluster.SegmentUse
+		if !own(func(g *cluster.Group) { group, moves, left = g, g.LiveEntries(segment), g.Segment(segment) }) {
 			return status.ErrClosed
+		}
+		if len(moves) == 0 && left.Live != 0 && !left.Pinned {
+			return fmt.Errorf("group %d counts %d bytes that no message has", group.ID(), left.Live)
 		}
 		if len(moves) == 0 {
 			return nil
 		}
-		if err := c.move(own, moves); err != nil {
+		if err := c.move(own, group, moves); err != nil {
 			return err
 		}
 	}
 }
 
 // move moves entries of a group: together, or in parts that fit into a segment.
-func (c *Compactor) move(own Group, moves []cluster.Move) error {
+func (c *Compactor) move(own Owner, g *cluster.Group, moves []cluster.Move) error {
 	done := make(chan error, 1)
-	c.o.Log.Relocate(own.ID, moves, c.o.Length, func(err error) { done <- err })
-	err := <-done
+	g.Relocate(moves, func(err error) { done <- err })
+	err := await(c, done)
 	if n := len(moves) / 2; n > 0 && errors.Is(err, journal.ErrTooLarge) {
-		if err := c.move(own, moves[:n]); err != nil {
+		if err := c.move(own, g, moves[:n]); err != nil {
 			return err
 		}
-		return c.move(own, moves[n:])
+		return c.move(own, g, moves[n:])
 	}
-	if err == nil && !own.Moved(moves) {
+	if err == nil && !own(func(g *cluster.Group) { g.ApplyMoves(moves) }) {
 		return status.ErrClosed
 	}
 	return err

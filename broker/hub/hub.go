@@ -80,6 +80,8 @@ type Options struct {
 	JSONProperties []byte
 	// Now returns the time in milliseconds since 1970; nil is the real clock.
 	Now func() int64
+	// Peers connect the node with the other members of a cluster; nil for a single node.
+	Peers *Peers
 }
 
 // ReasonRejected is the reason of a death by a consumer's rejection.
@@ -121,7 +123,22 @@ type Hub struct {
 //  5. Finish the transactions and deletions that a crash left open, and move retained messages to the shards of their slots.
 //  6. Start expiry, dead-lettering, delayed messages and wills.
 //  7. Move messages that an older version left in other shards, and create the virtual host "/" in a new directory.
+//
+// A member of a cluster whose data is damaged waits until it can join as a new member.
 func Open(o Options) (*Hub, error) {
+	h, err := open(o)
+	if p := o.Peers; p == nil || !p.Join || p.Rejoin || !node.IsDamage(err) {
+		return h, err
+	}
+	if o.Logger != nil {
+		o.Logger.Error("cannot use the data directory; the node joins again when the other members have a quorum", "error", err)
+	}
+	o.Peers = new(*o.Peers)
+	o.Peers.Rejoin = true
+	return open(o)
+}
+
+func open(o Options) (*Hub, error) {
 	h, err := newHub(o)
 	if err != nil {
 		return nil, err
@@ -164,7 +181,7 @@ func newHub(o Options) (*Hub, error) {
 	h.metadata = metadata.New(runtime{h}, metadata.Options{
 		ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness,
 	})
-	n, err := node.Open(node.Options{Config: o.Config, FS: o.FS, Dir: o.Dir, Logger: o.Logger, Now: o.Now, Fatal: o.Fatal})
+	n, err := node.Open(node.Options{Config: o.Config, FS: o.FS, Dir: o.Dir, Logger: o.Logger, Now: o.Now, Fatal: o.Fatal, Incarnation: o.Incarnation, Peers: o.Peers})
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +209,7 @@ func (h *Hub) start() error {
 	if err := h.startMetadata(); err != nil {
 		return err
 	}
-	if err := h.store.Start(h.metadata.Leads()); err != nil {
+	if err := h.store.Start(h.metadata.Leads(), h.connect); err != nil {
 		return err
 	}
 	if err := transaction.Recover(h.store.Shards(), h.logger); err != nil {
@@ -260,7 +277,7 @@ func (h *Hub) Snapshot() (*cluster.Snapshot, error) { return h.store.Snapshot() 
 
 // ensureDefaults makes the virtual host "/" in a new data directory.
 func (h *Hub) ensureDefaults() error {
-	if h.metadata.Revision() > 0 {
+	if h.metadata.Revision() > 0 || !h.store.Founds() {
 		return nil
 	}
 	root, err := object.New(object.KindVirtualHost, "", object.DefaultVirtualHost, object.VirtualHostSpec{})

@@ -19,6 +19,9 @@ func (m machine) sections() (all [][]byte) {
 	if m.slots != nil {
 		all = append(all, slotsEntry(m.slots))
 	}
+	if r := m.roster.Load(); r != nil {
+		all = append(all, rosterEntry(*r))
+	}
 	return all
 }
 
@@ -53,6 +56,9 @@ func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
 func (m machine) restoreSection(section []byte) error {
 	if len(section) == 0 {
 		return fmt.Errorf("a section is empty: %w", cluster.ErrDamaged)
+	}
+	if section[0] == kindRoster {
+		return m.applyRoster(section[1:], true)
 	}
 	_, err := m.apply(section[0], section[1:])
 	return err

@@ -12,6 +12,7 @@ import (
 // An entry of the log begins with its kind. The kinds are written to disk: never renumber them.
 const (
 	kindCommand      byte = 1 // a command of package catalog
+	kindRoster       byte = 2 // a membership.Roster
 	kindFeatureLevel byte = 3 // level uvarint
 	kindSlots        byte = 5 // a slot.Layout
 )
@@ -19,6 +20,7 @@ const (
 // levels has the feature level that introduced each kind.
 var levels = map[byte]feature.Level{
 	kindCommand:      feature.Base,
+	kindRoster:       feature.Replication,
 	kindFeatureLevel: feature.Replication,
 	kindSlots:        feature.Replication,
 }
@@ -47,6 +49,8 @@ func (m machine) apply(kind byte, data []byte) ([]catalog.Change, error) {
 	switch kind {
 	case kindCommand:
 		return m.state.Apply(data)
+	case kindRoster:
+		return nil, m.applyRoster(data, false)
 	case kindFeatureLevel:
 		return nil, m.applyFeatureLevel(data)
 	case kindSlots:

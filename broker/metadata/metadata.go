@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
@@ -36,6 +37,8 @@ type Store struct {
 	state *catalog.State
 	slots *slot.Layout  // nil until shards are added
 	level atomic.Uint32 // a feature.Level; written by the owner of the group
+
+	roster atomic.Pointer[membership.Roster] // likewise; nil until peers are wanted
 
 	policyChanges []PolicyChange // since the checkpoint, during recovery
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/pressure"
+	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 	"github.com/turnstone-mq/turnstone/broker/stats"
 	"github.com/turnstone-mq/turnstone/broker/status"
@@ -34,6 +35,12 @@ type Node struct {
 	stop     chan struct{} // closed when the broker stops
 	running  crash.Group
 	stats    stats.Totals
+
+	identity   replication.Identity
+	peers      *Peers              // nil for a node that cannot have any
+	replica    *replication.Node   // likewise
+	owners     []replication.Owner // set by Connect
+	disconnect func()              // likewise; nil without peers
 }
 
 // Options of Open.
@@ -44,12 +51,15 @@ type Options struct {
 	Logger *slog.Logger
 	Now    func() int64 // milliseconds since 1970
 	Fatal  func(error)  // called when the journal cannot continue, see hub.Options
+
+	Incarnation string // identifies the cluster that a new data directory founds
+	Peers       *Peers // nil for a node that cannot have any
 }
 
 // Open opens the log of a data directory.
 func Open(o Options) (*Node, error) {
 	n := &Node{
-		logger: o.Logger, now: o.Now, stop: make(chan struct{}),
+		logger: o.Logger, now: o.Now, peers: o.Peers, stop: make(chan struct{}),
 		failed: make(chan error, 2), // the journal may both fail and hang
 	}
 	n.config.Store(&o.Config)
@@ -64,15 +74,20 @@ func Open(o Options) (*Node, error) {
 		n.logger.Warn("stored messages are confirmed before they are durable: a crash of the machine may lose them", "storage.durability", s.Durability)
 	}
 	var err error
-	n.journal, err = journal.Open(journal.Options{
+	n.journal, n.identity, err = openJournal(journal.Options{
 		FS: o.FS, Dir: o.Dir, SegmentBytes: s.SegmentBytes, SyncEvery: time.Duration(s.SyncIntervalMillis) * time.Millisecond,
 		Logger: n.logger, OnFatal: n.fatal,
-	})
+	}, o.Incarnation, o.Peers)
 	if err != nil {
 		return nil, err
 	}
 	if n.groups, err = cluster.Open(cluster.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}); err != nil {
 		return nil, errors.Join(err, n.journal.Close())
+	}
+	if p := o.Peers; p != nil {
+		n.replica = replication.New(replication.Options{
+			Endpoint: p.endpoint(), Identity: n.identity, Journal: n.journal, Store: n.groups, Now: n.now, Logger: n.logger, OnExpelled: p.OnExpelled,
+		})
 	}
 	n.pressure = pressure.NewMonitor(n.journal, func() int64 { return n.Limits().MemoryBytes }, n.logger)
 	return n, nil
@@ -98,7 +113,7 @@ func (n *Node) AwaitLeadership(leads <-chan struct{}) error {
 func (n *Node) Shutdown(closeGroups func()) error {
 	close(n.stop)
 	closeGroups()
-	n.running.Wait()
+	n.awaitGroups()
 	return n.journal.Close()
 }
 
@@ -156,17 +171,9 @@ func (n *Node) Running() *crash.Group { return &n.running }
 // Done returns a channel that is closed when the node stops.
 func (n *Node) Done() <-chan struct{} { return n.stop }
 
-// replica is this node's number in every group: the first voter's.
-const replica = 1
-
-// GroupOptions returns the options of the group with a state machine.
-func GroupOptions(id uint32, m cluster.Machine) cluster.GroupOptions {
-	return cluster.GroupOptions{ID: id, Machine: m, Replica: replica, Voters: []uint64{replica}}
-}
-
 // MetadataGroup makes the group of the metadata.
 func (n *Node) MetadataGroup(m cluster.Machine, notify func(*cluster.Write), leading func(bool)) (*cluster.Group, error) {
-	o := GroupOptions(0, m)
+	o := n.GroupOptions(0, m)
 	o.Notify, o.Leading = notify, leading
 	return n.groups.Group(o)
 }
@@ -193,6 +200,9 @@ func (n *Node) ShardGroups() (count int) {
 // directory, one whose first start has not ended, gets storage.shards.
 func (n *Node) SlotLayout(stored *slot.Layout, isNew bool) *slot.Layout {
 	wanted, l := n.config.Load().Storage.Shards, stored
+	if !n.Founds() && l == nil { // a new member has no groups yet
+		return slot.Initial(n.identity.Groups - 1)
+	}
 	if isNew {
 		return slot.Initial(max(wanted, n.ShardGroups()))
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/compaction"
 	"github.com/turnstone-mq/turnstone/broker/delay"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
@@ -22,7 +21,7 @@ func (st *Store) Audit(queues []*Queue) error {
 	waiting := make(map[*Host]int64)
 	for _, s := range st.shards {
 		s.Ask(func(s *Shard) {
-			if err := compaction.Audit(st.Journal(), s.Group(), s.eachLive); err != nil {
+			if err := s.Group().Audit(); err != nil {
 				errs = append(errs, fmt.Errorf("shard %d: %w", s.number, err))
 			}
 			s.eachDelayed(func(d delayed) { waiting[d.host]++ })

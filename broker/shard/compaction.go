@@ -13,12 +13,12 @@ const compactionInterval = time.Second
 
 // newCompactor returns the compactor for the logs of the shards and of the metadata.
 func (st *Store) newCompactor() *compaction.Compactor {
-	groups := []compaction.Group{{Ask: st.options.Metadata}}
+	groups := []compaction.Owner{st.options.Metadata}
 	for _, s := range st.shards {
-		groups = append(groups, s.compacted())
+		groups = append(groups, s.askGroup)
 	}
 	return compaction.New(compaction.Options{
-		Journal: st.Journal(), Log: st.Groups(), Groups: groups, Length: record.Length, Logger: st.Logger(),
+		Journal: st.Journal(), Log: st.Groups(), Groups: groups, Logger: st.Logger(),
 		SegmentBytes: func() int64 { return st.Configuration().Storage.SegmentBytes },
 	})
 }
@@ -34,26 +34,24 @@ func (st *Store) compactLoop() {
 		case <-tick.C:
 		}
 		st.expireRetained()
-		st.compactor.Run()
+		if st.MayCompact() {
+			st.compactor.Run()
+		}
 	}
 }
 
-// compacted returns the shard's group as the compactor sees it.
-func (s *Shard) compacted() compaction.Group {
-	return compaction.Group{
-		ID:  uint32(s.number + 1),
-		Ask: func(question func(*cluster.Group)) bool { return s.Ask(func(s *Shard) { question(s.Group()) }) },
-		Live: func(segment uint64) (moves []cluster.Move, ok bool) {
-			ok = s.Ask(func(s *Shard) { moves = compaction.LiveEntries(s.Group(), s.eachLive, segment) })
-			return moves, ok
-		},
-		Moved: func(moves []cluster.Move) bool {
-			return s.Ask(func(s *Shard) {
-				compaction.ApplyMoves(s.Group(), s.eachLive, moves)
-				s.bodies.Reset()
-			})
-		},
-	}
+// askGroup is the shard as a compaction.Owner.
+func (s *Shard) askGroup(question func(*cluster.Group)) bool {
+	return s.Ask(func(s *Shard) { question(s.Group()) })
+}
+
+// groupOptions returns the options of the shard's group.
+func (s *Shard) groupOptions() cluster.GroupOptions {
+	o := s.store.GroupOptions(uint32(s.number+1), s)
+	o.Bodies = cluster.Bodies{Length: record.Length, Each: func(first, last uint64, fn func(index uint64, at uint32, bytes int64)) {
+		s.eachLive(first, last, func(ref queue.Ref) { fn(ref.Index, ref.At, int64(ref.Share)) })
+	}}
+	return o
 }
 
 // eachLive calls fn for every reference of the shard to entries from first to last.

@@ -5,7 +5,6 @@ import (
 	"runtime/debug"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
@@ -31,7 +30,7 @@ func (st *Store) MakeShards(stored *slot.Layout, isNew bool) {
 func (st *Store) Recover(metadata *cluster.Group, adopt func()) (messages int, err error) {
 	all := []*cluster.Group{metadata}
 	for _, s := range st.shards {
-		if err := s.Join(st.Groups(), node.GroupOptions(uint32(s.number+1), s)); err != nil {
+		if err := s.Join(st.Groups(), s.groupOptions()); err != nil {
 			return 0, fmt.Errorf("recover shard %d: %w", s.number, err)
 		}
 		all = append(all, s.Group())
@@ -56,7 +55,8 @@ func (st *Store) Recover(metadata *cluster.Group, adopt func()) (messages int, e
 }
 
 // Start starts the shards. It returns when they and the metadata, whose leadership leads signals, take proposals.
-func (st *Store) Start(leads <-chan struct{}) error {
+// It calls connect as soon as all groups run. A member of a cluster does not wait: it may never lead.
+func (st *Store) Start(leads <-chan struct{}, connect func() error) error {
 	st.StartMonitor()
 	for _, s := range st.shards {
 		if err := s.Group().Start(); err != nil {
@@ -66,6 +66,9 @@ func (st *Store) Start(leads <-chan struct{}) error {
 		st.running.Go(s.Run) // ends when close closes its inbox
 	}
 	st.running.Go(st.compactLoop) // ends when the node stops
+	if err := connect(); err != nil || st.Replication() != nil && !st.Founds() {
+		return err
+	}
 	waiting := []<-chan struct{}{leads}
 	for _, s := range st.shards {
 		waiting = append(waiting, s.Leads())

@@ -51,12 +51,10 @@ func (st *Store) saveDecisions() {
 			continue
 		}
 		if write := s.Group().Capture(); write != nil {
-			own := s.compacted()
-			own.Ask = func(question func(*cluster.Group)) bool { // the shard has no goroutine yet
+			st.compactor.Checkpoint(func(question func(*cluster.Group)) bool { // the shard has no goroutine yet
 				question(s.Group())
 				return true
-			}
-			st.compactor.Checkpoint(own, write)
+			}, write)
 		}
 	}
 }

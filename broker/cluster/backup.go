@@ -14,12 +14,12 @@ import (
 type Snapshot struct {
 	store       *Store
 	journal     *journal.Snapshot
-	checkpoints []savedCheckpoint
+	checkpoints []checkpointFile
 	kept        bool // the store keeps replaced checkpoints for this snapshot
 	bytes       int64
 }
 
-type savedCheckpoint struct {
+type checkpointFile struct {
 	name string
 	size int64
 }
@@ -41,13 +41,13 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	}
 	snapshot := &Snapshot{store: s, journal: of, kept: true, bytes: of.Bytes()}
 	for _, r := range of.Checkpoints {
-		c, _, err := decodeCheckpoint(r)
+		c, err := decodeCheckpoint(r)
 		if err != nil {
 			snapshot.Close()
 			return nil, err
 		}
 		if c.Size > 0 {
-			snapshot.checkpoints = append(snapshot.checkpoints, savedCheckpoint{s.checkpointName(r.Group, c), c.Size})
+			snapshot.checkpoints = append(snapshot.checkpoints, checkpointFile{s.checkpointName(r.Group, c.Checkpoint), c.Size})
 			snapshot.bytes += c.Size
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Snapshot) Each(fn func(name string, size int64, content io.Reader) erro
 	return s.journal.Each(fn)
 }
 
-func (s *Snapshot) read(c savedCheckpoint, fn func(name string, size int64, content io.Reader) error) error {
+func (s *Snapshot) read(c checkpointFile, fn func(name string, size int64, content io.Reader) error) error {
 	f, err := s.store.fs.Open(c.name)
 	if err != nil {
 		return err

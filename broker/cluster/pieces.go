@@ -2,12 +2,11 @@ package cluster
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
-
-	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
-// The data of a Relocation record are the live pieces of an entry, each with its offset in the whole entry, in
+// The data of a Relocation or Received record are the live pieces of an entry, each with its offset in the whole entry, in
 // rising order, and at the end a list of them:
 //
 //	piece … | count × (inside u32 | offset of the piece u32) | count u32
@@ -16,37 +15,39 @@ const (
 	movedCount = 4
 )
 
-// relocation makes the record of an entry of which only the pieces at some offsets are needed, in rising order.
-// Measure returns the length of the piece at the start of some data.
-func relocation(group uint32, index, term uint64, from Body, pieces []uint32, measure func([]byte) (int, error)) (journal.Record, error) {
-	var moved, list []byte
+// packPieces returns the data of a record with the pieces of an entry at some offsets, in rising order. It leaves out those that
+// were released: a follower refers to them until it has applied their settlement.
+func packPieces(from Body, pieces []uint32, length func([]byte) (int, error)) ([]byte, error) {
+	var packed, list []byte
 	for _, at := range pieces {
 		piece, err := from.At(at)
+		if errors.Is(err, ErrReleased) {
+			continue
+		}
 		n := 0
 		if err == nil {
-			n, err = measure(piece)
+			n, err = length(piece)
 		}
 		if err != nil {
-			return journal.Record{}, fmt.Errorf("group %d: entry %d at %d: %w", group, index, at, err)
+			return nil, fmt.Errorf("piece at %d: %w", at, err)
 		}
 		list = binary.LittleEndian.AppendUint32(list, at)
-		list = binary.LittleEndian.AppendUint32(list, uint32(len(moved)))
-		moved = append(moved, piece[:n]...)
+		list = binary.LittleEndian.AppendUint32(list, uint32(len(packed)))
+		packed = append(packed, piece[:n]...)
 	}
-	moved = append(moved, list...)
-	moved = binary.LittleEndian.AppendUint32(moved, uint32(len(pieces)))
-	return journal.Record{Type: journal.Relocation, Group: group, Term: term, Index: index, Data: moved}, nil
+	return binary.LittleEndian.AppendUint32(append(packed, list...), uint32(len(list)/movedPiece)), nil
 }
+
+var errPieces = fmt.Errorf("a relocated entry has no list of its pieces: %w", ErrDamaged)
 
 // findMoved returns the piece that began at an offset of the whole entry.
 func findMoved(data []byte, at uint32) ([]byte, error) {
-	bad := fmt.Errorf("a relocated entry of %d bytes has no list of its pieces: %w", len(data), ErrDamaged)
 	if len(data) < movedCount {
-		return nil, bad
+		return nil, errPieces
 	}
 	n := uint64(binary.LittleEndian.Uint32(data[len(data)-movedCount:]))
 	if n*movedPiece > uint64(len(data)-movedCount) {
-		return nil, bad
+		return nil, errPieces
 	}
 	pieces, list := data[:uint64(len(data)-movedCount)-n*movedPiece], data[uint64(len(data)-movedCount)-n*movedPiece:]
 	low, high := uint64(0), n
@@ -65,7 +66,7 @@ func findMoved(data []byte, at uint32) ([]byte, error) {
 		to = uint64(binary.LittleEndian.Uint32(list[(low+1)*movedPiece+4:]))
 	}
 	if from > to || to > uint64(len(pieces)) {
-		return nil, bad
+		return nil, errPieces
 	}
 	return pieces[from:to], nil
 }

@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"errors"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/turnstone-mq/turnstone/broker/journal"
+)
+
+// A Message goes from one replica of a group to another. It has one of the four pointers. Messages may be lost,
+// repeated and reordered. Neither end changes one after it was sent.
+type Message struct {
+	Group    uint32
+	From, To uint64
+
+	Raft   *raftpb.Message
+	Chunk  *Chunk
+	Cursor *Cursor
+	Repair *Repair
+
+	Keep uint64 // with a heartbeat: the oldest entry that the leader keeps for its peers
+}
+
+func (g *Group) send(to uint64, m Message) {
+	if g.options.Send != nil { // a node whose peers are not configured may still have them in its log
+		m.Group, m.From, m.To = g.id, g.options.Replica, to
+		g.options.Send(m)
+	}
+}
+
+func (g *Group) sendRaft(m *raftpb.Message) {
+	switch m.GetType() {
+	case raftpb.MsgSnap:
+		g.beginOutgoing(m)
+	case raftpb.MsgHeartbeat:
+		g.send(m.GetTo(), Message{Raft: m, Keep: g.retention.keep})
+	default:
+		g.send(m.GetTo(), Message{Raft: m})
+	}
+}
+
+// deliver delivers raft's responses to a write or to the application of entries.
+func (g *Group) deliver(messages []*raftpb.Message) {
+	for _, m := range messages {
+		if m.GetTo() == g.options.Replica {
+			g.step(m)
+		} else {
+			g.sendRaft(m)
+		}
+	}
+}
+
+// Step handles a message of another replica; Advance must follow.
+func (g *Group) Step(m Message) {
+	if g.failed != nil || m.To != g.options.Replica {
+		return
+	}
+	defer g.endIfUnreadable()
+	switch {
+	case m.Raft != nil:
+		g.handleRaft(m)
+	case m.Chunk != nil:
+		g.handleChunk(m.From, m.Chunk)
+	case m.Cursor != nil:
+		g.handleCursor(m.From, *m.Cursor)
+	case m.Repair != nil:
+		g.handleRepair(m.From, m.Repair)
+	}
+}
+
+func (g *Group) handleRaft(m Message) {
+	r := m.Raft
+	if r.GetFrom() != m.From || raft.IsLocalMsg(r.GetType()) || r.GetType() == raftpb.MsgProp {
+		return
+	}
+	if isFromLeader(r) && r.GetTerm() >= g.log.hard.GetTerm() {
+		g.election.heardLeader()
+		g.retention.keep = max(g.retention.keep, m.Keep)
+	}
+	switch {
+	case r.GetType() == raftpb.MsgSnap:
+		g.handleSnapshot(r)
+	case r.GetType() == raftpb.MsgApp && !g.takes(r.Entries): // the leader sends them again
+	case r.GetType() == raftpb.MsgReadIndex && !g.election.leading: // see askLeader
+	default:
+		g.step(r)
+	}
+}
+
+func isFromLeader(m *raftpb.Message) bool {
+	t := m.GetType()
+	return t == raftpb.MsgApp || t == raftpb.MsgHeartbeat || t == raftpb.MsgSnap
+}
+
+// takes reports whether a follower stores entries now.
+func (g *Group) takes(entries []*raftpb.Entry) bool {
+	bytes := 0
+	for _, e := range entries {
+		if e.GetType() == raftpb.EntryConfChange { // version 1, which no leader proposes and the journal cannot tell apart
+			return false
+		}
+		bytes += len(e.Data) + journal.RecordOverhead
+	}
+	return bytes == 0 || g.store.hasRoom(bytes)
+}
+
+func (g *Group) step(m *raftpb.Message) {
+	if g.failed != nil {
+		return
+	}
+	if err := g.raw.Step(m); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
+		g.store.logger.Debug("message was not accepted", "group", g.id, "from", m.GetFrom(), "error", err)
+	}
+}

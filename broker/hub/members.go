@@ -1,0 +1,54 @@
+package hub
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/node"
+	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// Peers of Options.
+type Peers = node.Peers
+
+// connect connects the groups, which have started, with their peers.
+func (h *Hub) connect() error {
+	owners := []replication.Owner{h.metadata.Post}
+	for _, s := range h.store.Shards() {
+		owners = append(owners, s.PostToGroup)
+	}
+	return h.store.Connect(h.metadata, owners)
+}
+
+// WantMembers sets which nodes should be the members, by name and address. It must be called on the leader of the metadata, and
+// returns when the wish is durable; Members shows the progress. Older versions cannot open the data directory afterwards.
+func (h *Hub) WantMembers(ctx context.Context, seats []membership.Seat) error {
+	roster, err := h.store.Roster(h.metadata.Roster())
+	if err != nil {
+		return err
+	}
+	if roster, err = roster.Want(seats); err != nil {
+		return status.Errorf(status.Precondition, "cannot change the members: %v", err)
+	}
+	if err := h.metadata.RaiseFeatureLevel(ctx, feature.Replication); err != nil {
+		return err
+	}
+	return h.metadata.SetRoster(roster)
+}
+
+// Members returns the cluster as this node sees it; the zero View without Options.Peers.
+func (h *Hub) Members() membership.View {
+	if r := h.store.Replication(); r != nil {
+		return r.View()
+	}
+	return membership.View{}
+}
+
+// HandOver sets whether the node hands its leaderships to other members, and takes none.
+func (h *Hub) HandOver(on bool) {
+	if r := h.store.Replication(); r != nil {
+		r.Drain(on)
+	}
+}

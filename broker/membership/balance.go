@@ -1,0 +1,66 @@
+package membership
+
+import "slices"
+
+// A Transfer moves the leadership of a group.
+type Transfer struct {
+	Group    int
+	From, To uint64
+}
+
+// Handovers returns the transfers that take all leaderships from a member that is unfit, as far as others can lead.
+func (v *View) Handovers(member uint64) (all []Transfer) {
+	if r := v.report(member); r == nil || !r.Unfit {
+		return nil
+	}
+	led := v.leaderships()
+	for g := range v.Groups {
+		if id, _ := v.Leader(g); id != member {
+			continue
+		}
+		if to := v.successor(g, led); to != 0 {
+			all = append(all, Transfer{g, member, to})
+			led[to]++
+		}
+	}
+	return all
+}
+
+// Balance returns the next transfer towards leaderships that are spread evenly over the fit voters, if they are not.
+func (v *View) Balance() (Transfer, bool) {
+	led := v.leaderships()
+	for g := range v.Groups {
+		from, leader := v.Leader(g)
+		if leader == nil || !leader.Stable {
+			continue
+		}
+		if to := v.successor(g, led); to != 0 && led[from] > led[to]+1 {
+			return Transfer{g, from, to}, true
+		}
+	}
+	return Transfer{}, false
+}
+
+// leaderships returns how many groups each member leads.
+func (v *View) leaderships() map[uint64]int {
+	led := make(map[uint64]int, len(v.Reports))
+	for g := range v.Groups {
+		if id, leader := v.Leader(g); leader != nil {
+			led[id]++
+		}
+	}
+	return led
+}
+
+// successor returns the voter with the fewest leaderships among those that could lead a group in place of its leader; zero for none.
+func (v *View) successor(group int, led map[uint64]int) (best uint64) {
+	id, leader := v.Leader(group)
+	for _, r := range v.Reports {
+		m := r.Member
+		able := m != id && !r.Unfit && v.Roster.seats(m) && slices.Contains(leader.Members.Voters, m) && v.caughtUp(m, group)
+		if able && (best == 0 || led[m] < led[best]) {
+			best = m
+		}
+	}
+	return best
+}

@@ -1,0 +1,179 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+)
+
+// NextRoster returns the roster that the leader of group 0 should propose, if there is one.
+func (v *View) NextRoster() (Roster, bool) {
+	for _, next := range [...]func() (Roster, bool){v.fillSeat, v.removeMember, v.raiseLevel} {
+		if r, ok := next(); ok {
+			return r, true
+		}
+	}
+	return Roster{}, false
+}
+
+// fillSeat gives a seat whose member does not respond to an earlier member of its name that does, or to an applicant. That sets
+// its old data aside when it gets its number, so the other members must have a quorum.
+func (v *View) fillSeat() (Roster, bool) {
+	for i, seat := range v.Roster.Wanted {
+		if v.report(seat.Member) != nil {
+			continue
+		}
+		for _, m := range v.Roster.Members {
+			if m.Name == seat.Name && v.report(m.Number) != nil {
+				r := v.Roster.next()
+				r.Wanted[i].Member = m.Number
+				return r, true
+			}
+		}
+		if a, ok := v.applicant(seat); ok && v.QuorumWithout(seat.Member) {
+			r := v.Roster.next()
+			r.Members = append(r.Members, Member{Number: r.Next, Name: seat.Name, Address: seat.Address, Process: a.Process})
+			r.Wanted[i].Member = r.Next
+			r.Next++
+			return r, true
+		}
+	}
+	return Roster{}, false
+}
+
+// applicant returns the process that asks for a seat and has no number yet.
+func (v *View) applicant(seat Seat) (Applicant, bool) {
+	for _, a := range v.Applicants {
+		numbered := slices.ContainsFunc(v.Roster.Members, func(m Member) bool { return m.Process == a.Process })
+		if a.Address == seat.Address && !numbered && a.Supports >= v.Roster.Level {
+			return a, true
+		}
+	}
+	return Applicant{}, false
+}
+
+func (v *View) removeMember() (Roster, bool) {
+	for i, m := range v.Roster.Members {
+		if !v.Roster.seats(m.Number) && v.isOut(m.Number) {
+			r := v.Roster.next()
+			r.Members = slices.Delete(r.Members, i, i+1)
+			return r, true
+		}
+	}
+	return Roster{}, false
+}
+
+// isOut reports whether no group can ask a member for a vote any more. All remaining voters must have the change on disk, not only a
+// majority: one that has the longest log and old members could neither win an election nor let another one win.
+func (v *View) isOut(member uint64) bool {
+	for g := range v.Groups {
+		_, leader := v.Leader(g)
+		if leader == nil || leader.Members.Has(member) {
+			return false
+		}
+		for _, voter := range leader.Members.Voters {
+			if r := v.replica(voter, g); r == nil || !r.Stable || r.Applied < leader.MembersIndex || !r.Members.Equal(leader.Members) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// raiseLevel raises the feature level when every member has said that it supports the wanted one.
+func (v *View) raiseLevel() (Roster, bool) {
+	lacks := func(m Member) bool {
+		r := v.report(m.Number)
+		return r == nil || r.Supports < v.Roster.WantedLevel
+	}
+	if v.Roster.Level >= v.Roster.WantedLevel || slices.ContainsFunc(v.Roster.Members, lacks) {
+		return Roster{}, false
+	}
+	r := v.Roster.next()
+	r.Level = r.WantedLevel
+	return r, true
+}
+
+// A Step is work for the leader of a group. The zero Step is none.
+type Step struct {
+	Members    cluster.Members // the next ones, if they have voters
+	TransferTo uint64          // the next leader, if not zero
+}
+
+// NextStep returns the step that brings a group closer to the wanted voters. There is none while another node has a newer roster.
+func (v *View) NextStep(group int) Step {
+	voters := v.Roster.Voters()
+	id, leader := v.Leader(group)
+	outdated := slices.ContainsFunc(v.Reports, func(r *Report) bool { return r.Revision > v.Roster.Revision })
+	if len(voters) == 0 || leader == nil || !leader.Stable || outdated {
+		return Step{}
+	}
+	now := leader.Members
+	if learners := v.learners(group, now, voters); !slices.Equal(learners, now.Learners) {
+		return Step{Members: cluster.Members{Voters: now.Voters, Learners: learners}}
+	}
+	if slices.Equal(now.Voters, voters) || !v.readyToVote(group, voters) || !v.hasTurn(group, now, voters) {
+		return Step{}
+	}
+	if !slices.Contains(voters, id) { // the change should not end in an election
+		if to := v.successor(group, v.leaderships()); to != 0 {
+			return Step{TransferTo: to}
+		}
+	}
+	return Step{Members: cluster.Members{Voters: voters}}
+}
+
+// maxCopying is how many groups bring new learners up to date at once.
+const maxCopying = 2
+
+// learners returns the learners that a group should have now.
+func (v *View) learners(group int, now cluster.Members, voters []uint64) []uint64 {
+	copying := 0
+	for g := range group {
+		_, l := v.Leader(g)
+		if l == nil || slices.ContainsFunc(voters, func(m uint64) bool { return !slices.Contains(l.Members.Voters, m) && !v.caughtUp(m, g) }) {
+			copying++
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(voters), func(m uint64) bool {
+		return slices.Contains(now.Voters, m) || !now.Has(m) && (copying >= maxCopying || v.report(m) == nil)
+	})
+}
+
+// readyToVote reports whether the new voters are steady learners in all groups, and a majority of all wanted ones could commit in this one.
+func (v *View) readyToVote(group int, voters []uint64) bool {
+	for g := range v.Groups {
+		_, l := v.Leader(g)
+		if l == nil {
+			return false
+		}
+		for _, m := range voters {
+			if !slices.Contains(l.Members.Voters, m) && !(slices.Contains(l.Steady, m) && v.caughtUp(m, g)) {
+				return false
+			}
+		}
+	}
+	return majority(voters, func(m uint64) bool { return v.caughtUp(m, group) })
+}
+
+// hasTurn reports whether a group may change its voters. Group 0 is the first to grow and the last to shrink: a node needs the
+// catalogue as long as it has a replica of a shard. Every group has a leader.
+func (v *View) hasTurn(group int, now cluster.Members, voters []uint64) bool {
+	shrinks := func(m cluster.Members) bool {
+		return slices.ContainsFunc(m.Voters, func(voter uint64) bool { return !slices.Contains(voters, voter) })
+	}
+	done := func(g int) bool {
+		_, l := v.Leader(g)
+		return l.Stable && slices.Equal(l.Members.Voters, voters)
+	}
+	if group != 0 {
+		_, first := v.Leader(0)
+		return done(0) || shrinks(first.Members)
+	}
+	for g := 1; g < v.Groups && shrinks(now); g++ {
+		if !done(g) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,126 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
+)
+
+// A Report is the state of a member, as its heartbeats have it. It is never changed.
+type Report struct {
+	Member   uint64
+	Revision uint64        // of its roster
+	Supports feature.Level // its program
+	Replicas []Replica     // by group
+	Full     bool          // its disk
+	// Unfit members should lead nothing: they drain, or have a full or hung disk, an ended replica or a wrong clock.
+	Unfit bool
+}
+
+// A Replica is the state of a member in one group.
+type Replica struct {
+	cluster.Status
+	Steady []uint64 // of a leader: the peers that have kept within MaxLag for a while
+}
+
+// MaxLag is how many bytes a replica may be behind its leader to count as caught up.
+const MaxLag = 1 << 20
+
+// An Applicant is a process without a member number that has responded at the address of a seat.
+type Applicant struct {
+	Address  string
+	Process  uint64
+	Supports feature.Level
+}
+
+// A View is one node's knowledge of its cluster.
+type View struct {
+	Roster     Roster
+	Groups     int
+	Reports    []*Report // of the members that respond, the node itself included, by number
+	Applicants []Applicant
+}
+
+func (v *View) report(member uint64) *Report {
+	for _, r := range v.Reports {
+		if r.Member == member {
+			return r
+		}
+	}
+	return nil
+}
+
+// replica returns a member's replica of a group; nil if the member does not respond or the replica has ended.
+func (v *View) replica(member uint64, group int) *Replica {
+	if r := v.report(member); r != nil && group < len(r.Replicas) && !r.Replicas[group].Failed {
+		return &r.Replicas[group]
+	}
+	return nil
+}
+
+// Leader returns the member that leads a group in the newest term, and its replica; nil if none does.
+func (v *View) Leader(group int) (member uint64, leader *Replica) {
+	for _, r := range v.Reports {
+		if own := v.replica(r.Member, group); own != nil && own.Leads && (leader == nil || own.Term > leader.Term) {
+			member, leader = r.Member, own
+		}
+	}
+	return member, leader
+}
+
+// caughtUp reports whether a member responds, and has the log of a group or nearly all of it.
+func (v *View) caughtUp(member uint64, group int) bool {
+	id, leader := v.Leader(group)
+	if leader == nil || v.replica(member, group) == nil {
+		return false
+	}
+	return member == id || slices.ContainsFunc(leader.Lags, func(l cluster.Lag) bool { return l.Member == member && l.Bytes <= MaxLag })
+}
+
+func majority(voters []uint64, counts func(member uint64) bool) bool {
+	n := 0
+	for _, m := range voters {
+		if counts(m) {
+			n++
+		}
+	}
+	return len(voters) == 0 || n > len(voters)/2
+}
+
+// QuorumWithout reports whether every group has a leader and a majority among the members that respond, not counting one of them.
+func (v *View) QuorumWithout(member uint64) bool {
+	for g := range v.Groups {
+		_, leader := v.Leader(g)
+		counts := func(m uint64) bool { return m != member && v.replica(m, g) != nil }
+		if leader == nil || !majority(leader.Members.Voters, counts) || !majority(leader.Members.Outgoing, counts) {
+			return false
+		}
+	}
+	return true
+}
+
+// Shortage reports whether full disks leave a group without a majority that has room.
+func (v *View) Shortage() bool {
+	if !slices.ContainsFunc(v.Reports, func(r *Report) bool { return r.Full }) {
+		return false
+	}
+	hasRoom := func(m uint64) bool { r := v.report(m); return r != nil && !r.Full }
+	for g := range v.Groups {
+		if _, l := v.Leader(g); l == nil || !majority(l.Members.Voters, hasRoom) || !majority(l.Members.Outgoing, hasRoom) {
+			return true
+		}
+	}
+	return false
+}
+
+// Settled reports whether the wanted members are the only ones, and the voters of every group.
+func (v *View) Settled() bool {
+	voters := v.Roster.Voters()
+	for g := range v.Groups {
+		if _, l := v.Leader(g); l == nil || !l.Stable || !l.Members.Equal(cluster.Members{Voters: voters}) {
+			return false
+		}
+	}
+	return len(voters) == len(v.Roster.Members)
+}

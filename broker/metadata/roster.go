@@ -1,0 +1,56 @@
+package metadata
+
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// Roster returns the members of the cluster; the zero Roster if the node never had peers. It takes no lock.
+func (s *Store) Roster() membership.Roster {
+	if r := s.roster.Load(); r != nil {
+		return *r
+	}
+	return membership.Roster{}
+}
+
+// ProposeRoster proposes a roster without waiting for it; Roster shows whether it has taken effect.
+func (s *Store) ProposeRoster(r membership.Roster) {
+	s.loop.Do(func(g *cluster.Group) {
+		g.Propose(cluster.Proposal{Data: rosterEntry(r), Essential: true, Tag: &proposal{done: make(chan error, 1)}}) //nolint:errcheck,gosec // it is planned again
+	})
+}
+
+// SetRoster stores a roster that was made from the present one. The feature level is feature.Replication at least.
+func (s *Store) SetRoster(r membership.Roster) error {
+	if _, err := s.propose(rosterEntry(r)); err != nil {
+		return err
+	}
+	if !slices.EqualFunc(s.Roster().Wanted, r.Wanted, func(a, b membership.Seat) bool { return a.Name == b.Name && a.Address == b.Address }) {
+		return status.Errorf(status.Unavailable, "the members have changed meanwhile: try again")
+	}
+	return nil
+}
+
+// Post has the goroutine that owns the group run a function, without waiting for it.
+func (s *Store) Post(fn func(*cluster.Group)) { s.loop.Post(fn) }
+
+func rosterEntry(r membership.Roster) []byte { return append([]byte{kindRoster}, r.Encode()...) }
+
+// applyRoster applies a roster if it follows the present one. That of a checkpoint replaces any.
+func (s *Store) applyRoster(data []byte, restores bool) error {
+	r, err := membership.Decode(data)
+	if err != nil || !restores && !r.Follows(s.Roster()) {
+		return err
+	}
+	level, err := feature.Parse(uint64(r.Level))
+	if err != nil {
+		return err
+	}
+	s.level.Store(uint32(max(level, s.FeatureLevel())))
+	s.roster.Store(&r)
+	return nil
+}

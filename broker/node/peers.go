@@ -1,0 +1,183 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// Peers make a node one of a cluster, or able to become one.
+type Peers struct {
+	Name, Address string
+	Transport     Transport
+	// Join means that the cluster exists: a node without data waits in Open until it is invited, or Cancel is closed.
+	// Otherwise it makes a cluster of its own.
+	Join bool
+	// Rejoin has the node wait although it has data, which it sets aside when it is invited.
+	Rejoin bool
+	Cancel <-chan struct{}
+	// OnExpelled is called when the node must be closed, and opened again with Rejoin. It must not block.
+	OnExpelled func(error)
+}
+
+// A Transport carries messages between nodes. It may lose, repeat and reorder them.
+type Transport interface {
+	// Listen passes messages to receive until stop has returned, and calls lost when it knows that the process at an address has ended.
+	Listen(receive func(replication.Message), lost func(address string)) (stop func())
+	// Send must neither block nor call the functions of Listen.
+	Send(address string, m replication.Message)
+}
+
+func (p *Peers) endpoint() replication.Endpoint {
+	return replication.Endpoint{Address: p.Address, Process: rand.Uint64(), Supports: feature.Supported, Send: p.Transport.Send}
+}
+
+// IsDamage reports whether a start has failed because the data directory lacks data that it once had.
+func IsDamage(err error) bool {
+	return errors.Is(err, cluster.ErrDamaged) || errors.As(err, new(*journal.DamageError))
+}
+
+// openJournal opens the journal and reads whose it is. A node that must join its cluster first waits for that.
+func openJournal(o journal.Options, incarnation string, p *Peers) (*journal.Journal, replication.Identity, error) {
+	first := replication.Identity{Cluster: incarnation, Member: membership.First}
+	if p != nil && p.Rejoin {
+		return join(o, p)
+	}
+	j, err := journal.Open(o)
+	if err != nil {
+		return nil, first, err
+	}
+	id, known, err := replication.ReadIdentity(j)
+	_, hasData := j.State(journal.Checkpoint, 0)
+	switch {
+	case err != nil:
+	case known:
+		return j, id, nil
+	case p == nil || !p.Join:
+		return j, first, nil
+	case hasData:
+		err = fmt.Errorf("%s has the data of a single node, which cannot join a cluster: move it away", o.Dir)
+	}
+	if err := errors.Join(err, j.Close()); err != nil {
+		return nil, first, err
+	}
+	return join(o, p)
+}
+
+// join waits for an invitation, and makes the journal of the new member.
+func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, error) {
+	o.Logger.Info("waiting until a cluster adds this node as a member", "name", p.Name, "address", p.Address)
+	applicant, invited := replication.Applicant{Endpoint: p.endpoint()}, make(chan replication.Identity, 1)
+	stop := p.Transport.Listen(func(m replication.Message) {
+		if id, ok := applicant.Receive(m); ok {
+			select {
+			case invited <- id:
+			default: // it was repeated
+			}
+		}
+	}, func(string) {})
+	defer stop()
+	select {
+	case id := <-invited:
+		j, err := replication.Join(o, id)
+		return j, id, err
+	case <-p.Cancel:
+		return nil, replication.Identity{}, status.ErrClosed
+	}
+}
+
+// GroupOptions returns the options of the group with a state machine.
+func (n *Node) GroupOptions(id uint32, m cluster.Machine) cluster.GroupOptions {
+	o := cluster.GroupOptions{ID: id, Machine: m, Replica: n.identity.Member}
+	if n.Founds() || n.replica == nil { // a group that a node without peers lacks is a new shard
+		o.Voters = []uint64{n.identity.Member}
+	}
+	if n.replica != nil {
+		o.Send = n.replica.Send
+	}
+	return o
+}
+
+// Founds reports whether the node has never been one of several members: its groups begin with it.
+func (n *Node) Founds() bool { return n.identity.Groups == 0 }
+
+// Replication returns the node's connection to its peers; nil without Options.Peers.
+func (n *Node) Replication() *replication.Node { return n.replica }
+
+// Roster returns the roster on which a change of the members builds: the stored one, or the first.
+func (n *Node) Roster(stored membership.Roster) (membership.Roster, error) {
+	switch {
+	case n.peers == nil:
+		return stored, status.Errorf(status.Precondition, "the node has no address for peers")
+	case stored.Revision == 0 && n.Founds():
+		return membership.Found(n.peers.Name, n.peers.Address), nil
+	}
+	return stored, nil
+}
+
+// Connect begins to exchange messages with peers, when all groups have started. Owners are those of the groups by their ids.
+func (n *Node) Connect(c replication.Catalogue, owners []replication.Owner) error {
+	n.owners = owners
+	if n.replica == nil {
+		if r := c.Roster(); len(r.Members) > 1 || !n.Founds() && r.Revision == 0 {
+			return fmt.Errorf("the data directory is member %d of a cluster, and the node is configured without peers", n.identity.Member)
+		}
+		return nil
+	}
+	n.replica.Attach(c, owners)
+	stopListening, stop := n.peers.Transport.Listen(n.replica.Receive, n.replica.Lost), make(chan struct{})
+	var ticking crash.Group
+	ticking.Go(func() { n.tick(stop) }) // ends with disconnect
+	n.disconnect = func() {
+		close(stop)
+		ticking.Wait()
+		stopListening()
+	}
+	return nil
+}
+
+func (n *Node) tick(stop <-chan struct{}) {
+	ticker := time.NewTicker(cluster.TickInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			n.replica.Tick()
+		case <-stop:
+			return
+		}
+	}
+}
+
+// stopTimeout is how long a stop waits for peers to commit the node's last entries.
+const stopTimeout = 3 * time.Second
+
+// awaitGroups waits for the goroutines of Running. Groups that have no quorum in time abandon their uncommitted entries.
+func (n *Node) awaitGroups() {
+	late := crash.AfterFunc(stopTimeout, func() {
+		for _, do := range n.owners {
+			do(func(g *cluster.Group) {
+				if g.HasPeers() {
+					g.Stop()
+				}
+			})
+		}
+	})
+	n.running.Wait()
+	late.Stop()
+	if n.disconnect != nil {
+		n.disconnect()
+	}
+}
+
+// MayCompact reports whether the node may write checkpoints and release segments; see replication.Node.Verified.
+func (n *Node) MayCompact() bool { return n.replica == nil || n.replica.Verified() }

@@ -1,0 +1,137 @@
+package replication
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/membership"
+)
+
+// Identity says whose journal this is. It is the journal's Node record, which a node that never had peers lacks: it is the first
+// member of a cluster of its own. The record has, in unsigned LEB128:
+//
+//	member | start | groups | length of the cluster id | cluster id | for each peer: member, process, segment, offset
+type Identity struct {
+	Cluster string
+	Member  uint64
+	Start   uint64 // counts the starts in which the node has written
+	Groups  int
+
+	marks []mark
+}
+
+// A mark is the position up to which the journal of a peer is known to have been durable, and the process that said so.
+type mark struct {
+	member, process uint64
+	end             journal.Position
+}
+
+func (id *Identity) mark(member uint64) mark {
+	for _, m := range id.marks {
+		if m.member == member {
+			return m
+		}
+	}
+	return mark{}
+}
+
+// Remembers returns up to which position the journal of a member is known to have been durable.
+func (id *Identity) Remembers(member uint64) journal.Position { return id.mark(member).end }
+
+func (id *Identity) record() journal.Record {
+	var data []byte
+	for _, n := range [...]uint64{id.Member, id.Start, uint64(id.Groups), uint64(len(id.Cluster))} {
+		data = binary.AppendUvarint(data, n)
+	}
+	data = append(data, id.Cluster...)
+	for _, m := range id.marks {
+		for _, n := range [...]uint64{m.member, m.process, m.end.Segment, uint64(m.end.Offset)} {
+			data = binary.AppendUvarint(data, n)
+		}
+	}
+	return journal.Record{Type: journal.Node, Data: data}
+}
+
+// ReadIdentity returns the identity in a journal that was just opened, if it has one.
+func ReadIdentity(j *journal.Journal) (id Identity, ok bool, err error) {
+	r, ok := j.State(journal.Node, 0)
+	if !ok {
+		return id, false, nil
+	}
+	id, err = decodeIdentity(r.Data)
+	return id, err == nil, err
+}
+
+var errIdentity = fmt.Errorf("the identity of the node cannot be read: %w", cluster.ErrDamaged)
+
+func decodeIdentity(data []byte) (id Identity, err error) {
+	number := func(limit uint64) uint64 {
+		v, n := binary.Uvarint(data)
+		if n <= 0 || v > limit {
+			data, err = nil, errIdentity
+			return 0
+		}
+		data = data[n:]
+		return v
+	}
+	const any64, any32 = 1<<64 - 1, 1<<32 - 1
+	id.Member, id.Start, id.Groups = number(any64), number(any64), int(number(maxGroups))
+	n := number(any32)
+	if n > uint64(len(data)) {
+		return id, errIdentity
+	}
+	id.Cluster, data = string(data[:n]), data[n:]
+	for len(data) > 0 {
+		id.marks = append(id.marks, mark{number(any64), number(any64), journal.Position{Segment: number(any64), Offset: uint32(number(any32))}})
+	}
+	return id, err
+}
+
+// maxGroups bounds the groups that an identity or an invitation may name.
+const maxGroups = 1 << 12
+
+// A change is how much the identity in memory differs from the one in the journal.
+type change uint8
+
+const (
+	unchanged      change = iota
+	changedEnd            // a peer's journal has grown
+	changedProcess        // a process has started
+)
+
+func (n *Node) remember(m mark) {
+	marks := &n.identity.marks
+	i := slices.IndexFunc(*marks, func(o mark) bool { return o.member == m.member })
+	if i < 0 {
+		i, *marks = len(*marks), append(*marks, mark{})
+	}
+	switch old := (*marks)[i]; {
+	case old.process != m.process:
+		n.unsaved = changedProcess
+	case old != m:
+		n.unsaved = max(n.unsaved, changedEnd)
+	}
+	(*marks)[i] = m
+}
+
+// saveIdentity writes the identity when a process has started. Ends of peers alone are written only if the journal has got other
+// records since the last time: otherwise two idle nodes would each record the other's record for ever.
+func (n *Node) saveIdentity(roster membership.Roster) {
+	j := n.o.Journal
+	if n.unsaved == unchanged || n.saving.Load() || !n.Verified() || roster.Revision == 0 && len(n.peers) == 0 {
+		return
+	}
+	if saved := n.savedEnd.Load(); n.unsaved == changedEnd && saved != nil && *saved == j.End() || j.CheckSpace() != nil {
+		return
+	}
+	n.identity.marks = slices.DeleteFunc(n.identity.marks, func(m mark) bool { return roster.Removed(m.member) })
+	n.unsaved = unchanged
+	n.saving.Store(true)
+	j.Append([]journal.Record{n.identity.record()}, func([]journal.Position, error) { // an error ends the process
+		n.savedEnd.Store(new(j.End()))
+		n.saving.Store(false)
+	})
+}

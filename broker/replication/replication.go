@@ -1,0 +1,201 @@
+// Package replication connects the raft groups of one node with those of its peers. It decides whose messages the groups may get,
+// gives them their ticks, and takes the steps that package membership plans. It knows no entry's meaning, and has no
+// goroutine, socket or timer: its caller passes in ticks and messages, so the simulator runs the same code. The package is internal to the broker.
+//
+// Every tick, a node sends a Heartbeat to each peer. The first one of a process is its handshake: a node takes no other message from a
+// process before it has accepted a heartbeat of it. See check for the reasons to refuse one.
+package replication
+
+import (
+	"cmp"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/membership"
+)
+
+// Endpoint is one process as its peers see it.
+type Endpoint struct {
+	Address  string
+	Process  uint64        // random; another one for each start, and for each Applicant
+	Supports feature.Level // the highest that the program reads
+	// Send passes a message to the node at an address. It must not block or call the sender, and may lose the message.
+	Send func(address string, m Message)
+}
+
+// Options of New.
+type Options struct {
+	Endpoint
+	Identity Identity
+	Journal  *journal.Journal
+	Store    *cluster.Store
+	Now      func() int64 // milliseconds since 1970
+	Logger   *slog.Logger
+	// OnExpelled is called once when the node must stop, and can return only as a new member: with a *Refusal, or with an
+	// error that is cluster.ErrDamaged. It must not block or call the node.
+	OnExpelled func(error)
+	// SteadyTicks is for how long a learner must keep up before it becomes a voter; two seconds.
+	SteadyTicks int
+}
+
+const defaultSteadyTicks = 20
+
+// An Owner runs a function on the goroutine that owns a group, without waiting for it, and calls Advance afterwards.
+type Owner func(func(*cluster.Group))
+
+// Catalogue is the state of group 0 as far as it concerns the members.
+type Catalogue interface {
+	// Roster returns the roster as of the applied entries. Any goroutine may call it.
+	Roster() membership.Roster
+	// ProposeRoster proposes one without waiting. It takes effect if it Follows the roster at that point of the log.
+	ProposeRoster(membership.Roster)
+}
+
+// A Node is one member of a cluster. Its methods are safe for concurrent use.
+type Node struct {
+	o        Options
+	startEnd journal.Position // of the journal, as this process found it
+
+	groups   atomic.Pointer[[]*group] // nil before Attach
+	routes   atomic.Pointer[map[uint64]route]
+	verified atomic.Bool
+	draining atomic.Bool
+	saving   atomic.Bool                      // the identity is on its way to the journal
+	savedEnd atomic.Pointer[journal.Position] // of the journal after that
+
+	mu         sync.Mutex
+	catalogue  Catalogue
+	identity   Identity
+	unsaved    change
+	peers      []*peer // by member number
+	applicants []applicant
+	ticks      uint64
+	proposed   uint64 // the tick of the last ProposeRoster
+	balanced   uint64 // the tick of the last transfer for balance
+	view       membership.View
+	warned     Reason
+	expelled   bool
+}
+
+// route is the address and the accepted process of a member.
+type route struct {
+	address string
+	process uint64
+}
+
+// New returns a node. Nothing may have been appended to its journal yet.
+func New(o Options) *Node {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	o.SteadyTicks = cmp.Or(o.SteadyTicks, defaultSteadyTicks)
+	n := &Node{o: o, startEnd: o.Journal.End(), identity: o.Identity, unsaved: changedProcess}
+	n.identity.Start++
+	n.routes.Store(new(map[uint64]route))
+	return n
+}
+
+// Attach gives the node its groups by their ids, after they have started. Until then it ignores ticks and messages.
+func (n *Node) Attach(c Catalogue, owners []Owner) {
+	groups := make([]*group, len(owners))
+	for i, do := range owners {
+		groups[i] = &group{do: do}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.catalogue, n.identity.Groups = c, len(groups)
+	n.groups.Store(&groups)
+}
+
+// Member returns the node's number.
+func (n *Node) Member() uint64 { return n.o.Identity.Member }
+
+// Verified reports whether a peer has accepted this process, or it has led a group. Until then nothing should be appended
+// to the journal: it could hide from the next start's peers that the journal has lost its end.
+func (n *Node) Verified() bool { return n.verified.Load() }
+
+// Drain sets whether the node hands over its leaderships, and takes none for balance.
+func (n *Node) Drain(on bool) { n.draining.Store(on) }
+
+// View returns the cluster as of the last tick.
+func (n *Node) View() membership.View {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.view
+}
+
+// Send is cluster.GroupOptions.Send.
+func (n *Node) Send(m cluster.Message) {
+	if r, ok := (*n.routes.Load())[m.To]; ok {
+		n.o.Send(r.address, Message{Process: n.o.Process, Group: m})
+	}
+}
+
+// Receive handles a message of another node. It does not block.
+func (n *Node) Receive(m Message) {
+	groups := n.groups.Load()
+	switch {
+	case groups == nil:
+	case m.Heartbeat != nil:
+		n.handleHeartbeat(m.Process, m.Heartbeat)
+	case m.Refusal != nil:
+		n.handleRefusal(m.Refusal)
+	default:
+		if r, ok := (*n.routes.Load())[m.Group.From]; ok && r.process == m.Process && int(m.Group.Group) < len(*groups) {
+			step := m.Group
+			(*groups)[step.Group].do(func(g *cluster.Group) { g.Step(step) })
+		}
+	}
+}
+
+// Lost tells the node that the process at an address has ended: its connection was closed, and a new one was refused. The groups
+// that it led then elect a leader at once.
+func (n *Node) Lost(address string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.peers {
+		if p.address == address {
+			p.silent = silentTicks
+			n.forgetLeader(p.member)
+		}
+	}
+}
+
+func (n *Node) forgetLeader(member uint64) {
+	for _, g := range *n.groups.Load() {
+		g.do(func(g *cluster.Group) { g.ForgetLeader(member) })
+	}
+}
+
+// Tick must be called every cluster.TickInterval.
+func (n *Node) Tick() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.catalogue == nil || n.expelled {
+		return
+	}
+	n.ticks++
+	roster := n.catalogue.Roster()
+	n.agePeers(roster)
+	own := n.report(roster)
+	n.view = n.viewWith(roster, own)
+	n.o.Store.SetShortage(n.view.Shortage())
+	n.sendHeartbeats(roster, own)
+	n.saveIdentity(roster)
+	n.act(own)
+	for _, g := range *n.groups.Load() {
+		g.tick()
+	}
+}
+
+func (n *Node) expel(why error) {
+	if !n.expelled {
+		n.expelled = true
+		n.routes.Store(new(map[uint64]route))
+		n.o.OnExpelled(why)
+	}
+}
