@@ -20,26 +20,26 @@ type Identity struct {
 	Start   uint64 // counts the starts in which the node has written
 	Groups  int
 
-	marks []mark
+	marks []Mark
 }
 
-// A mark is the position up to which the journal of a peer is known to have been durable, and the process that said so.
-type mark struct {
-	member, process uint64
-	end             journal.Position
+// A Mark is the position up to which the journal of a peer is known to have been durable, and the process that said so.
+type Mark struct {
+	Member, Process uint64
+	End             journal.Position
 }
 
-func (id *Identity) mark(member uint64) mark {
+func (id *Identity) mark(member uint64) Mark {
 	for _, m := range id.marks {
-		if m.member == member {
+		if m.Member == member {
 			return m
 		}
 	}
-	return mark{}
+	return Mark{}
 }
 
 // Remembers returns up to which position the journal of a member is known to have been durable.
-func (id *Identity) Remembers(member uint64) journal.Position { return id.mark(member).end }
+func (id *Identity) Remembers(member uint64) journal.Position { return id.mark(member).End }
 
 func (id *Identity) record() journal.Record {
 	var data []byte
@@ -48,7 +48,7 @@ func (id *Identity) record() journal.Record {
 	}
 	data = append(data, id.Cluster...)
 	for _, m := range id.marks {
-		for _, n := range [...]uint64{m.member, m.process, m.end.Segment, uint64(m.end.Offset)} {
+		for _, n := range [...]uint64{m.Member, m.Process, m.End.Segment, uint64(m.End.Offset)} {
 			data = binary.AppendUvarint(data, n)
 		}
 	}
@@ -85,7 +85,7 @@ func decodeIdentity(data []byte) (id Identity, err error) {
 	}
 	id.Cluster, data = string(data[:n]), data[n:]
 	for len(data) > 0 {
-		id.marks = append(id.marks, mark{number(any64), number(any64), journal.Position{Segment: number(any64), Offset: uint32(number(any32))}})
+		id.marks = append(id.marks, Mark{number(any64), number(any64), journal.Position{Segment: number(any64), Offset: uint32(number(any32))}})
 	}
 	return id, err
 }
@@ -102,19 +102,20 @@ const (
 	changedProcess        // a process has started
 )
 
-func (n *Node) remember(m mark) {
+// remember keeps the highest mark of each other member.
+func (n *Node) remember(m Mark) {
 	marks := &n.identity.marks
-	i := slices.IndexFunc(*marks, func(o mark) bool { return o.member == m.member })
-	if i < 0 {
-		i, *marks = len(*marks), append(*marks, mark{})
+	i := slices.IndexFunc(*marks, func(o Mark) bool { return o.Member == m.Member })
+	switch {
+	case i < 0 && (m.Member == n.identity.Member || n.catalogue.Roster().Removed(m.Member)):
+	case i < 0:
+		*marks, n.unsaved = append(*marks, m), changedProcess
+	case (*marks)[i].End.Compare(m.End) >= 0:
+	case (*marks)[i].Process != m.Process:
+		(*marks)[i], n.unsaved = m, changedProcess
+	default:
+		(*marks)[i], n.unsaved = m, max(n.unsaved, changedEnd)
 	}
-	switch old := (*marks)[i]; {
-	case old.process != m.process:
-		n.unsaved = changedProcess
-	case old != m:
-		n.unsaved = max(n.unsaved, changedEnd)
-	}
-	(*marks)[i] = m
 }
 
 // saveIdentity writes the identity when a process has started. Ends of peers alone are written only if the journal has got other
@@ -127,7 +128,7 @@ func (n *Node) saveIdentity(roster membership.Roster) {
 	if saved := n.savedEnd.Load(); n.unsaved == changedEnd && saved != nil && *saved == j.End() || j.CheckSpace() != nil {
 		return
 	}
-	n.identity.marks = slices.DeleteFunc(n.identity.marks, func(m mark) bool { return roster.Removed(m.member) })
+	n.identity.marks = slices.DeleteFunc(n.identity.marks, func(m Mark) bool { return roster.Removed(m.Member) })
 	n.unsaved = unchanged
 	n.saving.Store(true)
 	j.Append([]journal.Record{n.identity.record()}, func([]journal.Position, error) { // an error ends the process

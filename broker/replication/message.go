@@ -28,6 +28,7 @@ type Heartbeat struct {
 	StartEnd, End journal.Position // up to which the journal was durable at the start, and is now
 	Clock         int64            // milliseconds since 1970
 	Report        *membership.Report
+	Marks         []Mark // that the sender remembers
 
 	Accepted   uint64      // the process of the receiver that the sender has accepted; zero for none
 	Invitation *Invitation // for an applicant

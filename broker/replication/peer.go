@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -44,6 +45,7 @@ func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 		return
 	}
 	if reason := n.check(process, h); reason != 0 {
+		n.dropPeers(func(p *peer) bool { return p.process == process })
 		n.o.Send(h.Address, Message{Process: n.o.Process, Refusal: &Refusal{Process: process, By: n.o.Address, Reason: reason}})
 		return
 	}
@@ -54,7 +56,10 @@ func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 	p.sequence, p.report, p.silent = h.Sequence, h.Report, 0
 	copy(p.ahead[1:], p.ahead[:])
 	p.ahead[0] = h.Clock - n.o.Now()
-	n.remember(mark{member: p.member, process: process, end: h.End})
+	n.remember(Mark{Member: p.member, Process: process, End: h.End})
+	for _, m := range h.Marks {
+		n.remember(m)
+	}
 	if h.Accepted == n.o.Process {
 		n.verified.Store(true)
 	}
@@ -64,7 +69,8 @@ func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 //
 // A member whose journal has lost its end has forgotten votes and entries that it acknowledged, and raft is not safe with it. That happens
 // when a disk is restored from a copy or cloned, and when damage to the last commit looks like a torn write. So each node remembers how
-// far the journals of its peers were durable, and a new process must have found at least that much.
+// far the journals of its peers were durable, and a new process must have found at least that much. Nodes tell each other what they
+// remember, for new members and across broken links.
 func (n *Node) check(process uint64, h *Heartbeat) Reason {
 	roster, member := n.catalogue.Roster(), h.Report.Member
 	known := n.identity.mark(member)
@@ -75,7 +81,7 @@ func (n *Node) check(process uint64, h *Heartbeat) Reason {
 		return Removed
 	case h.Supports < roster.Level:
 		return OldVersion
-	case process != known.process && h.StartEnd.Compare(known.end) < 0:
+	case process != known.Process && h.StartEnd.Compare(known.End) < 0 && !control.Broken.AcceptOldDisks:
 		return OldDisk
 	}
 	return 0
@@ -101,6 +107,13 @@ func (n *Node) accept(process uint64, h *Heartbeat) *peer {
 		n.forgetLeader(member)
 	}
 	return p
+}
+
+func (n *Node) dropPeers(drops func(*peer) bool) {
+	before := len(n.peers)
+	if n.peers = slices.DeleteFunc(n.peers, drops); len(n.peers) < before {
+		n.updateRoutes()
+	}
 }
 
 func (n *Node) updateRoutes() {
@@ -133,14 +146,10 @@ func (n *Node) addApplicant(a membership.Applicant) {
 
 // agePeers counts a tick of silence, and forgets removed members and silent applicants.
 func (n *Node) agePeers(roster membership.Roster) {
-	before := len(n.peers)
-	n.peers = slices.DeleteFunc(n.peers, func(p *peer) bool {
+	n.dropPeers(func(p *peer) bool {
 		p.silent++
 		return roster.Removed(p.member)
 	})
-	if len(n.peers) < before {
-		n.updateRoutes()
-	}
 	for i := range n.applicants {
 		n.applicants[i].silent++
 	}
@@ -149,7 +158,7 @@ func (n *Node) agePeers(roster membership.Roster) {
 
 // sendHeartbeats sends one to each address that the node knows: a roster may lack newer members, and a new member has none.
 func (n *Node) sendHeartbeats(roster membership.Roster, own *membership.Report) {
-	sent := append(make([]string, 0, 8), n.o.Address)
+	sent, marks := append(make([]string, 0, 8), n.o.Address), slices.Clone(n.identity.marks)
 	send := func(address string) {
 		if slices.Contains(sent, address) {
 			return
@@ -157,7 +166,8 @@ func (n *Node) sendHeartbeats(roster membership.Roster, own *membership.Report) 
 		sent = append(sent, address)
 		h := &Heartbeat{
 			Address: n.o.Address, Supports: n.o.Supports, Cluster: n.identity.Cluster, Sequence: n.ticks,
-			StartEnd: n.startEnd, End: n.o.Journal.End(), Clock: n.o.Now(), Report: own, Invitation: n.invitation(roster, address),
+			StartEnd: n.startEnd, End: n.o.Journal.End(), Clock: n.o.Now(), Report: own, Marks: marks,
+			Invitation: n.invitation(roster, address),
 		}
 		for _, p := range n.peers {
 			if p.address == address && (h.Accepted == 0 || p.silent < silentTicks) {

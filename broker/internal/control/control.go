@@ -1,4 +1,4 @@
-// Package control breaks the promises of package cluster on purpose, to show that the simulator notices. Only
+// Package control breaks the promises of the replication core on purpose, to show that the simulator notices. Only
 // package sim sets the variable.
 package control
 
@@ -16,5 +16,6 @@ type Faults struct {
 	CommitAhead      bool // a commit index is written before the entries that it covers
 	CountPiecesEarly bool // received pieces count before their snapshot is installed
 	NoCompaction     bool // a group with peers keeps its whole log
+	AcceptOldDisks   bool // a process whose journal has lost its end is not refused
 	NoRepair         bool // a body that cannot be read is not fetched from a peer
 }

@@ -77,6 +77,34 @@ func (c *Crash) PowerLoss(seed uint64) *Crash {
 	return left
 }
 
+// Durable returns the state of the disk that every power loss leaves at least.
+func (c *Crash) Durable() *Crash {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	left := NewCrash()
+	for name, from := range c.stable {
+		f := &crashFile{fs: left, name: name, now: from.stable.clone(), stable: from.stable.clone()}
+		left.names[name], left.stable[name] = f, f
+	}
+	return left
+}
+
+// Flip inverts bits of one byte of a file, as a bad disk would. It does nothing beyond the file's durable end.
+func (c *Crash) Flip(name string, at int64, bits byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f := c.names[name]
+	if f == nil || at >= f.stable.size {
+		return
+	}
+	for _, data := range [...]*content{&f.now, &f.stable} {
+		var b [1]byte
+		data.readAt(b[:], at) //nolint:errcheck,gosec // it is within the file
+		b[0] ^= bits
+		data.writeAt(b[:], at)
+	}
+}
+
 func (n *nameChange) apply(names map[string]*crashFile) {
 	f := n.file
 	if f == nil {
