@@ -1,45 +1,44 @@
 package slot
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 )
 
-// An encoded layout is
+// The tables follow from their numbers of shards, so Initial and Grow are part of the format. An encoded layout is
 //
-//	number of slots uvarint | table…
-//	table: revision uvarint | for each slot, its shard u8
+//	shards uvarint | for each later table: shards uvarint, revision uvarint
 
 // Append appends the encoded layout.
 func (l *Layout) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(l.current().shards)))
-	for _, t := range l.tables {
-		dst = append(binary.AppendUvarint(dst, t.after), t.shards...)
+	dst = binary.AppendUvarint(dst, uint64(l.tables[0].count()))
+	for _, t := range l.tables[1:] {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(t.count())), t.after)
 	}
 	return dst
 }
 
-var errInvalid = errors.New("slot table is invalid")
+var errInvalid = errors.New("slot tables are invalid")
 
-// Decode is the reverse of Append. The layout does not alias src.
-func Decode(src []byte) (*Layout, error) {
-	slots, n := binary.Uvarint(src)
-	if n <= 0 || slots < minSlots || n == len(src) {
+// Decode is the reverse of Append.
+func Decode(src []byte) (l *Layout, err error) {
+	var numbers []uint64
+	for len(src) > 0 {
+		number, n := binary.Uvarint(src)
+		if n <= 0 {
+			return nil, errInvalid
+		}
+		numbers, src = append(numbers, number), src[n:]
+	}
+	if len(numbers)%2 == 0 || numbers[0] < 1 || numbers[0] > MaxShards {
 		return nil, errInvalid
 	}
-	l := new(Layout)
-	for src = src[n:]; len(src) > 0; src = src[slots:] {
-		after, n := binary.Uvarint(src)
-		if n <= 0 || uint64(len(src)-n) < slots {
-			return nil, errInvalid
+	l = Initial(int(numbers[0]))
+	for rest := numbers[1:]; len(rest) > 0; rest = rest[2:] {
+		if l, err = l.Grow(int(min(rest[0], MaxShards+1)), rest[1]); err != nil {
+			return nil, fmt.Errorf("%w: %w", errInvalid, err)
 		}
-		src = src[n:]
-		t := table{after: after, shards: bytes.Clone(src[:slots])}
-		if len(l.tables) > 0 && (t.count() <= l.Shards() || after < l.current().after) {
-			return nil, errInvalid
-		}
-		l.tables = append(l.tables, t)
 	}
 	return l, nil
 }

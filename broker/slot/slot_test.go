@@ -1,6 +1,7 @@
 package slot
 
 import (
+	"hash/crc32"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -45,6 +46,21 @@ func TestGrowMovesFewSlotsEvenly(t *testing.T) {
 				t.Errorf("%v: %d shards with the shares %v", counts, l.Shards(), shares)
 			}
 		}
+	}
+}
+
+// TestTablesAreFixed pins the result of Grow: data directories store only its arguments.
+func TestTablesAreFixed(t *testing.T) {
+	sum := crc32.NewIEEE()
+	for first := 1; first <= 32; first++ {
+		l := Initial(first)
+		for _, shards := range []int{first + 1, 2*first + 3, 100, MaxShards} {
+			l = grow(t, l, shards, 0)
+			sum.Write(l.current().shards)
+		}
+	}
+	if got, want := sum.Sum32(), uint32(0x4078adc1); got != want {
+		t.Errorf("the tables have the checksum %#x, want %#x", got, want)
 	}
 }
 
