@@ -20,6 +20,9 @@ func AddShards(ctx context.Context, o Options, shards int) (before int, err erro
 	if err := h.recoverMetadata(); err != nil {
 		return 0, err
 	}
+	if h.store.HasPeers(h.metadata.Roster()) || h.metadata.Group().HasPeers() {
+		return 0, errors.New("it is a member of a cluster, and only a single node can add shards")
+	}
 	if h.metadata.Revision() == 0 {
 		return 0, errors.New("no broker has started in it yet: set storage.shards instead")
 	}

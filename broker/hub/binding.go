@@ -2,6 +2,7 @@ package hub
 
 import (
 	"context"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -111,30 +112,46 @@ func (v *VirtualHost) BindingsTo(exchange string) (all []Binding) {
 	return all
 }
 
-// unbound handles the end of bindings: durable exchanges that were deleted with their last one are deleted from the catalogue, too.
+// unbound handles the end of bindings: durable exchanges that have lost their last one are deleted from the catalogue. Only the
+// leader of the metadata does so.
 func (v *VirtualHost) unbound() {
-	if !v.router.HasAutoDeleted() || v.hub.stopping() {
+	if !v.hub.metadata.IsLeader() || !v.router.HasAutoDeleted() && len(v.router.Abandoned()) == 0 || v.hub.stopping() {
 		return
 	}
-	v.hub.running.Go(func() { // ends when the catalogue has the change; its own changes lead here, so it cannot be waited for
-		v.hub.metadata.Exclusively(func() { v.deleteUnbound() }) //nolint:errcheck // it has logged its error, and the next change tries again
-	})
+	v.hub.running.Go(v.awaitUnbound) // ends when the catalogue has the change; its own changes lead here, so it cannot be waited for
+}
+
+// awaitUnbound is unbound for a caller that waits.
+func (v *VirtualHost) awaitUnbound() {
+	v.hub.metadata.Exclusively(func() { v.deleteUnbound() }) //nolint:errcheck // it has logged its error, and the next change tries again
 }
 
 // deleteUnbound is unbound for a function of metadata.Store.Exclusively. Every change of the metadata begins and
 // ends with it, so that a declaration never finds a deleted exchange in the catalogue.
 func (v *VirtualHost) deleteUnbound() error {
-	names := v.router.TakeAutoDeleted()
-	if len(names) == 0 {
-		return nil
+	if names := v.router.TakeAutoDeleted(); len(names) > 0 {
+		if err := v.undeclareExchanges(names); err != nil {
+			v.router.ReturnAutoDeleted(names)
+			return err
+		}
 	}
+	var tried []string
+	for names := v.router.Abandoned(); len(names) > 0 && !slices.Equal(names, tried); names = v.router.Abandoned() {
+		if err := v.undeclareExchanges(names); err != nil { // which may abandon their sources
+			return err
+		}
+		tried = names
+	}
+	return nil
+}
+
+func (v *VirtualHost) undeclareExchanges(names []string) error {
 	changes := make([]object.Change, len(names))
 	for i, x := range names {
 		changes[i] = deletion(object.KindExchange, v.Name(), x, object.DeleteAlways)
 	}
 	err := v.hub.metadata.ApplyHeld(clientOwner, changes)
 	if err != nil {
-		v.router.ReturnAutoDeleted(names)
 		v.hub.logger.Warn("cannot delete auto-delete exchanges without bindings", "vhost", v.Name(), "exchanges", names, "error", err)
 	}
 	return err

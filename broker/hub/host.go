@@ -60,6 +60,9 @@ func (h *Hub) newHost(name string) *VirtualHost {
 		queues:   make(map[string]*shard.Queue),
 		watchers: make(map[*shard.Queue]map[*watcher]struct{}),
 	}
+	if h.withPeers {
+		v.router.KeepAbandoned()
+	}
 	v.state.Hooks = v
 	v.publishers = &publisher.Host{
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
@@ -107,6 +110,9 @@ func (v *VirtualHost) DeclareExchange(ctx context.Context, access *auth.Access, 
 	}
 	if err := access.Configure(d.Name); err != nil {
 		return err
+	}
+	if slices.Contains(v.router.Abandoned(), d.Name) {
+		v.awaitUnbound() // otherwise its deletion would follow this declaration
 	}
 	if spec, ok := v.router.Exchange(d.Name); ok {
 		return v.equivalentExchange(d, spec)

@@ -93,6 +93,7 @@ type Hub struct {
 	logger         *slog.Logger
 	now            func() int64 // milliseconds since 1970
 	incarnation    string
+	withPeers      bool // the node may be one of several
 	jsonProperties []byte
 	unknown        unknownArguments
 	deadLetter     func(*message.Message, Death) Dead
@@ -151,6 +152,7 @@ func open(o Options) (*Hub, error) {
 	if err := h.start(); err != nil {
 		return nil, errors.Join(err, h.Close(context.Background()))
 	}
+	h.running.Go(h.metadata.Follow)   // ends when Close stops the metadata
 	h.running.Go(h.followPermissions) // ends when the store stops
 	if err := h.ensureDefaults(); err != nil {
 		return nil, errors.Join(err, h.Close(context.Background()))
@@ -170,6 +172,7 @@ func newHub(o Options) (*Hub, error) {
 		logger:         o.Logger,
 		now:            o.Now,
 		incarnation:    o.Incarnation,
+		withPeers:      o.Peers != nil,
 		jsonProperties: o.JSONProperties,
 		deadLetter:     o.DeadLetter,
 		attributes:     o.Attributes,

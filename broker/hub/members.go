@@ -35,7 +35,7 @@ func (h *Hub) WantMembers(ctx context.Context, seats []membership.Seat) error {
 	if err := h.metadata.RaiseFeatureLevel(ctx, feature.Replication); err != nil {
 		return err
 	}
-	return h.metadata.SetRoster(roster)
+	return h.metadata.SetRoster(ctx, roster)
 }
 
 // Members returns the cluster as this node sees it; the zero View without Options.Peers.

@@ -19,8 +19,12 @@ type ApplyOptions struct {
 }
 
 // Apply brings objects to their wanted state as one change of the metadata, and returns the result of each, in the
-// order of changes. When it returns, the change is durable and in force. The error concerns all of them.
+// order of changes. When it returns, the change is durable and in force. The error concerns all of them; on a node
+// that does not lead it has status.Unavailable.
 func (s *Store) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
+	if !s.IsLeader() && !s.stopped() {
+		return nil, errNotLeading
+	}
 	a := &applyRequest{ctx: ctx, owner: owner, changes: changes, dryRun: o.DryRun, wanted: o.Wanted, passwords: s.preparePasswords(ctx, changes)}
 	s.waiting.add(a)
 	s.change.Lock()
@@ -88,10 +92,12 @@ func (q *applyQueue) take() []*applyRequest {
 
 // applyTogether makes one entry of the log for applications, brings it into force, and ends them.
 func (s *Store) applyTogether(all []*applyRequest) {
-	if s.stopped.Load() {
-		for _, a := range all {
-			a.end(nil, status.ErrClosed)
-		}
+	if s.stopped() {
+		fail(all, status.ErrClosed)
+		return
+	}
+	if err := s.beginChange(all[0].ctx); err != nil {
+		fail(all, err)
 		return
 	}
 	if w := all[0].wanted; w != nil && !w() {
@@ -100,16 +106,14 @@ func (s *Store) applyTogether(all []*applyRequest) {
 	}
 	hosts := hostsOf(all)
 	if err := s.runtime.DeleteUnbound(hosts); err != nil {
-		for _, a := range all {
-			a.end(nil, err)
-		}
+		fail(all, err)
 		return
 	}
 	locks := s.runtime.Lock(all[0].changes, all[0].dryRun) // only the first may delete
 	results, command, err := s.planTogether(all, locks.Kept())
 	var applied []catalog.Change
 	if err == nil && command != nil && !all[0].dryRun {
-		applied, err = s.commit(all[0].ctx, command)
+		applied, err = s.commit(all[0].ctx, commandEntry(command))
 	}
 	s.runtime.EndReservations()
 	locks.Unlock(applied)
@@ -123,6 +127,12 @@ func (s *Store) applyTogether(all []*applyRequest) {
 		default:
 			a.end(results[i], nil)
 		}
+	}
+}
+
+func fail(all []*applyRequest, err error) {
+	for _, a := range all {
+		a.end(nil, err)
 	}
 }
 
@@ -143,7 +153,7 @@ func (s *Store) ApplyHeld(owner string, changes []object.Change) error {
 	a := &applyRequest{owner: owner, changes: changes}
 	_, command, err := s.planTogether([]*applyRequest{a}, changes)
 	if err == nil && command != nil {
-		_, err = s.commit(context.Background(), command)
+		_, err = s.commit(context.Background(), commandEntry(command))
 	}
 	return err
 }

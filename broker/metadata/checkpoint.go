@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 )
@@ -39,9 +40,10 @@ func (m machine) Capture() func(*cluster.CheckpointWriter) error {
 	}
 }
 
-// Restore reads the state that Capture wrote. The catalogue is decoded last: the feature level says whether it is readable.
+// Restore replaces the state by one that Capture wrote: at a start, or when a follower gets a snapshot. The catalogue is decoded
+// last: the feature level says whether it is readable.
 func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
-	objects := r.Block()
+	level, objects := m.FeatureLevel(), r.Block()
 	for r.Err() == nil && r.More() {
 		if err := m.restoreSection(r.Block()); err != nil {
 			return err
@@ -50,7 +52,19 @@ func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
 	if err := r.Err(); err != nil {
 		return err
 	}
-	return m.state.Restore(objects)
+	restored := catalog.New()
+	if err := restored.Restore(objects); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	before := m.state
+	m.state = restored
+	m.mu.Unlock()
+	if m.recovered {
+		m.updates.add(update{changes: before.ChangesTo(restored), raisesLevel: m.FeatureLevel() > level, snapshot: restored.Revision()})
+		m.wakeFollow()
+	}
+	return nil
 }
 
 func (m machine) restoreSection(section []byte) error {

@@ -13,39 +13,60 @@ import (
 
 // proposal is one entry on its way through the log.
 type proposal struct {
+	entry   []byte
+	tenure  uint64 // in which it was planned
 	applied []catalog.Change
 	done    chan error
 }
 
-// commit writes a command of the catalogue, and returns its changes when they are in force.
-func (s *Store) commit(ctx context.Context, command []byte) ([]catalog.Change, error) {
-	applied, err := s.propose(append([]byte{kindCommand}, command...))
-	if err != nil {
-		return nil, err
-	}
-	s.runtime.Install(ctx, applied)
-	s.watches.add(applied)
-	return applied, nil
-}
-
-// propose writes an entry of the log, and returns its changes of objects when it is applied.
-func (s *Store) propose(entry []byte) ([]catalog.Change, error) {
+// commit writes an entry of the log, and returns its changes of objects when it is in force. It follows beginChange.
+func (s *Store) commit(ctx context.Context, entry []byte) ([]catalog.Change, error) {
 	s.checkLevel(entry[0])
-	p := &proposal{done: make(chan error, 1)}
-	if !s.loop.Do(func(g *cluster.Group) {
-		if err := g.Propose(cluster.Proposal{Data: entry, Essential: true, Tag: p}); err != nil {
-			p.done <- err
-		}
-	}) {
+	p := &proposal{entry: entry, tenure: s.plannedIn, done: make(chan error, 1)}
+	if !s.loop.Do(func(g *cluster.Group) { s.propose(g, p) }) {
 		return nil, status.ErrClosed
 	}
-	switch err := <-p.done; {
-	case errors.Is(err, journal.ErrTooLarge):
-		return nil, status.Errorf(status.Unavailable, "change of %d bytes does not fit into a segment of the log: send fewer objects at a time, or raise storage.segmentBytes", len(entry))
-	case err != nil:
-		return nil, status.Errorf(status.Unavailable, "change could not be stored: %v", err)
+	if err := <-p.done; err != nil {
+		return nil, err
 	}
+	s.install(ctx)
 	return p.applied, nil
+}
+
+// propose runs on the owner of the group.
+func (s *Store) propose(g *cluster.Group, p *proposal) {
+	s.awaited = p
+	switch {
+	case p.tenure != s.tenure.Load():
+		s.answer(errNotLeading)
+	case s.stopped() && g.HasPeers():
+		s.answer(status.ErrClosed)
+	default:
+		if err := g.Propose(cluster.Proposal{Data: p.entry, Essential: true, Tag: p}); err != nil {
+			s.answer(p.refusal(err))
+		}
+	}
+}
+
+// answer ends the wait for a proposal, if there is one. Should its entry be applied later, Follow installs it.
+func (s *Store) answer(err error) {
+	if s.awaited != nil {
+		s.awaited.done <- err
+		s.awaited = nil
+	}
+}
+
+// refusal returns the error for the caller when the group has refused or dropped the proposal.
+func (p *proposal) refusal(err error) error {
+	switch {
+	case errors.Is(err, cluster.ErrNotLeading):
+		return errNotLeading
+	case errors.Is(err, cluster.ErrUnknownOutcome):
+		return errDeposed
+	case errors.Is(err, journal.ErrTooLarge):
+		return status.Errorf(status.Unavailable, "change of %d bytes does not fit into a segment of the log: send fewer objects at a time, or raise storage.segmentBytes", len(p.entry))
+	}
+	return status.Errorf(status.Unavailable, "change could not be stored: %v", err)
 }
 
 // checkLevel panics if entries of a kind are above the feature level, other than the entry that raises it.

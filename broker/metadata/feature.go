@@ -23,16 +23,16 @@ func (s *Store) RaiseFeatureLevel(ctx context.Context, level feature.Level) erro
 	switch {
 	case level <= s.FeatureLevel():
 		return nil
-	case s.stopped.Load():
+	case s.stopped():
 		return status.ErrClosed
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	if _, err := s.propose(featureLevelEntry(level)); err != nil {
+	if err := s.beginChange(ctx); err != nil {
 		return err
 	}
-	s.runtime.FollowFeatureLevel()
-	return nil
+	_, err := s.commit(ctx, featureLevelEntry(level))
+	return err
 }
 
 func featureLevelEntry(level feature.Level) []byte {

@@ -25,22 +25,34 @@ var levels = map[byte]feature.Level{
 	kindSlots:        feature.Replication,
 }
 
+func commandEntry(command []byte) []byte { return append([]byte{kindCommand}, command...) }
+
 // machine is the store as the state machine of its group.
 type machine struct{ *Store }
 
 // Apply applies an entry of the log.
 func (m machine) Apply(e cluster.Entry, proposed any) {
+	level := m.FeatureLevel()
 	applied, err := m.apply(e.Data[0], e.Data[1:])
 	if err != nil {
 		panic(cluster.Unreadable{Err: fmt.Errorf("metadata entry %d: %w", e.Index, err)}) // otherwise the plan that made it would have failed
 	}
-	if p, ok := proposed.(*proposal); ok {
-		p.applied = applied
-		p.done <- nil
-		return
+	u := update{changes: applied, raisesLevel: m.FeatureLevel() > level}
+	switch {
+	case m.awaits(proposed):
+		m.updates.add(u)
+		m.awaited.applied = applied
+		m.answer(nil)
+	case m.recovered:
+		m.updates.add(u)
+		m.wakeFollow()
+	default:
+		m.rememberPolicies(e.Index, applied)
 	}
-	m.rememberPolicies(e.Index, applied)
 }
+
+// awaits reports whether a caller still waits for the proposal with a tag.
+func (m machine) awaits(tag any) bool { return m.awaited != nil && tag == m.awaited }
 
 // apply applies the data of an entry, and returns its changes of objects.
 func (m machine) apply(kind byte, data []byte) ([]catalog.Change, error) {
@@ -66,4 +78,8 @@ func unknownKind(kind byte) error {
 }
 
 // Dropped notifies the caller that its change was not made.
-func (m machine) Dropped(proposed any, err error) { proposed.(*proposal).done <- err }
+func (m machine) Dropped(proposed any, err error) {
+	if m.awaits(proposed) {
+		m.answer(m.awaited.refusal(err))
+	}
+}

@@ -4,6 +4,8 @@
 // The package is internal to the broker.
 //
 //	Apply ─ waits its turn ─ Runtime.Lock ─ plan ─ log, fsync ─ Runtime.Install ─ watches
+//
+// A node that does not lead refuses Apply, and installs the entries and snapshots of the leader (install.go).
 package metadata
 
 import (
@@ -23,25 +25,41 @@ type Store struct {
 	runtime Runtime
 	o       Options
 
+	// Safe for concurrent use.
 	waiting applyQueue
-	stopped atomic.Bool // see Stop
-	change  sync.Mutex  // held from the plan of a change until it is in force
+	updates updateQueue
 	watches watches
+	loop    *cluster.Loop
+	behind  chan struct{} // has room for one: Follow has work
+	stop    chan struct{} // closed by Stop
+	leads   chan struct{} // closed when the group first takes proposals
+	lead    sync.Once
 
-	group *cluster.Group
-	loop  *cluster.Loop
-	leads chan struct{} // closed when the group takes proposals
-	lead  sync.Once
+	change    longMutex // held from the plan of a change until it is in force
+	plannedIn uint64    // the tenure in which the current change began; guarded by change
 
-	mu    sync.RWMutex // guards state and slots; taken for writing only to apply an entry
-	state *catalog.State
-	slots *slot.Layout  // nil until shards are added
-	level atomic.Uint32 // a feature.Level; written by the owner of the group
+	// Written by the owner of the group.
+	mu     sync.RWMutex // guards state and slots
+	state  *catalog.State
+	slots  *slot.Layout                      // nil until shards are added
+	level  atomic.Uint32                     // a feature.Level
+	roster atomic.Pointer[membership.Roster] // nil until peers are wanted
+	tenure atomic.Uint64                     // numbers the periods in which this node leads; zero outside of them
 
-	roster atomic.Pointer[membership.Roster] // likewise; nil until peers are wanted
-
+	// Owned by the owner of the group.
+	group         *cluster.Group
+	recovered     bool           // see BeginWatches
+	tenures       uint64         // how many have begun
+	awaited       *proposal      // for which a caller waits; nil for none
 	policyChanges []PolicyChange // since the checkpoint, during recovery
 }
+
+// A longMutex is a mutex that is held while time passes. Under testing/synctest a goroutine that waits for a sync.Mutex stops
+// the clock.
+type longMutex chan struct{}
+
+func (m longMutex) Lock()   { m <- struct{}{} }
+func (m longMutex) Unlock() { <-m }
 
 // Options of New.
 type Options struct {
@@ -81,16 +99,15 @@ type Locks interface {
 
 // New returns a store without objects. Recover reads them.
 func New(r Runtime, o Options) *Store {
-	return &Store{runtime: r, o: o, state: catalog.New(), loop: cluster.NewLoop(), leads: make(chan struct{})}
+	return &Store{
+		runtime: r, o: o, state: catalog.New(), loop: cluster.NewLoop(),
+		change: make(longMutex, 1), behind: make(chan struct{}, 1), stop: make(chan struct{}), leads: make(chan struct{}),
+	}
 }
 
 // Recover reads the objects. Group makes the group of the log with a machine and its callbacks.
 func (s *Store) Recover(group func(cluster.Machine, func(*cluster.Write), func(leading bool)) (*cluster.Group, error)) error {
-	g, err := group(machine{s}, s.loop.Notify, func(leading bool) {
-		if leading {
-			s.lead.Do(func() { close(s.leads) })
-		}
-	})
+	g, err := group(machine{s}, s.loop.Notify, s.leading)
 	if err != nil {
 		return err
 	}
@@ -99,7 +116,10 @@ func (s *Store) Recover(group func(cluster.Machine, func(*cluster.Write), func(l
 }
 
 // BeginWatches starts the change stream after the objects that Recover has read are in force.
-func (s *Store) BeginWatches() { s.watches.begin(s.state.Revision()) }
+func (s *Store) BeginWatches() {
+	s.recovered = true
+	s.watches.begin(s.state.Revision())
+}
 
 // Start starts the group. Run is then called by a goroutine of its own, and Leads is closed when the store takes changes.
 func (s *Store) Start() error { return s.group.Start() }
@@ -109,9 +129,6 @@ func (s *Store) Run() { s.loop.Run(s.group) }
 
 // Leads returns a channel that is closed when the store takes changes.
 func (s *Store) Leads() <-chan struct{} { return s.leads }
-
-// Stop refuses further changes.
-func (s *Store) Stop() { s.stopped.Store(true) }
 
 // Close ends Run, and calls that wait for changes.
 func (s *Store) Close() {
@@ -141,11 +158,13 @@ func (s *Store) AwaitChange() {
 	defer s.change.Unlock()
 }
 
-// Exclusively calls a function while no change is made. It may use ApplyHeld.
+// Exclusively calls a function while no other change is made, if this node leads. The function may use ApplyHeld.
 func (s *Store) Exclusively(fn func()) {
 	s.change.Lock()
 	defer s.change.Unlock()
-	fn()
+	if s.beginChange(context.Background()) == nil {
+		fn()
+	}
 }
 
 // Get returns an object.

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"context"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
@@ -20,13 +21,18 @@ func (s *Store) Roster() membership.Roster {
 // ProposeRoster proposes a roster without waiting for it; Roster shows whether it has taken effect.
 func (s *Store) ProposeRoster(r membership.Roster) {
 	s.loop.Do(func(g *cluster.Group) {
-		g.Propose(cluster.Proposal{Data: rosterEntry(r), Essential: true, Tag: &proposal{done: make(chan error, 1)}}) //nolint:errcheck,gosec // it is planned again
+		g.Propose(cluster.Proposal{Data: rosterEntry(r), Essential: true, Tag: new(proposal)}) //nolint:errcheck,gosec // it is planned again
 	})
 }
 
 // SetRoster stores a roster that was made from the present one. The feature level is feature.Replication at least.
-func (s *Store) SetRoster(r membership.Roster) error {
-	if _, err := s.propose(rosterEntry(r)); err != nil {
+func (s *Store) SetRoster(ctx context.Context, r membership.Roster) error {
+	s.change.Lock()
+	defer s.change.Unlock()
+	if err := s.beginChange(ctx); err != nil {
+		return err
+	}
+	if _, err := s.commit(ctx, rosterEntry(r)); err != nil {
 		return err
 	}
 	if !slices.EqualFunc(s.Roster().Wanted, r.Wanted, func(a, b membership.Seat) bool { return a.Name == b.Name && a.Address == b.Address }) {

@@ -26,7 +26,10 @@ func (s *Store) AddShards(ctx context.Context, current *slot.Layout, shards int)
 	}
 	s.change.Lock()
 	defer s.change.Unlock()
-	_, err = s.propose(slotsEntry(next))
+	if err := s.beginChange(ctx); err != nil {
+		return err
+	}
+	_, err = s.commit(ctx, slotsEntry(next))
 	return err
 }
 

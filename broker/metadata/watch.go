@@ -24,9 +24,12 @@ type watches struct {
 	closed  bool
 }
 
-// begin sets the revision after which changes follow.
+// begin sets the revision after which changes follow. Earlier ones are compacted.
 func (w *watches) begin(revision uint64) {
-	w.oldest, w.next = revision, make(chan struct{})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.changes, w.oldest = nil, revision
+	w.wake()
 }
 
 func (w *watches) add(changes []catalog.Change) {
@@ -41,10 +44,10 @@ func (w *watches) add(changes []catalog.Change) {
 }
 
 func (w *watches) wake() {
-	if !w.closed && w.next != nil {
+	if w.next != nil {
 		close(w.next)
-		w.next = make(chan struct{})
 	}
+	w.next = make(chan struct{})
 }
 
 func (w *watches) close() {

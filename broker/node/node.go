@@ -81,7 +81,11 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.groups, err = cluster.Open(cluster.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}); err != nil {
+	groups := cluster.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}
+	if o.Peers != nil {
+		groups.MaxLagBytes = o.Peers.MaxLagBytes
+	}
+	if n.groups, err = cluster.Open(groups); err != nil {
 		return nil, errors.Join(err, n.journal.Close())
 	}
 	if p := o.Peers; p != nil {

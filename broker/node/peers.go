@@ -25,6 +25,8 @@ type Peers struct {
 	// Rejoin has the node wait although it has data, which it sets aside when it is invited.
 	Rejoin bool
 	Cancel <-chan struct{}
+	// MaxLagBytes is cluster.Options.MaxLagBytes.
+	MaxLagBytes int64
 	// OnExpelled is called when the node must be closed, and opened again with Rejoin. It must not block.
 	OnExpelled func(error)
 }
@@ -110,6 +112,11 @@ func (n *Node) GroupOptions(id uint32, m cluster.Machine) cluster.GroupOptions {
 // Founds reports whether the node has never been one of several members: its groups begin with it.
 func (n *Node) Founds() bool { return n.identity.Groups == 0 }
 
+// HasPeers reports whether the data directory with a stored roster is one of several members, or has yet to get its roster.
+func (n *Node) HasPeers(stored membership.Roster) bool {
+	return len(stored.Members) > 1 || !n.Founds() && stored.Revision == 0
+}
+
 // Replication returns the node's connection to its peers; nil without Options.Peers.
 func (n *Node) Replication() *replication.Node { return n.replica }
 
@@ -128,7 +135,7 @@ func (n *Node) Roster(stored membership.Roster) (membership.Roster, error) {
 func (n *Node) Connect(c replication.Catalogue, owners []replication.Owner) error {
 	n.owners = owners
 	if n.replica == nil {
-		if r := c.Roster(); len(r.Members) > 1 || !n.Founds() && r.Revision == 0 {
+		if n.HasPeers(c.Roster()) {
 			return fmt.Errorf("the data directory is member %d of a cluster, and the node is configured without peers", n.identity.Member)
 		}
 		return nil

@@ -216,6 +216,7 @@ func (t *Table[T]) add(name string, spec object.ExchangeSpec, alternate string) 
 // remove takes an exchange out, and with it those that lose their last binding by that; it adds their names to gone.
 func (t *Table[T]) remove(x *exchange[T], gone []string) []string {
 	delete(t.exchanges, x.name)
+	delete(t.abandoned, x)
 	for _, b := range x.bindings() {
 		t.removeBinding(b)
 	}

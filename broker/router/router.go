@@ -75,10 +75,11 @@ type Table[T comparable] struct {
 	generation atomic.Uint64
 
 	mu        sync.RWMutex
-	exchanges map[string]*exchange[T] // guarded by mu, as is all that they refer to
-	targets   map[T]*endpoint[T]      // guarded by mu; those with at least one binding
-	ids       ids                     // guarded by mu; of all endpoints
-	deleted   []string                // guarded by mu; see TakeAutoDeleted
+	exchanges map[string]*exchange[T]   // guarded by mu, as is all that they refer to
+	targets   map[T]*endpoint[T]        // guarded by mu; those with at least one binding
+	ids       ids                       // guarded by mu; of all endpoints
+	deleted   []string                  // guarded by mu; see TakeAutoDeleted
+	abandoned map[*exchange[T]]struct{} // guarded by mu; nil without KeepAbandoned
 
 	scratch sync.Pool // of *routing[T]
 }

@@ -1,0 +1,63 @@
+package metadata
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// Only the leader makes changes, one at a time. Its tenure begins when it has applied all entries of earlier leaders, and
+// until it ends only its own entries change the catalogue. So a plan is current as long as the tenure in which it was made
+// lasts, and is not proposed afterwards.
+
+var (
+	errNotLeading = status.Errorf(status.Unavailable, "this node does not lead the metadata: nothing was changed")
+	errDeposed    = status.Errorf(status.Unavailable, "this node has ceased to lead the metadata: the change may or may not take effect")
+)
+
+// IsLeader reports whether this node makes changes.
+func (s *Store) IsLeader() bool { return s.tenure.Load() != 0 }
+
+// leading is cluster.GroupOptions.Leading.
+func (s *Store) leading(leads bool) {
+	if !leads {
+		s.tenure.Store(0)
+		s.answer(errDeposed) // without a quorum its outcome would never be known
+		return
+	}
+	s.tenures++
+	s.tenure.Store(s.tenures)
+	s.lead.Do(func() { close(s.leads) })
+	s.wakeFollow()
+}
+
+// beginChange brings the running broker up to date, and fails unless this node leads; change is held.
+func (s *Store) beginChange(ctx context.Context) error {
+	s.plannedIn = s.tenure.Load() // first: the entries of earlier leaders are queued by then
+	s.install(ctx)
+	if s.plannedIn == 0 {
+		return errNotLeading
+	}
+	return nil
+}
+
+// Stop refuses further changes, and ends Follow. A change that is on its way to the log of a single node is completed; one
+// that waits for peers fails.
+func (s *Store) Stop() {
+	close(s.stop)
+	s.loop.Do(func(g *cluster.Group) {
+		if g.HasPeers() {
+			s.answer(status.ErrClosed)
+		}
+	})
+}
+
+func (s *Store) stopped() bool {
+	select {
+	case <-s.stop:
+		return true
+	default:
+		return false
+	}
+}

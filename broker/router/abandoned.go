@@ -1,0 +1,21 @@
+package router
+
+import "slices"
+
+// KeepAbandoned makes the table keep a durable auto-delete exchange that loses its last binding, until Delete. The tables of
+// several nodes need that: they differ in their transient bindings, so one node decides for all. It is called before the
+// table is used.
+func (t *Table[T]) KeepAbandoned() { t.abandoned = make(map[*exchange[T]]struct{}) }
+
+// Abandoned returns the sorted names of the exchanges that only KeepAbandoned has kept.
+func (t *Table[T]) Abandoned() (names []string) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for x := range t.abandoned {
+		if x.out == 0 { // otherwise it was bound again
+			names = append(names, x.name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
