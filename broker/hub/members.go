@@ -19,7 +19,7 @@ func (h *Hub) connect() error {
 	for _, s := range h.store.Shards() {
 		owners = append(owners, s.PostToGroup)
 	}
-	return h.store.Connect(h.metadata, owners)
+	return h.store.Connect(h.metadata, owners, h.store.Slots())
 }
 
 // WantMembers sets which nodes should be the members, by name and address. It must be called on the leader of the metadata, and

@@ -205,7 +205,7 @@ func (n *Node) ShardGroups() (count int) {
 func (n *Node) SlotLayout(stored *slot.Layout, isNew bool) *slot.Layout {
 	wanted, l := n.config.Load().Storage.Shards, stored
 	if !n.Founds() && l == nil { // a new member has no groups yet
-		return slot.Initial(n.identity.Groups - 1)
+		return n.identity.Slots
 	}
 	if isNew {
 		return slot.Initial(max(wanted, n.ShardGroups()))

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
@@ -100,7 +101,7 @@ func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, 
 // GroupOptions returns the options of the group with a state machine.
 func (n *Node) GroupOptions(id uint32, m cluster.Machine) cluster.GroupOptions {
 	o := cluster.GroupOptions{ID: id, Machine: m, Replica: n.identity.Member}
-	if n.Founds() || n.replica == nil { // a group that a node without peers lacks is a new shard
+	if int(id) >= n.identity.Groups { // otherwise the group began on another node, or the journal has it
 		o.Voters = []uint64{n.identity.Member}
 	}
 	if n.replica != nil {
@@ -132,7 +133,7 @@ func (n *Node) Roster(stored membership.Roster) (membership.Roster, error) {
 }
 
 // Connect begins to exchange messages with peers, when all groups have started. Owners are those of the groups by their ids.
-func (n *Node) Connect(c replication.Catalogue, owners []replication.Owner) error {
+func (n *Node) Connect(c replication.Catalogue, owners []replication.Owner, slots *slot.Layout) error {
 	n.owners = owners
 	if n.replica == nil {
 		if n.HasPeers(c.Roster()) {
@@ -140,6 +141,7 @@ func (n *Node) Connect(c replication.Catalogue, owners []replication.Owner) erro
 		}
 		return nil
 	}
+	n.replica.SetSlots(slots)
 	n.replica.Attach(c, owners)
 	stopListening, stop := n.peers.Transport.Listen(n.replica.Receive, n.replica.Lost), make(chan struct{})
 	var ticking crash.Group

@@ -22,7 +22,7 @@ func (a *Applicant) Receive(m Message) (Identity, bool) {
 		return Identity{}, false
 	}
 	if i := h.Invitation; i != nil && i.Process == a.Process && i.Groups > 0 && i.Groups <= maxGroups {
-		return Identity{Cluster: h.Cluster, Member: i.Member, Groups: i.Groups}, true
+		return Identity{Cluster: h.Cluster, Member: i.Member, Groups: i.Groups, Slots: i.Slots}, true
 	}
 	a.Send(h.Address, Message{Process: a.Process, Heartbeat: &Heartbeat{Address: a.Address, Supports: a.Supports}})
 	return Identity{}, false

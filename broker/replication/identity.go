@@ -8,17 +8,20 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // Identity says whose journal this is. It is the journal's Node record, which a node that never had peers lacks: it is the first
 // member of a cluster of its own. The record has, in unsigned LEB128:
 //
-//	member | start | groups | length of the cluster id | cluster id | for each peer: member, process, segment, offset
+//	member | start | groups | length of the cluster id | cluster id | length of the slot tables | slot tables |
+//	for each peer: member, process, segment, offset
 type Identity struct {
 	Cluster string
 	Member  uint64
 	Start   uint64 // counts the starts in which the node has written
 	Groups  int
+	Slots   *slot.Layout // of the shards: a new member needs them before it has any log. Nil if there are none
 
 	marks []Mark
 }
@@ -46,7 +49,11 @@ func (id *Identity) record() journal.Record {
 	for _, n := range [...]uint64{id.Member, id.Start, uint64(id.Groups), uint64(len(id.Cluster))} {
 		data = binary.AppendUvarint(data, n)
 	}
-	data = append(data, id.Cluster...)
+	var slots []byte
+	if id.Slots != nil {
+		slots = id.Slots.Append(nil)
+	}
+	data = append(binary.AppendUvarint(append(data, id.Cluster...), uint64(len(slots))), slots...)
 	for _, m := range id.marks {
 		for _, n := range [...]uint64{m.Member, m.Process, m.End.Segment, uint64(m.End.Offset)} {
 			data = binary.AppendUvarint(data, n)
@@ -79,11 +86,21 @@ func decodeIdentity(data []byte) (id Identity, err error) {
 	}
 	const any64, any32 = 1<<64 - 1, 1<<32 - 1
 	id.Member, id.Start, id.Groups = number(any64), number(any64), int(number(maxGroups))
-	n := number(any32)
-	if n > uint64(len(data)) {
-		return id, errIdentity
+	block := func() (b []byte) {
+		n := number(any32)
+		if n > uint64(len(data)) {
+			data, err = nil, errIdentity
+			return nil
+		}
+		b, data = data[:n], data[n:]
+		return b
 	}
-	id.Cluster, data = string(data[:n]), data[n:]
+	id.Cluster = string(block())
+	if slots := block(); len(slots) > 0 {
+		if id.Slots, err = slot.Decode(slots); err != nil {
+			return id, errIdentity
+		}
+	}
 	for len(data) > 0 {
 		id.marks = append(id.marks, Mark{number(any64), number(any64), journal.Position{Segment: number(any64), Offset: uint32(number(any32))}})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // A Message goes from one node to another: a heartbeat, a refusal, or else a message of a group. Messages may be lost, repeated
@@ -39,6 +40,7 @@ type Invitation struct {
 	Process uint64 // of the applicant
 	Member  uint64
 	Groups  int
+	Slots   *slot.Layout
 }
 
 // A Refusal answers the heartbeat of a process that the sender takes no message from.

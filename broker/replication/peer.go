@@ -192,7 +192,7 @@ func (n *Node) invitation(roster membership.Roster, address string) *Invitation 
 	for _, a := range n.applicants {
 		for _, m := range roster.Members {
 			if a.Address == address && m.Process == a.Process {
-				return &Invitation{Process: m.Process, Member: m.Number, Groups: n.identity.Groups}
+				return &Invitation{Process: m.Process, Member: m.Number, Groups: n.identity.Groups, Slots: n.identity.Slots}
 			}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // Endpoint is one process as its peers see it.
@@ -97,6 +98,13 @@ func New(o Options) *Node {
 	n.identity.Start++
 	n.routes.Store(new(map[uint64]route))
 	return n
+}
+
+// SetSlots sets the slot tables that the node passes on to new members. It is called before Attach.
+func (n *Node) SetSlots(l *slot.Layout) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.identity.Slots = l
 }
 
 // Attach gives the node its groups by their ids, after they have started. Until then it ignores ticks and messages.

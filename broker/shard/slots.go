@@ -1,10 +1,17 @@
 package shard
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/turnstone-mq/turnstone/broker/slot"
+)
 
 // When shards are added, some slots go to the new ones (package slot). Of the data of such a slot only retained messages move
 // (misplaced.go). Queues, sessions with their wills, producers, delayed messages, deduplication entries and parts of transactions
 // stay in their shard until they end.
+
+// Slots returns the slot tables.
+func (st *Store) Slots() *slot.Layout { return st.slots }
 
 // shardOfQueue returns the shard of a declared queue. Its id is the revision of the catalogue that created it.
 func (st *Store) shardOfQueue(vhost, name string, id uint64) *Shard {
