@@ -21,7 +21,7 @@ func hostOf(q *shard.Queue) *VirtualHost { return q.Hooks().(*VirtualHost) }
 
 // install applies a change of the catalogue to the running broker.
 func (h *Hub) install(ctx context.Context, c catalog.Change) {
-	if err := h.installChange(ctx, c); err != nil {
+	if err := h.installChange(ctx, c); err != nil && !h.stopping() {
 		// The catalogue checked the change: the remaining errors are races with transient objects of the same name.
 		h.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
 	}
