@@ -27,6 +27,7 @@ type Pipeline[S State] struct {
 	entries   [][]byte       // buffers for the next proposals
 	timer     *time.Timer    // runs while open waits for more records; nil when it does not
 	questions []*question[S] // of the current operations
+	keeps     bool           // see KeepEntries
 }
 
 // A proposal is an entry with the actions that follow it.
@@ -250,10 +251,25 @@ func (p *Pipeline[S]) buffer() []byte {
 
 // reuse takes back the buffer of an entry that was proposed: the group has a copy.
 func (p *Pipeline[S]) reuse(o *proposal[S]) {
+	if p.keeps {
+		return
+	}
 	if cap(o.entry) <= MaxEntry && len(p.entries) < 2 {
 		p.entries = append(p.entries, o.entry)
 	}
 	o.entry = nil
+}
+
+// KeepEntries makes proposals keep their entries until their actions have run, for EachUnapplied.
+func (p *Pipeline[S]) KeepEntries() { p.keeps = true }
+
+// EachUnapplied calls fn for the entries whose actions have not run, oldest first. It needs KeepEntries.
+func (p *Pipeline[S]) EachUnapplied(fn func(entry []byte)) {
+	for _, o := range append(slices.Clip(p.flight), p.open) {
+		if o != nil && len(o.entry) > 0 {
+			fn(o.entry)
+		}
+	}
 }
 
 // Applied runs the actions of an entry that the group has applied; the Apply method of the state calls it.
