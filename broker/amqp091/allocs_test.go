@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 // TestNoAllocations: publishing and delivering allocates nothing for each message.
 func TestNoAllocations(t *testing.T) {
+	digests.WithoutReplicas(t)
 	const batch = 1000
 	b := start(t, defaults())
 	consumer, publisher := b.open(), b.open()

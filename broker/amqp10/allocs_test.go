@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 // TestNoAllocations: publishing and delivering allocates nothing for each message, neither transient nor selected.
 func TestNoAllocations(t *testing.T) {
+	digests.WithoutReplicas(t)
 	const batch = 1000
 	b := start(t, defaults())
 	filter := frame.AppendString(frame.AppendSymbolDescriptor(frame.AppendSymbol(nil, "s"), "apache.org:selector-filter:string"), "color = 'red'")

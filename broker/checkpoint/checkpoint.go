@@ -15,7 +15,6 @@ import (
 
 // State is the durable state of a shard after one entry of its log.
 type State struct {
-	Index  uint64 // of the newest entry in it; the file has it in its header
 	LastID uint64 // newest id of a session's queue or of a producer
 	Level  feature.Level
 

@@ -33,10 +33,10 @@ const (
 	digestLevel
 )
 
-// digester sums up parts, whatever their order.
+// digester encodes parts.
 type digester struct {
-	total object.Sum
-	part  []byte // scratch
+	emit func(part []byte)
+	part []byte // scratch
 }
 
 // begin begins a part; numbers are added to it.
@@ -50,7 +50,7 @@ func (d *digester) begin(kind byte, numbers ...uint64) {
 func (d *digester) text(s string) {
 	d.part = append(binary.AppendUvarint(d.part, uint64(len(s))), s...)
 }
-func (d *digester) end() { d.total = d.total.Add(object.SumOf(d.part)) }
+func (d *digester) end() { d.emit(d.part) }
 
 func (d *digester) ref(r queue.Ref) {
 	d.part = binary.AppendUvarint(d.part, r.Index)
@@ -91,8 +91,14 @@ func (d *digester) ofParts(kind byte, parts []PartMessages) {
 
 // Digest returns the digest of a captured state. The next numbers of items, queues and producers are not part of it: they
 // may be ahead of the log.
-func (s *State) Digest() object.Sum {
-	var d digester
+func (s *State) Digest() (total object.Sum) {
+	s.eachPart(func(part []byte) { total = total.Add(object.SumOf(part)) })
+	return total
+}
+
+// eachPart calls fn with the encoding of each part of the digest, which is valid during the call.
+func (s *State) eachPart(fn func(part []byte)) {
+	d := digester{emit: fn}
 	for i := range s.Sessions {
 		d.begin(digestSession)
 		d.text(s.Sessions[i].VirtualHost)
@@ -172,7 +178,6 @@ func (s *State) Digest() object.Sum {
 		d.begin(digestLevel, uint64(s.Level))
 		d.end()
 	}
-	return d.total
 }
 
 func (d *digester) transaction(p *Part) {

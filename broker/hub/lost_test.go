@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 // TestLostRetainedMessagesStopTheStart: messages that a checkpoint refers to, and that nothing has replaced, are not skipped
@@ -31,7 +31,7 @@ func TestLostRetainedMessagesStopTheStart(t *testing.T) {
 		if err := fs.Remove("data/" + segments[lost]); err != nil {
 			t.Fatal(err)
 		}
-		h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: slog.New(slog.DiscardHandler)})
+		h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil)})
 		if err == nil {
 			t.Fatalf("started without %s (close: %v)", segments[lost], h.Close(t.Context()))
 		}

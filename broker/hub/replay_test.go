@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -34,7 +35,29 @@ func TestReplay(t *testing.T) {
 	for i := range *replaySeeds {
 		seed := *replaySeed + uint64(i)
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { newStore(t, seed).run(*replaySteps) })
+			synctest.Test(t, func(t *testing.T) { newStore(t, seed).run(*replaySteps, t.Failed) })
+		})
+	}
+}
+
+// TestReplayControls: the comparison of digests notices each broken promise within 20 seeds.
+func TestReplayControls(t *testing.T) {
+	for name, broken := range map[string]*bool{
+		"TTL computed at apply":                 &control.Broken.ExpiryAtApply,
+		"commands for an unknown queue ignored": &control.Broken.IgnoreUnknownQueues,
+		"capture with work in flight":           &control.Broken.CaptureInFlight,
+	} {
+		t.Run(name, func(t *testing.T) {
+			*broken = true
+			defer func() { *broken = false }()
+			found := digests.ExpectDifference(t)
+			for seed := uint64(1); seed <= 20; seed++ {
+				if synctest.Test(t, func(t *testing.T) { newStore(t, seed).run(*replaySteps, found) }); found() {
+					t.Log("found with seed", seed)
+					return
+				}
+			}
+			t.Error("20 seeds found no difference")
 		})
 	}
 }
@@ -76,14 +99,14 @@ func newStore(t *testing.T, seed uint64) *store {
 	return s
 }
 
-func (s *store) run(steps int) {
+func (s *store) run(steps int, stop func() bool) {
 	do := []func(){
 		s.publish, s.publish, s.publish, s.publish, s.consume, s.consume, s.commit, s.retain, s.retain, s.expire, s.listen, s.talk, s.talk,
 		s.disturb, s.disturb, s.changePolicy, s.changeLimit, s.remove, s.tenancy, s.wait,
 		func() { s.hub.Checkpoint() }, s.restart,
 	}
 	for range steps {
-		if do[s.rng.IntN(len(do))](); s.Failed() {
+		if do[s.rng.IntN(len(do))](); stop() {
 			return
 		}
 	}

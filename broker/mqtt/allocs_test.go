@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 // TestNoAllocations: publishing and delivering with QoS 0 allocates nothing for each message.
 func TestNoAllocations(t *testing.T) {
+	digests.WithoutReplicas(t)
 	const batch = 1000
 	b := newBroker(t)
 	b.listen()

@@ -621,6 +621,18 @@ func (q *Queue) TakeEffects(deliver func(*Consumer, []Delivery)) (gone []Item, d
 	return gone, dead
 }
 
+// Departed returns the items that the next TakeEffects returns as gone or dead.
+func (q *Queue) Departed() []Item {
+	items := slices.Clone(q.gone)
+	for i := range q.dead {
+		items = append(items, q.dead[i].Item)
+	}
+	return items
+}
+
+// Unwritten returns what TakeReturned and TakeReceived have for the log, without taking it.
+func (q *Queue) Unwritten() (returned []Return, received []Item) { return q.returned, q.received }
+
 // Receive marks those deliveries of tags from to to that the consumer still holds as received.
 func (q *Queue) Receive(c *Consumer, from, to uint64) {
 	c.held.visit(from, to, func(it *Item) {

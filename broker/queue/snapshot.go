@@ -74,6 +74,22 @@ func (s *Snapshot) Each(fn func(*Item)) {
 	}
 }
 
+// Select returns the items whose IDs are wanted: the function reports whether one from first to last is.
+func (s *Snapshot) Select(wanted func(first, last uint64) bool) *Snapshot {
+	near := &Snapshot{levels: slices.Clone(s.levels)}
+	for i := range near.levels {
+		l := &near.levels[i]
+		l.pages = slices.DeleteFunc(slices.Clone(l.pages), func(p *page) bool { return !wanted(p.first, p.last) })
+	}
+	selected := &Snapshot{levels: make([]levelSnapshot, 1), next: s.next}
+	near.Each(func(it *Item) {
+		if wanted(it.ID, it.ID) {
+			selected.levels[0].add(it)
+		}
+	})
+	return selected
+}
+
 // Blocks calls write for each block of the items, for RestoreBlock in the same order: that of IDs, level by level.
 func (s *Snapshot) Blocks(write func([]byte)) {
 	for i := range s.levels {

@@ -202,6 +202,19 @@ func (r *Reader) Next() (Record, error) {
 	return rec, nil
 }
 
+// Each calls fn for the records of an entry; each is valid during the call.
+func Each(entry []byte, fn func(Record)) error {
+	var r Reader
+	err := r.Reset(entry)
+	for err == nil && r.More() {
+		var rec Record
+		if rec, err = r.Next(); err == nil {
+			fn(rec)
+		}
+	}
+	return err
+}
+
 // ReadAt reads the record at the start of data, which is at an offset of its entry.
 func ReadAt(offset uint32, data []byte) (Record, error) {
 	rec, _, err := new(Reader).read(offset, data)

@@ -38,6 +38,11 @@ type Delay struct {
 	Message     *message.Message
 }
 
+// Ref returns the position of the message when the record is in the entry of an index.
+func (r *Delay) Ref(index uint64) queue.Ref {
+	return queue.Ref{Index: index, At: r.Offset, Share: max(1, uint32(r.Message.Size()))}
+}
+
 // AppendDelay writes a Delay.
 func AppendDelay(dst []byte, vhost string, due int64, extraKeys []string, m *message.Message) []byte {
 	dst = appendText(append(dst, kindDelay), vhost)

@@ -6,15 +6,23 @@ import (
 	"unique"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
 // Apply applies an entry: if this node proposed it, by running its actions; otherwise by replaying its records.
 func (s *Shard) Apply(e cluster.Entry, proposed any) {
-	if s.Applied(e, proposed) {
-		return
+	if !s.Applied(e, proposed) {
+		s.applyForeign(e)
 	}
+	if s.check != nil {
+		s.check.applied(e)
+	}
+}
+
+// applyForeign applies an entry from its bytes.
+func (s *Shard) applyForeign(e cluster.Entry) {
 	r := &applier{shard: s, index: e.Index}
 	if err := s.replay(e, r); err != nil {
 		panic(cluster.Unreadable{Err: fmt.Errorf("shard %d: entry %d: %w", s.number, e.Index, err)}) // its checksum is right, so it was written like this
@@ -149,7 +157,7 @@ func (a *applier) delay(rec *record.Delay) {
 	if !a.proposed { // otherwise its publisher has counted it
 		h.delayed.Add(1)
 	}
-	d := delayed{host: h, ref: queue.Ref{Index: a.index, At: rec.Offset, Share: max(1, uint32(rec.Message.Size()))}}
+	d := delayed{host: h, ref: rec.Ref(a.index)}
 	a.shard.addLive(d.ref)
 	if a.part != nil {
 		a.part.delays = append(a.part.delays, delayedEntry{Due: rec.Due, Value: d})
@@ -198,8 +206,11 @@ func (a *applier) enqueue(rec *record.Enqueue) {
 		if f.queue == nil {
 			continue
 		}
-		if rec.Undecided {
+		if rec.Undecided && a.shard.recovering() {
 			a.decideItem(f.queue, &f.item, rec.Message)
+		}
+		if control.Broken.ExpiryAtApply {
+			f.item.Expiry = f.queue.state.Expiry(a.now, rec.Message.Expiry)
 		}
 		a.enqueueItem(&f)
 	}
@@ -247,7 +258,7 @@ func (a *applier) settle(rec *record.Settle) {
 
 func (a *applier) retain(rec *record.Retain) {
 	h, m := a.hostOf(rec.VirtualHost), rec.Message
-	if rec.Undecided && !a.retained(h, m) {
+	if rec.Undecided && a.shard.recovering() && !a.retained(h, m) {
 		return
 	}
 	a.shard.retain(h, m, queue.Ref{Index: a.index, At: rec.Offset, Share: uint32(m.Size())})
@@ -326,7 +337,7 @@ func (a *applier) keepWill(rec *record.KeepWill) {
 func (a *applier) dropVirtualHost(rec *record.DropVirtualHost) {
 	h := a.hostOf(rec.Name)
 	if !a.proposed {
-		delete(a.shard.orphans, h)
+		delete(a.shard.hosts, h.name)
 	}
 	a.shard.dropVirtualHost(h)
 	a.shard.announceDue()

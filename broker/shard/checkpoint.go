@@ -8,8 +8,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -18,14 +20,17 @@ import (
 
 // Capture captures the shard's durable state when nothing is on its way to the log.
 func (s *Shard) Capture() func(*cluster.CheckpointWriter) error {
-	if s.started.Load() && !s.Quiesce() {
+	if s.started.Load() && !control.Broken.CaptureInFlight && !s.Quiesce() {
 		return nil // the compactor asks again
 	}
-	finish := s.snapshot()
+	if s.check != nil {
+		s.check.captured(s.snapshot()())
+	}
+	index, finish := s.Group().Applied(), s.snapshot()
 	return func(w *cluster.CheckpointWriter) error {
 		c := finish()
 		if s.logsDigests() {
-			s.logDigest(c, "checkpoint")
+			s.logDigest(c, index, "checkpoint")
 		}
 		c.Write(w)
 		return nil
@@ -36,33 +41,31 @@ func (s *Shard) logsDigests() bool {
 	return s.store.Logger().Enabled(context.Background(), slog.LevelDebug)
 }
 
-func (s *Shard) logDigest(c *checkpoint.State, when string) {
-	s.store.Logger().Debug("shard digest", "shard", s.number, "index", c.Index, "digest", c.Digest().String(), "when", when)
+func (s *Shard) logDigest(c *checkpoint.State, index uint64, when string) {
+	s.store.Logger().Debug("shard digest", "shard", s.number, "index", index, "digest", c.Digest().String(), "when", when)
 }
 
 func (s *Shard) logCurrentDigest(when string) {
 	if s.logsDigests() && s.Group().Err() == nil {
-		s.logDigest(s.snapshot()(), when)
+		s.logDigest(s.snapshot()(), s.Group().Applied(), when)
 	}
 }
 
 // snapshot captures the shard's durable state as it is. It costs the shard little: packed items are shared, and finish,
 // which sorts the delayed messages, may run on another goroutine.
 func (s *Shard) snapshot() (finish func() *checkpoint.State) {
-	c := &checkpoint.State{Index: s.Group().Applied(), LastID: s.lastID, Level: s.level, Decided: slices.Collect(maps.Keys(s.decided))}
+	c := &checkpoint.State{LastID: s.lastID, Level: s.level}
 	s.captureClients(c)
 	for _, q := range s.queues {
 		q.capture(c)
 	}
-	for _, p := range s.prepared {
-		p.capture(c)
-	}
+	s.captureTransactions(c)
 	s.eachRetained(func(h *Host, topic string, ref queue.Ref) {
 		c.Retained = append(c.Retained, checkpoint.Retained{VirtualHost: h.name, Topic: topic, Ref: ref})
 	})
 	delays := slices.AppendSeq(s.delays.Entries(), maps.Values(s.moving))
 	for sess, w := range s.wills {
-		c.Wills = append(c.Wills, checkpoint.Will{Queue: sess.queue.id, Delay: w.delay, Wait: w.wait, Lifetime: w.lifetime, Due: w.due, Ref: w.ref})
+		w.capture(c, sess)
 		if w.claimed {
 			delays = append(delays, delayedEntry{Due: w.due, Value: w.delayed})
 		}
@@ -77,16 +80,40 @@ func (s *Shard) snapshot() (finish func() *checkpoint.State) {
 // captureClients captures sessions and producers. Only the shard's goroutine changes the fields that it reads.
 func (s *Shard) captureClients(c *checkpoint.State) {
 	for sess, expiry := range s.sessions {
-		state := record.SessionState{ClientID: sess.clientID, QueueID: sess.queue.id, Expiry: expiry, Subscriptions: sess.subscriptions}
-		c.Sessions = append(c.Sessions, checkpoint.Session{VirtualHost: sess.host.name, State: state.Append(nil)})
-		c.Owners = append(c.Owners, record.Owner{ID: sess.queue.id, Identity: sess.owner})
+		sess.capture(c, expiry)
 	}
-	for id, p := range s.producers {
-		c.Producers = append(c.Producers, record.Producer{VirtualHost: p.host.name, Name: p.name, ID: id, Expiry: p.expiry})
-		c.Owners = append(c.Owners, record.Owner{ID: id, Identity: p.owner})
+	for _, p := range s.producers {
+		p.capture(c)
 	}
-	c.Owners = slices.DeleteFunc(c.Owners, func(o record.Owner) bool { return o.Identity == "" })
 	c.Packets, c.Tags, c.Shares = s.dedup.Records()
+}
+
+func (s *Session) capture(c *checkpoint.State, expiry uint32) {
+	state := record.SessionState{ClientID: s.clientID, QueueID: s.queue.id, Expiry: expiry, Subscriptions: s.subscriptions}
+	c.Sessions = append(c.Sessions, checkpoint.Session{VirtualHost: s.host.name, State: state.Append(nil)})
+	captureOwner(c, s.queue.id, s.owner)
+}
+
+func (p *Producer) capture(c *checkpoint.State) {
+	c.Producers = append(c.Producers, record.Producer{VirtualHost: p.host.name, Name: p.name, ID: p.id, Expiry: p.expiry})
+	captureOwner(c, p.id, p.owner)
+}
+
+func captureOwner(c *checkpoint.State, id uint64, owner auth.Identity) {
+	if owner != "" {
+		c.Owners = append(c.Owners, record.Owner{ID: id, Identity: owner})
+	}
+}
+
+func (w *StoredWill) capture(c *checkpoint.State, of *Session) {
+	c.Wills = append(c.Wills, checkpoint.Will{Queue: of.queue.id, Delay: w.delay, Wait: w.wait, Lifetime: w.lifetime, Due: w.due, Ref: w.ref})
+}
+
+func (s *Shard) captureTransactions(c *checkpoint.State) {
+	for _, p := range s.prepared {
+		p.capture(c)
+	}
+	c.Decided = slices.Collect(maps.Keys(s.decided))
 }
 
 func (q *Queue) capture(c *checkpoint.State) {
@@ -138,6 +165,10 @@ func (s *Shard) Restore(g *cluster.Group, r *cluster.CheckpointReader) error {
 	if err != nil {
 		return err
 	}
+	return s.restore(c)
+}
+
+func (s *Shard) restore(c *checkpoint.State) error {
 	s.lastID, s.level = max(s.lastID, c.LastID), c.Level
 	if err := errors.Join(s.restoreClients(c), s.restoreQueues(c), s.restoreRetained(c)); err != nil {
 		return err

@@ -1,11 +1,13 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/retain"
@@ -79,34 +81,34 @@ func (s *Shard) dropRetained(h *Host) {
 		previous, _ := h.retained.Clear(t)
 		s.unretain(h, previous)
 	}
-	for t, ref := range s.misplaced {
-		if t.host == h {
-			s.removeLive(ref)
-			delete(s.misplaced, t)
+	for _, all := range [...]positions{s.misplaced, s.unread} {
+		for t := range all {
+			if t.host == h {
+				s.forgetPosition(all, t)
+			}
 		}
 	}
 }
 
 // hostOf returns the virtual host of a record in the log: an orphan when the catalogue does not have it.
 func (s *Shard) hostOf(name string) *Host {
-	if h := s.store.host(name); h != nil {
-		return h
-	}
-	h := s.store.orphans[name]
+	h := s.hosts[name]
 	if h == nil {
-		h = newHost(s.store, name)
-		s.store.orphans[name] = h
+		h = s.store.hostOrOrphan(name)
+		s.hosts[name] = h
 	}
-	s.orphans[h] = true
 	return h
 }
+
+// knownHost is hostOf for a question: it returns nil for a virtual host without data.
+func (s *Shard) knownHost(name string) *Host { return cmp.Or(s.hosts[name], s.store.host(name)) }
 
 // queueOf returns the queue of a record in the log: an orphan when the catalogue does not have it; nil when it
 // belonged to a session that has ended.
 func (s *Shard) queueOf(id uint64) *Queue {
 	s.sawSessionQueue(id)
 	q := s.queues[id]
-	if q == nil && id&sessionQueueBit == 0 {
+	if q == nil && id&sessionQueueBit == 0 && !control.Broken.IgnoreUnknownQueues {
 		q = &Queue{host: s.store.unknownHost, id: id, shard: s, state: queue.New(queue.Options{NoDeadLetter: true})}
 		if q.declaredQueue = s.declaredElsewhere(id); q.declaredQueue != nil {
 			q.host, q.name, q.durability = q.declaredQueue.host, q.declaredQueue.name, q.declaredQueue.durability
@@ -120,10 +122,13 @@ func (s *Shard) queueOf(id uint64) *Queue {
 func (st *Store) dropOrphans() error {
 	var wait []func() error
 	for _, s := range st.shards {
-		for h := range s.orphans {
-			wait = append(wait, h.dropIn([]*Shard{s}))
+		for name, h := range s.hosts {
+			if st.host(name) == nil {
+				wait = append(wait, h.dropIn([]*Shard{s}))
+			}
 		}
 		s.Ask(func(s *Shard) {
+			clear(s.hosts)
 			for _, q := range s.queues {
 				if q.host == st.unknownHost {
 					q.close()
@@ -136,7 +141,9 @@ func (st *Store) dropOrphans() error {
 			return fmt.Errorf("remains of a deleted virtual host: %w", err)
 		}
 	}
-	st.orphans = nil
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	clear(st.orphans)
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
@@ -30,18 +29,6 @@ func (s *Shard) declaredElsewhere(id uint64) *Queue {
 type retainedTopic struct {
 	host  *Host
 	topic string
-}
-
-// retainMisplaced applies a retain record of a topic that belongs to another shard.
-func (s *Shard) retainMisplaced(t retainedTopic, m *message.Message, ref queue.Ref) {
-	if before, ok := s.misplaced[t]; ok {
-		s.removeLive(before)
-		delete(s.misplaced, t)
-	}
-	if len(m.Payload) > 0 {
-		s.addLive(ref)
-		s.misplaced[t] = ref
-	}
 }
 
 // Misplaced is the data in a shard whose names belong to other shards.

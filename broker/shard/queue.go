@@ -108,7 +108,7 @@ func (q *Queue) effects() afterUnlock {
 // inHand returns the durable items that have left the queue's state but are still in the log. Pending dead letters
 // are not among them.
 func (q *Queue) inHand() []queue.Item {
-	return slices.Concat(q.settling.Items(), q.dead.FirstAttempts(), q.unreadable)
+	return slices.Concat(q.settling.Items(), q.state.Departed(), q.dead.FirstAttempts(), q.unreadable)
 }
 
 // eachRef calls fn for the reference of every durable item that the queue needs in entries from first to last.

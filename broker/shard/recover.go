@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
+	"github.com/turnstone-mq/turnstone/broker/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -35,15 +36,21 @@ func (s *Shard) replay(e cluster.Entry, r *applier) error {
 	r.now = in.Time()
 	for in.More() {
 		at := in.Offset()
-		s.store.replaying = position{group: uint32(s.number + 1), index: e.Index, at: at}
+		s.markReplay(position{group: uint32(s.number + 1), index: e.Index, at: at})
 		rec, err := in.Next()
 		if err != nil {
 			return err
 		}
 		applyReplayed(r, rec, e.Data[at:in.Offset()])
 	}
-	s.store.replaying = position{}
+	s.markReplay(position{})
 	return nil
+}
+
+func (s *Shard) markReplay(at position) {
+	if s.recovering() {
+		s.store.replaying = at
+	}
 }
 
 // RefuseReplay is deferred by Recover: a panic of a record, or of an entry that cannot be read, becomes the error of the start.
@@ -72,7 +79,7 @@ type clientName struct {
 // end the log may lack.
 func (s *Shard) beginClient(name clientName, id uint64) {
 	s.sawSessionQueue(id)
-	if s.clientIDs == nil {
+	if !s.recovering() {
 		return
 	}
 	if old, ok := s.clientIDs[name]; ok && old != id {
@@ -106,6 +113,7 @@ func (st *Store) finishRecovery() (items int) {
 	for _, s := range st.shards {
 		s.logCurrentDigest("recovered")
 		s.clientIDs, s.reader = nil, record.Reader{} // the reader aliases a whole segment
+		s.beginCheck(func() *checkpoint.State { return s.snapshot()().Pack() })
 		s.delays.DropIndex()
 		s.announceDue()
 		s.restoreDedup()

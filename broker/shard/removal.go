@@ -99,8 +99,10 @@ func (q *Queue) close() {
 	}
 	q.closed = true
 	q.endDeletion()
-	q.host.store.Pressure().Memory.Add(-q.held)
-	q.held = 0
+	if q.held != 0 {
+		q.host.store.Pressure().Memory.Add(-q.held)
+		q.held = 0
+	}
 	if q.timer != nil {
 		q.timer.Stop()
 	}

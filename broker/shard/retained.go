@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"cmp"
+
 	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -23,9 +25,40 @@ func (s *Shard) eachRetained(fn func(h *Host, topic string, at queue.Ref)) {
 			}
 		})
 	}
-	for t, ref := range s.misplaced {
-		fn(t.host, t.topic, ref)
+	for _, all := range [...]positions{s.misplaced, s.unread} {
+		for t, ref := range all {
+			fn(t.host, t.topic, ref)
+		}
 	}
+}
+
+// positions are retained messages that the log has and subscribers cannot see.
+type positions map[retainedTopic]queue.Ref
+
+// setPosition applies a retain record to positions.
+func (s *Shard) setPosition(all positions, t retainedTopic, m *message.Message, ref queue.Ref) {
+	s.forgetPosition(all, t)
+	if len(m.Payload) > 0 {
+		s.addLive(ref)
+		all[t] = ref
+	}
+}
+
+func (s *Shard) forgetPosition(all positions, t retainedTopic) {
+	if ref, ok := all[t]; ok {
+		s.removeLive(ref)
+		delete(all, t)
+	}
+}
+
+// retainedPosition returns where the shard's log has the retained message of a topic.
+func (s *Shard) retainedPosition(t retainedTopic) (ref queue.Ref, ok bool) {
+	ref = cmp.Or(s.unread[t], s.misplaced[t])
+	if ref.Index == 0 && s.retainedCounts[t.host] > 0 && s.store.ShardFor(t.host.name, t.topic) == s {
+		at, _ := t.host.retained.Position(t.topic)
+		ref = queue.Ref(at)
+	}
+	return ref, ref.Index != 0
 }
 
 // Retain stores a message that retain.Store.Stage has staged with a version, in the shard of its topic.
@@ -101,9 +134,15 @@ func (o *retainOp) done() {
 // retain applies a retain record.
 func (s *Shard) retain(h *Host, m *message.Message, ref queue.Ref) {
 	topic := m.Topic()
-	if s.store.ShardFor(h.name, topic) != s {
-		s.retainMisplaced(retainedTopic{h, topic}, m, ref)
+	switch t := (retainedTopic{h, topic}); {
+	case s.store.detached():
+		s.setPosition(s.unread, t, m, ref)
 		return
+	case s.store.ShardFor(h.name, topic) != s:
+		s.setPosition(s.misplaced, t, m, ref)
+		return
+	default:
+		s.forgetPosition(s.unread, t)
 	}
 	if len(m.Payload) == 0 {
 		previous, _ := h.retained.Clear(topic)

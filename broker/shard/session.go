@@ -147,12 +147,16 @@ const sessionQueueBit = 1 << 63
 
 // sessionQueue makes the queue of a session: it is bounded and drops its oldest message when full.
 func (h *Host) sessionQueue(s *Session) *Queue {
-	limits := h.store.Limits()
-	return &Queue{
-		host: h, session: s, durability: h.store.durability(),
-		name:  "mqtt-subscription-" + s.clientID,
-		state: queue.New(queue.Options{NoDeadLetter: true, KeepSent: true, MaxLength: int64(limits.SessionQueueMessages), HasMaxLength: true, MaxBytes: limits.SessionQueueBytes, HasMaxBytes: true}),
+	q := &Queue{host: h, session: s, name: "mqtt-subscription-" + s.clientID}
+	o := queue.Options{NoDeadLetter: true, KeepSent: true}
+	if !h.store.detached() { // only a leader applies limits and writes
+		limits := h.store.Limits()
+		o.MaxLength, o.HasMaxLength = int64(limits.SessionQueueMessages), true
+		o.MaxBytes, o.HasMaxBytes = limits.SessionQueueBytes, true
+		q.durability = h.store.durability()
 	}
+	q.state = queue.New(o)
+	return q
 }
 
 // Subscription is a topic filter with the highest QoS that the client wants.

@@ -58,7 +58,8 @@ type Shard struct {
 	producers      map[uint64]*Producer
 	dedup          dedup.Table
 	retainedCounts retainedCounts
-	misplaced      map[retainedTopic]queue.Ref            // retained messages of topics that belong to another shard
+	misplaced      positions                              // retained messages of topics that belong to another shard
+	unread         positions                              // retained messages whose bodies the shard lacks
 	delays         schedule.Schedule[delayed]             // messages that wait for their time
 	prepared       map[record.TransactionID]*preparedPart // parts of transactions that are not resolved
 	decided        map[record.TransactionID]bool          // transactions that this shard committed, until all parts are resolved
@@ -69,11 +70,14 @@ type Shard struct {
 	touched []*Queue                 // queues with effects to run
 	moving  map[delayed]delayedEntry // taken out of delays, but still in the log
 	bodies  *body.Reader
+	check   *check // nil except in tests
+
+	// For entries that this process did not propose. The goroutine that recovers the store owns it, then the pipeline's.
+	reader record.Reader
+	hosts  map[string]*Host // the virtual hosts that the names in the log stand for
 
 	// Owned by the goroutine that recovers the store.
-	reader         record.Reader
 	clientIDs      map[clientName]uint64 // the newest id of each name; nil after recovery
-	orphans        map[*Host]bool        // virtual hosts that the log has and the catalogue does not
 	unreadRetained []retainedTopic       // of the checkpoint
 	hasDecided     bool                  // recovery decided values that older versions did not write
 }
@@ -89,13 +93,14 @@ func newShard(st *Store, number int) *Shard {
 		retainedCounts: make(retainedCounts),
 		sessions:       make(map[*Session]uint32),
 		clientIDs:      make(map[clientName]uint64),
-		misplaced:      make(map[retainedTopic]queue.Ref),
+		misplaced:      make(positions),
 		prepared:       make(map[record.TransactionID]*preparedPart),
 		decided:        make(map[record.TransactionID]bool),
 		dedup:          make(dedup.Table),
 		producers:      make(map[uint64]*Producer),
 		moving:         make(map[delayed]delayedEntry),
-		orphans:        make(map[*Host]bool),
+		hosts:          make(map[string]*Host),
+		unread:         make(positions),
 		wills:          make(map[*Session]*StoredWill),
 		scheduledWills: make(map[delayed]*Session),
 		lastID:         st.firstID(number),
@@ -163,10 +168,16 @@ func (s *Shard) Refused(now int64, err error, records []byte, d journal.Durabili
 }
 
 // addLive counts the bytes of an entry that an item needs.
-func (s *Shard) addLive(ref queue.Ref) { s.Group().AddLive(ref.Index, int64(ref.Share)) }
+func (s *Shard) addLive(ref queue.Ref) { s.countLive(ref.Index, int64(ref.Share)) }
 
 // removeLive is the reverse of addLive.
-func (s *Shard) removeLive(ref queue.Ref) { s.Group().AddLive(ref.Index, -int64(ref.Share)) }
+func (s *Shard) removeLive(ref queue.Ref) { s.countLive(ref.Index, -int64(ref.Share)) }
+
+func (s *Shard) countLive(index uint64, bytes int64) {
+	if g := s.Group(); g != nil { // a detached replica has none
+		g.AddLive(index, bytes)
+	}
+}
 
 // writeSettled records that durable items are settled, died of them as dead letters. They are in hand until the log
 // has that: a checkpoint before it holds them.

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -29,14 +30,14 @@ type Store struct {
 	transientDelays *delay.Transient[*Host]
 	bodies          atomic.Int64 // bytes of durable messages that queues hold in memory
 
-	mu    sync.RWMutex
-	hosts map[string]*Host // guarded by mu
+	mu      sync.RWMutex
+	hosts   map[string]*Host // guarded by mu
+	orphans map[string]*Host // guarded by mu; virtual hosts that a log has and the catalogue does not; see drop.go
 
 	// Set by the goroutine that starts the store, before clients are admitted.
-	serving     bool             // see Serve
-	orphans     map[string]*Host // virtual hosts that a log has and the catalogue does not; see drop.go
-	unknownHost *Host            // of queues that a log has and the catalogue does not
-	replaying   position         // of the record that recovery is applying; zero between two
+	serving     bool     // see Serve
+	unknownHost *Host    // of queues that a log has and the catalogue does not
+	replaying   position // of the record that recovery is applying; zero between two
 }
 
 // Options of NewStore.
@@ -74,6 +75,18 @@ func (st *Store) host(name string) *Host {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	return st.hosts[name]
+}
+
+// hostOrOrphan returns the state of a virtual host, and makes an orphan if there is none.
+func (st *Store) hostOrOrphan(name string) *Host {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	h := cmp.Or(st.hosts[name], st.orphans[name])
+	if h == nil {
+		h = newHost(st, name)
+		st.orphans[name] = h
+	}
+	return h
 }
 
 // AddHost makes the state of a virtual host.

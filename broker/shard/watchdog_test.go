@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 func TestHungDiskEndsTheProcess(t *testing.T) {
@@ -22,7 +23,7 @@ func TestHungDiskEndsTheProcess(t *testing.T) {
 		disk, fatal := vfs.NewFaulty(vfs.NewMemory()), make(chan error, 1)
 		c := config.Default()
 		c.Storage.SegmentBytes, c.Limits.MessageBytes = 1<<20, 256<<10
-		h, err := hub.Open(hub.Options{Config: c, FS: disk, Dir: "data", Fatal: func(err error) { fatal <- err }})
+		h, err := hub.Open(hub.Options{Config: c, FS: disk, Dir: "data", Logger: digests.Logger(t, disk, nil), Fatal: func(err error) { fatal <- err }})
 		if err != nil {
 			t.Fatal(err)
 		}

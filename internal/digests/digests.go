@@ -1,5 +1,6 @@
 // Package digests checks in tests that the state of a broker's shards follows from their log: the digests that a shard logs at
 // debug level are equal after the same entry, whether the broker lived through it or read it at a start.
+// A broker with a Logger also feeds every entry to a detached replica of its shard, and compares the two after each.
 package digests
 
 import (
@@ -14,6 +15,9 @@ import (
 
 // message is that of the lines with digests.
 const message = "shard digest"
+
+// difference is the message of a shard whose state differs from that of its detached replica.
+const difference = "shard differs from its replica"
 
 // A Directory holds the digests that shards reported for one data directory. The zero Directory is ready for use.
 type Directory struct {
@@ -118,7 +122,19 @@ type handler struct {
 	directory *Directory
 }
 
-func (h *handler) Enabled(context.Context, slog.Level) bool { return true }
+// Enabled switches on the digests, at debug level, and the replicas, below it.
+func (h *handler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelDebug || !exceptionOf(h.t).noReplicas
+}
+
+// fail reports a difference.
+func (h *handler) fail(what any) {
+	if found := exceptionOf(h.t).found; found != nil {
+		found.Store(true)
+		return
+	}
+	h.t.Error(what)
+}
 
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &handler{h.Handler.WithAttrs(attrs), h.t, h.directory}
@@ -129,6 +145,14 @@ func (h *handler) WithGroup(name string) slog.Handler {
 }
 
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == difference {
+		text := r.Message
+		r.Attrs(func(a slog.Attr) bool {
+			text += "\n" + a.String()
+			return true
+		})
+		h.fail(text)
+	}
 	if r.Message == message {
 		values := make(map[string]slog.Value)
 		r.Attrs(func(a slog.Attr) bool {
@@ -136,7 +160,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 			return true
 		})
 		if err := h.directory.Check(int(values["shard"].Int64()), values["index"].Uint64(), values["digest"].String(), values["when"].String()); err != nil {
-			h.t.Error(err)
+			h.fail(err)
 		}
 	}
 	if !h.Handler.Enabled(ctx, r.Level) {

@@ -38,6 +38,7 @@ var levels = [][]string{
 	{"broker/session", "broker/producer", "broker/batch"},
 	{"broker/transaction"},
 	{"broker/shard", "broker/metadata"},
+	{"broker/divergence"},
 	{"broker/checkpoint", "broker/body", "broker/dedup", "broker/deadletter", "broker/delay", "broker/node"},
 	{"broker/replication"},
 	{"broker/membership", "broker/record", "broker/commit", "broker/compaction", "broker/pressure", "broker/shutdown", "broker/arguments", "broker/throttle"},

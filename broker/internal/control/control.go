@@ -1,5 +1,5 @@
-// Package control breaks the promises of the replication core on purpose, to show that the simulator notices. Only
-// package sim sets the variable.
+// Package control breaks the promises of the replication core and of shards on purpose, to show that the simulator and the
+// tests notice. Only they set the variable.
 package control
 
 // Broken has the faults that are built in.
@@ -18,4 +18,8 @@ type Faults struct {
 	NoCompaction     bool // a group with peers keeps its whole log
 	AcceptOldDisks   bool // a process whose journal has lost its end is not refused
 	NoRepair         bool // a body that cannot be read is not fetched from a peer
+
+	ExpiryAtApply       bool // a replay computes the expiry of an item from the queue's current settings
+	IgnoreUnknownQueues bool // a replay skips the records of queues that the catalogue lacks
+	CaptureInFlight     bool // a shard makes a checkpoint while records are on their way to its log
 }

@@ -1,0 +1,71 @@
+package checkpoint
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+)
+
+// partNames has the names of the kinds of parts in a digest.
+var partNames = map[byte]string{
+	digestSession: "session", digestItem: "item", digestRetained: "retained", digestPart: "part", digestEnqueued: "enqueued in part",
+	digestSettled: "settled in part", digestDecided: "decided", digestDedup: "dedup", digestDelayed: "delayed", digestDueInPart: "due in part",
+	digestDelayedInPart: "delayed in part", digestWill: "will", digestProducer: "producer", digestAnnotations: "annotations",
+	digestOwner: "owner", digestDead: "dead letter", digestLevel: "feature level",
+}
+
+// Len returns how many parts the digest of a captured state has, and how many queues.
+func (s *State) Len() int {
+	n := len(s.Queues)
+	s.eachPart(func([]byte) { n++ })
+	return n
+}
+
+// Without describes the parts of a captured state that another one lacks: each by its kind and the numbers of its digest.
+func (s *State) Without(other *State) (parts []string) {
+	has := make(map[string]int)
+	other.eachPart(func(part []byte) { has[string(part)]++ })
+	s.eachPart(func(part []byte) {
+		if has[string(part)]--; has[string(part)] < 0 {
+			parts = append(parts, describe(part))
+		}
+	})
+	slices.Sort(parts)
+	return parts
+}
+
+func describe(part []byte) string {
+	var numbers []uint64
+	for rest := part[1:]; len(rest) > 0; {
+		n, width := binary.Uvarint(rest)
+		numbers, rest = append(numbers, n), rest[max(width, 1):]
+	}
+	return fmt.Sprint(partNames[part[0]], numbers)
+}
+
+// Pack gives the queues of a captured state their Blocks, so that it can be restored like a state of Read.
+func (s *State) Pack() *State {
+	for _, queues := range [...][]Queue{s.Queues, s.DeadLetters} {
+		for i := range queues {
+			q := &queues[i]
+			q.Items.Blocks(func(block []byte) { q.Blocks = append(q.Blocks, block) })
+		}
+	}
+	return s
+}
+
+// AddItems adds the items of another captured state, with their annotations, whose IDs are wanted: the function reports
+// whether one from first to last is.
+func (s *State) AddItems(from *State, wanted func(first, last uint64) bool) {
+	for _, q := range from.Queues {
+		s.Queues = append(s.Queues, Queue{ID: q.ID, Next: q.Next, Items: q.Items.Select(wanted)})
+	}
+	for _, q := range from.DeadLetters {
+		s.DeadLetters = append(s.DeadLetters, Queue{ID: q.ID, Items: q.Items.Select(wanted)})
+	}
+	for _, a := range from.Annotations {
+		if wanted(a.Item, a.Item) {
+			s.Annotations = append(s.Annotations, a)
+		}
+	}
+}
