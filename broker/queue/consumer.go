@@ -314,12 +314,17 @@ func (q *Queue) markReturned(it *Item) {
 	}
 }
 
-// UndoSettle returns a settled item to the queue, when the log refused its settlement.
-func (q *Queue) UndoSettle(it Item) {
+// recordReturned is markReturned for a change that the log must have too.
+func (q *Queue) recordReturned(it *Item) {
 	if it.Durable && !it.Returned {
 		q.returned = append(q.returned, Return{ID: it.ID, Count: it.Count})
 	}
-	q.markReturned(&it)
+	q.markReturned(it)
+}
+
+// UndoSettle returns a settled item to the queue, when the log refused its settlement.
+func (q *Queue) UndoSettle(it Item) {
+	q.recordReturned(&it)
 	q.Restore(it)
 }
 

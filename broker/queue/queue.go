@@ -531,9 +531,7 @@ func (q *Queue) give(c *Consumer, it *Item) {
 // recordSent has the log mark a consumer's newest delivery as sent: after a crash it must not expire, be dropped or go to
 // another member of its shared subscription. [MQTT5-4.3.3-7], [MQTT5-4.8.2-5]
 func (q *Queue) recordSent(c *Consumer) {
-	it := &c.held.slot(c.held.next - 1).item
-	q.returned = append(q.returned, Return{ID: it.ID, Count: it.Count})
-	q.markReturned(it)
+	q.recordReturned(&c.held.slot(c.held.next - 1).item)
 }
 
 // leave records that an item is settled.

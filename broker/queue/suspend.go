@@ -128,7 +128,7 @@ func (q *Queue) Claim(c *Consumer, ids []uint64) {
 				q.put(it)
 				continue
 			}
-			it.Returned = true
+			q.recordReturned(&it)
 			q.unacked++
 			c.hold(it)
 		}
