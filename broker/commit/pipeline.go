@@ -27,6 +27,7 @@ type Pipeline[S State] struct {
 	entries   [][]byte       // buffers for the next proposals
 	timer     *time.Timer    // runs while open waits for more records; nil when it does not
 	questions []*question[S] // of the current operations
+	lost      error          // the loss of leadership that a proposal has met, until the group reports it
 	keeps     bool           // see KeepEntries
 }
 
@@ -62,7 +63,12 @@ func New[S State](state S, now, limit func() int64) *Pipeline[S] {
 // Join creates the pipeline's raft group. The state is the group's Machine: its Apply must call Applied.
 func (p *Pipeline[S]) Join(store *cluster.Store, o cluster.GroupOptions) (err error) {
 	o.Notify = func(w *cluster.Write) { p.inbox.putAlways(&writtenOp[S]{pipeline: p, write: w}) }
+	notify := o.Leading
 	o.Leading = func(leading bool) {
+		p.lost = nil
+		if notify != nil {
+			notify(leading)
+		}
 		if leading {
 			p.lead.Do(func() { close(p.leads) })
 		}
@@ -273,10 +279,10 @@ func (p *Pipeline[S]) EachUnapplied(fn func(entry []byte)) {
 }
 
 // Applied runs the actions of an entry that the group has applied; the Apply method of the state calls it.
-// It returns false if another process proposed the entry, or this node before a restart.
+// It returns false if another process proposed the entry, or this node before a restart or FailAll.
 func (p *Pipeline[S]) Applied(e cluster.Entry, proposed any) bool {
 	o, ok := proposed.(*proposal[S])
-	if ok {
+	if ok = ok && !o.done; ok {
 		o.index, o.done = e.Index, true
 		p.advance(p.now())
 	}
@@ -290,12 +296,28 @@ func (p *Pipeline[S]) Dropped(proposed any, err error) {
 	p.advance(p.now())
 }
 
+// FailAll fails the actions of all proposals, including the one that is being built. Their entries may still be applied.
+func (p *Pipeline[S]) FailAll(err error) {
+	if p.open != nil {
+		p.flight, p.open = append(p.flight, p.open), nil
+	}
+	for _, o := range p.flight {
+		o.err, o.done = err, true
+	}
+	p.advance(p.now())
+}
+
 // advance runs the actions of finished proposals, in order.
 func (p *Pipeline[S]) advance(now int64) {
 	for len(p.flight) > 0 && p.flight[0].done {
 		o := p.flight[0]
 		p.flight[0] = nil
 		p.flight = p.flight[1:]
+		if errors.Is(o.err, cluster.ErrNotLeading) {
+			p.lost = o.err
+		} else if o.err == nil && o.index == 0 { // without an entry, it vouches for those before it
+			o.err = p.lost
+		}
 		for _, a := range o.actions {
 			if o.err != nil {
 				a.Fail(p.state, o.err)
