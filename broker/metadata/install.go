@@ -62,6 +62,9 @@ func (s *Store) Follow() {
 		select {
 		case <-s.behind:
 			s.Exclusively(s.deleteAllUnbound)
+		case installed := <-s.barriers:
+			s.Exclusively(func() {})
+			close(installed)
 		case <-s.stop:
 			return
 		}

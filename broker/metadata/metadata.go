@@ -26,14 +26,15 @@ type Store struct {
 	o       Options
 
 	// Safe for concurrent use.
-	waiting applyQueue
-	updates updateQueue
-	watches watches
-	loop    *cluster.Loop
-	behind  chan struct{} // has room for one: Follow has work
-	stop    chan struct{} // closed by Stop
-	leads   chan struct{} // closed when the group first takes proposals
-	lead    sync.Once
+	waiting  applyQueue
+	updates  updateQueue
+	watches  watches
+	loop     *cluster.Loop
+	behind   chan struct{}      // has room for one: Follow has work
+	barriers chan chan struct{} // Follow closes each when it has installed the queued updates
+	stop     chan struct{}      // closed by Stop
+	leads    chan struct{}      // closed when the group first takes proposals
+	lead     sync.Once
 
 	change    longMutex // held from the plan of a change until it is in force
 	plannedIn uint64    // the tenure in which the current change began; guarded by change
@@ -101,7 +102,7 @@ type Locks interface {
 func New(r Runtime, o Options) *Store {
 	return &Store{
 		runtime: r, o: o, state: catalog.New(), loop: cluster.NewLoop(),
-		change: make(longMutex, 1), behind: make(chan struct{}, 1), stop: make(chan struct{}), leads: make(chan struct{}),
+		change: make(longMutex, 1), behind: make(chan struct{}, 1), barriers: make(chan chan struct{}), stop: make(chan struct{}), leads: make(chan struct{}),
 	}
 }
 

@@ -1,0 +1,50 @@
+package metadata
+
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+)
+
+// CatchUp returns when every change that was committed before the call is in force on this node. That needs a quorum, and
+// Follow. It returns false if the store stops before.
+func (s *Store) CatchUp() bool {
+	var index, applied uint64
+	for {
+		if index == 0 {
+			index = s.readIndex()
+		}
+		if s.Ask(func(g *cluster.Group) { applied = g.Applied() }); index != 0 && applied >= index {
+			return s.awaitInstalled()
+		}
+		select {
+		case <-time.After(cluster.TickInterval):
+		case <-s.stop:
+			return false
+		}
+	}
+}
+
+// readIndex returns the commit index of the leader; zero if none responds.
+func (s *Store) readIndex() uint64 {
+	answer := make(chan uint64, 1)
+	s.loop.Do(func(g *cluster.Group) { g.ReadIndex(func(index uint64, _ error) { answer <- index }) })
+	select {
+	case index := <-answer:
+		return index
+	case <-s.stop:
+		return 0
+	}
+}
+
+// awaitInstalled waits until Follow has installed the entries that are applied.
+func (s *Store) awaitInstalled() bool {
+	installed := make(chan struct{})
+	select {
+	case s.barriers <- installed:
+		<-installed
+		return true
+	case <-s.stop:
+		return false
+	}
+}
