@@ -273,7 +273,7 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 		return nil, err
 	}
 	if s := ch.getters[name]; s != nil {
-		if s.hub.Queue() == q && s.noAck == noAck {
+		if s.hub.Queue() == q && s.noAck == noAck && !s.hub.Revoked() {
 			return s, nil
 		}
 		delete(ch.getters, name)

@@ -85,6 +85,7 @@ func (b *Batch) Commit(settlements []shard.Settlement) error {
 		local.Release()
 		return err
 	}
+	b.host.CancelDelayed(h.delays - int64(len(h.transientDelays))) // shards count the delayed messages of their parts
 	local.Commit()
 	b.host.DelayTransient(h.transientDelays)
 	for _, s := range after {

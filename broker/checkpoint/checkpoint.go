@@ -36,6 +36,7 @@ type State struct {
 
 	Parts          []Part
 	Decided        []record.TransactionID
+	Aborted        []record.TransactionID
 	DueInParts     []PartMessages // delayed messages that parts remove
 	DelayedInParts []PartMessages // delayed messages that parts add
 }

@@ -11,7 +11,7 @@ var partNames = map[byte]string{
 	digestSession: "session", digestItem: "item", digestRetained: "retained", digestPart: "part", digestEnqueued: "enqueued in part",
 	digestSettled: "settled in part", digestDecided: "decided", digestDedup: "dedup", digestDelayed: "delayed", digestDueInPart: "due in part",
 	digestDelayedInPart: "delayed in part", digestWill: "will", digestProducer: "producer", digestAnnotations: "annotations",
-	digestOwner: "owner", digestDead: "dead letter", digestLevel: "feature level",
+	digestOwner: "owner", digestDead: "dead letter", digestLevel: "feature level", digestAborted: "aborted",
 }
 
 // Len returns how many parts the digest of a captured state has, and how many queues.

@@ -31,6 +31,7 @@ const (
 	digestOwner
 	digestDead
 	digestLevel
+	digestAborted
 )
 
 // digester encodes parts.
@@ -123,6 +124,11 @@ func (s *State) eachPart(fn func(part []byte)) {
 	}
 	for _, id := range s.Decided {
 		d.begin(digestDecided)
+		d.text(string(id[:]))
+		d.end()
+	}
+	for _, id := range s.Aborted {
+		d.begin(digestAborted)
 		d.text(string(id[:]))
 		d.end()
 	}

@@ -43,6 +43,7 @@ func (s *State) sections() []section {
 		sorted(&s.Shares, (*codec).share, compareShares),
 
 		func(c *codec) { c.level(&s.Level) },
+		sorted(&s.Aborted, (*codec).transaction, record.TransactionID.Compare),
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 // Letter is a dead letter on its way to the exchange.
 type Letter struct {
 	queue.Dead
+	epoch uint32   // of the backlog when it was sent
 	again bool     // it was pending before this attempt
 	Has   []string // the queues that have it
 	Err   error    // why it is pending after the attempt; nil when it is done with
@@ -51,6 +52,7 @@ type Backlog struct {
 	size    int64                      // of those
 	timer   *time.Timer                // of the next attempt; nil before the first
 	reason  string                     // of the newest warning
+	epoch   uint32                     // how often it was cleared
 }
 
 type sentLetter struct {
@@ -69,7 +71,7 @@ type partialDelivery struct {
 func (b *Backlog) Add(dead []queue.Dead) []Letter {
 	list := make([]Letter, len(dead))
 	for i := range dead {
-		list[i].Dead = dead[i]
+		list[i].Dead, list[i].epoch = dead[i], b.epoch
 		if dead[i].Durable {
 			b.send(dead[i].Item, false)
 		}
@@ -140,6 +142,9 @@ func (b *Backlog) Finish(batch []Letter) (r Result) {
 		if l.ID == 0 {
 			continue // a full queue refused it: it never was in the queue
 		}
+		if l.epoch != b.epoch {
+			continue
+		}
 		delete(b.sent, l.ID)
 		if l.again {
 			b.trying--
@@ -207,7 +212,7 @@ func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 	for i, it := range items {
 		kept := b.partly[it.ID]
 		delete(b.partly, it.ID)
-		list[i] = Letter{Dead: queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: kept.annotations}, again: true, Has: kept.has}
+		list[i] = Letter{Dead: queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: kept.annotations}, epoch: b.epoch, again: true, Has: kept.has}
 		if it.Durable {
 			list[i].Annotations = source.Annotations(it.ID)
 		}
@@ -234,6 +239,12 @@ func (b *Backlog) Stop() {
 	if b.timer != nil {
 		b.timer.Stop()
 	}
+}
+
+// Clear empties the backlog. Finish ignores the letters that are on their way.
+func (b *Backlog) Clear() {
+	b.Stop()
+	*b = Backlog{epoch: b.epoch + 1}
 }
 
 // Drop removes up to n pending dead letters. It returns the durable ones, and whether there may be more.

@@ -26,9 +26,9 @@ func NewClock(now func() int64) *Clock { return &Clock{now: now, earlier: make(c
 type Timer struct {
 	clock  *Clock
 	move   func()
-	due    atomic.Int64 // milliseconds since 1970; never when nothing waits
-	moving atomic.Bool  // a goroutine of the clock calls Fire
-	mu     sync.Mutex   // held during move
+	due    atomic.Int64  // milliseconds since 1970; never when nothing waits
+	moving atomic.Bool   // a goroutine of the clock calls Fire
+	turn   chan struct{} // has an element during move
 
 	waitMu  sync.Mutex
 	waiters []waiter // guarded by waitMu
@@ -44,7 +44,7 @@ const never = 0
 
 // NewTimer adds a timer, before Run. Move publishes messages until none is due, and sets the timer again.
 func (c *Clock) NewTimer(move func()) *Timer {
-	t := &Timer{clock: c, move: move}
+	t := &Timer{clock: c, move: move, turn: make(chan struct{}, 1)}
 	c.timers = append(c.timers, t)
 	return t
 }
@@ -61,8 +61,8 @@ func (t *Timer) Set(due int64, ok bool) {
 
 // Fire moves the due messages, after a move that is under way.
 func (t *Timer) Fire() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.turn <- struct{}{}
+	defer func() { <-t.turn }()
 	t.move()
 }
 

@@ -68,7 +68,7 @@ func ScopeOf(index uint64, entry []byte, before func(*Scope) *checkpoint.State) 
 // add adds the parts that a record names. It returns false if there is no list of them.
 func (s *Scope) add(index uint64, rec record.Record) bool {
 	switch rec.(type) {
-	case *record.Prepare, *record.Prepared, *record.Decide, *record.Resolve, *record.Forget:
+	case *record.Prepare, *record.Prepared, *record.Decide, *record.Abort, *record.Resolve, *record.Forget:
 		return true
 	}
 	return s.addItems(rec) || s.addClient(rec) || s.addDedup(rec) || s.addMessages(index, rec)

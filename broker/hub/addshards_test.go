@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 func withShards(n int) config.Config {
@@ -24,7 +25,7 @@ func withShards(n int) config.Config {
 }
 
 func addShards(t *testing.T, fs vfs.FS, shards int) (before int, err error) {
-	return hub.AddShards(t.Context(), hub.Options{Config: small(), FS: fs, Dir: "data"}, shards)
+	return hub.AddShards(t.Context(), hub.Options{Config: small(), FS: fs, Dir: "data", Logger: digests.Logger(t, fs, nil)}, shards)
 }
 
 // grown stops a broker, adds shards and starts it again.

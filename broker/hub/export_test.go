@@ -1,6 +1,12 @@
 package hub
 
-import "github.com/turnstone-mq/turnstone/broker/shard"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/shard"
+)
 
 // Audit compares the hub's counters with its contents. No operation may be in flight.
 func (h *Hub) Audit() error {
@@ -19,3 +25,35 @@ func Review(v *VirtualHost) { v.hub.review() }
 
 // Checkpoint makes a checkpoint of every group, whatever is on its way.
 func (h *Hub) Checkpoint() { h.store.Checkpoint() }
+
+// Groups returns the status of the node's replicas: that of the metadata, and then those of the shards.
+func (h *Hub) Groups() []cluster.Status {
+	all := make([]cluster.Status, 1+len(h.store.Shards()))
+	h.metadata.Ask(func(g *cluster.Group) { all[0] = g.Status() })
+	for i, s := range h.store.Shards() {
+		s.Ask(func(s *shard.Shard) { all[i+1] = s.Group().Status() })
+	}
+	return all
+}
+
+// GroupFor returns the index in Groups of the shard of a name.
+func (h *Hub) GroupFor(vhost, name string) int { return h.store.ShardFor(vhost, name).Number() + 1 }
+
+// OpenTransactions returns how many parts and outcomes of transactions the shards have.
+func (h *Hub) OpenTransactions() (n int) {
+	for _, s := range h.store.Shards() {
+		t := s.Transactions()
+		n += len(t.Prepared) + len(t.Decided) + len(t.Aborted)
+	}
+	return n
+}
+
+// Contents returns the numbers of the sessions, retained messages and delayed messages in a virtual host.
+func (v *VirtualHost) Contents() string {
+	return fmt.Sprint(v.sessions.Count(), v.state.RetainedCount(), v.state.Delayed())
+}
+
+// LeadsAll reports whether the node takes requests for the metadata and for every shard.
+func (h *Hub) LeadsAll() bool {
+	return h.metadata.IsLeader() && !slices.ContainsFunc(h.store.Shards(), func(s *shard.Shard) bool { return s.CheckLeader() != nil })
+}

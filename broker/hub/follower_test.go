@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 	"github.com/turnstone-mq/turnstone/internal/memnet"
 )
 
@@ -73,7 +74,7 @@ func (h noErrors) Handle(_ context.Context, r slog.Record) error {
 func (c *trio) start(i int) {
 	c.Helper()
 	h, err := hub.Open(hub.Options{
-		Config: small(), FS: c.disks[i], Dir: "data", Incarnation: trioAddress(i), Logger: slog.New(noErrors{slog.DiscardHandler, c.T}),
+		Config: small(), FS: c.disks[i], Dir: "data", Incarnation: trioAddress(i), Logger: digests.Logger(c.T, c, noErrors{slog.DiscardHandler, c.T}),
 		Peers: &hub.Peers{
 			Name: trioAddress(i), Address: trioAddress(i), Transport: c.network.Transport(trioAddress(i)), Join: i > 0, MaxLagBytes: 1,
 			OnExpelled: func(err error) { c.Errorf("node %d was expelled: %v", i, err) },

@@ -73,6 +73,7 @@ func (h *Hub) newHost(name string) *VirtualHost {
 		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger,
 		Running: h.running, Done: h.store.Done(), Unbound: v.unbound, Forward: v.publishers.Forward,
 	})
+	v.state.Declare(v.sessions, v.producers)
 	return v
 }
 

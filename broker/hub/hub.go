@@ -190,7 +190,7 @@ func newHub(o Options) (*Hub, error) {
 	}
 	h.store = shard.NewStore(n, shard.Options{
 		Marker: shutdown.NewMarker(o.FS, o.Dir), Keys: arguments.KeyReaders{Group: o.Group, Header: o.Header},
-		Metadata: h.metadata.Ask, FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt,
+		Metadata: h.metadata.Ask, FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
 		Settings: func(q *shard.Queue) shard.Settings { return hostOf(q).settings(q) },
 	})
 	h.running = h.store.Running()
@@ -215,7 +215,7 @@ func (h *Hub) start() error {
 	if err := h.store.Start(h.metadata.Leads(), h.connect); err != nil {
 		return err
 	}
-	if err := transaction.Recover(h.store.Shards(), h.logger); err != nil {
+	if err := transaction.Recover(h.store); err != nil {
 		return err
 	}
 	if err := migration.MoveRetained(h.store); err != nil {
@@ -223,6 +223,9 @@ func (h *Hub) start() error {
 	}
 	if err := h.store.Serve(); err != nil {
 		return err
+	}
+	if h.store.Replication() != nil {
+		h.running.Go(func() { transaction.RunResolver(h.store) }) // ends when the store stops
 	}
 	for _, v := range h.hosts {
 		v.serve()

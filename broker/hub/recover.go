@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/migration"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
@@ -55,4 +56,14 @@ func (h *Hub) settingsAt(g *cluster.Group, index uint64, q *shard.Queue) shard.S
 		h.past = migration.NewPastPolicies(h.metadata, h.Configuration)
 	}
 	return h.past.SettingsAt(g, index, q)
+}
+
+// declaredQueues returns the ids of the queues in the catalogue.
+func (h *Hub) declaredQueues() map[uint64]bool {
+	objects, _ := h.metadata.List("", object.KindQueue)
+	ids := make(map[uint64]bool, len(objects))
+	for i := range objects {
+		ids[objects[i].ID] = true
+	}
+	return ids
 }

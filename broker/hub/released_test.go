@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 // A releasedDirectory describes a data directory that an earlier version wrote; see testdata/released/README.md.
@@ -53,7 +54,7 @@ func unpackReleased(t *testing.T, name string) (r releasedDirectory, fs vfs.FS) 
 func recoveredDigests(t *testing.T, fs vfs.FS) map[string]string {
 	t.Helper()
 	var log bytes.Buffer
-	logger := slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	logger := digests.Logger(t, fs, slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data", Group: groupOfBody, Header: headerOfBody, Logger: logger})
 	check(t, err)
 	digests := map[string]string{"metadata": metadataDigest(h)}

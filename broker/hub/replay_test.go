@@ -62,6 +62,32 @@ func TestReplayControls(t *testing.T) {
 	}
 }
 
+// TestDifferenceInABigStateIsFoundAtOnce: the whole state is compared seldom then, but the parts that an entry names always are.
+func TestDifferenceInABigStateIsFoundAtOnce(t *testing.T) {
+	control.Broken.ExpiryAtApply = true
+	defer func() { control.Broken.ExpiryAtApply = false }()
+	found := digests.ExpectDifference(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := small()
+		c.Storage.Shards = 1
+		b := open(t, vfs.NewMemory(), c)
+		b.queue("big", object.QueueSpec{Durable: true})
+		b.queue("ttl", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-message-ttl": 1000}})
+		p := b.publisher(message.AMQP091)
+		for range 20_000 {
+			p.send("", "big", durable("x"))
+		}
+		p.settle()
+		for _, name := range []string{"big", "big", "ttl"} {
+			p.send("", name, durable("x"))
+			p.settle()
+			if synctest.Wait(); found() != (name == "ttl") {
+				t.Errorf("after a message for %s: found a difference: %t", name, found())
+			}
+		}
+	})
+}
+
 // store is a broker and its expected contents.
 type store struct {
 	*bench

@@ -49,30 +49,36 @@ func (p *Producer) use() bool {
 
 // End deletes the producer.
 func (p *Producer) End(ctx context.Context) error {
+	if err := p.state.CheckLeader(); err != nil || !p.remove() {
+		return err
+	}
+	return p.state.WriteEnd(ctx)
+}
+
+// remove takes the producer out of its registry. It returns false if it has ended before.
+func (p *Producer) remove() bool {
 	p.mu.Lock()
 	again := p.ended
 	p.ended = true
 	p.stopLocked()
 	p.mu.Unlock()
-	if again {
-		return nil
-	}
 	r := p.registry
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.producers[p.name] == p {
 		delete(r.producers, p.name)
 	}
-	r.mu.Unlock()
-	return p.state.WriteEnd(ctx)
+	return !again
 }
 
-// startExpiry sets the timer that ends the producer. After a restart the time begins anew.
+// startExpiry sets the timer that ends the producer. After a restart or a change of leader the time begins anew.
 func (p *Producer) startExpiry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.used || p.ended || p.state.Expiry() == record.NeverExpires {
+	if p.used || p.ended || p.state.Expiry() == record.NeverExpires || p.state.CheckLeader() != nil {
 		return
 	}
+	p.stopLocked()
 	p.ending = crash.AfterFunc(time.Duration(p.state.Expiry())*time.Second, p.expire)
 }
 

@@ -32,15 +32,21 @@ func NewRegistry(host *shard.Host, logger *slog.Logger) *Registry {
 
 // Adopt takes over the producers that recovery found.
 func (r *Registry) Adopt(states map[string]*shard.Producer) {
-	for name, state := range states {
-		r.add(&Producer{registry: r, name: name, state: state})
+	for _, state := range states {
+		r.producerOf(state)
 	}
 }
 
-func (r *Registry) add(p *Producer) {
+// producerOf returns the producer for a state of the shards, and adds it if the registry lacks it.
+func (r *Registry) producerOf(state *shard.Producer) *Producer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.producers[p.name] = p
+	p := r.producers[state.Name()]
+	if p == nil || p.state != state {
+		p = &Producer{registry: r, name: state.Name(), state: state}
+		r.producers[p.name] = p
+	}
+	return p
 }
 
 func (r *Registry) list() []*Producer {
@@ -86,8 +92,8 @@ func (r *Registry) create(ctx context.Context, owner auth.Identity, name string,
 	if err != nil {
 		return nil, err
 	}
-	p := &Producer{registry: r, name: name, state: state, used: true}
-	r.add(p)
+	p := r.producerOf(state)
+	p.use()
 	if r.host.Deleted() { // before EndAll listed the producers, or after
 		return nil, errors.Join(status.Errorf(status.NotFound, "vhost '%s' was deleted", r.host.Name()), p.End(ctx))
 	}
@@ -111,7 +117,7 @@ func (r *Registry) Stop() {
 // EndAll ends the producers of a deleted virtual host.
 func (r *Registry) EndAll() {
 	for _, p := range r.list() {
-		if err := p.End(context.Background()); err != nil && !errors.Is(err, status.ErrClosed) {
+		if err := p.End(context.Background()); err != nil && !errors.Is(err, status.ErrClosed) && !shard.IsDeposed(err) {
 			r.logger.Warn("cannot delete the state of a producer in a deleted virtual host", "vhost", r.host.Name(), "producer", p.name, "error", err)
 		}
 	}

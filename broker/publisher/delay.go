@@ -96,6 +96,9 @@ func (h *Host) DeliverDue(from *shard.Shard, run []shard.DueMessage) {
 		if errors.Is(err, status.ErrClosed) || h.Node.Stopping() {
 			return // they are still in the log at the next start
 		}
+		if from != nil && (errors.Is(err, shard.ErrNotMoving) || from.CheckLeader() != nil) {
+			return // the leader of the shard takes them again
+		}
 		if n := len(run) / 2; n > 0 && errors.Is(err, journal.ErrTooLarge) {
 			h.DeliverDue(from, run[:n])
 			h.DeliverDue(from, run[n:])

@@ -188,6 +188,13 @@ func New(o Options) *Queue {
 	return q
 }
 
+// Emptied returns a queue with the same options and totals, without items and consumers.
+func (q *Queue) Emptied() *Queue {
+	empty := New(q.options)
+	empty.next, empty.published, empty.delivered, empty.settled = q.next, q.published, q.delivered, q.settled
+	return empty
+}
+
 // Configure changes the options of a live queue, except for its priorities.
 func (q *Queue) Configure(o Options) {
 	o.MaxPriority, o.FairPriority = q.options.MaxPriority, q.options.FairPriority

@@ -41,6 +41,7 @@ var levels = map[byte]feature.Level{
 	kindDead:            feature.Base,
 	kindDedupShare:      feature.Base,
 
+	kindAbort:        feature.Replication,
 	kindFeatureLevel: feature.Replication,
 }
 

@@ -33,6 +33,7 @@
 //	delete queue    26 | queue uvarint: it is gone, with its messages
 //	enqueue         27 | count uvarint | count × (queue uvarint | item uvarint | qos and flags u8 | expiry varint, if flagged
 //	                     | key u64, if flagged) | message
+//	abort           28 | transaction: a later decide is void
 //	feature level   32 | level uvarint: later records may be of its kinds
 //	retain          33 | vhost text | message (an empty payload clears the topic)
 //	owner           34 | queue of a session, or producer, uvarint | identity text
@@ -78,8 +79,8 @@ const (
 	_ // 25 is free
 	kindDeleteQueue
 	kindEnqueue
-	_ // 28 to 31 are free
-	_
+	kindAbort
+	_ // 29 to 31 are free
 	_
 	_
 	kindFeatureLevel
@@ -131,6 +132,8 @@ func Append(dst []byte, rec Record) []byte {
 		return AppendEndProducer(dst, r.VirtualHost, r.ID)
 	case *Decide:
 		return AppendDecide(dst, r.ID)
+	case *Abort:
+		return appendID(dst, kindAbort, r.ID)
 	case *Resolve:
 		return AppendResolve(dst, r.ID, r.Commits)
 	case *Forget:
@@ -254,7 +257,7 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 		rec = d.dedupShare()
 	case kindCompletePackets, kindCompleteTags:
 		rec = d.complete(kind)
-	case kindPrepare, kindDecide, kindResolve, kindForget:
+	case kindPrepare, kindDecide, kindAbort, kindResolve, kindForget:
 		rec = d.transaction(kind)
 	case kindSession, kindEndSession, kindChangeSession:
 		rec = d.session(kind)

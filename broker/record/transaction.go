@@ -31,6 +31,9 @@ type Resolve struct {
 	Commits bool
 }
 
+// Abort makes a later Decide of a transaction void, unless it is decided already.
+type Abort struct{ ID TransactionID }
+
 // Forget ends a transaction whose parts are all resolved.
 type Forget struct{ ID TransactionID }
 
@@ -74,6 +77,8 @@ func (d *decoder) transaction(kind byte) Record {
 	switch kind {
 	case kindDecide:
 		return &Decide{id}
+	case kindAbort:
+		return &Abort{id}
 	case kindForget:
 		return &Forget{id}
 	case kindResolve:

@@ -14,13 +14,13 @@ func (s *Session) SetExpiry(ctx context.Context, seconds uint32) error {
 	return s.state.SetExpiry(ctx, seconds)
 }
 
-// awaitEnd starts the timer that ends a session without a connection. After a restart, the time begins anew.
+// awaitEnd starts the timer that ends a session without a connection. After a restart or a change of leader, the time begins anew.
 // [MQTT5-3.1.2-23], [MQTT5-4.1.0-2]
 func (c *Client) awaitEnd() {
 	expiry := c.Expires()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current != nil || c.closed || expiry == record.NeverExpires {
+	if c.current != nil || c.closed || expiry == record.NeverExpires || c.CheckLeader() != nil || c.MayBeConnectedElsewhere() {
 		return
 	}
 	c.stopEndLocked()

@@ -102,12 +102,10 @@ func (r *Registry) SubscriptionCount() (all, shared, suspended int) {
 
 // Adopt takes over the sessions in the log, and adds their subscriptions to the router.
 func (r *Registry) Adopt(states map[string]*shard.Session) {
-	for id, state := range states {
-		s := r.newClient(state)
-		r.sessions[id] = s
-		if err := s.install(); err != nil {
-			r.o.Logger.Error("cannot restore subscriptions of a session", "vhost", r.o.Host.Name(), "client", id, "error", err)
-		}
+	for _, state := range states {
+		c := r.clientOf(state)
+		c.enforcement.rules = c.ownerAccess().Rules()
+		c.install(c.Filters())
 	}
 }
 
@@ -137,6 +135,9 @@ func (r *Registry) Review() {
 // EndAll ends the sessions of a deleted virtual host.
 func (r *Registry) EndAll() {
 	for _, s := range r.list() {
+		if s.CheckLeader() != nil {
+			continue // it ends with the leader's entry
+		}
 		r.o.Host.Lock(s.ClientID())
 		s.displace()
 		err := s.end(context.Background())

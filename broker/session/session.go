@@ -91,6 +91,9 @@ func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present
 	old := r.session(o.ClientID)
 	hadWill := old != nil && old.HasWill()
 	if old != nil {
+		if err := old.CheckLeader(); err != nil {
+			return nil, false, err
+		}
 		old.displace()
 		if o.Clean || !old.Durable() || old.Expires() == 0 || old.ended() || !old.continues(o.Access) {
 			if err := old.end(ctx); err != nil {
@@ -235,22 +238,42 @@ func (c *Client) ended() bool {
 // end removes the session for good. The caller has locked the client id, so that no connection attaches meanwhile.
 // After an error the session is unusable, and must be ended again.
 func (c *Client) end(ctx context.Context) error {
-	c.mu.Lock()
-	again := c.closed
-	c.closed = true
-	c.stopEndLocked()
-	c.mu.Unlock()
-	switch {
+	if err := c.CheckLeader(); err != nil {
+		return err
+	}
+	switch again := c.close(); {
 	case !again:
 		c.handOver()
 	case c.host.session(c.ClientID()) != c:
 		return nil
 	}
 	if err := c.WriteEnd(ctx); err != nil {
+		if shard.IsDeposed(err) {
+			c.reopen()
+		}
 		return err
 	}
-	c.host.forget(c)
+	c.host.remove(c)
+	c.Queue().End()
 	return nil
+}
+
+// close marks the session as ended, and reports whether it was so before.
+func (c *Client) close() (again bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	again, c.closed = c.closed, true
+	c.stopEndLocked()
+	return again
+}
+
+// reopen undoes an end that a change of leader has interrupted, unless the next leader has completed it.
+func (c *Client) reopen() {
+	c.mu.Lock()
+	c.closed = c.Ended()
+	c.mu.Unlock()
+	c.install(c.Filters())
+	c.awaitEnd()
 }
 
 // handOver publishes the session's will, and gives its messages of shared subscriptions to other members.
@@ -276,10 +299,18 @@ func Of(q *shard.Queue) *Client {
 	return s
 }
 
-// newClient makes the session for a state of the shards.
-func (r *Registry) newClient(state *shard.Session) *Client {
-	s := &Client{Session: state, host: r}
-	state.SetSubscriber(s)
+// clientOf returns the session for a state of the shards, and adds it if the registry lacks it.
+func (r *Registry) clientOf(state *shard.Session) *Client {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := Of(state.Queue())
+	if s == nil {
+		s = &Client{Session: state, host: r}
+		state.SetSubscriber(s)
+	}
+	if !state.Ended() { // by the next leader, as soon as it began
+		r.sessions[state.ClientID()] = s
+	}
 	return s
 }
 
@@ -288,10 +319,7 @@ func (r *Registry) newSession(ctx context.Context, o OpenOptions) (*Client, erro
 	if err != nil {
 		return nil, err
 	}
-	s := r.newClient(state)
-	r.mu.Lock()
-	r.sessions[o.ClientID] = s
-	r.mu.Unlock()
+	s := r.clientOf(state)
 	if r.o.Host.Deleted() { // before end listed the sessions, or after
 		if err := s.end(ctx); err != nil {
 			return nil, err
@@ -301,8 +329,8 @@ func (r *Registry) newSession(ctx context.Context, o OpenOptions) (*Client, erro
 	return s, nil
 }
 
-// forget removes an ended session from the virtual host.
-func (r *Registry) forget(s *Client) {
+// remove removes an ended session from the virtual host.
+func (r *Registry) remove(s *Client) {
 	r.mu.Lock()
 	if r.sessions[s.ClientID()] == s {
 		delete(r.sessions, s.ClientID())
@@ -310,7 +338,6 @@ func (r *Registry) forget(s *Client) {
 	r.mu.Unlock()
 	r.o.Router.RemoveTarget(s.Queue())
 	r.o.Unbound()
-	s.Queue().End()
 }
 
 // Replay puts retained messages into the session's queue, to be delivered with QoS qos at most and the RETAIN flag.

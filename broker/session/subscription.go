@@ -97,21 +97,8 @@ func (c *Client) enforce(access *auth.Access, filters []string) (failed []string
 		c.filtered.Store(true)
 	}
 	for i, f := range filters {
-		o, ok := c.Subscription(f)
-		if ok {
-			if err := c.claim(f); err != nil {
-				return filters[i:], err
-			}
-		}
-		switch {
-		case !ok:
-			c.drop(f)
-		case c.host.MaySubscribe(access, f) != nil: // permissions changed since the caller's check
-			c.suspend(f)
-		default:
-			if err := c.admit(f, o); err != nil {
-				return filters[i:], err
-			}
+		if err := c.installOne(access, f); err != nil { // permissions may have changed since the caller's check
+			return filters[i:], err
 		}
 	}
 	return nil, nil
@@ -152,24 +139,44 @@ func (c *Client) review(access *auth.Access) (changed bool, denied error) {
 	return true, denied
 }
 
-// install brings the permitted subscriptions of a recovered session into force.
-func (c *Client) install() error {
-	var errs []error
-	access := c.host.o.Authority.AccessOf(c.Identity(), c.host.o.Host.Name(), c.ClientID())
-	c.enforcement.rules = access.Rules()
-	c.filtered.Store(c.exceeds(access, c.Filters()))
-	for _, sub := range c.List() {
-		if err := c.claim(sub.Filter); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if access != nil && c.host.MaySubscribe(access, sub.Filter) != nil {
-			c.suspend(sub.Filter)
-			continue
-		}
-		errs = append(errs, c.admit(sub.Filter, sub.Options))
+// ownerAccess returns the access of the session's user; nil if there is no such user.
+func (c *Client) ownerAccess() *auth.Access {
+	return c.host.o.Authority.AccessOf(c.Identity(), c.host.o.Host.Name(), c.ClientID())
+}
+
+// install updates the router for subscriptions that the log has added, changed or removed without a connection of this process.
+func (c *Client) install(filters []string) {
+	e, access := &c.enforcement, c.ownerAccess()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if c.ended() {
+		return
 	}
-	return errors.Join(errs...)
+	if c.exceeds(access, filters) {
+		c.filtered.Store(true)
+	}
+	for _, f := range filters {
+		if err := c.installOne(access, f); err != nil {
+			c.host.o.Logger.Error("cannot restore a subscription of a session", "vhost", c.host.o.Host.Name(), "client", c.ClientID(), "error", err)
+		}
+	}
+}
+
+// installOne updates the router for one filter; enforcement.mu is held.
+func (c *Client) installOne(access *auth.Access, filter string) error {
+	o, ok := c.Subscription(filter)
+	if !ok {
+		c.drop(filter)
+		return nil
+	}
+	if err := c.claim(filter); err != nil {
+		return err
+	}
+	if access != nil && c.host.MaySubscribe(access, filter) != nil {
+		c.suspend(filter)
+		return nil
+	}
+	return c.admit(filter, o)
 }
 
 // admit brings a subscription into force; enforcement.mu is held.

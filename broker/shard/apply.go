@@ -3,6 +3,8 @@ package shard
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"slices"
 	"unique"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
@@ -82,7 +84,7 @@ func (a *applier) apply(rec record.Record) {
 	case *record.ChangeSession:
 		a.changeSession(rec)
 	case *record.EndSession:
-		s.endClient(rec.State.QueueID)
+		a.endClient(rec.State.QueueID)
 	case *record.Owner:
 		a.owner(rec)
 	case *record.KeepWill:
@@ -104,17 +106,20 @@ func (a *applier) apply(rec record.Record) {
 	case *record.Producer:
 		a.producer(rec)
 	case *record.EndProducer:
-		s.endClient(rec.ID)
+		a.endClient(rec.ID)
 	case *record.Prepare:
 		a.part = &preparedPart{id: rec.ID, coordinator: rec.Coordinator}
 	case *record.Prepared:
 		a.prepared()
 	case *record.Decide:
-		s.decided[rec.ID] = true
+		a.decide(rec)
+	case *record.Abort:
+		a.abort(rec)
 	case *record.Resolve:
 		s.resolvePart(a.now, rec.ID, rec.Commits)
 	case *record.Forget:
 		delete(s.decided, rec.ID)
+		delete(s.aborted, rec.ID)
 	case *record.DropVirtualHost:
 		a.dropVirtualHost(rec)
 	case *record.FeatureLevel:
@@ -124,8 +129,17 @@ func (a *applier) apply(rec record.Record) {
 	}
 }
 
+// queue returns the queue of a record that changes its items; nil if it is gone.
+func (a *applier) queue(id uint64) *Queue {
+	q := a.shard.queues[id]
+	if q != nil && a.shard.following.Load() {
+		a.shard.touch(q) // for its counts
+	}
+	return q
+}
+
 func (a *applier) returned(rec *record.Return) {
-	if q := a.shard.queues[rec.Queue]; q != nil {
+	if q := a.queue(rec.Queue); q != nil {
 		for _, it := range rec.Items {
 			q.state.RestoreCount(it.ID, it.Count)
 		}
@@ -133,7 +147,7 @@ func (a *applier) returned(rec *record.Return) {
 }
 
 func (a *applier) annotate(rec *record.Annotate) {
-	q := a.shard.queues[rec.Queue]
+	q := a.queue(rec.Queue)
 	if q == nil {
 		return
 	}
@@ -145,7 +159,7 @@ func (a *applier) annotate(rec *record.Annotate) {
 }
 
 func (a *applier) receive(rec *record.Receive) {
-	if q := a.shard.queues[rec.Queue]; q != nil {
+	if q := a.queue(rec.Queue); q != nil {
 		for _, run := range rec.Runs {
 			q.state.MarkReceived(run.First, run.Last)
 		}
@@ -154,7 +168,7 @@ func (a *applier) receive(rec *record.Receive) {
 
 func (a *applier) delay(rec *record.Delay) {
 	h := a.hostOf(rec.VirtualHost)
-	if !a.proposed { // otherwise its publisher has counted it
+	if !a.proposed || a.part != nil { // otherwise it takes over the count of its publisher
 		h.delayed.Add(1)
 	}
 	d := delayed{host: h, ref: rec.Ref(a.index)}
@@ -236,7 +250,7 @@ func (a *applier) enqueueItem(f *proposedItem) {
 }
 
 func (a *applier) settle(rec *record.Settle) {
-	q := a.shard.queues[rec.Queue]
+	q := a.queue(rec.Queue)
 	if q == nil {
 		return
 	}
@@ -265,7 +279,7 @@ func (a *applier) retain(rec *record.Retain) {
 }
 
 func (a *applier) dead(rec *record.Dead) {
-	q := a.shard.queues[rec.Queue]
+	q := a.queue(rec.Queue)
 	if q == nil {
 		return
 	}
@@ -275,15 +289,14 @@ func (a *applier) dead(rec *record.Dead) {
 }
 
 func (a *applier) deleteQueue(rec *record.DeleteQueue) {
-	if q := a.shard.queues[rec.Queue]; q != nil {
-		q.closed = true
-		a.shard.dropQueue(q)
+	if q := a.queue(rec.Queue); q != nil {
+		q.drop()
 	}
 }
 
 func (a *applier) session(rec *record.Session) {
 	s, h, state := a.shard, a.hostOf(rec.VirtualHost), rec.State
-	s.beginClient(clientName{host: h, name: state.ClientID}, state.QueueID)
+	a.beginClient(clientName{host: h, name: state.ClientID}, state.QueueID)
 	sess := s.sessionWith(state.QueueID)
 	if sess == nil {
 		sess = &Session{host: h, clientID: state.ClientID, durable: true}
@@ -291,24 +304,39 @@ func (a *applier) session(rec *record.Session) {
 		sess.queue.id, sess.queue.shard = state.QueueID, s
 		s.queues[state.QueueID] = sess.queue
 	}
-	sess.subscriptions, sess.expiry = state.Subscriptions, state.Expiry // no other goroutine knows the session yet
 	s.sessions[sess] = state.Expiry
+	a.sessionChanged(sess, sess.setState(state))
 }
 
 func (a *applier) changeSession(rec *record.ChangeSession) {
-	if sess := a.shard.sessionWith(rec.State.QueueID); sess != nil {
-		a.shard.sessions[sess] = rec.State.Expiry
-		sess.remember(rec.State.Subscriptions, rec.Removed)
+	sess := a.shard.sessionWith(rec.State.QueueID)
+	if sess == nil {
+		return
+	}
+	a.shard.sessions[sess] = rec.State.Expiry
+	sess.remember(rec.State.Subscriptions, rec.Removed)
+	if !a.proposed {
+		sess.mu.Lock()
+		sess.expiry = rec.State.Expiry
+		sess.mu.Unlock()
+		a.sessionChanged(sess, slices.AppendSeq(rec.Removed, maps.Keys(rec.State.Subscriptions)))
 	}
 }
 
 func (a *applier) producer(rec *record.Producer) {
 	s, h := a.shard, a.hostOf(rec.VirtualHost)
-	s.beginClient(clientName{host: h, name: rec.Name, producer: true}, rec.ID)
-	if s.producers[rec.ID] == nil {
-		s.producers[rec.ID] = &Producer{host: h, name: rec.Name, id: rec.ID, shard: s}
+	a.beginClient(clientName{host: h, name: rec.Name, producer: true}, rec.ID)
+	p := s.producers[rec.ID]
+	if p == nil {
+		p = &Producer{host: h, name: rec.Name, id: rec.ID, shard: s}
+		s.producers[rec.ID] = p
 	}
-	s.producers[rec.ID].expiry = rec.Expiry
+	p.mu.Lock()
+	p.expiry = rec.Expiry
+	p.mu.Unlock()
+	if o := a.observersOf(p.host); o != nil {
+		o.ProducerChanged(p)
+	}
 }
 
 func (a *applier) owner(rec *record.Owner) {
@@ -317,8 +345,11 @@ func (a *applier) owner(rec *record.Owner) {
 		sess.mu.Lock()
 		sess.owner = owner
 		sess.mu.Unlock()
+		a.sessionChanged(sess, nil)
 	} else if p := a.shard.producers[rec.ID]; p != nil {
+		p.mu.Lock()
 		p.owner = owner
+		p.mu.Unlock()
 	}
 }
 
@@ -336,9 +367,9 @@ func (a *applier) keepWill(rec *record.KeepWill) {
 
 func (a *applier) dropVirtualHost(rec *record.DropVirtualHost) {
 	h := a.hostOf(rec.Name)
-	if !a.proposed {
-		delete(a.shard.hosts, h.name)
-	}
-	a.shard.dropVirtualHost(h)
+	delete(a.shard.hosts, h.name)
+	a.dropClients(h)
+	a.shard.dropRetained(h)
+	a.shard.dropDelayed(h)
 	a.shard.announceDue()
 }

@@ -43,13 +43,13 @@ func (st *Store) Audit(queues []*Queue) error {
 		}
 	}
 	for _, q := range queues {
-		q.do(func(q *Queue, _ int64) {
+		q.send(localStep(func(q *Queue, _ int64) {
 			inMemory, inCache := q.bodyBytes()
 			if inMemory != q.held {
 				errs = append(errs, fmt.Errorf("queue %q counts %d bytes in memory and has %d", q.name, q.held, inMemory))
 			}
 			memory, bodies = memory+inMemory, bodies+inCache
-		})
+		}), wait)
 	}
 	if n := st.Pressure().Memory.Used(); n != memory {
 		errs = append(errs, fmt.Errorf("%d bytes are counted that only memory has, there are %d", n, memory))

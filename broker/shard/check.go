@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -186,3 +187,6 @@ func (s *Shard) captureScopeOfMessages(c *checkpoint.State, scope *divergence.Sc
 		}
 	}
 }
+
+// knownHost is hostOf for a question: it returns nil for a virtual host without data.
+func (s *Shard) knownHost(name string) *Host { return cmp.Or(s.hosts[name], s.store.host(name)) }

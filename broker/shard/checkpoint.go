@@ -113,7 +113,7 @@ func (s *Shard) captureTransactions(c *checkpoint.State) {
 	for _, p := range s.prepared {
 		p.capture(c)
 	}
-	c.Decided = slices.Collect(maps.Keys(s.decided))
+	c.Decided, c.Aborted = slices.Collect(maps.Keys(s.decided)), slices.Collect(maps.Keys(s.aborted))
 }
 
 func (q *Queue) capture(c *checkpoint.State) {
@@ -158,16 +158,21 @@ func captureDelayed(entries []delayedEntry) []checkpoint.Delayed {
 	return all
 }
 
-// Restore sets the shard's state from a checkpoint. Sessions come first: they own queues.
+// Restore sets the shard's state from a checkpoint: its own at a start, or the leader's on a follower that is far behind.
 func (s *Shard) Restore(g *cluster.Group, r *cluster.CheckpointReader) error {
 	s.SetGroup(g)
 	c, err := checkpoint.Read(r)
 	if err != nil {
 		return err
 	}
-	return s.restore(c)
+	if s.recovering() {
+		return s.restore(c)
+	}
+	s.beginCheck(func() *checkpoint.State { return c })
+	return s.replace(c)
 }
 
+// restore adds a state to a shard without messages. Sessions come first: they own queues.
 func (s *Shard) restore(c *checkpoint.State) error {
 	s.lastID, s.level = max(s.lastID, c.LastID), c.Level
 	if err := errors.Join(s.restoreClients(c), s.restoreQueues(c), s.restoreRetained(c)); err != nil {
@@ -264,6 +269,9 @@ func (s *Shard) restoreTransactions(c *checkpoint.State) {
 	for _, id := range c.Decided {
 		s.decided[id] = true
 	}
+	for _, id := range c.Aborted {
+		s.aborted[id] = true
+	}
 }
 
 // restoreDelayed counts delayed messages as live, and returns them.
@@ -303,12 +311,26 @@ func (s *Shard) restoreRetained(c *checkpoint.State) error {
 	}
 	for _, r := range c.Retained {
 		t := retainedTopic{s.hostOf(r.VirtualHost), r.Topic}
+		if !s.recovering() {
+			s.restorePosition(t, r.Ref)
+			continue
+		}
 		s.retain(t.host, &message.Message{Encoding: message.MQTT, Key: r.Topic, Payload: []byte{0}}, r.Ref)
 		if _, misplaced := s.misplaced[t]; !misplaced {
 			s.unreadRetained = append(s.unreadRetained, t)
 		}
 	}
 	return nil
+}
+
+// restorePosition restores a retained message after recovery, when subscribers may read. Its virtual host may still have the body.
+func (s *Shard) restorePosition(t retainedTopic, ref queue.Ref) {
+	s.addLive(ref)
+	if at, _ := t.host.retained.Position(t.topic); queue.Ref(at) == ref && s.store.ShardFor(t.host.name, t.topic) == s {
+		s.retainedCounts[t.host]++
+	} else {
+		s.unread[t] = ref
+	}
 }
 
 // restoreUnnamed reads a retained message of an older checkpoint, which lacks its topic. A message that the log has released was
@@ -334,10 +356,16 @@ func (s *Shard) readRetained() error {
 			continue
 		}
 		m, err := s.bodies.Read(queue.Ref(at))
-		if err != nil {
+		switch {
+		case err == nil:
+			u.host.retained.Set(u.topic, m, at)
+		case s.Group().HasPeers():
+			u.host.retained.Clear(u.topic)
+			s.unretain(u.host, at)
+			s.restorePosition(u, queue.Ref(at))
+		default:
 			return fmt.Errorf("retained message of topic %q in vhost %q: %w", u.topic, u.host.name, err)
 		}
-		u.host.retained.Set(u.topic, m, at)
 	}
 	s.unreadRetained = nil
 	return nil

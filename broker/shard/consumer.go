@@ -2,6 +2,7 @@ package shard
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
@@ -14,7 +15,7 @@ type Sink interface {
 	// slice and messages that are not Owned are valid during the call. It returns false when the outbox is now full
 	// (it has taken the deliveries all the same): the queue then pauses until Consumer.Resume.
 	Deliver(c *Consumer, ds []queue.Delivery) bool
-	// Cancelled is called when the queue was deleted, and the consumer with it. It must not call the hub.
+	// Cancelled is called when the queue was deleted, and the consumer with it, or has another leader. It must not call the hub.
 	Cancelled(c *Consumer)
 }
 
@@ -34,7 +35,10 @@ type Consumer struct {
 	sink       Sink
 	state      *queue.Consumer // belongs to the queue's owner
 	attachment any             // see ConsumerOptions
+	revoked    atomic.Bool
 }
+
+var errRevoked = status.Errorf(status.Unavailable, "the leader of the queue has changed: its messages will be delivered again")
 
 // ConsumerOptions of VirtualHost.Consume.
 type ConsumerOptions struct {
@@ -98,7 +102,7 @@ func (c *Consumer) Resume() { c.post(queue.ResumeConsumer{}) }
 // Keep sets whether a consumer with NoAck holds deliveries until they are settled, from now on, and runs a function of the endpoint
 // between the deliveries of either kind. That must not call the hub. It returns false if the queue is gone; then nothing ran.
 func (c *Consumer) Keep(keep bool, between func()) bool {
-	return c.queue.send(keepDeliveries{consumer: c, keep: keep, onChange: between}, wait)
+	return c.send(keepDeliveries{consumer: c, keep: keep, onChange: between}, wait)
 }
 
 // SetLimit changes how many deliveries may be unsettled; zero is no limit.
@@ -131,7 +135,7 @@ func (c *Consumer) SettleAnnotated(o queue.Outcome, r Range, annotate queue.Anno
 func (c *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
 	c.queue.lease.Renew()
 	r := &get{consumer: c}
-	c.queue.send(r, waitInOrder)
+	c.send(r, waitInOrder)
 	c.queue.countGet(r)
 	return r.delivery, r.remaining, r.ok
 }
@@ -146,6 +150,10 @@ func (c *Consumer) Close() { c.CloseWith(queue.Release) }
 // CloseWith is Close with an outcome for the unsettled deliveries. Requeue is for a consumer whose connection is
 // lost or whose channel is closed: a message that makes its consumers crash reaches its queue's delivery limit.
 func (c *Consumer) CloseWith(o queue.Outcome) { c.call(queue.RemoveConsumer{Outcome: o}) }
+
+// Revoked reports whether the queue's shard has lost its leadership since the consumer joined. Its deliveries are void
+// then, and it gets no more.
+func (c *Consumer) Revoked() bool { return c.revoked.Load() }
 
 // Attachment returns the Attachment of the consumer's ConsumerOptions.
 func (c *Consumer) Attachment() any { return c.attachment }
@@ -166,14 +174,14 @@ func (c *Consumer) Suspend() { c.call(queue.SuspendConsumer{}) }
 // zero. It returns false if its queue is gone, and an error if the consumer may not resume now.
 func (c *Consumer) Reattach(sink Sink, exclusive bool) (ok bool, err error) {
 	r := &reattachConsumer{consumer: c, sink: sink, exclusive: exclusive}
-	ok = c.queue.send(r, wait)
+	ok = c.send(r, wait)
 	return ok, r.err
 }
 
 // Holdings returns the deliveries that the consumer holds, in the order in which they were made.
 func (c *Consumer) Holdings() []queue.Holding {
 	r := &listHoldings{consumer: c}
-	c.queue.send(r, wait)
+	c.send(r, wait)
 	return r.holdings
 }
 
@@ -198,5 +206,13 @@ func (c *Consumer) SettleDurably(o queue.Outcome, done func(error), ranges ...Ra
 		done(nil)
 		return
 	}
-	c.queue.shard.Post(&recordOp{done: done})
+	c.queue.shard.Post(&recordOp{admit: c.check, done: done})
+}
+
+// check returns why the consumer can settle nothing; nil if it can.
+func (c *Consumer) check() error {
+	if c.Revoked() {
+		return errRevoked
+	}
+	return nil
 }

@@ -94,6 +94,9 @@ func (s *Shard) restoreDedup() {
 			void[r.Producer] = append(void[r.Producer], r.MessageID)
 		}
 	}
+	if s.store.withPeers {
+		return // the shard of the publisher may be behind
+	}
 	for producer, list := range void {
 		s.Complete(record.Complete{Producer: producer, Messages: list}, func(error) {})
 	}
@@ -139,7 +142,7 @@ func (c *Consumer) Receive(done func(error), ranges []Range) {
 	if c.queue.shard != nil {
 		ranges = slices.Clone(ranges)
 	}
-	c.queue.send(&markReceived{consumer: c, ranges: ranges, done: done}, noWait)
+	c.send(&markReceived{consumer: c, ranges: ranges, done: done}, noWait)
 }
 
 // writeReceived writes which deliveries were received since the last time. Those received before may still be on

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/delay"
 	"github.com/turnstone-mq/turnstone/broker/journal"
@@ -82,7 +83,10 @@ func (s *Shard) undelay(d delayed) {
 }
 
 // announceDue notifies the clock of the time when the next message is due.
-func (s *Shard) announceDue() { s.nextDue.Set(s.delays.Next()) }
+func (s *Shard) announceDue() {
+	due, some := s.delays.Next()
+	s.nextDue.Set(due, some && !s.following.Load())
+}
 
 // eachDelayed calls fn for each delayed message that the log has.
 func (s *Shard) eachDelayed(fn func(delayed)) {
@@ -110,7 +114,7 @@ const maxDueBytes = 1 << 20
 
 // takeDue takes messages whose time has come. The shard keeps them in moving until the transaction that moves them.
 func (s *Shard) takeDue(now int64) (batch []DueMessage) {
-	for size := 0; len(batch) < delay.MaxBatch && size < maxDueBytes; {
+	for size := 0; !s.following.Load() && len(batch) < delay.MaxBatch && size < maxDueBytes; {
 		e, ok := s.delays.Take(now)
 		if !ok {
 			break
@@ -121,8 +125,11 @@ func (s *Shard) takeDue(now int64) (batch []DueMessage) {
 			s.releaseWill(e.Value)
 		}
 		stored, err := s.bodies.ReadStored(e.Value.ref)
-		if err != nil { // it stays in moving, and so in the log, until the next start
-			s.store.damaged(fmt.Errorf("delayed message in vhost %q: %w", e.Value.host.name, err))
+		if err != nil {
+			s.damaged(fmt.Errorf("delayed message in vhost %q: %w", e.Value.host.name, err))
+		}
+		if err != nil || !e.Value.host.declared() { // it stays in moving, and so in the log, until unpark or the next start
+			s.parked = append(s.parked, e)
 			continue
 		}
 		size += stored.Message.Size()
@@ -135,6 +142,25 @@ func (s *Shard) takeDue(now int64) (batch []DueMessage) {
 	s.announceDue()
 	return batch
 }
+
+// unpark schedules some parked messages again: their bodies were repaired, or their virtual host was declared.
+func (s *Shard) unpark(which func(delayed) bool) {
+	s.parked = slices.DeleteFunc(s.parked, func(e delayedEntry) bool {
+		_, waits := s.moving[e.Value] // otherwise its virtual host was dropped
+		if waits && !which(e.Value) {
+			return false
+		}
+		if waits {
+			delete(s.moving, e.Value)
+			s.delays.Add(e.Due, e.Value)
+		}
+		return true
+	})
+	s.announceDue()
+}
+
+// ErrNotMoving is the error of a move whose messages the caller no longer has: the leader of a shard has changed since it got them.
+var ErrNotMoving = status.Errorf(status.Unavailable, "delayed messages were taken back")
 
 // moveDue moves due messages until none is left or the store stops.
 func (s *Shard) moveDue() {

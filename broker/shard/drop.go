@@ -1,14 +1,10 @@
 package shard
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/retain"
 )
@@ -19,7 +15,7 @@ import (
 // restart, since a deletion is confirmed only when every shard has recorded it.
 //
 // If the process ended in between, recovery finds data in a log whose owner the catalogue lacks. It is kept as it
-// was, as an orphan, and the shard writes the deletion before clients are admitted.
+// was, as an orphan (orphan.go), and the shard writes the deletion before clients are admitted.
 
 // Drop deletes the data of a virtual host in every shard, and returns a function that waits until that is durable.
 // Operations that are posted to a shard after Drop has returned run after the deletion.
@@ -29,7 +25,9 @@ func (h *Host) dropIn(shards []*Shard) (wait func() error) {
 	h.deleted.Store(true)
 	var all []<-chan error
 	for _, s := range shards {
-		all = append(all, s.send(h, &record.DropVirtualHost{Name: h.name}))
+		done := make(chan error, 1)
+		s.Post(s.dropping(h, func(err error) { done <- err }))
+		all = append(all, done)
 	}
 	return func() (err error) {
 		for _, done := range all {
@@ -39,15 +37,48 @@ func (h *Host) dropIn(shards []*Shard) (wait func() error) {
 	}
 }
 
-// dropVirtualHost drops the shard's data of a virtual host.
-func (s *Shard) dropVirtualHost(h *Host) {
-	s.dropRetained(h)
-	for sess := range s.sessions {
-		if sess.host == h {
-			s.dropSession(sess)
+// dropOp writes the deletion of a virtual host. If the shard does not lead, or is deposed meanwhile, its leader does: every node
+// installs the deletion. The name stands for a deleted host until then, in case that this node takes over.
+type dropOp struct{ recordOp }
+
+func (s *Shard) dropping(h *Host, done func(error)) *dropOp {
+	o := &dropOp{recordOp{host: h, records: []record.Record{&record.DropVirtualHost{Name: h.name}}}}
+	if done != nil {
+		o.done = func(err error) {
+			if s.following.Load() {
+				err = nil
+			}
+			done(err)
 		}
 	}
-	maps.DeleteFunc(s.producers, func(_ uint64, p *Producer) bool { return p.host == h })
+	return o
+}
+
+func (o *dropOp) Run(s *Shard, now int64) {
+	if !s.following.Load() {
+		s.hosts[o.host.name] = o.host
+	} else if h := s.hosts[o.host.name]; h != nil {
+		h.deleted.Store(true)
+	}
+	o.recordOp.Run(s, now)
+}
+
+// dropClients drops the shard's sessions and producers of a virtual host.
+func (a *applier) dropClients(h *Host) {
+	for sess := range a.shard.sessions {
+		if sess.host == h {
+			a.endClient(sess.queue.id)
+		}
+	}
+	for id, p := range a.shard.producers {
+		if p.host == h {
+			a.endClient(id)
+		}
+	}
+}
+
+// dropDelayed drops the shard's delayed messages of a virtual host.
+func (s *Shard) dropDelayed(h *Host) {
 	of := func(e delayedEntry) bool {
 		if e.Value.host != h {
 			return false
@@ -90,47 +121,50 @@ func (s *Shard) dropRetained(h *Host) {
 	}
 }
 
-// hostOf returns the virtual host of a record in the log: an orphan when the catalogue does not have it.
-func (s *Shard) hostOf(name string) *Host {
-	h := s.hosts[name]
-	if h == nil {
-		h = s.store.hostOrOrphan(name)
-		s.hosts[name] = h
-	}
-	return h
-}
-
-// knownHost is hostOf for a question: it returns nil for a virtual host without data.
-func (s *Shard) knownHost(name string) *Host { return cmp.Or(s.hosts[name], s.store.host(name)) }
-
-// queueOf returns the queue of a record in the log: an orphan when the catalogue does not have it; nil when it
-// belonged to a session that has ended.
-func (s *Shard) queueOf(id uint64) *Queue {
-	s.sawSessionQueue(id)
-	q := s.queues[id]
-	if q == nil && id&sessionQueueBit == 0 && !control.Broken.IgnoreUnknownQueues {
-		q = &Queue{host: s.store.unknownHost, id: id, shard: s, state: queue.New(queue.Options{NoDeadLetter: true})}
-		if q.declaredQueue = s.declaredElsewhere(id); q.declaredQueue != nil {
-			q.host, q.name, q.durability = q.declaredQueue.host, q.declaredQueue.name, q.declaredQueue.durability
+// dropDeleted writes the deletions that the catalogue made while the shard followed. The catalogue is current.
+func (s *Shard) dropDeleted(now int64) {
+	for _, h := range s.hosts {
+		if s.store.deleteOrphan(h); h.Deleted() {
+			s.dropping(h, nil).Run(s, now)
 		}
-		s.queues[id] = q
 	}
-	return q
+	hasOrphans := false
+	for _, q := range s.queues {
+		if hasOrphans = hasOrphans || q.isOrphan(); q.deleted {
+			q.close()
+		}
+	}
+	if hasOrphans {
+		term := s.term
+		s.store.running.Go(func() { s.dropOrphanedQueues(term) }) // ends when it has asked the catalogue, for which the shard must not wait
+	}
 }
 
-// dropOrphans writes the deletions that the catalogue has and the shards lack.
+// dropOrphanedQueues deletes the orphans that the catalogue has deleted. One that it still has stays: a transient
+// queue of this node has its name.
+func (s *Shard) dropOrphanedQueues(term uint64) {
+	declared := s.store.options.DeclaredQueues()
+	s.Post(localOp(func(s *Shard, _ int64) {
+		for id, q := range s.queues {
+			if q.isOrphan() && !declared[id] && s.term == term {
+				q.close()
+			}
+		}
+	}))
+}
+
+// dropOrphans writes the deletions that the catalogue has and the shards lack, at a start without peers.
 func (st *Store) dropOrphans() error {
 	var wait []func() error
 	for _, s := range st.shards {
-		for name, h := range s.hosts {
-			if st.host(name) == nil {
-				wait = append(wait, h.dropIn([]*Shard{s}))
-			}
-		}
 		s.Ask(func(s *Shard) {
-			clear(s.hosts)
+			for _, h := range s.hosts {
+				if !h.declared() {
+					wait = append(wait, h.dropIn([]*Shard{s}))
+				}
+			}
 			for _, q := range s.queues {
-				if q.host == st.unknownHost {
+				if q.isOrphan() {
 					q.close()
 				}
 			}

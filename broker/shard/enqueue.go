@@ -54,15 +54,24 @@ func (o *enqueueOp) Size() (n int64) {
 	return max(n, 1)
 }
 
-func (o *enqueueOp) Abandon() {
+func (o *enqueueOp) Abandon() { o.refuse(status.ErrClosed) }
+
+func (o *enqueueOp) refuse(err error) {
 	for i := range o.items {
-		o.reply.Refuse(nil, o.items[i].Token, status.ErrClosed)
+		if d := o.items[i].Delay; d != nil {
+			d.Host.delayed.Add(-1)
+		}
+		o.reply.Refuse(nil, o.items[i].Token, err)
 	}
 	o.reply.Done()
 }
 
 // Run writes the messages into the pipeline's open entry. They reach their queues in enqueueAction.Commit.
 func (o *enqueueOp) Run(s *Shard, now int64) {
+	if err := s.CheckLeader(); err != nil {
+		o.refuse(err)
+		return
+	}
 	a := &enqueueAction{reply: o.reply, items: make([]proposedItem, 0, len(o.items))}
 	for i := 0; i < len(o.items); {
 		n := 1
@@ -208,6 +217,7 @@ func (s *Shard) put(now int64, f *proposedItem, proposed bool) {
 	case q.closed:
 	case !proposed:
 		q.state.Restore(*it)
+		s.resume(q, now)
 	default:
 		if it.Durable && !s.store.keepBody(q, int64(it.Size)) {
 			it.Message = nil
@@ -215,6 +225,17 @@ func (s *Shard) put(now int64, f *proposedItem, proposed bool) {
 		q.state.Enqueue(now, it)
 		s.touch(q)
 	}
+}
+
+// resume follows up on a change of a queue by a record that was not proposed in this term.
+func (s *Shard) resume(q *Queue, now int64) {
+	if !s.serving {
+		return
+	}
+	if q.active() {
+		q.state.Pump(now)
+	}
+	s.touch(q)
 }
 
 func (a *enqueueAction) Fail(s *Shard, err error) {

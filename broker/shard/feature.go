@@ -24,7 +24,7 @@ func (featureLevelOp) Size() int64 { return 0 }
 func (featureLevelOp) Abandon()    {}
 
 func (featureLevelOp) Run(s *Shard, now int64) {
-	if s.serving {
+	if s.serving && !s.following.Load() {
 		s.followFeatureLevel(now)
 	}
 }

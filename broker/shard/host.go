@@ -17,9 +17,10 @@ type Host struct {
 	retained *retain.Store
 	opening  keylock.Locks // by MQTT client id, and by the names of producers
 
-	deleted   atomic.Bool  // nothing more is written for it
-	delayed   atomic.Int64 // messages that wait for their time
-	announced atomic.Int64 // retained messages of the broker itself, which do not count against the limit
+	observers atomic.Pointer[observers] // nil until Declare
+	deleted   atomic.Bool               // nothing more is written for it
+	delayed   atomic.Int64              // messages that wait for their time
+	announced atomic.Int64              // retained messages of the broker itself, which do not count against the limit
 
 	// The sessions and producers in the log, by their names; the hub takes them over after recovery.
 	Sessions  map[string]*Session

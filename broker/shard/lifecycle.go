@@ -3,6 +3,7 @@ package shard
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/slot"
@@ -38,7 +39,11 @@ func (st *Store) Recover(metadata *cluster.Group, adopt func()) (messages int, e
 	if err := st.Groups().Replay(all[1:]...); err != nil {
 		return 0, fmt.Errorf("recover: %w", err)
 	}
+	st.withPeers = slices.ContainsFunc(all, (*cluster.Group).HasPeers)
 	for _, s := range st.shards {
+		if st.withPeers {
+			s.follow()
+		}
 		s.listClients()
 		if err := s.readRetained(); err != nil {
 			return 0, fmt.Errorf("recover shard %d: %w", s.number, err)
@@ -55,7 +60,7 @@ func (st *Store) Recover(metadata *cluster.Group, adopt func()) (messages int, e
 }
 
 // Start starts the shards. It returns when they and the metadata, whose leadership leads signals, take proposals.
-// It calls connect as soon as all groups run. A member of a cluster does not wait: it may never lead.
+// It calls connect as soon as all groups run. A node with peers does not wait: it may never lead.
 func (st *Store) Start(leads <-chan struct{}, connect func() error) error {
 	st.StartMonitor()
 	for _, s := range st.shards {
@@ -66,7 +71,7 @@ func (st *Store) Start(leads <-chan struct{}, connect func() error) error {
 		st.running.Go(s.Run) // ends when close closes its inbox
 	}
 	st.running.Go(st.compactLoop) // ends when the node stops
-	if err := connect(); err != nil || st.Replication() != nil && !st.Founds() {
+	if err := connect(); err != nil || st.withPeers {
 		return err
 	}
 	waiting := []<-chan struct{}{leads}

@@ -71,7 +71,7 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 		if err := h.Close(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := hub.AddShards(t.Context(), hub.Options{Config: c, FS: fs, Dir: "data"}, shardsAfterwards); err != nil {
+		if _, err := hub.AddShards(t.Context(), hub.Options{Config: c, FS: fs, Dir: "data", Logger: digests.Logger(t, fs, nil)}, shardsAfterwards); err != nil {
 			t.Fatal(err)
 		}
 		h, v = start()

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -16,7 +17,8 @@ type Producer struct {
 	shard *Shard
 	dedup dedupSet
 
-	// As in the log; the shard changes them.
+	mu sync.Mutex
+	// The next fields are guarded by mu. They are as in the log; the shard changes them.
 	owner  auth.Identity // empty in records of older versions
 	expiry uint32        // seconds that it outlives its connection
 }
@@ -30,14 +32,14 @@ func (h *Host) BeginProducer(ctx context.Context, name string, owner auth.Identi
 	return o.producer, nil
 }
 
-// Update changes the producer's owner and expiry. Owner and Expiry must not be called meanwhile.
+// Update changes the producer's owner and expiry.
 func (p *Producer) Update(ctx context.Context, owner auth.Identity, expiry uint32) error {
 	return await(ctx, p.shard.sendOp(p.change(owner, expiry)))
 }
 
 func (p *Producer) change(owner auth.Identity, expiry uint32) *recordOp {
 	records := []record.Record{&record.Producer{VirtualHost: p.host.name, ID: p.id, Expiry: expiry, Name: p.name}}
-	if p.owner != owner {
+	if p.Owner() != owner {
 		records = append(records, &record.Owner{ID: p.id, Identity: owner})
 	}
 	return &recordOp{host: p.host, records: records}
@@ -50,10 +52,24 @@ func (p *Producer) WriteEnd(ctx context.Context) error {
 }
 
 // Owner returns the user that the producer belongs to; empty if the log names none.
-func (p *Producer) Owner() auth.Identity { return p.owner }
+func (p *Producer) Owner() auth.Identity {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.owner
+}
 
 // Expiry returns for how many seconds the producer outlives its connection.
-func (p *Producer) Expiry() uint32 { return p.expiry }
+func (p *Producer) Expiry() uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.expiry
+}
+
+// Name returns the producer's name.
+func (p *Producer) Name() string { return p.name }
+
+// CheckLeader is Shard.CheckLeader for the producer's shard.
+func (p *Producer) CheckLeader() error { return p.shard.CheckLeader() }
 
 // Tags calls fn for each message that was taken and not settled since. Whole reports whether all its shards have it.
 func (p *Producer) Tags(fn func(tag string, whole bool)) {

@@ -14,6 +14,7 @@ type recordOp struct {
 	host       *Host // the virtual host that the records name; nil if they name none
 	records    []record.Record
 	durability journal.Durability // the zero value is journal.Always
+	admit      func() error       // may refuse the operation, on the leader's goroutine; nil for none
 	done       func(error)        // nil when no caller waits
 
 	// The result of records that begin a session or a producer.
@@ -32,6 +33,14 @@ func (o *recordOp) finish(err error) {
 }
 
 func (o *recordOp) Run(s *Shard, now int64) {
+	err := s.CheckLeader()
+	if err == nil && o.admit != nil {
+		err = o.admit()
+	}
+	if err != nil {
+		o.finish(err)
+		return
+	}
 	for _, rec := range o.records {
 		switch rec := rec.(type) {
 		case *record.Session:
@@ -104,6 +113,16 @@ func (s *Shard) sendOp(o *recordOp) <-chan error {
 	o.done = func(err error) { done <- err }
 	s.Post(o)
 	return done
+}
+
+// flush waits for the records written so far, and fails if the shard was deposed since a term.
+func (s *Shard) flush(term uint64) <-chan error {
+	return s.sendOp(&recordOp{admit: func() error {
+		if s.term != term {
+			return unavailable(ErrUnknownOutcome)
+		}
+		return nil
+	}})
 }
 
 // await waits for the outcome of send. If ctx ends before, the records may still be committed.

@@ -63,6 +63,8 @@ type Queue struct {
 	expired           bool // its lease is over
 	discardWhenEmpty  bool // see DiscardWhenEmpty
 	removalPostponed  bool // it is unused, and its removal could not be stored: it remains until the next attempt
+	unconfigured      bool // its settings have changed while its shard followed
+	deleted           bool // the catalogue has deleted it while its shard followed
 	closed            bool
 	sealed            bool          // it is locked for a deletion that needs it empty, and refuses messages
 	deleting          chan struct{} // the queue is locked for deletion; closed when that ends; nil otherwise
@@ -103,6 +105,20 @@ func (q *Queue) effects() afterUnlock {
 	}
 	after.drained = q.drained()
 	return after
+}
+
+// active reports whether a durable queue may deliver and drop messages: its shard leads, and its rules are known.
+func (q *Queue) active() bool { return !q.shard.following.Load() && !q.isOrphan() }
+
+// finishStep runs the effects of a durable queue.
+func (q *Queue) finishStep() {
+	switch {
+	case q.closed:
+	case q.active():
+		q.effects().run(q)
+	default:
+		q.publishState()
+	}
 }
 
 // inHand returns the durable items that have left the queue's state but are still in the log. Pending dead letters
@@ -289,10 +305,13 @@ const maxPurged = 1 << 16
 func (q *Queue) Purge() (n int, err error) {
 	for r := (purgeQueue{removed: maxPurged}); r.removed == maxPurged; n += r.removed + r.unreadable {
 		r = purgeQueue{before: r.before}
-		if q.send(&r, waitInOrder); q.shard == nil || r.removed == 0 {
+		if q.send(&r, waitInOrder); r.err != nil {
+			return n, r.err
+		}
+		if q.shard == nil || r.removed == 0 {
 			continue
 		}
-		if err := <-q.shard.send(nil); err != nil {
+		if err := <-q.shard.flush(r.term); err != nil {
 			return n, err
 		}
 	}

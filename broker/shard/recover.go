@@ -77,13 +77,14 @@ type clientName struct {
 
 // beginClient records that an id is in use. During recovery it ends an older session or producer of the same name, whose
 // end the log may lack.
-func (s *Shard) beginClient(name clientName, id uint64) {
+func (a *applier) beginClient(name clientName, id uint64) {
+	s := a.shard
 	s.sawSessionQueue(id)
 	if !s.recovering() {
 		return
 	}
 	if old, ok := s.clientIDs[name]; ok && old != id {
-		s.endClient(old)
+		a.endClient(old)
 	}
 	s.clientIDs[name] = id
 }
@@ -97,7 +98,7 @@ func (s *Shard) listClients() {
 		other := own.clientIDs[name]
 		switch {
 		case own != s && (own.sessionWith(other) != nil || own.producers[other] != nil):
-			s.endClient(id)
+			(&applier{shard: s}).endClient(id)
 		case sess != nil:
 			sess.expiry = s.sessions[sess]
 			name.host.Sessions[name.name] = sess
@@ -118,7 +119,7 @@ func (st *Store) finishRecovery() (items int) {
 		s.announceDue()
 		s.restoreDedup()
 		for _, q := range s.queues {
-			if q.host == st.unknownHost {
+			if q.isOrphan() {
 				continue
 			}
 			items += q.state.Ready()

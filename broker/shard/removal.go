@@ -13,7 +13,7 @@ import (
 
 // sendUnlessDeleting sends a request to a queue that is not locked for deletion; if it is, it first waits for the outcome.
 // It returns false if the queue is gone.
-func (q *Queue) sendUnlessDeleting(r request) (there bool, err error) {
+func (q *Queue) sendUnlessDeleting(r followerRequest) (there bool, err error) {
 	for {
 		guarded := &unlessDeleting{request: r}
 		there = q.send(guarded, wait)
@@ -94,6 +94,14 @@ func (q *Queue) endDeletion() {
 
 // close ends the queue, unless that has happened; its owner calls it. No step runs on it afterwards.
 func (q *Queue) close() {
+	if !q.closed && q.shard != nil && q.session == nil { // otherwise the log has the end of the session
+		q.shard.writeDeletion(q)
+	}
+	q.drop()
+}
+
+// drop is close for a queue whose end the log has, or does not need.
+func (q *Queue) drop() {
 	if q.closed {
 		return
 	}
@@ -108,20 +116,28 @@ func (q *Queue) close() {
 	}
 	q.dead.Stop()
 	q.lease.Set(0)
-	q.state.EachConsumer(func(c *queue.Consumer) {
-		if consumer := c.Owner.(*Consumer); c.Active() && q.session == nil {
-			consumer.sink.Cancelled(consumer)
-		}
-	})
+	q.cancelConsumers()
 	if q.shard != nil {
-		if q.session == nil { // otherwise the log has the end of the session
-			q.shard.writeDeletion(q)
-		}
 		q.shard.dropQueue(q)
 	}
 	if q.onRemoved != nil {
 		q.onRemoved()
 	}
+}
+
+func (q *Queue) cancelConsumers() {
+	q.state.EachConsumer(func(c *queue.Consumer) {
+		if consumer := c.Owner.(*Consumer); c.Active() && q.session == nil {
+			consumer.sink.Cancelled(consumer)
+		}
+	})
+}
+
+// revokeConsumers ends the consumers of a deposed leader. The queue has not lost its last consumer by that.
+func (q *Queue) revokeConsumers() {
+	q.cancelConsumers()
+	q.state.EachConsumer(func(c *queue.Consumer) { c.Owner.(*Consumer).revoked.Store(true) })
+	q.exclusiveConsumer, q.hadConsumer, q.expired = false, false, false
 }
 
 // Discard removes a transient queue with its messages.
@@ -185,16 +201,16 @@ const removalInterval = time.Second
 
 // PostponeRemoval unlocks a queue that could not be deleted, and has its removal tried again after removalInterval.
 func (q *Queue) PostponeRemoval() {
-	q.do(func(q *Queue, _ int64) {
+	q.send(localStep(func(q *Queue, _ int64) {
 		q.removalPostponed = true
 		q.endDeletion()
-	})
+	}), wait)
 	select {
 	case <-time.After(removalInterval):
 	case <-q.host.store.Done():
 		return
 	}
-	q.do(func(q *Queue, _ int64) { q.removalPostponed = false })
+	q.send(localStep(func(q *Queue, _ int64) { q.removalPostponed = false }), wait)
 }
 
 // BeginLease starts the queue's lease, if its store serves.

@@ -11,12 +11,24 @@ import (
 // fills in the others. Changes of one consumer are a queue.Request.
 type request interface{ handle(q *Queue, now int64) }
 
+// A followerRequest is also handled by a follower, or for a revoked consumer: most take the error as their result. Other requests
+// are dropped there.
+type followerRequest interface {
+	request
+	follow(q *Queue, now int64, err error)
+}
+
+// refusal is the error of a request that only a leader handles.
+type refusal struct{ err error }
+
+func (r *refusal) follow(_ *Queue, _ int64, err error) { r.err = err }
+
 // addConsumer adds a consumer, paused: the endpoint sends consume-ok first and then calls Resume.
 type addConsumer struct {
 	consumer *Consumer
 	options  ConsumerOptions
 
-	err error
+	refusal
 }
 
 func (r *addConsumer) handle(q *Queue, _ int64) {
@@ -36,7 +48,7 @@ func (r *addConsumer) handle(q *Queue, _ int64) {
 
 // unlessDeleting guards a request: it is handled only if the queue is not locked for deletion.
 type unlessDeleting struct {
-	request request
+	request followerRequest
 
 	deleting <-chan struct{} // closed when the deletion has ended; nil if the request was handled
 }
@@ -47,6 +59,8 @@ func (r *unlessDeleting) handle(q *Queue, now int64) {
 	}
 }
 
+func (r *unlessDeleting) follow(q *Queue, now int64, err error) { r.request.follow(q, now, err) }
+
 // attachSession adds the consumer of a session's connection, paused.
 type attachSession struct {
 	consumer     *Consumer
@@ -54,6 +68,7 @@ type attachSession struct {
 	needsRecheck func() bool
 
 	received <-chan error // see awaitReceived
+	refusal
 }
 
 func (r *attachSession) handle(q *Queue, now int64) {
@@ -71,7 +86,7 @@ type reattachConsumer struct {
 	sink      Sink
 	exclusive bool
 
-	err error
+	refusal
 }
 
 func (r *reattachConsumer) handle(q *Queue, _ int64) {
@@ -118,7 +133,7 @@ func (r *listShared) handle(q *Queue, _ int64) {
 		return
 	}
 	if err := q.shard.load(q, r.deliveries); err != nil {
-		q.host.store.damaged(err)
+		q.shard.damaged(err)
 	}
 }
 
@@ -176,11 +191,15 @@ func (r *markReceived) handle(q *Queue, now int64) {
 	q.writeReceived(now, r.done)
 }
 
+func (r *markReceived) follow(_ *Queue, _ int64, err error) { r.done(err) }
+
 // purgeQueue removes up to maxPurged messages. It is repeated with the result of the last one.
 type purgeQueue struct {
 	before uint64 // ID of the first message that stays; zero in the first request
 
 	removed, unreadable int
+	term                uint64 // of the shard
+	refusal
 }
 
 func (r *purgeQueue) handle(q *Queue, _ int64) {
@@ -188,6 +207,9 @@ func (r *purgeQueue) handle(q *Queue, _ int64) {
 		r.before, r.unreadable = q.state.NextID(), q.forgetUnreadable()
 	}
 	r.removed = q.state.Purge(r.before, maxPurged)
+	if q.shard != nil {
+		r.term = q.shard.term
+	}
 }
 
 // lockQueue checks the condition for a deletion, and with lock also locks the queue for it.
@@ -197,7 +219,7 @@ type lockQueue struct {
 
 	result   LockResult
 	messages int
-	err      error
+	refusal
 }
 
 func (r *lockQueue) handle(q *Queue, _ int64) {
@@ -243,6 +265,7 @@ func (r *countQueue) handle(q *Queue, _ int64) {
 
 func (configureQueue) handle(q *Queue, now int64) {
 	s := q.host.store.options.Settings(q)
+	q.unconfigured = false
 	q.state.Configure(s.Options)
 	q.apply(s)
 	q.state.Pump(now)
@@ -259,3 +282,14 @@ func (findQueue) handle(*Queue, int64)        {}
 func (recheckQueue) handle(q *Queue, _ int64) { q.markForRecheck() }
 func (unlockQueue) handle(q *Queue, _ int64)  { q.endDeletion() }
 func (deleteQueue) handle(q *Queue, _ int64)  { q.close() }
+
+func (findQueue) follow(*Queue, int64, error)            {}
+func (redeclareQueue) follow(*Queue, int64, error)       {}
+func (configureQueue) follow(q *Queue, _ int64, _ error) { q.unconfigured = true }
+func (recheckQueue) follow(q *Queue, _ int64, _ error)   { q.markForRecheck() }
+func (unlockQueue) follow(q *Queue, _ int64, _ error)    { q.endDeletion() }
+
+func (deleteQueue) follow(q *Queue, _ int64, _ error) {
+	q.deleted = true
+	q.endDeletion()
+}

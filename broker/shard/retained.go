@@ -83,6 +83,10 @@ func (o *retainOp) Size() int64 { return int64(o.record.Message.Size()) + 64 }
 func (o *retainOp) Abandon()    { o.refuse(status.ErrClosed) }
 
 func (o *retainOp) Run(s *Shard, now int64) {
+	if err := s.CheckLeader(); err != nil {
+		o.refuse(err)
+		return
+	}
 	if o.host.deleted.Load() {
 		o.done()
 		return
@@ -155,6 +159,19 @@ func (s *Shard) retain(h *Host, m *message.Message, ref queue.Ref) {
 	s.addLive(ref)
 }
 
+// readUnread reads the bodies of some unread messages. One that the log lacks stays unread, until it is repaired or replaced.
+func (s *Shard) readUnread(which func(queue.Ref) bool) {
+	defer s.Group().EndRead()
+	for t, ref := range s.unread {
+		if !which(ref) {
+			continue
+		}
+		if m, err := s.bodies.Read(ref); err == nil {
+			s.retain(t.host, m, ref)
+		}
+	}
+}
+
 // unretain releases the log's record of a message, if it has one.
 func (s *Shard) unretain(h *Host, at retain.Position) {
 	if at.Index == 0 {
@@ -179,6 +196,15 @@ func (st *Store) expireRetained() {
 	}
 }
 
+// expireOverdue removes the retained messages that expired while the shard followed: expireRetained reports each only once.
+func (s *Shard) expireOverdue(now int64) {
+	var all []retainedTopic
+	s.eachRetained(func(h *Host, topic string, _ queue.Ref) { all = append(all, retainedTopic{h, topic}) })
+	for _, t := range all {
+		(&expireOp{host: t.host, topic: t.topic, due: now}).Run(s, now)
+	}
+}
+
 // expireOp removes an expired retained message, unless the topic has another one meanwhile. No caller waits for it.
 type expireOp struct {
 	host  *Host
@@ -190,7 +216,7 @@ func (o *expireOp) Size() int64 { return 0 }
 func (o *expireOp) Abandon()    {}
 
 func (o *expireOp) Run(s *Shard, now int64) {
-	if o.host.deleted.Load() || !o.host.retained.Expired(o.topic, o.due) {
+	if s.following.Load() || o.host.deleted.Load() || !o.host.retained.Expired(o.topic, o.due) {
 		return
 	}
 	s.writeRecord(now, journal.Always, o.clearing())

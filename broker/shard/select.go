@@ -20,7 +20,7 @@ func (q *Queue) filter(sel queue.Filter) queue.Filter {
 			return sel(it)
 		}
 		if err := q.shard.bodies.ReadInto(&m, it.Ref); err != nil {
-			q.shard.store.damaged(fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.name, it.ID, err))
+			q.shard.damaged(fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.name, it.ID, err))
 			return false
 		}
 		whole = *it

@@ -11,8 +11,10 @@ import (
 // Serve begins this work. When it returns, the log has the due times of the wills of clients that were connected
 // when the broker was killed: their clients may come back.
 func (st *Store) Serve() error {
-	if err := st.dropOrphans(); err != nil {
-		return err
+	if !st.withPeers {
+		if err := st.dropOrphans(); err != nil {
+			return err
+		}
 	}
 	begun := make(chan struct{}, len(st.shards))
 	for _, s := range st.shards {
@@ -41,12 +43,23 @@ func (o *serveOp) Run(s *Shard, now int64) {
 	}
 	s.early = nil
 	for _, q := range s.queues {
-		q.state.Pump(now)
-		q.tryDeadLetters(true)
-		s.touch(q)
+		q.serve(now)
+	}
+	if s.following.Load() {
+		s.awaitCatalogue() // its group may have been elected before
+		o.begun <- struct{}{}
+		return
 	}
 	s.scheduleOrphanedWills(now)
 	s.OnCommit(o)
+}
+
+// serve publishes the counts of a queue, and starts its expiry and dead-lettering if it is active.
+func (q *Queue) serve(now int64) {
+	q.shard.resume(q, now)
+	if q.active() {
+		q.tryDeadLetters(true)
+	}
 }
 
 func (o *serveOp) Commit(*Shard, int64, uint64) { o.begun <- struct{}{} }

@@ -33,6 +33,7 @@ type Session struct {
 
 	dedup   dedupSet    // messages of QoS 2 that wait for PUBREL
 	willMu  sync.Mutex  // held while a decision about the will is written
+	ended   atomic.Bool // the log has its end
 	hasWill atomic.Bool // the log has a will
 }
 
@@ -92,6 +93,22 @@ func (s *Session) Queue() *Queue { return s.queue }
 // Durable reports whether the session can outlive its connection.
 func (s *Session) Durable() bool { return s.durable }
 
+// Ended reports whether the log has the end of the session.
+func (s *Session) Ended() bool { return s.ended.Load() }
+
+// CheckLeader is Shard.CheckLeader for the session's shard; nil for a session that has none.
+func (s *Session) CheckLeader() error {
+	if !s.durable {
+		return nil
+	}
+	return s.queue.shard.CheckLeader()
+}
+
+// MayBeConnectedElsewhere reports whether the session only holds the will of a client that another node may serve.
+func (s *Session) MayBeConnectedElsewhere() bool {
+	return strings.HasPrefix(s.clientID, KeptWillID) && s.queue.shard.hasFollowed.Load()
+}
+
 // SetSubscriber sets the session of the layer above, before messages can come.
 func (s *Session) SetSubscriber(a Subscriber) { s.subscriber = a }
 
@@ -111,6 +128,9 @@ func (s *Session) Expires() uint32 {
 
 // SetExpiry changes for how many seconds the session outlives its connection, durably if it must outlive a crash.
 func (s *Session) SetExpiry(ctx context.Context, seconds uint32) error {
+	if err := s.CheckLeader(); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	same := s.expiry == seconds
 	s.expiry = seconds
@@ -231,6 +251,9 @@ func (q *Queue) Attach(o ConsumerOptions, recheck func() bool) (*Consumer, error
 	if !q.send(r, wait) {
 		return nil, status.Errorf(status.Unavailable, "session has just expired")
 	}
+	if r.err != nil {
+		return nil, r.err
+	}
 	if r.received != nil {
 		if err := <-r.received; err != nil { // is signalled also when the store stops
 			c.Close()
@@ -307,15 +330,42 @@ func (s *Shard) sawSessionQueue(id uint64) {
 
 // dropSession drops an ended session with its will and its queue.
 func (s *Shard) dropSession(old *Session) {
+	old.ended.Store(true)
 	delete(s.sessions, old)
 	s.dropWill(old)
-	old.queue.close()
+	old.queue.drop()
 }
 
 // endClient drops the session or the producer with an id, if the shard has it.
-func (s *Shard) endClient(id uint64) {
-	if sess := s.sessionWith(id); sess != nil {
-		s.dropSession(sess)
+func (a *applier) endClient(id uint64) {
+	if sess := a.shard.sessionWith(id); sess != nil {
+		a.shard.dropSession(sess)
+		if o := a.observersOf(sess.host); o != nil {
+			o.SessionEnded(sess)
+		}
 	}
-	delete(s.producers, id)
+	if p := a.shard.producers[id]; p != nil {
+		delete(a.shard.producers, id)
+		if o := p.host.observers.Load(); o != nil { // also if proposed: a change of leader may have reported it again
+			o.ProducerEnded(p)
+		}
+	}
+}
+
+// setState sets the expiry and all subscriptions, and returns the filters that differ from before.
+func (s *Session) setState(state record.SessionState) (changed []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for filter, o := range state.Subscriptions {
+		if old, had := s.subscriptions[filter]; !had || old != o {
+			changed = append(changed, filter)
+		}
+	}
+	for filter := range s.subscriptions {
+		if _, stays := state.Subscriptions[filter]; !stays {
+			changed = append(changed, filter)
+		}
+	}
+	s.subscriptions, s.expiry = state.Subscriptions, state.Expiry
+	return changed
 }

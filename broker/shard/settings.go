@@ -64,14 +64,3 @@ func (q *Queue) apply(s Settings) {
 	q.live.timeout.Store(s.Timeout)
 	q.lease.Set(s.Expires)
 }
-
-// adopt makes the shard the owner of a declared queue. During recovery there is no goroutine yet; later the shard's
-// own goroutine does it.
-func (s *Shard) adopt(q *Queue) {
-	if !s.started.Load() {
-		s.queues[q.id] = q
-		return
-	}
-	// Messages for the queue reach the shard after this step.
-	q.later(func(q *Queue, _ int64) { s.queues[q.id] = q })
-}

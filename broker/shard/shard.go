@@ -43,10 +43,12 @@ import (
 type Shard struct {
 	// Safe for concurrent use.
 	*commit.Pipeline[*Shard]
-	number  int
-	store   *Store
-	started atomic.Bool // the goroutine runs
-	nextDue *delay.Timer
+	number      int
+	store       *Store
+	started     atomic.Bool // the goroutine runs
+	following   atomic.Bool // see leadership.go; the pipeline's goroutine changes it
+	hasFollowed atomic.Bool // since the start
+	nextDue     *delay.Timer
 
 	// The durable state, which follows from the log. The pipeline's goroutine owns it.
 	level          feature.Level // see feature.go
@@ -63,14 +65,19 @@ type Shard struct {
 	delays         schedule.Schedule[delayed]             // messages that wait for their time
 	prepared       map[record.TransactionID]*preparedPart // parts of transactions that are not resolved
 	decided        map[record.TransactionID]bool          // transactions that this shard committed, until all parts are resolved
+	aborted        map[record.TransactionID]bool          // transactions that this shard will not commit
 
 	// The leader's state. The pipeline's goroutine owns it.
-	serving bool                     // see serveOp
-	early   []*taskOp                // requests that came before serveOp
-	touched []*Queue                 // queues with effects to run
-	moving  map[delayed]delayedEntry // taken out of delays, but still in the log
-	bodies  *body.Reader
-	check   *check // nil except in tests
+	elected    bool                     // the group leads
+	term       uint64                   // counts the changes of elected
+	catchingUp bool                     // see awaitCatalogue
+	serving    bool                     // see serveOp
+	early      []*taskOp                // requests that came before serveOp
+	touched    []*Queue                 // queues with effects to run
+	moving     map[delayed]delayedEntry // taken out of delays, but still in the log
+	parked     []delayedEntry           // those in moving that cannot be moved yet; see takeDue
+	bodies     *body.Reader
+	check      *check // nil except in tests
 
 	// For entries that this process did not propose. The goroutine that recovers the store owns it, then the pipeline's.
 	reader record.Reader
@@ -96,6 +103,7 @@ func newShard(st *Store, number int) *Shard {
 		misplaced:      make(positions),
 		prepared:       make(map[record.TransactionID]*preparedPart),
 		decided:        make(map[record.TransactionID]bool),
+		aborted:        make(map[record.TransactionID]bool),
 		dedup:          make(dedup.Table),
 		producers:      make(map[uint64]*Producer),
 		moving:         make(map[delayed]delayedEntry),
@@ -111,6 +119,13 @@ func newShard(st *Store, number int) *Shard {
 	return s
 }
 
+// localOp is work on the shard's goroutine that no caller waits for, whether the shard leads or follows.
+type localOp func(s *Shard, now int64)
+
+func (localOp) Size() int64               { return 0 }
+func (localOp) Abandon()                  {}
+func (f localOp) Run(s *Shard, now int64) { f(s, now) }
+
 // Number returns the shard's index in Store.Shards.
 func (s *Shard) Number() int { return s.number }
 
@@ -123,9 +138,7 @@ func (s *Shard) RunEffects() {
 	s.touched = nil
 	for _, q := range touched {
 		q.marked = false
-		if !q.closed {
-			q.effects().run(q)
-		}
+		q.finishStep()
 	}
 }
 
@@ -256,17 +269,25 @@ func (a *settleAction) Fail(s *Shard, err error) {
 // dropQueue drops the shard's state of a queue that is gone. Its items need no settling: nothing refers to its id again.
 func (s *Shard) dropQueue(q *Queue) {
 	q.eachRef(0, math.MaxUint64, s.removeLive)
-	forgetBody := func(it *queue.Item) {
-		if it.Durable && it.Message != nil {
-			s.store.bodies.Add(-int64(it.Size))
-		}
-	}
-	q.state.Each(forgetBody)
-	q.dead.EachSent(forgetBody)
+	q.forgetBodies()
 	s.eachPrepared(func(of *Queue, ref queue.Ref) {
 		if of == q {
 			s.removeLive(ref)
 		}
 	})
 	delete(s.queues, q.id)
+}
+
+// forgetBodies uncounts the bodies of durable items that the queue has in memory.
+func (q *Queue) forgetBodies() {
+	forget := func(it *queue.Item) {
+		if it.Durable && it.Message != nil {
+			q.host.store.bodies.Add(-int64(it.Size))
+		}
+	}
+	q.state.Each(forget)
+	q.dead.EachSent(forget)
+	for _, it := range q.state.Departed() {
+		forget(&it)
+	}
 }

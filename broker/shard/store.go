@@ -35,6 +35,7 @@ type Store struct {
 	orphans map[string]*Host // guarded by mu; virtual hosts that a log has and the catalogue does not; see drop.go
 
 	// Set by the goroutine that starts the store, before clients are admitted.
+	withPeers   bool     // see StartedWithPeers
 	serving     bool     // see Serve
 	unknownHost *Host    // of queues that a log has and the catalogue does not
 	replaying   position // of the record that recovery is applying; zero between two
@@ -46,6 +47,10 @@ type Options struct {
 	Keys   arguments.KeyReaders
 	// Metadata runs a question on the goroutine that owns the group of the metadata; it returns false if that has ended.
 	Metadata func(question func(*cluster.Group)) bool
+	// CatchUp waits until the catalogue of the node is current and in force. It returns false if the broker stops.
+	CatchUp func() bool
+	// DeclaredQueues returns the ids of the queues in the catalogue.
+	DeclaredQueues func() map[uint64]bool
 	// FeatureLevel returns the feature level of the metadata.
 	FeatureLevel func() feature.Level
 	// Settings returns the current settings of a queue. The queue's owner calls it.
@@ -89,11 +94,23 @@ func (st *Store) hostOrOrphan(name string) *Host {
 	return h
 }
 
-// AddHost makes the state of a virtual host.
+// deleteOrphan marks a virtual host as deleted, unless the catalogue has it.
+func (st *Store) deleteOrphan(h *Host) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.hosts[h.name] != h {
+		h.deleted.Store(true)
+	}
+}
+
+// AddHost returns the state of a new virtual host, with the data that the logs have for it. Host.Declare follows.
 func (st *Store) AddHost(name string) *Host {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	h := newHost(st, name)
+	h := st.orphans[name]
+	if delete(st.orphans, name); h == nil || h.Deleted() {
+		h = newHost(st, name)
+	}
 	st.hosts[name] = h
 	return h
 }
@@ -106,6 +123,12 @@ func (st *Store) RemoveHost(h *Host) {
 		delete(st.hosts, h.name)
 	}
 }
+
+// StartedWithPeers reports whether a group had peers at the start. The node's state may then be behind that of the cluster.
+func (st *Store) StartedWithPeers() bool { return st.withPeers }
+
+// FeatureLevel returns the feature level of the metadata.
+func (st *Store) FeatureLevel() feature.Level { return st.options.FeatureLevel() }
 
 // BodyBytes returns how many bytes of durable messages queues hold in memory.
 func (st *Store) BodyBytes() int64 { return st.bodies.Load() }
@@ -122,11 +145,6 @@ func (st *Store) keepBody(q *Queue, size int64) bool {
 // ShardFor returns the shard of a name in a virtual host. It is part of the format of a data directory.
 func (st *Store) ShardFor(vhost, name string) *Shard {
 	return st.shards[st.slots.Shard(Hash(vhost, name))]
-}
-
-// damaged reports that the log lacks messages that a queue refers to.
-func (st *Store) damaged(err error) {
-	st.Logger().Error("stored message cannot be read; the log keeps it, and the next start tries again", "error", err)
 }
 
 // Hash spreads names over shards; it is part of the format of a data directory, so it is FNV-1a and not maphash.

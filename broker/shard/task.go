@@ -17,9 +17,34 @@ func (t task) run(q *Queue, now int64) {
 	}
 }
 
+// runDurable runs a task for a durable queue, unless it needs a leader that the shard is not, or is not any more. It reports
+// whether the task ran or has its error.
+func (t task) runDurable(q *Queue, now int64) bool {
+	var err error
+	switch {
+	case t.consumer != nil && t.consumer.Revoked():
+		err = errRevoked
+	case q.shard.following.Load():
+		err = q.shard.errNotLeading()
+	default:
+		t.run(q, now)
+		return true
+	}
+	r, ok := t.request.(followerRequest)
+	if ok {
+		r.follow(q, now, err)
+	}
+	return ok
+}
+
 // post sends a request; call also waits until it was handled.
 func (c *Consumer) post(r queue.Request) { c.queue.submit(task{consumer: c, change: r}, noWait) }
 func (c *Consumer) call(r queue.Request) { c.queue.submit(task{consumer: c, change: r}, wait) }
+
+// send submits a request about the consumer's use of its queue.
+func (c *Consumer) send(r request, mode waitMode) bool {
+	return c.queue.submit(task{consumer: c, request: r}, mode)
+}
 
 // send submits a request about the queue.
 func (q *Queue) send(r request, mode waitMode) bool { return q.submit(task{request: r}, mode) }
@@ -28,6 +53,12 @@ func (q *Queue) send(r request, mode waitMode) bool { return q.submit(task{reque
 type step func(q *Queue, now int64)
 
 func (f step) handle(q *Queue, now int64) { f(q, now) }
+
+// A localStep is a step that changes no durable state, and so runs on followers too.
+type localStep step
+
+func (f localStep) handle(q *Queue, now int64)          { f(q, now) }
+func (f localStep) follow(q *Queue, now int64, _ error) { f(q, now) }
 
 // later submits a step; do also waits for it.
 func (q *Queue) later(f step)   { q.send(f, noWait) }
@@ -41,7 +72,8 @@ const (
 	waitInOrder                 // likewise, after the messages that the caller published before
 )
 
-// submit has the queue's owner run a task. It returns false if the task did not run: the queue is gone, or the broker stops.
+// submit has the queue's owner run a task. It returns false if the task did not run: the queue is gone, the broker stops,
+// or see runDurable.
 func (q *Queue) submit(t task, mode waitMode) bool {
 	switch {
 	case q.shard == nil:
@@ -106,9 +138,7 @@ func (o *taskOp) execute(now int64) {
 		o.reply(false)
 		return
 	}
-	o.task.run(o.queue, now)
-	if !o.queue.closed {
-		o.queue.effects().run(o.queue)
-	}
-	o.reply(true)
+	ran := o.task.runDurable(o.queue, now)
+	o.queue.finishStep()
+	o.reply(ran)
 }

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
@@ -47,34 +46,6 @@ func (p *Part) send(prepare *preparedPart) <-chan error {
 	return done
 }
 
-// Decide commits a transaction whose coordinator is the shard.
-func (s *Shard) Decide(id record.TransactionID) <-chan error {
-	return s.send(nil, &record.Decide{ID: id})
-}
-
-// Resolve commits the shard's part of a transaction, or rolls it back.
-func (s *Shard) Resolve(id record.TransactionID, commits bool) <-chan error {
-	return s.send(nil, &record.Resolve{ID: id, Commits: commits})
-}
-
-// Forget removes a transaction from its coordinator when all its parts are resolved.
-func (s *Shard) Forget(id record.TransactionID) {
-	s.Post(&recordOp{records: []record.Record{&record.Forget{ID: id}}})
-}
-
-// Transactions returns the parts that the shard has prepared, with the numbers of their coordinators, and the transactions
-// that it has decided.
-func (s *Shard) Transactions() (prepared map[record.TransactionID]int, decided map[record.TransactionID]bool) {
-	prepared = make(map[record.TransactionID]int)
-	s.Ask(func(s *Shard) {
-		for id, p := range s.prepared {
-			prepared[id] = p.coordinator
-		}
-		decided = maps.Clone(s.decided)
-	})
-	return prepared, decided
-}
-
 // preparedPart is a part of a transaction that waits for its decision.
 type preparedPart struct {
 	id          record.TransactionID
@@ -83,7 +54,8 @@ type preparedPart struct {
 	settled     []settledItem
 	delays      []delayedEntry // delayed messages, scheduled when the part takes effect
 	due         []delayedEntry
-	live        bool // enqueues count in their queues' inFlight, and the publisher has counted delays
+	live        bool // enqueues count in their queues' inFlight
+	abandoned   bool // see ResolveAbandoned
 }
 
 // settledItem is an item that the transaction settles.
@@ -134,8 +106,25 @@ func (o *partOp) Run(s *Shard, now int64) {
 	s.Propose(now)
 }
 
-// admit checks whether the queues have room.
+// checkLeader checks that the shard leads, and has done so since the caller got the deliveries and due messages of the part.
+func (o *partOp) checkLeader(s *Shard) error {
+	for _, d := range o.part.Due {
+		if _, moves := s.moving[d.Value]; !moves && !d.host.deleted.Load() {
+			return ErrNotMoving
+		}
+	}
+	err := s.CheckLeader()
+	for _, settlement := range o.part.Settle {
+		err = cmp.Or(err, settlement.Consumer.check())
+	}
+	return err
+}
+
+// admit checks whether the shard can write the part, and whether the queues have room.
 func (o *partOp) admit(s *Shard) error {
+	if err := o.checkLeader(s); err != nil {
+		return err
+	}
 	if o.part.IgnoreLimits {
 		return nil
 	}
@@ -313,7 +302,7 @@ func (a *prepareAction) Commit(s *Shard, now int64, index uint64) {
 
 func (a *prepareAction) Fail(s *Shard, err error) {
 	a.written(s)
-	s.rollbackPart(a.part, false)
+	s.rollbackPart(s.store.Now(), a.part, false)
 	a.done <- unavailable(err)
 }
 
@@ -339,10 +328,7 @@ func (s *Shard) commitPart(now int64, p *preparedPart) {
 			s.removeLive(g.item.Ref)
 		}
 		g.queue.state.FinishWithdrawn(&g.item)
-		if p.live { // otherwise there are no consumers yet
-			g.queue.state.Pump(now)
-			s.touch(g.queue)
-		}
+		s.resume(g.queue, now)
 	}
 	for _, e := range p.delays {
 		s.delays.Add(e.Due, e.Value)
@@ -356,7 +342,7 @@ func (s *Shard) commitPart(now int64, p *preparedPart) {
 }
 
 // rollbackPart drops a part. Applied means that the log has it.
-func (s *Shard) rollbackPart(p *preparedPart, applied bool) {
+func (s *Shard) rollbackPart(now int64, p *preparedPart, applied bool) {
 	for i := range p.enqueues {
 		f := &p.enqueues[i]
 		if p.live {
@@ -367,15 +353,10 @@ func (s *Shard) rollbackPart(p *preparedPart, applied bool) {
 		}
 	}
 	for _, e := range p.delays {
-		switch {
-		case !p.live:
-			s.undelay(e.Value)
-		case applied: // the publisher uncounts the delayed message
-			s.removeLive(e.Value.ref)
-		}
+		s.undelay(e.Value)
 	}
 	for _, e := range p.due {
-		if p.live { // the goroutine that moves them tries again
+		if p.live && !p.abandoned { // the goroutine that moves them tries again
 			s.moving[e.Value] = e
 		} else {
 			s.delays.Add(e.Due, e.Value)
@@ -392,10 +373,7 @@ func (s *Shard) rollbackPart(p *preparedPart, applied bool) {
 		} else {
 			g.queue.state.UndoSettle(g.item)
 		}
-		if p.live {
-			g.queue.state.Pump(s.store.Now())
-		}
-		s.touch(g.queue)
+		s.resume(g.queue, now)
 	}
 }
 
@@ -408,6 +386,6 @@ func (s *Shard) resolvePart(now int64, id record.TransactionID, commits bool) {
 	if commits {
 		s.commitPart(now, p)
 	} else {
-		s.rollbackPart(p, true)
+		s.rollbackPart(now, p, true)
 	}
 }

@@ -130,6 +130,10 @@ func (o *willOp) Size() int64 { return 0 }
 func (o *willOp) Abandon()    { o.done <- status.ErrClosed }
 
 func (o *willOp) Run(s *Shard, now int64) {
+	if err := s.CheckLeader(); err != nil {
+		o.done <- err
+		return
+	}
 	sess := o.session
 	o.resolve, o.denied = nil, false // it may run again
 	if old := s.wills[sess]; old != nil && (o.only == nil || o.only == old) {

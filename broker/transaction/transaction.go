@@ -5,7 +5,6 @@ package transaction
 import (
 	"crypto/rand"
 	"errors"
-	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
@@ -18,6 +17,7 @@ import (
 // and keeps it aside: messages are not visible yet, and settled ones can still come back. When every part is durable,
 // the first shard writes decide; with that entry the transaction is committed. Then each part takes effect with
 // resolve. After a crash, parts without resolve ask the first shard: parts that it did not commit are rolled back.
+// After a change of leader the transaction may still be running, so the first shard writes abort before parts are rolled back.
 
 // A Transaction has one part for each shard that it touches. The zero value is empty.
 type Transaction []*shard.Part
@@ -46,8 +46,12 @@ func (t Transaction) Commit() error {
 	rand.Read(id[:])
 	first := t[0].Shard
 	err := t.waitFor(func(p *shard.Part) <-chan error { return p.Prepare(id, first) })
-	if err == nil {
+	decides := err == nil
+	if decides {
 		err = <-first.Decide(id)
+	}
+	if errors.Is(err, shard.ErrUnknownOutcome) && decides {
+		return err // only the log of the first shard can tell; see RunResolver
 	}
 	commits := err == nil
 	resolved := t.waitFor(func(p *shard.Part) <-chan error { return p.Shard.Resolve(id, commits) })
@@ -57,7 +61,7 @@ func (t Transaction) Commit() error {
 	if resolved == nil {
 		first.Forget(id)
 	}
-	return nil // it is committed: the next start resolves the remaining parts
+	return nil // it is committed: the next start, or the resolver, finishes the remaining parts
 }
 
 // waitFor sends a request to the shard of every part and waits for all of them. It returns the first error.
@@ -73,31 +77,4 @@ func (t Transaction) waitFor(send func(*shard.Part) <-chan error) error {
 		}
 	}
 	return first
-}
-
-// Recover ends the transactions that a crash left open: parts whose transaction was decided take effect, the others are
-// rolled back. It is called when the shards take proposals, before clients are admitted.
-func Recover(shards []*shard.Shard, logger *slog.Logger) error {
-	prepared, decided := make([]map[record.TransactionID]int, len(shards)), make([]map[record.TransactionID]bool, len(shards))
-	for i, s := range shards {
-		prepared[i], decided[i] = s.Transactions()
-	}
-	var outcomes []error
-	for i, s := range shards {
-		for id, coordinator := range prepared[i] {
-			outcomes = append(outcomes, <-s.Resolve(id, decided[coordinator][id]))
-		}
-	}
-	if err := errors.Join(outcomes...); err != nil {
-		return err
-	}
-	for i, s := range shards {
-		for id := range decided[i] {
-			s.Forget(id)
-		}
-	}
-	if len(outcomes) > 0 {
-		logger.Info("transactions were finished that a crash had left open", "parts", len(outcomes))
-	}
-	return nil
 }

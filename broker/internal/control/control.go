@@ -19,7 +19,9 @@ type Faults struct {
 	AcceptOldDisks   bool // a process whose journal has lost its end is not refused
 	NoRepair         bool // a body that cannot be read is not fetched from a peer
 
-	ExpiryAtApply       bool // a replay computes the expiry of an item from the queue's current settings
-	IgnoreUnknownQueues bool // a replay skips the records of queues that the catalogue lacks
-	CaptureInFlight     bool // a shard makes a checkpoint while records are on their way to its log
+	ExpiryAtApply         bool // a replay computes the expiry of an item from the queue's current settings
+	IgnoreUnknownQueues   bool // a replay skips the records of queues that the catalogue lacks
+	CaptureInFlight       bool // a shard makes a checkpoint while records are on their way to its log
+	KeepQueuesWhenDeposed bool // a deposed leader does not rebuild its shard
+	DecideAfterAbort      bool // a transaction that was aborted can be decided
 }

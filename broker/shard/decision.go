@@ -1,0 +1,101 @@
+package shard
+
+import (
+	"maps"
+
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/record"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// The coordinator of a transaction is the shard of its first part. Of decide and abort, the first in its log counts.
+
+// ErrUnknownOutcome is in the error of a request whose records another leader may still commit.
+var ErrUnknownOutcome = cluster.ErrUnknownOutcome
+
+var errAborted = status.Errorf(status.Unavailable, "transaction took too long and was rolled back")
+
+// Decide commits a transaction whose coordinator is the shard, unless it was aborted.
+func (s *Shard) Decide(id record.TransactionID) <-chan error {
+	done := make(chan error, 1)
+	o := &recordOp{records: []record.Record{&record.Decide{ID: id}}}
+	o.admit = func() error { // an abort is forgotten some time after the shard's own part was rolled back
+		if s.level >= feature.Replication && s.prepared[id] == nil && !control.Broken.DecideAfterAbort {
+			return errAborted
+		}
+		return nil
+	}
+	o.done = func(err error) {
+		if err == nil && !s.decided[id] {
+			err = errAborted
+		}
+		done <- err
+	}
+	s.Post(o)
+	return done
+}
+
+// Abort makes a later Decide fail, unless the transaction is decided. Transactions then has the outcome.
+func (s *Shard) Abort(id record.TransactionID) <-chan error {
+	return s.sendOp(&recordOp{records: []record.Record{&record.Abort{ID: id}}, admit: func() error {
+		if s.level < feature.Replication {
+			return status.Errorf(status.Unavailable, "shard %d is below feature level %d", s.number, feature.Replication)
+		}
+		return nil
+	}})
+}
+
+func (a *applier) decide(rec *record.Decide) {
+	if !a.shard.aborted[rec.ID] || control.Broken.DecideAfterAbort {
+		a.shard.decided[rec.ID] = true
+	}
+}
+
+func (a *applier) abort(rec *record.Abort) {
+	if !a.shard.decided[rec.ID] {
+		a.shard.aborted[rec.ID] = true
+	}
+}
+
+// Resolve commits the shard's part of a transaction, or rolls it back.
+func (s *Shard) Resolve(id record.TransactionID, commits bool) <-chan error {
+	return s.send(nil, &record.Resolve{ID: id, Commits: commits})
+}
+
+// ResolveAbandoned is Resolve for a caller that did not prepare the part: no caller tries its move of delayed messages again.
+func (s *Shard) ResolveAbandoned(id record.TransactionID, commits bool) <-chan error {
+	return s.sendOp(&recordOp{records: []record.Record{&record.Resolve{ID: id, Commits: commits}}, admit: func() error {
+		if p := s.prepared[id]; p != nil {
+			p.abandoned = true
+		}
+		return nil
+	}})
+}
+
+// Forget removes a transaction from its coordinator when all its parts are resolved.
+func (s *Shard) Forget(id record.TransactionID) {
+	s.Post(&recordOp{records: []record.Record{&record.Forget{ID: id}}})
+}
+
+// Transactions are the open transactions in this node's replica of a shard.
+type Transactions struct {
+	Current          bool                         // this node leads the shard, so the replica has all committed entries
+	Prepared         map[record.TransactionID]int // its parts, with the numbers of their coordinators
+	Decided, Aborted map[record.TransactionID]bool
+}
+
+// Transactions returns the shard's open transactions.
+func (s *Shard) Transactions() (t Transactions) {
+	s.Ask(func(s *Shard) {
+		t = Transactions{
+			Current: !s.following.Load(), Prepared: make(map[record.TransactionID]int),
+			Decided: maps.Clone(s.decided), Aborted: maps.Clone(s.aborted),
+		}
+		for id, p := range s.prepared {
+			t.Prepared[id] = p.coordinator
+		}
+	})
+	return t
+}

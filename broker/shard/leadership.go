@@ -1,0 +1,138 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// A shard of a node with peers starts as a follower. A follower applies the leader's entries and nothing else: it refuses requests, has
+// no consumers, and lets nothing expire. It takes over when its group leads, the store serves and the catalogue is current.
+// When it is deposed, its state is ahead of its log, so it builds the state again from checkpoint and log.
+//
+// For the start of a single node see serve.go.
+
+// CheckLeader returns an error with status.Unavailable if this node does not lead the shard. It is safe for concurrent use.
+func (s *Shard) CheckLeader() error {
+	if s.following.Load() {
+		return s.errNotLeading()
+	}
+	return nil
+}
+
+func (s *Shard) errNotLeading() error {
+	return status.Wrap(status.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.number), cluster.ErrNotLeading)
+}
+
+// IsDeposed reports whether a request failed because this node does not lead its shard, or ceased to meanwhile.
+func IsDeposed(err error) bool {
+	return errors.Is(err, cluster.ErrNotLeading) || errors.Is(err, cluster.ErrUnknownOutcome)
+}
+
+// leading is cluster.GroupOptions.Leading.
+func (s *Shard) leading(elected bool) {
+	s.elected = elected
+	s.term++
+	switch {
+	case elected:
+		s.awaitCatalogue()
+	case !s.following.Load() && (s.Group().Err() == nil || s.Group().HasPeers()): // a single node ends with its journal
+		s.stepDown()
+	}
+}
+
+// awaitCatalogue has an elected follower take over when the node's catalogue has all that earlier leaders knew. With an older
+// one it would route dead letters by old bindings, and take a new queue or virtual host for a deleted one.
+func (s *Shard) awaitCatalogue() {
+	if !s.elected || !s.serving || !s.following.Load() || s.catchingUp {
+		return
+	}
+	s.catchingUp = true
+	term := s.term
+	caughtUp := func(s *Shard, now int64) {
+		if s.catchingUp = false; s.term == term {
+			s.takeOver(now)
+		} else {
+			s.awaitCatalogue()
+		}
+	}
+	s.store.running.Go(func() { // ends when the catalogue is current, or stops
+		if s.store.options.CatchUp() {
+			s.Post(localOp(caughtUp))
+		}
+	})
+}
+
+// takeOver makes a follower the leader. Wills stay as they are: their clients may be connected to another node.
+func (s *Shard) takeOver(now int64) {
+	s.followHosts()
+	s.following.Store(false)
+	s.delays.DropIndex()
+	s.followFeatureLevel(now)
+	s.dropDeleted(now)
+	for _, q := range s.queues {
+		q.takeOver(now)
+	}
+	s.expireOverdue(now)
+	s.announceDue()
+	s.reportLeadership(true)
+}
+
+// takeOver starts the work of a queue whose items come from another leader, which may have delivered them.
+func (q *Queue) takeOver(now int64) {
+	if !q.active() {
+		return
+	}
+	if q.unconfigured {
+		configureQueue{}.handle(q, now)
+	}
+	q.state.EndRestore()
+	q.lease.Renew()
+	q.serve(now)
+}
+
+func (s *Shard) follow() {
+	s.following.Store(true)
+	s.hasFollowed.Store(true)
+	s.announceDue()
+}
+
+// stepDown makes the leader a follower. Its pending proposals fail; those that the next leader commits arrive like its own.
+func (s *Shard) stepDown() {
+	s.follow()
+	s.FailAll(cluster.ErrUnknownOutcome)
+	for _, q := range s.queues {
+		q.revokeConsumers()
+	}
+	s.reportLeadership(false)
+	if s.Group().Err() != nil || control.Broken.KeepQueuesWhenDeposed {
+		return
+	}
+	if err := s.rebuild(); err != nil {
+		s.store.Logger().Error("cannot rebuild a shard after the loss of its leadership", "shard", s.number, "error", err) // its group has ended
+	} else if s.check != nil {
+		s.check.compare()
+	}
+}
+
+// rebuild replaces the state by that of checkpoint and log. The layers above see only the result.
+func (s *Shard) rebuild() error {
+	replica := s.newReplica()
+	restore := func(r *cluster.CheckpointReader) error {
+		c, err := checkpoint.Read(r)
+		if err != nil {
+			return err
+		}
+		return replica.restore(c)
+	}
+	if err := s.Group().Reread(restore, replica.applyForeign); err != nil {
+		return err
+	}
+	s.Group().ResetLive()
+	must(s.replace(replica.snapshot()().Pack()))
+	return nil
+}
