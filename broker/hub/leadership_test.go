@@ -1,0 +1,198 @@
+package hub_test
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// lead makes a node the leader of all groups, and returns a client of it.
+func (c *trio) lead(node int) *bench {
+	c.Helper()
+	for i, h := range c.hubs {
+		h.HandOver(i != node)
+	}
+	c.await("the transfer", func() bool {
+		return c.hubs[node].LeadsAll()
+	})
+	return c.guest(node)
+}
+
+func TestFollowerRefusesRequests(t *testing.T) {
+	withTrio(t, emptyDisk, func(c *trio) {
+		leader, ctx := c.lead(0), c.Context()
+		leader.queue("q", object.QueueSpec{Durable: true})
+		p := leader.publisher(message.AMQP091)
+		p.send("", "q", durable("kept"))
+		p.settle()
+		leader.session("client", false, newSink())
+		c.expectSame()
+
+		b := c.guest(1)
+		q, err := b.host.Queue("q", 1)
+		check(c.T, err)
+		errs := make(map[string]error)
+		_, errs["consume"] = b.host.Consume(b.access, "q", hub.ConsumerOptions{Sink: newSink(), Origin: 1})
+		_, errs["purge"] = q.Purge()
+		_, errs["delete"] = b.host.DeleteQueue(ctx, b.access, "q", 1, false, false)
+		_, _, errs["resume"] = b.host.OpenSession(ctx, hub.SessionOptions{ClientID: "client", Expiry: 1, Access: b.access, Sink: newSink()})
+		_, _, errs["clean start"] = b.host.OpenSession(ctx, hub.SessionOptions{ClientID: "client", Clean: true, Access: b.access, Sink: newSink()})
+		_, _, errs["new session"] = b.host.OpenSession(ctx, hub.SessionOptions{ClientID: "new", Expiry: 1, Access: b.access, Sink: newSink()})
+		_, errs["producer"] = b.host.OpenProducer(ctx, b.access.Identity(), "producer", 1)
+		p = b.publisher(message.AMQP091)
+		p.put("q", durable("refused"))
+		errs["transaction"] = p.Commit(nil)
+		for request, err := range errs {
+			if status.CodeOf(err) != status.Unavailable {
+				c.Errorf("%s: %v", request, err)
+			}
+		}
+		p = b.publisher(message.AMQP091)
+		p.send("", "q", durable("refused"))
+		p.later(time.Second, "", "q", durable("refused"))
+		if refused := p.settle(); len(refused) != 2 {
+			c.Errorf("refused: %v", refused)
+		}
+		check(c.T, b.hub.Audit())
+		if got := c.lead(1).bodies("q"); !slices.Equal(got, []string{"kept"}) {
+			c.Errorf("the queue has %q", got)
+		}
+	})
+}
+
+// TestDeposedLeaderVoidsItsConsumers: their deliveries settle nothing, even when the node leads again.
+func TestDeposedLeaderVoidsItsConsumers(t *testing.T) {
+	withTrio(t, emptyDisk, func(c *trio) {
+		b, got, connection := c.lead(0), newSink(), newSink()
+		b.queue("q", object.QueueSpec{Durable: true, AutoDelete: true})
+		p := b.publisher(message.AMQP091)
+		p.send("", "q", durable("held"))
+		p.settle()
+		consumer := b.consume("q", got, hub.ConsumerOptions{})
+		got.expect(c.T, "held")
+		b.session("client", false, connection)
+		c.lead(1)
+		c.lead(0)
+		if !got.cancelled || !connection.displaced {
+			c.Errorf("consumer cancelled: %t, connection ended: %t", got.cancelled, connection.displaced)
+		}
+		p = b.publisher(message.AMQP091)
+		p.put("q", durable("half"))
+		if err := p.Commit([]hub.Settlement{{Consumer: consumer, Ranges: []hub.Range{{From: 1, To: 1}}}}); status.CodeOf(err) != status.Unavailable {
+			c.Errorf("a transaction with a void delivery: %v", err)
+		}
+		consumer.Close()
+		again := newSink()
+		b.consume("q", again, hub.ConsumerOptions{})
+		if again.expect(c.T, "held"); !again.got[0].Returned {
+			c.Error("the message does not count as redelivered")
+		}
+	})
+}
+
+// TestTimersMoveWithTheLeader: what is due while the leader is away happens once, on the next one.
+func TestTimersMoveWithTheLeader(t *testing.T) {
+	withTrio(t, emptyDisk, func(c *trio) {
+		const due = 30 * time.Second
+		b := c.lead(0)
+		b.queue("out", object.QueueSpec{Durable: true})
+		b.queue("in", object.QueueSpec{Durable: true, Arguments: object.Arguments{
+			"x-message-ttl": due.Milliseconds(), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "out",
+		}})
+		p, m := b.publisher(message.MQTT), retained(1, "expires")
+		m.Expiry = time.Now().Add(due).UnixMilli()
+		p.send("amq.topic", "t", m)
+		p.settle()
+		p = b.publisher(message.AMQP091)
+		p.send("", "in", durable("dead"))
+		p.later(due, "", "out", durable("delayed"))
+		p.settle()
+		_, _, err := b.host.OpenSession(c.Context(), hub.SessionOptions{ClientID: "client", Expiry: 1, Access: b.access, Sink: newSink()})
+		check(c.T, err)
+		time.Sleep(time.Second)
+		c.isolate(0)
+		c.network.Cut(trioAddress(1), trioAddress(2))
+		before := c.guest(1).host.Contents()
+		if time.Sleep(2 * due); c.guest(1).host.Contents() != before || c.guest(1).ready("in") != 1 {
+			c.Error("a follower has changed its state")
+		}
+		c.network.Heal()
+		b = c.lead(1)
+		time.Sleep(due)
+		if got := slices.Sorted(slices.Values(b.bodies("out"))); !slices.Equal(got, []string{"dead", "delayed"}) {
+			c.Errorf("%q came", got)
+		}
+		for i := range c.hubs {
+			if got := c.guest(i).host.Contents(); got != "0 0 0" {
+				c.Errorf("node %d has sessions, retained and delayed messages: %s", i, got)
+			}
+		}
+	})
+}
+
+// TestUnreadableMessagesComeFromAPeer: the leader's disk fails to give a body.
+func TestUnreadableMessagesComeFromAPeer(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Minute} {
+		t.Run(fmt.Sprint("delayed by ", delay), func(t *testing.T) {
+			disk := vfs.NewFaulty(vfs.NewMemory())
+			withTrio(t, func(*testing.T) vfs.FS { return disk }, func(c *trio) {
+				c.lead(1).queue("q", object.QueueSpec{Durable: true})
+				p := c.guest(1).publisher(message.AMQP091)
+				p.Delay(delay)
+				p.send("", "q", durable("repaired"))
+				p.settle()
+				b, got := c.lead(0), newSink()
+				disk.Inject(vfs.Fault{Op: vfs.OpRead, Times: 1, Err: syscall.EIO})
+				b.consume("q", got, hub.ConsumerOptions{})
+				time.Sleep(delay)
+				if synctest.Wait(); delay == 0 && len(got.bodies) > 0 {
+					c.Fatal("the read did not fail")
+				}
+				got.expect(c.T, "repaired")
+			})
+		})
+	}
+}
+
+// TestNewLeaderWaitsForItsCatalogue: the node has not heard of a queue and a virtual host whose data its shards have.
+func TestNewLeaderWaitsForItsCatalogue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailover(t, 1, func(text string) { t.Error(text) })
+		first, next := f.nodes[0], f.nodes[1]
+		f.gatherAt(first)
+		eventually(t, "the first node leads", first.hub.LeadsAll)
+		f.starved.Store(&replica{address(next.number), 0})
+		first.queue("new", object.QueueSpec{Durable: true})
+		p := first.publisher(message.AMQP091)
+		p.send("", "new", durable("kept"))
+		p.settle()
+		first.tenant("")
+		first.inhabit()
+		want, err := first.hub.VirtualHost("tenant")
+		check(t, err)
+		contents := want.Contents()
+
+		f.gatherAt(next)
+		eventually(t, "the next node leads a shard", func() bool { return next.hub.Groups()[1].Leads })
+		time.Sleep(5 * time.Second)
+		f.heal()
+		eventually(t, "the next node leads", next.hub.LeadsAll)
+		if got := next.bodies("new"); !slices.Equal(got, []string{"kept"}) {
+			t.Errorf("the queue has %q", got)
+		}
+		got, err := next.hub.VirtualHost("tenant")
+		if check(t, err); got.Contents() != contents {
+			t.Errorf("the virtual host has %s, want %s", got.Contents(), contents)
+		}
+		f.clients.Wait()
+	})
+}
