@@ -85,6 +85,10 @@ type found struct {
 	term    uint64
 }
 
+func (f found) position() journal.Position {
+	return journal.Position{Segment: f.segment, Offset: f.offset}
+}
+
 // Open reads the journal's records of each group, without reading entries.
 func Open(o Options) (*Store, error) {
 	s := &Store{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/control"
 )
@@ -28,6 +29,13 @@ type election struct {
 	timeout int            // ticks without a leader before a campaign
 	left    int            // of them
 	random  *rand.Rand
+	hint    commitHint // zero for none
+}
+
+// commitHint is an entry that a peer has applied.
+type commitHint struct {
+	from uint64
+	EntryID
 }
 
 func (e *election) restart() {
@@ -56,6 +64,25 @@ func (g *Group) campaign() {
 	}
 }
 
+// followHint lets a replica without a leader commit the entries that a peer has applied. Members change when an entry is applied,
+// so a voter that has a change and not its commit index would go on asking removed replicas for votes. Those refuse if their logs
+// are longer, and cannot campaign themselves. Raft takes a commit index only from a leader: it gets a heartbeat, and forgets the sender.
+func (g *Group) followHint() bool {
+	e, l := &g.election, &g.log
+	if e.hint.from == 0 || g.Pending() { // until then raft's log is not the one on disk
+		return false
+	}
+	h := e.hint
+	e.hint = commitHint{}
+	if e.leader != 0 || e.role == raft.StateCandidate || h.Index <= l.hard.GetCommit() || h.Index > l.last || l.term(h.Index) != h.Term {
+		return false
+	}
+	g.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &h.from, To: &g.options.Replica, Term: new(g.Term()), Commit: &h.Index})
+	g.raw.ForgetLeader() //nolint:errcheck // raft has no error for it
+	e.left = min(e.left, 2)
+	return true
+}
+
 // changeRole handles raft's SoftState, before the entries of the same Ready are applied.
 func (g *Group) changeRole(s *raft.SoftState) {
 	e := &g.election
@@ -81,6 +108,9 @@ func (g *Group) changeRole(s *raft.SoftState) {
 func (g *Group) beginLeading(appliedTerm uint64) {
 	e := &g.election
 	if e.leading || e.role != raft.StateLeader || appliedTerm != g.log.hard.GetTerm() || g.failed != nil {
+		return
+	}
+	if !g.members.current.votes(g.options.Replica) { // it has just applied its own removal
 		return
 	}
 	e.leading = true

@@ -168,7 +168,7 @@ func (g *Group) handleReady(rd raft.Ready) {
 
 // resume continues work that waits until raft has nothing to do, and reports whether there was any.
 func (g *Group) resume() bool {
-	return g.resumeMembership() || g.resumeProposals() || g.requestReads() || g.resumeIncoming()
+	return g.resumeMembership() || g.resumeProposals() || g.requestReads() || g.resumeIncoming() || g.followHint()
 }
 
 // apply applies the entries of a MsgStorageApply.

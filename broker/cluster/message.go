@@ -20,8 +20,12 @@ type Message struct {
 	Cursor *Cursor
 	Repair *Repair
 
-	Keep uint64 // with a heartbeat: the oldest entry that the leader keeps for its peers
+	Keep    uint64  // with a heartbeat: the oldest entry that the leader keeps for its peers
+	Applied EntryID // with the response to a candidate: the newest entry that the sender has applied
 }
+
+// An EntryID identifies an entry on all replicas.
+type EntryID struct{ Index, Term uint64 }
 
 func (g *Group) send(to uint64, m Message) {
 	if g.options.Send != nil { // a node whose peers are not configured may still have them in its log
@@ -36,6 +40,8 @@ func (g *Group) sendRaft(m *raftpb.Message) {
 		g.beginOutgoing(m)
 	case raftpb.MsgHeartbeat:
 		g.send(m.GetTo(), Message{Raft: m, Keep: g.retention.keep})
+	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
+		g.send(m.GetTo(), Message{Raft: m, Applied: EntryID{g.log.applied, g.log.term(g.log.applied)}})
 	default:
 		g.send(m.GetTo(), Message{Raft: m})
 	}
@@ -78,6 +84,9 @@ func (g *Group) handleRaft(m Message) {
 	if isFromLeader(r) && r.GetTerm() >= g.log.hard.GetTerm() {
 		g.election.heardLeader()
 		g.retention.keep = max(g.retention.keep, m.Keep)
+	}
+	if m.Applied.Index > g.log.applied && m.Applied.Index <= g.log.last {
+		g.election.hint = commitHint{m.From, m.Applied}
 	}
 	switch {
 	case r.GetType() == raftpb.MsgSnap:

@@ -94,10 +94,8 @@ func (g *Group) admit(p Proposal) error {
 	return nil
 }
 
-// offer passes a proposal to raft, and reports whether raft took it.
-//
-// A leader that is being removed proposes nothing: entries behind its removal could be missing on the remaining
-// voters, and the removed ones would then refuse their votes to them without being able to campaign.
+// offer passes a proposal to raft, and reports whether raft took it. A leader that is being removed proposes nothing: it
+// would not learn the outcome.
 func (g *Group) offer(p Proposal) bool {
 	defer g.endIfUnreadable()
 	if g.members.leaving || g.raw.Propose(p.Data) != nil {

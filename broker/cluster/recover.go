@@ -33,7 +33,7 @@ func (g *Group) restore() error {
 	}
 	h := g.writes.hard
 	g.writes.committed = max(h.commit, saved.Index)
-	l.hard = &raftpb.HardState{Term: &h.term, Vote: &h.vote, Commit: new(min(h.commit, l.last))}
+	l.hard = &raftpb.HardState{Term: &h.term, Vote: &h.vote, Commit: new(max(min(h.commit, l.last), l.provenChange(g.store.found[g.id])))}
 	return g.restoreMachine()
 }
 
@@ -60,7 +60,7 @@ func (l *log) findEntries(all []found) error {
 	var stray void                   // entries behind a gap: the rest of an overwritten tail, if an entry follows that fits
 	terms := make(map[uint64]uint64) // of whole entries that the checkpoint covers, if peers may need them
 	for _, f := range all {
-		p := newPlace(journal.Position{Segment: f.segment, Offset: f.offset}, !isEntry(f.kind))
+		p := newPlace(f.position(), !isEntry(f.kind))
 		switch {
 		case p.moved():
 			l.findPieces(f, p)
@@ -95,6 +95,19 @@ func (l *log) findEntries(all []found) error {
 	}
 	l.findOlder(terms)
 	return nil
+}
+
+// provenChange returns the index of the last membership change that another one follows in the log; zero for none. It is committed
+// whatever the hard state says, since a leader proposes a change only when it has applied the one before. And it must be applied before the
+// replica campaigns: members that are two changes old may have a majority that shares no voter with the present one.
+func (l *log) provenChange(all []found) uint64 {
+	var proven, last uint64
+	for _, f := range all {
+		if f.kind == journal.Membership && f.index > l.checkpoint.Index && l.places.get(f.index).position() == f.position() {
+			proven, last = last, f.index
+		}
+	}
+	return proven
 }
 
 // findPieces adds a record with pieces of an entry. It counts if the checkpoint has the entry. Received pieces lack the bodies

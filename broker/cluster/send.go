@@ -80,10 +80,11 @@ func (g *Group) beginOutgoing(m *raftpb.Message) {
 	g.startOutgoing(o)
 }
 
-// startOutgoing offers a snapshot, if it is its turn and its checkpoint is still the newest.
+// startOutgoing offers a snapshot, if it is its turn and its checkpoint is still the newest. A new leader does not wait for its first
+// entry to be applied: the receiver may be needed to commit it.
 func (g *Group) startOutgoing(o *outgoing) {
 	c := g.log.checkpoint
-	if !g.election.leading || c.Index != o.index() {
+	if c.Index != o.index() {
 		return
 	}
 	if g.store.sending.Add(1) > maxOutgoing {

@@ -57,7 +57,7 @@ func (g *Group) append(m *raftpb.Message) {
 		rest = rest[n:]
 	}
 	g.writes.durability = journal.None
-	if !g.Pending() || control.Broken.ApplyEarly {
+	if !g.Pending() {
 		g.deliver(m.Responses)
 		return
 	}
@@ -115,7 +115,7 @@ func (g *Group) write(w *Write, d journal.Durability) {
 	g.writes.flight = append(g.writes.flight, w)
 	g.gauge.startTiming(w.entries)
 	if control.Broken.ApplyEarly && len(w.entries) > 0 {
-		g.log.append(w.entries, make([]journal.Position, len(w.entries)))
+		d = journal.None
 	}
 	g.store.journal.AppendAs(d, w.records, func(at []journal.Position, err error) {
 		w.at, w.err = append([]journal.Position(nil), at...), err
@@ -139,11 +139,6 @@ func (g *Group) HandleWritten(w *Write) {
 	switch at := w.at[len(w.at)-len(w.entries):]; {
 	case w.onDone != nil:
 		w.onDone(w.at)
-	case control.Broken.ApplyEarly:
-		for i, e := range w.entries {
-			g.log.places.set(e.GetIndex(), newPlace(at[i], false))
-			g.log.shares.add(e.GetIndex(), newPlace(at[i], false))
-		}
 	case len(w.entries) > 0:
 		g.log.append(w.entries, at)
 	}

@@ -63,8 +63,8 @@ func (v *View) removeMember() (Roster, bool) {
 	return Roster{}, false
 }
 
-// isOut reports whether no group can ask a member for a vote any more. All remaining voters must have the change on disk, not only a
-// majority: one that has the longest log and old members could neither win an election nor let another one win.
+// isOut reports whether no group can ask a member for a vote any more. All remaining voters must have the change on disk: after the
+// loss of another one, a voter with the old members would find no majority.
 func (v *View) isOut(member uint64) bool {
 	for g := range v.Groups {
 		_, leader := v.Leader(g)

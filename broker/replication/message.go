@@ -13,6 +13,7 @@ import (
 // and reordered. Neither end changes one after it was sent.
 type Message struct {
 	Process   uint64 // of the sender
+	To        uint64 // the process for which a message of a group is meant
 	Heartbeat *Heartbeat
 	Refusal   *Refusal
 	Group     cluster.Message

@@ -131,7 +131,7 @@ func (n *Node) View() membership.View {
 // Send is cluster.GroupOptions.Send.
 func (n *Node) Send(m cluster.Message) {
 	if r, ok := (*n.routes.Load())[m.To]; ok {
-		n.o.Send(r.address, Message{Process: n.o.Process, Group: m})
+		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, Group: m})
 	}
 }
 
@@ -144,7 +144,7 @@ func (n *Node) Receive(m Message) {
 		n.handleHeartbeat(m.Process, m.Heartbeat)
 	case m.Refusal != nil:
 		n.handleRefusal(m.Refusal)
-	default:
+	case m.To == n.o.Process: // otherwise the sender has not accepted this process, which may lack what an earlier one acknowledged
 		if r, ok := (*n.routes.Load())[m.Group.From]; ok && r.process == m.Process && int(m.Group.Group) < len(*groups) {
 			step := m.Group
 			(*groups)[step.Group].do(func(g *cluster.Group) { g.Step(step) })

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,13 +18,17 @@ type disk struct {
 	armed  int         // operations until the power fails; zero is never
 	hangs  int64       // until when no write becomes durable
 	copy   *vfs.Crash  // as it was some time ago; nil for none
+	tears  bool        // the next power loss keeps only the beginning of a write
+
+	suspect bool // it may have overwritten entries, or pieces of an unfinished snapshot
 	loss
 }
 
 // loss is the data that a disk has lost.
 type loss struct {
-	damaged bool // a bit was changed, or it is old
-	old     bool // its journal ends before the position that peers remember
+	member  uint64 // whose data they were
+	damaged bool   // a bit was changed, or it is old
+	old     bool   // its journal ends before the position that peers remember
 }
 
 // mount prepares the disk for a new process, whose start a power loss may end, too.
@@ -41,9 +46,19 @@ func (d *disk) mount(w *world) {
 	}
 }
 
-// saveCopy returns a copy of the disk, if its member has peers.
+// losePower leaves some of the data that were not durable.
+func (d *disk) losePower(w *world) {
+	if d.tears {
+		d.Crash = d.Torn(int(w.between(90, 150)))
+	} else {
+		d.Crash = d.PowerLoss(w.rng.Uint64())
+	}
+	d.hangs, d.tears = 0, false
+}
+
+// saveCopy may return a copy of the disk, if its member has peers.
 func (d *disk) saveCopy(w *world) *vfs.Crash {
-	if !w.operator.redundant || d.damaged {
+	if !w.operator.redundant || d.damaged || w.chance(40) {
 		return nil
 	}
 	return d.PowerLoss(w.rng.Uint64())
@@ -57,7 +72,7 @@ func (w *world) destroy(n *node) {
 	switch copied := n.disk.copy; {
 	case w.o.Controls.ReuseID:
 		w.reuseID(n)
-	case copied != nil && w.chance(70):
+	case copied != nil && w.chance(50):
 		w.restore(n, copied)
 	case w.chance(30):
 		w.note("emptied disks", n)
@@ -90,7 +105,7 @@ func (w *world) restore(n *node, copied *vfs.Crash) {
 		w.weather.lost = id.Member
 	}
 	n.end()
-	n.disk = disk{Crash: copied.PowerLoss(0), loss: loss{damaged: true, old: true}}
+	n.disk = disk{Crash: copied.PowerLoss(0), loss: loss{member: id.Member, damaged: true, old: !w.o.Controls.AcceptOldDisks}}
 }
 
 // inspect returns identity and end of the journal on a disk, without changing it.
@@ -118,9 +133,10 @@ func (w *world) flip(n *node) {
 	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, ".spare") })
 	name, end := filepath.Join(dir, pick(w.rng, names...)), n.process.journal.End()
 	at := w.rng.Int64N(w.settings.segmentBytes)
-	if !strings.HasSuffix(name, ".seg") {
+	switch {
+	case !strings.HasSuffix(name, ".seg"):
 		at %= 64
-	} else if w.chance(30) { // the newest commits
+	case w.chance(40): // the newest commits
 		name = filepath.Join(dir, slices.Max(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".seg") })))
 		at = max(0, int64(end.Offset)-w.between(1, 200))
 	}
@@ -133,11 +149,29 @@ func (w *world) flip(n *node) {
 		return
 	}
 	w.note("flipped bits", n)
-	n.disk.loss, w.weather.lost = loss{damaged: true, old: cut}, n.process.member
+	n.disk.loss, w.weather.lost = loss{member: n.process.member, damaged: true, old: cut && !w.o.Controls.AcceptOldDisks}, n.process.member
 	if cut {
 		w.note("cut journals", n)
 		n.crash()
 	}
+}
+
+// rot changes a bit of some bytes wherever a node's segments have them, and reports whether they do.
+func (n *node) rot(data []byte) (found bool) {
+	names, _ := n.disk.List(dir) //nolint:errcheck // it is in memory
+	content := make([]byte, n.w.settings.segmentBytes)
+	for _, name := range names {
+		f, err := n.disk.Open(filepath.Join(dir, name))
+		if err != nil || !strings.HasSuffix(name, ".seg") {
+			continue
+		}
+		size, _ := f.ReadAt(content, 0) //nolint:errcheck // likewise
+		if at := bytes.Index(content[:size], data); at >= 0 {
+			n.disk.Flip(filepath.Join(dir, name), int64(at+len(data)-1), 1)
+			found, n.disk.damaged = true, true
+		}
+	}
+	return found
 }
 
 // reuseID is a control: a node loses its disk, and returns with its number.

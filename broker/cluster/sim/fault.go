@@ -34,11 +34,14 @@ func (wt *weather) tick(w *world) {
 		w.fault(pick(w.rng, w.nodes[:maxNodes]...))
 	}
 	steps := int(w.history.roster.Revision) + w.report["changing the members of a group"] + w.report["installed a snapshot"]
-	if n := pick(w.rng, w.nodes[:maxNodes]...); steps > wt.steps && n.process != nil && w.now < w.operator.since+maxStormy && w.chance(20) {
+	if n := pick(w.rng, w.nodes[:maxNodes]...); steps > wt.steps && n.process != nil && w.mayFail() && w.chance(20) {
 		w.note("failures after a step", n)
 		n.disk.armed = 1 + w.rng.IntN(6)
 	}
 	wt.steps = steps
+	if n := pick(w.rng, w.nodes[:maxNodes]...); n.disk.suspect && n.process != nil && w.mayFail() && w.chance(8) {
+		n.kill() // a start shows whether it tells valid records from others
+	}
 }
 
 func (wt *weather) end(w *world) {
@@ -61,11 +64,14 @@ func (w *world) heal() {
 	}
 }
 
-// faults can happen to a member that runs. Those that are listed twice are more likely.
-var faults = []struct {
+// A fault can happen to a member that runs. One without a name counts its events itself.
+type fault struct {
 	name string
 	do   func(*world, *node)
-}{
+}
+
+// faults that are listed twice are more likely.
+var faults = []fault{
 	{"", func(_ *world, n *node) { n.crash() }},
 	{"", func(_ *world, n *node) { n.kill() }},
 	{"power losses at a disk operation", func(w *world, n *node) { n.disk.armed = 1 + w.rng.IntN(30) }},
@@ -73,7 +79,8 @@ var faults = []struct {
 	{"", (*world).blackout},
 	{"pauses", func(w *world, n *node) { n.paused = w.now + w.between(100, 3000) }},
 	{"isolations", func(w *world, n *node) { w.network.isolate(n) }},
-	{"isolations", func(w *world, n *node) { w.network.isolate(w.someLeader(n)) }},
+	{"stranded leaders", (*world).strand},
+	{"stranded leaders", (*world).strand},
 	{"one-way cuts", func(w *world, n *node) { w.network.cut[n.number][w.rng.IntN(maxNodes)] = true }},
 	{"mute leaders", func(w *world, n *node) {
 		w.network.cut[w.someLeader(n).number] = [...]bool{true, true, true, true, true, true}
@@ -86,7 +93,7 @@ var faults = []struct {
 	{"hung disks", func(w *world, n *node) { n.disk.hangs = w.now + w.between(200, 3000) }},
 	{"full disks", func(_ *world, n *node) { n.disk.faulty.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC}) }},
 	{"failing disks", (*world).failDisk},
-	{"", func(w *world, n *node) { n.disk.copy = n.disk.saveCopy(w) }},
+	{"", (*world).destroy},
 	{"", (*world).destroy},
 	{"", (*world).destroy},
 }
@@ -95,7 +102,7 @@ func (w *world) fault(n *node) {
 	if n.process == nil {
 		n = w.someLeader(n)
 	}
-	if f := pick(w.rng, faults...); n.process != nil {
+	if f := pick(w.rng, pick(w.rng, faults...), faults[w.settings.favourite]); n.process != nil {
 		if f.name != "" {
 			w.note(f.name, n)
 		}

@@ -53,7 +53,7 @@ func (h *history) elected(p *process, group *cluster.Group) {
 	if other, ok := g.leaders[term]; ok && other != p.id {
 		p.w.violated("term %d of group %d has a second leader, %s", term, group.ID(), p.address)
 	}
-	if g.leaders[term] = p.id; term > g.newest.term {
+	if g.leaders[term] = p.id; term > g.newest.term && !p.w.o.Controls.LeadEarly {
 		g.newest = election{term, group.Applied()}
 	}
 }

@@ -82,7 +82,7 @@ func (n *node) guard(f func()) {
 func (n *node) crash() {
 	n.w.note("power losses", n)
 	n.end()
-	n.disk.Crash, n.disk.hangs = n.disk.PowerLoss(n.w.rng.Uint64()), 0
+	n.disk.losePower(n.w)
 }
 
 // kill ends the process alone. Its peers learn that, if they can reach the machine.
@@ -180,10 +180,9 @@ func (n *node) open() error {
 // join makes an applicant a member.
 func (n *node) join(id replication.Identity) {
 	n.w.note("joins", n)
-	n.applicant = nil
+	n.applicant, n.disk.damaged = nil, true // while its old files move away
 	j, err := replication.Join(n.journalOptions(n.disk.faulty), id)
 	if err == nil {
-		n.disk.loss, n.disk.copy = loss{}, nil
 		err = n.run(j, id)
 	}
 	if err != nil {
@@ -210,6 +209,9 @@ func (n *node) run(j *journal.Journal, id replication.Identity) (err error) {
 	if err := p.recoverGroups(id.Groups == 0); err != nil {
 		return err
 	}
+	if n.disk.suspect && !n.disk.damaged {
+		p.checkLog()
+	}
 	posts := make([]replication.Owner, len(p.owners))
 	for i, o := range p.owners {
 		if err := o.group.Start(); err != nil {
@@ -220,7 +222,9 @@ func (n *node) run(j *journal.Journal, id replication.Identity) (err error) {
 	}
 	p.replication.Attach(p.catalogue, posts)
 	p.compactor.begin(p)
-	n.process = p
+	if n.process = p; n.disk.member != p.member {
+		n.disk.loss = loss{}
+	}
 	return nil
 }
 
@@ -277,6 +281,7 @@ func (n *node) receive(l letter) {
 	case n.process != nil && l.payload != nil:
 		n.process.app.receive(l.payload)
 	case n.process != nil:
+		n.process.aim(&l.message)
 		n.process.replication.Receive(l.message)
 	case n.applicant != nil:
 		if id, invited := n.applicant.Receive(l.message); invited {

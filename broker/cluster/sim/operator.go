@@ -36,6 +36,9 @@ func (o *operator) tick(w *world) {
 	case o.until == 0 && o.settled(w):
 		w.note("settled stages", nil)
 		o.until, o.redundant = w.now+w.between(0, 1500), len(o.seats) > 1
+		for _, n := range o.seats {
+			n.disk.copy = n.disk.saveCopy(w)
+		}
 	case o.until != 0 && w.now >= o.until, o.hasty && w.now > o.since+1500 && o.stated(w):
 		o.next(w)
 	}

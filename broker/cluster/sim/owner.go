@@ -14,6 +14,9 @@ type owner struct {
 	id      int
 	group   *cluster.Group
 	inbox   []func(*cluster.Group)
+
+	stranded bool   // it was cut off as a leader, and no later one has reached it
+	led      uint64 // in this term
 }
 
 func newOwner(p *process, id int, founds bool) (o *owner, err error) {

@@ -12,6 +12,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/control"
 )
@@ -19,7 +20,9 @@ import (
 // Options of Run.
 type Options struct {
 	Seed  uint64
-	Sizes []int // through which the cluster goes, the first being 1; 1, 3, 5, 3, 1
+	Sizes []int // through which the cluster goes, the first being 1; 1, 3, 5, 3, 1, and for some seeds 3 again
+	// Favourite names the fault that is as likely as all others together; empty lets the seed decide.
+	Favourite string
 	// Trace, if set, gets the faults, the steps of the operator and the log of every node.
 	Trace io.Writer
 	// Controls break promises on which the core relies: a run must then find a violation sooner or later.
@@ -85,6 +88,7 @@ type settings struct {
 	maxLagBytes  int64
 	snapshotRate int64
 	load         int // percent of slices in which a leader proposes
+	favourite    int // index in faults
 	lazy         int // percent of turns in which an owner or a journal leaves work for later
 }
 
@@ -121,14 +125,18 @@ func Run(o Options) (r Report, err error) {
 }
 
 func newWorld(o Options) *world {
-	if len(o.Sizes) == 0 {
-		o.Sizes = []int{1, 3, 5, 3, 1}
-	}
 	rng := rand.New(rand.NewPCG(o.Seed, 1))
+	if len(o.Sizes) == 0 {
+		o.Sizes = []int{1, 3, 5, 3, 1, 3}[:pick(rng, 5, 5, 5, 5, 5, 5, 5, 6)]
+	}
 	w := &world{o: o, rng: rng, report: make(Report), settings: settings{
 		groups: pick(rng, 1, 2, 2, 3), segmentBytes: pick[int64](rng, 8<<10, 8<<10, 16<<10), maxLagBytes: pick[int64](rng, 1, 32<<10, 1<<30),
 		snapshotRate: pick[int64](rng, 20<<10, 1<<30), load: pick(rng, 3, 10, 25), lazy: pick(rng, 0, 10, 40),
 	}}
+	w.settings.favourite = slices.IndexFunc(faults, func(f fault) bool { return f.name == o.Favourite })
+	if o.Favourite == "" {
+		w.settings.favourite = rng.IntN(len(faults))
+	}
 	w.history = newHistory(w.settings.groups)
 	w.workload = newStore(w)
 	for i := range maxNodes + 1 {

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"maps"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"testing"
@@ -18,10 +19,14 @@ var (
 	seeds   = flag.Uint64("sim.seeds", 100, "how many seeds")
 	runTime = flag.Duration("sim.time", 0, "try seeds for this long instead")
 	trace   = flag.Bool("sim.trace", false, "print the faults and the log of every node")
+	long    = flag.Bool("sim.three", false, "stay with three nodes for a long time")
 )
 
+// three are the sizes of a long run with three nodes.
+var three = append([]int{1}, slices.Repeat([]int{3}, 30)...)
+
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(2000) // a run keeps little, and allocates much
+	debug.SetGCPercent(800) // a run keeps little, and allocates much
 	os.Exit(m.Run())
 }
 
@@ -30,6 +35,9 @@ func TestInvariants(t *testing.T) {
 	total, seed, failures := sim.Report{}, *first, 0
 	for began := time.Now(); failures < 10 && (*runTime == 0 && seed < *first+*seeds || time.Since(began) < *runTime); seed++ {
 		o := sim.Options{Seed: seed}
+		if *long {
+			o.Sizes = three
+		}
 		if *trace {
 			o.Trace = os.Stdout
 		}
@@ -59,32 +67,56 @@ func TestSeedDecidesTheRun(t *testing.T) {
 	}
 }
 
-// TestControls builds mistakes into the core and below it. The simulator must find each within 20 seeds.
+var (
+	cycle  = sim.Options{}
+	stay   = sim.Options{Sizes: three}
+	strand = sim.Options{Sizes: three, Favourite: "stranded leaders"}
+)
+
+// controls are mistakes in the core and below it, each with the violations that show it.
+var controls = []struct {
+	name  string
+	in    sim.Controls
+	run   sim.Options
+	shows string
+}{
+	{"lying fsync", sim.Controls{LyingDisk: true}, cycle, "does not start|differs|expelled"},
+	{"apply before durable", inCore(control.Faults{ApplyEarly: true}), cycle, "differs|out of range"},
+	{"proposals matched by order alone", inCore(control.Faults{MatchByOrder: true}), strand, "confirms another proposal"},
+	{"empty entries drop no proposals", inCore(control.Faults{KeepProposals: true}), strand, "a proposal of term .* waits"},
+	{"leader acts before its first entry", inCore(control.Faults{LeadEarly: true}), cycle, "given twice"},
+	{"membership commit index not written", inCore(control.Faults{ForgetMembers: true}), sim.Options{Sizes: []int{1, 3, 1, 3, 1, 3, 1}}, "does not reach 1|does not come to rest"},
+	{"overwritten entries kept", inCore(control.Faults{KeepOverwritten: true}), strand, "behind one of term|is back|differs|other bytes"},
+	{"commit index before its entries", inCore(control.Faults{CommitAhead: true}), strand, "differs|was refused|given twice|is back"},
+	{"received pieces count at once", inCore(control.Faults{CountPiecesEarly: true}), stay, "without their checkpoint"},
+	{"no compaction", inCore(control.Faults{NoCompaction: true}), stay, "keeps too much"},
+	{"no repair", inCore(control.Faults{NoRepair: true}), stay, "not repaired"},
+	{"old disks accepted", inCore(control.Faults{AcceptOldDisks: true}), stay, "out of range|differs|second leader"},
+	{"id used again", sim.Controls{ReuseID: true, Faults: control.Faults{AcceptOldDisks: true}}, cycle, "out of range|differs|second leader"},
+	{"deposed leader keeps its state", sim.Controls{KeepDeposed: true}, cycle, "the state after entry"},
+	{"new kinds before their level", sim.Controls{IgnoreLevel: true}, cycle, "cannot read entry"},
+	{"reads without a quorum", sim.Controls{NoQuorumReads: true}, stay, "a read on"},
+}
+
+func inCore(f control.Faults) sim.Controls { return sim.Controls{Faults: f} }
+
+// TestControls wants each mistake to show within 20 seeds, in a run that is clean without it.
 func TestControls(t *testing.T) {
-	inCore := func(f control.Faults) sim.Controls { return sim.Controls{Faults: f} }
-	three := []int{1, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3}
-	for name, o := range map[string]sim.Options{
-		"lying fsync":                         {Controls: sim.Controls{LyingDisk: true}},
-		"apply before durable":                {Controls: inCore(control.Faults{ApplyEarly: true})},
-		"proposals matched by order alone":    {Controls: inCore(control.Faults{MatchByOrder: true})},
-		"empty entries drop no proposals":     {Controls: inCore(control.Faults{KeepProposals: true})},
-		"leader acts before its first entry":  {Controls: inCore(control.Faults{LeadEarly: true})},
-		"membership commit index not written": {Controls: inCore(control.Faults{ForgetMembers: true})},
-		"overwritten entries kept":            {Controls: inCore(control.Faults{KeepOverwritten: true}), Sizes: three},
-		"commit index before its entries":     {Controls: inCore(control.Faults{CommitAhead: true}), Sizes: three},
-		"received pieces count at once":       {Controls: inCore(control.Faults{CountPiecesEarly: true})},
-		"no compaction":                       {Controls: inCore(control.Faults{NoCompaction: true}), Sizes: three},
-		"no repair":                           {Controls: inCore(control.Faults{NoRepair: true}), Sizes: three},
-		"old disks accepted":                  {Controls: inCore(control.Faults{AcceptOldDisks: true}), Sizes: three},
-		"id used again":                       {Controls: sim.Controls{ReuseID: true, Faults: control.Faults{AcceptOldDisks: true}}},
-		"deposed leader keeps its state":      {Controls: sim.Controls{KeepDeposed: true}},
-		"new kinds before their level":        {Controls: sim.Controls{IgnoreLevel: true}},
-		"reads without a quorum":              {Controls: sim.Controls{NoQuorumReads: true}, Sizes: three},
-	} {
-		t.Run(name, func(t *testing.T) {
-			for o.Seed = 1; o.Seed <= 20; o.Seed++ {
-				if _, err := sim.Run(o); err != nil {
-					t.Logf("seed %d: %.200v", o.Seed, err)
+	for _, c := range controls {
+		t.Run(c.name, func(t *testing.T) {
+			for seed := *first; seed < *first+20; seed++ {
+				o := c.run
+				o.Seed, o.Controls = seed, c.in
+				_, err := sim.Run(o)
+				if err == nil {
+					continue
+				}
+				t.Logf("seed %d: %.150v", seed, err)
+				if regexp.MustCompile(c.shows).MatchString(err.Error()) {
+					o.Controls = sim.Controls{}
+					if _, err := sim.Run(o); err != nil {
+						t.Errorf("without the mistake: %v", err)
+					}
 					return
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 )
@@ -84,7 +85,7 @@ func (a *storeApp) act(group int) {
 // advanced checks that no proposal outlives the first entry of a later leader.
 func (a *storeApp) advanced(group int) {
 	m, newest := a.machines[group], a.w.history.groups[group].newest
-	if len(m.pending) > 0 && m.pending[0].term < newest.term && m.group().Applied() >= newest.index {
+	if len(m.pending) > 0 && m.pending[0].term < newest.term && !a.w.o.Controls.MatchByOrder && m.group().Applied() >= newest.index {
 		a.w.violated("a proposal of term %d waits on %s, which has applied the first entry of term %d in group %d",
 			m.pending[0].term, a.process.address, newest.term, group)
 	}
@@ -111,6 +112,7 @@ func (s *store) unrest() string {
 
 // verify checks that every member has the bodies that were committed and not settled, and counts their bytes right.
 func (s *store) verify() {
+	s.rot()
 	for _, p := range s.w.members() {
 		for _, m := range p.app.(*storeApp).machines {
 			live := s.groups[m.id].live
@@ -125,6 +127,21 @@ func (s *store) verify() {
 			m.audit()
 		}
 	}
+}
+
+// rot damages another entry on each member. All must get it back from their peers.
+func (s *store) rot() {
+	members, group := s.w.members(), s.w.rng.IntN(len(s.groups))
+	if len(members) == 1 || slices.ContainsFunc(members, func(p *process) bool { return p.disk.damaged }) {
+		return
+	}
+	bodies := slices.CompactFunc(slices.Clone(members[0].app.(*storeApp).machines[group].bodies), func(a, b body) bool { return a.index == b.index })
+	for i, b := range bodies[:min(len(bodies), len(members))] {
+		if members[i].rot(appendCommand(nil, put, b.id, b.serial)[1:]) {
+			s.w.note("rotten bodies", members[i].node)
+		}
+	}
+	s.w.await("damaged entries are not repaired", s.w.unrest)
 }
 
 // proposal is the tag of an entry.

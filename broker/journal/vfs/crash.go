@@ -89,6 +89,21 @@ func (c *Crash) Durable() *Crash {
 	return left
 }
 
+// Torn returns the state of the disk after a power loss that leaves the first bytes of each file's oldest write that is not durable.
+func (c *Crash) Torn(bytes int) *Crash {
+	left := c.Durable()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, from := range c.stable {
+		if len(from.changes) > 0 {
+			f, first := left.names[name], from.changes[0]
+			f.stable.writeAt(first.data[:min(bytes, len(first.data))], first.at)
+			f.now = f.stable.clone()
+		}
+	}
+	return left
+}
+
 // Flip inverts bits of one byte of a file, as a bad disk would. It does nothing beyond the file's durable end.
 func (c *Crash) Flip(name string, at int64, bits byte) {
 	c.mu.Lock()
