@@ -33,6 +33,9 @@ func (c *content) readAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
+// smallFile is the size up to which a file gets all its memory at once.
+const smallFile = 32 << 10
+
 func (c *content) writeAt(p []byte, off int64) int {
 	end := off + int64(len(p))
 	c.extend(end)
@@ -40,6 +43,9 @@ func (c *content) writeAt(p []byte, off int64) int {
 		return len(p)
 	}
 	if more := end - int64(len(c.data)); more > 0 {
+		if c.size <= smallFile {
+			more = c.size - int64(len(c.data))
+		}
 		c.data = slices.Grow(c.data, int(more))[:end]
 	}
 	return copy(c.data[off:], p)
