@@ -74,6 +74,10 @@ crash: ## Kill the broker under load, an hour each for AMQP and MQTT, and check 
 soak: ## Use all durable features at once and kill the broker, for SOAKTIME (4h) with changing seeds
 	go test -C test -count=1 -timeout 0 ./soak -v -soak.for=$(or $(SOAKTIME),4h) -soak.seed=0
 
+.PHONY: simulate
+simulate: ## Simulate clusters under faults, for SIMTIME (10m) with new seeds
+	hack/simulate $(SIMTIME)
+
 .PHONY: bench
 bench: ## Throughput and CPU per message, beside mosquitto and rabbitmq-server
 	hack/bench
