@@ -61,12 +61,14 @@ func (g *Group) campaign() {
 	g.election.restart()
 	if g.members.current.votes(g.options.Replica) {
 		g.raw.Campaign() //nolint:errcheck // raft has no error for it
+	} else {
+		g.raw.ForgetLeader() //nolint:errcheck // likewise
 	}
 }
 
 // followHint lets a replica without a leader commit the entries that a peer has applied. Members change when an entry is applied,
-// so a voter that has a change and not its commit index would go on asking removed replicas for votes. Those refuse if their logs
-// are longer, and cannot campaign themselves. Raft takes a commit index only from a leader: it gets a heartbeat, and forgets the sender.
+// so replicas that differ in a commit index may wait for each other: the one with the longest log takes itself for a learner or
+// for removed, and refuses its vote to the one that campaigns. Raft takes a commit index only from a leader: it gets a heartbeat, and forgets the sender.
 func (g *Group) followHint() bool {
 	e, l := &g.election, &g.log
 	if e.hint.from == 0 || g.Pending() { // until then raft's log is not the one on disk

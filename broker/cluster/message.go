@@ -21,7 +21,7 @@ type Message struct {
 	Repair *Repair
 
 	Keep    uint64  // with a heartbeat: the oldest entry that the leader keeps for its peers
-	Applied EntryID // with the response to a candidate: the newest entry that the sender has applied
+	Applied EntryID // with a pre-vote and its response: the newest entry that the sender has applied
 }
 
 // An EntryID identifies an entry on all replicas.
@@ -40,7 +40,7 @@ func (g *Group) sendRaft(m *raftpb.Message) {
 		g.beginOutgoing(m)
 	case raftpb.MsgHeartbeat:
 		g.send(m.GetTo(), Message{Raft: m, Keep: g.retention.keep})
-	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
+	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
 		g.send(m.GetTo(), Message{Raft: m, Applied: EntryID{g.log.applied, g.log.term(g.log.applied)}})
 	default:
 		g.send(m.GetTo(), Message{Raft: m})

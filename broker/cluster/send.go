@@ -51,6 +51,10 @@ type Cursor struct {
 	Offset int64  // and so many bytes of the file
 }
 
+func (c Cursor) after(o Cursor) bool {
+	return c.Entry > o.Entry || c.Entry == o.Entry && c.Offset > o.Offset
+}
+
 func (c Cursor) complete(of Checkpoint) bool { return c.Entry > of.Index && c.Offset == of.Size }
 
 // outgoing is a snapshot that a leader sends.
@@ -59,10 +63,11 @@ type outgoing struct {
 	checkpoint Checkpoint
 	file       vfs.File // nil while the transfer waits for its turn
 	cursor     Cursor   // the newest one; zero after an offer
-	waiting    bool     // the cursor is not answered yet
-	silent     int      // ticks since the receiver made progress
-	budget     int64    // bytes that may be sent before the next tick
-	window     uint64   // how many entries the next chunk examines
+	furthest   Cursor
+	waiting    bool   // the cursor is not answered yet
+	silent     int    // ticks since the receiver made progress
+	budget     int64  // bytes that may be sent before the next tick
+	window     uint64 // how many entries the next chunk examines
 }
 
 const (
@@ -169,10 +174,10 @@ func (g *Group) handleCursor(from uint64, c Cursor) {
 		if o.snap.GetTo() != from || o.file == nil || c.Index != o.checkpoint.Index || c.Offset < 0 || c.Offset > o.checkpoint.Size {
 			continue
 		}
-		if c.Entry > o.cursor.Entry || c.Entry == o.cursor.Entry && c.Offset > o.cursor.Offset {
-			if !c.complete(o.checkpoint) {
-				o.silent = 0
-			}
+		if c.after(o.furthest) { // a receiver that begins again and again has no claim to the turn
+			o.furthest, o.silent = c, 0
+		}
+		if c.after(o.cursor) {
 			o.cursor, o.waiting = c, true
 			g.serve(o)
 		}

@@ -63,7 +63,7 @@ func (o *operator) next(w *world) {
 			seats = append(seats, n)
 		}
 	}
-	if i := slices.IndexFunc(seats, func(n *node) bool { return n.process != nil && !n.disk.damaged && w.isMember(n) }); i < 0 {
+	if i := slices.IndexFunc(seats[:len(o.seats)], func(n *node) bool { return n.process != nil && !n.disk.damaged && w.isMember(n) }); i < 0 {
 		return
 	} else if i >= size {
 		seats[0], seats[i] = seats[i], seats[0]
