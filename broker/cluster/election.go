@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/control"
 )
@@ -28,6 +29,13 @@ type election struct {
 	timeout int            // ticks without a leader before a campaign
 	left    int            // of them
 	random  *rand.Rand
+	hint    commitHint // zero for none
+}
+
+// commitHint is an entry that a peer has applied.
+type commitHint struct {
+	from uint64
+	EntryID
 }
 
 func (e *election) restart() {
@@ -53,7 +61,28 @@ func (g *Group) campaign() {
 	g.election.restart()
 	if g.members.current.votes(g.options.Replica) {
 		g.raw.Campaign() //nolint:errcheck // raft has no error for it
+	} else {
+		g.raw.ForgetLeader() //nolint:errcheck // likewise
 	}
+}
+
+// followHint lets a replica without a leader commit the entries that a peer has applied. Members change when an entry is applied,
+// so replicas that differ in a commit index may wait for each other: the one with the longest log takes itself for a learner or
+// for removed, and refuses its vote to the one that campaigns. Raft takes a commit index only from a leader: it gets a heartbeat, and forgets the sender.
+func (g *Group) followHint() bool {
+	e, l := &g.election, &g.log
+	if e.hint.from == 0 || g.Pending() { // until then raft's log is not the one on disk
+		return false
+	}
+	h := e.hint
+	e.hint = commitHint{}
+	if e.leader != 0 || e.role == raft.StateCandidate || h.Index <= l.hard.GetCommit() || h.Index > l.last || l.term(h.Index) != h.Term {
+		return false
+	}
+	g.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &h.from, To: &g.options.Replica, Term: new(g.Term()), Commit: &h.Index})
+	g.raw.ForgetLeader() //nolint:errcheck // raft has no error for it
+	e.left = min(e.left, 2)
+	return true
 }
 
 // changeRole handles raft's SoftState, before the entries of the same Ready are applied.
@@ -81,6 +110,9 @@ func (g *Group) changeRole(s *raft.SoftState) {
 func (g *Group) beginLeading(appliedTerm uint64) {
 	e := &g.election
 	if e.leading || e.role != raft.StateLeader || appliedTerm != g.log.hard.GetTerm() || g.failed != nil {
+		return
+	}
+	if !g.members.current.votes(g.options.Replica) { // it has just applied its own removal
 		return
 	}
 	e.leading = true
