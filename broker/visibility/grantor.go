@@ -1,0 +1,83 @@
+package visibility
+
+import (
+	"slices"
+	"time"
+)
+
+// A Request asks the leader of group 0 for a lease, or for its renewal.
+type Request struct {
+	Process
+	Sent time.Duration // by the holder's clock
+}
+
+// A Grant answers a request.
+type Grant struct {
+	Request
+	Number uint64
+}
+
+// A Grantor begins, renews and ends leases for one term of a leader of group 0. The leader makes it when it has applied all entries of
+// earlier terms, and must not call it once it is deposed. Its methods get the leases as applied.
+type Grantor struct {
+	timers []timer // one for each member with a listed or proposed lease
+}
+
+type timer struct {
+	Lease // with the newest state that was proposed; without a number until it is listed
+	ends  time.Duration
+}
+
+// Grant answers a request, after a ReadIndex of group 0 that began when the request had arrived. That proves that any later leader
+// begins after the request was sent. A member without a lease gets no grant yet: the next Tick begins one.
+func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, bool) {
+	g.follow(leases, now)
+	t := g.find(r.Member)
+	switch {
+	case t == nil:
+		g.timers = append(g.timers, timer{Lease: Lease{Process: r.Process}})
+	case t.Process == r.Process && t.Number != 0 && t.State == Held:
+		t.ends = now + leaseTimeout
+		return Grant{r, t.Number}, true
+	}
+	return Grant{}, false
+}
+
+// Tick returns the records to propose, each in an entry of its own. They are returned once, so only the end of the leadership may lose
+// them. Fenced reports whether every shard has committed the fence of a lease.
+func (g *Grantor) Tick(leases Leases, now time.Duration, fenced func(Lease) bool) (records []Lease) {
+	g.follow(leases, now)
+	for i := range g.timers {
+		t := &g.timers[i]
+		switch {
+		case t.State == 0:
+		case t.State == Held && t.Number != 0 && now >= t.ends:
+		case t.State == Ended && fenced(t.Lease):
+		default:
+			continue
+		}
+		t.State++
+		records = append(records, t.Lease)
+	}
+	return records
+}
+
+// follow gives each listed lease a timer. A new one runs for the whole time, because an earlier leader may just have renewed the lease.
+func (g *Grantor) follow(leases Leases, now time.Duration) {
+	g.timers = slices.DeleteFunc(g.timers, func(t timer) bool {
+		l, _ := leases.Of(t.Process)
+		return t.Number != l.Number
+	})
+	for _, l := range leases {
+		if g.find(l.Member) == nil {
+			g.timers = append(g.timers, timer{l, now + leaseTimeout})
+		}
+	}
+}
+
+func (g *Grantor) find(member uint64) *timer {
+	if i := slices.IndexFunc(g.timers, func(t timer) bool { return t.Member == member }); i >= 0 {
+		return &g.timers[i]
+	}
+	return nil
+}

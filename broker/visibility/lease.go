@@ -1,0 +1,98 @@
+package visibility
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+)
+
+// A Lease is the right of a process to use its routes. It is also the record that gives a lease its next state:
+//
+//	state u8 | member u64 | process u64 | number u64, little-endian
+type Lease struct {
+	Process
+	Number uint64 // the index of the entry that began it; zero in that entry
+	State  State
+}
+
+// State is the state of a lease. The values are written to disk.
+type State uint8
+
+// A lease has these states in turn.
+const (
+	Held   State = 1 + iota
+	Ended        // the leaders of the shards must fence it
+	Fenced       // in every shard; it is no longer listed
+)
+
+// Leases are the part of the replicated state of group 0 that lists the leases, at most one for each member, by number.
+type Leases []Lease
+
+// Apply applies the record of an entry, which has only one. A record that does not follow from the present state changes nothing.
+func (ls *Leases) Apply(index uint64, record Lease) {
+	i := ls.find(record.Member)
+	switch {
+	case i < 0 && record.State == Held:
+		record.Number = index
+		*ls = append(*ls, record)
+	case i < 0 || (*ls)[i].Number != record.Number || (*ls)[i].State+1 != record.State:
+	case record.State == Fenced:
+		*ls = slices.Delete(*ls, i, i+1)
+	default:
+		(*ls)[i].State = record.State
+	}
+}
+
+func (ls Leases) find(member uint64) int {
+	return slices.IndexFunc(ls, func(l Lease) bool { return l.Member == member })
+}
+
+// Of returns the listed lease of a process.
+func (ls Leases) Of(p Process) (Lease, bool) {
+	if i := ls.find(p.Member); i >= 0 && ls[i].Process == p {
+		return ls[i], true
+	}
+	return Lease{}, false
+}
+
+const leaseBytes = 1 + 3*8
+
+var errMalformed = errors.New("a lease is malformed")
+
+// Append appends the record.
+func (l Lease) Append(dst []byte) []byte {
+	dst = append(dst, byte(l.State))
+	for _, n := range [...]uint64{l.Member, l.ID, l.Number} {
+		dst = binary.LittleEndian.AppendUint64(dst, n)
+	}
+	return dst
+}
+
+// DecodeLease is the reverse of Lease.Append.
+func DecodeLease(src []byte) (Lease, error) {
+	if len(src) != leaseBytes || State(src[0]) < Held || State(src[0]) > Fenced {
+		return Lease{}, errMalformed
+	}
+	u64 := binary.LittleEndian.Uint64
+	return Lease{State: State(src[0]), Process: Process{u64(src[1:]), u64(src[9:])}, Number: u64(src[17:])}, nil
+}
+
+// Append appends the list for a checkpoint: one record for each lease.
+func (ls Leases) Append(dst []byte) []byte {
+	for _, l := range ls {
+		dst = l.Append(dst)
+	}
+	return dst
+}
+
+// DecodeLeases is the reverse of Leases.Append.
+func DecodeLeases(src []byte) (ls Leases, err error) {
+	for record := range slices.Chunk(src, leaseBytes) {
+		l, err := DecodeLease(record)
+		if err != nil || l.State == Fenced || ls.find(l.Member) >= 0 {
+			return nil, errMalformed
+		}
+		ls = append(ls, l)
+	}
+	return ls, nil
+}
