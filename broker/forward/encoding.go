@@ -7,7 +7,7 @@ import (
 
 // All numbers are unsigned LEB128. The kind of a record is the caller's.
 //
-//	watermark   member | process | last | received | count | count × (request | token)
+//	watermark   member | process | last | received | count | count × (request | token | reason)
 //	fence       member | lease
 //	watermarks  count | count × (watermark | fenced lease)
 
@@ -17,7 +17,7 @@ var errMalformed = errors.New("a watermark or a fence is malformed")
 func (w *Watermark) Append(dst []byte) []byte {
 	dst = appendNumbers(dst, w.Member, w.Process, w.Last, w.Received, uint64(len(w.Refusals)))
 	for _, r := range w.Refusals {
-		dst = appendNumbers(dst, r.Request, r.Token)
+		dst = appendNumbers(dst, r.Request, r.Token, r.Reason)
 	}
 	return dst
 }
@@ -32,7 +32,7 @@ func (w *Watermark) Decode(src []byte) (rest []byte, err error) {
 func (w *Watermark) read(c *cursor) {
 	*w = Watermark{Origin: Origin{c.number(), c.number()}, Last: c.number(), Received: c.number(), Refusals: w.Refusals[:0]}
 	for n, previous := c.number(), uint64(0); n > 0 && c.err == nil; n-- {
-		r := Refusal{c.number(), c.number()}
+		r := Refusal{c.number(), c.number(), c.number()}
 		c.require(previous <= r.Request && r.Request <= w.Last)
 		w.Refusals, previous = append(w.Refusals, r), r.Request
 	}

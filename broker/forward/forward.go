@@ -35,6 +35,7 @@ type Header struct {
 type Refusal struct {
 	Request uint64
 	Token   uint64 // the sender's name for the message
+	Reason  uint64 // the caller's code
 }
 
 // A Response tells a sender the outcomes of its requests. It makes all earlier responses unnecessary.

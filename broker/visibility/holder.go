@@ -8,7 +8,11 @@ import (
 // Validity says until when a process may use its routes. It is a value, so that other goroutines can have a copy. The zero value is no lease.
 //
 // A publisher notes Number before it routes the first message of a batch, and calls Covers after the last one, before it hands any over. If
-// that fails, it waits for a lease and routes the batch again. Routes that have passed stay right, whatever becomes of the lease.
+// that fails, it waits for a lease and routes the batch again.
+//
+// A clock that stands still, as in a suspended virtual machine, defeats that check. So a request names the lease of its routes, and a leader
+// refuses its messages if it comes under another lease; the publisher routes them again for the shards that lack them. A request that is
+// stored under the lease of its routes precedes the fence. Only messages that go to no shard depend on the clock.
 type Validity struct {
 	number uint64
 	until  time.Duration

@@ -27,11 +27,11 @@ func (nw *network) send(from *node, address string, l letter) {
 		return
 	}
 	if delay := nw.delay[from.number][to.number]; delay > 0 {
-		l.due = w.now + w.between(0, delay)
+		l.due = max(l.due, w.now+w.between(0, delay))
 	}
 	to.mail = append(to.mail, l)
 	if nw.lossy > 0 && w.chance(nw.lossy) {
-		l.due = w.now + w.between(0, 3000)
+		l.due = max(l.due, w.now+w.between(0, 3000))
 		to.mail = append(to.mail, l)
 	}
 }

@@ -23,6 +23,8 @@ type Options struct {
 	Sizes []int // through which the cluster goes, the first being 1; 1, 3, 5, 3, 1, and for some seeds 3 again
 	// Favourite names the fault that is as likely as all others together; empty lets the seed decide.
 	Favourite string
+	// Workload is the use of the cluster; by default the seed decides.
+	Workload Workload
 	// Trace, if set, gets the faults, the steps of the operator and the log of every node.
 	Trace io.Writer
 	// Controls break promises on which the core relies: a run must then find a violation sooner or later.
@@ -38,6 +40,14 @@ type Controls struct {
 	KeepDeposed   bool // a deposed leader keeps the changes that it made ahead of the log
 	IgnoreLevel   bool // a new version writes its record kinds before the feature level allows it
 	NoQuorumReads bool // a leader answers reads from its own state
+
+	// These concern the workload Routing.
+	ForgetRefusals    bool // only the leader that refused a message knows it
+	NoFence           bool // a lease that has ended is not fenced
+	CheckLeaseEarly   bool // a publisher checks its lease only before it routes a batch
+	IgnoreLeaseNumber bool // after routing, any valid lease will do
+	KeepStaleRoutes   bool // routes that were found under one lease are used under the next
+	RemoveAtOnce      bool // UNSUBACK does not wait for the barrier
 }
 
 // A Report counts the events of runs by their names.
@@ -138,7 +148,7 @@ func newWorld(o Options) *world {
 		w.settings.favourite = rng.IntN(len(faults))
 	}
 	w.history = newHistory(w.settings.groups)
-	w.workload = newStore(w)
+	w.workload = newWorkload(w)
 	for i := range maxNodes + 1 {
 		w.nodes = append(w.nodes, newNode(w, i))
 	}

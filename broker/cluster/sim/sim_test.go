@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"maps"
 	"os"
@@ -18,6 +19,7 @@ var (
 	first   = flag.Uint64("sim.seed", 1, "first seed")
 	seeds   = flag.Uint64("sim.seeds", 100, "how many seeds")
 	runTime = flag.Duration("sim.time", 0, "try seeds for this long instead")
+	routing = flag.Bool("sim.routing", false, "run the workload Routing with every seed")
 	trace   = flag.Bool("sim.trace", false, "print the faults and the log of every node")
 	long    = flag.Bool("sim.three", false, "stay with three nodes for a long time")
 )
@@ -38,6 +40,9 @@ func TestInvariants(t *testing.T) {
 		if *long {
 			o.Sizes = three
 		}
+		if *routing {
+			o.Workload = sim.Routing
+		}
 		if *trace {
 			o.Trace = os.Stdout
 		}
@@ -51,8 +56,8 @@ func TestInvariants(t *testing.T) {
 	for _, event := range slices.Sorted(maps.Keys(total)) {
 		t.Logf("%10d %s", total[event], event)
 	}
-	for _, event := range []string{"installed a snapshot", "dropped proposals", "rebuilt states", "expulsions", "raised levels", "reads"} {
-		if total[event] == 0 && seed-*first >= 100 {
+	for _, event := range []string{"installed a snapshot", "dropped proposals", "rebuilt states", "expulsions", "raised levels", "reads", "passed barriers", "fenced requests"} {
+		if total[event] == 0 && seed-*first >= 100 && !*routing {
 			t.Errorf("the runs did too little: no %s", event)
 		}
 	}
@@ -71,6 +76,7 @@ var (
 	cycle  = sim.Options{}
 	stay   = sim.Options{Sizes: three}
 	strand = sim.Options{Sizes: three, Favourite: "stranded leaders"}
+	route  = sim.Options{Sizes: append([]int{1}, slices.Repeat([]int{5}, 40)...), Workload: sim.Routing}
 )
 
 // controls are mistakes in the core and below it, each with the violations that show it.
@@ -96,6 +102,12 @@ var controls = []struct {
 	{"deposed leader keeps its state", sim.Controls{KeepDeposed: true}, cycle, "the state after entry"},
 	{"new kinds before their level", sim.Controls{IgnoreLevel: true}, cycle, "cannot read entry"},
 	{"reads without a quorum", sim.Controls{NoQuorumReads: true}, stay, "a read on"},
+	{"watermark without refusals", sim.Controls{ForgetRefusals: true}, route, "answered with the refusals"},
+	{"no fence", sim.Controls{NoFence: true}, route, "a late request"},
+	{"lease checked before routing", sim.Controls{CheckLeaseEarly: true}, route, "SUBACK"},
+	{"lease number not compared", sim.Controls{IgnoreLeaseNumber: true}, route, "SUBACK"},
+	{"routes outlive their lease", sim.Controls{KeepStaleRoutes: true}, route, "SUBACK"},
+	{"removals without barrier", sim.Controls{RemoveAtOnce: true}, route, "after UNSUBACK"},
 }
 
 func inCore(f control.Faults) sim.Controls { return sim.Controls{Faults: f} }
@@ -106,7 +118,7 @@ func TestControls(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := *first; seed < *first+20; seed++ {
 				o := c.run
-				o.Seed, o.Controls = seed, c.in
+				o.Seed, o.Controls, o.Workload = seed, c.in, cmp.Or(o.Workload, sim.Store)
 				_, err := sim.Run(o)
 				if err == nil {
 					continue

@@ -2,6 +2,23 @@ package sim
 
 import "github.com/turnstone-mq/turnstone/broker/cluster"
 
+// Workload names a workload.
+type Workload uint8
+
+// The workloads.
+const (
+	Store   Workload = 1 + iota // store.go
+	Routing                     // routing.go
+)
+
+// newWorkload returns the workload of the options. Without one, every fifth seed has Routing.
+func newWorkload(w *world) workload {
+	if w.o.Workload == Routing || w.o.Workload == 0 && w.o.Seed%5 == 0 {
+		return newRouting(w)
+	}
+	return newStore(w)
+}
+
 // A workload is the use of a cluster: machines for its groups, clients, and the invariants of both.
 type workload interface {
 	// start returns the workload's part of a new process, before its groups exist.
