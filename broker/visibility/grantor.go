@@ -8,12 +8,14 @@ import (
 // A Request asks the leader of group 0 for a lease, or for its renewal.
 type Request struct {
 	Process
-	Sent time.Duration // by the holder's clock
+	Sent   time.Duration // by the holder's clock
+	Silent []uint64      // the members that it does not hear; see SilenceTimeout
 }
 
 // A Grant answers a request.
 type Grant struct {
-	Request
+	Process
+	Sent   time.Duration // of the request
 	Number uint64
 }
 
@@ -21,6 +23,7 @@ type Grant struct {
 // earlier terms, and must not call it once it is deposed. Its methods get the leases as applied.
 type Grantor struct {
 	timers []timer // one for each member with a listed or proposed lease
+	links  links
 }
 
 type timer struct {
@@ -32,13 +35,14 @@ type timer struct {
 // begins after the request was sent. A member without a lease gets no grant yet: the next Tick begins one.
 func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, bool) {
 	g.follow(leases, now)
-	t := g.find(r.Member)
-	switch {
+	g.links.note(r, now)
+	switch t := g.find(r.Member); {
+	case g.links.yields():
 	case t == nil:
 		g.timers = append(g.timers, timer{Lease: Lease{Process: r.Process}})
 	case t.Process == r.Process && t.Number != 0 && t.State == Held:
 		t.ends = now + leaseTimeout
-		return Grant{r, t.Number}, true
+		return Grant{r.Process, r.Sent, t.Number}, true
 	}
 	return Grant{}, false
 }

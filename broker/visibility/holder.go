@@ -38,7 +38,7 @@ type Holder struct {
 	granted Validity
 	usable  bool // the process has caught up since the granted lease began
 
-	asked time.Duration // when the last request was due
+	asked time.Duration // when the last request was made
 	next  time.Duration // when the next one is
 	owed  Positions     // the newest that were known at the last request
 }
@@ -47,7 +47,7 @@ type Holder struct {
 func NewHolder(p Process) *Holder { return &Holder{process: p} }
 
 // Tick returns a request for the leader of group 0, if one is due. Applied is what the routes contain, and newest is the most that any node
-// has reported of the sources that still exist.
+// has reported of the sources that still exist. The caller adds the silent members.
 //
 // A process asks only when it has applied what it knew of at its last request. So one that hangs loses its lease, and barriers go on.
 func (h *Holder) Tick(applied, newest Positions, now time.Duration) (Request, bool) {
@@ -56,7 +56,7 @@ func (h *Holder) Tick(applied, newest Positions, now time.Duration) (Request, bo
 		return Request{}, false
 	}
 	h.asked, h.next, h.owed = now, now+retryInterval, append(h.owed[:0], newest...)
-	return Request{h.process, now}, true
+	return Request{Process: h.process, Sent: now}, true
 }
 
 // Receive takes a grant, which may be late or repeated.

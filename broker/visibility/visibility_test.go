@@ -62,6 +62,24 @@ func TestLeaseGoesThroughItsStates(t *testing.T) {
 	tick(time.Hour+leaseTimeout, Lease{successor, 4, Ended})
 }
 
+func TestBrokenLinkCostsOneLease(t *testing.T) {
+	var g Grantor
+	three := Process{3, 33}
+	leases := Leases{{one, 1, Held}, {two, 2, Held}, {three, 3, Held}}
+	expect := func(want bool, now time.Duration, p Process, silent ...uint64) {
+		t.Helper()
+		if _, ok := g.Grant(Request{Process: p, Silent: silent}, leases, now); ok != want {
+			t.Fatalf("at %v: member %d gets a grant: %t", now, p.Member, ok)
+		}
+	}
+	expect(true, 0, one, 2)
+	expect(false, 0, two) // one direction is enough, and the higher number yields
+	expect(true, 0, three, 1)
+	expect(false, 0, one, 2) // now it has the fewest links
+	expect(true, 0, two)
+	expect(true, SilenceTimeout, one, 2, 3) // the others no longer ask
+}
+
 func TestRecordsOutOfTurnChangeNothing(t *testing.T) {
 	leases := Leases{{one, 3, Held}}
 	for _, l := range []Lease{{Process{1, 12}, 0, Held}, {one, 2, Ended}, {one, 3, Fenced}, {two, 3, Ended}} {
@@ -80,7 +98,7 @@ func TestHolderUsesALeaseAfterCatchingUp(t *testing.T) {
 		}
 	}
 	first, _ := h.Tick(nil, nil, 0)
-	h.Receive(Grant{first, 3})
+	h.Receive(Grant{one, first.Sent, 3})
 	expect(3, 0, false)
 	h.CaughtUp(h.CatchingUp())
 	expect(3, leaseTime-1, true)
@@ -88,17 +106,17 @@ func TestHolderUsesALeaseAfterCatchingUp(t *testing.T) {
 	expect(0, leaseTime, false)
 
 	second, _ := h.Tick(nil, nil, leaseTime)
-	h.Receive(Grant{Request{two, leaseTime}, 3})
+	h.Receive(Grant{two, leaseTime, 3})
 	expect(3, leaseTime, false)
-	h.Receive(Grant{second, 3})
-	h.Receive(Grant{first, 3})
+	h.Receive(Grant{one, second.Sent, 3})
+	h.Receive(Grant{one, first.Sent, 3})
 	expect(3, leaseTime, true)
 
-	h.Receive(Grant{second, 8})
+	h.Receive(Grant{one, second.Sent, 8})
 	h.CaughtUp(3)
 	expect(8, leaseTime, false)
 	h.CaughtUp(8)
-	h.Receive(Grant{second, 3})
+	h.Receive(Grant{one, second.Sent, 3})
 	expect(3, leaseTime, false)
 	expect(8, leaseTime, true)
 }

@@ -29,7 +29,7 @@ func (a *router) eagerness(group, _ int) int {
 }
 
 func (a *router) act(int) {
-	if a.w.chance(5) {
+	if a.w.chance(10) {
 		a.changeSubscription(a.w.rng.IntN(subscriptions))
 	} else if p := &a.clients[a.w.rng.IntN(len(a.clients))]; a.w.now >= p.paused {
 		a.publish(p)
@@ -171,10 +171,11 @@ func (a *router) acknowledge(q *request) {
 	w := a.w
 	w.report["passed barriers"]++
 	s := &a.subscriptions[q.session]
-	s.through, s.rests = nil, w.now+pick[int64](w.rng, 0, 2000, 10_000)
+	s.through, s.rests = nil, w.now+pick[int64](w.rng, 0, 0, 2000, 10_000)
 	for _, n := range w.nodes {
 		if n.process != nil && w.now >= n.paused && !w.weather.ended {
 			other := n.process.app.(*router)
+			other.publish(&other.clients[0])
 			other.publish(&other.clients[w.rng.IntN(len(other.clients))])
 		}
 	}

@@ -21,7 +21,8 @@ type router struct {
 	returned []*message // with stale routes
 
 	routes          set
-	applied, newest visibility.Positions // in routes, and on any node
+	applied, newest visibility.Positions     // in routes, and on any node
+	heard           map[uint64]time.Duration // the last report, by member
 	holder          *visibility.Holder
 	catchUp         *catchUp // nil unless one is under way
 	barrier         visibility.Barrier[*request]
@@ -42,6 +43,7 @@ type catchUp struct {
 func (r *routing) start(p *process) app {
 	a := &router{routing: r, process: p, self: visibility.Process{Member: p.member, ID: p.id}}
 	a.clients = [...]publisher{{}, {slow: true}, {slow: true}, {slow: true}}
+	a.heard = make(map[uint64]time.Duration)
 	a.holder = visibility.NewHolder(a.self)
 	for id := range r.w.settings.groups {
 		a.shards = append(a.shards, &shard{router: a, id: id})
@@ -95,6 +97,7 @@ func (a *router) receive(payload any) {
 		a.holder.Receive(m)
 		a.checkLease(a)
 	case visibility.Report:
+		a.heard[m.Member] = a.now()
 		a.barrier.Receive(m, a.shards[0].leases)
 		for i, p := range m.Applied {
 			a.newest[i].Number = max(a.newest[i].Number, p.Number)
@@ -117,6 +120,7 @@ func (a *router) tick() {
 		a.process.owners[id].post(func(*cluster.Group) { s.tick() })
 	}
 	if r, due := a.holder.Tick(a.applied, a.newest, a.now()); due {
+		r.Silent = a.silent()
 		a.send(a.process.owners[0].group.Leader(), r)
 	}
 	a.continueCatchUp()
@@ -133,7 +137,7 @@ func (a *router) hang() {
 	if w := a.w; !w.weather.ended && w.now > max(a.routesHang, a.linksHang) && w.rng.IntN(200) == 0 {
 		w.note("hung routes or links", a.process.node)
 		*pick(w.rng, &a.routesHang, &a.routesHang, &a.linksHang) = w.now + w.between(2000, 7000)
-		if a.routesHang > w.now && w.chance(30) {
+		if a.routesHang > w.now && w.chance(40) {
 			w.note("stopped clocks", a.process.node)
 			a.resumes, a.lost = a.routesHang, a.lost+a.routesHang-w.now
 		}
@@ -162,6 +166,15 @@ func (a *router) report() {
 			a.send(m.Number, r)
 		}
 	}
+}
+
+func (a *router) silent() (members []uint64) {
+	for _, m := range a.process.catalogue.roster.Members {
+		if m.Number != a.self.Member && a.now()-a.heard[m.Number] >= visibility.SilenceTimeout {
+			members = append(members, m.Number)
+		}
+	}
+	return members
 }
 
 // fenced reports whether this node has applied the fence of a lease in every shard.

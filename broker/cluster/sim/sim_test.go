@@ -76,7 +76,7 @@ var (
 	cycle  = sim.Options{}
 	stay   = sim.Options{Sizes: three}
 	strand = sim.Options{Sizes: three, Favourite: "stranded leaders"}
-	route  = sim.Options{Sizes: append([]int{1}, slices.Repeat([]int{5}, 40)...), Workload: sim.Routing}
+	route  = sim.Options{Sizes: append([]int{1}, slices.Repeat([]int{5}, 80)...), Workload: sim.Routing}
 )
 
 // controls are mistakes in the core and below it, each with the violations that show it.
