@@ -195,6 +195,7 @@ func (n *Node) Tick() {
 	n.sendHeartbeats(roster, own)
 	n.saveIdentity(roster)
 	n.act(own)
+	n.leaveIfDamaged(own)
 	for _, g := range *n.groups.Load() {
 		g.tick()
 	}

@@ -128,7 +128,6 @@ func (n *Node) act(own *membership.Report) {
 			n.transfer(t.Group, t.To)
 		}
 	}
-	n.leaveIfDamaged(own)
 }
 
 func (n *Node) takeStep(id int, from cluster.Members) {
