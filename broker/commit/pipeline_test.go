@@ -200,3 +200,44 @@ func TestQuiesceWaitsForTheLog(t *testing.T) {
 		s.expect(t, "x is durable")
 	})
 }
+
+// bulk writes a quarter of a MiB.
+type bulk struct{ ran *int }
+
+func (bulk) Size() int64 { return commit.MaxEntry }
+func (bulk) Abandon()    {}
+func (b bulk) Run(t *text, now int64) {
+	entry, _ := t.Write(now, journal.Always)
+	*entry = append(*entry, make([]byte, commit.MaxEntry)...)
+	t.Propose(now)
+	*b.ran++
+}
+
+// TestCongestionHoldsPublishersBack: they wait for a disk that hangs, while the group still gets its ticks.
+func TestCongestionHoldsPublishersBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const total = 70 << 20 / commit.MaxEntry
+		disk, hang := vfs.NewFaulty(vfs.NewMemory()), make(chan struct{})
+		s, stop := start(t, disk)
+		defer stop()
+		disk.Inject(vfs.Fault{Op: vfs.OpSync, Hang: hang})
+		posted, ran, ticked := 0, 0, false
+		go func() { // ends when the disk goes on
+			for ; posted < total; posted++ {
+				s.Post(bulk{&ran})
+			}
+		}()
+		synctest.Wait()
+		before := ran
+		s.PostToGroup(func(*cluster.Group) { ticked = true })
+		synctest.Wait()
+		if posted == total || ran != before || !ticked {
+			t.Errorf("%d of %d were posted; %d ran before the tick, %d after it; ticked: %t", posted, total, before, ran, ticked)
+		}
+		close(hang)
+		synctest.Wait()
+		if ran != total {
+			t.Errorf("%d of %d ran in the end", ran, total)
+		}
+	})
+}
