@@ -17,7 +17,9 @@ func TestLaggingFollowerIsServedFromMemory(t *testing.T) {
 	s.member(1).faulty.Inject(vfs.Fault{Op: vfs.OpRead, Err: syscall.EIO})
 	s.heal()
 	s.awaitCopy(3)
-	s.expectPieces(0)
+	if err, snapshot := s.member(1).Err(), slices.ContainsFunc(s.delivered, isChunk); err != nil || snapshot {
+		t.Errorf("the leader has read its disk: %v; sent a snapshot: %t", err, snapshot)
+	}
 }
 
 func TestCheckpointKeepsTheLogForALearner(t *testing.T) {

@@ -121,7 +121,7 @@ func TestSnapshotSurvivesCompactionOnBothSides(t *testing.T) {
 	s := leaveBehind(t, cluster.Options{})
 	s.interrupt()
 	for i, data := range padded(backlogBodies, 0) {
-		if i%25 != 0 {
+		if i%20 != 0 {
 			s.commit("-" + data)
 		}
 	}
