@@ -135,21 +135,34 @@ func (n *Node) remember(m Mark) {
 	}
 }
 
-// saveIdentity writes the identity when a process has started. Ends of peers alone are written only if the journal has got other
-// records since the last time: otherwise two idle nodes would each record the other's record for ever.
+// progress is the end of the journal as heartbeats have it. Records that only store the ends of peers do not move it: otherwise
+// two idle nodes would each record the other's record for ever.
+type progress struct {
+	end     journal.Position
+	records uint64 // that the journal had written then, and those since that do not count
+}
+
+// reportedEnd returns the end of the journal for heartbeats.
+func (n *Node) reportedEnd() journal.Position {
+	if j := n.o.Journal; !n.saving.Load() {
+		if records := j.Stats().Records; records != n.progress.records {
+			n.progress = progress{j.End(), records}
+		}
+	}
+	return n.progress.end
+}
+
+// saveIdentity writes the identity if it has changed, once at a time.
 func (n *Node) saveIdentity(roster membership.Roster) {
 	j := n.o.Journal
-	if n.unsaved == unchanged || n.saving.Load() || !n.Verified() || roster.Revision == 0 && len(n.peers) == 0 {
+	if n.unsaved == unchanged || n.saving.Load() || !n.Verified() || roster.Revision == 0 && len(n.peers) == 0 || j.CheckSpace() != nil {
 		return
 	}
-	if saved := n.savedEnd.Load(); n.unsaved == changedEnd && saved != nil && *saved == j.End() || j.CheckSpace() != nil {
-		return
+	if n.unsaved == changedEnd {
+		n.progress.records++
 	}
 	n.identity.marks = slices.DeleteFunc(n.identity.marks, func(m Mark) bool { return roster.Removed(m.Member) })
 	n.unsaved = unchanged
 	n.saving.Store(true)
-	j.Append([]journal.Record{n.identity.record()}, func([]journal.Position, error) { // an error ends the process
-		n.savedEnd.Store(new(j.End()))
-		n.saving.Store(false)
-	})
+	j.Append([]journal.Record{n.identity.record()}, func([]journal.Position, error) { n.saving.Store(false) }) // an error ends the process
 }

@@ -159,6 +159,7 @@ func (n *Node) agePeers(roster membership.Roster) {
 // sendHeartbeats sends one to each address that the node knows: a roster may lack newer members, and a new member has none.
 func (n *Node) sendHeartbeats(roster membership.Roster, own *membership.Report) {
 	sent, marks := append(make([]string, 0, 8), n.o.Address), slices.Clone(n.identity.marks)
+	end := n.reportedEnd()
 	send := func(address string) {
 		if slices.Contains(sent, address) {
 			return
@@ -166,7 +167,7 @@ func (n *Node) sendHeartbeats(roster membership.Roster, own *membership.Report) 
 		sent = append(sent, address)
 		h := &Heartbeat{
 			Address: n.o.Address, Supports: n.o.Supports, Cluster: n.identity.Cluster, Sequence: n.ticks,
-			StartEnd: n.startEnd, End: n.o.Journal.End(), Clock: n.o.Now(), Report: own, Marks: marks,
+			StartEnd: n.startEnd, End: end, Clock: n.o.Now(), Report: own, Marks: marks,
 			Invitation: n.invitation(roster, address),
 		}
 		for _, p := range n.peers {

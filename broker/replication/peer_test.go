@@ -53,10 +53,8 @@ func TestOldDiskIsRefusedAfterARestartOfAll(t *testing.T) {
 	s := newStage(t)
 	n := s.nodes[2]
 	old := n.disk.Durable()
-	for range 2 { // peers write the end of a journal with their next commit after its heartbeat
-		n.propose()
-		s.tick(2)
-	}
+	n.propose()
+	s.tick(3) // peers write the end of a journal although nothing follows it
 	n.disk = old
 	for _, n := range s.nodes {
 		n.start(n.disk.Durable())

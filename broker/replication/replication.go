@@ -65,13 +65,13 @@ type Node struct {
 	routes   atomic.Pointer[map[uint64]route]
 	verified atomic.Bool
 	draining atomic.Bool
-	saving   atomic.Bool                      // the identity is on its way to the journal
-	savedEnd atomic.Pointer[journal.Position] // of the journal after that
+	saving   atomic.Bool // the identity is on its way to the journal
 
 	mu         sync.Mutex
 	catalogue  Catalogue
 	identity   Identity
 	unsaved    change
+	progress   progress
 	peers      []*peer // by member number
 	applicants []applicant
 	ticks      uint64
@@ -96,6 +96,7 @@ func New(o Options) *Node {
 	o.SteadyTicks = cmp.Or(o.SteadyTicks, defaultSteadyTicks)
 	n := &Node{o: o, startEnd: o.Journal.End(), identity: o.Identity, unsaved: changedProcess}
 	n.identity.Start++
+	n.progress.end = n.startEnd
 	n.routes.Store(new(map[uint64]route))
 	return n
 }
