@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,6 +24,30 @@ func TestAddShards(t *testing.T) {
 	p.stop()
 	add("257", exitUsage, "at most 256")
 	add("32", 0, "versions without add-shards cannot open it")
+	files, err := filepath.Glob(filepath.Join(dir, "journal", "*.s[ep]*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	size := func(name string) int64 {
+		info, err := os.Stat(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info.Size()
+	}
+	if i := slices.IndexFunc(files, func(name string) bool { return size(name) != size(files[0]) }); i >= 0 {
+		t.Errorf("%s has another size than the segments of the broker", files[i])
+	}
+	if os.Geteuid() == 0 { // only root can give a directory away
+		for _, user := range []int{65534, 0} {
+			if err := os.Chown(filepath.Join(dir, "journal"), user, 0); err != nil {
+				t.Fatal(err)
+			}
+			if user != 0 {
+				add("33", exitFailed, "run the command as that user")
+			}
+		}
+	}
 	add("32", 0, "nothing to do")
 	add("31", exitFailed, "shards cannot be removed")
 	p = serveSmall(t, dir)

@@ -12,6 +12,7 @@ import (
 const (
 	checkpointMagic   = "TSNC"
 	checkpointVersion = 1
+	extendedVersion   = 2  // see Extend
 	checkpointHeader  = 32 // magic, version u32, group u32, 0 u32, term u64, index u64
 )
 
@@ -33,6 +34,12 @@ func (w *CheckpointWriter) header(group uint32, c Checkpoint) {
 	b = binary.LittleEndian.AppendUint32(b, 0)
 	b = binary.LittleEndian.AppendUint64(b, c.Term)
 	w.Bytes(binary.LittleEndian.AppendUint64(b, c.Index))
+}
+
+// Extend gives the file the version of states with parts of a feature level. Older programs then refuse it for its version, and
+// do not take those parts for damage. It must be the first call.
+func (w *CheckpointWriter) Extend() {
+	binary.LittleEndian.PutUint32(w.buf[len(checkpointMagic):], extendedVersion)
 }
 
 // Bytes writes bytes as they are.
@@ -109,8 +116,8 @@ func (r *CheckpointReader) header(group uint32, c Checkpoint) error {
 		binary.LittleEndian.Uint64(b[16:]) != c.Term || binary.LittleEndian.Uint64(b[24:]) != c.Index {
 		return fmt.Errorf("it belongs to something else: %w", ErrDamaged)
 	}
-	if v := binary.LittleEndian.Uint32(b[4:]); v != checkpointVersion {
-		return fmt.Errorf("its format has version %d, this program reads version %d", v, checkpointVersion)
+	if v := binary.LittleEndian.Uint32(b[4:]); v != checkpointVersion && v != extendedVersion {
+		return fmt.Errorf("its format has version %d, this program reads versions up to %d", v, extendedVersion)
 	}
 	return nil
 }

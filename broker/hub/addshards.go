@@ -1,10 +1,12 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
@@ -12,6 +14,11 @@ import (
 // the log of the metadata alone, so that nothing expires or is delivered, and a crash leaves either number. The next Open
 // makes the new shards, and moves the retained messages of their slots.
 func AddShards(ctx context.Context, o Options, shards int) (before int, err error) {
+	size, err := journal.NewestSegmentBytes(o.FS, o.Dir) // the caller may lack the broker's configuration
+	if err != nil {
+		return 0, err
+	}
+	o.Config.Storage.SegmentBytes = cmp.Or(size, o.Config.Storage.SegmentBytes)
 	h, err := newHub(o)
 	if err != nil {
 		return 0, err

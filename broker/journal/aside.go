@@ -38,6 +38,20 @@ func SetAside(fs vfs.FS, dir, to string) error {
 
 func isSegment(name string) bool { return strings.HasSuffix(name, segmentSuffix) }
 
+// NewestSegmentBytes returns the size of the newest segment in a directory; zero if it has none.
+func NewestSegmentBytes(fs vfs.FS, dir string) (int64, error) {
+	names, err := fs.List(dir)
+	if names = slices.DeleteFunc(names, func(name string) bool { return !isSegment(name) }); err != nil || len(names) == 0 {
+		return 0, err
+	}
+	f, err := fs.Open(filepath.Join(dir, names[len(names)-1]))
+	if err != nil {
+		return 0, err
+	}
+	size, err := f.Size()
+	return size, errors.Join(err, f.Close())
+}
+
 // Exists reports whether a directory has a journal.
 func Exists(fs vfs.FS, dir string) (bool, error) {
 	if err := fs.MkdirAll(dir); err != nil {

@@ -214,8 +214,11 @@ func (n *Node) SlotLayout(stored *slot.Layout, isNew bool) *slot.Layout {
 		l = slot.Initial(n.ShardGroups())
 	}
 	if l.Shards() != wanted {
-		n.logger.Warn("storage.shards applies to new data directories only; turnstone add-shards adds shards to an existing one",
-			"storage.shards", wanted, "shards of this directory", l.Shards())
+		warning := "storage.shards applies to new data directories only"
+		if wanted > l.Shards() {
+			warning += "; turnstone add-shards adds shards to an existing one"
+		}
+		n.logger.Warn(warning, "storage.shards", wanted, "shards of this directory", l.Shards())
 	}
 	return l
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
@@ -16,8 +17,12 @@ import (
 // AddShards raises the number of shards in the data directory of a stopped broker, and returns the number before.
 func AddShards(ctx context.Context, c config.Config, shards int) (before int, err error) {
 	journal := filepath.Join(c.DataDir, journalFolder)
-	if _, err := os.Stat(journal); errors.Is(err, fs.ErrNotExist) {
+	switch info, err := os.Stat(journal); {
+	case errors.Is(err, fs.ErrNotExist):
 		return 0, fmt.Errorf("%s is not a data directory: name one with --data, or set storage.shards for a new one", c.DataDir)
+	case err == nil && os.Geteuid() == 0 && info.Sys().(*syscall.Stat_t).Uid != 0:
+		return 0, fmt.Errorf("%s belongs to user %d, who could not open files that root creates: run the command as that user",
+			c.DataDir, info.Sys().(*syscall.Stat_t).Uid)
 	}
 	release, err := lock(c.DataDir)
 	if err != nil {
