@@ -316,3 +316,28 @@ func TestAddShardsRefuses(t *testing.T) {
 		}
 	})
 }
+
+// TestRetainedMessagesOfADeletedHostDoNotMove adds shards after a power loss in the middle of a deletion.
+func TestRetainedMessagesOfADeletedHostDoNotMove(t *testing.T) {
+	disk := &moments{Crash: vfs.NewCrash()}
+	b := open(t, disk, withShards(1))
+	b.tenant("")
+	b.inhabit()
+	disk.watch()
+	b.tenant(object.DeleteAlways)
+	b.close()
+	for i, at := range disk.taken {
+		_, err := addShards(t, at, 8)
+		check(t, err)
+		b := open(t, at, small())
+		if _, err := b.hub.VirtualHost("tenant"); err != nil {
+			b.tenant("")
+			b.close()
+			b = open(t, at, small())
+			if r, d, s := b.remains(); r+d+s > 0 {
+				t.Errorf("moment %d: %d retained, %d delayed messages, %d sessions and tags", i, r, d, s)
+			}
+		}
+		b.close()
+	}
+}

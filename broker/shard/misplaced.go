@@ -37,7 +37,7 @@ type Misplaced struct {
 	Retained map[*Host][]string // topics
 }
 
-// Misplaced returns the shard's misplaced data.
+// Misplaced returns the shard's misplaced data. That of orphans stays where it is: Serve drops it in the shards that had it.
 func (s *Shard) Misplaced() Misplaced {
 	m := Misplaced{Queues: make(map[*Queue]*Queue), Retained: make(map[*Host][]string)}
 	s.Ask(func(s *Shard) {
@@ -47,7 +47,9 @@ func (s *Shard) Misplaced() Misplaced {
 			}
 		}
 		for t := range s.misplaced {
-			m.Retained[t.host] = append(m.Retained[t.host], t.topic)
+			if t.host.declared() {
+				m.Retained[t.host] = append(m.Retained[t.host], t.topic)
+			}
 		}
 	})
 	return m
