@@ -1,15 +1,20 @@
 package queue
 
-import "slices"
+import (
+	"slices"
+	"sync/atomic"
+)
 
 // Consumer takes messages of one queue. Its fields belong to the queue's owner.
 type Consumer struct {
 	// Owner is a value of the queue's owner: the receiver of the deliveries.
 	Owner any
+	// Revoked is a flag of the queue's owner, which other goroutines may read. Here it takes no room.
+	Revoked atomic.Bool
 
-	queue    *Queue
 	noAck    bool
 	passive  bool // takes only by Get
+	queue    *Queue
 	priority int
 	limit    int  // maximum of unacknowledged deliveries; zero is no limit
 	paused   bool // its connection has no room

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"slices"
-	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
@@ -33,9 +32,8 @@ type Consumer struct {
 
 	queue      *Queue
 	sink       Sink
-	state      *queue.Consumer // belongs to the queue's owner
+	state      *queue.Consumer // belongs to the queue's owner, except for Revoked
 	attachment any             // see ConsumerOptions
-	revoked    atomic.Bool
 }
 
 var errRevoked = status.Errorf(status.Unavailable, "the leader of the queue has changed: its messages will be delivered again")
@@ -153,7 +151,7 @@ func (c *Consumer) CloseWith(o queue.Outcome) { c.call(queue.RemoveConsumer{Outc
 
 // Revoked reports whether the queue's shard has lost its leadership since the consumer joined. Its deliveries are void
 // then, and it gets no more.
-func (c *Consumer) Revoked() bool { return c.revoked.Load() }
+func (c *Consumer) Revoked() bool { return c.state.Revoked.Load() }
 
 // Attachment returns the Attachment of the consumer's ConsumerOptions.
 func (c *Consumer) Attachment() any { return c.attachment }

@@ -136,7 +136,7 @@ func (q *Queue) cancelConsumers() {
 // revokeConsumers ends the consumers of a deposed leader. The queue has not lost its last consumer by that.
 func (q *Queue) revokeConsumers() {
 	q.cancelConsumers()
-	q.state.EachConsumer(func(c *queue.Consumer) { c.Owner.(*Consumer).revoked.Store(true) })
+	q.state.EachConsumer(func(c *queue.Consumer) { c.Revoked.Store(true) })
 	q.exclusiveConsumer, q.hadConsumer, q.expired = false, false, false
 }
 

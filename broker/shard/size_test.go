@@ -1,0 +1,17 @@
+package shard
+
+import (
+	"testing"
+	"unsafe"
+)
+
+// TestSizes keeps the structures that every connection has within their size classes of the allocator.
+func TestSizes(t *testing.T) {
+	for name, s := range map[string]struct{ size, class uintptr }{
+		"queue": {unsafe.Sizeof(Queue{}), 512}, "session": {unsafe.Sizeof(Session{}), 160}, "consumer": {unsafe.Sizeof(Consumer{}), 64},
+	} {
+		if s.size > s.class {
+			t.Errorf("a %s has %d bytes, more than %d", name, s.size, s.class)
+		}
+	}
+}
