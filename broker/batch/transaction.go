@@ -81,11 +81,10 @@ func (b *Batch) Commit(settlements []shard.Settlement) error {
 		return err
 	}
 	if err := h.parts.Commit(); err != nil {
-		b.host.CancelDelayed(h.delays)
+		b.host.CancelDelayed(int64(len(h.transientDelays))) // the shards have uncounted the others
 		local.Release()
 		return err
 	}
-	b.host.CancelDelayed(h.delays - int64(len(h.transientDelays))) // shards count the delayed messages of their parts
 	local.Commit()
 	b.host.DelayTransient(h.transientDelays)
 	for _, s := range after {

@@ -168,7 +168,7 @@ func (a *applier) receive(rec *record.Receive) {
 
 func (a *applier) delay(rec *record.Delay) {
 	h := a.hostOf(rec.VirtualHost)
-	if !a.proposed || a.part != nil { // otherwise it takes over the count of its publisher
+	if !a.proposed { // otherwise it takes over the count of its publisher
 		h.delayed.Add(1)
 	}
 	d := delayed{host: h, ref: rec.Ref(a.index)}

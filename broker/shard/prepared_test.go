@@ -86,3 +86,34 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 		t.Fatal(err)
 	}
 }
+
+// TestDelaysOfAPartCountOnce follows the count against limits.delayedMessages through a transaction.
+func TestDelaysOfAPartCountOnce(t *testing.T) {
+	b := &bench{T: t, fs: vfs.NewMemory()}
+	b.open()
+	defer b.hub.Close(context.Background())
+	c, err := b.host.ConsumeReplies(shard.ConsumerOptions{Sink: noSink{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := shard.HostOf(c.Queue())
+	s := v.Store().ShardFor("/", "key")
+	part := func(size int) *shard.Part {
+		if err := v.AdmitDelayed(1); err != nil {
+			t.Fatal(err)
+		}
+		m := &message.Message{Key: "key", Encoding: message.AMQP091, Durable: true, QoS: 1, Payload: make([]byte, size)}
+		return &shard.Part{Shard: s, Delays: []shard.Enqueue{{Message: m, Delay: &shard.Delay{Host: v, Due: time.Now().Add(time.Hour).UnixMilli()}}}}
+	}
+	expect := func(when string, done <-chan error, fails bool, want int) {
+		t.Helper()
+		if err := <-done; (err != nil) != fails || v.Delayed() != want {
+			t.Errorf("%s: %d messages are counted, want %d; error %v", when, v.Delayed(), want, err)
+		}
+	}
+	id := record.TransactionID{1}
+	expect("prepared", part(1).Prepare(id, s), false, 1)
+	expect("rolled back", s.Resolve(id, false), false, 0)
+	expect("too large", part(2<<20).Commit(), true, 0)
+	expect("committed", part(1).Commit(), false, 1)
+}

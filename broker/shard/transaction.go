@@ -23,7 +23,7 @@ type Part struct {
 	Shard  *Shard
 	Items  []Enqueue
 	Settle []Settlement
-	Delays []Enqueue    // messages that wait in the shard for their time
+	Delays []Enqueue    // messages that wait in the shard for their time; it takes over their count, whatever the outcome
 	Due    []DueMessage // delayed messages of the shard that are due
 	// IsMove: the part moves delayed messages. Messages that a full queue refuses are left out, and the rest continues.
 	IsMove bool
@@ -72,11 +72,18 @@ type partOp struct {
 }
 
 func (o *partOp) Size() int64 { return 1 }
-func (o *partOp) Abandon()    { o.done <- status.ErrClosed }
+func (o *partOp) Abandon()    { o.refuse(status.ErrClosed) }
+
+func (o *partOp) refuse(err error) {
+	for _, it := range o.part.Delays {
+		it.Delay.Host.CancelDelayed(1)
+	}
+	o.done <- err
+}
 
 func (o *partOp) Run(s *Shard, now int64) {
 	if err := o.admit(s); err != nil {
-		o.done <- err
+		o.refuse(err)
 		return
 	}
 	s.Propose(now) // the part is an entry of its own
@@ -90,7 +97,7 @@ func (o *partOp) Run(s *Shard, now int64) {
 			p.due = append(p.due, d.delayedEntry)
 		}
 	}
-	o.part.Delays = slices.DeleteFunc(o.part.Delays, func(it Enqueue) bool { return it.Delay.Host.deleted.Load() })
+	o.dropDeletedDelays()
 	o.settle(s, p)
 	entry, _ := s.Write(now, journal.Always)
 	if o.prepare != nil {
@@ -104,6 +111,17 @@ func (o *partOp) Run(s *Shard, now int64) {
 	}
 	s.OnEnqueue(a)
 	s.Propose(now)
+}
+
+// dropDeletedDelays leaves out the delayed messages of a deleted virtual host.
+func (o *partOp) dropDeletedDelays() {
+	o.part.Delays = slices.DeleteFunc(o.part.Delays, func(it Enqueue) bool {
+		deleted := it.Delay.Host.deleted.Load()
+		if deleted {
+			it.Delay.Host.CancelDelayed(1)
+		}
+		return deleted
+	})
 }
 
 // checkLeader checks that the shard leads, and has done so since the caller got the deliveries and due messages of the part.
@@ -303,6 +321,9 @@ func (a *prepareAction) Commit(s *Shard, now int64, index uint64) {
 func (a *prepareAction) Fail(s *Shard, err error) {
 	a.written(s)
 	s.rollbackPart(s.store.Now(), a.part, false)
+	for i := range a.delayed {
+		a.delayed[i].host.CancelDelayed(1)
+	}
 	a.done <- unavailable(err)
 }
 
