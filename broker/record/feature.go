@@ -2,7 +2,7 @@ package record
 
 import (
 	"encoding/binary"
-	"fmt"
+	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/feature"
 )
@@ -45,14 +45,19 @@ var levels = map[byte]feature.Level{
 	kindFeatureLevel: feature.Replication,
 }
 
-// LevelOf returns the feature level of the record at the start of data.
-func LevelOf(data []byte) feature.Level {
-	level, known := levels[data[0]]
-	if !known {
-		panic(fmt.Sprintf("record: kind %d has no feature level", data[0]))
+// levelOfKind is levels without a map lookup for each record. A kind that is not listed is above every level.
+var levelOfKind = func() (all [math.MaxUint8 + 1]feature.Level) {
+	for kind := range all {
+		all[kind] = feature.Supported + 1
 	}
-	return level
-}
+	for kind, level := range levels {
+		all[kind] = level
+	}
+	return all
+}()
+
+// LevelOf returns the feature level of the record at the start of data.
+func LevelOf(data []byte) feature.Level { return levelOfKind[data[0]] }
 
 // FeatureLevel raises the feature level of a shard.
 type FeatureLevel struct{ Level feature.Level }

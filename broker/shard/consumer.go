@@ -1,8 +1,10 @@
 package shard
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/status"
@@ -204,7 +206,34 @@ func (c *Consumer) SettleDurably(o queue.Outcome, done func(error), ranges ...Ra
 		done(nil)
 		return
 	}
-	c.queue.shard.Post(&recordOp{admit: c.check, done: done})
+	c.queue.shard.Post(&settledOp{consumer: c, done: done})
+}
+
+// settledOp waits until the log has the settlements of a consumer. Unlike a recordOp it needs no closure for its check.
+type settledOp struct {
+	consumer *Consumer
+	done     func(error)
+}
+
+func (o *settledOp) Size() int64                  { return 0 }
+func (o *settledOp) Abandon()                     { o.done(status.ErrClosed) }
+func (o *settledOp) Commit(*Shard, int64, uint64) { o.done(nil) }
+
+func (o *settledOp) Run(s *Shard, now int64) {
+	if err := cmp.Or(s.CheckLeader(), o.consumer.check()); err != nil {
+		o.done(err)
+		return
+	}
+	s.OnCommit(o)
+	s.ProposeIfFull(now)
+}
+
+func (o *settledOp) Fail(s *Shard, err error) {
+	if commit.Repeats(err) {
+		o.Run(s, s.store.Now())
+		return
+	}
+	o.done(unavailable(err))
 }
 
 // check returns why the consumer can settle nothing; nil if it can.
