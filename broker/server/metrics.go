@@ -65,7 +65,7 @@ func (s *Server) exposeJournal() {
 	m.Counter("turnstone_journal_records_total", "Records written to the journal.", func() uint64 { return stats().Records })
 	m.Counter("turnstone_journal_bytes_total", "Bytes written to the journal.", func() uint64 { return stats().Bytes })
 	m.Counter("turnstone_journal_full_total", "Times that the disk was full.", func() uint64 { return stats().Refused })
-	m.Gauge("turnstone_journal_waiting_bytes", "Bytes that wait for the next commit.", func() float64 { return float64(stats().Waiting) })
+	m.Gauge("turnstone_journal_waiting_bytes", "Bytes of appends that are not on the disk yet.", func() float64 { return float64(stats().Waiting) })
 	m.Gauge("turnstone_journal_sync_pending_seconds", "How long the present write and fsync has taken; 0 when there is none.", func() float64 { return stats().SyncPending.Seconds() })
 	m.Histogram("turnstone_journal_sync_seconds", "How long writes with their fsync took.", func() metrics.Histogram {
 		v := stats()
