@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
-// A Pipeline commits the operations on one state. Post, PostToGroup, Ask and Close are safe for concurrent use; all other methods are for
+// A Pipeline commits the operations on one state. Post, PostToGroup, Ask, AskGroup and Close are safe for concurrent use; all other methods are for
 // operations and actions, on the pipeline's goroutine.
 type Pipeline[S State] struct {
 	state S
@@ -110,11 +110,7 @@ func (p *Pipeline[S]) Run() {
 		for _, o := range ops {
 			o.Run(p.state, now)
 		}
-		for _, q := range p.questions {
-			q.ask(p.state)
-			q.answered <- true
-		}
-		p.questions = p.questions[:0]
+		p.answerQuestions()
 		p.work(now)
 	}
 }
@@ -128,6 +124,7 @@ func (p *Pipeline[S]) awaitRoom() {
 		again := crash.AfterFunc(congestionInterval, func() { p.inbox.putAlways(&timeoutOp[S]{}) })
 		p.inbox.takeExpected().Run(p.state, p.now())
 		again.Stop()
+		p.answerQuestions()
 		p.work(p.now())
 	}
 }

@@ -3,6 +3,7 @@ package commit
 import (
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 )
 
@@ -22,6 +23,29 @@ func (p *Pipeline[S]) Ask(fn func(S)) bool {
 	answered := make(chan bool, 1)
 	p.Post(&question[S]{ask: fn, answered: answered, pipeline: p})
 	return <-answered
+}
+
+// groupQuestion is a call of AskGroup.
+type groupQuestion[S State] struct{ question[S] }
+
+func (*groupQuestion[S]) expected() {}
+
+// AskGroup is Ask for a function that needs only the group. It does not wait for operations that are held back: the
+// end of a congestion may depend on the space that the compactor frees.
+func (p *Pipeline[S]) AskGroup(fn func(*cluster.Group)) bool {
+	answered := make(chan bool, 1)
+	p.Post(&groupQuestion[S]{question[S]{ask: func(S) { fn(p.group) }, answered: answered, pipeline: p}})
+	return <-answered
+}
+
+// answerQuestions answers the questions that have come, also those that come while one is in Quiesce.
+func (p *Pipeline[S]) answerQuestions() {
+	for i := 0; i < len(p.questions); i++ {
+		q := p.questions[i]
+		q.ask(p.state)
+		q.answered <- true
+	}
+	p.questions = p.questions[:0]
 }
 
 // quiesceTimeout is how long Quiesce waits for the log, and with it the state's callers.

@@ -15,7 +15,7 @@ const compactionInterval = time.Second
 func (st *Store) newCompactor() *compaction.Compactor {
 	groups := []compaction.Owner{st.options.Metadata}
 	for _, s := range st.shards {
-		groups = append(groups, s.askGroup)
+		groups = append(groups, s.AskGroup)
 	}
 	return compaction.New(compaction.Options{
 		Journal: st.Journal(), Log: st.Groups(), Groups: groups, Logger: st.Logger(),
@@ -38,11 +38,6 @@ func (st *Store) compactLoop() {
 			st.compactor.Run()
 		}
 	}
-}
-
-// askGroup is the shard as a compaction.Owner.
-func (s *Shard) askGroup(question func(*cluster.Group)) bool {
-	return s.Ask(func(s *Shard) { question(s.Group()) })
 }
 
 // groupOptions returns the options of the shard's group.

@@ -68,7 +68,7 @@ func (s *Shard) during(o op) error {
 	if write == nil {
 		return errors.New("there is nothing to write")
 	}
-	s.store.compactor.Checkpoint(s.askGroup, write)
+	s.store.compactor.Checkpoint(s.AskGroup, write)
 	return nil
 }
 
