@@ -78,7 +78,7 @@ func (g *Group) Step(m Message) {
 
 func (g *Group) handleRaft(m Message) {
 	r := m.Raft
-	if r.GetFrom() != m.From || raft.IsLocalMsg(r.GetType()) || r.GetType() == raftpb.MsgProp {
+	if r.GetFrom() != m.From || !isWellFormed(r) {
 		return
 	}
 	if isFromLeader(r) && r.GetTerm() >= g.log.hard.GetTerm() {
@@ -96,6 +96,34 @@ func (g *Group) handleRaft(m Message) {
 	default:
 		g.step(r)
 	}
+}
+
+// isWellFormed reports whether a correct peer could have sent a message. Raft trusts its peers: it panics for others, or
+// stores their entries at the wrong index.
+func isWellFormed(m *raftpb.Message) bool {
+	switch t := m.GetType(); {
+	case raft.IsLocalMsg(t) || t == raftpb.MsgProp || t == raftpb.MsgTransferLeader:
+		return false
+	case t == raftpb.MsgReadIndex:
+		return m.GetTerm() == 0 && len(m.Entries) == 1
+	case t == raftpb.MsgHeartbeatResp && len(m.Context) != 0 && len(m.Context) != 8: // raft's count of reads
+		return false
+	case t == raftpb.MsgApp && !entriesFollow(m):
+		return false
+	}
+	return m.GetTerm() != 0 // raft takes a message without a term for its own
+}
+
+// entriesFollow reports whether the entries of a MsgApp continue the log without a gap, and their terms never decrease.
+func entriesFollow(m *raftpb.Message) bool {
+	index, term := m.GetIndex(), m.GetLogTerm()
+	for _, e := range m.Entries {
+		if e.GetIndex() != index+1 || e.GetTerm() < term {
+			return false
+		}
+		index, term = e.GetIndex(), e.GetTerm()
+	}
+	return term <= m.GetTerm()
 }
 
 func isFromLeader(m *raftpb.Message) bool {
