@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
@@ -54,6 +56,11 @@ func openJournal(o journal.Options, incarnation string, p *Peers) (*journal.Jour
 	first := replication.Identity{Cluster: incarnation, Member: membership.First}
 	if p != nil && p.Rejoin {
 		return join(o, p)
+	}
+	if p != nil && p.Join { // an empty journal that was made here would be set aside like old data
+		if exists, err := journal.Exists(cmp.Or[vfs.FS](o.FS, vfs.OS), o.Dir); err == nil && !exists {
+			return join(o, p)
+		}
 	}
 	j, err := journal.Open(o)
 	if err != nil {
