@@ -35,12 +35,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	snapshot, err := s.Hub.Snapshot()
+	image, err := s.Hub.Image()
 	if err != nil {
 		return unavailable(err)
 	}
-	defer snapshot.Close()
-	m.Files, m.Bytes = snapshot.Files()+len(files), snapshot.Bytes()
+	defer image.Close()
+	m.Files, m.Bytes = image.Files()+len(files), image.Bytes()
 	for _, content := range files {
 		m.Bytes += int64(len(content))
 	}
@@ -52,7 +52,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	t := &transfer{server: s, request: r, response: http.NewResponseController(w)}
-	t.run(func() error { return t.write(w, m, files, snapshot.Each) })
+	t.run(func() error { return t.write(w, m, files, image.Each) })
 	return nil
 }
 

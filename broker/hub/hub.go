@@ -277,9 +277,9 @@ func (h *Hub) JournalSegments() int        { return len(h.store.Journal().Segmen
 // RaftProgress returns the progress of the raft groups: the metadata's, whose ID is zero, and then the shards'.
 func (h *Hub) RaftProgress() []cluster.Progress { return h.store.Groups().Progress() }
 
-// Snapshot returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
-// before. Until the snapshot was read or closed, the disk keeps files that are replaced meanwhile, and Close of the hub waits.
-func (h *Hub) Snapshot() (*cluster.Snapshot, error) { return h.store.Snapshot() }
+// Image returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
+// before. Until the image was read or closed, the disk keeps files that are replaced meanwhile, and Close of the hub waits.
+func (h *Hub) Image() (*cluster.Image, error) { return h.store.Image() }
 
 // ensureDefaults makes the virtual host "/" in a new data directory.
 func (h *Hub) ensureDefaults() error {

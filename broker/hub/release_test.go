@@ -68,12 +68,12 @@ func TestRelease(t *testing.T) {
 func (b *bench) archive() []byte {
 	b.Helper()
 	time.Sleep(time.Second) // for records that no caller waits for
-	snapshot, err := b.hub.Snapshot()
+	image, err := b.hub.Image()
 	check(b.T, err)
 	var archive bytes.Buffer
 	z := gzip.NewWriter(&archive)
 	files := tar.NewWriter(z)
-	err = snapshot.Each(func(name string, size int64, content io.Reader) error {
+	err = image.Each(func(name string, size int64, content io.Reader) error {
 		if err := files.WriteHeader(&tar.Header{Name: "journal/" + name, Size: size, Mode: 0o600}); err != nil {
 			return err
 		}

@@ -138,9 +138,9 @@ type request struct {
 	own     bool     // one record of the journal itself, which may use the last bytes of a segment
 	release []uint64 // if own: the segments to release
 	invalid error
-	// snapshot, if set, is filled in and nothing is written. Only own requests have one.
-	snapshot *Snapshot
-	done     func([]Position, error)
+	// image, if set, is filled in and nothing is written. Only own requests have one.
+	image *Image
+	done  func([]Position, error)
 
 	durability Durability
 }
@@ -336,8 +336,8 @@ func (j *Journal) stall(rest []request) []request {
 // commit writes the first requests, as many as belong together, makes them durable, and calls their callbacks. It
 // returns how many it has handled; none when there is no space.
 func (j *Journal) commit(requests []request) int {
-	if r := &requests[0]; r.snapshot != nil {
-		r.done(nil, r.snapshot.fill())
+	if r := &requests[0]; r.image != nil {
+		r.done(nil, r.image.fill())
 		return 1
 	}
 	if err := j.admit(&requests[0]); err != nil {

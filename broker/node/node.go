@@ -154,9 +154,9 @@ func (n *Node) Stats() *stats.Totals { return &n.stats }
 // Pressure returns the monitor of memory and disk.
 func (n *Node) Pressure() *pressure.Monitor { return n.pressure }
 
-// Snapshot returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
-// before. Until the snapshot was read or closed, the disk keeps files that are replaced meanwhile, and Shutdown waits.
-func (n *Node) Snapshot() (*cluster.Snapshot, error) { return n.groups.Snapshot() }
+// Image returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
+// before. Until the image was read or closed, the disk keeps files that are replaced meanwhile, and Shutdown waits.
+func (n *Node) Image() (*cluster.Image, error) { return n.groups.Image() }
 
 // Stopping reports whether the node is being closed.
 func (n *Node) Stopping() bool {

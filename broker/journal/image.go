@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 )
 
-// Snapshot is the journal as a crash at one moment would leave it. Its segments keep their files until they were
+// Image is the journal as a crash at one moment would leave it. Its segments keep their files until they were
 // read, or until Close: segments released meanwhile take their space until then.
-type Snapshot struct {
+type Image struct {
 	// Checkpoints are the newest Checkpoint records of all groups. Their data must not be changed.
 	Checkpoints []Record
 
@@ -17,27 +17,27 @@ type Snapshot struct {
 	bytes    int64
 }
 
-// heldSegment is a segment that a snapshot keeps from being used again.
+// heldSegment is a segment that an image keeps from being used again.
 type heldSegment struct {
 	*segment
 	end int64 // of the records of the newest segment; 0 for a sealed one
 }
 
-// Snapshot takes a snapshot of all appends that are done.
-func (j *Journal) Snapshot() (*Snapshot, error) {
-	s := &Snapshot{journal: j}
+// Image takes an image of all appends that are done.
+func (j *Journal) Image() (*Image, error) {
+	s := &Image{journal: j}
 	answer := make(chan error, 1)
 	// As the journal's own request it does not wait for space behind appends that are not done.
-	j.enqueue(request{own: true, snapshot: s, done: func(_ []Position, err error) { answer <- err }})
+	j.enqueue(request{own: true, image: s, done: func(_ []Position, err error) { answer <- err }})
 	j.CommitOnce()
 	if err := <-answer; err != nil {
-		return nil, fmt.Errorf("snapshot of the journal: %w", err)
+		return nil, fmt.Errorf("image of the journal: %w", err)
 	}
 	return s, nil
 }
 
-// fill takes the snapshot; it is called by the journal's goroutine, so between two commits.
-func (s *Snapshot) fill() error {
+// fill takes the image; it is called by the journal's goroutine, so between two commits.
+func (s *Image) fill() error {
 	j := s.journal
 	if err := j.catchUp(); err != nil {
 		return err
@@ -65,14 +65,14 @@ func (s *Snapshot) fill() error {
 }
 
 // Bytes returns the size of all files.
-func (s *Snapshot) Bytes() int64 { return s.bytes }
+func (s *Image) Bytes() int64 { return s.bytes }
 
 // Files returns how many files there are.
-func (s *Snapshot) Files() int { return len(s.segments) }
+func (s *Image) Files() int { return len(s.segments) }
 
 // Each calls fn for every segment, the oldest first, with the name of its file, and then releases the segment. The
 // remains of an earlier use of the file read as zeros.
-func (s *Snapshot) Each(fn func(name string, size int64, content io.Reader) error) error {
+func (s *Image) Each(fn func(name string, size int64, content io.Reader) error) error {
 	for len(s.segments) > 0 {
 		h := s.segments[0]
 		content, err := h.content()
@@ -89,7 +89,7 @@ func (s *Snapshot) Each(fn func(name string, size int64, content io.Reader) erro
 }
 
 // Close releases the segments that were not read. It is idempotent.
-func (s *Snapshot) Close() {
+func (s *Image) Close() {
 	for _, h := range s.segments {
 		s.journal.letGo(h.segment)
 	}

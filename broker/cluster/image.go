@@ -9,13 +9,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
-// Snapshot is the state of all groups as a crash at one moment would leave it: the journal and the checkpoints that
+// Image is the state of all groups as a crash at one moment would leave it: the journal and the checkpoints that
 // are valid in it. Its files take their space until they were read, or until Close.
-type Snapshot struct {
+type Image struct {
 	store       *Store
-	journal     *journal.Snapshot
+	journal     *journal.Image
 	checkpoints []checkpointFile
-	kept        bool // the store keeps replaced checkpoints for this snapshot
+	kept        bool // the store keeps replaced checkpoints for this image
 	bytes       int64
 }
 
@@ -24,47 +24,47 @@ type checkpointFile struct {
 	size int64
 }
 
-// replaced are checkpoints that newer ones have replaced while snapshots need them.
+// replaced are checkpoints that newer ones have replaced while images need them.
 type replaced struct {
-	mu        sync.Mutex
-	snapshots int      // guarded by mu
-	names     []string // guarded by mu
+	mu     sync.Mutex
+	images int      // guarded by mu
+	names  []string // guarded by mu
 }
 
-// Snapshot takes a snapshot of everything that was committed before.
-func (s *Store) Snapshot() (*Snapshot, error) {
+// Image takes an image of everything that was committed before.
+func (s *Store) Image() (*Image, error) {
 	s.keepReplaced() // before the journal determines which checkpoints are valid
-	of, err := s.journal.Snapshot()
+	of, err := s.journal.Image()
 	if err != nil {
 		s.dropReplaced()
 		return nil, err
 	}
-	snapshot := &Snapshot{store: s, journal: of, kept: true, bytes: of.Bytes()}
+	image := &Image{store: s, journal: of, kept: true, bytes: of.Bytes()}
 	for _, r := range of.Checkpoints {
 		c, err := decodeCheckpoint(r)
 		if err != nil {
-			snapshot.Close()
+			image.Close()
 			return nil, err
 		}
 		if c.Size > 0 {
-			snapshot.checkpoints = append(snapshot.checkpoints, checkpointFile{s.checkpointName(r.Group, c.Checkpoint), c.Size})
-			snapshot.bytes += c.Size
+			image.checkpoints = append(image.checkpoints, checkpointFile{s.checkpointName(r.Group, c.Checkpoint), c.Size})
+			image.bytes += c.Size
 		}
 	}
-	return snapshot, nil
+	return image, nil
 }
 
 func (s *Store) keepReplaced() {
 	s.replaced.mu.Lock()
-	s.replaced.snapshots++
+	s.replaced.images++
 	s.replaced.mu.Unlock()
 }
 
 func (s *Store) dropReplaced() {
 	s.replaced.mu.Lock()
-	s.replaced.snapshots--
+	s.replaced.images--
 	var names []string
-	if s.replaced.snapshots == 0 {
+	if s.replaced.images == 0 {
 		names, s.replaced.names = s.replaced.names, nil
 	}
 	s.replaced.mu.Unlock()
@@ -73,10 +73,10 @@ func (s *Store) dropReplaced() {
 	}
 }
 
-// replaceCheckpoint removes the file of a checkpoint that a newer one has replaced, as soon as no snapshot needs it.
+// replaceCheckpoint removes the file of a checkpoint that a newer one has replaced, as soon as no image needs it.
 func (s *Store) replaceCheckpoint(name string) {
 	s.replaced.mu.Lock()
-	keep := s.replaced.snapshots > 0
+	keep := s.replaced.images > 0
 	if keep {
 		s.replaced.names = append(s.replaced.names, name)
 	}
@@ -87,13 +87,13 @@ func (s *Store) replaceCheckpoint(name string) {
 }
 
 // Bytes returns the size of all files.
-func (s *Snapshot) Bytes() int64 { return s.bytes }
+func (s *Image) Bytes() int64 { return s.bytes }
 
 // Files returns how many files there are.
-func (s *Snapshot) Files() int { return s.journal.Files() + len(s.checkpoints) }
+func (s *Image) Files() int { return s.journal.Files() + len(s.checkpoints) }
 
 // Each calls fn once for every file with its name in the journal's directory, and then releases the file.
-func (s *Snapshot) Each(fn func(name string, size int64, content io.Reader) error) error {
+func (s *Image) Each(fn func(name string, size int64, content io.Reader) error) error {
 	for _, c := range s.checkpoints {
 		if err := s.read(c, fn); err != nil {
 			return err
@@ -103,7 +103,7 @@ func (s *Snapshot) Each(fn func(name string, size int64, content io.Reader) erro
 	return s.journal.Each(fn)
 }
 
-func (s *Snapshot) read(c checkpointFile, fn func(name string, size int64, content io.Reader) error) error {
+func (s *Image) read(c checkpointFile, fn func(name string, size int64, content io.Reader) error) error {
 	f, err := s.store.fs.Open(c.name)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func (s *Snapshot) read(c checkpointFile, fn func(name string, size int64, conte
 	return errors.Join(fn(filepath.Base(c.name), c.size, io.NewSectionReader(f, 0, c.size)), f.Close())
 }
 
-func (s *Snapshot) letReplacedGo() {
+func (s *Image) letReplacedGo() {
 	if s.kept {
 		s.kept = false
 		s.store.dropReplaced()
@@ -119,7 +119,7 @@ func (s *Snapshot) letReplacedGo() {
 }
 
 // Close releases all files. The journal's Close waits for it. It is idempotent.
-func (s *Snapshot) Close() {
+func (s *Image) Close() {
 	s.letReplacedGo()
 	s.journal.Close()
 }

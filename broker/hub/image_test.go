@@ -15,8 +15,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// copied writes a snapshot to a disk of its own.
-func copied(t *testing.T, s *cluster.Snapshot) *vfs.Memory {
+// copied writes an image to a disk of its own.
+func copied(t *testing.T, s *cluster.Image) *vfs.Memory {
 	t.Helper()
 	disk := vfs.NewMemory()
 	if err := s.Each(func(name string, _ int64, content io.Reader) error {
@@ -32,8 +32,8 @@ func copied(t *testing.T, s *cluster.Snapshot) *vfs.Memory {
 	return disk
 }
 
-// TestSnapshotOutlivesReplacedFiles: checkpoints are replaced and messages leave before a snapshot is read, and it has them nevertheless.
-func TestSnapshotOutlivesReplacedFiles(t *testing.T) {
+// TestImageOutlivesReplacedFiles: checkpoints are replaced and messages leave before an image is read, and it has them nevertheless.
+func TestImageOutlivesReplacedFiles(t *testing.T) {
 	const queues, messages = 8, 100
 	disk := vfs.NewMemory()
 	b := open(t, disk, small())
@@ -52,7 +52,7 @@ func TestSnapshotOutlivesReplacedFiles(t *testing.T) {
 	b.hub.Checkpoint()
 	p.send("", "q0", durable("behind the checkpoint"))
 	p.settle()
-	s, err := b.hub.Snapshot()
+	s, err := b.hub.Image()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestSnapshotOutlivesReplacedFiles(t *testing.T) {
 	}
 	for _, name := range names {
 		if _, err := disk.Open(filepath.Join("data", name)); strings.HasSuffix(name, ".ckpt") && err == nil {
-			t.Errorf("the replaced checkpoint %s is there after the snapshot was read", name)
+			t.Errorf("the replaced checkpoint %s is there after the image was read", name)
 		}
 	}
 	restored := open(t, copy, small())
@@ -84,7 +84,7 @@ func TestSnapshotOutlivesReplacedFiles(t *testing.T) {
 			want++
 		}
 		if n := restored.ready(fmt.Sprint("q", i)); n != want {
-			t.Errorf("queue %d of the snapshot has %d messages, wanted %d", i, n, want)
+			t.Errorf("queue %d of the image has %d messages, wanted %d", i, n, want)
 		}
 	}
 	if err := restored.hub.Audit(); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
-// restored copies a snapshot to another disk and opens it there.
-func restored(t *testing.T, s *journal.Snapshot, segment int64) *journal.Journal {
+// restored copies an image to another disk and opens it there.
+func restored(t *testing.T, s *journal.Image, segment int64) *journal.Journal {
 	t.Helper()
 	t.Cleanup(s.Close)
 	disk, bytes, files := vfs.NewMemory(), int64(0), s.Files()
@@ -43,15 +43,15 @@ func restored(t *testing.T, s *journal.Snapshot, segment int64) *journal.Journal
 	return j
 }
 
-// TestSnapshotUnderLoad takes snapshots while records are appended and segments are released and used again.
-func TestSnapshotUnderLoad(t *testing.T) {
+// TestImageUnderLoad takes images while records are appended and segments are released and used again.
+func TestImageUnderLoad(t *testing.T) {
 	for _, d := range []journal.Durability{journal.Always, journal.None} {
-		t.Run(fmt.Sprint("durability ", d), func(t *testing.T) { snapshotUnderLoad(t, d) })
+		t.Run(fmt.Sprint("durability ", d), func(t *testing.T) { imageUnderLoad(t, d) })
 	}
 }
 
-func snapshotUnderLoad(t *testing.T, d journal.Durability) {
-	const segment, snapshots = 4096, 30
+func imageUnderLoad(t *testing.T, d journal.Durability) {
+	const segment, images = 4096, 30
 	j := open(t, vfs.NewMemory(), "log", segment)
 	var done atomic.Uint64 // entries that are
 	var running sync.WaitGroup
@@ -90,9 +90,9 @@ func snapshotUnderLoad(t *testing.T, d journal.Durability) {
 		close(stop)
 		running.Wait()
 	}()
-	for range snapshots {
+	for range images {
 		confirmed := done.Load()
-		s, err := j.Snapshot()
+		s, err := j.Image()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,13 +107,13 @@ func snapshotUnderLoad(t *testing.T, d journal.Durability) {
 			t.Fatal(err)
 		}
 		if last < confirmed {
-			t.Errorf("a snapshot ends at entry %d, and %d was done before", last, confirmed)
+			t.Errorf("an image ends at entry %d, and %d was done before", last, confirmed)
 		}
 	}
 }
 
-// TestSnapshotHoldsItsSegments: a released segment stays until it was read, and its file is used again afterwards.
-func TestSnapshotHoldsItsSegments(t *testing.T) {
+// TestImageHoldsItsSegments: a released segment stays until it was read, and its file is used again afterwards.
+func TestImageHoldsItsSegments(t *testing.T) {
 	const segment = 4096
 	disk := vfs.NewMemory()
 	j := open(t, disk, "log", segment)
@@ -122,7 +122,7 @@ func TestSnapshotHoldsItsSegments(t *testing.T) {
 		add(t, j, i, strings.Repeat("x", 500))
 		want = append(want, fmt.Sprintf("%d:%s", i, strings.Repeat("x", 500)))
 	}
-	s, err := j.Snapshot()
+	s, err := j.Image()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestSnapshotHoldsItsSegments(t *testing.T) {
 		add(t, j, i, strings.Repeat("y", 500))
 	}
 	if got := replay(t, restored(t, s, segment)); strings.Join(got, " ") != strings.Join(want, " ") {
-		t.Errorf("the snapshot has\n%v\nwanted\n%v", got, want)
+		t.Errorf("the image has\n%v\nwanted\n%v", got, want)
 	}
 	left := func() (n int) {
 		names, err := disk.List("log")
@@ -148,24 +148,24 @@ func TestSnapshotHoldsItsSegments(t *testing.T) {
 		return n
 	}
 	if n := left(); n != len(j.Segments()) {
-		t.Errorf("%d segments are on the disk after the snapshot, the journal has %d", n, len(j.Segments()))
+		t.Errorf("%d segments are on the disk after the image, the journal has %d", n, len(j.Segments()))
 	}
-	if s, err = j.Snapshot(); err != nil {
+	if s, err = j.Image(); err != nil {
 		t.Fatal(err)
 	}
 	if err := j.Release(4, 5); err != nil {
 		t.Fatal(err)
 	}
 	if n := left(); n != len(j.Segments())+2 {
-		t.Errorf("%d segments are on the disk during a snapshot, the journal has %d and released 2", n, len(j.Segments()))
+		t.Errorf("%d segments are on the disk during an image, the journal has %d and released 2", n, len(j.Segments()))
 	}
 	s.Close()
 	s.Close()
 	if n := left(); n != len(j.Segments()) {
-		t.Errorf("%d segments are on the disk after the snapshot was closed, the journal has %d", n, len(j.Segments()))
+		t.Errorf("%d segments are on the disk after the image was closed, the journal has %d", n, len(j.Segments()))
 	}
 	closed(t, j)
-	if _, err := j.Snapshot(); !errors.Is(err, journal.ErrClosed) {
-		t.Errorf("snapshot of a closed journal: %v", err)
+	if _, err := j.Image(); !errors.Is(err, journal.ErrClosed) {
+		t.Errorf("image of a closed journal: %v", err)
 	}
 }
