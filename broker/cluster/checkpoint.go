@@ -100,8 +100,8 @@ func (g *Group) Capture() func(done func(Checkpoint, error)) {
 	if write == nil || !g.mayCapture() { // the machine may have let the group continue
 		return nil
 	}
-	g.capturing = true
 	l := &g.log
+	g.capturing = l.conf
 	l.voids = l.voids.remaining(l.journal)
 	c := savedCheckpoint{Checkpoint{Index: l.applied, Term: l.term(l.applied)}, l.conf, slices.Clone(l.voids)}
 	return func(done func(Checkpoint, error)) {
@@ -115,17 +115,18 @@ func (g *Group) Capture() func(done func(Checkpoint, error)) {
 }
 
 func (g *Group) mayCapture() bool {
-	return !g.capturing && g.log.applied > g.log.checkpoint.Index && g.failed == nil && (g.incoming == nil || !g.incoming.installing)
+	return g.capturing == nil && g.log.applied > g.log.checkpoint.Index && g.failed == nil && (g.incoming == nil || !g.incoming.installing)
 }
 
 // Captured ends the checkpoint that Capture began.
 func (g *Group) Captured(c Checkpoint, err error) {
-	g.capturing = false
+	conf := g.capturing
+	g.capturing = nil
 	if err != nil {
 		return // the next one tries again; the next start removes the file
 	}
 	g.dropCheckpoint()
-	g.log.checkpoint = c
+	g.log.checkpoint, g.log.savedConf = c, conf
 	g.compact()
 }
 
@@ -202,7 +203,7 @@ func (s *Store) openCheckpoint(group uint32, c Checkpoint) (*CheckpointReader, e
 	name := s.checkpointName(group, c)
 	f, err := s.fs.Open(name)
 	if err != nil {
-		return nil, fmt.Errorf("checkpoint: %w: %w", err, ErrDamaged)
+		return nil, fmt.Errorf("checkpoint: %w", asDamage(err))
 	}
 	r := &CheckpointReader{file: f, size: c.Size}
 	crc, err := r.checksum()

@@ -33,6 +33,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -148,6 +149,16 @@ func (s *Store) Replay(groups ...*Group) error {
 
 // ErrDamaged is the error of a journal and checkpoints that do not fit together. Nothing was changed.
 var ErrDamaged = errors.New("the log is damaged; nothing was deleted: restore the data directory from a copy, or move it away to begin empty")
+
+// asDamage makes the error of a read one of damage, unless the process has only run out of a resource.
+func asDamage(err error) error {
+	for _, other := range [...]error{ErrDamaged, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
+		if errors.Is(err, other) {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: %w", err, ErrDamaged)
+}
 
 // ErrReleased is the error of a read after the log released an entry, or a part of it, which the machine did not
 // need any more. That is no damage if a checkpoint refers to data that later entries replaced.

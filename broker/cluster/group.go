@@ -65,8 +65,8 @@ type Group struct {
 
 	log       log
 	raw       *raft.RawNode
-	capturing bool  // a checkpoint is being written
-	failed    error // why the replica has ended
+	capturing *raftpb.ConfState // of the checkpoint that is being written; nil for none
+	failed    error             // why the replica has ended
 
 	members   membership
 	election  election

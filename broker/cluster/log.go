@@ -28,6 +28,7 @@ type log struct {
 
 	hard      *raftpb.HardState
 	conf      *raftpb.ConfState // as of applied
+	savedConf *raftpb.ConfState // as of the checkpoint
 	confIndex uint64            // since which it holds, at the latest
 
 	recent      []*raftpb.Entry // the newest entries without a gap, up to last: those that are not applied, and more for peers
@@ -68,13 +69,12 @@ func (l *log) term(i uint64) uint64 {
 	return l.terms[k].term
 }
 
-// Snapshot describes the newest checkpoint; its data travel beside raft. Raft ignores a snapshot whose members lack the receiver, so
-// the checkpoint must have the present members.
+// Snapshot describes the newest checkpoint; its data travel beside raft. It must have the entries that cannot be read.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
-	if l.wanted = max(l.wanted, l.confIndex); l.wanted > l.checkpoint.Index {
+	if l.damaged > l.checkpoint.Index {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.checkpoint.Index), Term: new(l.checkpoint.Term), ConfState: l.conf}}, nil
+	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.checkpoint.Index), Term: new(l.checkpoint.Term), ConfState: l.savedConf}}, nil
 }
 
 // Entries returns entries. An applied one that cannot be read counts as compacted, so that peers get a snapshot in its place.
@@ -93,7 +93,7 @@ func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 			l.markDamaged(i)
 			return nil, raft.ErrCompacted
 		} else if err != nil {
-			l.unreadable = fmt.Errorf("entry %d: %w: %w", i, err, ErrDamaged)
+			l.unreadable = fmt.Errorf("entry %d: %w", i, asDamage(err))
 			return nil, l.unreadable
 		}
 		if size += uint64(sizeOf(e)); size > maxBytes && len(all) > 0 {
@@ -202,8 +202,8 @@ func (l *log) compact(first uint64) {
 }
 
 // reset makes the log one without entries that begins at a checkpoint. Earlier entries keep their places.
-func (l *log) reset(c Checkpoint) {
-	l.checkpoint, l.first, l.applied, l.last = c, c.Index+1, c.Index, c.Index
+func (l *log) reset(c savedCheckpoint) {
+	l.checkpoint, l.savedConf, l.first, l.applied, l.last = c.Checkpoint, c.conf, c.Index+1, c.Index, c.Index
 	l.terms = []termRun{{from: c.Index, term: c.Term}}
 	l.recent, l.recentBytes = nil, 0
 }

@@ -1,12 +1,12 @@
 package cluster_test
 
 import (
+	"errors"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // TestLeaderIgnoresMalformedMessages sends messages for which raft would panic, or store a log with a gap.
@@ -23,18 +23,25 @@ func TestLeaderIgnoresMalformedMessages(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, vfs.NewMemory())
-			one := []uint64{1}
-			if err := s.group.ChangeMembers(cluster.Members{Voters: one}, cluster.Members{Voters: one, Learners: []uint64{2}}); err != nil {
-				t.Fatal(err)
-			}
-			s.settle()
+			s := newStage(t, 1, cluster.Options{})
+			s.add().down = true
+			s.change(withLearners(voters(1), 2))
 			m.From, m.To = n(2), n(1)
-			s.group.Step(cluster.Message{Group: 1, From: 2, To: 1, Raft: m})
+			r := s.member(1)
+			r.Step(cluster.Message{Group: r.ID(), From: 2, To: 1, Raft: m})
 			s.settle()
-			if !s.group.IsLeader() {
+			if !r.IsLeader() {
 				t.Error("the leader was deposed")
 			}
 		})
+	}
+}
+
+// TestFollowerThatLacksAcknowledgedEntriesEnds has a heartbeat for which raft would panic: the disk is an old copy that no peer has noticed.
+func TestFollowerThatLacksAcknowledgedEntriesEnds(t *testing.T) {
+	r := newStage(t, 3, cluster.Options{}).member(2)
+	m := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(r.Term()), Commit: new(r.Applied() + 1)}
+	if r.Step(cluster.Message{Group: r.ID(), From: 1, To: 2, Raft: m}); !errors.Is(r.Err(), cluster.ErrDamaged) {
+		t.Errorf("the replica has error %v", r.Err())
 	}
 }

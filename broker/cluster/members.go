@@ -18,6 +18,10 @@ type Members struct {
 	Outgoing []uint64 // during a joint change the voters before it, of whom a majority is needed as well
 }
 
+func membersOf(conf *raftpb.ConfState) Members {
+	return Members{Voters: conf.GetVoters(), Learners: conf.GetLearners(), Outgoing: conf.GetVotersOutgoing()}
+}
+
 // Has reports whether a member is a replica of the group.
 func (m Members) Has(member uint64) bool {
 	return m.votes(member) || slices.Contains(m.Learners, member)
@@ -46,8 +50,7 @@ type membership struct {
 }
 
 func (g *Group) setMembers(conf *raftpb.ConfState, index uint64) {
-	m := Members{Voters: conf.GetVoters(), Learners: conf.GetLearners(), Outgoing: conf.GetVotersOutgoing()}
-	self := g.options.Replica
+	m, self := membersOf(conf), g.options.Replica
 	g.members = membership{current: m, index: index, alone: m.Equal(Members{Voters: []uint64{self}}), leaving: !slices.Contains(m.Voters, self)}
 	g.log.conf, g.log.confIndex = conf, index
 }

@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -92,10 +94,18 @@ func (g *Group) handleRaft(m Message) {
 	case r.GetType() == raftpb.MsgSnap:
 		g.handleSnapshot(r)
 	case r.GetType() == raftpb.MsgApp && !g.takes(r.Entries): // the leader sends them again
+	case r.GetType() == raftpb.MsgHeartbeat && g.lacksAcknowledged(r):
+		g.fail(fmt.Errorf("entry %d was acknowledged to the leader and is not in the log: %w", r.GetCommit(), ErrDamaged))
 	case r.GetType() == raftpb.MsgReadIndex && !g.election.leading: // see askLeader
 	default:
 		g.step(r)
 	}
+}
+
+// lacksAcknowledged reports whether a heartbeat shows that the disk has lost entries: its commit index is never above those
+// that the follower has acknowledged as durable.
+func (g *Group) lacksAcknowledged(m *raftpb.Message) bool {
+	return m.GetCommit() > g.log.last && m.GetTerm() >= g.raw.BasicStatus().GetTerm() && !control.Broken.AcceptOldDisks
 }
 
 // isWellFormed reports whether a correct peer could have sent a message. Raft trusts its peers: it panics for others, or

@@ -39,7 +39,7 @@ const maxIncomingTicks = 600
 func (g *Group) handleChunk(from uint64, c *Chunk) {
 	in := g.incoming
 	switch {
-	case c.Term < g.Term() || in != nil && (in.writing || in.installing):
+	case c.Term < g.Term() || c.Checkpoint.Size <= 0 || in != nil && (in.writing || in.installing):
 		return
 	case c.Checkpoint.Index <= g.log.applied: // raft answers the MsgSnap with the commit index
 		g.send(from, Message{Cursor: &Cursor{Index: c.Checkpoint.Index, Entry: c.Checkpoint.Index + 1, Offset: c.Checkpoint.Size}})
@@ -185,7 +185,7 @@ func (g *Group) handleSnapshot(m *raftpb.Message) {
 // name the places of all entries that it replaces, and no record of an older checkpoint may follow it.
 func (g *Group) resumeIncoming() bool {
 	in := g.incoming
-	if in == nil || in.snap == nil || g.Pending() || g.capturing {
+	if in == nil || in.snap == nil || g.Pending() || g.capturing != nil {
 		return false
 	}
 	m := in.snap
@@ -226,7 +226,7 @@ func (g *Group) install(saved savedCheckpoint) {
 	g.dropCheckpoint()
 	l := &g.log
 	l.cut(l.applied + 1)
-	l.reset(saved.Checkpoint)
+	l.reset(saved)
 	for _, p := range g.incoming.pieces {
 		l.locate(p.index, p.at)
 	}

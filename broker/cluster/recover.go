@@ -20,7 +20,7 @@ func (g *Group) restore() error {
 		return err
 	}
 	l := &g.log
-	l.reset(saved.Checkpoint)
+	l.reset(saved)
 	l.voids = saved.voids
 	g.setMembers(saved.conf, saved.Index)
 	if r, ok := g.store.journal.State(journal.HardState, g.id); ok {
@@ -196,7 +196,7 @@ func (g *Group) Reread(restore func(*CheckpointReader) error, apply func(Entry))
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("group %d: read the log again: %w: %w", g.id, err, ErrDamaged)
+		err = fmt.Errorf("group %d: read the log again: %w", g.id, asDamage(err))
 		g.fail(err)
 	}
 	return err

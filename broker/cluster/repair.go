@@ -26,8 +26,8 @@ type repair struct {
 }
 
 const (
-	maxRepairs  = 64 // at once; further entries are found again by the next read
-	repairTicks = 3  // between two requests
+	maxRepairs  = 8 // at once; further entries are found again by the next read
+	repairTicks = 3 // between two requests
 )
 
 func (g *Group) beginRepair(index uint64, cause error) {

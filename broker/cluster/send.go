@@ -92,6 +92,10 @@ func (g *Group) startOutgoing(o *outgoing) {
 	if c.Index != o.index() {
 		return
 	}
+	if !membersOf(g.log.savedConf).Has(o.snap.GetTo()) { // raft would ignore it. A voter never waits here: a checkpoint may need its vote
+		g.log.wanted = max(g.log.wanted, g.log.confIndex)
+		return
+	}
 	if g.store.sending.Add(1) > maxOutgoing {
 		g.store.sending.Add(-1)
 		return
@@ -99,7 +103,9 @@ func (g *Group) startOutgoing(o *outgoing) {
 	r, err := g.store.openCheckpoint(g.id, c)
 	if err != nil {
 		g.store.sending.Add(-1)
-		g.fail(err)
+		if errors.Is(err, ErrDamaged) { // otherwise the next tick tries again
+			g.fail(err)
+		}
 		return
 	}
 	o.checkpoint, o.file, o.budget = c, r.file, g.tickBudget()
@@ -204,7 +210,7 @@ func (g *Group) serve(o *outgoing) {
 	default:
 		c.File = make([]byte, min(int64(limit), o.checkpoint.Size-c.At.Offset))
 		if n, cause := o.file.ReadAt(c.File, c.At.Offset); n < len(c.File) {
-			err = fmt.Errorf("read checkpoint %d: %w: %w", o.checkpoint.Index, cause, ErrDamaged)
+			err = fmt.Errorf("read checkpoint %d: %w", o.checkpoint.Index, asDamage(cause))
 		}
 		o.budget -= int64(len(c.File))
 	}
@@ -229,11 +235,14 @@ func (g *Group) addPieces(o *outgoing, c *Chunk, limit int) bool {
 				continue
 			}
 			if size += len(data) + journal.RecordOverhead; err != nil || size > limit && len(c.Pieces) > 0 {
-				c.Next, o.window = m.Index, max(1, 2*(m.Index-first))
+				c.Next, o.window = m.Index, min(max(1, 2*(m.Index-first)), maxWindow)
 				return c.Next > c.At.Entry
 			}
 			c.Pieces = append(c.Pieces, Piece{m.Index, data})
 			o.budget -= int64(len(data))
+		}
+		if o.window == maxWindow { // the owner has other work
+			break
 		}
 		o.window = min(2*o.window, maxWindow)
 	}

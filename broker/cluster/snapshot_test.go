@@ -87,6 +87,21 @@ func TestSnapshotIsNewerThanItsReceiver(t *testing.T) {
 	}
 }
 
+// TestVoterGetsACheckpointWithOlderMembers: a shard makes no checkpoint while its proposals wait, and they may wait for this voter.
+func TestVoterGetsACheckpointWithOlderMembers(t *testing.T) {
+	s := leaveBehind(t, cluster.Options{})
+	s.isolate(3)
+	s.add().down = true
+	s.change(withLearners(voters(1, 2, 3), 4))
+	old := s.member(1).Checkpoint()
+	s.heal()
+	s.member(2).down = true
+	s.awaitCopy(3)
+	if got := s.member(3).Checkpoint(); got != old {
+		t.Errorf("the voter has checkpoint %+v, want %+v", got, old)
+	}
+}
+
 func TestSnapshotOfDeposedLeaderChangesNothing(t *testing.T) {
 	s := leaveBehind(t, cluster.Options{})
 	isSnap := func(m cluster.Message) bool { return isRaft(m, raftpb.MsgSnap) }

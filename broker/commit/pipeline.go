@@ -104,6 +104,9 @@ func (p *Pipeline[S]) Run() {
 		var ok bool
 		if ops, ok = p.inbox.take(ops, p.open != nil || len(p.flight) > 0 || p.group.Pending()); !ok {
 			p.state.Stopped()
+			if p.group.HasPeers() { // snapshots may be under way
+				p.group.Stop()
+			}
 			return
 		}
 		now := p.now()

@@ -34,19 +34,23 @@ type Owner func(question func(*cluster.Group)) bool
 
 // A Compactor belongs to one goroutine; Checkpoint is safe for concurrent use.
 type Compactor struct {
-	o      Options
-	stuck  map[uint64]bool // segments that cannot be moved before the next start
-	failed atomic.Bool     // the last checkpoint
+	o         Options
+	stuck     map[uint64]bool // segments that cannot be moved before the next start
+	repairing map[uint64]bool // segments that cannot be moved before the next run
+	failed    atomic.Bool     // the last checkpoint
 }
 
 // New returns a compactor.
-func New(o Options) *Compactor { return &Compactor{o: o, stuck: make(map[uint64]bool)} }
+func New(o Options) *Compactor {
+	return &Compactor{o: o, stuck: make(map[uint64]bool), repairing: make(map[uint64]bool)}
+}
 
 // spareSegments is how many segments the log may always hold.
 const spareSegments = 4
 
 // Run frees the space that can be freed now.
 func (c *Compactor) Run() {
+	clear(c.repairing)
 	c.checkpointStale()
 	for c.release() && c.compactSparsest() {
 		continue
@@ -182,7 +186,8 @@ func (c *Compactor) compactSparsest() bool {
 		case errors.Is(err, status.ErrClosed) || errors.Is(err, journal.ErrClosed):
 			return false
 		case errors.As(err, &unreadable) && c.repair(own, unreadable.Index):
-			return false // a later run finds the entry elsewhere
+			c.repairing[segment] = true
+			return true
 		case err != nil:
 			c.stuck[segment] = true
 			c.o.Logger.Error("cannot compact segment before the next start", "segment", segment, "error", err)
@@ -201,7 +206,7 @@ func (c *Compactor) sparsest() (segment uint64, ok bool) {
 	var sparse []usage
 	for _, u := range all {
 		live, bytes = live+u.live, bytes+u.bytes
-		if !u.pinned && 2*u.live < u.bytes && !c.stuck[u.sequence] {
+		if !u.pinned && 2*u.live < u.bytes && !c.stuck[u.sequence] && !c.repairing[u.sequence] {
 			sparse = append(sparse, u)
 		}
 	}

@@ -63,18 +63,11 @@ func (v *View) removeMember() (Roster, bool) {
 	return Roster{}, false
 }
 
-// isOut reports whether no group can ask a member for a vote any more. All remaining voters must have the change on disk: after the
-// loss of another one, a voter with the old members would find no majority.
+// isOut reports whether no group can ask a member for a vote any more.
 func (v *View) isOut(member uint64) bool {
 	for g := range v.Groups {
-		_, leader := v.Leader(g)
-		if leader == nil || leader.Members.Has(member) {
+		if m, ok := v.agreed(g); !ok || m.Has(member) {
 			return false
-		}
-		for _, voter := range leader.Members.Voters {
-			if r := v.replica(voter, g); r == nil || !r.Stable || r.Applied < leader.MembersIndex || !r.Members.Equal(leader.Members) {
-				return false
-			}
 		}
 	}
 	return true

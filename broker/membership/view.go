@@ -114,11 +114,25 @@ func (v *View) Shortage() bool {
 	return false
 }
 
-// Settled reports whether the wanted members are the only ones, and the voters of every group.
+// agreed returns the members of a group if all its voters have them on disk. A majority is not enough: after the loss of
+// a node, a voter that has older members may find no majority of those.
+func (v *View) agreed(group int) (m cluster.Members, ok bool) {
+	_, leader := v.Leader(group)
+	if leader == nil {
+		return m, false
+	}
+	return leader.Members, !slices.ContainsFunc(leader.Members.Voters, func(voter uint64) bool {
+		r := v.replica(voter, group)
+		return r == nil || !r.Stable || r.Applied < leader.MembersIndex || !r.Members.Equal(leader.Members)
+	})
+}
+
+// Settled reports whether the wanted members are the only ones, respond, and know that they are the voters of every group.
+// From then on the cluster survives the loss of any minority.
 func (v *View) Settled() bool {
 	voters := v.Roster.Voters()
 	for g := range v.Groups {
-		if _, l := v.Leader(g); l == nil || !l.Stable || !l.Members.Equal(cluster.Members{Voters: voters}) {
+		if m, ok := v.agreed(g); !ok || !m.Equal(cluster.Members{Voters: voters}) {
 			return false
 		}
 	}

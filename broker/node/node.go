@@ -60,7 +60,7 @@ type Options struct {
 func Open(o Options) (*Node, error) {
 	n := &Node{
 		logger: o.Logger, now: o.Now, peers: o.Peers, stop: make(chan struct{}),
-		failed: make(chan error, 2), // the journal may both fail and hang
+		failed: make(chan error, 3), // the journal may both fail and hang, and end the replicas
 	}
 	n.config.Store(&o.Config)
 	n.fatal = func(err error) {
@@ -90,7 +90,7 @@ func Open(o Options) (*Node, error) {
 	}
 	if p := o.Peers; p != nil {
 		n.replica = replication.New(replication.Options{
-			Endpoint: p.endpoint(), Identity: n.identity, Journal: n.journal, Store: n.groups, Now: n.now, Logger: n.logger, OnExpelled: p.OnExpelled,
+			Endpoint: p.endpoint(), Identity: n.identity, Journal: n.journal, Store: n.groups, Now: n.now, Logger: n.logger, OnExpelled: p.OnExpelled, OnFatal: n.fatal,
 		})
 	}
 	n.pressure = pressure.NewMonitor(n.journal, func() int64 { return n.Limits().MemoryBytes }, n.logger)

@@ -25,6 +25,8 @@ type Peers struct {
 	// Join means that the cluster exists: a node without data waits in Open until it is invited, or Cancel is closed.
 	// Otherwise it makes a cluster of its own.
 	Join bool
+	// Cluster is the id of the only cluster that may invite the node; empty for any.
+	Cluster string
 	// Rejoin has the node wait although it has data, which it sets aside when it is invited.
 	Rejoin bool
 	Cancel <-chan struct{}
@@ -86,7 +88,7 @@ func openJournal(o journal.Options, incarnation string, p *Peers) (*journal.Jour
 // join waits for an invitation, and makes the journal of the new member.
 func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, error) {
 	o.Logger.Info("waiting until a cluster adds this node as a member", "name", p.Name, "address", p.Address)
-	applicant, invited := replication.Applicant{Endpoint: p.endpoint()}, make(chan replication.Identity, 1)
+	applicant, invited := replication.Applicant{Endpoint: p.endpoint(), Cluster: p.Cluster}, make(chan replication.Identity, 1)
 	stop := p.Transport.Listen(func(m replication.Message) {
 		if id, ok := applicant.Receive(m); ok {
 			select {

@@ -36,7 +36,7 @@ func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
-	case n.expelled:
+	case n.ended:
 		return
 	case h.Report == nil:
 		n.addApplicant(membership.Applicant{Address: h.Address, Process: process, Supports: h.Supports})
@@ -130,7 +130,7 @@ func (n *Node) handleRefusal(r *Refusal) {
 	switch {
 	case r.Process != n.o.Process:
 	case r.Reason == OldDisk || r.Reason == Removed:
-		n.expel(r)
+		n.end(n.o.OnExpelled, r)
 	case r.Reason != n.warned:
 		n.warned = r.Reason
 		n.o.Logger.Error("cannot reach a peer", "error", r)

@@ -39,6 +39,8 @@ type Options struct {
 	// OnExpelled is called once when the node must stop, and can return only as a new member: with a *Refusal, or with an
 	// error that is cluster.ErrDamaged. It must not block or call the node.
 	OnExpelled func(error)
+	// OnFatal is called in its place when the process must end, and can start again with its data.
+	OnFatal func(error)
 	// SteadyTicks is for how long a learner must keep up before it becomes a voter; two seconds.
 	SteadyTicks int
 }
@@ -79,7 +81,7 @@ type Node struct {
 	balanced   uint64 // the tick of the last transfer for balance
 	view       membership.View
 	warned     Reason
-	expelled   bool
+	ended      bool
 }
 
 // route is the address and the accepted process of a member.
@@ -184,7 +186,7 @@ func (n *Node) forgetLeader(member uint64) {
 func (n *Node) Tick() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.catalogue == nil || n.expelled {
+	if n.catalogue == nil || n.ended {
 		return
 	}
 	n.ticks++
@@ -196,16 +198,20 @@ func (n *Node) Tick() {
 	n.sendHeartbeats(roster, own)
 	n.saveIdentity(roster)
 	n.act(own)
-	n.leaveIfDamaged(own)
+	n.handleFailures(own)
 	for _, g := range *n.groups.Load() {
 		g.tick()
 	}
 }
 
-func (n *Node) expel(why error) {
-	if !n.expelled {
-		n.expelled = true
-		n.routes.Store(new(map[uint64]route))
-		n.o.OnExpelled(why)
+// end takes the node out of its cluster, and reports why.
+func (n *Node) end(report func(error), why error) {
+	if n.ended {
+		return
+	}
+	n.ended = true
+	n.routes.Store(new(map[uint64]route))
+	if n.o.Logger.Error("the node has left its cluster", "error", why); report != nil {
+		report(why)
 	}
 }

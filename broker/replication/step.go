@@ -150,12 +150,19 @@ func (n *Node) transfer(id int, to uint64) {
 	(*n.groups.Load())[id].do(func(g *cluster.Group) { g.TransferLeader(to) })
 }
 
-// leaveIfDamaged gives up the node when a replica has ended and the other members can do without it. Until they can,
-// its other replicas go on.
-func (n *Node) leaveIfDamaged(own *membership.Report) {
+// handleFailures gives up the node when a replica is damaged and the other members can do without it. Until they can, its other
+// replicas go on. A replica that has ended for another reason needs only a restart.
+func (n *Node) handleFailures(own *membership.Report) {
 	for id, g := range *n.groups.Load() {
-		if s := g.state.Load(); s != nil && s.err != nil && !errors.Is(s.err, cluster.ErrStopped) && n.view.QuorumWithout(own.Member) {
-			n.expel(fmt.Errorf("the replica of group %d has ended: %w", id, s.err))
+		s := g.state.Load()
+		if s == nil || s.err == nil || errors.Is(s.err, cluster.ErrStopped) {
+			continue
+		}
+		switch err := fmt.Errorf("the replica of group %d has ended: %w", id, s.err); {
+		case !errors.Is(err, cluster.ErrDamaged):
+			n.end(n.o.OnFatal, err)
+		case n.view.QuorumWithout(own.Member):
+			n.end(n.o.OnExpelled, err)
 		}
 	}
 }
