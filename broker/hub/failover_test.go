@@ -4,8 +4,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -68,17 +71,20 @@ func TestFailoverControls(t *testing.T) {
 	}
 }
 
-// failover is a cluster of three hubs with its clients.
+// failover is a cluster of hubs with its clients.
 type failover struct {
 	*testing.T
 	*ledger
 	rng     *rand.Rand
 	report  func(string)
 	network memnet.Network
-	nodes   [3]*failoverNode
+	config  config.Config
+	user    string // of the clients
+	nodes   []*failoverNode
 	starved atomic.Pointer[replica] // gets no messages; nil for none
 
 	bodies    int
+	wills     int // how many are published by now: none by a change of leader
 	consumers []*hub.Consumer
 	clients   sync.WaitGroup
 	busy      sync.Map // names that a client uses
@@ -89,7 +95,12 @@ type failover struct {
 type failoverNode struct {
 	*bench
 	number int
+	user   string
 	disk   *vfs.Crash
+	faults *vfs.Faulty // on top of disk
+	// mayLeave is set when the cluster has a reason to expel the node.
+	mayLeave atomic.Bool
+	off      atomic.Bool // its disk has lost power: nothing that it does counts
 }
 
 // A replica is a group on one node.
@@ -110,13 +121,29 @@ func (l lossy) Send(to string, m replication.Message) {
 	}
 }
 
+const maxNodes = 5
+
 func address(node int) string { return fmt.Sprint("node-", node) }
 
 func newFailover(t *testing.T, seed uint64, report func(string)) *failover {
-	f := &failover{T: t, ledger: newLedger(), rng: rand.New(rand.NewPCG(seed, 17)), report: report}
-	first := f.open(0, vfs.NewCrash())
+	f := newCluster(t, seed, report)
+	f.found()
+	f.resize(3, f.publish)
+	return f
+}
+
+// newCluster returns a cluster without nodes.
+func newCluster(t *testing.T, seed uint64, report func(string)) *failover {
+	f := &failover{T: t, ledger: newLedger(), rng: rand.New(rand.NewPCG(seed, 17)), report: report, config: small(), user: "guest"}
+	f.config.Storage.SegmentBytes = 16 << 10
+	return f
+}
+
+// found starts the first node, with the queues and clients of the ledger.
+func (f *failover) found() {
+	t, first := f.T, f.open(0, vfs.NewCrash(), founds)
 	first.enter()
-	f.nodes[0] = first
+	f.nodes = []*failoverNode{first}
 	for _, name := range failoverQueues {
 		first.queue(name, object.QueueSpec{Durable: true})
 	}
@@ -129,27 +156,62 @@ func newFailover(t *testing.T, seed uint64, report func(string)) *failover {
 	first.willing("connected", "will", 0)
 	_, err := first.host.KeepWill(first.access, &hub.Will{Message: willTo("w")})
 	check(t, err)
-	f.grow()
-	return f
+	for range 20 {
+		f.publish()
+	}
 }
 
 func (f *failover) violate(format string, args ...any) { f.report(fmt.Sprintf(format, args...)) }
 
-func (f *failover) open(number int, disk *vfs.Crash) *failoverNode {
-	c := small()
-	c.Storage.SegmentBytes = 16 << 10
-	name := address(number)
-	h, err := hub.Open(hub.Options{
-		Config: c, FS: disk, Dir: "data", Incarnation: name, Logger: digests.Logger(f.T, f, nil), // digests are compared across nodes
-		Fatal: func(err error) { f.Errorf("%s: %v", name, err) },
+// A startup changes the options of a node.
+type startup func(*hub.Options)
+
+func founds(o *hub.Options)       { o.Peers.Join = false }
+func rejoins(o *hub.Options)      { o.Peers.Rejoin = true }
+func withoutPeers(o *hub.Options) { o.Peers = nil }
+
+func on(fs vfs.FS, dir string) startup { return func(o *hub.Options) { o.FS, o.Dir = fs, dir } }
+
+// powered drops the log of a node that has lost power. Its hub still commits entries if it has no peers, but the next one lacks them.
+type powered struct {
+	slog.Handler
+	node *failoverNode
+}
+
+func (p powered) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return powered{p.Handler.WithAttrs(attrs), p.node}
+}
+
+func (p powered) Handle(ctx context.Context, r slog.Record) error {
+	if p.node.off.Load() {
+		return nil
+	}
+	return p.Handler.Handle(ctx, r)
+}
+
+func (f *failover) open(number int, disk *vfs.Crash, how ...startup) *failoverNode {
+	n, name := &failoverNode{number: number, user: f.user, disk: disk, faults: vfs.NewFaulty(disk)}, address(number)
+	o := hub.Options{
+		Config: f.config, FS: n.faults, Dir: "data", Incarnation: name, Group: groupOfBody, Header: headerOfBody,
+		Logger: slog.New(powered{digests.Logger(f.T, f, nil).Handler(), n}), // digests are compared across nodes
+		Fatal:  func(err error) { f.Errorf("%s: %v", name, err) },
 		Peers: &hub.Peers{
-			Name: name, Address: name, Transport: lossy{f.network.Transport(name), f}, Join: number > 0, MaxLagBytes: 1,
-			OnExpelled: func(err error) { f.Errorf("%s: %v", name, err) },
+			Name: name, Address: name, Transport: lossy{f.network.Transport(name), f}, Join: true, MaxLagBytes: 1, Cancel: f.Context().Done(),
+			OnExpelled: func(err error) {
+				if !n.mayLeave.Load() {
+					f.Errorf("%s: %v", name, err)
+				}
+			},
 		},
-	})
+	}
+	for _, change := range how {
+		change(&o)
+	}
+	h, err := hub.Open(o)
 	check(f.T, err)
 	f.Cleanup(func() { check(f.T, h.Close(context.Background())) })
-	return &failoverNode{bench: &bench{T: f.T, hub: h}, number: number, disk: disk}
+	n.bench = &bench{T: f.T, hub: h}
+	return n
 }
 
 // enter logs in, when the node has the catalogue.
@@ -158,7 +220,7 @@ func (n *failoverNode) enter() {
 		n.host, _ = n.hub.VirtualHost("/")
 		return n.host != nil
 	})
-	n.access = n.login("guest", "", "/")
+	n.access = n.login(n.user, "", "/")
 }
 
 func eventually(t *testing.T, what string, holds func() bool) {
@@ -170,32 +232,66 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-func (f *failover) grow() {
+// want asks the leader of the metadata for the members with some numbers.
+func (f *failover) want(numbers []int) {
 	var seats []membership.Seat
-	for i := range f.nodes {
+	for _, i := range numbers {
 		seats = append(seats, membership.Seat{Name: address(i), Address: address(i)})
 	}
-	for range 20 {
-		f.publishOn(f.nodes[0], f.one(failoverQueues))
+	eventually(f.T, "the members are wanted", func() bool { return f.leaderOf(0).hub.WantMembers(f.Context(), seats) == nil })
+}
+
+// resize adds empty nodes, or removes random ones, and calls meanwhile until the change has ended.
+func (f *failover) resize(size int, meanwhile func()) {
+	f.shuffle()
+	f.resizeInOrder(size, meanwhile)
+}
+
+func (f *failover) shuffle() {
+	f.rng.Shuffle(len(f.nodes), func(i, k int) { f.nodes[i], f.nodes[k] = f.nodes[k], f.nodes[i] })
+}
+
+// resizeInOrder is resize that keeps the first nodes.
+func (f *failover) resizeInOrder(size int, meanwhile func()) {
+	var numbers []int
+	for i, n := range f.nodes {
+		if n.mayLeave.Store(i >= size); i < size {
+			numbers = append(numbers, n.number)
+		}
 	}
-	check(f.T, f.nodes[0].hub.WantMembers(f.Context(), seats))
 	var joining sync.WaitGroup
-	for i := 1; i < len(f.nodes); i++ {
-		joining.Go(func() { f.nodes[i] = f.open(i, vfs.NewCrash()) })
+	added := make([]*failoverNode, size-len(numbers))
+	for i, number := 0, 0; i < len(added); number++ {
+		if at := i; !slices.Contains(numbers, number) {
+			numbers, i = append(numbers, number), i+1
+			joining.Go(func() { added[at] = f.open(number, vfs.NewCrash()) })
+		}
 	}
-	joining.Wait()
-	eventually(f.T, "all nodes vote", func() bool {
-		f.publishOn(f.nodes[0], f.one(failoverQueues))
-		return !slices.ContainsFunc(f.nodes[0].hub.Groups(), func(s cluster.Status) bool { return len(s.Members.Voters) < len(f.nodes) || !s.Stable })
+	f.want(numbers)
+	eventually(f.T, fmt.Sprint("the members are ", numbers), func() bool {
+		meanwhile()
+		return f.isSettled(size)
 	})
-	for _, n := range f.nodes[1:] {
+	f.heal()
+	joining.Wait()
+	for _, n := range f.nodes[size-len(added):] {
+		n.close()
+	}
+	f.nodes = append(f.nodes[:size-len(added)], added...)
+	for _, n := range added {
 		n.enter()
 	}
 }
 
+// isSettled reports whether the first node sees a cluster of a size that does not change.
+func (f *failover) isSettled(size int) bool {
+	v := f.nodes[0].hub.Members()
+	return len(v.Roster.Members) == size && v.Settled()
+}
+
 // leaderOf returns the node that leads a group in the highest term; any node if there is none.
 func (f *failover) leaderOf(group int) *failoverNode {
-	leader, term := f.nodes[f.rng.IntN(len(f.nodes))], uint64(0)
+	leader, term := f.anyNode(), uint64(0)
 	for _, n := range f.nodes {
 		if s := n.hub.Groups()[group]; s.Leads && s.Term > term {
 			leader, term = n, s.Term
@@ -207,23 +303,33 @@ func (f *failover) leaderOf(group int) *failoverNode {
 // nodeFor returns the leader of the shard of a name, and sometimes another node.
 func (f *failover) nodeFor(name string) *failoverNode {
 	if f.rng.IntN(8) == 0 {
-		return f.nodes[f.rng.IntN(len(f.nodes))]
+		return f.anyNode()
 	}
 	return f.leaderOf(f.nodes[0].hub.GroupFor("/", name))
 }
 
-func (f *failover) run(stop func() bool) {
-	work := []func(){
-		f.publish, f.publish, f.publish, f.publish, f.consume, f.consume, f.consume, f.commit, f.commit, f.talk, f.talk, f.listen,
-		f.disturb, f.disturb, f.redeclare, f.inhabit, f.wait, f.wait,
+// work is a random operation of a client.
+func (f *failover) work() {
+	f.any(f.publish, f.publish, f.publish, f.publish, f.consume, f.consume, f.consume, f.commit, f.commit, f.talk, f.talk, f.listen,
+		f.disturb, f.disturb, f.redeclare, f.inhabit, f.wait, f.wait)
+}
+
+// step is work, or sometimes a fault.
+func (f *failover) step() {
+	if f.rng.IntN(8) > 0 {
+		f.work()
+		return
 	}
-	faults := []func(){f.handOver, f.handOver, f.gather, f.gather, f.commitSlowly, f.cut, f.cut, f.starve, f.outage, f.heal, f.heal, f.crash}
+	f.any(f.handOver, f.handOver, f.gather, f.gather, f.commitSlowly, f.cut, f.cut, f.starve, f.outage, f.heal, f.heal, f.crash, f.hang)
+}
+
+func (f *failover) any(of ...func()) { of[f.rng.IntN(len(of))]() }
+
+func (f *failover) anyNode() *failoverNode { return f.nodes[f.rng.IntN(len(f.nodes))] }
+
+func (f *failover) run(stop func() bool) {
 	for i := 0; i < *failoverSteps && !stop(); i++ {
-		if f.rng.IntN(8) == 0 {
-			faults[f.rng.IntN(len(faults))]()
-		} else {
-			work[f.rng.IntN(len(work))]()
-		}
+		f.step()
 	}
 	f.heal()
 	f.clients.Wait()
@@ -234,10 +340,10 @@ func (f *failover) run(stop func() bool) {
 
 func (f *failover) wait() { time.Sleep(time.Duration(f.rng.IntN(1200)) * time.Millisecond) }
 
-func (f *failover) handOver() { f.nodes[f.rng.IntN(len(f.nodes))].hub.HandOver(f.rng.IntN(2) == 0) }
+func (f *failover) handOver() { f.anyNode().hub.HandOver(f.rng.IntN(2) == 0) }
 
 // gather moves all leaderships to one node: only there do transactions over several shards succeed.
-func (f *failover) gather() { f.gatherAt(f.nodes[f.rng.IntN(len(f.nodes))]) }
+func (f *failover) gather() { f.gatherAt(f.anyNode()) }
 
 func (f *failover) gatherAt(leader *failoverNode) {
 	for _, n := range f.nodes {
@@ -252,7 +358,7 @@ func (f *failover) heal() {
 
 func (f *failover) starve() {
 	f.heal()
-	f.starved.Store(&replica{address(f.rng.IntN(len(f.nodes))), uint32(f.rng.IntN(2) * f.rng.IntN(5))})
+	f.starved.Store(&replica{address(f.anyNode().number), uint32(f.rng.IntN(2) * f.rng.IntN(5))})
 }
 
 // outage keeps a node away until it needs snapshots.
@@ -274,41 +380,66 @@ func (f *failover) outage() {
 
 func (f *failover) cut() {
 	f.heal()
-	f.isolate(f.rng.IntN(len(f.nodes)))
+	f.isolate(f.anyNode().number)
 }
 
 func (f *failover) isolate(node int) {
-	for other := range f.nodes {
+	for other := range maxNodes {
 		f.network.Cut(address(node), address(other))
 	}
 }
 
-// crash cuts the power of a node, and starts it again. The old hub must stop without a quorum.
+// hang keeps a node's disk from finishing an fsync for some seconds.
+func (f *failover) hang() { f.anyNode().hang(time.Duration(f.rng.IntN(5000)) * time.Millisecond) }
+
+func (n *failoverNode) hang(d time.Duration) {
+	over := make(chan struct{})
+	n.faults.Inject(vfs.Fault{Op: vfs.OpSync, Hang: over})
+	time.AfterFunc(d, func() { close(over) })
+}
+
+// crash cuts the power of a node, and starts it again.
 func (f *failover) crash() {
-	old := f.nodes[f.rng.IntN(len(f.nodes))]
-	f.isolate(old.number)
-	f.lost.Store(old.hub, true)
-	disk := old.disk.PowerLoss(f.rng.Uint64())
-	old.close()
+	if old := f.anyNode(); !old.mayLeave.Load() {
+		f.replace(old, f.powerOff(old), func(o *hub.Options) { o.Peers.Join = len(f.nodes) > 1 }).enter()
+	}
+}
+
+// powerOff returns the disk of a node after a power loss. The old hub must stop without a quorum.
+func (f *failover) powerOff(n *failoverNode) *vfs.Crash {
+	f.isolate(n.number)
+	n.off.Store(true)
+	f.lost.Store(n.hub, true)
+	disk := n.disk.PowerLoss(f.rng.Uint64())
+	n.close()
 	f.heal()
-	f.nodes[old.number] = f.open(old.number, disk)
-	f.nodes[old.number].enter()
+	return disk
+}
+
+// replace starts a node that has stopped.
+func (f *failover) replace(old *failoverNode, disk *vfs.Crash, how ...startup) *failoverNode {
+	n := f.open(old.number, disk, how...)
+	f.nodes[slices.Index(f.nodes, old)] = n
+	return n
 }
 
 // finish takes all messages on one node, and compares the nodes.
 func (f *failover) finish() {
+	f.heal()
+	f.clients.Wait()
 	for _, c := range f.consumers {
 		c.Close()
 	}
-	leader := f.nodes[f.rng.IntN(len(f.nodes))]
+	leader := f.anyNode()
 	f.gatherAt(leader)
 	eventually(f.T, "one node leads all groups", leader.hub.LeadsAll)
 	time.Sleep(time.Minute) // delayed messages are due, transactions are resolved and forgotten, brief sessions have expired
 	f.drain(leader)
 	f.checkLedger()
-	if wills := leader.bodies("heirs"); len(wills) > 0 {
-		f.violate("changes of leader published the wills %q", wills)
+	if wills := leader.bodies("heirs"); len(wills) != f.wills {
+		f.violate("the wills %q were published, want %d", wills, f.wills)
 	}
+	f.checkTimers(leader)
 	time.Sleep(5 * time.Second)
 	want := leader.describe()
 	for _, n := range f.nodes {
@@ -325,6 +456,15 @@ func (f *failover) finish() {
 	}
 }
 
+// checkTimers checks that nothing is left of what expires in seconds.
+func (f *failover) checkTimers(leader *failoverNode) {
+	for _, q := range leader.host.Queues() {
+		if name := q.Name(); strings.Contains(name, "brief-") || name == "d-2" && q.Stats().Ready > 0 {
+			f.violate("%s has not expired: %+v", name, q.Stats())
+		}
+	}
+}
+
 // describe returns what the layers above the shards have on a node.
 func (n *failoverNode) describe() string {
 	s, _ := n.session("reader", true, newSink())
@@ -332,7 +472,7 @@ func (n *failoverNode) describe() string {
 	var queues []string
 	for _, q := range n.host.Queues() {
 		if q.Durable() {
-			queues = append(queues, fmt.Sprint(q.Name(), q.Stats()))
+			queues = append(queues, fmt.Sprint(q.Name(), q.Stats().Ready, q.Stats().Unacked))
 		}
 	}
 	slices.Sort(queues)
