@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -48,7 +49,7 @@ func (f *failover) comeBack(old *failoverNode, disk *vfs.Crash, how ...startup) 
 	f.nodes = slices.DeleteFunc(f.nodes, func(n *failoverNode) bool { return n == old })
 	next, came := f.leaderOf(0).hub.Members().Roster.Next, make(chan *failoverNode, 1)
 	f.clients.Go(func() {
-		var expelled = make(chan struct{})
+		expelled := make(chan struct{})
 		n := f.open(old.number, disk, append(how, func(o *hub.Options) { o.Peers.OnExpelled = func(error) { close(expelled) } })...)
 		select {
 		case <-expelled:
@@ -153,12 +154,13 @@ func TestFlippedBodiesAreRepaired(t *testing.T) {
 		p.settle()
 		p = n.publisher(message.MQTT)
 		p.send("amq.topic", "kept", retained(1, "the retained one"))
+		p.send("amq.topic", "to/c-0", durable("the one of a session"))
 		p.settle()
 		repeat(60, f.publish)
 		time.Sleep(5 * time.Second)
 		n.hub.Checkpoint()
 		want := []string{"the dead one", "the delayed one", "the queued one"}
-		for _, text := range append(want, "the retained one") {
+		for _, text := range append(want, "the retained one", "the one of a session") {
 			f.flip(n, text)
 		}
 		s := newSink()
@@ -168,6 +170,10 @@ func TestFlippedBodiesAreRepaired(t *testing.T) {
 		if got := slices.Sorted(slices.Values(s.bodies)); !slices.Equal(got, want) {
 			f.Errorf("got %q, want %q", got, want)
 		}
+		s = newSink()
+		client, _ := n.connects("guest", "c-0", s)
+		s.expect(f.T, "the one of a session")
+		check(f.T, client.Close(f.Context()))
 		n = f.replace(n, f.powerOff(n))
 		n.enter()
 		f.gatherAt(n)
@@ -175,6 +181,31 @@ func TestFlippedBodiesAreRepaired(t *testing.T) {
 		reader, _ := n.session("reader", true, newSink())
 		eventually(f.T, "the retained message is read", func() bool { return len(finds(reader, "kept")) == 1 })
 		check(f.T, reader.Close(f.Context()))
+		f.finish()
+	})
+}
+
+// TestUnreadableMessageHoldsUpGrowth: a single node that cannot copy a message goes on serving, and grows when the message is purged.
+func TestUnreadableMessageHoldsUpGrowth(t *testing.T) {
+	withSeeds(t, func(f *failover) {
+		f.config.Limits.BodyCacheBytes = 1
+		f.found()
+		n := f.nodes[0]
+		q, p := n.queue("q", object.QueueSpec{Durable: true}), n.publisher(message.AMQP091)
+		p.send("", "q", durable("the damaged one"))
+		p.settle()
+		f.flip(n, "the damaged one")
+		if got := n.bodies("q"); len(got) > 0 {
+			f.Fatalf("got %q", got)
+		}
+		f.resize(3, sync.OnceFunc(func() {
+			if time.Sleep(20 * time.Second); f.isSettled(3) {
+				f.Error("the new members vote without the message")
+			}
+			f.expectConfirmations()
+			_, err := q.Purge()
+			check(f.T, err)
+		}))
 		f.finish()
 	})
 }

@@ -3,6 +3,7 @@ package hub
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/shard"
@@ -50,8 +51,12 @@ func (h *Hub) OpenTransactions() (n int) {
 
 // Contents returns the numbers of the sessions, retained messages and delayed messages in a virtual host.
 func (v *VirtualHost) Contents() string {
-	return fmt.Sprint(v.sessions.Count(), v.state.RetainedCount(), v.state.Delayed())
+	wills := slices.DeleteFunc(v.Queues(), func(q *Queue) bool { return !HoldsKeptWill(q) })
+	return fmt.Sprint(v.sessions.Count()-len(wills), v.state.RetainedCount(), v.state.Delayed())
 }
+
+// HoldsKeptWill reports whether a queue is that of a KeptWill, which the node that keeps the will does not list.
+func HoldsKeptWill(q *Queue) bool { return strings.Contains(q.Name(), shard.KeptWillID) }
 
 // LeadsAll reports whether the node takes requests for the metadata and for every shard.
 func (h *Hub) LeadsAll() bool {

@@ -33,9 +33,9 @@ var (
 	failoverSteps = flag.Int("failover.steps", 400, "operations with each seed")
 )
 
-// TestFailover grows a broker to three nodes, and runs random clients while leaderships move, links are cut and nodes lose
-// power. The log turns over all the time, so nodes that were away get snapshots. The seed fixes the operations, not the
-// order of goroutines.
+// TestFailover grows a broker to three nodes, and runs random clients while leaderships move, links are cut, disks hang and
+// nodes lose power. The log turns over all the time, so nodes that were away get snapshots. The seed fixes the operations,
+// not the order of goroutines.
 func TestFailover(t *testing.T) {
 	for i := range *failoverSeeds {
 		seed := *failoverSeed + uint64(i)
@@ -100,7 +100,7 @@ type failoverNode struct {
 	faults *vfs.Faulty // on top of disk
 	// mayLeave is set when the cluster has a reason to expel the node.
 	mayLeave atomic.Bool
-	off      atomic.Bool // its disk has lost power: nothing that it does counts
+	off      atomic.Bool // its disk has lost power
 }
 
 // A replica is a group on one node.
@@ -471,8 +471,8 @@ func (n *failoverNode) describe() string {
 	defer s.Close(n.Context())
 	var queues []string
 	for _, q := range n.host.Queues() {
-		if q.Durable() {
-			queues = append(queues, fmt.Sprint(q.Name(), q.Stats().Ready, q.Stats().Unacked))
+		if q.Durable() && !hub.HoldsKeptWill(q) {
+			queues = append(queues, fmt.Sprintf("%s %d+%d", q.Name(), q.Stats().Ready, q.Stats().Unacked))
 		}
 	}
 	slices.Sort(queues)

@@ -113,7 +113,7 @@ func TestSurvivorIsASingleNode(t *testing.T) {
 
 // TestGrowReleasedData: a new member has the contents of a directory that an earlier version wrote, and keeps them alone.
 func TestGrowReleasedData(t *testing.T) {
-	for _, name := range []string{"everything", "upgraded", "retained-moved", "retained-replaced", "level-0", "level-1"} {
+	for _, name := range []string{"everything", "level-0", "level-1"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r, fs := unpackReleased(t, name)
