@@ -35,7 +35,10 @@ func (h *Hub) WantMembers(ctx context.Context, seats []membership.Seat) error {
 	if err := h.metadata.RaiseFeatureLevel(ctx, feature.Replication); err != nil {
 		return err
 	}
-	return h.metadata.SetRoster(ctx, roster)
+	if err := h.metadata.SetRoster(ctx, roster); err != nil {
+		return err
+	}
+	return h.store.Replication().StoreIdentity()
 }
 
 // Members returns the cluster as this node sees it; the zero View without Options.Peers.

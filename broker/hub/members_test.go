@@ -169,3 +169,12 @@ func TestUnusedQueuesGoWhenOneNodeLeads(t *testing.T) {
 		eventually(f.T, "the queues are removed", func() bool { return !strings.Contains(n.hub.Installed(), "unused") })
 	})
 }
+
+// TestFounderIsAMemberAtOnce: when WantMembers has returned, the first node may start with the options of any member.
+func TestFounderIsAMemberAtOnce(t *testing.T) {
+	withSeeds(t, func(f *failover) {
+		f.found()
+		f.want([]int{0, 1, 2})
+		f.replace(f.nodes[0], f.powerOff(f.nodes[0]))
+	})
+}

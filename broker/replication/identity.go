@@ -152,6 +152,16 @@ func (n *Node) reportedEnd() journal.Position {
 	return n.progress.end
 }
 
+// StoreIdentity makes the identity durable now, and not with a later tick. The first member needs that when it has stored its first
+// roster: without an identity, its journal is that of a single node.
+func (n *Node) StoreIdentity() error {
+	stored := make(chan error, 1)
+	n.mu.Lock()
+	n.o.Journal.Append([]journal.Record{n.identity.record()}, func(_ []journal.Position, err error) { stored <- err })
+	n.mu.Unlock()
+	return <-stored
+}
+
 // saveIdentity writes the identity if it has changed, once at a time.
 func (n *Node) saveIdentity(roster membership.Roster) {
 	j := n.o.Journal
