@@ -75,7 +75,7 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 			f.comeBack(n, vfs.NewCrash())
 		},
 		"restored from a backup": func(f *failover, n *failoverNode) {
-			s, err := n.hub.Snapshot()
+			s, err := n.hub.Image()
 			check(f.T, err)
 			backup := copied(f.T, s)
 			repeat(20, f.work)
