@@ -51,7 +51,7 @@ func (g *Group) tickElection() {
 		g.raw.Tick()
 		return
 	}
-	g.raw.TickQuiesced() //nolint:staticcheck // the only way to let raft's lease of a leader end without its own campaigns
+	g.raw.TickQuiesced() // the only way to let raft's lease of a leader end without its own campaigns
 	if e.left--; e.left <= 0 {
 		g.campaign()
 	}

@@ -147,7 +147,7 @@ func (g *Group) storeFile(data []byte) (err error) {
 func (g *Group) dropFile() {
 	in := g.incoming
 	if in.file != nil {
-		in.file.Close() //nolint:errcheck,gosec // its content is given up
+		in.file.Close() // its content is given up
 		g.store.removeCheckpoint(g.incomingName())
 	}
 	in.file, in.crc, in.cursor.Offset, in.snap = nil, 0, 0, nil

@@ -132,7 +132,7 @@ func (g *Group) endOutgoing(ends func(*outgoing) bool) {
 			return false
 		}
 		if o.file != nil {
-			o.file.Close() //nolint:errcheck,gosec // it was only read
+			o.file.Close() // it was only read
 			g.store.sending.Add(-1)
 		}
 		return true

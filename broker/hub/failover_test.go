@@ -468,7 +468,7 @@ func (f *failover) checkTimers(leader *failoverNode) {
 // describe returns what the layers above the shards have on a node.
 func (n *failoverNode) describe() string {
 	s, _ := n.session("reader", true, newSink())
-	defer s.Close(n.Context())
+	defer s.Close(n.Context()) //nolint:errcheck // its node may have lost the leadership
 	var queues []string
 	for _, q := range n.host.Queues() {
 		if q.Durable() && !hub.HoldsKeptWill(q) {

@@ -9,7 +9,7 @@ var _ shard.SessionObserver = (*Registry)(nil)
 // SessionChanged takes over a session of another leader, and updates the router for some of its filters.
 func (r *Registry) SessionChanged(state *shard.Session, filters []string) {
 	c := r.clientOf(state)
-	c.review(c.ownerAccess())
+	c.review(c.ownerAccess()) //nolint:errcheck // a follower has no connection to tell
 	c.install(filters)
 }
 

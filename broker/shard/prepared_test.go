@@ -91,7 +91,11 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 func TestDelaysOfAPartCountOnce(t *testing.T) {
 	b := &bench{T: t, fs: vfs.NewMemory()}
 	b.open()
-	defer b.hub.Close(context.Background())
+	defer func() {
+		if err := b.hub.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	}()
 	c, err := b.host.ConsumeReplies(shard.ConsumerOptions{Sink: noSink{}})
 	if err != nil {
 		t.Fatal(err)

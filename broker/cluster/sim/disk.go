@@ -129,7 +129,7 @@ func (w *world) remembered(member uint64, end journal.Position) bool {
 // flip changes one bit of a file under a running process. A bit of the last commit makes the next start cut that off; it is changed
 // only if peers can notice the loss.
 func (w *world) flip(n *node) {
-	names, _ := n.disk.List(dir) //nolint:errcheck // it is in memory
+	names, _ := n.disk.List(dir) // it is in memory
 	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, ".spare") })
 	name, end := filepath.Join(dir, pick(w.rng, names...)), n.process.journal.End()
 	at := w.rng.Int64N(w.settings.segmentBytes)
@@ -158,14 +158,14 @@ func (w *world) flip(n *node) {
 
 // rot changes a bit of some bytes wherever a node's segments have them, and reports whether they do.
 func (n *node) rot(data []byte) (found bool) {
-	names, _ := n.disk.List(dir) //nolint:errcheck // it is in memory
+	names, _ := n.disk.List(dir) // it is in memory
 	content := make([]byte, n.w.settings.segmentBytes)
 	for _, name := range names {
 		f, err := n.disk.Open(filepath.Join(dir, name))
 		if err != nil || !strings.HasSuffix(name, ".seg") {
 			continue
 		}
-		size, _ := f.ReadAt(content, 0) //nolint:errcheck // likewise
+		size, _ := f.ReadAt(content, 0) // likewise
 		if at := bytes.Index(content[:size], data); at >= 0 {
 			n.disk.Flip(filepath.Join(dir, name), int64(at+len(data)-1), 1)
 			found, n.disk.damaged = true, true

@@ -110,7 +110,7 @@ func (o *operator) wish(w *world, r membership.Roster) membership.Roster {
 	for i, n := range o.seats {
 		seats[i] = membership.Seat{Name: n.address, Address: n.address}
 	}
-	wanted, _ := r.Want(seats) //nolint:errcheck // a deposed leader's old roster comes back unchanged, and has no effect
+	wanted, _ := r.Want(seats) // a deposed leader's old roster comes back unchanged, and has no effect
 	return wanted
 }
 
