@@ -49,6 +49,9 @@ func TestFailover(t *testing.T) {
 
 // TestFailoverControls: TestFailover notices each broken promise within 20 seeds.
 func TestFailoverControls(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a broken broker needs no race detector; hack/test runs this without one")
+	}
 	for name, broken := range map[string]*bool{
 		"a deposed leader keeps its queues": &control.Broken.KeepQueuesWhenDeposed,
 		"decide accepted after abort":       &control.Broken.DecideAfterAbort,
@@ -351,6 +354,17 @@ func (f *failover) gatherAt(leader *failoverNode) {
 	}
 }
 
+// handOverTime is how long a transfer for balance may be under way when the nodes are told to hand over.
+const handOverTime = 1500 * time.Millisecond
+
+// lead makes a node the leader of all groups, for good.
+func (f *failover) lead(n *failoverNode) {
+	f.Helper()
+	f.gatherAt(n)
+	time.Sleep(handOverTime)
+	eventually(f.T, "one node leads all groups", n.hub.LeadsAll)
+}
+
 func (f *failover) heal() {
 	f.network.Heal()
 	f.starved.Store(nil)
@@ -431,8 +445,7 @@ func (f *failover) finish() {
 		c.Close()
 	}
 	leader := f.anyNode()
-	f.gatherAt(leader)
-	eventually(f.T, "one node leads all groups", leader.hub.LeadsAll)
+	f.lead(leader)
 	time.Sleep(time.Minute) // delayed messages are due, transactions are resolved and forgotten, brief sessions have expired
 	f.drain(leader)
 	f.checkLedger()

@@ -21,6 +21,7 @@ func (c *trio) lead(node int) *bench {
 	for i, h := range c.hubs {
 		h.HandOver(i != node)
 	}
+	time.Sleep(handOverTime)
 	c.await("the transfer", func() bool {
 		return c.hubs[node].LeadsAll()
 	})
@@ -168,8 +169,7 @@ func TestNewLeaderWaitsForItsCatalogue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailover(t, 1, func(text string) { t.Error(text) })
 		first, next := f.nodes[0], f.nodes[1]
-		f.gatherAt(first)
-		eventually(t, "the first node leads", first.hub.LeadsAll)
+		f.lead(first)
 		f.starved.Store(&replica{address(next.number), 0})
 		first.queue("new", object.QueueSpec{Durable: true})
 		p := first.publisher(message.AMQP091)

@@ -123,8 +123,7 @@ func TestGrowReleasedData(t *testing.T) {
 				f.resize(3, func() {})
 				f.nodes[0], f.nodes[2] = f.nodes[2], f.nodes[0]
 				n, want := f.nodes[0], string(readReleased(t, name, ".txt"))
-				f.gatherAt(n)
-				eventually(t, "the new member leads", n.hub.LeadsAll)
+				f.lead(n)
 				forget := strings.NewReplacer("packet 7 true", "packet 7 false") // only a start collects deduplication entries
 				compareLines(t, forget.Replace(n.contents(r.Sessions)), forget.Replace(want))
 				f.resizeInOrder(1, func() {})
@@ -155,8 +154,7 @@ func TestSurvivorAddsShardsAndGrows(t *testing.T) {
 func TestUnusedQueuesGoWhenOneNodeLeads(t *testing.T) {
 	withThree(t, func(f *failover) {
 		n := f.nodes[0]
-		f.gatherAt(n)
-		eventually(f.T, "one node leads", n.hub.LeadsAll)
+		f.lead(n)
 		for _, name := range tenants("unused") {
 			n.queue(name, object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-expires": 20_000}})
 		}

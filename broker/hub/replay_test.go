@@ -42,6 +42,9 @@ func TestReplay(t *testing.T) {
 
 // TestReplayControls: the comparison of digests notices each broken promise within 20 seeds.
 func TestReplayControls(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a broken broker needs no race detector; hack/test runs this without one")
+	}
 	for name, broken := range map[string]*bool{
 		"TTL computed at apply":                 &control.Broken.ExpiryAtApply,
 		"commands for an unknown queue ignored": &control.Broken.IgnoreUnknownQueues,
