@@ -57,7 +57,7 @@ func (g *Group) askLeader(r readRequest) {
 	}
 }
 
-// answerReads answers the requests that raft has confirmed, and those before them.
+// answerReads completes each request that raft has confirmed, and all older requests.
 func (g *Group) answerReads(states []raft.ReadState) {
 	for _, s := range states {
 		i := slices.IndexFunc(g.reads.requests, func(r readRequest) bool { return string(r.id[:]) == string(s.RequestCtx) })

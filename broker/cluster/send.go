@@ -191,7 +191,7 @@ func (g *Group) handleCursor(from uint64, c Cursor) {
 	}
 }
 
-// serve answers the receiver's cursor, as soon as the rate allows it.
+// serve sends the chunk at the receiver's cursor, as soon as the rate limit allows it.
 func (g *Group) serve(o *outgoing) {
 	if o.budget <= 0 {
 		return

@@ -38,7 +38,7 @@ func (p *Pipeline[S]) AskGroup(fn func(*cluster.Group)) bool {
 	return <-answered
 }
 
-// answerQuestions answers the questions that have come, also those that come while one is in Quiesce.
+// answerQuestions runs the pending functions of Ask and AskGroup, including those that arrive during Quiesce.
 func (p *Pipeline[S]) answerQuestions() {
 	for i := 0; i < len(p.questions); i++ {
 		q := p.questions[i]

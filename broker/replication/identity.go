@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
-// Identity says whose journal this is. It is the journal's Node record, which a node that never had peers lacks: it is the first
+// An Identity names the cluster and member of a journal. It is the journal's Node record, which a node that never had peers lacks: it is the first
 // member of a cluster of its own. The record has, in unsigned LEB128:
 //
 //	member | start | groups | length of the cluster id | cluster id | length of the slot tables | slot tables |

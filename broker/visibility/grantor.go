@@ -31,7 +31,7 @@ type timer struct {
 	ends  time.Duration
 }
 
-// Grant answers a request, after a ReadIndex of group 0 that began when the request had arrived. That proves that any later leader
+// Grant handles a request for a lease, after a ReadIndex of group 0 that began when the request had arrived. That proves that any later leader
 // begins after the request was sent. A member without a lease gets no grant yet: the next Tick begins one.
 func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, bool) {
 	g.follow(leases, now)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Validity says until when a process may use its routes. It is a value, so that other goroutines can have a copy. The zero value is no lease.
+// A Validity is the period in which a process may use its routes. It is a value, so that other goroutines can have a copy. The zero value is no lease.
 //
 // A publisher notes Number before it routes the first message of a batch, and calls Covers after the last one, before it hands any over. If
 // that fails, it waits for a lease and routes the batch again.

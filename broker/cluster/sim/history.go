@@ -110,7 +110,7 @@ func (w *world) members() (all []*process) {
 	return all
 }
 
-// unrest says why the cluster is not at rest: each group must have one leader, and all its entries applied on every member.
+// unrest returns the reason why the cluster is not at rest: each group must have one leader, and all its entries applied on every member.
 func (w *world) unrest() string {
 	members := w.members()
 	if members == nil || !w.operator.settled(w) {
@@ -133,7 +133,7 @@ func (w *world) unrest() string {
 // checkpoints, and the newest.
 const fixedSegments = 4 + 4 + 1
 
-// excess says which member uses more than two and a half times its live bytes.
+// excess returns a description of a member that uses more than two and a half times its live bytes.
 func (w *world) excess() string {
 	for _, p := range w.members() {
 		used, live := int64(0), int64(0)
