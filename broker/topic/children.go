@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"math/bits"
+	"slices"
 )
 
 var levelSeed = maphash.MakeSeed() // so that no peer knows which levels meet
@@ -14,6 +15,9 @@ func hashOf(level string) uint32 { return uint32(maphash.String(levelSeed, level
 // children are the literal children of one node: a hash table whose groups are a cache line each, since a search costs the
 // time to load its lines. A child is in the group of its hash, or in one of those behind if that was full. A table that has
 // grown to maxHere is split into fans by the next bits of the hash, so that no Add moves more than that.
+//
+// A search ends at the first group that is not marked as passed. Invariant: a marked group is full. Since a table of several
+// groups always has a free place, every search ends. A removal keeps the invariant by moving a displaced child into the gap.
 type children[V comparable] struct {
 	groups []group[V]
 	fans   *[1 << fanBits]*children[V] // nil, or all that there is
@@ -24,14 +28,13 @@ type children[V comparable] struct {
 // group has a tag, seven bits of the hash, beside each child: a search compares all tags in one word, and looks at one
 // child and seldom at another.
 type group[V comparable] struct {
-	tags  [perGroup + 1]uint8 // zero where there is no child; the last is past
+	tags  [perGroup + 1]uint8 // zero where there is no child; the last is the mark
 	nodes [perGroup]*node[V]
 }
 
 const (
 	perGroup = 7
-	past     = perGroup // how many children are behind because the group was full; manyPast stays
-	manyPast = 255
+	passed   = perGroup // the index of the mark: not zero if a child may be behind because the group was full
 	maxHere  = 4096
 	fanBits  = 6
 	maxFans  = 2 // deeper, a table may hold any number
@@ -89,7 +92,7 @@ func (t *children[V]) get(level string, hash uint32) *node[V] {
 				return c
 			}
 		}
-		if g.tags[past] == 0 {
+		if g.tags[passed] == 0 {
 			return nil
 		}
 	}
@@ -143,9 +146,7 @@ func (t *children[V]) place(c *node[V], depth int) {
 				return
 			}
 		}
-		if g.tags[past] < manyPast {
-			g.tags[past]++
-		}
+		g.tags[passed] = 1
 	}
 }
 
@@ -182,20 +183,42 @@ func (t *children[V]) remove(c *node[V], depth int) {
 	}
 }
 
-// free takes a child out of its group.
+// free takes a child out of its group, and closes the gap with children whose searches lead through it.
 func (t *children[V]) free(c *node[V], depth int) {
-	for i := t.home(c.hash, depth); ; i = t.after(i) {
+	i, k := t.locate(c, depth)
+	for {
 		g := &t.groups[i]
-		for k, have := range g.nodes {
-			if have == c {
-				g.tags[k], g.nodes[k] = 0, nil
-				return
-			}
+		j, l := t.displaced(i, depth)
+		if j < 0 {
+			g.tags[k], g.nodes[k], g.tags[passed] = 0, nil, 0
+			return
 		}
-		if g.tags[past] < manyPast {
-			g.tags[past]--
+		g.tags[k], g.nodes[k] = t.groups[j].tags[l], t.groups[j].nodes[l]
+		i, k = j, l
+	}
+}
+
+// locate returns the group and the place of a child that is there.
+func (t *children[V]) locate(c *node[V], depth int) (i, k int) {
+	for i = t.home(c.hash, depth); ; i = t.after(i) {
+		if k = slices.Index(t.groups[i].nodes[:], c); k >= 0 {
+			return i, k
 		}
 	}
+}
+
+// displaced returns the group and the place of the nearest child whose search passes group i, or -1 if there is none.
+func (t *children[V]) displaced(i, depth int) (j, l int) {
+	n := len(t.groups)
+	for j = i; t.groups[j].tags[passed] != 0; {
+		j = t.after(j)
+		for l, c := range t.groups[j].nodes {
+			if c != nil && (j-t.home(c.hash, depth)+n)%n >= (j-i+n)%n {
+				return j, l
+			}
+		}
+	}
+	return -1, -1
 }
 
 // each calls fn with every child.

@@ -430,3 +430,28 @@ func BenchmarkTreeAddRemove(b *testing.B) {
 		tree.Remove(names[i%len(names)], MQTT, -1)
 	}
 }
+
+// A client that holds a few subscriptions and replaces one at a time leaves tables in which every search ends.
+func TestTreeReplacements(t *testing.T) {
+	r := random(t)
+	for _, form := range []Form{MQTT, AMQP} {
+		name := func(i int) string { return fmt.Sprintf("devices%c%d", form.separator(), i) }
+		for size := 3; size <= 40; size++ {
+			var tree Tree[int]
+			var held []int
+			for i := range 1000 {
+				if len(held) == size {
+					k := r.IntN(size)
+					if !tree.Remove(name(held[k]), form, held[k]) {
+						t.Fatalf("%d patterns: %q is missing", size, name(held[k]))
+					}
+					held = slices.Delete(held, k, k+1)
+				}
+				if !tree.Add(name(i), form, i) {
+					t.Fatalf("%d patterns: %q was there", size, name(i))
+				}
+				held = append(held, i)
+			}
+		}
+	}
+}
