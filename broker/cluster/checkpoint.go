@@ -51,7 +51,7 @@ func (c savedCheckpoint) record(group uint32) journal.Record {
 	if err != nil {
 		panic("members of a group: " + err.Error())
 	}
-	if len(c.voids) > 0 && !control.Broken.KeepOverwritten {
+	if len(c.voids) > 0 && !control.KeepOverwritten {
 		data = protowire.AppendBytes(protowire.AppendTag(data, voidsField, protowire.BytesType), c.voids.append(nil))
 	}
 	return journal.Record{Type: journal.Checkpoint, Group: group, Term: c.Term, Index: c.Index, Data: data}

@@ -21,7 +21,7 @@ func (g *Group) compact() {
 	case !g.HasPeers():
 		g.log.compact(first)
 		return
-	case control.Broken.NoCompaction:
+	case control.NoCompaction:
 		return
 	case g.election.role == raft.StateLeader:
 		g.retention.keep = g.neededByPeers()

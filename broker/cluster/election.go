@@ -119,7 +119,7 @@ func (g *Group) changeRole(s *raft.SoftState) {
 	case e.role == was:
 	case e.role == raft.StateLeader:
 		g.retention.floor = max(g.retention.keep, g.log.first)
-		if control.Broken.LeadEarly {
+		if control.LeadEarly {
 			g.beginLeading(g.log.hard.GetTerm())
 		}
 	case was == raft.StateLeader:

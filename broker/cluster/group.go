@@ -182,7 +182,7 @@ func (g *Group) resume() bool {
 // apply applies the entries of a MsgStorageApply.
 func (g *Group) apply(m *raftpb.Message) {
 	for _, e := range m.Entries {
-		if control.Broken.ConfirmAlone && e.GetIndex() <= g.log.applied {
+		if control.ConfirmAlone && e.GetIndex() <= g.log.applied {
 			continue
 		}
 		if err := g.applyEntry(e); err != nil {
@@ -195,7 +195,7 @@ func (g *Group) apply(m *raftpb.Message) {
 	g.beginLeading(m.Entries[len(m.Entries)-1].GetTerm())
 }
 
-// applyUncommitted applies entries that only the leader has written: see control.Faults.ConfirmAlone.
+// applyUncommitted applies entries that only the leader has written: see control.ConfirmAlone.
 func (g *Group) applyUncommitted(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		if g.election.leading && e.GetType() == raftpb.EntryNormal && e.GetIndex() == g.log.applied+1 {

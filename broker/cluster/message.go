@@ -109,7 +109,7 @@ func (g *Group) handleRaft(m Message) {
 // lacksAcknowledged reports whether a heartbeat shows that the disk has lost entries: its commit index is never above those
 // that the follower has acknowledged as durable.
 func (g *Group) lacksAcknowledged(m *raftpb.Message) bool {
-	return m.GetCommit() > g.log.last && m.GetTerm() >= g.raw.BasicStatus().GetTerm() && !control.Broken.AcceptOldDisks
+	return m.GetCommit() > g.log.last && m.GetTerm() >= g.raw.BasicStatus().GetTerm() && !control.AcceptOldDisks
 }
 
 // isWellFormed reports whether a correct peer could have sent a message. Raft trusts its peers: it panics for others, or

@@ -124,7 +124,7 @@ func (l *log) findPieces(f found, p place) {
 	if f.kind == journal.Received {
 		needs = f.term
 	}
-	if needs <= l.checkpoint.Index || control.Broken.CountPiecesEarly {
+	if needs <= l.checkpoint.Index || control.CountPiecesEarly {
 		l.locate(f.index, p)
 	}
 }

@@ -32,7 +32,7 @@ const (
 
 func (g *Group) beginRepair(index uint64, cause error) {
 	known := func(r *repair) bool { return r.index == index }
-	if !g.HasPeers() || len(g.repairs) == maxRepairs || slices.ContainsFunc(g.repairs, known) || control.Broken.NoRepair {
+	if !g.HasPeers() || len(g.repairs) == maxRepairs || slices.ContainsFunc(g.repairs, known) || control.NoRepair {
 		return
 	}
 	g.store.logger.Warn("cannot read an entry; fetching it from another node", "group", g.id, "entry", index, "error", cause)

@@ -17,7 +17,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -26,10 +25,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/internal/digests"
 	"github.com/turnstone-mq/turnstone/internal/memnet"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
-	failoverSeed  = flag.Uint64("failover.seed", 1, "first seed of TestFailover")
+	failoverSeed  = flag.Uint64("failover.seed", seed.First(), "first seed of TestFailover")
 	failoverSeeds = flag.Int("failover.seeds", 3, "how many seeds TestFailover tries")
 	failoverSteps = flag.Int("failover.steps", 400, "operations with each seed")
 )
@@ -44,33 +44,6 @@ func TestFailover(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				newFailover(t, seed, func(text string) { t.Error(text) }).run(t.Failed)
 			})
-		})
-	}
-}
-
-// TestFailoverControls: TestFailover notices each broken promise within 20 seeds.
-func TestFailoverControls(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a broken broker needs no race detector; hack/test runs this without one")
-	}
-	for name, broken := range map[string]*bool{
-		"a deposed leader keeps its queues": &control.Broken.KeepQueuesWhenDeposed,
-		"decide accepted after abort":       &control.Broken.DecideAfterAbort,
-	} {
-		t.Run(name, func(t *testing.T) {
-			*broken = true
-			defer func() { *broken = false }()
-			var violated atomic.Bool
-			differs := digests.ExpectDifference(t)
-			found := func() bool { return differs() || violated.Load() }
-			for seed := uint64(1); seed <= 20; seed++ {
-				synctest.Test(t, func(t *testing.T) { newFailover(t, seed, func(string) { violated.Store(true) }).run(found) })
-				if found() {
-					t.Log("found with seed", seed)
-					return
-				}
-			}
-			t.Error("20 seeds found no fault")
 		})
 	}
 }

@@ -15,16 +15,16 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
-	replaySeed  = flag.Uint64("replay.seed", 1, "first seed of TestReplay")
+	replaySeed  = flag.Uint64("replay.seed", seed.First(), "first seed of TestReplay")
 	replaySeeds = flag.Int("replay.seeds", 10, "how many seeds TestReplay tries")
 	replaySteps = flag.Int("replay.steps", 400, "operations with each seed")
 )
@@ -38,57 +38,6 @@ func TestReplay(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newStore(t, seed).run(*replaySteps, t.Failed) })
 		})
 	}
-}
-
-// TestReplayControls: the comparison of digests notices each broken promise within 20 seeds.
-func TestReplayControls(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a broken broker needs no race detector; hack/test runs this without one")
-	}
-	for name, broken := range map[string]*bool{
-		"TTL computed at apply":                 &control.Broken.ExpiryAtApply,
-		"commands for an unknown queue ignored": &control.Broken.IgnoreUnknownQueues,
-		"capture with work in flight":           &control.Broken.CaptureInFlight,
-	} {
-		t.Run(name, func(t *testing.T) {
-			*broken = true
-			defer func() { *broken = false }()
-			found := digests.ExpectDifference(t)
-			for seed := uint64(1); seed <= 20; seed++ {
-				if synctest.Test(t, func(t *testing.T) { newStore(t, seed).run(*replaySteps, found) }); found() {
-					t.Log("found with seed", seed)
-					return
-				}
-			}
-			t.Error("20 seeds found no difference")
-		})
-	}
-}
-
-// TestDifferenceInABigStateIsFoundAtOnce: the whole state is compared seldom then, but the parts that an entry names always are.
-func TestDifferenceInABigStateIsFoundAtOnce(t *testing.T) {
-	control.Broken.ExpiryAtApply = true
-	defer func() { control.Broken.ExpiryAtApply = false }()
-	found := digests.ExpectDifference(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := small()
-		c.Storage.Shards = 1
-		b := open(t, vfs.NewMemory(), c)
-		b.queue("big", object.QueueSpec{Durable: true})
-		b.queue("ttl", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-message-ttl": 1000}})
-		p := b.publisher(message.AMQP091)
-		for range 20_000 {
-			p.send("", "big", durable("x"))
-		}
-		p.settle()
-		for _, name := range []string{"big", "big", "ttl"} {
-			p.send("", name, durable("x"))
-			p.settle()
-			if synctest.Wait(); found() != (name == "ttl") {
-				t.Errorf("after a message for %s: found a difference: %t", name, found())
-			}
-		}
-	})
 }
 
 // store is a broker and its expected contents.

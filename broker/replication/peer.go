@@ -84,7 +84,7 @@ func (n *Node) check(process uint64, h *Heartbeat) Reason {
 		return Removed
 	case h.Supports < roster.Level:
 		return OldVersion
-	case process != known.Process && h.StartEnd.Compare(known.End) < 0 && !control.Broken.AcceptOldDisks:
+	case process != known.Process && h.StartEnd.Compare(known.End) < 0 && !control.AcceptOldDisks:
 		return OldDisk
 	}
 	return 0

@@ -252,7 +252,7 @@ func (a *applier) enqueue(rec *record.Enqueue) {
 		if rec.Undecided && a.shard.recovering() {
 			a.decideItem(f.queue, &f.item, rec.Message)
 		}
-		if control.Broken.ExpiryAtApply {
+		if control.ExpiryAtApply {
 			f.item.Expiry = f.queue.state.Expiry(a.now, rec.Message.Expiry)
 		}
 		a.enqueueItem(&f)

@@ -43,7 +43,7 @@ func (s *Shard) AwaitVisible(ctx context.Context) error {
 }
 
 func (st *Store) awaitBarrier(ctx context.Context, shard int, index uint64) error {
-	if st.forwarding == nil || control.Broken.NoBarrier {
+	if st.forwarding == nil || control.NoBarrier {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, remote.Timeout)

@@ -20,7 +20,7 @@ import (
 
 // Capture captures the shard's durable state when nothing is on its way to the log.
 func (s *Shard) Capture() func(*cluster.CheckpointWriter) error {
-	if s.started.Load() && !control.Broken.CaptureInFlight && !s.Quiesce() {
+	if s.started.Load() && !control.CaptureInFlight && !s.Quiesce() {
 		return nil // the compactor asks again
 	}
 	if s.check != nil {

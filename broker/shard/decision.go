@@ -63,7 +63,7 @@ func (s *Shard) Decide(id record.TransactionID) <-chan error {
 // admitDecision checks that no abort precedes a decide that is written now. An abort is forgotten some time after the shard's own part
 // was rolled back.
 func (s *Shard) admitDecision(id record.TransactionID) error {
-	if p := s.prepared[id]; s.level >= feature.Replication && (p == nil || s.aborting[id] || s.aborted[id]) && !control.Broken.DecideAfterAbort {
+	if p := s.prepared[id]; s.level >= feature.Replication && (p == nil || s.aborting[id] || s.aborted[id]) && !control.DecideAfterAbort {
 		return errAborted
 	}
 	return nil
@@ -88,7 +88,7 @@ func (s *Shard) GiveUp(id record.TransactionID) {
 }
 
 func (a *applier) decide(rec *record.Decide) {
-	if !a.shard.aborted[rec.ID] || control.Broken.DecideAfterAbort {
+	if !a.shard.aborted[rec.ID] || control.DecideAfterAbort {
 		a.shard.decided[rec.ID] = true
 	}
 }

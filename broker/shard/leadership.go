@@ -116,7 +116,7 @@ func (s *Shard) stepDown() {
 	for _, q := range s.queues {
 		q.revokeConsumers()
 	}
-	if s.Group().Err() != nil || control.Broken.KeepQueuesWhenDeposed {
+	if s.Group().Err() != nil || control.KeepQueuesWhenDeposed {
 		return
 	}
 	if err := s.rebuild(); err != nil {

@@ -13,8 +13,6 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"slices"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
 )
 
 // Options of Run.
@@ -31,10 +29,8 @@ type Options struct {
 	Controls Controls
 }
 
-// Controls are mistakes that can be built into a run.
+// Controls are mistakes around the core that can be built into a run. Package control has the mistakes in the core.
 type Controls struct {
-	control.Faults // in the core
-
 	LyingDisk     bool // fsync does nothing
 	ReuseID       bool // a node that has lost its disk returns as the same member
 	KeepDeposed   bool // a deposed leader keeps the changes that it made ahead of the log
@@ -110,12 +106,8 @@ func (w *world) chance(n int) bool { return w.rng.IntN(100) < n }
 // between returns a number from low to high.
 func (w *world) between(low, high int64) int64 { return low + w.rng.Int64N(high-low+1) }
 
-// Run runs a simulation. The error is a *Violation. Runs with controls in the core must not overlap with others.
+// Run runs a simulation. The error is a *Violation.
 func Run(o Options) (r Report, err error) {
-	if o.Controls.Faults != (control.Faults{}) {
-		control.Broken = o.Controls.Faults
-		defer func() { control.Broken = control.Faults{} }()
-	}
 	w := newWorld(o)
 	defer func() {
 		switch p := recover().(type) {

@@ -69,9 +69,9 @@ func run(command string) (err error) {
 		feature.Readable = feature.Level(level)
 		return err
 	case command == "control leader-fsync":
-		control.Broken.ConfirmAlone = true
+		control.ConfirmAlone = true
 	case command == "control no-barrier":
-		control.Broken.NoBarrier = true
+		control.NoBarrier = true
 	case verb == "clock":
 		offset, err := time.ParseDuration(argument)
 		clockOffset.Store(int64(offset))
