@@ -2,7 +2,6 @@ package hub_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestBrowserIsShownTransactions: messages of transactions that concern several shards come to their queue behind later ones. A
@@ -55,9 +55,7 @@ func TestBrowserIsShownTransactions(t *testing.T) {
 // TestBrowsersAfterRestarts takes messages from a queue with priorities and requeues some. After each restart a new consumer
 // that browses sees the ready messages, in order.
 func TestBrowsersAfterRestarts(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	disk := vfs.NewMemory()
 	b := open(t, disk, small())
 	b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-priority": 2}})

@@ -19,10 +19,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
-	lossSeed   = flag.Uint64("loss.seed", 1, "first seed of TestPowerLoss")
+	lossSeed   = flag.Uint64("loss.seed", seed.First(), "first seed of TestPowerLoss")
 	lossLying  = flag.Bool("loss.lying", false, "TestPowerLoss on disks whose fsync does nothing, which must fail")
 	lossRounds = flag.Int("loss.rounds", 40, "power losses of TestPowerLoss")
 )

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // history tracks the records appended to a journal and their confirmations. Record i has index i and data that follow from
@@ -169,8 +169,7 @@ func crashes(seed uint64, lying, relaxed bool, stride int) (checked int, violati
 }
 
 func TestPowerLoss(t *testing.T) {
-	first, checked := uint64(time.Now().UnixNano()), 0
-	t.Logf("seeds from %d", first)
+	first, checked := seed.Logged(t), 0
 	runs := uint64(40)
 	if testing.Short() {
 		runs = 5
@@ -241,9 +240,7 @@ func child(dir string) {
 
 func TestKill(t *testing.T) {
 	dir := t.TempDir()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	for round := range 5 {
 		confirmed := killed(t, dir, 200+rng.IntN(2000))
 		j, err := journal.Open(journal.Options{Dir: dir, SegmentBytes: 1 << 20})

@@ -2,19 +2,17 @@ package journal_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // A record that is read ahead equals the stored one, in whatever order it is asked for, also while more is appended, and stays the
 // caller's.
 func TestAhead(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	j := open(t, nil, t.TempDir(), 1<<20)
 	var at []journal.Position
 	var want []string

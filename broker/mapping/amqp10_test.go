@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // amqp10Message makes a message of AMQP 1.0 as the endpoint stores it.
@@ -216,7 +217,7 @@ func plain(t *testing.T, m *message.Message) string {
 
 // TestAMQP10ToAMQP091AndBack: a message that a client of 0-9-1 republishes is unchanged.
 func TestAMQP10ToAMQP091AndBack(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	for range rounds / 4 {
 		m := amqp10Message(randomAnnotations(r), randomProperties(r), randomApplication(r, randomSimple), randomBody(r))
 		m.Priority = uint8(r.Uint32())
@@ -233,7 +234,7 @@ func TestAMQP10ToAMQP091AndBack(t *testing.T) {
 
 // TestAMQP10ToMQTTAndBack: values of application properties become text, annotations other than texts may not come back.
 func TestAMQP10ToMQTTAndBack(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	texts := func(r *rand.Rand) []byte { return frame.AppendString(nil, "v"+text(r, 30)) }
 	for range rounds / 4 {
 		p := randomProperties(r)
@@ -250,7 +251,7 @@ func TestAMQP10ToMQTTAndBack(t *testing.T) {
 
 // TestMQTTToAMQP10AndBack: a message of MQTT finds its way over AMQP 1.0 to MQTT.
 func TestMQTTToAMQP10AndBack(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	for range rounds / 4 {
 		m := &message.Message{Encoding: message.MQTT, Key: "a/b", Properties: properties(r), Payload: []byte(text(r, 100)), Publisher: "c", Owned: true}
 		s := scanned(t, m)
@@ -273,7 +274,7 @@ func TestMQTTToAMQP10AndBack(t *testing.T) {
 
 // TestAMQP091ToAMQP10AndBack: the other way round, from a message of 0-9-1.
 func TestAMQP091ToAMQP10AndBack(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	for range rounds / 4 {
 		b := basic.Basic{DeliveryMode: 1, Priority: uint8(r.IntN(10))}
 		for _, f := range []*[]byte{&b.ContentType, &b.ContentEncoding} {

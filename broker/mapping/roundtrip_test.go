@@ -10,19 +10,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 const rounds = 20000
-
-func random(t *testing.T) *rand.Rand {
-	seed := rand.Uint64()
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("seed %d", seed)
-		}
-	})
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 func text(r *rand.Rand, limit int) string {
 	alphabet := []rune("ab./-é☃ x")
@@ -76,7 +67,7 @@ func sorted(p packet.Properties) (all []string) {
 
 // TestMQTTToAMQPAndBack: a message of MQTT that an AMQP client republishes is unchanged.
 func TestMQTTToAMQPAndBack(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	for range rounds {
 		m := message.Message{Encoding: message.MQTT, Key: "a" + text(r, 60), Properties: properties(r), QoS: uint8(r.IntN(3)), Publisher: "c"}
 		key, p, _ := AMQP091(&m, nil, 128<<10)
@@ -93,7 +84,7 @@ func TestMQTTToAMQPAndBack(t *testing.T) {
 
 // TestAMQPToMQTTAndBack: the part of an AMQP message that MQTT can carry comes back.
 func TestAMQPToMQTTAndBack(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	for range rounds {
 		b := frame.Basic{DeliveryMode: 1}
 		for _, f := range []*[]byte{&b.ContentType, &b.ContentEncoding, &b.CorrelationID, &b.ReplyTo, &b.MessageID, &b.Type, &b.AppID} {

@@ -3,12 +3,14 @@ package mqtt
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestInflightAgainstAMap: whatever is acknowledged in whatever order, identifiers are unique and lead to their tags.
 // [MQTT-2.3.1-4], [MQTT5-4.3.2-1], [MQTT5-4.3.3-1]
 func TestInflightAgainstAMap(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Logged(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var f inflight
 	model := make(map[uint16]uint64)

@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestBrowsingAgainstModel plays random operations on a queue: messages come, also behind later ones, as those of
 // transactions do; consumers take them and give them back; the queue is restored from a snapshot. A browser that joins sees
 // all ready messages in order, then the new ones, and nothing twice.
 func TestBrowsingAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Logged(t)
 	for round := range uint64(8) {
 		newLibrary(t, rand.New(rand.NewPCG(seed, round))).play()
 		if t.Failed() {

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestDeathsAreBounded plays random publishes, settlements and expiries on queues of all kinds, whose owner finishes dead items now
 // and then. No more than maxDeaths are unfinished, beside those for which publishes made room, no consumer gets an expired item, and in the end everything has left for a reason.
 func TestDeathsAreBounded(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Logged(t)
 	for round := range uint64(24) {
 		r := rand.New(rand.NewPCG(seed, round))
 		o := Options{NoDeadLetter: round%2 == 0, MaxPriority: uint8(round / 2 % 2 * 3), GroupBuckets: uint32(round / 4 % 2 * 5)}

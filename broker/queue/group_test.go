@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestGroupsAgainstModel plays random operations on a queue with groups, and checks that no two consumers have messages of
 // one group at a time, that none is given before one of its group that waits, and that nothing waits that may be given.
 func TestGroupsAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Logged(t)
 	for round := range uint64(12) {
 		newGrouper(t, rand.New(rand.NewPCG(seed, round))).play()
 		if t.Failed() {

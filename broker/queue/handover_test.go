@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // handOver runs the commands of testdata/handover.txt, and reports whether the words are one. A run is TAG:ID:LENGTH[:COUNT], and
@@ -80,7 +81,7 @@ func TestSortConsumers(t *testing.T) {
 
 // TestHandoverSurvivesNonsense plays reports that no node would make. No item is lost or doubled.
 func TestHandoverSurvivesNonsense(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Logged(t)
 	for round := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, round))
 		coin := func() bool { return r.IntN(2) == 0 }

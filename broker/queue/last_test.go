@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestLastValuesAgainstModel plays random operations on a queue of last values, and compares the ready messages with the
 // newest message of each key that is not finished, both in the queue and in one restored from a snapshot and the log.
 func TestLastValuesAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Logged(t)
 	for round := range uint64(8) {
 		lastValues(t, rand.New(rand.NewPCG(seed, round)))
 		if t.Failed() {
@@ -143,9 +143,7 @@ func copyOf(from, to *Queue) (err error) {
 
 // TestRoomForLastValues compares the room that a queue has for messages on their way with that of a queue to which they have come.
 func TestRoomForLastValues(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := seed.Rand(t)
 	const limit = 8
 	q := New(Options{NoDeadLetter: true, LastValue: true, Overflow: RejectPublish, MaxLength: limit, HasMaxLength: true, MaxBytes: 50 * limit, HasMaxBytes: true})
 	c := q.AddConsumer(ConsumerOptions{Passive: true})
@@ -197,7 +195,7 @@ func TestRoomForLastValues(t *testing.T) {
 			places, size = places+1, size+int64(n)
 		}
 		if want := places >= limit || size >= 50*limit; q.Full(len(coming), bytes) != want {
-			t.Fatalf("seed %d: the queue is full: %v; it will hold %d items of %d bytes", seed, !want, places, size)
+			t.Fatalf("the queue is full: %v; it will hold %d items of %d bytes", !want, places, size)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestScenarios runs testdata/*.txt: a line `> command` and, below it, its output.
@@ -198,8 +199,7 @@ func (s *stage) show() {
 
 // TestAgainstModel plays random operations on a queue and on a naive model of it, and compares each consumer's deliveries.
 func TestAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Logged(t)
 	for round := range uint64(200) {
 		compare(t, rand.New(rand.NewPCG(seed, round)))
 		if t.Failed() {

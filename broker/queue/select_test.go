@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestSelectingAgainstModel plays random operations on a queue with consumers that select by the ID's remainder, and checks
 // after each step that no consumer got an item twice, or one that it does not select or has refused, that deliveries that
 // are not returned come in order, and that no item waits while a consumer with capacity selects it.
 func TestSelectingAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Logged(t)
 	for round := range uint64(20) {
 		newChooser(t, rand.New(rand.NewPCG(seed, round))).play()
 		if t.Failed() {

@@ -1,7 +1,6 @@
 package retain
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -12,18 +11,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; zero picks one")
-
-func random(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 func retained(name string) *message.Message {
 	return &message.Message{Encoding: message.MQTT, Key: name, Payload: []byte("x"), Retain: true, Owned: true}
@@ -205,7 +194,7 @@ func randomFilter(r *rand.Rand) string {
 
 // A random history of a store, and its results, are those of a map that is searched with topic.Match.
 func TestStoreAgainstMap(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	s := New()
 	model := make(map[string]*message.Message)
 	places := make(map[string]Position)
@@ -278,7 +267,7 @@ func compareMatch(t *testing.T, r *rand.Rand, step int, s *Store, model map[stri
 
 // Topics that stay are answered exactly once, whatever comes and goes between the pages.
 func TestMatchWhileTheStoreChanges(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	s := New()
 	var stay []string
 	for i := range 3000 {

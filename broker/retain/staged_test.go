@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // payloads are the messages that a filter matches, as topic=payload.
@@ -59,7 +60,7 @@ func TestStagedMessageStandsForItsTopic(t *testing.T) {
 
 // TestNewestVersionCounts: versions reach the log in any order, and the store ends with the one that was staged last.
 func TestNewestVersionCounts(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	for range 500 {
 		s := New()
 		var open []uint64
@@ -94,7 +95,7 @@ func TestNewestVersionCounts(t *testing.T) {
 
 // TestMatchWithStagedMessages compares pages with a map in which staged messages are set.
 func TestMatchWithStagedMessages(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	s, model, staged := New(), make(map[string]string), make(map[string]uint64)
 	for step := range 5000 {
 		name := randomTopic(r)
@@ -142,7 +143,7 @@ func compareStaged(t *testing.T, r *rand.Rand, s *Store, model map[string]string
 // refused while there is room, whatever the log takes in the end.
 func TestAdmitRefusesExcess(t *testing.T) {
 	const topics, maxMessages = 12, 8
-	r := random(t)
+	r := seed.Rand(t)
 	s := New()
 	type version struct {
 		topic  string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 const keys = 20_000
@@ -143,7 +144,7 @@ func TestRandomExchange(t *testing.T) {
 		if table.Cacheable("x") {
 			t.Errorf("%s: routes are kept by key", kind)
 		}
-		r := random(t)
+		r := seed.Rand(t)
 		count := make(map[string]int)
 		for range 3000 {
 			got, err := table.Route("x", &Message{Key: "k", Form: topic.AMQP, Random: r.Uint64()}, nil)

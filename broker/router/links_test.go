@@ -2,17 +2,15 @@ package router
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestLinks: links hold the elements added and not removed, whatever their size was in between.
 func TestLinks(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := seed.Rand(t)
 	var l links[int]
 	model := make(map[string]*binding[int])
 	for _, size := range []int{1, 5, 16, 17, 40, 3000, 100, 12, 0, 200, 1, 0} {

@@ -2,7 +2,6 @@ package router
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,18 +11,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; zero picks one")
-
-func random(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // modelled are the types that model knows; the routing of the others is tested beside them.
 var modelled = []string{object.ExchangeDirect, object.ExchangeFanout, object.ExchangeHeaders, object.ExchangeTopic}
@@ -198,7 +187,7 @@ func (h table) Property(string) string         { return "" }
 
 // A random history of a table, and where messages go at each step, are those of the model.
 func TestTableAgainstModel(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	table, m := New[string](), newModel()
 	for step := range 6_000 {
 		before := table.Generation()

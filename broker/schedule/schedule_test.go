@@ -1,14 +1,12 @@
 package schedule
 
 import (
-	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
-)
 
-var seed = flag.Uint64("seed", 1, "of the random test")
+	"github.com/turnstone-mq/turnstone/internal/seed"
+)
 
 func TestOrder(t *testing.T) {
 	var s Schedule[string]
@@ -40,7 +38,7 @@ func TestModel(t *testing.T) {
 		due   int64
 		value int
 	}
-	g := rand.New(rand.NewPCG(*seed, 1))
+	g := seed.Rand(t)
 	var s Schedule[int]
 	var model, removed []waiting // model in order
 	insert := func(w waiting) {
@@ -79,14 +77,14 @@ func TestModel(t *testing.T) {
 			was := len(model)
 			model = slices.DeleteFunc(model, func(w waiting) bool { return odd(w.value) })
 			if got := len(s.Drop(odd)); got != was-len(model) {
-				t.Fatalf("seed %d, step %d: %d were dropped, not %d", *seed, n, got, was-len(model))
+				t.Fatalf("step %d: %d were dropped, not %d", n, got, was-len(model))
 			}
 		case k == 8 && g.IntN(50) == 0:
 			entries := s.Entries()
 			Sort(entries)
 			for i, e := range entries {
 				if model[i] != (waiting{e.Due, e.Value}) {
-					t.Fatalf("seed %d, step %d: entry %d is %v, not %v", *seed, n, i, e, model[i])
+					t.Fatalf("step %d: entry %d is %v, not %v", n, i, e, model[i])
 				}
 			}
 		default:
@@ -94,7 +92,7 @@ func TestModel(t *testing.T) {
 			e, ok := s.Take(now)
 			want := len(model) > 0 && model[0].due <= now
 			if ok != want || ok && model[0] != (waiting{e.Due, e.Value}) {
-				t.Fatalf("seed %d, step %d, time %d: took %v, %v of %d", *seed, n, now, e, ok, len(model))
+				t.Fatalf("step %d, time %d: took %v, %v of %d", n, now, e, ok, len(model))
 			}
 			if ok {
 				model = model[1:]
@@ -105,13 +103,13 @@ func TestModel(t *testing.T) {
 				w = model[g.IntN(len(model))]
 			}
 			if got, want := s.Has(w.due, w.value), slices.Contains(model, w); got != want {
-				t.Fatalf("seed %d, step %d: %v waits: %v", *seed, n, w, got)
+				t.Fatalf("step %d: %v waits: %v", n, w, got)
 			}
 		} else {
 			s.DropIndex()
 		}
 		if s.Len() != len(model) {
-			t.Fatalf("seed %d, step %d: %d wait, not %d", *seed, n, s.Len(), len(model))
+			t.Fatalf("step %d: %d wait, not %d", n, s.Len(), len(model))
 		}
 	}
 	seen := 0

@@ -1,7 +1,6 @@
 package selector
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"math/big"
@@ -10,18 +9,9 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; zero picks one")
-
-func random(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // reference is a selector by its definition: a text, and a function of the message that returns nil, a bool, int64, float64
 // or string.
@@ -32,7 +22,7 @@ type reference struct {
 
 // Random selectors agree with the reference on random messages, and so do their normal forms.
 func TestAgreesWithReference(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	limits := Limits{Bytes: 1 << 20, Depth: 1000, Nodes: 100_000, Elements: 1000}
 	var e Evaluation
 	answers := make(map[bool]int)
@@ -413,7 +403,7 @@ func isLike(s, pattern []string) bool {
 
 // Patterns and texts of few letters, so that there are many ways, all of them tried by the reference.
 func TestLikeAgreesWithReference(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	word := func(letters []string, longest int) string {
 		var b strings.Builder
 		for range r.IntN(longest) {

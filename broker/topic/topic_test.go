@@ -1,23 +1,10 @@
 package topic
 
 import (
-	"flag"
 	"math/rand/v2"
 	"strings"
 	"testing"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; zero picks one")
-
-// random is a source whose seed is in the test's output, to be given back with -seed.
-func random(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 func TestSwap(t *testing.T) {
 	for _, c := range [][2]string{

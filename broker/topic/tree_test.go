@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // matchNaive is the definition of matching, by recursion over lists of levels.
@@ -143,7 +145,7 @@ func TestTreeKeepsKeysThatAreNoTopicsFromFilters(t *testing.T) {
 
 // A random history of a tree, and the matches at each step, are those of a list that is searched from end to end.
 func TestTreeAgainstList(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	type item struct {
 		pattern string
 		form    Form
@@ -201,7 +203,7 @@ func TestTreeAgainstList(t *testing.T) {
 
 // Very many levels below one level come and go in any order, some with their subtrees.
 func TestTreeManyChildrenOfOneNode(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	const n = 60_000
 	var tree Tree[int]
 	for _, i := range r.Perm(n) {
@@ -267,7 +269,7 @@ func TestSizes(t *testing.T) {
 
 // Very many values of one pattern come and go in any order.
 func TestTreeManyValuesOfOnePattern(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	const n = 50_000
 	var tree Tree[int]
 	for i := range n {
@@ -433,7 +435,7 @@ func BenchmarkTreeAddRemove(b *testing.B) {
 
 // A client that holds a few subscriptions and replaces one at a time leaves tables in which every search ends.
 func TestTreeReplacements(t *testing.T) {
-	r := random(t)
+	r := seed.Rand(t)
 	for _, form := range []Form{MQTT, AMQP} {
 		name := func(i int) string { return fmt.Sprintf("devices%c%d", form.separator(), i) }
 		for size := 3; size <= 40; size++ {

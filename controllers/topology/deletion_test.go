@@ -17,11 +17,12 @@ import (
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
 	seeds     = flag.Uint64("deletion.seeds", 40, "how many random orders of deletion are tried; hack/test tries 200")
-	firstSeed = flag.Uint64("deletion.seed", 1, "the first of them")
+	firstSeed = flag.Uint64("deletion.seed", seed.First(), "the first of them")
 )
 
 var _ = Describe("Deletion in random order", func() {

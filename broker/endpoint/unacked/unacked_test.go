@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 type consumer struct{ _ byte } // not empty, so that pointers differ
@@ -11,12 +13,7 @@ type consumer struct{ _ byte } // not empty, so that pointers differ
 // TestUnsettledAgainstModel: whatever is settled in whatever order, each delivery is settled once, by its link and tag.
 // 2 §2.6.12, 2 §2.8.10
 func TestUnsettledAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	defer func() {
-		if t.Failed() {
-			t.Logf("seed %d", seed)
-		}
-	}()
+	seed := seed.Logged(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	type delivery struct {
 		link *consumer

@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // raw is a line of testdata/packets.txt: a packet as bytes, and the expected result.
@@ -348,7 +350,7 @@ func (g generator) packet(t Type, v Version) Packet {
 
 // TestRoundTrip: Decode reads the output of Append as the same packet.
 func TestRoundTrip(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Logged(t)
 	g := generator{rand.New(rand.NewPCG(seed, 1))}
 	for range 20000 {
 		kind := Type(1 + g.IntN(15))

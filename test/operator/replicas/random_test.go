@@ -15,10 +15,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
-	firstSeed = flag.Uint64("replicas.seed", 1, "the seed of the first random sequence")
+	firstSeed = flag.Uint64("replicas.seed", seed.First(), "the seed of the first random sequence")
 	seeds     = flag.Uint64("replicas.seeds", 8, "the number of random sequences")
 )
 
