@@ -46,6 +46,15 @@ packages() {
   [ ${#missing[@]} = 0 ] && return
   [ "$(id -u)" = 0 ] || { echo "missing: ${missing[*]} (run as root, or install them)" >&2; return 1; }
   echo "installing ${missing[*]}" >&2
-  apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+  (
+    flock 9   # steps that run side by side take turns
+    apt-get update -qq 9>&-
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null 9>&-
+  ) 9>/run/lock/turnstone-packages
+}
+
+# node_modules DIRECTORY [NPM-FLAG...]: install the packages of a lock file, unless they were installed since it changed.
+node_modules() {
+  packages node=nodejs npm=npm
+  [ "$1/node_modules/.package-lock.json" -nt "$1/package-lock.json" ] || npm ci --prefix "$@" --no-audit --no-fund --loglevel=error
 }
