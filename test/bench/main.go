@@ -116,7 +116,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer clean()
-	tools, err := compiled(o.peers)
+	tools, err := installed(o.peers)
 	if err != nil {
 		return err
 	}
@@ -302,22 +302,26 @@ func turnstone(given string) (string, func(), error) {
 	return binary, clean, nil
 }
 
-// compiled returns the paths of the peers that are compiled from Go modules, of those that are asked for.
-func compiled(peers string) (map[string]string, error) {
+// installed returns the paths of the peers that hack/ installs, of those that are asked for.
+func installed(peers string) (map[string]string, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	tools := map[string]string{"bench": self}
-	for name, tool := range map[string]string{"nats": "nats-server", "mochi": "mochi"} {
+	for name, command := range map[string][]string{
+		"nats": {"hack/tool", "-path", "nats-server"}, "mochi": {"hack/tool", "-path", "mochi"}, "rabbitmq": {"hack/rabbitmq"},
+	} {
 		if !slices.Contains(strings.Split(peers, ","), name) {
 			continue
 		}
-		out, err := exec.Command("hack/tool", "-path", tool).Output()
+		install := exec.Command(command[0], command[1:]...)
+		install.Stderr = os.Stderr
+		out, err := install.Output()
 		if err != nil {
-			return nil, fmt.Errorf("compile %s: %w", tool, err)
+			return nil, fmt.Errorf("install %s: %w", name, err)
 		}
-		tools[tool] = strings.TrimSpace(string(out))
+		tools[name] = strings.TrimSpace(string(out))
 	}
 	return tools, nil
 }

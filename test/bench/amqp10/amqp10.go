@@ -49,8 +49,8 @@ func Dial(address, user, password string) (*Client, error) {
 	return c, nil
 }
 
-// Address is that of a queue which is there, the same for RabbitMQ 3.
-func Address(queue string) string { return "/amq/queue/" + queue }
+// Address returns the address of an existing queue, in the form of RabbitMQ 4.
+func Address(queue string) string { return "/queues/" + queue }
 
 // Send attaches a sender. With unconfirmed other than zero its messages are not settled, and at most so many wait for Confirmed.
 func (c *Client) Send(queue string, unconfirmed int) (err error) {

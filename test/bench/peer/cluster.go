@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -50,8 +49,10 @@ func ClusterPeers(turnstone string, tools map[string]string) []ClusterPeer {
 			_, err := c.add(ctx, Turnstone("single", turnstone))
 			return err
 		}},
-		{Name: "nats", Protocol: "nats", start: func(ctx context.Context, c *Cluster) error { return c.startNATS(ctx, tools["nats-server"]) }},
-		{Name: "rabbitmq", Protocol: "amqp", start: func(ctx context.Context, c *Cluster) error { return c.startRabbitMQ(ctx) }},
+		{Name: "nats", Protocol: "nats", start: func(ctx context.Context, c *Cluster) error { return c.startNATS(ctx, tools["nats"]) }},
+		{Name: "rabbitmq", Protocol: "amqp", start: func(ctx context.Context, c *Cluster) error {
+			return c.startRabbitMQ(ctx, rabbitMQ(tools["rabbitmq"]))
+		}},
 	}
 }
 
@@ -120,50 +121,6 @@ func (c *Cluster) startNATS(ctx context.Context, program string) error {
 		}
 	}
 	return nil
-}
-
-// startRabbitMQ starts one node with the port mapper, and then the others, which join it.
-func (c *Cluster) startRabbitMQ(ctx context.Context) error {
-	name := func(i int) string { return fmt.Sprintf("bench%d-%d@localhost", os.Getpid(), i) }
-	var first *Broker
-	for i := range ClusterSize {
-		var config strings.Builder
-		p := Peer{Name: "rabbitmq", Protocols: []string{"amqp"}, before: epmd}
-		if i > 0 {
-			p.before = nil
-			config.WriteString("cluster_formation.peer_discovery_backend = classic_config\n")
-			for n := range i + 1 {
-				fmt.Fprintf(&config, "cluster_formation.classic_config.nodes.%d = %s\n", n+1, name(n))
-			}
-		}
-		p.command = func(dir string, ports map[string]int) *exec.Cmd {
-			if first != nil {
-				ports["epmd"] = first.ports["epmd"]
-			}
-			return rabbitmqMember(dir, ports, name(i), config.String())
-		}
-		b, err := c.add(ctx, p)
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			first = b
-		}
-	}
-	return nil
-}
-
-// cookie is the secret that the nodes of RabbitMQ share.
-var cookie = rand.Text()
-
-func rabbitmqMember(dir string, ports map[string]int, name, config string) *exec.Cmd {
-	file := filepath.Join(dir, "rabbitmq.conf")
-	if errors.Join(os.WriteFile(file, []byte(config), 0o600), os.WriteFile(filepath.Join(dir, ".erlang.cookie"), []byte(cookie), 0o400)) != nil {
-		return exec.Command("false")
-	}
-	cmd := rabbitmq(dir, ports)
-	cmd.Env = append(cmd.Env, "RABBITMQ_NODENAME="+name, "RABBITMQ_CONFIG_FILE="+file) // the last value of a name counts
-	return cmd
 }
 
 // Usages returns the CPU time and memory of each node.

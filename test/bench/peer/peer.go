@@ -45,9 +45,10 @@ type Broker struct {
 	aside *exec.Cmd // the process that before started; not counted, and ended with the broker
 }
 
-// Peers returns those that are known; turnstone is the path of its binary, tools has the paths of those that are compiled from
-// Go modules, by name.
+// Peers returns those that are known; turnstone is the path of its binary, tools has the paths of those that hack/ installs,
+// by name.
 func Peers(turnstone string, tools map[string]string) []Peer {
+	rabbit := rabbitMQ(tools["rabbitmq"])
 	return []Peer{
 		Turnstone("turnstone", turnstone),
 		{Name: "floor", Protocols: []string{"mqtt"}, only: []string{"mqtt-qos0", "mqtt-fan"}, command: func(_ string, ports map[string]int) *exec.Cmd {
@@ -68,13 +69,13 @@ func Peers(turnstone string, tools map[string]string) []Peer {
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				return exec.Command("false")
 			}
-			return exec.Command(tools["nats-server"], "-c", file)
+			return exec.Command(tools["nats"], "-c", file)
 		}},
 		{Name: "mochi", Protocols: []string{"mqtt"}, command: func(_ string, ports map[string]int) *exec.Cmd {
 			return exec.Command(tools["mochi"], "-tcp", fmt.Sprintf("127.0.0.1:%d", ports["mqtt"]),
 				"-ws", fmt.Sprintf("127.0.0.1:%d", ports["dist"]), "-info", fmt.Sprintf("127.0.0.1:%d", ports["epmd"]))
 		}},
-		{Name: "rabbitmq", Protocols: []string{"amqp", "amqp10"}, lacks: []string{"amqp10-selector"}, command: rabbitmq, before: epmd},
+		{Name: "rabbitmq", Protocols: []string{"amqp", "amqp10"}, lacks: []string{"amqp10-selector"}, command: rabbit.server, before: rabbit.epmd},
 	}
 }
 
@@ -84,27 +85,6 @@ func Turnstone(name, program string) Peer {
 		return exec.Command(program, "serve", "--data", filepath.Join(dir, "data"),
 			"--listen", fmt.Sprintf("mqtt://127.0.0.1:%d", ports["mqtt"]), "--listen", fmt.Sprintf("amqp://127.0.0.1:%d", ports["amqp"]))
 	}}
-}
-
-func rabbitmq(dir string, ports map[string]int) *exec.Cmd {
-	plugins := filepath.Join(dir, "plugins")
-	if err := os.WriteFile(plugins, []byte("[rabbitmq_amqp1_0].\n"), 0o600); err != nil {
-		return exec.Command("false")
-	}
-	cmd := exec.Command("/usr/lib/rabbitmq/bin/rabbitmq-server")
-	cmd.Env = append(os.Environ(),
-		"HOME="+dir, "RABBITMQ_BASE="+dir, "RABBITMQ_MNESIA_BASE="+filepath.Join(dir, "mnesia"), "RABBITMQ_LOG_BASE="+filepath.Join(dir, "log"),
-		"RABBITMQ_ENABLED_PLUGINS_FILE="+plugins, "RABBITMQ_CONFIG_FILE="+filepath.Join(dir, "none"),
-		"RABBITMQ_NODENAME=bench"+strconv.Itoa(os.Getpid())+"@localhost", "RABBITMQ_NODE_IP_ADDRESS=127.0.0.1",
-		"RABBITMQ_NODE_PORT="+strconv.Itoa(ports["amqp"]), "RABBITMQ_DIST_PORT="+strconv.Itoa(ports["dist"]),
-		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}", "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT="+strconv.Itoa(ports["epmd"]),
-	)
-	return cmd
-}
-
-// epmd is Erlang's port mapper. RabbitMQ starts one as a daemon if there is none, which would outlive it.
-func epmd(ports map[string]int) *exec.Cmd {
-	return exec.Command("epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(ports["epmd"]))
 }
 
 // Speaks reports whether the peer knows a protocol.

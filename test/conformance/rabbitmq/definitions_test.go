@@ -18,8 +18,6 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(broker.Main(m)) }
 
-const server = "/usr/lib/rabbitmq/bin/rabbitmq-server"
-
 // identity are the fields that name an item of a section.
 var identity = map[string][]string{
 	"users": {"name"}, "vhosts": {"name"}, "permissions": {"user", "vhost"}, "topic_permissions": {"user", "vhost", "exchange"},
@@ -30,17 +28,54 @@ var identity = map[string][]string{
 // TestDefinitionsGoBack exports every kind of object from a RabbitMQ, imports it, exports it, and imports that into another RabbitMQ: whatever
 // differs then was named by one of the commands.
 func TestDefinitionsGoBack(t *testing.T) {
-	if _, err := os.Stat(server); err != nil || os.Getuid() != 0 {
-		t.Skip("it needs Debian's rabbitmq-server, and root for a network of its own")
+	if os.Getuid() != 0 {
+		t.Skip("it needs root for a network of its own")
 	}
-	before := exchange(t, broker.Must(filepath.Abs(filepath.Join("testdata", "every-kind.json"))))
+	everyKind := broker.Must(filepath.Abs(filepath.Join("testdata", "every-kind.json")))
+	t.Run("4.2", func(t *testing.T) { roundTrip(t, currentRabbitMQ(t), withoutMirroring(t, everyKind)) })
+	t.Run("3.10", func(t *testing.T) {
+		const debian = "/usr/lib/rabbitmq/bin" // the scripts in /usr/sbin change the user
+		if _, err := os.Stat(debian); err != nil {
+			t.Skip("it needs Debian's rabbitmq-server")
+		}
+		roundTrip(t, debian, everyKind)
+	})
+}
+
+// currentRabbitMQ returns the folder with the programs of the version that hack/rabbitmq installs.
+func currentRabbitMQ(t *testing.T) string {
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		t.Skip("it needs micromamba to install RabbitMQ")
+	}
+	install := exec.CommandContext(t.Context(), "../../../hack/rabbitmq")
+	install.Stderr = t.Output()
+	folder, err := install.Output()
+	broker.Check(t, err)
+	return strings.TrimSpace(string(folder))
+}
+
+// withoutMirroring returns a copy of a file without the policies for mirrored queues, which RabbitMQ 4 refuses.
+func withoutMirroring(t *testing.T, file string) string {
+	var sections map[string]any
+	broker.Check(t, json.Unmarshal(broker.Must(os.ReadFile(file)), &sections))
+	sections["policies"] = slices.DeleteFunc(sections["policies"].([]any), func(policy any) bool {
+		return policy.(map[string]any)["definition"].(map[string]any)["ha-mode"] != nil
+	})
+	copied := filepath.Join(t.TempDir(), "definitions.json")
+	broker.Check(t, os.WriteFile(copied, broker.Must(json.Marshal(sections)), 0o600))
+	return copied
+}
+
+// roundTrip takes definitions through the RabbitMQ in a folder of programs, the broker, and RabbitMQ again.
+func roundTrip(t *testing.T, programs, definitions string) {
+	before := exchange(t, programs, definitions)
 	p := broker.Start(t, []string{"http"}, "--user", "root:pw")
 	remote := []string{"--url", "http://" + p.Address("http"), "--user", "root:pw"}
 	_, said := run(t, append([]string{"definitions", "import", before}, remote...))
 	file, beyond := run(t, append([]string{"definitions", "export"}, remote...))
 	back := filepath.Join(t.TempDir(), "back.json")
 	broker.Check(t, os.WriteFile(back, []byte(file), 0o600))
-	after := exchange(t, back)
+	after := exchange(t, programs, back)
 
 	was, is := items(t, before), items(t, after)
 	for key, names := range differences(was, is) {
@@ -54,11 +89,12 @@ func TestDefinitionsGoBack(t *testing.T) {
 }
 
 // exchange has a RabbitMQ load definitions, and returns the file that it exports.
-func exchange(t *testing.T, definitions string) string {
+func exchange(t *testing.T, programs, definitions string) string {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "exported.json")
 	script := broker.Must(filepath.Abs(filepath.Join("testdata", "exchange.sh")))
 	cmd := exec.CommandContext(t.Context(), "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", script, t.TempDir(), definitions, out)
+	cmd.Env = append(os.Environ(), "PATH="+programs+":"+os.Getenv("PATH"))
 	if said, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("RabbitMQ does not take %s: %v\n%s", definitions, err, said)
 	}

@@ -9,7 +9,6 @@ export RABBITMQ_MNESIA_BASE="$dir/mnesia" RABBITMQ_LOG_BASE="$dir/log" RABBITMQ_
 export RABBITMQ_ENABLED_PLUGINS_FILE="$dir/plugins" RABBITMQ_FEATURE_FLAGS_FILE="$dir/flags" RABBITMQ_CONFIG_FILE="$dir/rabbitmq"
 echo '[rabbitmq_consistent_hash_exchange,rabbitmq_random_exchange,rabbitmq_recent_history_exchange,rabbitmq_shovel,rabbitmq_federation].' >"$dir/plugins"
 echo "load_definitions = $definitions" >"$dir/rabbitmq.conf"
-bin=/usr/lib/rabbitmq/bin # the scripts in /usr/sbin change the user
-"$bin/rabbitmq-server" >"$dir/out" 2>&1 &
-"$bin/rabbitmqctl" --quiet wait --timeout 120 "$dir/pid" || { cat "$dir/out"; exit 1; }
-"$bin/rabbitmqctl" --quiet export_definitions "$export"
+rabbitmq-server >"$dir/out" 2>&1 &
+rabbitmqctl --quiet wait --timeout 120 "$dir/pid" || { cat "$dir/out"; exit 1; }
+rabbitmqctl --quiet export_definitions "$export"
