@@ -35,6 +35,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -51,7 +52,9 @@ func TestPlugin(t *testing.T) {
 	RegisterFailHandler(Fail)
 	SetDefaultEventuallyTimeout(waitTimeout)
 	SetDefaultEventuallyPollingInterval(20 * time.Millisecond)
-	RunSpecs(t, "kubectl plugin")
+	suite, _ := GinkgoConfiguration()
+	suite.RandomSeed = int64(seed.Logged(t))
+	RunSpecs(t, "kubectl plugin", suite)
 }
 
 var _ = BeforeSuite(func() {

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // api is a client of a kube-apiserver that has the CRDs.
@@ -17,7 +18,9 @@ var api client.Client
 
 func TestAPI(t *testing.T) {
 	RegisterFailHandler(Fail)
-	RunSpecs(t, "API")
+	suite, _ := GinkgoConfiguration()
+	suite.RandomSeed = int64(seed.Logged(t))
+	RunSpecs(t, "API", suite)
 }
 
 var _ = BeforeSuite(func() {

@@ -43,6 +43,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/closedport"
 	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
@@ -53,7 +54,9 @@ var (
 
 func TestTopology(t *testing.T) {
 	RegisterFailHandler(Fail)
-	RunSpecs(t, "Topology")
+	suite, _ := GinkgoConfiguration()
+	suite.RandomSeed = int64(seed.Logged(t))
+	RunSpecs(t, "Topology", suite)
 }
 
 var _ = BeforeSuite(func() {

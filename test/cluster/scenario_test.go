@@ -2,11 +2,11 @@ package main
 
 import (
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/seed"
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
 )
 
@@ -21,7 +21,7 @@ func TestScenariosAndControls(t *testing.T) {
 	run := func(name string, f func(*testing.T, plan) error) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if err := f(t, plan{seed: 1 + rand.Uint64N(1e9), size: 3, binary: binary, output: t.Output()}); err != nil {
+			if err := f(t, plan{seed: seed.Logged(t), size: 3, binary: binary, output: t.Output()}); err != nil {
 				t.Error(err)
 			}
 		})

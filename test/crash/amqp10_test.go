@@ -34,7 +34,7 @@ func TestAMQP10Kills(t *testing.T) {
 		readers = append(readers, r)
 	}
 	movers := []*mover{{world: w, name: "mover-0"}, {world: w, name: "mover-1"}, {world: w, name: "mover-2", acquires: true}, {world: w, name: "mover-3", acquires: true, settled: true}}
-	rng := rand.New(rand.NewPCG(*seed, 3))
+	rng := rand.New(rand.NewPCG(*runSeed, 3))
 	began, killed := time.Now(), 0
 	for ; killed < *kills && time.Since(began) < *duration*3/5 && !w.broken(); killed++ {
 		var clients sync.WaitGroup

@@ -20,12 +20,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
 	kills    = flag.Int("crash.kills", 200, "how often the broker is killed, at most")
 	duration = flag.Duration("crash.for", 100*time.Second, "how long the test goes on, at most")
-	seed     = flag.Uint64("crash.seed", 1, "seed of the operations and their times; the kernel's scheduling differs from run to run")
+	runSeed  = flag.Uint64("crash.seed", seed.First(), "seed of the operations and their times; the kernel's scheduling differs from run to run")
 )
 
 const (
@@ -107,7 +108,7 @@ func TestKills(t *testing.T) {
 		published: make(map[message]bool), confirmed: make(map[message]bool), acked: make(map[message]time.Time),
 		final: make(map[message]certain), next: make(map[[2]uint32]uint64), proven: make(map[uint32]time.Time),
 	}
-	rng := rand.New(rand.NewPCG(*seed, 1))
+	rng := rand.New(rand.NewPCG(*runSeed, 1))
 	b.start()
 	b.declare()
 	began, killed := time.Now(), 0

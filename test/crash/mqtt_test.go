@@ -33,7 +33,7 @@ func TestMQTTKills(t *testing.T) {
 	for i := range uint32(publishers) {
 		writers = append(writers, &writer{world: w, id: i, flying: make(map[uint16]*flight), acked: make(map[letter]bool)})
 	}
-	rng := rand.New(rand.NewPCG(*seed, 2))
+	rng := rand.New(rand.NewPCG(*runSeed, 2))
 	began, killed := time.Now(), 0
 	for ; killed < *kills && time.Since(began) < *duration && !w.broken(); killed++ {
 		var clients sync.WaitGroup

@@ -126,6 +126,21 @@ var _ = Describe("A broker with replicas", Ordered, func() {
 	It("is gone with its namespace", func(ctx SpecContext) { Expect(r.remove(ctx)).To(Succeed()) }, limit)
 })
 
+var _ = Describe("A broker with three pods", Label("gate"), func() {
+	It("keeps every confirmed message when a pod is lost", func(ctx SpecContext) {
+		r := &replicated{namespace: "replicas"}
+		r.create(ctx)
+		r.scale(ctx, 3)
+		before := r.runs(ctx)
+		r.under(ctx, "a lost pod", func() {
+			r.must(ctx, "delete", "pod/main-0", "--grace-period=1")
+			r.settles(ctx, 3)
+		})
+		Expect(r.runs(ctx)).To(And(ContainElements(before[1:]), Not(ContainElement(before[0]))))
+		Expect(r.remove(ctx)).To(Succeed())
+	}, NodeTimeout(2*changeTimeout))
+})
+
 // create starts the broker with one pod.
 func (r *replicated) create(ctx SpecContext) {
 	Expect(r.remove(ctx)).To(Succeed()) // of a run before that failed

@@ -24,7 +24,7 @@ const (
 	samples = namespace("default")
 )
 
-var _ = Describe("config/samples", Ordered, func() {
+var _ = Describe("config/samples", Ordered, Label("gate"), func() {
 	var user endpoint
 
 	BeforeAll(func(ctx SpecContext) {

@@ -10,6 +10,8 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 func TestEndToEnd(t *testing.T) {
@@ -20,7 +22,9 @@ func TestEndToEnd(t *testing.T) {
 	SetDefaultEventuallyTimeout(60 * time.Second)
 	SetDefaultEventuallyPollingInterval(200 * time.Millisecond)
 	EnforceDefaultTimeoutsWhenUsingContexts()
-	RunSpecs(t, "Turnstone end to end")
+	suite, _ := GinkgoConfiguration()
+	suite.RandomSeed = int64(seed.Logged(t))
+	RunSpecs(t, "Turnstone end to end", suite)
 }
 
 var _ = AfterSuite(func(ctx SpecContext) {

@@ -103,7 +103,7 @@ func collect(ctx context.Context, o client.Object) {
 	Eventually(func() bool { return apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(o), o)) }).Should(BeTrue())
 }
 
-var _ = Describe("Argo CD's engine", func() {
+var _ = Describe("Argo CD's engine", Label("long"), func() {
 	// The application is called like the broker, whose objects have its name in the label by which Argo CD may track.
 	const name = "messages"
 	none := []string{}

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 var (
@@ -41,7 +42,9 @@ func TestControllers(t *testing.T) {
 	SetDefaultEventuallyTimeout(20 * time.Second)
 	SetDefaultEventuallyPollingInterval(20 * time.Millisecond)
 	EnforceDefaultTimeoutsWhenUsingContexts()
-	RunSpecs(t, "Operator")
+	suite, _ := GinkgoConfiguration()
+	suite.RandomSeed = int64(seed.Logged(t))
+	RunSpecs(t, "Operator", suite)
 }
 
 var _ = BeforeSuite(func() {

@@ -14,12 +14,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
 
 var (
 	clustered = flag.Bool("conformance.cluster", false, "test a cluster of three, with each connection to a random node")
-	seed      = flag.Uint64("conformance.seed", 0, "seed of the choice of nodes; random if 0")
+	nodeSeed  = flag.Uint64("conformance.seed", seed.First(), "seed of the choice of nodes")
 )
 
 // clusterSize is the number of nodes of a Cluster.
@@ -70,14 +71,10 @@ func withFewShards(t *testing.T, args []string) []string {
 
 // randomOf returns a generator that depends on the seed and the test's name alone.
 func randomOf(t *testing.T) *rand.Rand {
-	s := *seed
-	if s == 0 {
-		s = 1 + rand.Uint64N(1e9)
-	}
-	t.Logf("-conformance.seed=%d", s)
+	t.Logf("-conformance.seed=%d", *nodeSeed)
 	name := fnv.New64()
 	name.Write([]byte(t.Name()))
-	return rand.New(rand.NewPCG(s, name.Sum64()))
+	return rand.New(rand.NewPCG(*nodeSeed, name.Sum64()))
 }
 
 // close ends the cluster. It fails the test if a node has ended by itself, or if replicas have logged different digests.
