@@ -75,6 +75,7 @@ func (g *Group) Read(index uint64) (Body, error) {
 	if g.ahead == nil {
 		g.ahead = g.store.journal.NewReadAhead()
 	}
+	g.CountStep()
 	r, err := g.ahead.Read(p.position())
 	if err == nil && (r.Group != g.id || r.Index != index) {
 		err = fmt.Errorf("group %d: entry %d is not at %v: %w", g.id, index, p.position(), ErrDamaged)

@@ -199,13 +199,13 @@ func (s *Store) create(name string) (vfs.File, error) {
 }
 
 // openCheckpoint opens the file of a checkpoint and verifies its checksum.
-func (s *Store) openCheckpoint(group uint32, c Checkpoint) (*CheckpointReader, error) {
-	name := s.checkpointName(group, c)
-	f, err := s.fs.Open(name)
+func (g *Group) openCheckpoint(c Checkpoint) (*CheckpointReader, error) {
+	name := g.store.checkpointName(g.id, c)
+	f, err := g.store.fs.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("checkpoint: %w", asDamage(err))
 	}
-	r := &CheckpointReader{file: f, size: c.Size}
+	r := &CheckpointReader{file: f, steps: &g.log.steps, size: c.Size}
 	crc, err := r.checksum()
 	if err == nil && crc != c.CRC {
 		err = fmt.Errorf("its checksum is wrong: %w", ErrDamaged)
@@ -217,22 +217,22 @@ func (s *Store) openCheckpoint(group uint32, c Checkpoint) (*CheckpointReader, e
 }
 
 // readCheckpoint verifies the file of a checkpoint and passes it to restore.
-func (s *Store) readCheckpoint(group uint32, c Checkpoint, restore func(*CheckpointReader) error) error {
+func (g *Group) readCheckpoint(c Checkpoint, restore func(*CheckpointReader) error) error {
 	if c.Size == 0 {
 		return nil
 	}
-	r, err := s.openCheckpoint(group, c)
+	r, err := g.openCheckpoint(c)
 	if err != nil {
 		return err
 	}
-	if err = r.header(group, c); err == nil {
+	if err = r.header(g.id, c); err == nil {
 		err = restore(r)
 	}
 	if err == nil {
 		err = r.end()
 	}
 	if err = errors.Join(err, r.file.Close()); err != nil {
-		return fmt.Errorf("checkpoint %s: %w", s.checkpointName(group, c), err)
+		return fmt.Errorf("checkpoint %s: %w", g.store.checkpointName(g.id, c), err)
 	}
 	return nil
 }

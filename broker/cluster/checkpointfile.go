@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
@@ -88,17 +89,19 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // CheckpointReader reads a file of a CheckpointWriter. After the first error everything is zero; Err returns it.
 type CheckpointReader struct {
-	file vfs.File
-	size int64
-	at   int64 // in the file, of the end of buf
-	buf  []byte
-	err  error
+	file  vfs.File
+	steps *atomic.Uint64 // of the group; counts the reads
+	size  int64
+	at    int64 // in the file, of the end of buf
+	buf   []byte
+	err   error
 }
 
 func (r *CheckpointReader) checksum() (crc uint32, err error) {
 	buf := make([]byte, min(checkpointBuffer, r.size))
 	for at := int64(0); at < r.size; at += int64(len(buf)) {
 		buf = buf[:min(int64(len(buf)), r.size-at)]
+		r.steps.Add(1)
 		if n, err := r.file.ReadAt(buf, at); n < len(buf) {
 			return 0, fmt.Errorf("%w: %w", err, ErrDamaged)
 		}
@@ -137,6 +140,7 @@ func (r *CheckpointReader) fill(n int) bool {
 	}
 	next := make([]byte, min(int64(max(n, checkpointBuffer)), int64(len(r.buf))+r.size-r.at))
 	have := copy(next, r.buf)
+	r.steps.Add(1)
 	if k, err := r.file.ReadAt(next[have:], r.at); k < len(next)-have {
 		r.err, r.buf = err, nil
 		return false

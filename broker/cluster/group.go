@@ -206,6 +206,7 @@ func (g *Group) applyUncommitted(entries []*raftpb.Entry) {
 
 // applyEntry applies the next entry, also before Start.
 func (g *Group) applyEntry(e *raftpb.Entry) error {
+	g.CountStep()
 	g.dropOutdated(e)
 	g.log.applied = e.GetIndex()
 	switch {

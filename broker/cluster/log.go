@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -37,6 +38,8 @@ type log struct {
 	wanted     uint64 // the index that a checkpoint must reach before a snapshot can be sent
 	damaged    uint64 // the newest applied entry that could not be read
 	unreadable error  // why an entry that is not applied could not be read
+
+	steps atomic.Uint64 // see Group.Steps
 }
 
 // termRun is a run of entries with one term, from an index on.
@@ -121,6 +124,7 @@ func (l *log) entry(i uint64) (*raftpb.Entry, error) {
 		return l.recent[i+n-l.last-1], nil
 	}
 	p := l.places.get(i)
+	l.steps.Add(1)
 	r, err := l.journal.Read(p.position(), nil)
 	if err != nil {
 		return nil, err

@@ -8,11 +8,12 @@ type Loop struct {
 	filled sync.Cond
 	todo   []func(*Group) // guarded by mu
 	closed bool           // guarded by mu
+	ended  chan struct{}  // closed when Run has returned
 }
 
 // NewLoop makes a loop. Notify is for the options of its group; Run begins to work.
 func NewLoop() *Loop {
-	l := &Loop{}
+	l := &Loop{ended: make(chan struct{})}
 	l.filled.L = &l.mu
 	return l
 }
@@ -40,9 +41,20 @@ func (l *Loop) Post(f func(*Group)) {
 	l.filled.Signal()
 }
 
+// Probe returns when the owner has run the functions that wait, or has ended.
+func (l *Loop) Probe() {
+	answered := make(chan struct{})
+	l.Post(func(*Group) { close(answered) })
+	select {
+	case <-answered:
+	case <-l.ended:
+	}
+}
+
 // Run is the owner's goroutine for a group that was started; it ends when the loop is closed and no write is under way.
 // Proposals that still wait for peers are dropped then.
 func (l *Loop) Run(g *Group) {
+	defer close(l.ended)
 	defer g.Stop()
 	for g.Advance(); ; g.Advance() {
 		todo, ok := l.take(g.Pending())

@@ -68,6 +68,7 @@ func (g *Group) Relocate(moves []Move, done func(error)) {
 	records := make([]journal.Record, len(moves))
 	for i := range moves {
 		m := &moves[i]
+		g.CountStep()
 		r, err := g.store.journal.Read(m.from.position(), nil)
 		if err == nil {
 			r.Data, err = packPieces(Body{r.Data, m.from.moved()}, m.pieces, g.options.Bodies.Length)

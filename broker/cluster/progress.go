@@ -73,3 +73,10 @@ func (s *Store) Progress() (all []Progress) {
 	slices.SortFunc(all, func(a, b Progress) int { return cmp.Compare(a.Group, b.Group) })
 	return all
 }
+
+// Steps returns a number that grows while the group's owner works: with each applied entry, each read of the disk, and CountStep.
+// Any goroutine may call it.
+func (g *Group) Steps() uint64 { return g.log.steps.Load() }
+
+// CountStep records that the owner has finished a piece of work.
+func (g *Group) CountStep() { g.log.steps.Add(1) }

@@ -58,7 +58,7 @@ func (g *Group) findCheckpoint() (savedCheckpoint, error) {
 }
 
 func (g *Group) restoreMachine() error {
-	return g.store.readCheckpoint(g.id, g.log.checkpoint, func(r *CheckpointReader) error { return g.machine.Restore(g, r) })
+	return g.readCheckpoint(g.log.checkpoint, func(r *CheckpointReader) error { return g.machine.Restore(g, r) })
 }
 
 // findEntries adds the journal's records to the log. Entries that the checkpoint covers may have live data; among
@@ -195,7 +195,7 @@ func (g *Group) replay(r journal.Record, at journal.Position) error {
 // Reread reads the checkpoint, unless it is empty, and the applied entries after it once more. A deposed leader builds from them the
 // state that follows from the log alone. An error ends the replica.
 func (g *Group) Reread(restore func(*CheckpointReader) error, apply func(Entry)) error {
-	err := g.store.readCheckpoint(g.id, g.log.checkpoint, restore)
+	err := g.readCheckpoint(g.log.checkpoint, restore)
 	for i := g.log.checkpoint.Index + 1; err == nil && i <= g.log.applied; i++ {
 		var e *raftpb.Entry
 		if e, err = g.log.entry(i); err == nil && e.GetType() == raftpb.EntryNormal && len(e.Data) > 0 {

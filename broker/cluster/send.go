@@ -100,7 +100,7 @@ func (g *Group) startOutgoing(o *outgoing) {
 		g.store.sending.Add(-1)
 		return
 	}
-	r, err := g.store.openCheckpoint(g.id, c)
+	r, err := g.openCheckpoint(c)
 	if err != nil {
 		g.store.sending.Add(-1)
 		if errors.Is(err, ErrDamaged) { // otherwise the next tick tries again

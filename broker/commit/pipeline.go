@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
-// A Pipeline commits the operations on one state. Post, PostToGroup, Ask, AskGroup and Close are safe for concurrent use; all other methods are for
+// A Pipeline commits the operations on one state. Post, PostToGroup, Probe, Ask, AskGroup and Close are safe for concurrent use; all other methods are for
 // operations and actions, on the pipeline's goroutine.
 type Pipeline[S State] struct {
 	state S
@@ -20,6 +20,7 @@ type Pipeline[S State] struct {
 	inbox *inbox[S]
 	leads chan struct{} // closed when the group takes proposals
 	lead  sync.Once
+	ended chan struct{} // closed when Run has returned
 
 	group     *cluster.Group
 	open      *proposal[S]   // the proposal that is being built; nil when nothing was written since the last one
@@ -57,7 +58,7 @@ const (
 
 // New returns a pipeline for a state. Limit returns how many bytes of operations may wait.
 func New[S State](state S, now, limit func() int64) *Pipeline[S] {
-	return &Pipeline[S]{state: state, now: now, inbox: newInbox[S](limit), leads: make(chan struct{})}
+	return &Pipeline[S]{state: state, now: now, inbox: newInbox[S](limit), leads: make(chan struct{}), ended: make(chan struct{})}
 }
 
 // Join creates the pipeline's raft group. The state is the group's Machine: its Apply must call Applied.
@@ -95,6 +96,7 @@ func (p *Pipeline[S]) Close() { p.inbox.close() }
 
 // Run is the pipeline's goroutine.
 func (p *Pipeline[S]) Run() {
+	defer close(p.ended)
 	var ops []Op[S]
 	p.work(p.now())
 	for {
@@ -112,6 +114,7 @@ func (p *Pipeline[S]) Run() {
 		now := p.now()
 		for _, o := range ops {
 			o.Run(p.state, now)
+			p.group.CountStep()
 		}
 		p.answerQuestions()
 		p.work(now)
@@ -135,6 +138,16 @@ func (p *Pipeline[S]) awaitRoom() {
 // PostToGroup has the pipeline's goroutine call a function with its group. It never blocks, and the function does not wait
 // for operations that are held back.
 func (p *Pipeline[S]) PostToGroup(fn func(*cluster.Group)) { p.inbox.putAlways(&groupOp[S]{p, fn}) }
+
+// Probe returns when the pipeline's goroutine has responded, which it does also while it waits for its log, or has ended.
+func (p *Pipeline[S]) Probe() {
+	answered := make(chan struct{})
+	p.PostToGroup(func(*cluster.Group) { close(answered) })
+	select {
+	case <-answered:
+	case <-p.ended:
+	}
+}
 
 // work proposes the records of operations, and applies committed entries, until nothing is left to do.
 func (p *Pipeline[S]) work(now int64) {

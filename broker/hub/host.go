@@ -388,6 +388,7 @@ func (v *VirtualHost) followPolicies() {
 	defer v.mu.RUnlock()
 	for _, q := range v.queues {
 		q.Reconfigure()
+		v.hub.metadata.CountChangeStep()
 	}
 	for _, x := range v.router.Exchanges() {
 		v.followExchange(x.Name, x.Spec)

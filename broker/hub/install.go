@@ -28,6 +28,7 @@ func (h *Hub) install(ctx context.Context, c catalog.Change) {
 	}
 	h.authority.Update(c)
 	h.afterPolicy(c)
+	h.metadata.CountChangeStep()
 }
 
 // afterPolicy applies a changed policy to live queues and exchanges.

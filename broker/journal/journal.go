@@ -109,8 +109,9 @@ type Journal struct {
 	idle     sync.Cond // a segment has no more readers
 	waiting  []request // guarded by mu, as all below
 	closed   bool
-	syncDue  bool // an Interval is over
-	ended    bool // the files are closed
+	syncDue  bool          // an Interval is over
+	probe    chan struct{} // of Probe; nil when none waits
+	ended    bool          // the files are closed
 	segments map[uint64]*segment
 	oldest   uint64
 	newest   uint64
@@ -294,7 +295,7 @@ func (r request) first() int {
 func (j *Journal) take(spare []request) (taken []request, due, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for len(j.waiting) == 0 && !j.syncDue {
+	for j.answerProbeLocked(); len(j.waiting) == 0 && !j.syncDue; j.answerProbeLocked() {
 		if j.closed {
 			return nil, false, false
 		}
@@ -319,6 +320,7 @@ func (j *Journal) stall(rest []request) []request {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for !retry && !j.closed && !slices.ContainsFunc(j.waiting, func(r request) bool { return r.own }) {
+		j.answerProbeLocked()
 		j.filled.Wait()
 	}
 	var first []request

@@ -62,6 +62,7 @@ type Keeper struct {
 	start time.Time // zero of the clock
 
 	inbox     chan message
+	probes    chan struct{} // see Probe
 	releasing chan struct{} // closed by Release
 
 	// Written by Run.
@@ -90,7 +91,7 @@ type Leader struct {
 func New(o Options) *Keeper {
 	k := &Keeper{
 		o: o, self: visibility.Process(o.Peers.Self()), start: time.Now(),
-		inbox: make(chan message, inboxSize), releasing: make(chan struct{}),
+		inbox: make(chan message, inboxSize), probes: make(chan struct{}), releasing: make(chan struct{}),
 	}
 	k.state.Store(&state{obstacle: noLeader})
 	k.responding.Store(&[]uint64{k.self.ID})
@@ -107,6 +108,14 @@ func (k *Keeper) post(m message) {
 	select {
 	case k.inbox <- m:
 	default:
+	}
+}
+
+// Probe returns when the goroutine of Run has responded, or stop is closed.
+func (k *Keeper) Probe(stop <-chan struct{}) {
+	select {
+	case k.probes <- struct{}{}:
+	case <-stop:
 	}
 }
 

@@ -54,6 +54,7 @@ func (k *Keeper) Run(stop <-chan struct{}) {
 		case c := <-l.catchUps.ended:
 			l.endCatchUp(c)
 		case <-l.office.fencePoll():
+		case <-k.probes:
 		case <-ticker.C:
 			l.tick()
 		case <-releasing:

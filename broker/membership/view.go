@@ -100,6 +100,18 @@ func (v *View) QuorumWithout(member uint64) bool {
 	return true
 }
 
+// HasQuorum reports whether every group can commit: it has a leader, and a majority of replicas that respond and are not stalled.
+func (v *View) HasQuorum() bool {
+	for g := range v.Groups {
+		_, leader := v.Leader(g)
+		works := func(m uint64) bool { r := v.replica(m, g); return r != nil && !r.Stalled }
+		if leader == nil || !majority(leader.Members.Voters, works) || !majority(leader.Members.Outgoing, works) {
+			return false
+		}
+	}
+	return true
+}
+
 // Shortage reports whether full disks leave a group without a majority that has room.
 func (v *View) Shortage() bool {
 	if !slices.ContainsFunc(v.Reports, func(r *Report) bool { return r.Full }) {

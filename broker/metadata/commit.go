@@ -26,7 +26,10 @@ func (s *Store) commit(ctx context.Context, entry []byte) ([]catalog.Change, err
 	if !s.loop.Do(func(g *cluster.Group) { s.propose(g, p) }) {
 		return nil, status.ErrClosed
 	}
-	if err := <-p.done; err != nil {
+	s.committing.Store(true)
+	err := <-p.done
+	s.committing.Store(false)
+	if s.CountChangeStep(); err != nil {
 		return nil, err
 	}
 	s.install(ctx)

@@ -41,6 +41,7 @@ func (s *Store) leading(leads bool) {
 
 // beginChange brings the running broker up to date, and fails unless this node leads; change is held.
 func (s *Store) beginChange(ctx context.Context) error {
+	s.CountChangeStep()
 	s.plannedIn = s.tenure.Load() // first: the entries of earlier leaders are queued by then
 	s.install(ctx)
 	if s.plannedIn == 0 {

@@ -39,9 +39,11 @@ type Store struct {
 	lead     sync.Once
 	progress notify.Signal // see Progress
 
-	change    longMutex     // held from the plan of a change until it is in force
-	plannedIn uint64        // the tenure in which the current change began; guarded by change
-	installed atomic.Uint64 // see Installed; written by the holder of change
+	change     longMutex     // held from the plan of a change until it is in force
+	plannedIn  uint64        // the tenure in which the current change began; guarded by change
+	installed  atomic.Uint64 // see Installed; written by the holder of change
+	steps      atomic.Uint64 // see ChangeSteps
+	committing atomic.Bool   // see Committing
 
 	// Written by the owner of the group.
 	mu          sync.RWMutex // guards state, slots, leases and hostDeleted

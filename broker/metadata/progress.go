@@ -23,3 +23,18 @@ func (s *Store) AwaitRevision(ended <-chan struct{}, revision uint64) bool {
 	}
 	return true
 }
+
+// Probe passes through the store's goroutine and the lock of the catalogue. AwaitChange does the same for changes.
+func (s *Store) Probe() {
+	s.loop.Probe()
+	s.Revision()
+}
+
+// ChangeSteps returns a number that grows while changes are made and installed. It takes no lock.
+func (s *Store) ChangeSteps() uint64 { return s.steps.Load() }
+
+// CountChangeStep records that a piece of the current change is done.
+func (s *Store) CountChangeStep() { s.steps.Add(1) }
+
+// Committing reports whether the current change waits for the log.
+func (s *Store) Committing() bool { return s.committing.Load() }

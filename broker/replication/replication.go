@@ -65,6 +65,7 @@ type Node struct {
 
 	groups   atomic.Pointer[[]*group] // nil before Attach
 	routes   atomic.Pointer[map[uint64]route]
+	shown    atomic.Pointer[membership.View] // a copy of view
 	handlers handlers
 	verified atomic.Bool
 	draining atomic.Bool
@@ -104,6 +105,7 @@ func New(o Options) *Node {
 	n.identity.Start++
 	n.progress.end = n.startEnd
 	n.routes.Store(new(map[uint64]route))
+	n.shown.Store(new(membership.View))
 	return n
 }
 
@@ -139,11 +141,13 @@ func (n *Node) Drain(on bool) { n.draining.Store(on) }
 // SetLeased sets whether the node has a lease. One that has lost it hands over its leaderships: some node with a lease may not reach it.
 func (n *Node) SetLeased(has bool) { n.unleased.Store(!has) }
 
-// View returns the cluster as of the last tick.
-func (n *Node) View() membership.View {
+// View returns the cluster as of the last tick. It takes no lock.
+func (n *Node) View() membership.View { return *n.shown.Load() }
+
+// Probe passes through the lock that ticks and heartbeats need.
+func (n *Node) Probe() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.view
 }
 
 // Send is cluster.GroupOptions.Send.
@@ -204,6 +208,7 @@ func (n *Node) Tick() {
 	n.agePeers(roster)
 	own := n.report(roster)
 	n.view = n.viewWith(roster, own)
+	n.shown.Store(new(n.view))
 	n.o.Store.SetShortage(n.view.Shortage())
 	n.sendHeartbeats(roster, own)
 	n.saveIdentity(roster)

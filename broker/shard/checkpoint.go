@@ -229,6 +229,9 @@ func (s *Shard) restoreClients(c *checkpoint.State) error {
 func (s *Shard) restoreQueues(c *checkpoint.State) error {
 	addLive := func(it *queue.Item) { s.addLive(it.Ref) }
 	for _, saved := range c.Queues {
+		if g := s.Group(); g != nil { // a detached replica has none
+			g.CountStep()
+		}
 		q := s.queueOf(saved.ID)
 		if q == nil {
 			continue // the session had ended

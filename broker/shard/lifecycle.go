@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/slot"
+	"github.com/turnstone-mq/turnstone/broker/watchdog"
 )
 
 // A start has these stages. Durable state is complete after the third, and nothing is written before the fourth.
@@ -69,7 +70,10 @@ func (st *Store) Start(leads <-chan struct{}, connect func() error) error {
 			return err
 		}
 		s.started.Store(true)
-		st.running.Go(s.Run) // ends when close closes its inbox
+		st.running.Go(func() { // ends when close closes its inbox
+			watchdog.Label(s.Name())
+			s.Run()
+		})
 	}
 	st.running.Go(st.compactLoop) // ends when the node stops
 	if err := connect(); err != nil || st.withPeers {

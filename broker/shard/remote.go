@@ -31,8 +31,9 @@ type forwarding struct {
 	node    *replication.Node
 	barrier *barrier.Barrier
 	claims  *claim.Keeper
-	epoch   time.Time   // the zero of the clients' clock
-	serves  atomic.Bool // see Store.BeginForwarding
+	epoch   time.Time     // the zero of the clients' clock
+	serves  atomic.Bool   // see Store.BeginForwarding
+	probes  chan struct{} // see Store.ProbeForwarding
 
 	mu     sync.Mutex
 	leases visibility.Leases // guarded by mu; never changed
@@ -45,7 +46,7 @@ func (st *Store) connect() {
 	if n == nil {
 		return
 	}
-	f := &forwarding{node: n, barrier: st.newBarrier(n), epoch: time.Now().Add(-time.Second)}
+	f := &forwarding{node: n, barrier: st.newBarrier(n), epoch: time.Now().Add(-time.Second), probes: make(chan struct{})}
 	f.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendParcel(member, replication.Claims, data) }, st.Done())
 	n.Handle(replication.Claims, func(_ replication.Process, data []byte) { f.claims.Receive(data) })
 	st.forwarding = f
@@ -198,6 +199,9 @@ func (st *Store) tickForwarding() {
 	for ticks := 1; ; ticks++ {
 		select {
 		case <-ticker.C:
+		case <-st.forwarding.probes:
+			ticks--
+			continue
 		case <-st.Done():
 			return
 		}
@@ -209,6 +213,14 @@ func (st *Store) tickForwarding() {
 				s.Post(localOp(func(s *Shard, _ int64) { s.service.reportCounts() }))
 			}
 		}
+	}
+}
+
+// ProbeForwarding returns when the goroutine that repeats the node's requests has responded, or the node stops. It is for members.
+func (st *Store) ProbeForwarding() {
+	select {
+	case st.forwarding.probes <- struct{}{}:
+	case <-st.Done():
 	}
 }
 

@@ -147,6 +147,9 @@ func (f localOp) Run(s *Shard, now int64) { f(s, now) }
 // Number returns the shard's index in Store.Shards.
 func (s *Shard) Number() int { return s.number }
 
+// Name returns the shard's name in health checks and goroutine profiles.
+func (s *Shard) Name() string { return fmt.Sprintf("shard %d", s.number) }
+
 // HasEffects reports whether operations have touched queues.
 func (s *Shard) HasEffects() bool { return len(s.touched) > 0 }
 
