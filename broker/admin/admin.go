@@ -27,7 +27,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/management"
 )
 
-// Options of New. Each is needed but Management, API, Page, Drain and BookmarkEvery.
+// Options of New. Each is needed but Management, API, Page, Drain, Dead and BookmarkEvery.
 type Options struct {
 	Hub     *hub.Hub
 	Version string
@@ -54,6 +54,8 @@ type Options struct {
 	Files func() (map[string]string, error)
 	// Problems returns why the broker does not serve now; none when it does.
 	Problems func() []string
+	// Dead returns why the process needs a restart; none while it does not. Neither it nor Problems may block.
+	Dead func() []string
 	// Drain refuses new clients and asks connected ones to leave, or accepts clients again. Without it there are none.
 	Drain func(on bool)
 	// Metrics serves the default metrics, QueueMetrics those by queue.

@@ -3,12 +3,13 @@ package admin
 import (
 	"net/http"
 	"sync"
+	"sync/atomic"
 )
 
 // draining is whether clients are kept out, for the time of this process.
 type draining struct {
-	mu sync.Mutex
-	on bool
+	mu sync.Mutex // held during a change, which may wait for connections
+	on atomic.Bool
 }
 
 // drainingProblem is why a draining broker is not ready.
@@ -32,18 +33,13 @@ func (s *Server) endDrain(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) setDraining(on bool) {
 	s.drain.mu.Lock()
 	defer s.drain.mu.Unlock()
-	if s.drain.on == on {
+	if s.drain.on.Swap(on) == on {
 		return
 	}
-	s.drain.on = on
 	if s.Drain != nil {
 		s.Drain(on)
 	}
 }
 
 // Draining reports whether the broker refuses clients because it is drained.
-func (s *Server) Draining() bool {
-	s.drain.mu.Lock()
-	defer s.drain.mu.Unlock()
-	return s.drain.on
-}
+func (s *Server) Draining() bool { return s.drain.on.Load() }

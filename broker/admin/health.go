@@ -17,9 +17,13 @@ func (s *Server) openAPI(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// health reports that the process is alive; ready reports whether it serves.
+// health reports whether the process can go on without a restart; ready reports whether it serves.
 func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
-	return answer(w, http.StatusOK, client.Health{OK: true, Version: s.Version})
+	var problems []string
+	if s.Dead != nil {
+		problems = s.Dead()
+	}
+	return answerCheck(w, s.Version, problems)
 }
 
 func (s *Server) ready(w http.ResponseWriter, _ *http.Request) error {
@@ -30,10 +34,10 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) error {
 	if s.Hub.OthersHaveRoom() {
 		problems = append(slices.Clip(problems), "the disk of this node is full, and the other members store messages without it: enlarge the disk")
 	}
-	return readiness(w, s.Version, problems)
+	return answerCheck(w, s.Version, problems)
 }
 
-func readiness(w http.ResponseWriter, version string, problems []string) error {
+func answerCheck(w http.ResponseWriter, version string, problems []string) error {
 	status := http.StatusOK
 	if len(problems) > 0 {
 		status = http.StatusServiceUnavailable
@@ -74,7 +78,7 @@ func notReady(health client.Health, why string) http.Handler {
 		case "/healthz":
 			answer(w, http.StatusOK, health) //nolint:errcheck // plain data
 		case "/readyz":
-			readiness(w, health.Version, []string{why}) //nolint:errcheck // plain data
+			answerCheck(w, health.Version, []string{why}) //nolint:errcheck // plain data
 		default:
 			answer(w, http.StatusServiceUnavailable, client.Error{Message: why}) //nolint:errcheck // plain data
 		}

@@ -42,6 +42,7 @@ type Config struct {
 	Limits        Limits        `json:"limits,omitzero" live:"true"`
 	Storage       Storage       `json:"storage,omitzero"`
 	Cluster       Cluster       `json:"cluster,omitzero"`
+	Health        Health        `json:"health,omitzero" live:"true"`
 	// Definitions is a file in the format of RabbitMQ's definitions.json that is imported at every start.
 	Definitions string `json:"definitions,omitempty"`
 	// DrainSeconds is how long a stop waits for clients to disconnect.

@@ -131,6 +131,11 @@ func (c Config) Validate() error {
 	within("limits.inFlight", c.Limits.InFlight, 1, 32767)
 	within("limits.packetBytes", c.Limits.PacketBytes, 1024, 268_435_460)
 	within("drainSeconds", c.DrainSeconds, 0, 600)
+	within("health.stuckSeconds", c.Health.StuckSeconds, 0, 3600)
+	within("health.restartSeconds", c.Health.RestartSeconds, neverRestart, 86400)
+	if h := c.Health; h.RestartSeconds > 0 && h.RestartTimeout() <= h.StuckTimeout() {
+		wrong("health.restartSeconds: %d is not more than health.stuckSeconds, which is %.0f", h.RestartSeconds, h.StuckTimeout().Seconds())
+	}
 	if d := c.Storage.Durability; !slices.Contains([]string{DurabilityAlways, DurabilityInterval, DurabilityNone}, d) {
 		wrong("storage.durability: %q is not one of always, interval, none", d)
 	}

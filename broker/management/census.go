@@ -1,7 +1,9 @@
 package management
 
 import (
+	"cmp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -21,18 +23,22 @@ const maxExactCensus = 2000
 
 // censuses has the latest census.
 type censuses struct {
-	mu     sync.Mutex // held while one is taken
-	latest *census    // guarded by mu; nil before the first
+	mu     sync.Mutex             // held while one is taken
+	latest atomic.Pointer[census] // stored under mu; nil before the first
 }
 
-// census returns the current totals; those of a large broker may be as old as maxAge.
+// census returns the current totals; those of a large broker may be as old as maxAge. A stuck broker has only the last ones: a
+// census would wait for its locks, and keep the status from showing the problem.
 func (s *Service) census(maxAge time.Duration) *census {
+	if s.options.Stuck != nil && s.options.Stuck() {
+		return cmp.Or(s.censuses.latest.Load(), new(census))
+	}
 	s.censuses.mu.Lock()
 	defer s.censuses.mu.Unlock()
-	if c := s.censuses.latest; c == nil || c.size <= maxExactCensus || time.Since(c.at) >= maxAge {
+	if c := s.censuses.latest.Load(); c == nil || c.size <= maxExactCensus || time.Since(c.at) >= maxAge {
 		s.takeCensusLocked(func(*hub.Queue, *hub.QueueMetrics) {}, func(endpoint.Summary) {})
 	}
-	return s.censuses.latest
+	return s.censuses.latest.Load()
 }
 
 // takeCensusLocked takes a census, and shows its queues and connections to the caller.
@@ -68,7 +74,7 @@ func (s *Service) takeCensusLocked(onQueue func(*hub.Queue, *hub.QueueMetrics), 
 		c.size++
 		onConnection(summary)
 	}
-	s.censuses.latest = c
+	s.censuses.latest.Store(c)
 }
 
 // of returns the totals of a virtual host; zeros if it is newer than the census.

@@ -35,6 +35,8 @@ type Options struct {
 	Reach func(address string) error
 	// ForceNewCluster has the node start again as the only member of a new cluster. It does not wait. A member needs it.
 	ForceNewCluster func()
+	// Stuck reports whether a component of the broker is stuck; nil is never.
+	Stuck func() bool
 }
 
 // A Service manages one broker. Its methods are safe for concurrent use. Rates and history need a call of Run.

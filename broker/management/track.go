@@ -111,7 +111,7 @@ func (s *Service) sampleObjects(now time.Time) {
 		connections++
 		t.addConnectionLocked(c, elapsed)
 	})
-	t.addHostsLocked(s.censuses.latest, sums)
+	t.addHostsLocked(s.censuses.latest.Load(), sums)
 	if len(t.queues) > queues {
 		t.queues = slices.DeleteFunc(t.queues, func(k queueTrack) bool { return k.pass != t.pass })
 		for i := range t.queues {

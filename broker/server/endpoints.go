@@ -94,13 +94,13 @@ func (s *Server) serveAdmin(context.Context) error {
 	s.admin = admin.New(admin.Options{
 		Hub: s.hub, Version: s.options.Version, Logger: s.logger, Management: s.management,
 		Connections: s.connections, Count: s.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.takeConfig,
-		Problems: s.problems,
-		API:      s.rabbitAPI(),
-		Storage:  s.storage,
-		Free:     s.freeSpace,
-		Files:    s.backupFiles,
-		Page:     page.Handler(),
-		Metrics:  s.metrics.Handler(), QueueMetrics: metrics.GroupHandler(s.byQueue()),
+		Problems: s.problems, Dead: s.dead,
+		API:     s.rabbitAPI(),
+		Storage: s.storage,
+		Free:    s.freeSpace,
+		Files:   s.backupFiles,
+		Page:    page.Handler(),
+		Metrics: s.metricsHandler(), QueueMetrics: metrics.GroupHandler(s.byQueue()),
 		ObjectMetrics: exporter.PerObject(), DetailedMetrics: exporter.Detailed(),
 	})
 	s.api.Set(s.admin)

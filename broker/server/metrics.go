@@ -41,6 +41,7 @@ func (s *Server) expose() {
 	m.Counter("turnstone_events_published_total", "Events of clients that were published below $events/.", stats.EventsPublished.Load)
 	m.Counter("turnstone_events_dropped_total", "Events of clients that were dropped because too many waited, or their node had lost its lease.", stats.EventsDropped.Load)
 	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(s.hub.JournalSegments()) })
+	s.exposeWatchdog(m)
 	s.exposeJournal()
 	m.Group(s.overQueues())
 	m.Group(s.byProtocol())

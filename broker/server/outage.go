@@ -44,6 +44,9 @@ func (s *Server) watchOutages(ctx context.Context) error {
 // reportOutage passes the state on, to the endpoints first: a node that is ready admits clients.
 func (s *Server) reportOutage() (lasted time.Duration, why error) {
 	lasted, why = s.findOutage()
+	if v := s.watchdog.Verdict(); why != nil && v.Stuck > 0 {
+		why = errors.New(v.Problem())
+	}
 	for _, e := range s.endpoints {
 		e.SetOutage(lasted, why)
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 	"github.com/turnstone-mq/turnstone/broker/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/watchdog"
 )
 
 // Options of Run.
@@ -47,7 +48,7 @@ type Options struct {
 	LogTo         io.Writer
 	// Notify is called with true when every listener accepts or the node waits to join a cluster, and with false when the stop begins; nil is allowed.
 	Notify func(ready bool)
-	// Fatal ends the process at once: the journal cannot continue.
+	// Fatal ends the process at once: the journal cannot continue, or the broker is stuck and must stop.
 	Fatal func()
 	// Crashed ends the process at once after a panic in the state that connections share. Without it the panic continues.
 	Crashed func()
@@ -66,6 +67,8 @@ type Server struct {
 	expelled     *expulsion              // which ended the previous server of this process; nil for the first
 	end          context.CancelCauseFunc // begins the stop
 	hub          *hub.Hub
+	disk         *vfs.Watched // of the journal
+	watchdog     *watchdog.Watchdog
 	directoryID  string // also that of the cluster which the directory has founded
 	management   *management.Service
 	admin        *admin.Server
@@ -82,10 +85,11 @@ type Server struct {
 	left         func() // traffic.leave, bound once
 
 	// Changed by the goroutine of Run.
-	phase   atomic.Int32
-	forced  bool           // it has stopped to become the only member of a new cluster
-	undo    []func() error // the steps of stop, which run in reverse order
-	running crash.Group
+	phase       atomic.Int32
+	forced      bool           // it has stopped to become the only member of a new cluster
+	undo        []func() error // the steps of stop, which run in reverse order
+	running     crash.Group
+	endWatchdog func() // nil until it runs
 
 	outage atomic.Pointer[error] // why a member cannot serve; set by watchOutages
 
@@ -196,6 +200,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.listenPeers,
 		s.checkFounding,
 		s.openHub,
+		s.makeWatchdog,
 		s.awaitRoster,
 		s.bootstrap,
 		s.openPasswordFiles,
@@ -209,6 +214,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.listenClients,
 		s.watchFiles,
 		s.announce,
+		s.startWatchdog,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -229,6 +235,9 @@ func (s *Server) stop() error {
 		errs = append(errs, s.undo[i]())
 	}
 	s.running.Wait()
+	if s.endWatchdog != nil { // last: it ends a stop that is stuck
+		s.endWatchdog()
+	}
 	return errors.Join(errs...)
 }
 
@@ -240,6 +249,9 @@ func (s *Server) problems() []string {
 	case stopping:
 		return []string{"broker is stopping"}
 	}
+	if v := s.watchdog.Verdict(); v.Stuck > 0 { // an outage is then its consequence
+		return []string{v.Problem()}
+	}
 	return s.outageProblem()
 }
 
@@ -249,8 +261,9 @@ func (s *Server) openHub(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
+	s.disk = vfs.NewWatched(vfs.NewBounded(vfs.OS, shareFiles().journal))
 	h, err := hub.Open(hub.Options{
-		Config: s.options.Config, FS: vfs.NewBounded(vfs.OS, shareFiles().journal), Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
+		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
 		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, DeadLetter: s.deadLetter, Attributes: s.attributes, Group: s.group, Header: s.header,
 		Selector: s.selector, Annotate: s.annotate, JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
 	})

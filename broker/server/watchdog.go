@@ -1,0 +1,72 @@
+package server
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/metrics"
+	"github.com/turnstone-mq/turnstone/broker/watchdog"
+)
+
+// makeWatchdog makes the watchdog, whose verdict the following steps read.
+func (s *Server) makeWatchdog(context.Context) error {
+	s.watchdog = watchdog.New(watchdog.Options{
+		Components: s.hub.Components(), DiskLags: s.disk.Lags, Logger: s.logger, OnStuck: s.endStuckStop,
+		Thresholds: func() watchdog.Thresholds {
+			h := s.hub.Configuration().Health
+			return watchdog.Thresholds{Stuck: h.StuckTimeout(), Restart: h.RestartTimeout()}
+		},
+	})
+	return nil
+}
+
+// startWatchdog is the last step of a start, which may take any time.
+func (s *Server) startWatchdog(context.Context) error {
+	var running crash.Group
+	stop := make(chan struct{})
+	running.Go(func() { s.watchdog.Run(stop) }) // ends with endWatchdog
+	s.endWatchdog = func() {
+		close(stop)
+		running.Wait()
+	}
+	return nil
+}
+
+// endStuckStop ends the process if it is stopping: an orderly stop would wait for the stuck component for ever.
+func (s *Server) endStuckStop(v watchdog.Verdict) {
+	if s.phase.Load() == stopping {
+		s.logger.Error("the process ends without a clean stop because it is stuck; the next start recovers from the log", "component", v.Cause)
+		s.options.Fatal()
+	}
+}
+
+func (s *Server) isStuck() bool { return s.watchdog.Verdict().Stuck > 0 }
+
+// dead returns why the process needs a restart.
+func (s *Server) dead() []string {
+	if v := s.watchdog.Verdict(); v.Restart {
+		return []string{v.Problem()}
+	}
+	return nil
+}
+
+func (s *Server) exposeWatchdog(m *metrics.Registry) {
+	m.Gauge("turnstone_stuck_components", "Components, such as a router or a shard, that have made no progress for health.stuckSeconds.",
+		func() float64 { return float64(s.watchdog.Verdict().Stuck) })
+}
+
+// metricsHandler serves the default metrics. A stuck broker has only those of the process and of the watchdog: the others take
+// locks that may never be released.
+func (s *Server) metricsHandler() http.Handler {
+	lockFree := metrics.New(s.options.Version, s.options.Commit)
+	s.exposeWatchdog(lockFree)
+	all, few := s.metrics.Handler(), lockFree.Handler()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.isStuck() {
+			few.ServeHTTP(w, r)
+		} else {
+			all.ServeHTTP(w, r)
+		}
+	})
+}
