@@ -193,8 +193,12 @@ func open(o Options) (*Hub, error) {
 	if err != nil {
 		return nil, errors.Join(err, h.Close(context.Background()))
 	}
+	onOpen(h)
 	return h, nil
 }
+
+// onOpen gets each hub that is open. Only a build with the tag faults replaces it.
+var onOpen = func(*Hub) {}
 
 // wallClock is the default of Options.Now. Only a build with the tag faults replaces it.
 var wallClock = func() int64 { return time.Now().UnixMilli() }

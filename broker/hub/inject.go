@@ -2,6 +2,34 @@
 
 package hub
 
-import "github.com/turnstone-mq/turnstone/broker/internal/inject"
+import (
+	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/inject"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
 
-func init() { wallClock = inject.Now }
+func init() {
+	wallClock = inject.Now
+	onOpen = func(h *Hub) { inject.SetPlaces(h.places()) }
+}
+
+// places returns where the command spin can run its loop.
+func (h *Hub) places() map[string]inject.Place {
+	inRouter := func(shared bool) inject.Place {
+		return func(loop func()) {
+			if v, err := h.VirtualHost(object.DefaultVirtualHost); err == nil {
+				v.router.Hold(shared, loop)
+			}
+		}
+	}
+	all := map[string]inject.Place{
+		"router":    inRouter(false),
+		"route":     inRouter(true),
+		"catalogue": func(loop func()) { h.metadata.Post(func(*cluster.Group) { loop() }) },
+		"change":    h.metadata.Exclusively,
+	}
+	for _, s := range h.store.Shards() {
+		all[s.Name()] = func(loop func()) { s.PostToGroup(func(*cluster.Group) { loop() }) }
+	}
+	return all
+}

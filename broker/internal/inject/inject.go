@@ -1,6 +1,6 @@
 //go:build faults
 
-// Package inject lets test/cluster give a broker's process faults that cannot be made from outside. It is compiled only with the
+// Package inject lets test/cluster and test/health give a broker's process faults that cannot be made from outside. It is compiled only with the
 // build tag faults, which no released binary has.
 //
 // The variable INJECT has the commands for the start, separated by semicolons. If it is set, further commands are read from the
@@ -11,6 +11,8 @@
 //	control NAME      breaks a promise, see package control; only at the start
 //	clock DURATION    sets the offset of the wall clock
 //	hang, resume      blocks and releases the writes of the disk
+//	spin PLACE        runs an endless loop: under the lock of the router, or its shared lock (route), in the catalogue, in a change, in "shard N"
+//	unspin            ends the loops
 //	power-loss SEED   discards a random part of the changes that are not synced, and kills the process
 package inject
 
@@ -80,6 +82,10 @@ func run(command string) (err error) {
 		dataDisk.hang.Lock()
 	case verb == "resume":
 		dataDisk.hang.Unlock()
+	case verb == "spin":
+		return spin(argument)
+	case verb == "unspin":
+		spinning.Store(false)
 	case verb == "power-loss":
 		return losePower(argument)
 	default:

@@ -1,0 +1,182 @@
+// Package health shows with processes of the broker that endless loops fail the health checks, and that a hung disk and a stopped
+// process do not.
+package health
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	mqtt "github.com/eclipse/paho.mqtt.golang"
+)
+
+const (
+	theRouter = `the router of virtual host "/"`
+	stuckLine = "the broker is stuck"
+)
+
+// expectStuck waits until both checks have failed, in order, and the log has the loop at the top of its stacks.
+func (b *broker) expectStuck(component, frame string) {
+	b.t.Helper()
+	reason := component + " is stuck"
+	b.await("/readyz names "+component, func() bool {
+		alive, _ := b.check("/healthz")
+		_, problems := b.check("/readyz")
+		if !alive && !strings.HasPrefix(problems, reason) {
+			b.t.Fatalf("/healthz fails, and /readyz has %q", problems)
+		}
+		return strings.HasPrefix(problems, reason)
+	})
+	if alive, _ := b.check("/healthz"); !alive {
+		b.t.Error("/healthz fails as soon as /readyz")
+	}
+	for path, want := range map[string]string{"/metrics": "\nturnstone_stuck_components ", "/v1/goroutines": "inject.endlessLoop", "/v1/status": "is stuck"} {
+		if code, body := b.request(http.MethodGet, path, ""); code != http.StatusOK || !strings.Contains(body, want) || strings.Contains(body, want+"0") {
+			b.t.Errorf("%s: %d %s", path, code, body)
+		}
+	}
+	b.await("/healthz fails", func() bool { alive, _ := b.check("/healthz"); return !alive })
+	if _, problems := b.check("/healthz"); !strings.HasPrefix(problems, reason) {
+		b.t.Errorf("/healthz has %q", problems)
+	}
+	lines := b.logged(stuckLine)
+	if len(lines) != 1 || lines[0]["component"] != component {
+		b.t.Fatalf("the log has %v", lines)
+	}
+	first, _, _ := strings.Cut(lines[0]["stack"].(string), "crash.")
+	if !strings.Contains(first, "inject.endlessLoop") || !strings.Contains(first, frame) {
+		b.t.Errorf("the stacks do not begin with the loop in %s:\n%s", frame, lines[0]["stack"])
+	}
+}
+
+// expectEnd sends SIGTERM to a stuck broker.
+func (b *broker) expectEnd() {
+	b.t.Helper()
+	b.signal(syscall.SIGTERM)
+	b.await("the end of the process", b.hasEnded)
+	if code := b.cmd.ProcessState.ExitCode(); code != 1 || len(b.logged("without a clean stop because it is stuck")) == 0 {
+		b.t.Errorf("exit code %d", code)
+	}
+}
+
+// connect returns a client with a persistent session.
+func (b *broker) connect(id string) mqtt.Client {
+	b.t.Helper()
+	c := mqtt.NewClient(mqtt.NewClientOptions().AddBroker("tcp://" + b.addresses["mqtt"]).SetClientID(id).SetCleanSession(false).SetAutoReconnect(false))
+	b.finish("connect", c.Connect())
+	b.t.Cleanup(func() { c.Disconnect(0) })
+	return c
+}
+
+func (b *broker) finish(what string, t mqtt.Token) {
+	b.t.Helper()
+	if !t.WaitTimeout(awaitTimeout) || t.Error() != nil {
+		b.t.Fatalf("%s: no answer, or %v", what, t.Error())
+	}
+}
+
+func TestEndlessLoop(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ place, component, frame string }{
+		{"router", theRouter, "router.(*Table[...]).Hold"},
+		{"route", theRouter, "router.(*Table[...]).Hold"},
+		{"shard 1", "shard 1", "commit.(*Pipeline[...]).Run"},
+		{"change", "a change of the catalogue", "metadata.(*Store).Exclusively"},
+	} {
+		t.Run(c.place, func(t *testing.T) {
+			b := startSingle(t)
+			client := b.connect("c")
+			b.spin(c.place)
+			client.Subscribe("a/#", 1, nil) // may wait behind the loop, with the locks of its session
+			b.expectStuck(c.component, c.frame)
+			b.expectEnd()
+		})
+	}
+}
+
+func TestStopThatBeginsBeforeTheVerdictEnds(t *testing.T) {
+	t.Parallel()
+	b := startSingle(t)
+	b.spin("shard 0")
+	b.await("a probe that waits", func() bool {
+		_, goroutines := b.request(http.MethodGet, "/v1/goroutines", "")
+		return strings.Contains(goroutines, "(*Pipeline[...]).Probe")
+	})
+	b.expectEnd()
+}
+
+func TestRecovery(t *testing.T) {
+	t.Parallel()
+	b := startSingle(t)
+	b.spin("catalogue")
+	b.await("/readyz names the catalogue", func() bool { _, p := b.check("/readyz"); return strings.HasPrefix(p, "the catalogue is stuck") })
+	b.inject("unspin")
+	b.awaitReady()
+	b.await("a line in the log", func() bool { return len(b.logged("no longer stuck")) == 1 })
+	b.signal(syscall.SIGTERM)
+	if b.await("the end of the process", b.hasEnded); !b.cmd.ProcessState.Success() {
+		t.Error(b.cmd.ProcessState)
+	}
+}
+
+// beyondRestart is longer than health.restartSeconds. That nothing happens can only be shown by letting it pass.
+const beyondRestart = (restartSeconds + 1) * time.Second
+
+func TestHungDiskAndStoppedProcessAreNotStuck(t *testing.T) {
+	t.Parallel()
+	b := startSingle(t)
+	client := b.connect("c")
+	b.finish("subscribe", client.Subscribe("a", 1, nil))
+	b.inject("hang")
+	var published mqtt.Token
+	b.await("a publish that waits for the disk", func() bool {
+		published = client.Publish("a", 1, false, "x")
+		return !published.WaitTimeout(200 * time.Millisecond)
+	})
+	b.await("the warning about the disk", func() bool { return len(b.logged("fsync takes long")) > 0 }) // after 3 seconds
+	b.signal(syscall.SIGSTOP)
+	time.Sleep(beyondRestart)
+	b.signal(syscall.SIGCONT)
+	b.inject("resume")
+	b.finish("publish", published)
+	b.await("the end of the warning", func() bool { return len(b.logged("the disk responds again")) > 0 })
+	if alive, problems := b.check("/healthz"); !alive || len(b.logged(stuckLine)) > 0 {
+		t.Errorf("/healthz has %q, and the log %v", problems, b.logged(stuckLine))
+	}
+}
+
+func TestStuckMember(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	stuck, other, round := nodes[0], nodes[1], 0
+	// serves uses new sessions, which spread over the shards and pass through the router of every node.
+	serves := func(b *broker) {
+		for range 4 {
+			round++
+			name := fmt.Sprint("c", round)
+			c := b.connect(name)
+			b.finish("subscribe", c.Subscribe(name, 1, nil))
+			b.finish("publish", c.Publish(name, 1, false, "x"))
+		}
+	}
+	for _, c := range []struct{ place, component, frame string }{
+		{"router", theRouter, "router.(*Table[...]).Hold"},
+		{"shard 1", "shard 1", "commit.(*Pipeline[...]).Run"},
+	} {
+		stuck.spin(c.place)
+		stuck.expectStuck(c.component, c.frame)
+		serves(other)
+		stuck.expectEnd()
+		stuck.start()
+		stuck.awaitReady()
+		serves(stuck)
+	}
+	for _, b := range nodes[1:] {
+		if lines := b.logged(stuckLine); len(lines) > 0 {
+			t.Errorf("a sound member is stuck: %v", lines)
+		}
+	}
+}
