@@ -84,8 +84,10 @@ const (
 
 // Run checks once a second the fsync that is under way, and the alarms. It ends when stop is closed.
 func (m *Monitor) Run(stop <-chan struct{}, fatal func(error)) {
-	tick := time.NewTicker(time.Second)
+	const interval = time.Second
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
+	var pending time.Duration
 	warned := false
 	for {
 		select {
@@ -94,7 +96,7 @@ func (m *Monitor) Run(stop <-chan struct{}, fatal func(error)) {
 		case <-tick.C:
 		}
 		m.updateAlarms()
-		pending := m.journal.Stats().SyncPending
+		pending = min(m.journal.Stats().SyncPending, pending+interval) // the time for which the process was stopped is not the disk's
 		switch {
 		case pending >= SyncTimeout:
 			fatal(fmt.Errorf("the disk has not answered an fsync for %v", pending.Round(time.Second)))
