@@ -461,6 +461,7 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 				if j.Stats().Refused == 0 {
 					t.Error("the refusal is not counted")
 				}
+				j.Probe() // a journal that waits for space is not stuck
 				if err := j.Release(1); err != nil {
 					t.Errorf("release on a full disk: %v", err)
 				}

@@ -50,6 +50,7 @@ func withHub(t *testing.T, limit int) (*Server, *echo) {
 		t.Fatal(err)
 	}
 	s.hub = h
+	s.watchdog = s.newWatchdog()
 	t.Cleanup(func() {
 		if err := h.Close(context.Background()); err != nil {
 			t.Error(err)

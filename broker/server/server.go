@@ -200,7 +200,6 @@ func (s *Server) start(ctx context.Context) error {
 		s.listenPeers,
 		s.checkFounding,
 		s.openHub,
-		s.makeWatchdog,
 		s.awaitRoster,
 		s.bootstrap,
 		s.openPasswordFiles,
@@ -271,6 +270,7 @@ func (s *Server) openHub(ctx context.Context) error {
 		return fmt.Errorf("open data directory %s: %w", s.options.Config.DataDir, err)
 	}
 	s.hub, s.directoryID = h, incarnation
+	s.watchdog = s.newWatchdog()
 	s.logger.Debug("data directory is open", "node", incarnation, "took", time.Since(began))
 	s.onStop(func() error { return h.Close(context.Background()) })
 	return nil

@@ -9,16 +9,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/watchdog"
 )
 
-// makeWatchdog makes the watchdog, whose verdict the following steps read.
-func (s *Server) makeWatchdog(context.Context) error {
-	s.watchdog = watchdog.New(watchdog.Options{
+// newWatchdog returns the watchdog of the hub.
+func (s *Server) newWatchdog() *watchdog.Watchdog {
+	return watchdog.New(watchdog.Options{
 		Components: s.hub.Components(), DiskLags: s.disk.Lags, Logger: s.logger, OnStuck: s.endStuckStop,
 		Thresholds: func() watchdog.Thresholds {
 			h := s.hub.Configuration().Health
 			return watchdog.Thresholds{Stuck: h.StuckTimeout(), Restart: h.RestartTimeout()}
 		},
 	})
-	return nil
 }
 
 // startWatchdog is the last step of a start, which may take any time.
