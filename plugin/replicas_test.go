@@ -328,7 +328,7 @@ var _ = Describe("with three replicas", func() {
 			p.setReady(ctx, corev1.ConditionFalse)
 		}
 		Eventually(r.status).WithContext(ctx).Should(And(
-			ContainSubstring("members, as broker-2 sees them"), ContainSubstring("broker-2 has no quorum"),
+			ContainSubstring("members, as broker-2 sees them"), ContainSubstring("broker-2 has no lease"),
 			ContainSubstring("pod broker-0: it has no data that it may use"), ContainSubstring("pod broker-2: node is unavailable"),
 		))
 		Expect(force("broker-0")).To(refused(ExitFailed, "cannot force a new cluster on pod broker-0: it has no data that it may use"))

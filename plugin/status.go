@@ -266,7 +266,7 @@ func (s *brokerStatus) askLive(ctx context.Context, p *plugin, c *cluster.Cluste
 	}
 	defer a.Close()
 	if !s.addMembers(ctx, a) {
-		s.Problems = append(s.Problems, fmt.Sprintf("queues and connections are unknown: %s has no quorum", s.MembersSeenBy))
+		s.Problems = append(s.Problems, fmt.Sprintf("queues and connections are unknown: %s has no lease", s.MembersSeenBy))
 		return nil
 	}
 	live, problems, err := askNode(ctx, a, b)

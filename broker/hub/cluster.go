@@ -80,9 +80,22 @@ func (h *Hub) Outage() (time.Duration, error) {
 	}
 	lasts, err := h.keeper.Outage()
 	if stall, shard := h.store.Stall(); stall > lasts {
-		return stall, status.Errorf(status.Unavailable, "shard %d does not respond: it needs a majority of the members", shard)
+		return stall, status.Errorf(status.Unavailable, "shard %d does not respond: %s", shard, h.whySilent(shard))
 	}
 	return lasts, err
+}
+
+// whySilent returns what the heartbeats of the members show about a shard that does not respond.
+func (h *Hub) whySilent(shard int) string {
+	v := h.Members()
+	if !v.MajorityResponds() {
+		return "it needs a majority of the members"
+	}
+	if number, replica := v.Leader(shard + 1); replica != nil {
+		leader, _ := v.Roster.Member(number)
+		return "a majority of the members responds; see the log of its leader, member " + leader.Name
+	}
+	return "it has no leader, although a majority of the members responds; see their logs"
 }
 
 // LeaseHolders returns the numbers of the members whose lease has not ended, as far as this node knows.

@@ -93,7 +93,7 @@ func New(o Options) *Keeper {
 		o: o, self: visibility.Process(o.Peers.Self()), start: time.Now(),
 		inbox: make(chan message, inboxSize), probes: make(chan struct{}), releasing: make(chan struct{}),
 	}
-	k.state.Store(&state{obstacle: noLeader})
+	k.state.Store(&state{obstacle: noMajority})
 	k.responding.Store(&[]uint64{k.self.ID})
 	o.Peers.Handle(replication.Leases, func(from replication.Process, data []byte) {
 		if m, ok := decode(data); ok {
@@ -209,11 +209,12 @@ func (k *Keeper) Release() {
 type obstacle string
 
 const (
-	noLeader    obstacle = "it does not reach a majority of the members; start them, or check the links"
-	lowLevel    obstacle = "some members run an older version; upgrade them"
-	unfenced    obstacle = "its last lease is not fenced in every shard yet; each shard needs a leader"
-	behind      obstacle = "its copy of the catalogue is behind; wait, or check its disk"
-	shardBehind obstacle = "its copy of a shard is behind, or the shard has no leader; wait, or check its disk for room and errors"
-	notGranted  obstacle = "the leader of the metadata grants none; check the links between all members"
-	stopping    obstacle = "it is stopping"
+	noMajority   obstacle = "it does not reach a majority of the members; start them, or check the links"
+	silentLeader obstacle = "no leader of the metadata reports, although a majority of the members responds; wait, or see their logs"
+	lowLevel     obstacle = "some members run an older version; upgrade them"
+	unfenced     obstacle = "its last lease is not fenced in every shard yet; each shard needs a leader"
+	behind       obstacle = "its copy of the catalogue is behind; wait, or see its log"
+	shardBehind  obstacle = "its copy of a shard is behind, or the shard has no leader; wait, or see its log"
+	notGranted   obstacle = "the leader of the metadata grants none; check the links between all members"
+	stopping     obstacle = "it is stopping"
 )

@@ -250,7 +250,10 @@ func (l *loop) obstacle() obstacle {
 	case l.released:
 		return stopping
 	case l.own.term == 0 && (l.isSilent(l.next.leader.Member) || leader.report.term == 0):
-		return noLeader
+		if v := l.o.Peers.View(); v.Groups > 0 && v.MajorityResponds() {
+			return silentLeader
+		}
+		return noMajority
 	case l.own.installed < l.own.applied || leader != nil && l.own.installed < leader.report.applied:
 		return behind
 	case l.o.Metadata.FeatureLevel() < feature.Forwarding:

@@ -122,7 +122,7 @@ func (s *Service) SetMembers(ctx context.Context, c *Caller, wanted client.Wante
 	defer cancel()
 	if err := s.hub.WantMembers(ctx, seats); err != nil {
 		if ctx.Err() != nil {
-			err = errNoQuorum
+			err = errUnconfirmed
 		}
 		return client.Members{}, err
 	}
@@ -130,7 +130,7 @@ func (s *Service) SetMembers(ctx context.Context, c *Caller, wanted client.Wante
 	return s.awaitWish(ctx, before.Roster.Revision, wanted.Members)
 }
 
-var errNoQuorum = status.Errorf(status.Unavailable, "the cluster has not confirmed the change of the members, which may still take effect: check that a majority responds")
+var errUnconfirmed = status.Errorf(status.Unavailable, "the cluster has not confirmed the change of the members, which may still take effect: turnstone members shows which members respond")
 
 // awaitWish returns the members once they show a wish that was stored after a revision of the roster. The view is that of the last tick,
 // so until then it could call the former members settled.

@@ -97,11 +97,21 @@ func (r *Relay) WantMembers(ctx context.Context, seats []membership.Seat) error 
 var (
 	errMalformed = status.Errorf(status.Unavailable, "a message to or from the leader of the metadata is malformed: run the same version on all members")
 	errBusy      = status.Errorf(status.Unavailable, "%d changes of the metadata wait on this node, and nothing was changed: try again", maxCalls)
-	errNoLeader  = status.Errorf(status.Unavailable, "the metadata has no leader, and nothing was changed: start a majority of the members")
 	errBehind    = status.Errorf(status.Unavailable, "this node's copy of the catalogue is behind, and nothing was changed: try again, or use another node")
-	errSilent    = status.Errorf(status.Unavailable, "the leader of the metadata does not respond, and the change may or may not take effect: check that a majority of the members runs")
 	errObscured  = status.Errorf(status.Unavailable, "this node fell behind during a change of the leader, and the change may or may not have taken effect: try again")
 )
+
+// errNoAnswer returns the error of a call that has timed out. It blames the quorum only if heartbeats are missing.
+func (r *Relay) errNoAnswer(what string) error {
+	if v := r.o.Peers.View(); !v.MajorityResponds() {
+		return status.Errorf(status.Unavailable, "%s: start a majority of the members, or check the links", what)
+	}
+	return status.Errorf(status.Unavailable, "%s: a majority of the members responds; try again, or see their logs", what)
+}
+
+func (r *Relay) errSilent() error {
+	return r.errNoAnswer("the leader of the metadata does not respond, and the change may or may not take effect")
+}
 
 // do makes calls until one has an outcome.
 func (r *Relay) do(ctx context.Context, q request) (response, error) {
@@ -177,7 +187,7 @@ func (r *Relay) attempt(ctx context.Context, h header, body []byte) (response, e
 			resend.Reset(pause)
 			r.transmit(ctx, leader.Member, c, body)
 		case <-ctx.Done():
-			return response{}, errSilent
+			return response{}, r.errSilent()
 		case <-r.o.Closing:
 			return response{}, status.ErrClosed
 		}
@@ -193,7 +203,7 @@ func (r *Relay) awaitLeader(ctx context.Context) (liveness.Leader, error) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return liveness.Leader{}, errNoLeader
+			return liveness.Leader{}, r.errNoAnswer("this node knows no leader of the metadata, and nothing was changed")
 		case <-r.o.Closing:
 			return liveness.Leader{}, status.ErrClosed
 		}
@@ -203,7 +213,7 @@ func (r *Relay) awaitLeader(ctx context.Context) (liveness.Leader, error) {
 // outcome finds out what has become of a call to an earlier leader.
 func (r *Relay) outcome(ctx context.Context, c *call, next liveness.Leader) (response, error) {
 	if !r.o.Metadata.AwaitRevision(ctx.Done(), next.Revision) {
-		return response{}, r.unlessClosing(errSilent)
+		return response{}, r.unlessClosing(r.errSilent())
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

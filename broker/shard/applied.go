@@ -89,6 +89,6 @@ func (s *Shard) awaitReached(ctx context.Context, reached <-chan struct{}) error
 	case <-s.store.Done():
 		return status.ErrClosed
 	case <-ctx.Done():
-		return status.Errorf(status.Unavailable, "this node's copy of shard %d is behind: wait, or check its disk", s.number)
+		return status.Errorf(status.Unavailable, "this node's copy of shard %d is behind: wait, or see the node's log", s.number)
 	}
 }

@@ -20,7 +20,7 @@ func (ps Pods) State(replicas int, force string) condition.State {
 	case view == nil:
 		return ps.waiting(condition.Pending, "no pod answers as a member")
 	case !ps.HasQuorum():
-		return ps.waiting(condition.NoQuorum, fmt.Sprintf("no clients are served until %d pods reach each other", len(view.Members)/2+1))
+		return ps.waiting(condition.NoQuorum, fmt.Sprintf("no pod has a lease: no clients are served until %d pods reach each other and make progress", len(view.Members)/2+1))
 	case !slices.ContainsFunc(ps, Pod.Serves):
 		return ps.waiting(condition.Pending, "no pod serves clients")
 	case len(ps) != replicas || !ps.areWanted() || slices.ContainsFunc(view.Members, ps.comesOrGoes):
