@@ -31,6 +31,13 @@ groups:
     annotations:
       summary: The disk of pod {{ $labels.namespace }}/{{ $labels.pod }} does not respond
       description: A write has taken {{ $value | humanizeDuration }} so far; after 30 seconds the broker exits and is restarted.
+  - alert: TurnstoneBrokerStuck
+    expr: turnstone_stuck_components > 0
+    for: 0s
+    labels: {severity: critical}
+    annotations:
+      summary: Pod {{ $labels.namespace }}/{{ $labels.pod }} is stuck
+      description: Its log names the component and has the stacks. Kubernetes restarts the pod unless it continues.
   - alert: TurnstoneBacklogGrows
     expr: >-
       sum by (namespace, broker) (turnstone_queue_messages_ready) > 100000
@@ -95,7 +102,7 @@ groups:
 - name: turnstone-clusters
   rules:
   - alert: TurnstoneNoQuorum
-    expr: max by (namespace, broker) (turnstone_cluster_lease) == 0
+    expr: max by (namespace, broker) (turnstone_cluster_lease) == 0 unless max by (namespace, broker) (turnstone_stuck_components) > 0
     for: 1m
     labels: {severity: critical}
     annotations:

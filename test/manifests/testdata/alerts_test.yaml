@@ -64,6 +64,22 @@ tests:
       exp_annotations:
         summary: 'The disk of pod n/b-0 does not respond'
         description: 'A write has taken 12s so far; after 30 seconds the broker exits and is restarted.'
+- name: TurnstoneBrokerStuck
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_stuck_components{namespace="n",broker="b",pod="b-0"}', values: '0 0 3x3 0x5'}
+  - {series: 'turnstone_cluster_lease{namespace="n",broker="b",pod="b-1"}', values: '1 1 0x3 1x5'}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: TurnstoneBrokerStuck, exp_alerts: []}
+  - {eval_time: 7m, alertname: TurnstoneBrokerStuck, exp_alerts: []}
+  - {eval_time: 5m, alertname: TurnstoneNoQuorum, exp_alerts: []}
+  - eval_time: 2m
+    alertname: TurnstoneBrokerStuck
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, pod: b-0, severity: critical}
+      exp_annotations:
+        summary: 'Pod n/b-0 is stuck'
+        description: 'Its log names the component and has the stacks. Kubernetes restarts the pod unless it continues.'
 - name: TurnstoneBacklogGrows
   interval: 1m
   input_series:

@@ -621,6 +621,16 @@ spec:
       for: 0s
       labels:
         severity: critical
+    - alert: TurnstoneBrokerStuck
+      annotations:
+        description: Its log names the component and has the stacks. Kubernetes restarts
+          the pod unless it continues.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneBrokerStuck.md
+        summary: Pod {{ $labels.namespace }}/{{ $labels.pod }} is stuck
+      expr: turnstone_stuck_components > 0
+      for: 0s
+      labels:
+        severity: critical
     - alert: TurnstoneBacklogGrows
       annotations:
         description: Consumers are too slow or not connected.
@@ -721,7 +731,8 @@ spec:
         runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneNoQuorum.md
         summary: Broker {{ $labels.namespace }}/{{ $labels.broker }} has no quorum,
           and serves no clients
-      expr: max by (namespace, broker) (turnstone_cluster_lease) == 0
+      expr: max by (namespace, broker) (turnstone_cluster_lease) == 0 unless max by
+        (namespace, broker) (turnstone_stuck_components) > 0
       for: 1m
       labels:
         severity: critical
