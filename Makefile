@@ -38,29 +38,37 @@ vet: ## go vet
 	go vet ./...
 
 .PHONY: lint
-lint: ## gofmt, golangci-lint, generated files, the chart
+lint: ## gofmt, golangci-lint, ESLint, ShellCheck, generated files, the chart
 	hack/lint
 
 ##@ Test
 .PHONY: test
-test: ## Every test: lint, unit with -race, envtest, end to end on a cluster of its own
-	hack/test
+test: ## The gate: linters and a part of every suite, with fixed seeds; at most 25 minutes; needs root
+	hack/test gate
+
+.PHONY: test-quick
+test-quick: ## Unit tests, scenarios and layers; at most 3 minutes with warm caches
+	hack/test quick
+
+.PHONY: test-long
+test-long: ## Every test with a new seed, fuzzing, and the upgrades from earlier releases; needs root
+	hack/test long
 
 .PHONY: test-unit
 test-unit: ## Unit tests with -race
-	hack/test unit
+	hack/test long-unit
 
 .PHONY: test-clients
 test-clients: ## Real clients, kills, the soak test and clusters against the program; installs Debian packages
-	hack/test clients
+	hack/test long-clients
 
 .PHONY: test-cluster-clients
 test-cluster-clients: ## The part of test-clients that runs AMQP clients against a cluster of three
-	hack/test cluster-clients
+	hack/test cluster-clients-long
 
 .PHONY: envtest
 envtest: ## The operator against a real etcd and kube-apiserver
-	hack/test envtest
+	hack/test long-operator
 
 .PHONY: fuzz
 fuzz: ## Look for new inputs with every fuzz target, FUZZTIME (10s) each

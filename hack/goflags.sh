@@ -1,7 +1,10 @@
 # shellcheck shell=bash
-# goflags.sh: the flags of hack/build and hack/gobin for every go command. Sourced, never run.
+# goflags.sh: one set of flags for the go commands of tests, linters and tools. Sourced, never run.
 # Go's cache has a package once for each set of flags, and Kubernetes' libraries take minutes for each.
+#
+# Two of the flags only shorten the compilation: no information for debuggers, and no inlining in Kubernetes' libraries, which the
+# broker does not use. "make build" and releases have neither.
 
 GOFLAGS=$(go env GOFLAGS)
-[[ $GOFLAGS == *-trimpath* ]] || GOFLAGS+=" -trimpath"
+[[ $GOFLAGS == *-dwarf=false* ]] || GOFLAGS+=" -trimpath -ldflags=-w -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l'"
 export GOFLAGS CGO_ENABLED=0

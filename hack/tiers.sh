@@ -1,0 +1,253 @@
+# shellcheck shell=bash
+# tiers.sh: the tiers of tests and their steps. Sourced by hack/test, which has run, beside and await.
+#
+# A step is a function step_NAME with a description behind "##". It installs what it needs, so that it can run alone. Tests that
+# judge real time run while no other step does. docs/development/test-suites.md has the budgets.
+
+product=github.com/turnstone-mq/turnstone
+released=(96c2281 cd1b7cc)   # the commits whose programs and data later ones must work with
+tools=${TURNSTONE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/turnstone}/bin
+
+# Tiers
+
+tier_quick() { run unit layers; }
+
+tier_gate() {
+  never_cached
+  beside downloads programs
+  run build generated compile
+  await
+  beside operator operator-replicas topology clients
+  beside lint lint-new api manifests web-page
+  run unit layers injected-bugs race
+  await
+  run health cluster-clients kills soak cluster kubernetes
+}
+
+tier_long() {
+  new_seed
+  run downloads programs build generated compile lint lint-new lint-platforms api manifests web-page
+  tier_long-unit
+  tier_long-clients
+  tier_long-operator
+  run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
+}
+tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long image kills-long soak-long cluster-long cluster-random; }
+tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
+
+never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
+new_seed() {
+  never_cached
+  [ -n "${TEST_SEED:-}" ] || { export TEST_SEED=$((2 + SRANDOM % 1000000000)); echo "TEST_SEED=$TEST_SEED"; }
+}
+
+# Commands
+
+# All tests have the tag faults, like the linter, so that each package is compiled once. The brokers that tests start as processes
+# are release builds, except where they inject faults. The linter runs go vet.
+in_product() { go test -tags faults -vet=off -timeout 20m "$@"; }
+# These tests build and start programs, which Go's cache of test results does not see.
+in_test() { go test -C test -tags faults -vet=off -timeout 20m -count=1 "$@"; }
+with_race() {
+  packages gcc=gcc /usr/include/stdio.h=libc6-dev
+  CGO_ENABLED=1 GOGC=400 go list -race -export -test "${raced[@]}" >/dev/null
+  CGO_ENABLED=1 go test -race -short -vet=off -timeout 30m "${raced[@]}" "$@"
+}
+with_api_server() {
+  KUBEBUILDER_ASSETS=$(hack/localcluster/localcluster assets)
+  export KUBEBUILDER_ASSETS
+  "$@"
+}
+
+client_libraries() {
+  local python=/usr/lib/python3/dist-packages
+  packages amqp-publish=amqp-tools mosquitto_rr=mosquitto-clients /usr/sbin/mosquitto=mosquitto \
+    $python/pika=python3-pika $python/proton=python3-qpid-proton $python/paho=python3-paho-mqtt $python/celery=python3-celery $python/kombu=python3-kombu \
+    /usr/share/doc/ruby-bunny=ruby-bunny php=php-cli /usr/share/php/PhpAmqpLib=php-amqplib \
+    javac=default-jdk-headless /usr/share/java/amqp-client.jar=librabbitmq-client-java chromium=chromium ip=iproute2
+  node_modules test/conformance/amqp091/amqplib
+  node_modules test/conformance/amqp10/rhea
+  node_modules test/conformance/mqtt/mqttjs
+  node_modules test/conformance/mqtt/apps --ignore-scripts --omit=optional
+  node_modules test/conformance/management/page/browser
+  mkdir -p "$tools/rabbitmqadmin-3"
+  [ -x "$tools/rabbitmqadmin-3/rabbitmqadmin" ] || hack/prebuilt rabbitmqadmin "$tools/rabbitmqadmin-3/rabbitmqadmin"
+  PATH=$tools/rabbitmqadmin-3:$PATH
+}
+
+# Steps that prepare
+
+step_downloads() { ## Go modules, client libraries and the packages of the local Kubernetes
+  go mod download -C test
+  client_libraries
+  hack/localcluster/localcluster packages
+}
+step_programs() { ## the programs of the local Kubernetes, Helm and the linter
+  hack/localcluster/programs
+  hack/tool -path helm
+  hack/tool -path golangci-lint
+}
+step_build() { ## the broker, the operator and the plugin
+  GOGC=400 hack/build
+}
+step_compile() { ## the tests of both modules, with a setting of the garbage collector that the tests must not inherit
+  GOGC=400 go list -tags faults -export -test ./... >/dev/null
+  GOGC=400 go list -C test -tags faults -export -test ./... >/dev/null
+}
+
+# Static checks
+
+step_generated() { ## formatting, generated files and the chart; no other step may read the sources meanwhile
+  GOGC=400 hack/lint files
+}
+step_lint() { ## golangci-lint
+  nice hack/lint code
+}
+step_lint-new() { ## ESLint and ShellCheck on new files
+  hack/lint-new shellcheck
+  hack/lint-new eslint
+}
+step_lint-platforms() { ## go vet of the broker for other platforms
+  hack/lint platforms
+}
+step_api() { ## apidiff: the promised Go packages against the last release
+  go run -C test ./apidiff "${released[-1]}"
+}
+step_manifests() { ## the chart, the alerts and the other manifests; the benchmark's own tests
+  in_test ./manifests ./bench/... ./apidiff
+}
+step_web-page() { ## the types of the web page, and that the embedded files match its sources
+  hack/ui check
+}
+
+# The broker in one process
+
+step_unit() { ## unit tests and scenarios, with few random rounds
+  in_product -short -p 4 -skip 'Controls$' ./broker/... ./internal/... . ./cmd/... ./hack/...
+}
+step_unit-long() { ## the same with all rounds, and without the tag faults
+  go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
+  in_product ./broker/internal/inject ./broker/hub -run 'Disk|FoundAtOnce'
+}
+step_layers() { ## the order of imports, and the owners of goroutines
+  in_test ./layers
+}
+step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package control
+  in_product -run 'Controls$' ./broker/cluster/sim ./broker/hub
+}
+# State machines, codecs and generators have no goroutines. The race detector would only slow their random tests down.
+concurrent_packages() {
+  go list ./broker/... ./internal/... | grep -vE "^$product/broker/(queue|catalog|topic|schedule|cluster/sim|mqtt/packet|amqp091/frame|amqp10/frame)$"
+}
+step_race() { ## the race detector on the packages with locks and goroutines, and on a part of the slow ones
+  local raced
+  mapfile -t raced < <(concurrent_packages)
+  with_race -run '^$'
+}
+step_race-long() { ## the race detector on all tests of those packages
+  local raced
+  mapfile -t raced < <(concurrent_packages)
+  with_race
+}
+step_simulator() { ## simulated clusters, for two minutes
+  in_product ./broker/cluster/sim -run Invariants -sim.time=2m
+}
+step_fuzz() { ## every fuzz target, for ten seconds
+  hack/fuzz
+}
+
+# The broker as a program
+
+step_clients() { ## real clients, tools and the web page on one node
+  client_libraries
+  in_test ./conformance/{amqp091,amqp10,mqtt,gettingstarted,keda,management/...}
+}
+step_clients-long() { ## the same, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
+  client_libraries
+  # Debian's package starts a server, except where nothing may be started, as in containers.
+  [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server
+  hack/tool -path versitygw
+  in_test ./conformance/...
+}
+step_cluster-clients() { ## some of the clients' tests on three nodes
+  client_libraries
+  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt} -args -conformance.cluster -test.run \
+    '^Test(ConfirmedSurvivesKill|Transaction|EveryDirection|Durable|ExactlyOnceOverReconnectsAndRestarts|SharedSubscription)$'
+}
+step_cluster-clients-long() { ## all of them
+  client_libraries
+  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt} -args -conformance.cluster
+}
+step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
+  in_test ./health
+}
+step_image() { ## the broker's image in a container
+  packages buildah=buildah runc=runc ip=iproute2
+  in_test ./image
+}
+step_kills() { ## seven kills under load for each protocol
+  in_test ./crash -args -crash.kills=7
+}
+step_kills-long() { ## kills for 40 seconds for each protocol
+  in_test ./crash -args -crash.for=40s
+}
+step_soak() { ## all durable features at once, with kills, for 30 seconds
+  in_test ./soak -args -soak.for=30s
+}
+step_soak-long() { ## the same for three minutes
+  in_test ./soak -args -soak.for=3m
+}
+step_cluster() { ## clusters of processes: the checkers, two scenarios and the injected bugs
+  in_test ./cluster/{history,network}
+  in_test -parallel 2 ./cluster -run 'TestScenariosAndControls/^(churn|stopped-router|leader-fsync|no-barrier)$'
+}
+step_cluster-long() { ## the same with all scenarios
+  in_test -parallel 2 ./cluster/...
+}
+step_cluster-random() { ## three minutes of random faults
+  go run -C test ./cluster -time 3m -seed "${TEST_SEED:-1}"
+}
+step_upgrade-cluster() { ## a cluster of the last release is upgraded node by node
+  local earlier=$PWD/.build/released
+  rm -rf "$earlier"
+  mkdir -p "$earlier"
+  git archive "${released[-1]}" | tar -x -C "$earlier"
+  go build -C "$earlier" -tags faults -o turnstone ./broker
+  go run -C test ./cluster -scenario rolling-upgrade -old-turnstone "$earlier/turnstone" -seed "${TEST_SEED:-1}"
+  rm -rf "$earlier"
+}
+
+# The operator
+
+step_operator() { ## the operator against a real API server, without the specs that have the label "long"
+  with_api_server in_test ./operator -ginkgo.label-filter '!long'
+}
+step_operator-long() { ## the same with all specs, and Argo CD's engine
+  hack/gobin test/gitops . gitops
+  with_api_server in_test ./operator
+}
+step_operator-replicas() { ## scaling, a rolling change, a lost volume and two random sequences
+  with_api_server in_test ./operator/replicas -run 'Random|Scaling|Rolling|LostVolume' -args -replicas.seeds 2
+}
+step_operator-replicas-long() { ## all tests with replicas, and eight random sequences
+  with_api_server in_test ./operator/replicas
+}
+step_topology() { ## the API types, the controllers' packages and the plugin
+  with_api_server in_product ./api/... ./controllers/... ./plugin/...
+}
+step_topology-long() { ## the same, and 200 random orders of deletion
+  step_topology
+  with_api_server in_product ./controllers/topology -ginkgo.focus "Deletion in random order" \
+    -args -deletion.seed $((${TEST_SEED:-1} + 40)) -deletion.seeds 160
+}
+step_kubernetes() { ## on a Kubernetes of three nodes: the samples, and a broker with three pods that loses one
+  hack/e2e -ginkgo.label-filter gate
+}
+step_kubernetes-long() { ## all end-to-end specs
+  hack/e2e
+}
+step_upgrade-kubernetes() { ## the upgrade from the chart and images of each release
+  local commit
+  for commit in "${released[@]}"; do FROM=$commit hack/e2e; done
+}
