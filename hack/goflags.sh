@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2089,SC2090 # the go command reads the quotes
 # goflags.sh: one set of flags for the go commands of tests, linters and tools. Sourced, never run.
 # Go's cache has a package once for each set of flags, and Kubernetes' libraries take minutes for each.
 #
