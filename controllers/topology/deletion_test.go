@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	seeds     = flag.Uint64("deletion.seeds", 40, "how many random orders of deletion are tried; hack/test tries 200")
+	seeds     = flag.Uint64("deletion.seeds", 40, "how many random orders of deletion are tried; the long tier tries 200")
 	firstSeed = flag.Uint64("deletion.seed", seed.First(), "the first of them")
 )
 

@@ -12,7 +12,7 @@ func TestRabbitmqadmin(t *testing.T) {
 	t.Parallel()
 	program, err := exec.LookPath("rabbitmqadmin")
 	if err != nil {
-		t.Skip("needs rabbitmqadmin, which hack/test installs in containers")
+		t.Skip("needs rabbitmqadmin, which hack/test installs")
 	}
 	b := start(t)
 	conn := b.consume("busy")

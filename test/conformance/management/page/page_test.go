@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 func TestPage(t *testing.T) {
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skip("chromium is not installed: hack/test clients installs it")
+		t.Skip("chromium is not installed: hack/test installs it")
 	}
 	if _, err := os.Stat("browser/node_modules"); err != nil {
 		t.Skip("playwright-core is not installed: run npm ci in the folder browser")
