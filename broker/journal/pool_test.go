@@ -1,0 +1,40 @@
+package journal
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/seed"
+)
+
+// Segments are taken and released while a steady number is in use. No file is given out twice, and the directory has no more
+// files than those in use and the spare ones.
+func TestPoolChurn(t *testing.T) {
+	random := seed.Rand(t)
+	for size := 1; size <= 100; size++ {
+		fs := vfs.NewMemory()
+		p := &pool{fs: fs, dir: "journal", size: 64, reserve: size % 4, logger: slog.New(slog.DiscardHandler), manual: true}
+		p.change.L = &p.mu
+		var used []*segment
+		names := make(map[string]bool)
+		for range 20 {
+			for len(used) < size {
+				s, err := p.take()
+				if err != nil || names[s.name] {
+					t.Fatalf("%d segments: took %+v: %v", size, s, err)
+				}
+				used, names[s.name] = append(used, s), true
+			}
+			for range 1 + random.IntN(min(size, 8)) {
+				i, last := random.IntN(len(used)), len(used)-1
+				p.recycle(used[i])
+				used[i], used = used[last], used[:last]
+			}
+			files, err := fs.List("journal")
+			if err != nil || len(p.files) > p.reserve+1 || len(files) != len(used)+len(p.files) {
+				t.Fatalf("%d segments: %d files for %d used and %d spare ones: %v", size, len(files), len(used), len(p.files), err)
+			}
+		}
+	}
+}
