@@ -1,0 +1,21 @@
+// Package capacity releases the memory of slices that were long once. The broker's lists and queues call it after a removal.
+//
+// The package is internal to the broker.
+package capacity
+
+// Trim returns s, or a copy with less capacity if s uses under a quarter of its own. A capacity up to keep always stays, so
+// that a short slice which fills and empties does not allocate.
+func Trim[S ~[]E, E any](s S, keep int) S {
+	s, _ = TrimQueue(s, 0, keep)
+	return s
+}
+
+// TrimQueue is Trim for a slice whose elements before head are no longer used. It returns the slice and its head, and leaves
+// the elements of s unchanged.
+func TrimQueue[S ~[]E, E any](s S, head, keep int) (S, int) {
+	n := len(s) - head
+	if cap(s) <= keep || n >= cap(s)/4 {
+		return s, head
+	}
+	return append(make(S, 0, 2*n), s[head:]...), 0
+}
