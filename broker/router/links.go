@@ -18,9 +18,10 @@ const fewLinks = 16
 
 var linkSeed = maphash.MakeSeed() // so that no peer knows which keys meet
 
-// home returns the slot where the search for a binding begins.
-func (l *links[T]) home(key string) int {
-	return int(maphash.String(linkSeed, key)) & (len(l.slots) - 1)
+// home returns the slot where the search for a binding begins. The key alone would not do: the bindings of a headers
+// exchange usually have the same one, and so may those of different exchanges.
+func (l *links[T]) home(id identity[T]) int {
+	return int(maphash.Comparable(linkSeed, id)) & (len(l.slots) - 1)
 }
 
 func (l *links[T]) find(id identity[T]) *binding[T] {
@@ -32,7 +33,7 @@ func (l *links[T]) find(id identity[T]) *binding[T] {
 		}
 		return nil
 	}
-	for i := l.home(id.key); l.slots[i] != nil; i = l.after(i) {
+	for i := l.home(id); l.slots[i] != nil; i = l.after(i) {
 		if b := l.slots[i]; b.key == id.key && b.identity() == id {
 			return b
 		}
@@ -64,7 +65,7 @@ func (l *links[T]) add(b *binding[T]) {
 }
 
 func (l *links[T]) put(b *binding[T]) {
-	i := l.home(b.key)
+	i := l.home(b.identity())
 	for l.slots[i] != nil {
 		i = l.after(i)
 	}
@@ -106,13 +107,13 @@ func (l *links[T]) remove(b *binding[T]) {
 
 // free takes a binding out of the table, and moves those back that would no longer be found behind the gap.
 func (l *links[T]) free(b *binding[T]) {
-	gap := l.home(b.key)
+	gap := l.home(b.identity())
 	for l.slots[gap] != b {
 		gap = l.after(gap)
 	}
 	mask := len(l.slots) - 1
 	for i := l.after(gap); l.slots[i] != nil; i = l.after(i) {
-		if home := l.home(l.slots[i].key); (i-home)&mask >= (i-gap)&mask {
+		if home := l.home(l.slots[i].identity()); (i-home)&mask >= (i-gap)&mask {
 			l.slots[gap], gap = l.slots[i], i
 		}
 	}
