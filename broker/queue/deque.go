@@ -1,60 +1,116 @@
 package queue
 
-import "sort"
+import (
+	"math/bits"
+	"sort"
+)
 
 // deque holds items in the order of their IDs, in a ring that grows and shrinks by powers of two. Items leave at the
 // front and come at the back; a returned one goes to the place of its ID.
+//
+// Items come back and are removed in rows, as when a consumer ends or selects. So the ring keeps a gap where it was last
+// changed in the middle, and the next change moves only the items in between. Moving those up to the nearer end each time
+// would take a time quadratic in the length of the row.
 type deque struct {
 	ring []Item
 	head int
 	n    int
+
+	// There are gap free places before the item with the index gapAt. If there are any, items lie on both sides of them.
+	gap, gapAt int
 }
 
 const smallestRing = 8
 
-func (d *deque) len() int       { return d.n }
-func (d *deque) front() *Item   { return d.at(0) }
-func (d *deque) at(i int) *Item { return &d.ring[(d.head+i)&(len(d.ring)-1)] }
+func (d *deque) len() int     { return d.n }
+func (d *deque) front() *Item { return d.place(0) }
+
+func (d *deque) at(i int) *Item {
+	if i >= d.gapAt {
+		i += d.gap
+	}
+	return d.place(i)
+}
+
+// place returns a place of the ring, counted from the head with those of the gap.
+func (d *deque) place(i int) *Item { return &d.ring[(d.head+i)&(len(d.ring)-1)] }
 
 // insert puts an item into the place of its ID and returns 1 if it replaces one there.
 func (d *deque) insert(it Item) (replaced int) {
-	if d.n == len(d.ring) {
-		d.resize(max(smallestRing, 2*len(d.ring)))
+	if d.n+d.gap == len(d.ring) {
+		d.resize()
 	}
 	switch {
-	case d.n == 0 || d.at(d.n-1).ID < it.ID:
-		d.n++
-		*d.at(d.n - 1) = it
+	case d.n == 0 || d.place(d.n+d.gap-1).ID < it.ID:
+		*d.place(d.n + d.gap) = it
 	case it.ID < d.front().ID:
 		d.head = (d.head - 1) & (len(d.ring) - 1)
-		d.n++
+		d.gapAt++
 		*d.front() = it
 	default:
 		return d.insertAt(d.search(it.ID), it)
 	}
+	d.n++
 	return 0
 }
 
-// insertAt opens a gap from the nearer end.
+// insertAt puts an item between two others, or replaces one.
 func (d *deque) insertAt(i int, it Item) (replaced int) {
 	if d.at(i).ID == it.ID {
 		*d.at(i) = it
 		return 1
 	}
-	if i < d.n/2 {
-		d.head = (d.head - 1) & (len(d.ring) - 1)
-		d.n++
-		for j := range i {
-			*d.at(j) = *d.at(j + 1)
-		}
-	} else {
-		d.n++
-		for j := d.n - 1; j > i; j-- {
-			*d.at(j) = *d.at(j - 1)
-		}
+	if d.bringGap(i); d.gap == 0 {
+		d.openGap(i)
 	}
-	*d.at(i) = it
+	*d.place(i) = it
+	d.n, d.gap, d.gapAt = d.n+1, d.gap-1, i+1
 	return 0
+}
+
+// openGap makes a gap before an item from the nearer end, with a place for each item that this moves, as far as there is room.
+func (d *deque) openGap(i int) {
+	d.gap, d.gapAt = min(i, d.n-i, len(d.ring)-d.n), d.n
+	if i < d.n/2 {
+		d.head, d.gapAt = (d.head-d.gap)&(len(d.ring)-1), 0
+	}
+	d.moveGap(i)
+}
+
+// bringGap moves the gap before an item, or closes it if that moves fewer items.
+func (d *deque) bringGap(i int) {
+	if d.gap == 0 {
+		return
+	}
+	end := 0
+	if d.gapAt > d.n/2 {
+		end = d.n
+	}
+	if max(i-d.gapAt, d.gapAt-i) <= min(d.gapAt, d.n-d.gapAt) {
+		d.moveGap(i)
+		return
+	}
+	d.moveGap(end)
+	d.dropOuterGap()
+}
+
+func (d *deque) moveGap(to int) {
+	for ; d.gapAt < to; d.gapAt++ {
+		*d.place(d.gapAt), *d.place(d.gapAt + d.gap) = *d.place(d.gapAt + d.gap), Item{}
+	}
+	for ; d.gapAt > to; d.gapAt-- {
+		*d.place(d.gapAt - 1 + d.gap), *d.place(d.gapAt - 1) = *d.place(d.gapAt - 1), Item{}
+	}
+}
+
+// dropOuterGap ends a gap that has reached the front or the back.
+func (d *deque) dropOuterGap() {
+	switch d.gapAt {
+	case 0:
+		d.head, d.gap = (d.head+d.gap)&(len(d.ring)-1), 0
+	case d.n:
+		d.gap = 0
+	}
 }
 
 // search returns the index of the first item whose ID is not below id.
@@ -72,17 +128,17 @@ func (d *deque) popFront() Item {
 	*d.front() = Item{}
 	d.head = (d.head + 1) & (len(d.ring) - 1)
 	d.n--
-	if len(d.ring) > smallestRing && d.n <= len(d.ring)/4 {
-		d.resize(len(d.ring) / 2)
+	if d.gap > 0 {
+		d.gapAt--
+		d.dropOuterGap()
 	}
+	d.shrink()
 	return it
 }
 
 func (d *deque) popBack() Item {
-	at := d.at(d.n - 1)
-	it := *at
-	*at = Item{}
-	d.n--
+	it := *d.at(d.n - 1)
+	d.cut(d.n-1, d.n)
 	return it
 }
 
@@ -93,26 +149,22 @@ func (d *deque) removeRange(first, last uint64, fn func(*Item)) (removed int) {
 	for ; to < d.n && d.at(to).ID <= last; to++ {
 		fn(d.at(to))
 	}
-	removed = to - from
-	if removed == 0 {
-		return 0
+	d.cut(from, to)
+	return to - from
+}
+
+// cut removes the items with indexes from from to before to; their places join the gap.
+func (d *deque) cut(from, to int) {
+	if from == to {
+		return
 	}
-	if from <= d.n-to { // the gap closes from the nearer end
-		for i := from - 1; i >= 0; i-- {
-			*d.at(i + removed) = *d.at(i)
-		}
-		for range removed {
-			d.popFront()
-		}
-		return removed
+	d.bringGap(from)
+	for i := from; i < to; i++ {
+		*d.place(i + d.gap) = Item{}
 	}
-	for ; to < d.n; to++ {
-		*d.at(to - removed) = *d.at(to)
-	}
-	for range removed {
-		d.popBack()
-	}
-	return removed
+	d.n, d.gap, d.gapAt = d.n-(to-from), d.gap+to-from, from
+	d.dropOuterGap()
+	d.shrink()
 }
 
 func (d *deque) each(fn func(*Item)) {
@@ -121,10 +173,17 @@ func (d *deque) each(fn func(*Item)) {
 	}
 }
 
-func (d *deque) resize(size int) {
-	ring := make([]Item, size)
+func (d *deque) shrink() {
+	if len(d.ring) > smallestRing && d.n <= len(d.ring)/4 {
+		d.resize()
+	}
+}
+
+// resize moves the items to a ring without a gap that has room for at least half as many again.
+func (d *deque) resize() {
+	ring := make([]Item, max(smallestRing, 1<<bits.Len(uint(d.n+d.n/2))))
 	for i := range d.n {
 		ring[i] = *d.at(i)
 	}
-	d.ring, d.head = ring, 0
+	d.ring, d.head, d.gap = ring, 0, 0
 }

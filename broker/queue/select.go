@@ -370,23 +370,18 @@ func (l *level) siftPage(i int, first uint64, fn func(*Item) verdict) (stopped b
 
 // sift examines the items with IDs from first on, in order, and returns how many were removed.
 func (d *deque) sift(first uint64, fn func(*Item) verdict) (removed int, stopped bool) {
-	for i := d.search(first); i < d.n; i++ {
-		v := leave
-		if !stopped {
-			v = fn(d.at(i))
-			stopped = v == stop
+	i := d.search(first)
+	for ; i < d.n; i++ {
+		v := fn(d.at(i))
+		if stopped = v == stop; stopped {
+			break
 		}
-		switch {
-		case v == take:
+		if v == take {
 			removed++
-		case removed > 0:
+		} else if removed > 0 {
 			*d.at(i - removed) = *d.at(i)
-		case stopped:
-			return 0, true
 		}
 	}
-	for range removed {
-		d.popBack()
-	}
+	d.cut(i-removed, i)
 	return removed, stopped
 }
