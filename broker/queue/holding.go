@@ -34,24 +34,48 @@ func (h *holding) add(it *Item) (tag uint64, kept *Item) {
 	return tag, &s.item
 }
 
+// Sizes of the ring.
+const (
+	minHeldRing  = 16
+	keptHeldRing = 1024 // up to here it grows and stays, however few deliveries it has
+)
+
 // grow makes room for one more: it doubles the ring when most of it is live, else moves the stragglers to the map.
 func (h *holding) grow() {
-	inRing := h.live - len(h.old)
-	if len(h.ring) >= 1024 && inRing < len(h.ring)/4 {
-		if h.old == nil {
-			h.old = make(map[uint64]Item)
-		}
-		for ; h.first < h.next; h.first++ {
-			if s := h.slot(h.first); s.live {
-				h.old[h.first] = s.item
-				*s = held{}
-			}
-		}
+	if len(h.ring) >= keptHeldRing && h.live-len(h.old) < len(h.ring)/4 {
+		h.evict(h.next)
 		return
 	}
-	ring := make([]held, max(16, 2*len(h.ring)))
+	h.resize(max(minHeldRing, 2*len(h.ring)))
+}
+
+// shrink replaces a large ring that is nearly empty. Tags that do not fit into the new one move to the map.
+func (h *holding) shrink() {
+	size := minHeldRing
+	for size < 4*(h.live-len(h.old)) {
+		size *= 2
+	}
+	h.evict(h.next - min(h.next, uint64(size)))
+	h.resize(size)
+}
+
+// evict moves the deliveries before a tag to the map.
+func (h *holding) evict(before uint64) {
+	for ; h.first < before; h.first++ {
+		if s := h.slot(h.first); s.live {
+			if h.old == nil {
+				h.old = make(map[uint64]Item)
+			}
+			h.old[h.first] = s.item
+			*s = held{}
+		}
+	}
+}
+
+func (h *holding) resize(size int) {
+	ring := make([]held, size)
 	for t := h.first; t < h.next; t++ {
-		ring[t&uint64(len(ring)-1)] = *h.slot(t)
+		ring[t&uint64(size-1)] = *h.slot(t)
 	}
 	h.ring = ring
 }
@@ -61,7 +85,9 @@ func (h *holding) slot(tag uint64) *held { return &h.ring[tag&uint64(len(h.ring)
 // each removes the live tags from from to to, in order, and calls fn for them. The range is cut to the held tags, so
 // that a client cannot make it long.
 func (h *holding) each(from, to uint64, fn func(Item)) {
-	h.eachOld(from, to, fn)
+	if len(h.old) > 0 {
+		h.eachOld(from, to, fn)
+	}
 	from, to = max(from, h.first), min(to, h.next-1)
 	if h.next == 0 {
 		return
@@ -77,9 +103,8 @@ func (h *holding) each(from, to uint64, fn func(Item)) {
 	for h.first < h.next && !h.slot(h.first).live {
 		h.first++
 	}
-	if h.live == 0 && len(h.ring) > 1024 {
-		h.ring = nil
-		h.ring = make([]held, 16)
+	if len(h.ring) > keptHeldRing && h.live-len(h.old) < len(h.ring)/16 {
+		h.shrink()
 	}
 }
 
@@ -88,11 +113,11 @@ func (h *holding) visit(from, to uint64, fn func(*Item)) {
 	if h.next == 0 {
 		return
 	}
-	for _, t := range sortedTags(h.old, from, to) {
+	h.oldTags(from, to, func(t uint64) {
 		it := h.old[t]
 		fn(&it)
 		h.old[t] = it
-	}
+	})
 	for t := max(from, h.first); t <= min(to, h.next-1); t++ {
 		if s := h.slot(t); s.live {
 			fn(&s.item)
@@ -101,25 +126,34 @@ func (h *holding) visit(from, to uint64, fn func(*Item)) {
 }
 
 func (h *holding) eachOld(from, to uint64, fn func(Item)) {
+	h.oldTags(from, to, func(t uint64) {
+		it := h.old[t]
+		if delete(h.old, t); len(h.old) == 0 {
+			h.old = nil // it may have been large
+		}
+		h.live--
+		fn(it)
+	})
+}
+
+// oldTags calls fn for the tags from from to to that the map has, in order. It reads the range or the map, whichever is shorter.
+func (h *holding) oldTags(from, to uint64, fn func(tag uint64)) {
 	if len(h.old) == 0 || from >= h.first {
 		return
 	}
+	visit := func(t uint64) {
+		if _, ok := h.old[t]; ok {
+			fn(t)
+		}
+	}
 	if to-from < uint64(len(h.old)) {
 		for t := from; t <= to; t++ {
-			h.takeOld(t, fn)
+			visit(t)
 		}
 		return
 	}
 	for _, t := range sortedTags(h.old, from, to) {
-		h.takeOld(t, fn)
-	}
-}
-
-func (h *holding) takeOld(tag uint64, fn func(Item)) {
-	if it, ok := h.old[tag]; ok {
-		delete(h.old, tag)
-		h.live--
-		fn(it)
+		visit(t)
 	}
 }
 
