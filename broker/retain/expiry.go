@@ -1,10 +1,16 @@
 package retain
 
-import "container/heap"
+import (
+	"cmp"
+	"container/heap"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/capacity"
+)
 
 // expiry finds the message that expires first. An entry is stale when the message of its topic expires at another time, or
 // is gone; stale entries are passed over, and swept when they are the majority, so that a topic that is set again and again
-// with a far expiry costs no memory.
+// with a far expiry costs no memory. A topic that gets an earlier time again has two equal entries, of which one counts.
 type expiry struct {
 	entries expiries
 	stale   int // at least as many as are
@@ -35,15 +41,15 @@ func (x *expiry) discard(at int64, topics *ordered) {
 		}
 	}
 	clear(x.entries[len(living):])
-	x.entries, x.stale = living, 0
-	heap.Init(&x.entries)
+	slices.SortFunc(living, expiring.compare) // a sorted slice is a heap
+	x.entries, x.stale = capacity.Trim(slices.Compact(living), minSweep), 0
 }
 
 // next takes out the topic of the first message that has expired at now.
 func (x *expiry) next(now int64, topics *ordered) (string, bool) {
 	for len(x.entries) > 0 && x.entries[0].at <= now {
 		e := heap.Pop(&x.entries).(expiring)
-		if e.lives(topics) {
+		if repeated := len(x.entries) > 0 && x.entries[0] == e; !repeated && e.lives(topics) {
 			return e.topic, true
 		}
 		x.stale = max(x.stale-1, 0)
@@ -57,7 +63,14 @@ type expiring struct {
 	at    int64
 }
 
-func (e *expiring) lives(topics *ordered) bool {
+func (e expiring) compare(o expiring) int {
+	if e.at != o.at {
+		return cmp.Compare(e.at, o.at)
+	}
+	return cmp.Compare(e.topic, o.topic)
+}
+
+func (e expiring) lives(topics *ordered) bool {
 	it := topics.get(e.topic)
 	return it != nil && it.record.message(e.topic).Expiry == e.at
 }
@@ -66,7 +79,7 @@ func (e *expiring) lives(topics *ordered) bool {
 type expiries []expiring
 
 func (h expiries) Len() int           { return len(h) }
-func (h expiries) Less(i, j int) bool { return h[i].at < h[j].at }
+func (h expiries) Less(i, j int) bool { return h[i].compare(h[j]) < 0 }
 func (h expiries) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
 func (h *expiries) Push(e any)        { *h = append(*h, e.(expiring)) }
 
@@ -74,6 +87,6 @@ func (h *expiries) Pop() any {
 	last := len(*h) - 1
 	e := (*h)[last]
 	(*h)[last] = expiring{}
-	*h = (*h)[:last]
+	*h = capacity.Trim((*h)[:last], minSweep)
 	return e
 }
