@@ -37,8 +37,8 @@ type failures struct {
 	succeeded bool
 }
 
-// maxSources bounds the memory of the throttle. When it is reached, outdated entries go, or else everything: counting does
-// not stop an attacker with so many addresses.
+// maxSources bounds the memory of the throttle. When it is reached, outdated entries go, or everything if those are few:
+// counting does not stop an attacker with so many addresses.
 const maxSources = 1 << 16
 
 // How long an attempt waits, after each failure from the limit on, and at most. In that time a connection has its own goroutine
@@ -175,7 +175,7 @@ func (t *throttle) sweepLocked(now time.Time) {
 			delete(t.failures, s)
 		}
 	}
-	if len(t.failures) >= maxSources {
+	if len(t.failures) > maxSources-maxSources/16 { // or the next few failures would each read all entries again
 		clear(t.failures)
 	}
 }
