@@ -159,4 +159,16 @@ func (e *Entry) Decide(state frame.State) (waiter Session, id uint32) {
 }
 
 // Settle removes the delivery from its set.
-func (e *Entry) Settle() { e.set.SettleFunc(func(tag string) bool { return tag == e.tag }) }
+func (e *Entry) Settle() {
+	s := e.set
+	s.mu.Lock()
+	found := s.entries[e.tag]
+	if found != nil {
+		found.settled, found.waiter = true, nil
+		delete(s.entries, e.tag)
+	}
+	s.mu.Unlock()
+	if found != nil && s.producer != nil {
+		s.producer.Settle([]string{e.tag})
+	}
+}
