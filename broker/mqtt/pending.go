@@ -3,6 +3,7 @@ package mqtt
 import (
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -23,9 +24,12 @@ type pendingAcks struct {
 	unsure int    // guarded by mu; messages of QoS 2 between PUBREC and PUBCOMP
 }
 
+// keptAcks is for how many acknowledgements there stays room, however few wait.
+const keptAcks = 4096
+
 func (a *pendingAcks) expect(acks []ack) {
 	a.mu.Lock()
-	if a.head > 0 && len(a.acks)+len(acks) > cap(a.acks) {
+	if a.head > len(a.acks)/2 && len(a.acks)+len(acks) > cap(a.acks) { // any earlier, each call could move them all
 		a.acks = a.acks[:copy(a.acks, a.acks[a.head:])]
 		a.head = 0
 	}
@@ -80,5 +84,6 @@ func (a *pendingAcks) append(dst []byte, upTo uint64, last bool, refused func([]
 	if a.head == len(a.acks) {
 		a.acks, a.head = a.acks[:0], 0
 	}
+	a.acks, a.head = capacity.TrimQueue(a.acks, a.head, keptAcks)
 	return dst
 }

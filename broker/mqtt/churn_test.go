@@ -1,0 +1,114 @@
+package mqtt
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/internal/churn"
+)
+
+func TestInflightChurn(t *testing.T) {
+	for name, c := range map[string]struct {
+		stride  int // between the items of two deliveries
+		options churn.Options
+	}{
+		"dense":          {1, churn.Options{}},
+		"few places":     {maxTable, churn.Options{Peak: 2000, Replacements: 50_000}},
+		"one identifier": {maxPacketIDs, churn.Options{Peak: 200, Replacements: 10_000}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.options.FixedBytes, c.options.BytesPerKey = 16*maxTable+64, 32
+			churn.Run(t, c.options, func(t *testing.T) churn.Structure {
+				f, ids := new(inflight), []uint16{0} // by key
+				return churn.Structure{
+					Value: f,
+					Add: func(key int) {
+						item := uint64(1 + key*c.stride)
+						id := f.add(item, uint64(key), awaitsPubrec)
+						if ids = append(ids, id); id == 0 {
+							t.Fatalf("delivery %d has no identifier", key)
+						}
+						if f.received(id); f.find(id).state != awaitsPubcomp {
+							t.Fatalf("delivery %d does not wait for PUBCOMP", key)
+						}
+					},
+					Remove: func(key int) {
+						if tag := f.take(ids[key]); tag != uint64(key) || f.waits(ids[key]) {
+							t.Fatalf("identifier %d had tag %d, want %d, once", ids[key], tag, key)
+						}
+					},
+					Has: func(key int) bool { return f.find(ids[key]).tag == uint64(key) },
+					Keys: func() (keys []int) {
+						for _, w := range f.table {
+							if w.tag != 0 {
+								keys = append(keys, int(w.tag))
+							}
+						}
+						for _, w := range f.apart {
+							keys = append(keys, int(w.tag))
+						}
+						return keys
+					},
+				}
+			})
+		})
+	}
+}
+
+func TestPendingAcksChurn(t *testing.T) {
+	churn.Run(t, churn.Options{FIFO: true, Sorted: true, FixedBytes: 24 << 10, BytesPerKey: 32}, func(t *testing.T) churn.Structure {
+		a, added, moved := new(pendingAcks), 0, 0
+		return churn.Structure{
+			Value: a,
+			Add: func(key int) {
+				head, waiting := a.head, a.waiting()
+				a.expect([]ack{{id: uint16(key), kind: packet.TypePuback}})
+				if added++; a.head < head {
+					moved += waiting
+				}
+			},
+			Remove: func(key int) {
+				var got, want [8]byte
+				if !bytes.Equal(a.append(got[:0], uint64(key), false, nil), appendAck(want[:0], packet.TypePuback, uint16(key), 0)) {
+					t.Fatalf("publish %d is acknowledged by %x", key, got)
+				}
+			},
+			Keys: func() (keys []int) {
+				for token := a.token + 1; token <= a.token+uint64(a.waiting()); token++ {
+					if a.of(token).id == uint16(token) {
+						keys = append(keys, int(token))
+					}
+				}
+				return keys
+			},
+			Check: func() error {
+				if moved > 2*added {
+					return fmt.Errorf("%d acknowledgements were moved %d times", added, moved)
+				}
+				return nil
+			},
+		}
+	})
+}
+
+func BenchmarkInflightAgainstMap(b *testing.B) {
+	const window = 100
+	id := func(key int) uint16 { return uint16((key-1)%maxPacketIDs) + 1 }
+	b.Run("inflight", func(b *testing.B) {
+		churn.Benchmark(b, window, churn.Rising, func() churn.Structure {
+			var f inflight
+			return churn.Structure{
+				Add:    func(key int) { f.add(uint64(key), uint64(key), awaitsPuback) },
+				Remove: func(key int) { f.take(id(key)) },
+				Has:    func(key int) bool { return f.find(id(key)).tag != 0 },
+			}
+		})
+	})
+	b.Run("map", func(b *testing.B) {
+		churn.Benchmark(b, window, churn.Rising, func() churn.Structure {
+			return churn.Map(id, func(key int) flight { return flight{tag: uint64(key)} })
+		})
+	})
+}
