@@ -59,22 +59,21 @@ func (ps *places) next(from, limit uint64) uint64 {
 }
 
 func (ps *places) set(index uint64, p place) {
+	if p == gone && ps.get(index) == gone {
+		return
+	}
 	n := index >> chunkBits
 	if len(ps.chunks) == 0 {
 		ps.base = n
 	}
-	for n < ps.base { // a relocation of an entry before all others that are left
-		ps.chunks = append([]*placeChunk{nil}, ps.chunks...)
-		ps.base--
+	if n < ps.base { // a relocation of an entry before all others that are left
+		ps.chunks, ps.base = append(make([]*placeChunk, ps.base-n), ps.chunks...), n
 	}
 	for n >= ps.base+uint64(len(ps.chunks)) {
 		ps.chunks = append(ps.chunks, nil)
 	}
 	c := ps.chunks[n-ps.base]
 	if c == nil {
-		if p == gone {
-			return
-		}
 		c = &placeChunk{}
 		ps.chunks[n-ps.base] = c
 	}
