@@ -1,5 +1,7 @@
 package hub
 
+import "github.com/turnstone-mq/turnstone/broker/capacity"
+
 // A queueList has queues mostly in the order in which they were made, which is that of their memory. Reading 100,000 of
 // them in the random order of a map takes several times as long.
 type queueList struct {
@@ -7,13 +9,19 @@ type queueList struct {
 	places map[*Queue]int // in all
 }
 
+// keptQueues is for how many queues there stays room, however few there are.
+const keptQueues = 64
+
 // addLocked gives a queue its name in the virtual host; mu is held.
 func (v *VirtualHost) addLocked(q *Queue) {
 	v.queues[q.Name()] = q
 	if isReplyQueue(q.Name()) {
 		v.replies++
 	}
-	l := &v.listed
+	v.listed.add(q)
+}
+
+func (l *queueList) add(q *Queue) {
 	if l.places == nil {
 		l.places = make(map[*Queue]int)
 	}
@@ -30,6 +38,6 @@ func (l *queueList) remove(q *Queue) {
 	last := len(l.all) - 1
 	l.all[i], l.places[l.all[last]] = l.all[last], i
 	l.all[last] = nil
-	l.all = l.all[:last]
+	l.all = capacity.Trim(l.all[:last], keptQueues)
 	delete(l.places, q)
 }

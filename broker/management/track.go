@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 )
@@ -113,13 +114,19 @@ func (s *Service) sampleObjects(now time.Time) {
 	})
 	t.addHostsLocked(s.censuses.latest, sums)
 	if len(t.queues) > queues {
-		t.queues = slices.DeleteFunc(t.queues, func(k queueTrack) bool { return k.pass != t.pass })
-		for i := range t.queues {
-			t.queues[i].queue.SetSlot(i)
-		}
+		t.dropQueuesLocked()
 	}
 	if len(t.connections) > connections {
 		maps.DeleteFunc(t.connections, func(_ uint64, k *traffic) bool { return k.pass != t.pass })
+	}
+}
+
+// dropQueuesLocked drops the tracks of the queues that the latest pass did not see.
+func (t *tracks) dropQueuesLocked() {
+	const kept = 64
+	t.queues = capacity.Trim(slices.DeleteFunc(t.queues, func(k queueTrack) bool { return k.pass != t.pass }), kept)
+	for i := range t.queues {
+		t.queues[i].queue.SetSlot(i)
 	}
 }
 

@@ -1,12 +1,19 @@
 package queue
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/capacity"
+)
 
 // Settling are items whose settlement is on its way to the log, oldest first.
 type Settling struct {
 	items []Item
 	taken int
 }
+
+// keptSettling is for how many items there stays room, however few there are.
+const keptSettling = 4096
 
 // Add appends items.
 func (s *Settling) Add(items []Item) {
@@ -21,10 +28,8 @@ func (s *Settling) Take(n int) []Item {
 	out := s.items[s.taken : s.taken+n]
 	if s.taken += n; s.taken == len(s.items) {
 		s.items, s.taken = s.items[:0], 0
-		if cap(s.items) > 4096 {
-			s.items = nil
-		}
 	}
+	s.items, s.taken = capacity.TrimQueue(s.items, s.taken, keptSettling)
 	return out
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
@@ -68,11 +69,8 @@ func (hs *holdings) take(ranges ...queue.Range) (runs []queue.Run) {
 const maxIdleHoldings = 1024
 
 func (hs *holdings) compact() {
-	switch {
-	case hs.live == 0 && cap(hs.list) > maxIdleHoldings:
-		hs.list = nil
-	case hs.live < len(hs.list)/2 || hs.live == 0:
-		hs.list = slices.DeleteFunc(hs.list, func(h holding) bool { return h.settled })
+	if hs.live < len(hs.list)/2 || hs.live == 0 {
+		hs.list = capacity.Trim(slices.DeleteFunc(hs.list, func(h holding) bool { return h.settled }), maxIdleHoldings)
 	}
 }
 

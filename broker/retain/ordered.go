@@ -3,6 +3,8 @@ package retain
 import (
 	"slices"
 	"sort"
+
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 )
 
 // ordered is a sorted map from topics to records.
@@ -29,6 +31,8 @@ type item struct {
 const (
 	maxLeaf = 256
 	minLeaf = maxLeaf / 4 // smaller ones join a neighbour that has room
+
+	keptItems = 16 // a slice keeps room for so many, however few it has
 )
 
 // compare orders topics, and places between them.
@@ -168,7 +172,7 @@ func (o *ordered) remove(topic string) (previous record) {
 	previous = it.record
 	o.size--
 	l := o.leaves[p.leaf]
-	l.items = slices.Delete(l.items, p.index, p.index+1)
+	l.items = capacity.Trim(slices.Delete(l.items, p.index, p.index+1), keptItems)
 	if len(l.items) < minLeaf {
 		o.join(p.leaf)
 	}
@@ -187,5 +191,5 @@ func (o *ordered) join(i int) {
 	default:
 		return
 	}
-	o.leaves = slices.Delete(o.leaves, i, i+1)
+	o.leaves = capacity.Trim(slices.Delete(o.leaves, i, i+1), keptItems)
 }

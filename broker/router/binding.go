@@ -3,6 +3,7 @@ package router
 import (
 	"encoding/json"
 
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
@@ -96,7 +97,7 @@ func (l *list[T]) remove(b *binding[T], p place) {
 	(*l)[b.bound.at[p]] = moved
 	moved.bound.at[p] = b.bound.at[p]
 	(*l)[last] = nil
-	if *l = (*l)[:last]; last == 0 {
+	if *l = capacity.Trim((*l)[:last], fewLinks); last == 0 {
 		*l = nil
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -87,7 +88,7 @@ func (x *headers[T]) remove(b *binding[T]) {
 		l := x.filed[v]
 		i := slices.Index(l, b)
 		if l = slices.Delete(l, i, i+1); len(l) > 0 {
-			x.filed[v] = l
+			x.filed[v] = capacity.Trim(l, fewLinks)
 			continue
 		}
 		delete(x.filed, v)

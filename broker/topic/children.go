@@ -14,7 +14,8 @@ func hashOf(level string) uint32 { return uint32(maphash.String(levelSeed, level
 
 // children are the literal children of one node: a hash table whose groups are a cache line each, since a search costs the
 // time to load its lines. A child is in the group of its hash, or in one of those behind if that was full. A table that has
-// grown to maxHere is split into fans by the next bits of the hash, so that no Add moves more than that.
+// grown to maxHere is split into fans by the next bits of the hash, so that no Add moves more than that. At a quarter of
+// that size the fans are joined again.
 //
 // A search ends at the first group that is not marked as passed. Invariant: a marked group is full. Since a table of several
 // groups always has a free place, every search ends. A removal keeps the invariant by moving a displaced child into the gap.
@@ -127,6 +128,13 @@ func (t *children[V]) split(depth int) {
 	}
 }
 
+// join is the reverse of split.
+func (t *children[V]) join(depth int) {
+	old := *t
+	t.groups, t.fans = make([]group[V], 1+int(t.n)/(perGroup-2)), nil
+	old.each(func(c *node[V]) { t.place(c, depth) })
+}
+
 // pass puts a child into its fan.
 func (t *children[V]) pass(c *node[V], depth int) {
 	f := &t.fans[fan(c.hash, depth)]
@@ -170,8 +178,8 @@ func (t *children[V]) remove(c *node[V], depth int) {
 		if (*f).remove(c, depth+1); (*f).n == 0 {
 			*f = nil
 		}
-		if t.n == 0 {
-			t.fans = nil
+		if t.n <= maxHere/4 {
+			t.join(depth)
 		}
 		return
 	}

@@ -1,6 +1,10 @@
 package topic
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/capacity"
+)
 
 // fewMembers is up to where a list is searched from end to end; longer ones have an index.
 const fewMembers = 16
@@ -30,12 +34,16 @@ func (s *set[T]) add(v T) bool {
 	if s.index != nil {
 		s.index[v] = len(s.list) - 1
 	} else if len(s.list) > fewMembers {
-		s.index = make(map[T]int, 2*fewMembers)
-		for i, w := range s.list {
-			s.index[w] = i
-		}
+		s.makeIndex()
 	}
 	return true
+}
+
+func (s *set[T]) makeIndex() {
+	s.index = make(map[T]int, len(s.list))
+	for i, v := range s.list {
+		s.index[v] = i
+	}
 }
 
 func (s *set[T]) remove(v T) bool {
@@ -47,12 +55,15 @@ func (s *set[T]) remove(v T) bool {
 	moved := s.list[last]
 	s.list[i] = moved
 	clear(s.list[last:])
-	s.list = s.list[:last]
+	room := cap(s.list)
+	s.list = capacity.Trim(s.list[:last], fewMembers)
 	switch {
 	case last == 0:
 		*s = set[T]{}
 	case s.index != nil && last <= fewMembers/2:
 		s.index = nil
+	case s.index != nil && cap(s.list) < room: // a map does not shrink by itself
+		s.makeIndex()
 	case s.index != nil:
 		s.index[moved] = i
 		delete(s.index, v)

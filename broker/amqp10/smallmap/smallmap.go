@@ -8,7 +8,7 @@ import "iter"
 // A Map keeps up to maxList entries in a slice, which takes a fifth of the memory of a map. The zero value is empty.
 type Map[K comparable, V any] struct {
 	list  []pair[K, V] // while large is nil
-	large map[K]V      // once there were more than maxList entries
+	large map[K]V      // from more than maxList entries until it is empty
 }
 
 type pair[K comparable, V any] struct {
@@ -57,7 +57,9 @@ func (f *Map[K, V]) Set(key K, v V) {
 
 // Delete removes a key.
 func (f *Map[K, V]) Delete(key K) {
-	delete(f.large, key)
+	if delete(f.large, key); len(f.large) == 0 {
+		f.large = nil
+	}
 	for i := range f.list {
 		if f.list[i].key == key {
 			last := len(f.list) - 1

@@ -7,6 +7,7 @@ package unacked
 import (
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 )
 
@@ -139,6 +140,7 @@ func (s *Set[C]) Drop(c *C) {
 		return r.consumer == c || r.live == 0
 	})
 	s.head, s.dead = 0, 0
+	s.release()
 }
 
 // Move moves the deliveries of one consumer to another, and returns their tags of the hub.
@@ -173,6 +175,15 @@ func (s *Set[C]) trim() {
 		s.runs = slices.DeleteFunc(s.runs, func(r run[C]) bool { return r.live == 0 })
 		s.head, s.dead = 0, 0
 	}
+	s.release()
+}
+
+// keptRuns is for how many runs there stays room, however few there are, until Shrink.
+const keptRuns = 1024
+
+func (s *Set[C]) release() {
+	runs, head := capacity.TrimQueue(s.runs, int(s.head), keptRuns)
+	s.runs, s.head = runs, int32(head)
 }
 
 // Shrink frees the memory of a set that is empty.
