@@ -8,12 +8,15 @@ package schedule
 
 import (
 	"cmp"
+	"container/heap"
 	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 )
 
 // A Schedule holds values, no two of them equal. The zero Schedule is empty and ready for use.
 type Schedule[T comparable] struct {
-	heap []Entry[T]            // heap[i] is not before heap[(i-1)/2]
+	heap entries[T]
 	gone map[place[T]]struct{} // removed and still in the heap
 	next uint64
 
@@ -51,9 +54,8 @@ func (s *Schedule[T]) Add(due int64, v T) {
 		delete(s.gone, place[T]{due, v})
 		return
 	}
-	s.heap = append(s.heap, Entry[T]{Due: due, order: s.next, Value: v})
+	heap.Push(&s.heap, Entry[T]{Due: due, order: s.next, Value: v})
 	s.next++
-	s.up(len(s.heap) - 1)
 }
 
 // Has reports whether a value is scheduled for a time. The first call makes an index, which takes more memory than
@@ -80,6 +82,10 @@ func (s *Schedule[T]) Remove(due int64, v T) {
 		s.gone = make(map[place[T]]struct{})
 	}
 	s.gone[place[T]{due, v}] = struct{}{}
+	s.sweepIfHalfGone()
+}
+
+func (s *Schedule[T]) sweepIfHalfGone() {
 	if len(s.gone) > len(s.heap)/2 {
 		s.sweep()
 	}
@@ -102,7 +108,9 @@ func (s *Schedule[T]) Take(now int64) (e Entry[T], ok bool) {
 	if due, some := s.Next(); !some || due > now {
 		return e, false
 	}
-	return s.pop(), true
+	e = s.pop()
+	s.sweepIfHalfGone()
+	return e, true
 }
 
 // Drop removes and returns the values for which the function returns true, in no order.
@@ -155,50 +163,33 @@ func (s *Schedule[T]) sweep() {
 	s.order()
 }
 
-// order makes a heap of the entries again.
+// order makes a heap of the entries again, after some were removed.
 func (s *Schedule[T]) order() {
-	for i := len(s.heap)/2 - 1; i >= 0; i-- {
-		s.down(i)
-	}
+	s.heap = capacity.Trim(s.heap, keptEntries)
+	heap.Init(&s.heap)
 }
 
 // pop removes and returns the first entry of the heap.
 func (s *Schedule[T]) pop() Entry[T] {
-	first, last := s.heap[0], len(s.heap)-1
+	first := s.heap[0]
 	delete(s.index, first.place())
-	s.heap[0] = s.heap[last]
-	s.heap[last] = Entry[T]{} // it may hold a pointer
-	s.heap = s.heap[:last]
-	s.down(0)
-	if last == 0 {
-		s.heap = nil // after many values, a few may stay for long
-	}
+	heap.Pop(&s.heap)
 	return first
 }
 
-func (s *Schedule[T]) up(i int) {
-	for i > 0 {
-		parent := (i - 1) / 2
-		if !s.heap[i].before(&s.heap[parent]) {
-			return
-		}
-		s.heap[i], s.heap[parent] = s.heap[parent], s.heap[i]
-		i = parent
-	}
-}
+// keptEntries is for how many entries there stays room, however few wait.
+const keptEntries = 16
 
-func (s *Schedule[T]) down(i int) {
-	for {
-		minimum := i
-		for child := 2*i + 1; child <= 2*i+2 && child < len(s.heap); child++ {
-			if s.heap[child].before(&s.heap[minimum]) {
-				minimum = child
-			}
-		}
-		if minimum == i {
-			return
-		}
-		s.heap[i], s.heap[minimum] = s.heap[minimum], s.heap[i]
-		i = minimum
-	}
+// entries is a heap.Interface, earliest first.
+type entries[T comparable] []Entry[T]
+
+func (h *entries[T]) Len() int           { return len(*h) }
+func (h *entries[T]) Less(i, j int) bool { return (*h)[i].before(&(*h)[j]) }
+func (h *entries[T]) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+func (h *entries[T]) Push(e any)         { *h = append(*h, e.(Entry[T])) }
+
+// Pop returns nil: the caller has read the first entry, which saves an allocation.
+func (h *entries[T]) Pop() any {
+	*h = capacity.Trim(slices.Delete(*h, len(*h)-1, len(*h)), keptEntries)
+	return nil
 }
