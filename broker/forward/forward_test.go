@@ -45,7 +45,7 @@ func TestSenderRepeatsRequestsWithoutOutcome(t *testing.T) {
 	expectSent(t, s, 0, "a1b2")
 	expectDone(t, s, Response{1, Watermark{Origin: origin, Last: 1}}, "a[]")
 	s.Add("c", 1)
-	s.Add("d", 1) // the ring grows while it is wrapped
+	s.Add("d", 1)
 	expectSent(t, s, resendTimeout-1, "c3d4")
 	expectSent(t, s, resendTimeout, "b2c3d4")
 	s.Follow(2)

@@ -3,6 +3,8 @@ package forward
 import (
 	"iter"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 )
 
 const (
@@ -17,14 +19,18 @@ type Sender[R any] struct {
 	origin      Origin
 	term, lease uint64
 
-	ring     []queued[R] // request n is at n modulo the length, which is a power of two
-	received uint64      // the newest request with an outcome
-	sent     uint64      // the newest that was sent since the last Rewind; at least received
-	added    uint64      // the newest of all
+	queue    []queued[R]  // the requests after received
+	single   [1]queued[R] // the memory of a queue that has no other, so that one request at a time allocates nothing
+	received uint64       // the newest request with an outcome
+	sent     uint64       // the newest that was sent since the last Rewind; at least received
+	added    uint64       // the newest of all
 
 	sentBytes, bytes int           // of the requests after received: up to sent, and up to added
 	resendAt         time.Duration // while sent is above received
 }
+
+// keptRequests is for how many requests there stays room, however few wait.
+const keptRequests = 64
 
 type queued[R any] struct {
 	request R
@@ -33,21 +39,18 @@ type queued[R any] struct {
 
 // NewSender returns the sender of a process. It sends nothing before it knows a term and a lease.
 func NewSender[R any](o Origin) *Sender[R] {
-	return &Sender[R]{origin: o, ring: make([]queued[R], 1)}
+	return &Sender[R]{origin: o}
 }
 
-func (s *Sender[R]) at(number uint64) *queued[R] { return &s.ring[number&uint64(len(s.ring)-1)] }
+func (s *Sender[R]) at(number uint64) *queued[R] { return &s.queue[number-s.received-1] }
 
 // Add queues a request. It never refuses one: the caller holds back its clients while the sender is Full.
 func (s *Sender[R]) Add(request R, bytes int) {
-	if s.Len() == len(s.ring) {
-		s.ring = append(s.ring, s.ring...) // each request is now in both of its possible places
-		for n := s.added + 1; n <= s.received+uint64(len(s.ring)); n++ {
-			*s.at(n) = queued[R]{}
-		}
+	if cap(s.queue) == 0 {
+		s.queue = s.single[:0]
 	}
 	s.added++
-	*s.at(s.added) = queued[R]{request, bytes}
+	s.queue = append(s.queue, queued[R]{request, bytes})
 	s.bytes += bytes
 }
 
@@ -120,8 +123,9 @@ func (s *Sender[R]) Receive(r Response, now time.Duration, done func(request R, 
 
 func (s *Sender[R]) pop() R {
 	s.received++
-	q := *s.at(s.received)
-	*s.at(s.received) = queued[R]{}
+	q := s.queue[0]
+	s.queue[0], s.single[0] = queued[R]{}, queued[R]{}
+	s.queue = capacity.Trim(s.queue[1:], keptRequests)
 	s.bytes -= q.bytes
 	if s.sentBytes -= q.bytes; s.sent < s.received {
 		s.Rewind()

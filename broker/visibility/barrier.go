@@ -1,6 +1,10 @@
 package visibility
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/capacity"
+)
 
 // A Report says which changes the routes of a process contain. Each process sends one to all, itself included, with its heartbeats.
 type Report struct {
@@ -11,10 +15,9 @@ type Report struct {
 // A Barrier holds the answers to changes until the routes of all processes with a lease contain them. T is the caller's answer.
 // Answers pass in the order of Add. The zero value is empty.
 type Barrier[T any] struct {
-	waiting []waiter[T] // from head on
-	head    int
-	read    int // how many of them have their index
-	reading int // how many of the next ones the read under way is for
+	waiting []waiter[T] // oldest first
+	read    int         // how many of them have their index
+	reading int         // how many of the next ones the read under way is for
 	reports []Report
 }
 
@@ -24,16 +27,16 @@ type waiter[T any] struct {
 	index  uint64 // of group 0: leases that begin later have the change
 }
 
+// keptWaiters is for how many answers there stays room, however few wait.
+const keptWaiters = 64
+
 // Add holds an answer. Its change must be final: committed, if the source is a group.
 func (b *Barrier[T]) Add(change Position, answer T) {
-	if b.head > len(b.waiting)/2 {
-		b.waiting, b.head = slices.Delete(b.waiting, 0, b.head), 0
-	}
 	b.waiting = append(b.waiting, waiter[T]{answer: answer, change: change})
 }
 
 // Len returns how many answers wait.
-func (b *Barrier[T]) Len() int { return len(b.waiting) - b.head }
+func (b *Barrier[T]) Len() int { return len(b.waiting) }
 
 // BeginRead reports whether the caller must now begin a ReadIndex of group 0, and pass its result to EndRead. All answers that were added
 // during one read share the next.
@@ -48,7 +51,7 @@ func (b *Barrier[T]) BeginRead() bool {
 // EndRead takes the result of a read. After an error BeginRead asks for another one.
 func (b *Barrier[T]) EndRead(index uint64, err error) {
 	for ; b.reading > 0 && err == nil; b.reading-- {
-		b.waiting[b.head+b.read].index = index
+		b.waiting[b.read].index = index
 		b.read++
 	}
 	b.reading = 0
@@ -72,7 +75,7 @@ func (b *Barrier[T]) Next(leases Leases, applied uint64) (answer T, ok bool) {
 	if b.read == 0 {
 		return answer, false
 	}
-	w := &b.waiting[b.head]
+	w := &b.waiting[0]
 	lacks := func(l Lease) bool {
 		r := b.find(l.Process)
 		return l.Number <= w.index && (r == nil || r.Applied.Of(w.change.Source) < w.change.Number)
@@ -81,7 +84,7 @@ func (b *Barrier[T]) Next(leases Leases, applied uint64) (answer T, ok bool) {
 		return answer, false
 	}
 	answer, *w = w.answer, waiter[T]{}
-	b.head++
+	b.waiting = capacity.Trim(b.waiting[1:], keptWaiters)
 	b.read--
 	return answer, true
 }
