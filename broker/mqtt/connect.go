@@ -56,8 +56,8 @@ func (c *connection) accept() error {
 		return endpoint.ErrRevoked
 	}
 	c.in.trust()
-	c.active = c.endpoint.wheel.now.Load()
-	c.endpoint.wheel.add(c)
+	c.active = c.endpoint.keepAlives.now.Load()
+	c.endpoint.keepAlives.add(c)
 	c.autoSubscribe() // in force before the client reads CONNACK
 	c.session.Resume()
 	c.resumeQueues()

@@ -43,8 +43,10 @@ type connection struct {
 	host          *hub.VirtualHost
 	access        *auth.Access
 	session       *hub.Session
-	maxSilence    int64  // seconds after which the client counts as gone; zero is never
 	ended         func() // called once when the connection has ended
+	maxSilence    int32  // seconds after which the client counts as gone; zero is never
+
+	deadlineAt int32 // guarded by keepAlives.mu; the index in its heap, if the connection is there
 
 	// Owned by the reader.
 	in           input
@@ -55,7 +57,7 @@ type connection struct {
 	done         []uint64          // tags of deliveries that were acknowledged since the last flush
 	returned     []queueDelivery   // deliveries of queues, likewise
 	released     []release         // PUBRECs since the last flush
-	active       int64             // the wheel's second in which the last whole packet came
+	active       int64             // the second of keepAlives in which the last whole packet came
 	waits        idle.Waits
 
 	// Shared with other goroutines.
@@ -219,7 +221,7 @@ func (c *connection) handleBuffered() error {
 		if err != nil || frame == nil {
 			return err
 		}
-		c.active = c.endpoint.wheel.now.Load()
+		c.active = c.endpoint.keepAlives.now.Load()
 		err = c.handle(frame)
 		var acks []byte
 		if err == nil && len(frame) == plainAckBytes {
@@ -294,7 +296,7 @@ func (c *connection) read() (parked bool, err error) {
 	if !ready && err == nil {
 		err = c.in.fill()
 	}
-	c.waits.Add(uint32(c.endpoint.wheel.now.Load()))
+	c.waits.Add(uint32(c.endpoint.keepAlives.now.Load()))
 	if c.maxSilence > 0 {
 		c.heard.Store(0)
 	}
@@ -395,7 +397,7 @@ func (c *connection) finish(err error) {
 	crash.Each(c,
 		func() { c.disconnect(err) },
 		func() { c.Stop(errEnd) }, // ends the replay
-		func() { c.endpoint.wheel.remove(c) },
+		func() { c.endpoint.keepAlives.remove(c) },
 	)
 	if c.session != nil {
 		c.finishSession(err)

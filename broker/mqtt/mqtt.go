@@ -10,7 +10,7 @@
 // One goroutine, that of Serve, reads. It handles every packet that one read brought and then flushes once: messages to the
 // hub as one batch, acknowledged deliveries as ranges, answers as one append to the outbox. Acknowledgements of publishes
 // come back from the hub in order, as batches, and deliveries come as batches to Deliver; both are encoded straight into
-// the outbox. An idle connection has no buffer and no timer: the wheel of its endpoint watches its keep alive. An idle
+// the outbox. An idle connection has no buffer and no timer: its endpoint watches its keep alive. An idle
 // connection of plain TCP is parked after a while: it has no goroutine either.
 //
 // # Ownership and locks
@@ -39,11 +39,11 @@ import (
 
 // Endpoint serves MQTT connections. Its methods are safe for concurrent use.
 type Endpoint struct {
-	hub    *hub.Hub
-	logger *slog.Logger
-	stats  Stats
-	wheel  *wheel
-	began  time.Time
+	hub        *hub.Hub
+	logger     *slog.Logger
+	stats      Stats
+	keepAlives *keepAlives
+	began      time.Time
 
 	reserve     reserve
 	wills       pendingWills
@@ -77,7 +77,7 @@ func New(h *hub.Hub, logger *slog.Logger) *Endpoint {
 		connections: endpoint.New[*connection](),
 	}
 	e.parker = idle.NewParker(e.cannotPark)
-	e.wheel = newWheel()
+	e.keepAlives = newKeepAlives()
 	e.wrote = func(n int) { e.stats.BytesOut.Add(uint64(n)) }
 	e.connections.Go(e.tick) // ends when Stopping is closed
 	return e
