@@ -13,17 +13,22 @@ import (
 
 // A Reader reads messages from the log of one group. It belongs to the goroutine that owns the group.
 type Reader struct {
-	group  func() *cluster.Group
-	cache  [8]cachedEntry
-	newest int   // index in cache
-	names  names // of the message that was read last
+	group func() *cluster.Group
+	cache cache
+	names names // of the message that was read last
 }
 
 // NewReader returns a reader for a group, which need not exist yet.
 func NewReader(group func() *cluster.Group) *Reader { return &Reader{group: group} }
 
 // Reset empties the cache.
-func (r *Reader) Reset() { clear(r.cache[:]) }
+func (r *Reader) Reset() { r.cache = cache{} }
+
+// A cache has the entries that were read last.
+type cache struct {
+	entries [8]cachedEntry
+	newest  int // index in entries
+}
 
 // cachedEntry is an entry read from the log: the bodies of a backlog lie side by side.
 type cachedEntry struct {
@@ -110,16 +115,28 @@ func (r *Reader) ReadStored(ref queue.Ref) (one Stored, err error) {
 }
 
 func (r *Reader) entry(index uint64) (cluster.Body, error) {
-	for i := range r.cache {
-		if r.cache[i].index == index {
-			return r.cache[i].body, nil
-		}
+	if e := r.cache.find(index); e != nil {
+		return e.body, nil
 	}
 	body, err := r.group().Read(index)
-	if err != nil {
-		return body, err
+	if err == nil {
+		r.cache.add(cachedEntry{index: index, body: body})
 	}
-	r.newest = (r.newest + 1) % len(r.cache)
-	r.cache[r.newest] = cachedEntry{index: index, body: body}
-	return body, nil
+	return body, err
+}
+
+// find returns the entry with an index; nil if the cache does not have it.
+func (c *cache) find(index uint64) *cachedEntry {
+	for i := range c.entries {
+		if c.entries[i].index == index {
+			return &c.entries[i]
+		}
+	}
+	return nil
+}
+
+// add puts an entry in place of the oldest one.
+func (c *cache) add(e cachedEntry) {
+	c.newest = (c.newest + 1) % len(c.entries)
+	c.entries[c.newest] = e
 }
