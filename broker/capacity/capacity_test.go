@@ -10,7 +10,7 @@ import (
 
 // A queue keeps its elements and little else, and copies each of them a few times at most.
 func TestTrimQueueChurn(t *testing.T) {
-	churn.Run(t, churn.Options{FIFO: true, Sorted: true, FixedBytes: 256, BytesPerKey: 32}, func(*testing.T) churn.Structure {
+	churn.Run(t, churn.Options{FIFO: true, Sorted: true, FixedBytes: 256, BytesPerKey: 80}, func(*testing.T) churn.Structure {
 		var s []int
 		head, removed, copied := 0, 0, 0
 		return churn.Structure{

@@ -3,10 +3,14 @@ package mqtt
 import (
 	"bytes"
 	"fmt"
+	"slices"
+	"strconv"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 func TestInflightChurn(t *testing.T) {
@@ -91,6 +95,51 @@ func TestPendingAcksChurn(t *testing.T) {
 			},
 		}
 	})
+}
+
+// Subscriptions with identifiers come and go, and no topic keeps the options that it had before.
+func TestSelectionChurn(t *testing.T) {
+	o := churn.Options{Returns: true, FixedBytes: 100 * maxKnown, BytesPerKey: 256, Peak: 200, Replacements: 3000}
+	churn.Run(t, o, func(*testing.T) churn.Structure {
+		out := new(outgoing)
+		return churn.Structure{
+			Value: out,
+			Add: func(key int) {
+				sub := hub.Subscription{Filter: strconv.Itoa(key)}
+				sub.SubscriptionID = uint32(key)
+				out.follow([]hub.Subscription{sub})
+			},
+			Remove: func(key int) { out.leave([]string{strconv.Itoa(key)}) },
+			Has: func(key int) bool {
+				return out.selection != nil && out.selection.find(selectionKey{topic: strconv.Itoa(key)}).ids.Number(packet.SubscriptionID, 0) == uint32(key)
+			},
+			Keys: func() (keys []int) {
+				for i := 0; out.selection != nil && i < len(out.selection.subscriptions); i++ {
+					keys = append(keys, int(out.selection.subscriptions[i].SubscriptionID))
+				}
+				return keys
+			},
+		}
+	})
+}
+
+// The first topics get the aliases from 1 to the limit, and keep them.
+func TestAliasesAgainstSlice(t *testing.T) {
+	random := seed.Rand(t)
+	for limit := range 101 {
+		a := aliases{limit: limit}
+		var model []string // by alias, from 1
+		for range 500 {
+			name := strconv.Itoa(random.IntN(2*limit + 1))
+			was := slices.Contains(model, name)
+			if !was && len(model) < limit {
+				model = append(model, name)
+			}
+			if alias, known := a.of(name); int(alias) != 1+slices.Index(model, name) || known != was {
+				t.Fatalf("limit %d: topic %s has alias %d, known: %t; the topics are %v", limit, name, alias, known, model)
+			}
+		}
+	}
 }
 
 func BenchmarkInflightAgainstMap(b *testing.B) {

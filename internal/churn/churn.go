@@ -74,7 +74,7 @@ func Run(t *testing.T, o Options, create func(*testing.T) Structure) {
 	begin := func(t *testing.T, random *rand.Rand, checkEvery int) *model {
 		return &model{t: t, options: o, random: random, structure: create(t), has: []bool{false}, checkEvery: checkEvery}
 	}
-	t.Run("steady", func(t *testing.T) {
+	steady := t.Run("steady", func(t *testing.T) {
 		random := seed.Rand(t)
 		for size := 1; size <= maxSteady; size++ {
 			m := begin(t, random, 1)
@@ -85,6 +85,9 @@ func Run(t *testing.T, o Options, create func(*testing.T) Structure) {
 			m.resize(0, orders[size%len(orders)])
 		}
 	})
+	if !steady {
+		return // the others check less often, and could hang
+	}
 	t.Run("peak", func(t *testing.T) {
 		m := begin(t, seed.Rand(t), o.Peak/4+1)
 		for _, by := range orders {
