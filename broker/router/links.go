@@ -21,7 +21,11 @@ var linkSeed = maphash.MakeSeed() // so that no peer knows which keys meet
 // home returns the slot where the search for a binding begins. The key alone would not do: the bindings of a headers
 // exchange usually have the same one, and so may those of different exchanges.
 func (l *links[T]) home(id identity[T]) int {
-	return int(maphash.Comparable(linkSeed, id)) & (len(l.slots) - 1)
+	h := maphash.String(linkSeed, id.key) ^ maphash.Comparable(linkSeed, id.source) // hashing the struct takes several times as long
+	if id.arguments != "" {
+		h ^= maphash.String(linkSeed, id.arguments) >> 32 // other bits, so that they do not cancel an equal key
+	}
+	return int(h) & (len(l.slots) - 1)
 }
 
 func (l *links[T]) find(id identity[T]) *binding[T] {
