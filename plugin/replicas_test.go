@@ -34,6 +34,7 @@ import (
 	authority "github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/closedport"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -106,12 +107,8 @@ func newReplica(ctx context.Context, namespace string, ordinal int, c config.Con
 }
 
 func freeAddresses(n int) (all []string) {
-	GinkgoHelper()
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		Expect(err).NotTo(HaveOccurred())
-		defer l.Close() //nolint:errcheck // open until all ports are chosen, so that they differ
-		all = append(all, l.Addr().String())
+		all = append(all, closedport.Reserve(GinkgoT()))
 	}
 	return all
 }

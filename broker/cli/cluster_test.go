@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/closedport"
 )
 
 const waitsToJoin = "waiting to join a cluster"
@@ -43,12 +43,7 @@ func newMembers(t *testing.T, names ...string) (all []*member) {
 	for _, name := range names {
 		m := &member{t: t, name: name, data: filepath.Join(dir, name), certs: certs, file: file}
 		for _, address := range []*string{&m.peer, &m.http, &m.amqp, &m.mqtt} {
-			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Close() //nolint:errcheck // open until all ports are chosen, so that they differ
-			*address = l.Addr().String()
+			*address = closedport.Reserve(t)
 		}
 		all = append(all, m)
 	}

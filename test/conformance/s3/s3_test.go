@@ -23,6 +23,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/closedport"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
@@ -47,10 +48,7 @@ func serve(t *testing.T) *bucket {
 	process.Check(t, os.MkdirAll(b.folder, 0o700))
 	certificate, key := filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")
 	certify(t, certificate, key)
-	l, err := net.Listen("tcp", "127.0.0.1:0") // a free port
-	process.Check(t, err)
-	address := l.Addr().String()
-	process.Check(t, l.Close())
+	address := closedport.Reserve(t)
 	cmd := exec.Command(strings.TrimSpace(string(program)), "--quiet", "--access", "key", "--secret", "secret", "--port", address, //nolint:gosec // a pinned tool
 		"--cert", certificate, "--key", key, "posix", filepath.Dir(b.folder))
 	process.Check(t, cmd.Start())
