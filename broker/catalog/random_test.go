@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestRandomPlans makes random changes in a small world, in which most of them meet, and checks after each the invariants that must
 // always hold.
 func TestRandomPlans(t *testing.T) {
-	for seed := range uint64(40) {
+	for round := range seed.Rounds[uint64](40) {
+		seed := seed.First() + round
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			g := &generator{t: t, Rand: rand.New(rand.NewPCG(seed, 1))} //nolint:gosec // reproducible
 			s := New()

@@ -61,7 +61,7 @@ func TestBrowsersAfterRestarts(t *testing.T) {
 	b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-priority": 2}})
 	var waiting [3][]string // by priority
 	next := 0
-	for range 15 {
+	for range seed.Rounds(15) {
 		p := b.publisher(message.AMQP091)
 		for range rng.IntN(1500) {
 			m := durable(fmt.Sprint(next))

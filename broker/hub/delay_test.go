@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // later publishes a message that is to wait.
@@ -121,8 +122,8 @@ func TestDelayedMessagesOutlivePowerLossOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewCrash()
 		loss := lossOf(disk)
-		for round := range uint64(40) {
-			rng := rand.New(rand.NewPCG(round, 9))
+		for round := range seed.Rounds[uint64](40) {
+			rng := rand.New(rand.NewPCG(seed.First()+round, 9))
 			b := open(t, disk, small())
 			for _, n := range txQueues[:3] {
 				b.queue(n, object.QueueSpec{Durable: true})

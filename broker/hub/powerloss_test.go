@@ -131,7 +131,7 @@ func TestPowerLoss(t *testing.T) {
 	for i := range 3 {
 		ledgers = append(ledgers, &dedupSet{name: fmt.Sprint("q", i), confirmed: make(map[int]bool), unsure: make(map[int]bool), settled: make(map[int]bool)})
 	}
-	for round := range *lossRounds {
+	for round := range seed.Rounds(*lossRounds) {
 		seed := *lossSeed + uint64(round)
 		disk, ledgers = lossRound(t, disk, ledgers, rand.New(rand.NewPCG(seed, 5)))
 		if t.Failed() {

@@ -32,7 +32,7 @@ var (
 // TestReplay runs random operations on a broker whose log turns over all the time, changes policies and limits, and restarts
 // it, with and without a loss of power. The clients' view matches a model, and digests of the same entry are equal.
 func TestReplay(t *testing.T) {
-	for i := range *replaySeeds {
+	for i := range seed.Rounds(*replaySeeds) {
 		seed := *replaySeed + uint64(i)
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newStore(t, seed).run(*replaySteps, t.Failed) })

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // put publishes without calling Submit.
@@ -232,8 +233,8 @@ func TestTransactionsOutlivePowerLossAsAWhole(t *testing.T) {
 		p.send("", txQueues[i%len(txQueues)], durable(fmt.Sprint(i)))
 	}
 	p.settle()
-	for round := range uint64(40) {
-		rng := rand.New(rand.NewPCG(round, 8))
+	for round := range seed.Rounds[uint64](40) {
+		rng := rand.New(rand.NewPCG(seed.First()+round, 8))
 		left := moveUntilLoss(b, loss, rng)
 		if err := b.hub.Close(context.Background()); err != nil {
 			t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // willing opens a persistent session with a will for the topic w.
@@ -317,8 +318,8 @@ func TestWillsOutlivePowerLossOnce(t *testing.T) {
 		disk := vfs.NewCrash()
 		loss := lossOf(disk)
 		next := 0
-		for round := range uint64(40) {
-			rng := rand.New(rand.NewPCG(round, 10))
+		for round := range seed.Rounds[uint64](40) {
+			rng := rand.New(rand.NewPCG(seed.First()+round, 10))
 			b := open(t, disk, small())
 			b.declareWillQueue()
 			b.read()

@@ -15,9 +15,9 @@ import (
 // transactions do; consumers take them and give them back; the queue is restored from a snapshot. A browser that joins sees
 // all ready messages in order, then the new ones, and nothing twice.
 func TestBrowsingAgainstModel(t *testing.T) {
-	seed := seed.Logged(t)
-	for round := range uint64(8) {
-		newLibrary(t, rand.New(rand.NewPCG(seed, round))).play()
+	first := seed.Logged(t)
+	for round := range seed.Rounds[uint64](8) {
+		newLibrary(t, rand.New(rand.NewPCG(first, round))).play()
 		if t.Failed() {
 			t.Fatalf("seed %d round %d", seed, round)
 		}

@@ -199,9 +199,9 @@ func (s *stage) show() {
 
 // TestAgainstModel plays random operations on a queue and on a naive model of it, and compares each consumer's deliveries.
 func TestAgainstModel(t *testing.T) {
-	seed := seed.Logged(t)
-	for round := range uint64(200) {
-		compare(t, rand.New(rand.NewPCG(seed, round)))
+	first := seed.Logged(t)
+	for round := range seed.Rounds[uint64](200) {
+		compare(t, rand.New(rand.NewPCG(first, round)))
 		if t.Failed() {
 			t.Fatalf("seed %d round %d", seed, round)
 		}

@@ -34,6 +34,14 @@ func Logged(t testing.TB) uint64 {
 	return n
 }
 
+// Rounds returns how many rounds a random test does: all of them, or with -short a fifth.
+func Rounds[N ~int | ~uint64](all N) N {
+	if testing.Short() {
+		return (all + 4) / 5
+	}
+	return all
+}
+
 // Rand returns a generator with the seed of this run, and logs how to repeat it.
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()
