@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # tiers.sh: the tiers of tests and their steps. Sourced by hack/test, which has run, beside and await.
 #
-# A step is a function step_NAME with a description behind "##". It installs what it needs, so that it can run alone. Tests that
-# judge real time run while no other step does. docs/development/test-suites.md has the budgets.
+# A step is a function step_NAME with a description behind "##". It installs what it needs, so that it can run alone. The soak and
+# cluster tests judge real time, so no other step runs beside them. docs/development/test-suites.md has the budgets.
 
 product=github.com/turnstone-mq/turnstone
 released=(96c2281 cd1b7cc)   # the commits whose programs and data later ones must work with
@@ -17,11 +17,11 @@ tier_gate() {
   beside downloads programs
   run build generated compile
   await
-  beside operator operator-replicas topology clients
-  beside lint lint-new api manifests web-page
-  run unit layers injected-bugs race
+  beside lint
+  beside operator operator-replicas topology kubernetes
+  run unit layers injected-bugs race clients cluster-clients health kills lint-new api manifests web-page
   await
-  run health cluster-clients kills soak cluster kubernetes
+  run soak cluster
 }
 
 tier_long() {
@@ -49,10 +49,10 @@ new_seed() {
 in_product() { go test -tags faults -vet=off -timeout 20m "$@"; }
 # These tests build and start programs, which Go's cache of test results does not see.
 in_test() { go test -C test -tags faults -vet=off -timeout 20m -count=1 "$@"; }
-with_race() {
+with_race() { # with_race FLAG PACKAGE...
   packages gcc=gcc /usr/include/stdio.h=libc6-dev
-  CGO_ENABLED=1 GOGC=400 go list -race -export -test "${raced[@]}" >/dev/null
-  CGO_ENABLED=1 go test -race -short -vet=off -timeout 30m "${raced[@]}" "$@"
+  CGO_ENABLED=1 GOGC=400 go list -race -export -test "${@:2}" >/dev/null
+  CGO_ENABLED=1 go test -race -short -vet=off -timeout 30m "$@"
 }
 with_api_server() {
   KUBEBUILDER_ASSETS=$(hack/localcluster/localcluster assets)
@@ -101,8 +101,8 @@ step_compile() { ## the tests of both modules, with a setting of the garbage col
 step_generated() { ## formatting, generated files and the chart; no other step may read the sources meanwhile
   GOGC=400 hack/lint files
 }
-step_lint() { ## golangci-lint
-  nice hack/lint code
+step_lint() { ## golangci-lint, in the processor time that other steps leave
+  nice -n 19 hack/lint code
 }
 step_lint-new() { ## ESLint and ShellCheck on new files
   hack/lint-new shellcheck
@@ -136,19 +136,16 @@ step_layers() { ## the order of imports, and the owners of goroutines
 step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package control
   in_product -run 'Controls$' ./broker/cluster/sim ./broker/hub
 }
-# State machines, codecs and generators have no goroutines. The race detector would only slow their random tests down.
-concurrent_packages() {
-  go list ./broker/... ./internal/... | grep -vE "^$product/broker/(queue|catalog|topic|schedule|cluster/sim|mqtt/packet|amqp091/frame|amqp10/frame)$"
+step_race() { ## the race detector on storage, replication and the protocols, without their slowest tests
+  with_race -skip='PowerLoss|Churn$|AgainstModel$|^Test(Scenarios|AcquisitionIsBounded|FilteredSharedSubscription)$' \
+    ./broker/{journal,commit,cluster,peer,outbox,watchdog,server,mqtt,amqp091,amqp10}
+  with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/hub
 }
-step_race() { ## the race detector on the packages with locks and goroutines, and on a part of the slow ones
-  local raced
-  mapfile -t raced < <(concurrent_packages)
-  with_race -run '^$'
-}
-step_race-long() { ## the race detector on all tests of those packages
-  local raced
-  mapfile -t raced < <(concurrent_packages)
-  with_race
+step_race-long() { ## the race detector on all packages with goroutines
+  # State machines, codecs and generators have none. The race detector would only slow their random tests down.
+  local sequential='queue|catalog|topic|schedule|cluster/sim|mqtt/packet|amqp091/frame|amqp10/frame' concurrent
+  mapfile -t concurrent < <(go list ./broker/... ./internal/... | grep -vE "^$product/broker/($sequential)$")
+  with_race -run=. "${concurrent[@]}"
 }
 step_simulator() { ## simulated clusters, for two minutes
   in_product ./broker/cluster/sim -run Invariants -sim.time=2m
