@@ -10,12 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 
 // startTimeout is how long a broker may take to recover its data and to listen.
@@ -47,11 +49,15 @@ type life struct {
 	cmd       *exec.Cmd
 	addresses map[string]string // by scheme
 	admin     *client.Client
+	requests  requests
+	track     request.Tracker // every call of a client that waits for the broker goes through it
 	// over is set before the process gets its signal: an error of a client before that is a fault of the broker.
 	over  atomic.Bool
 	since atomic.Pointer[time.Time] // when over was set
 	ended chan struct{}             // closed when the process has ended
 	last  atomic.Value              // the last line of the log, a string
+
+	crashed bool // it ended by itself; set before ended is closed
 }
 
 // configure writes the configuration file.
@@ -64,6 +70,7 @@ func (b *broker) configure(shards int) error {
 		"dataDir":   b.data(),
 		"listeners": []string{"mqtt://127.0.0.1:0", "mqtts://127.0.0.1:0", "ws://127.0.0.1:0", "wss://127.0.0.1:0", "amqp://127.0.0.1:0", "amqps://127.0.0.1:0", "http://127.0.0.1:0"},
 		"tls":       map[string]any{"certFile": cert, "keyFile": key},
+		"auth":      map[string]any{"anonymous": "always"}, // also when there are users
 		"log":       map[string]any{"format": "json", "level": "debug"},
 		"storage":   map[string]any{"segmentBytes": 1 << 20, "shards": shards},
 		"limits":    map[string]any{"messageBytes": 256 << 10},
@@ -102,7 +109,7 @@ func (b *broker) start(how ending) error {
 	if took := time.Since(began); took > startTimeout/3 {
 		b.faults.note("start %d took %v", l.number, took.Round(time.Millisecond))
 	}
-	l.admin, err = client.New(client.Options{URL: "http://" + l.addresses["http"], User: "guest", Password: "guest"})
+	l.admin, err = client.New(client.Options{URL: "http://" + l.addresses["http"], User: "guest", Password: "guest", Wrap: l.track.Transport})
 	return err
 }
 
@@ -129,6 +136,7 @@ func (b *broker) launch(how ending) (l *life, ready <-chan map[string]string, er
 	b.lives++
 	l = &life{number: b.lives, ending: how, ended: make(chan struct{})}
 	l.last.Store("")
+	l.track = func(name string) func() { return l.requests.begin(name, func() { b.unanswered(l) }) }
 	l.cmd = exec.Command(b.program, "serve", "--config", b.file("broker.yaml"))
 	if how == powerLoss {
 		l.cmd = exec.Command(os.Args[0], "-soak.power-config="+b.file("broker.yaml"), fmt.Sprint("-soak.power-seed=", b.lives))
@@ -152,7 +160,7 @@ func (b *broker) launch(how ending) (l *life, ready <-chan map[string]string, er
 			b.read(l, lines.Bytes(), addresses)
 		}
 		l.cmd.Wait() //nolint:errcheck // end looks at it
-		if !l.over.Swap(true) {
+		if l.crashed = !l.over.Swap(true); l.crashed {
 			b.faults.add(nil, "life %d ends by itself with %v: %s", l.number, l.cmd.ProcessState, l.last.Load())
 		}
 	}()
@@ -162,7 +170,7 @@ func (b *broker) launch(how ending) (l *life, ready <-chan map[string]string, er
 // read looks at a line of the log.
 func (b *broker) read(l *life, text []byte, ready chan<- map[string]string) {
 	l.last.Store(string(text))
-	var line struct{ Level, Msg string }
+	var line struct{ Level, Msg, Component string }
 	if err := json.Unmarshal(text, &line); err != nil {
 		if bytes.HasPrefix(text, []byte("panic:")) || bytes.HasPrefix(text, []byte("fatal error:")) || bytes.Contains(text, []byte("DATA RACE")) {
 			b.faults.add(nil, "life %d: %s; the log has the rest", l.number, text)
@@ -180,6 +188,8 @@ func (b *broker) read(l *life, text []byte, ready chan<- map[string]string) {
 			}
 		}
 		ready <- addresses
+	case strings.HasPrefix(line.Msg, "the broker is stuck"): // also while it stops
+		b.faults.add(nil, "life %d reports that %s is stuck; the log has the stacks. Requests that wait:%s", l.number, line.Component, l.requests.list())
 	case line.Level == "DEBUG":
 		if err := b.digests.CheckLine(text); err != nil {
 			b.faults.add(nil, "life %d: %v", l.number, err)
@@ -198,8 +208,9 @@ func (b *broker) end() error {
 	b.life = nil
 	now := time.Now()
 	l.since.CompareAndSwap(nil, &now)
-	if l.over.Swap(true) {
-		return nil // it ended by itself
+	if l.over.Swap(true) { // it ended by itself, or is being abandoned
+		<-l.ended
+		return nil
 	}
 	signals := map[ending]os.Signal{killed: syscall.SIGKILL, stopped: syscall.SIGTERM, powerLoss: syscall.SIGUSR1}
 	if err := l.cmd.Process.Signal(signals[l.ending]); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -231,5 +242,5 @@ func (b *broker) keepCopy() error {
 
 // soon is a context for one call that has to be answered.
 func soon() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), startTimeout)
+	return context.WithTimeout(context.Background(), clientTimeout)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	client "github.com/turnstone-mq/turnstone/test/amqp10"
 )
 
 // copied is a message as a receiver of AMQP 1.0 that browses is shown it.
@@ -17,7 +16,7 @@ type copied struct {
 
 // browse returns all messages that wait in a queue, and leaves them there.
 func (l *life) browse(queue string) (all []copied, err error) {
-	c, err := client.Dial(l.addresses["amqp"], "browser-"+queue)
+	c, err := l.frames("browser-" + queue)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/coder/websocket"
 	"github.com/eclipse/paho.golang/packets"
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 
 // publisher publishes durable messages to a queue, in one of the protocols.
@@ -52,8 +54,9 @@ func (l *life) publisher(rng *rand.Rand, queue string) (publisher, error) {
 		}
 		ctx, cancel := soon()
 		defer cancel()
+		defer l.track("attach a sender to " + queue)()
 		sender, err := s.NewSender(ctx, "/queues/"+queue, nil)
-		return &publisher10{conn, sender}, err
+		return &publisher10{conn, sender, l.track}, err
 	}
 	m, _, err := l.mqtt(rng, &packets.Connect{ClientID: fmt.Sprint("client-", rng.Uint64()), CleanStart: true})
 	return &publisherMQTT{m, queue}, err
@@ -82,8 +85,9 @@ func (l *life) consumer(rng *rand.Rand, queue string) (consumer, error) {
 		}
 		ctx, cancel := soon()
 		defer cancel()
+		defer l.track("attach a receiver to " + queue)()
 		r, err := s.NewReceiver(ctx, "/queues/"+queue, &amqp10.ReceiverOptions{Credit: int32(1 + rng.IntN(50)), SettlementMode: amqp10.ReceiverSettleModeSecond.Ptr()})
-		return &consumer10{conn, r}, err
+		return &consumer10{conn, r, l.track}, err
 	}
 	m, _, err := l.mqtt(rng, &packets.Connect{ClientID: fmt.Sprint("client-", rng.Uint64()), CleanStart: true, Properties: &packets.Properties{ReceiveMaximum: some(uint16(1 + rng.IntN(50)))}})
 	if err != nil {
@@ -96,6 +100,7 @@ func (l *life) consumer(rng *rand.Rand, queue string) (consumer, error) {
 func (l *life) amqp10(rng *rand.Rand) (*amqp10.Conn, *amqp10.Session, error) {
 	ctx, cancel := soon()
 	defer cancel()
+	defer l.track("open and begin of AMQP 1.0")()
 	options := &amqp10.ConnOptions{SASLType: amqp10.SASLTypePlain("guest", "guest"), TLSConfig: insecure}
 	var conn *amqp10.Conn
 	var err error
@@ -118,8 +123,8 @@ func (l *life) amqp10(rng *rand.Rand) (*amqp10.Conn, *amqp10.Session, error) {
 }
 
 type publisher091 struct {
-	conn  *amqp.Connection
-	ch    *amqp.Channel
+	conn  *request.Connection
+	ch    *request.Channel
 	queue string
 }
 
@@ -128,11 +133,11 @@ func (p *publisher091) close() { p.conn.Close() } //nolint:errcheck // the broke
 func (p *publisher091) publish(group string, body []byte) error {
 	ctx, cancel := soon()
 	defer cancel()
-	c, err := p.ch.PublishWithDeferredConfirmWithContext(ctx, "", p.queue, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: amqp.Table{"x-amqp-group-id": group}, Body: body})
+	c, err := p.ch.Publish("", p.queue, amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: amqp.Table{"x-amqp-group-id": group}, Body: body})
 	if err != nil {
 		return err
 	}
-	if ack, err := c.WaitContext(ctx); err != nil || !ack {
+	if ack, err := c.Wait(ctx); err != nil || !ack {
 		return fmt.Errorf("a message is confirmed: %v, %v", ack, err)
 	}
 	return nil
@@ -141,15 +146,22 @@ func (p *publisher091) publish(group string, body []byte) error {
 type publisher10 struct {
 	conn   *amqp10.Conn
 	sender *amqp10.Sender
+	track  request.Tracker
 }
 
-func (p *publisher10) close() { p.conn.Close() } //nolint:errcheck // the broker may be gone
+func (p *publisher10) close() { close10(p.conn, p.track) }
+
+func close10(conn *amqp10.Conn, track request.Tracker) {
+	defer track("close of AMQP 1.0")()
+	conn.Close() //nolint:errcheck // the broker may be gone
+}
 
 func (p *publisher10) publish(group string, body []byte) error {
 	ctx, cancel := soon()
 	defer cancel()
 	m := amqp10.NewMessage(body)
 	m.Header, m.Properties = &amqp10.MessageHeader{Durable: true}, &amqp10.MessageProperties{GroupID: &group}
+	defer p.track("transfer to " + p.sender.Address())()
 	return p.sender.Send(ctx, m, nil)
 }
 
@@ -165,8 +177,8 @@ func (p *publisherMQTT) publish(group string, body []byte) error {
 }
 
 type consumer091 struct {
-	conn       *amqp.Connection
-	ch         *amqp.Channel
+	conn       *request.Connection
+	ch         *request.Channel
 	prefetch   int
 	deliveries <-chan amqp.Delivery
 }
@@ -195,9 +207,10 @@ func (c *consumer091) next() ([]byte, func(bool) error, error) {
 type consumer10 struct {
 	conn     *amqp10.Conn
 	receiver *amqp10.Receiver
+	track    request.Tracker
 }
 
-func (c *consumer10) close()        { c.conn.Close() } //nolint:errcheck // the broker may be gone
+func (c *consumer10) close()        { close10(c.conn, c.track) }
 func (c *consumer10) returns() bool { return true }
 func (c *consumer10) flush() error  { return nil } // each delivery was settled by the broker
 
@@ -214,6 +227,7 @@ func (c *consumer10) next() ([]byte, func(bool) error, error) {
 	return m.GetData(), func(accept bool) error {
 		ctx, cancel := soon()
 		defer cancel()
+		defer c.track("disposition for " + c.receiver.Address())()
 		if accept {
 			return c.receiver.AcceptMessage(ctx, m)
 		}

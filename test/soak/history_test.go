@@ -93,7 +93,8 @@ func (h *history) about(number int) string {
 // errWrong ends the work with an object that is not as it must be: later errors are a consequence.
 var errWrong = errors.New("the object is not as it must be")
 
-// left takes the error with which the work in a life ended. Those of a process that has ended, or is about to, mean nothing.
+// left takes the error with which the work in a life ended. Those of a process that has ended, or is about to, mean nothing:
+// a request that waited too long before that is a fault already.
 func (h *history) left(l *life, err error) {
 	if err != nil {
 		h.all("the work ends with %v", err)
@@ -102,10 +103,13 @@ func (h *history) left(l *life, err error) {
 		return
 	}
 	select {
-	case <-l.ended: // by itself, which is a fault of its own
+	case <-l.ended:
+		if l.crashed { // which is a fault of its own
+			return
+		}
 	case <-time.After(time.Second):
-		h.soak.faults.add(h, "an operation fails while the broker runs: %v", err)
 	}
+	h.soak.faults.add(h, "an operation fails while the broker runs: %v", err)
 }
 
 // faults are the promises that the broker broke.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 
 // host is a virtual host that is deleted and made again under the same name. Nothing of its contents may be left then.
@@ -85,9 +86,17 @@ func (h *host) apply(l *life, c object.Change) error {
 		return err
 	}
 	c.Object = o
+	changes := []object.Change{c}
+	if c.Delete == "" {
+		permission, err := object.New(object.KindPermission, h.name, "guest", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+		if err != nil {
+			return err
+		}
+		changes = append(changes, object.Change{Object: permission})
+	}
 	ctx, cancel := soon()
 	defer cancel()
-	a, err := l.admin.Apply(ctx, client.ApplyRequest{Changes: []object.Change{c}})
+	a, err := l.admin.Apply(ctx, client.ApplyRequest{Changes: changes})
 	if err != nil {
 		h.remade = h.remade || h.unsure && c.Delete == ""
 		return err
@@ -112,8 +121,8 @@ func (h *host) fault(format string, args ...any) error {
 
 // hostClients are the clients in the virtual host.
 type hostClients struct {
-	conn *amqp.Connection
-	ch   *amqp.Channel
+	conn *request.Connection
+	ch   *request.Channel
 	mqtt *mqtt
 }
 
@@ -125,7 +134,7 @@ func (c *hostClients) close() {
 }
 
 func (h *host) clients(l *life) (*hostClients, error) {
-	conn, err := amqp.DialConfig("amqp://guest:guest@"+l.addresses["amqp"], amqp.Config{Vhost: h.name, Heartbeat: startTimeout, Dial: amqp.DefaultDial(startTimeout)})
+	conn, err := l.dial091("amqp", h.name)
 	if err != nil {
 		return nil, err
 	}
@@ -187,11 +196,11 @@ func (h *host) publish(c *hostClients) error {
 	if _, err := c.ch.QueueDeclare(h.name, true, false, false, false, nil); err != nil {
 		return err
 	}
-	a, err := c.ch.PublishWithDeferredConfirmWithContext(ctx, "", h.name, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 1000)})
+	a, err := c.ch.Publish("", h.name, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 1000)})
 	if err != nil {
 		return err
 	}
-	if ack, err := a.WaitContext(ctx); err != nil || !ack {
+	if ack, err := a.Wait(ctx); err != nil || !ack {
 		return fmt.Errorf("a message is confirmed: %v, %v", ack, err)
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 
 // mailbox is a durable queue to which the broker publishes by itself: delayed messages, wills, dead letters. The time of their arrival is
@@ -21,8 +23,8 @@ type mailbox struct {
 	arrived func(number int) // called when a message is seen there first; may be nil
 
 	server *life
-	conn   *amqp.Connection
-	ch     *amqp.Channel
+	conn   *request.Connection
+	ch     *request.Channel
 }
 
 // arrival is the model's view of a message that may come to the mailbox, or is there.
@@ -83,11 +85,11 @@ func (b *mailbox) expect(a *arrival) (number int) {
 func (b *mailbox) publish(exchange, key string, m amqp.Publishing) error {
 	ctx, cancel := soon()
 	defer cancel()
-	c, err := b.ch.PublishWithDeferredConfirmWithContext(ctx, exchange, key, false, false, m)
+	c, err := b.ch.Publish(exchange, key, m)
 	if err != nil {
 		return err
 	}
-	if ack, err := c.WaitContext(ctx); err != nil || !ack {
+	if ack, err := c.Wait(ctx); err != nil || !ack {
 		return fmt.Errorf("a message is confirmed: %v, %v", ack, err)
 	}
 	return nil

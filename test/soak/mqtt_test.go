@@ -13,11 +13,14 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/eclipse/paho.golang/packets"
+
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 
 // mqtt is a connection of MQTT 5, which belongs to one goroutine. It sends no acknowledgement by itself: the model must know when that happens.
 type mqtt struct {
 	net.Conn
+	track  request.Tracker               // adds the client id
 	in     <-chan *packets.ControlPacket // closed with the connection; failed says why
 	failed error
 	packet uint16                   // identifier of the last packet
@@ -26,12 +29,14 @@ type mqtt struct {
 
 // mqtt connects over TCP, TLS or WebSocket. The session is there or not, as CONNACK says.
 func (l *life) mqtt(rng *rand.Rand, c *packets.Connect) (m *mqtt, present bool, err error) {
+	track := func(name string) func() { return l.track(name + " of client " + c.ClientID) }
+	defer track("CONNECT")()
 	conn, err := l.mqttSocket(rng)
 	if err != nil {
 		return nil, false, err
 	}
 	in := make(chan *packets.ControlPacket, 1<<16)
-	m = &mqtt{Conn: conn, in: in, packet: uint16(rng.IntN(1 << 16))}
+	m = &mqtt{Conn: conn, track: track, in: in, packet: uint16(rng.IntN(1 << 16))}
 	go m.receive(in) // ends with the connection
 	c.ProtocolName, c.ProtocolVersion = "MQTT", 5
 	if c.Properties == nil {
@@ -41,7 +46,7 @@ func (l *life) mqtt(rng *rand.Rand, c *packets.Connect) (m *mqtt, present bool, 
 		m.end()
 		return nil, false, err
 	}
-	p, err := m.read(startTimeout)
+	p, err := m.read(clientTimeout)
 	if err != nil {
 		m.end()
 		return nil, false, err
@@ -77,6 +82,7 @@ var webClient = &http.Client{Transport: &http.Transport{TLSClientConfig: insecur
 
 // send writes a packet in one piece.
 func (m *mqtt) send(p packets.Packet) error {
+	defer m.track("the write of a packet")()
 	out := bufio.NewWriterSize(m.Conn, 64<<10)
 	if _, err := p.WriteTo(out); err != nil {
 		return err
@@ -125,10 +131,23 @@ func (m *mqtt) nextPacket(timeout time.Duration) (p *packets.ControlPacket, err 
 	return p, nil
 }
 
+// answer is nextPacket for a packet that the broker owes.
+func (m *mqtt) answer(name string) (*packets.ControlPacket, error) {
+	defer m.track(name)()
+	return m.nextPacket(clientTimeout)
+}
+
+// requestOf has the names of requests by the types of their answers.
+var requestOf = map[byte]string{
+	packets.PUBACK: "PUBLISH", packets.PUBREC: "PUBLISH", packets.PUBREL: "PUBREC", packets.PUBCOMP: "PUBREL",
+	packets.SUBACK: "SUBSCRIBE", packets.UNSUBACK: "UNSUBSCRIBE", packets.PINGRESP: "PINGREQ",
+}
+
 // await reads until a packet with an identifier comes. Packets that concern deliveries are kept.
 func (m *mqtt) await(kind byte, id uint16) (*packets.ControlPacket, error) {
+	defer m.track(requestOf[kind])()
 	for {
-		p, err := m.read(startTimeout)
+		p, err := m.read(clientTimeout)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("waiting for packet %d of type %d: %w", id, kind, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 
 // queue is a queue with one client, which does one thing after the other. So it knows the queue's exact contents, but for
@@ -34,8 +35,8 @@ type queue struct {
 	since   []func(*contents) // the operations since then, in this order
 
 	server *life
-	conn   *amqp.Connection
-	ch     *amqp.Channel
+	conn   *request.Connection
+	ch     *request.Channel
 	tags   map[int]uint64 // of messages that are held
 }
 
@@ -511,7 +512,7 @@ func (q *queue) step() error {
 // publish publishes messages, and waits for the broker to confirm or refuse them.
 func (q *queue) publish(n int) error {
 	first := q.next
-	var answers []*amqp.DeferredConfirmation
+	var answers []request.Confirmation
 	refused := make([]bool, n)
 	lives := make([]*span, n)
 	defer func() { // the broker had the messages by now, if at all
@@ -527,9 +528,7 @@ func (q *queue) publish(n int) error {
 		q.note(it.number, it.number, "publish %v", it)
 		refused[i] = q.now.refuses(it)
 		q.do(func(c *contents) { c.publish(it) })
-		ctx, cancel := soon()
-		answer, err := q.ch.PublishWithDeferredConfirmWithContext(ctx, "", q.name, false, false, p)
-		cancel()
+		answer, err := q.ch.Publish("", q.name, p)
 		if err != nil {
 			return err
 		}
@@ -537,7 +536,7 @@ func (q *queue) publish(n int) error {
 	}
 	for i, a := range answers {
 		ctx, cancel := soon()
-		ack, err := a.WaitContext(ctx)
+		ack, err := a.Wait(ctx)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("no confirm for message %d: %w", first+i, err)

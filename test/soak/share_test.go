@@ -126,7 +126,7 @@ func (s *share) release(m *mqtt) error {
 		}
 	}
 	for len(s.received) > 0 {
-		p, err := m.read(startTimeout)
+		p, err := m.answer("PUBREL")
 		if err != nil {
 			return err
 		}
@@ -154,7 +154,7 @@ func (s *share) drain(l *life, i int) error {
 	err = m.publish(&packets.Publish{Topic: name, QoS: 1, Payload: []byte(marker)})
 	for marked := false; err == nil && (!marked || len(member.held) > 0); {
 		var c *packets.ControlPacket
-		if c, err = m.nextPacket(startTimeout); err != nil {
+		if c, err = m.answer("the delivery of the session's messages"); err != nil {
 			return err
 		}
 		switch p := c.Content.(type) {

@@ -18,25 +18,33 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/test/churn"
 )
 
 var (
-	duration = flag.Duration("soak.for", time.Minute, "how long the test goes on")
-	each     = flag.Duration("soak.each", 10*time.Minute, "how long it stays with one seed and one data directory, before it goes on with the next")
-	seed     = flag.Uint64("soak.seed", 1, "the first seed, which selects the operations; the kernel's scheduling differs from run to run. 0 is any")
-	program  = flag.String("soak.program", "", "the broker's program, in place of one that is built")
-	only     = flag.String("soak.only", "", "workloads that take part, separated by commas; empty means all")
-	many     = flag.Int("soak.many", 6, "how many of each workload there are")
-	off      = flag.String("soak.off", "", "workloads and features that are left out, separated by commas")
-	shards   = flag.Int("soak.shards", 0, "shards of the broker; 0 leaves that to the seed")
-	endings  = flag.String("soak.endings", "kill,term,power", "how processes end, separated by commas")
+	duration  = flag.Duration("soak.for", time.Minute, "how long the test goes on")
+	each      = flag.Duration("soak.each", 10*time.Minute, "how long it stays with one seed and one data directory, before it goes on with the next")
+	firstSeed = flag.Uint64("soak.seed", seed.First(), "the first seed, which selects the operations; the kernel's scheduling differs from run to run. 0 is any")
+	program   = flag.String("soak.program", "", "the broker's program, in place of one that is built")
+	only      = flag.String("soak.only", "", "workloads that take part, separated by commas; empty means all")
+	many      = flag.Int("soak.many", 6, "how many of each workload there are")
+	off       = flag.String("soak.off", "", "workloads and features that are left out, separated by commas")
+	shards    = flag.Int("soak.shards", 0, "shards of the broker; 0 leaves that to the seed")
+	endings   = flag.String("soak.endings", "kill,term,power", "how processes end, separated by commas")
 )
+
+// ordinaryRun is the length from which a run must replace members of every kind of churn.
+const ordinaryRun = 30 * time.Second
 
 // soak is the work with one seed and one data directory.
 type soak struct {
 	*testing.T
 	rng             *rand.Rand
 	random          func() *rand.Rand // makes one for a workload
+	churn           []*churn.Client
+	hasGuest        bool
 	broker          *broker
 	faults          *faults
 	max             map[string]float64 // resource usage of the process while all clients were idle
@@ -69,18 +77,23 @@ func TestSoak(t *testing.T) {
 			t.Fatalf("build the broker: %v\n%s", err, out)
 		}
 	}
-	first := *seed
+	first := *firstSeed
 	if first == 0 {
 		first = uint64(time.Now().Unix())
 	}
 	until := time.Now().Add(*duration)
+	replaced := churn.Counts{}
 	for n := first; time.Now().Before(until) && !t.Failed(); n++ {
-		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until))) })
+		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced) })
+	}
+	t.Logf("replacements: %v", replaced)
+	if err := replaced.Check(); err != nil && *duration >= ordinaryRun && !t.Failed() {
+		t.Error(err)
 	}
 }
 
-// run works with one seed for so long.
-func run(t *testing.T, seed uint64, long time.Duration) {
+// run works with one seed for so long, and adds the replacements of its churn to the counts.
+func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts) {
 	s := newSoak(t, seed)
 	workloads := s.workloads()
 	for until := time.Now().Add(long); time.Now().Before(until) && !s.faults.any(); {
@@ -89,6 +102,7 @@ func run(t *testing.T, seed uint64, long time.Duration) {
 	if !s.faults.any() {
 		s.life(workloads, 0)
 	}
+	replaced.Add(s.churn...)
 	for _, n := range s.faults.notes {
 		t.Log(n)
 	}
@@ -131,16 +145,17 @@ func newSoak(t *testing.T, seed uint64) *soak {
 }
 
 func (s *soak) workloads() (all []workload) {
+	wanted := func(name string) bool { return (*only == "" || listed(only, name)) && s.has(name) }
 	add := func(name string, make func(n int) workload) {
-		if *only != "" && !listed(only, name) || !s.has(name) {
+		if !wanted(name) {
 			return
 		}
 		for i := range *many {
 			all = append(all, make(i))
 		}
 	}
-	if s.has("churn") {
-		all = append(all, newChurn(s, 0))
+	if s.has("turnover") {
+		all = append(all, newTurnover(s, 0))
 	}
 	add("queue", func(n int) workload { return newQueue(s, n) })
 	add("delay", func(n int) workload { return newDelay(s, n) })
@@ -152,6 +167,12 @@ func (s *soak) workloads() (all []workload) {
 	add("concurrent", func(n int) workload { return newConcurrent(s, n) })
 	add("retained", func(n int) workload { return newRetained(s, n) })
 	add("manage", func(n int) workload { return newManage(s, n) })
+	if wanted("churn") {
+		s.churn = churn.Clients(s.random)
+	}
+	for _, c := range s.churn {
+		all = append(all, &churner{history{name: c.Name, soak: s}, c})
+	}
 	return all
 }
 
@@ -170,6 +191,10 @@ func (s *soak) life(workloads []workload, long time.Duration) {
 		s.fail(err)
 		return
 	}
+	if err := s.addGuest(); err != nil {
+		s.fail(err)
+		return
+	}
 	stop, l := make(chan struct{}), s.broker.life // which may end before a client begins
 	if s.idleDefinitions != "" {                  // since then, only time has changed the state
 		s.audit(l, workloads)
@@ -182,17 +207,31 @@ func (s *soak) life(workloads []workload, long time.Duration) {
 	time.Sleep(long)
 	if long == 0 || s.rng.IntN(3) == 0 {
 		close(stop)
-		if !finished(&clients, 2*startTimeout) {
-			s.faults.add(nil, "clients wait for longer than %v for answers", 2*startTimeout)
+		if !finished(&clients, clientTimeout) {
+			s.broker.abandon(l, fmt.Sprintf("clients do not come to rest within %v", clientTimeout))
 		} else if !s.faults.any() {
 			s.audit(l, workloads)
 			s.idleDefinitions = s.definitions(l)
 		}
 	}
+	l.awaitAnswers()
 	if err := s.broker.end(); err != nil {
 		s.fail(err)
 	}
-	clients.Wait()
+	if !finished(&clients, clientTimeout) {
+		s.faults.add(nil, "clients go on for %v after the end of life %d. Requests that wait:%s", clientTimeout, l.number, l.requests.list())
+	}
+}
+
+// addGuest makes guest a real user in the first life, since the users of the churn end the access of the default user.
+func (s *soak) addGuest() error {
+	if s.hasGuest {
+		return nil
+	}
+	s.hasGuest = true
+	ctx, cancel := soon()
+	defer cancel()
+	return churn.AddUser(ctx, s.broker.life.admin, "guest", "guest", "administrator")
 }
 
 // compareDefinitions compares the definitions with those before the start.

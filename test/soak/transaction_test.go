@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	client "github.com/turnstone-mq/turnstone/test/amqp10"
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 
 // transactions moves messages among its queues, in transactions of both versions of AMQP. The last queue is small and refuses.
@@ -21,8 +22,8 @@ type transactions struct {
 	now   moves // the queues' contents
 	after moves // their contents if the last commit was made, whose answer did not come; nil when there is none
 
-	conn *amqp.Connection
-	ch   *amqp.Channel
+	conn *request.Connection
+	ch   *request.Channel
 }
 
 // moves are the numbers of the messages in each queue, in their order.
@@ -256,7 +257,7 @@ func (t *transactions) transactor(l *life) (transactor, error) {
 // transactor091 makes transactions of AMQP 0-9-1.
 type transactor091 struct {
 	t  *transactions
-	ch *amqp.Channel
+	ch *request.Channel
 }
 
 func (x *transactor091) open() (err error) {
@@ -278,9 +279,8 @@ func (x *transactor091) take(queue int) ([]byte, error) {
 }
 
 func (x *transactor091) put(queue int, body []byte) error {
-	ctx, cancel := soon()
-	defer cancel()
-	return x.ch.PublishWithContext(ctx, "", x.t.queue(queue), false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
+	_, err := x.ch.Publish("", x.t.queue(queue), amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
+	return err
 }
 
 func (x *transactor091) end(commit bool) (bool, error) {
@@ -312,7 +312,7 @@ type transactor10 struct {
 const coordinator = 2 * moveQueues
 
 func (t *transactions) transactor10(l *life) (transactor, error) {
-	c, err := client.Dial(l.addresses["amqp"], t.name)
+	c, err := l.frames(t.name)
 	if err != nil {
 		return nil, err
 	}

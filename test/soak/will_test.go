@@ -109,7 +109,9 @@ func (w *will) step(c *willClient) error {
 		if err := c.conn.send(&packets.Disconnect{Properties: &packets.Properties{}}); err != nil {
 			return err
 		}
-		if p, err := c.conn.read(startTimeout); err == nil || errors.Is(err, errLate) {
+		done := c.conn.track("DISCONNECT")
+		p, err := c.conn.read(clientTimeout)
+		if done(); err == nil || errors.Is(err, errLate) {
 			return w.fault(c.number, "%s is not disconnected: %v", c.id, p)
 		}
 		if !w.server.over.Load() { // else the connection may have ended with the process
