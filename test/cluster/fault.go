@@ -53,11 +53,15 @@ func parseFaults(list string) (weighted []fault, err error) {
 // injectRandomly injects one fault after the other. Some begin while the cluster recovers from the previous one.
 func (r *round) injectRandomly(kinds []fault, period time.Duration) error {
 	for end := time.Now().Add(period); time.Now().Before(end) && !r.history.Violated(); {
-		err := pick(r, kinds...).inject(r)
-		if err == nil && r.random.IntN(5) > 0 {
-			err = r.recover()
+		if err := pick(r, kinds...).inject(r); err != nil {
+			return err
 		}
-		if err = errors.Join(err, r.sleep(r.between(200*time.Millisecond, 2*time.Second))); err != nil {
+		pause := func() error { return r.sleep(r.between(200*time.Millisecond, 2*time.Second)) }
+		then := []func() error{pause}
+		if r.random.IntN(5) > 0 {
+			then = []func() error{r.recover, pause, r.awaitAnswers}
+		}
+		if err := steps(then...); err != nil {
 			return err
 		}
 	}

@@ -35,14 +35,16 @@ type plan struct {
 // A round is the life of one cluster.
 type round struct {
 	plan
-	ctx     context.Context // ends when the program is interrupted or a broker has crashed
-	dir     string
-	random  *rand.Rand
-	history *history.History
-	cluster *brokers.Cluster
-	clients *workload.Workload
-	windows []window
-	counts  map[string]int
+	ctx       context.Context // ends when the program is interrupted, a broker has crashed or a request is overdue
+	cancel    context.CancelFunc
+	dir       string
+	random    *rand.Rand
+	history   *history.History
+	cluster   *brokers.Cluster
+	clients   *workload.Workload
+	windows   []window
+	counts    map[string]int
+	churnFrom history.Time // when the churn began
 }
 
 // run runs a round. Its error is one of the test's environment: faults of the broker are in the result.
@@ -53,7 +55,7 @@ func (p plan) run(ctx context.Context) (*result, error) {
 	}
 	playing, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &round{plan: p, ctx: playing, dir: dir, random: rand.New(rand.NewPCG(p.seed, 0)), history: history.New(), counts: map[string]int{}}
+	r := &round{plan: p, ctx: playing, cancel: cancel, dir: dir, random: rand.New(rand.NewPCG(p.seed, 0)), history: history.New(), counts: map[string]int{}}
 	r.size = cmp.Or(p.size, pick(r, 3, 3, 5))
 	shards := pick(r, 2, 4, 4, 16)
 	fmt.Fprintf(p.output, "seed %d: %d nodes, %d shards\n", p.seed, r.size, shards)
@@ -75,7 +77,7 @@ func (r *round) playAndCheck(ctx context.Context) (*result, error) {
 	drained, err := r.play()
 	if err != nil {
 		if r.ctx.Err() == nil {
-			r.history.Violate(history.ExpectationFailed, err.Error())
+			r.history.Violate(history.ExpectationFailed, err.Error(), r.history.Waiting(history.AllNodes, history.Never)...)
 		}
 		err = r.abandon(ctx)
 	}
@@ -99,7 +101,7 @@ func (r *round) play() (drained bool, err error) {
 		r.startMembers,
 		r.recover,
 		func() error { return r.sleep(time.Second) },
-		func() error { return r.clients.Stop(r.ctx) },
+		r.stopClients,
 		func() error { return r.clients.Drain(r.ctx) },
 	)
 	if err != nil {
@@ -124,7 +126,39 @@ func (r *round) begin() error {
 	return steps(found, start)
 }
 
-func (r *round) startMQTT() error { return r.clients.StartMQTT(r.ctx) }
+func (r *round) startMQTT() error {
+	err := r.clients.StartMQTT(r.ctx)
+	r.churnFrom = r.history.Now()
+	return err
+}
+
+// stopClients stops the clients, and counts the replacements of the churn. In a round of ordinary length each kind must have some.
+func (r *round) stopClients() error {
+	ordinary := r.history.Now()-r.churnFrom >= churnTime
+	if err := r.clients.Stop(r.ctx); err != nil {
+		return err
+	}
+	replaced := r.clients.Replacements()
+	fmt.Fprintf(r.output, "  replacements: %v\n", replaced)
+	for kind, n := range replaced {
+		r.counts["replacements of "+string(kind)] = n
+	}
+	if err := replaced.Check(); err != nil && ordinary {
+		r.history.Violate(history.ExpectationFailed, err.Error())
+	}
+	return nil
+}
+
+// awaitAnswers waits until the older requests to a healthy cluster have ended. The next fault would excuse a node that hangs.
+func (r *round) awaitAnswers() error {
+	before := r.history.Now() - time.Second
+	return brokers.Await(r.ctx, "get the answers to all requests", func(context.Context) error {
+		if waiting := r.history.Waiting(history.AllNodes, before); len(waiting) > 0 {
+			return errors.New(waiting[0])
+		}
+		return nil
+	})
+}
 
 // abandon ends a round in its middle, and keeps the state of the brokers.
 func (r *round) abandon(ctx context.Context) error {
@@ -145,6 +179,7 @@ func (r *round) saveHistory() error {
 }
 
 // watchMachine excuses all nodes when this process gets no processor for so long that brokers may lose their leases for the same reason.
+// It also ends the round when a request is overdue, which it asks only after it has recorded a stall.
 func (r *round) watchMachine() (stop func()) {
 	const interval, maxStall, recovery = 50 * time.Millisecond, 500 * time.Millisecond, 5 * time.Second
 	ctx, cancel := context.WithCancel(r.ctx)
@@ -157,7 +192,9 @@ func (r *round) watchMachine() (stop func()) {
 				stalls++
 				r.history.Disturb(history.AllNodes, before)(now + recovery)
 			}
-			before = now
+			if before = now; r.history.Overdue() {
+				r.cancel()
+			}
 		}
 	})
 	return func() {

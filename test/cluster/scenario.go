@@ -23,6 +23,7 @@ type scenario struct {
 }
 
 var scenarios = map[string]scenario{
+	"churn":             {script: (*round).churn},
 	"last-voter":        {script: (*round).lastVoter},
 	"wrong-disks":       {script: (*round).wrongDisks},
 	"slow-parts":        {script: (*round).slowParts, judge: (*round).judgeWindows},
@@ -49,6 +50,25 @@ func runScenario(ctx context.Context, p plan, name string) error {
 		return err
 	}
 	return result.report(p.output)
+}
+
+// churnTime is the length of the scenario churn, and the time in which every kind of churn must replace a member.
+const churnTime = 10 * time.Second
+
+// churn lets the clients work, and kills one node after most of the time.
+func (r *round) churn() error {
+	return steps(
+		func() error { return r.sleep(churnTime * 7 / 10) },
+		r.awaitAnswers,
+		func() error {
+			n := r.one()
+			r.note("kill", "%v", n)
+			r.cluster.Fail(n)
+			n.Kill()
+			return n.Start()
+		},
+		func() error { return r.sleep(churnTime * 3 / 10) },
+	)
 }
 
 // lastVoter shrinks the cluster to one member and kills all nodes as soon as that one reports the end of the change. It must start

@@ -26,6 +26,8 @@ const (
 	// hosts is one more than the largest cluster has, so that a member can be replaced.
 	hosts        = 6
 	pollInterval = 100 * time.Millisecond
+	// dumpTimeout is how long each way to get the goroutines of a node may take.
+	dumpTimeout = 5 * time.Second
 )
 
 // Options of New.
@@ -208,7 +210,7 @@ func (c *Cluster) checkHealth(ctx context.Context) error {
 
 // Await repeats a check until it succeeds, for WaitTimeout at most.
 func Await(ctx context.Context, goal string, check func(context.Context) error) error {
-	const attemptTimeout = 20 * time.Second
+	const attemptTimeout = 30 * time.Second // longer than the history lets a request wait, so that a repetition hides no hang
 	for deadline := time.Now().Add(WaitTimeout); ; {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		err := check(attempt)
@@ -236,14 +238,17 @@ func Sleep(ctx context.Context, d time.Duration) error {
 }
 
 // SaveState copies the disks and the goroutines of the members into the cluster's directory, and kills their processes.
+// A member that does not answer writes its goroutines to its log.
 func (c *Cluster) SaveState(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	var errs []error
 	for _, n := range c.members {
-		if stacks, err := n.Admin.Goroutines(ctx); err == nil { // a node that does not run has none
+		attempt, cancel := context.WithTimeout(ctx, dumpTimeout)
+		if stacks, err := n.Admin.Goroutines(attempt); err == nil {
 			errs = append(errs, os.WriteFile(c.path(n.Name+".goroutines"), stacks, 0o600))
+		} else {
+			n.quit()
 		}
+		cancel()
 	}
 	for _, n := range c.members {
 		n.Kill()

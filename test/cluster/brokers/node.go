@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
 )
 
@@ -26,7 +27,7 @@ const (
 	peerPort  = 25671
 )
 
-// User and Password are those of the default user.
+// User and Password are those of the default user, and of the administrator that the workload puts in its place.
 const User, Password = "guest", "guest"
 
 const diskBytes = 512 << 20
@@ -37,6 +38,7 @@ dataDir: %q
 listeners: ["peer://%s", "amqp://127.0.0.1:%d", "mqtt://127.0.0.1:%d", "http://127.0.0.1:%d"]
 cluster: {name: %q, certificates: %q, maxLagBytes: 4194304}
 storage: {segmentBytes: 1048576, shards: %d}
+auth: {anonymous: always}
 limits: {messageBytes: 262144}
 log: {format: json, level: debug}
 `
@@ -68,10 +70,11 @@ func newNode(c *Cluster, name string, host *network.Host) (*Node, error) {
 	}
 	// A kept connection would fail the first request to the next process.
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return host.Dial(ctx, adminPort) }}
+	track := request.Tracker(func(what string) func() { return c.options.History.Ask(name, what) })
 	var err error
 	n.Admin, err = client.New(client.Options{
 		URL: fmt.Sprintf("http://127.0.0.1:%d", adminPort), User: User, Password: Password,
-		Wrap: func(http.RoundTripper) http.RoundTripper { return transport },
+		Wrap: func(http.RoundTripper) http.RoundTripper { return track.Transport(transport) },
 	})
 	return n, err
 }

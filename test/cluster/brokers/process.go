@@ -121,6 +121,9 @@ func (n *Node) watch(p *process, output io.Reader, log *os.File) {
 			panicked = true
 			h.Violate(history.Crashed, fmt.Sprintf("%v panicked at %v", n, h.Now()), last)
 		}
+		if strings.Contains(line, `"msg":"the broker is stuck`) {
+			h.Violate(history.Stuck, fmt.Sprintf("%v at %v: %.200s", n, h.Now(), line), h.Waiting(n.Name, history.Never)...)
+		}
 		if p.stranger {
 			continue
 		}
@@ -156,6 +159,19 @@ func (n *Node) Kill() {
 	n.process.killed.Store(true)
 	n.signal(syscall.SIGKILL)
 	<-n.process.ended
+}
+
+// quit has the process write its goroutines to the log and end, if there is one.
+func (n *Node) quit() {
+	if n.process == nil || n.process.hasEnded() {
+		return
+	}
+	n.process.expect(mayFail)
+	n.signal(syscall.SIGQUIT)
+	select {
+	case <-n.process.ended:
+	case <-time.After(dumpTimeout):
+	}
 }
 
 // Terminate sends SIGTERM.

@@ -9,7 +9,7 @@ import (
 const (
 	// maxLag is how long a delivery or an error may take from a healthy node into the history.
 	maxLag = 3 * time.Second
-	// maxPause is how long a publisher on a surviving node may wait for a confirm.
+	// maxPause is how long a client of a surviving node may wait for a confirm, or any other answer.
 	maxPause = 20 * time.Second
 	// requestTimeout is for how long a broker lets a request wait before it fails.
 	requestTimeout = 10 * time.Second
@@ -83,7 +83,11 @@ func (h *History) mayHaveTimedOut(at Time) bool {
 // checkSurvivors checks that clients on surviving nodes saw short pauses at most.
 func (h *History) checkSurvivors() (found []Violation) {
 	for _, f := range h.failures {
-		if h.survived(f.Connection, f.At, f.At) && !h.mayHaveTimedOut(f.At) {
+		cause := f.At
+		if f.Connection.HoldsExclusiveQueues { // the client may notice their loss much later
+			cause = f.Connection.Opened
+		}
+		if h.survived(f.Connection, cause, f.At) && !h.mayHaveTimedOut(f.At) {
 			found = append(found, Violation{SurvivorFailed, f.Err.Error(), []string{fmt.Sprintf("%s %v", stamp(f.At), f.Connection)}})
 		}
 	}

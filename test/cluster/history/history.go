@@ -32,6 +32,7 @@ type History struct {
 	operations    []*Operation
 	claims        []*Claim
 	failures      []Failure
+	requests      map[*request]struct{} // that wait, or have waited for long
 	disturbances  []*Disturbance
 	shortages     []*Disturbance // periods with full disks
 	skewedFrom    Time           // when a clock was first shifted, or Never
@@ -40,7 +41,9 @@ type History struct {
 }
 
 // New returns a history that begins now.
-func New() *History { return &History{began: time.Now(), skewedFrom: Never} }
+func New() *History {
+	return &History{began: time.Now(), skewedFrom: Never, requests: map[*request]struct{}{}}
+}
 
 // Now returns the present time.
 func (h *History) Now() Time { return time.Since(h.began) }
@@ -52,6 +55,8 @@ type Connection struct {
 	Node   string
 	Opened Time // before the dial
 	Ended  Time // before the client closes it, or when the client sees it fail
+	// HoldsExclusiveQueues is set by a client that keeps such queues for long. They end when their node is silent, also if the connection lasts.
+	HoldsExclusiveQueues bool
 }
 
 func (c *Connection) String() string {
@@ -110,9 +115,11 @@ const (
 	WillAfterDisconnect Kind = "a will after DISCONNECT"
 	SurvivorFailed      Kind = "error on a surviving node"
 	EndlessWait         Kind = "a wait does not end"
+	Unanswered          Kind = "a request has no answer"
 	NotLinearizable     Kind = "not linearizable"
 	CheckerTimeout      Kind = "the checker timed out"
 	Crashed             Kind = "a broker crashed"
+	Stuck               Kind = "a broker is stuck"
 	Diverged            Kind = "nodes differ"
 	ExpectationFailed   Kind = "a step failed"
 )
@@ -141,6 +148,7 @@ func (h *History) Check(drained bool) []Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	all := append([]Violation(nil), h.violations...)
+	all = append(all, h.checkRequests()...)
 	all = append(all, h.checkQueues(drained)...)
 	all = append(all, h.checkTopics(drained)...)
 	all = append(all, h.checkSessions()...)

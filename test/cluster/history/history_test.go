@@ -233,6 +233,17 @@ var histories = []example{
 		s.claim(s.b, Refused)
 		s.claim(s.b, Accepted)
 	}},
+	{"an exclusive queue is missed long after its node was disturbed", "", func(s script) {
+		s.a.HoldsExclusiveQueues = true
+		s.disturb("a")
+		time.Sleep(time.Minute)
+		s.Fail(s.a, errors.New("no queue"))
+	}},
+	{"an exclusive queue is missed after another node was disturbed", SurvivorFailed, func(s script) {
+		s.a.HoldsExclusiveQueues = true
+		s.disturb("b")
+		s.Fail(s.a, errors.New("no queue"))
+	}},
 	{"a released name stays locked", NotLinearizable, func(s script) {
 		c := s.claim(s.a, Accepted)
 		c.Releasing, c.Released = s.tick(), s.tick()
@@ -241,7 +252,7 @@ var histories = []example{
 }
 
 func TestCheck(t *testing.T) {
-	for _, test := range slices.Concat(histories, transactionHistories, topicHistories, sessionHistories) {
+	for _, test := range slices.Concat(histories, transactionHistories, topicHistories, sessionHistories, requestHistories) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := script{History: New()}

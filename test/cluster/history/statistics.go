@@ -85,6 +85,7 @@ func (h *History) Write(to io.Writer) error {
 	for _, c := range h.claims {
 		fmt.Fprintln(w, c, c.Key)
 	}
+	writeLines(w, h.requestsLocked(func(*request) bool { return true }))
 	writeLines(w, h.publishes)
 	writeLines(w, h.deliveries)
 	writeLines(w, h.connacks)

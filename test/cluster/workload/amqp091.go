@@ -8,6 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 )
@@ -18,8 +19,8 @@ const maxGetPause = 80 * time.Millisecond
 // A conn091 is a connection of AMQP 0-9-1 with one channel at a time.
 type conn091 struct {
 	*session
-	conn       *amqp.Connection
-	channel    *amqp.Channel
+	conn       *request.Connection
+	channel    *request.Channel
 	closed     chan *amqp.Error // of the channel
 	route      route
 	confirms   chan amqp.Confirmation
@@ -28,7 +29,9 @@ type conn091 struct {
 
 func dial091(s *session) (*conn091, error) {
 	// The broker's interval of heartbeats applies, which is longer than a node is frozen.
-	conn, err := amqp.Open(s.socket, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: brokers.User, Password: brokers.Password}}, Vhost: "/", Locale: "en_US"})
+	conn, err := s.track.Connect(func() (*amqp.Connection, error) {
+		return amqp.Open(s.socket, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: brokers.User, Password: brokers.Password}}, Vhost: "/", Locale: "en_US"})
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open: %w", err)
 	}
@@ -106,11 +109,12 @@ func (c *conn091) subscribe(queue string, prefetch int) error {
 }
 
 func (c *conn091) send(body []byte, priority uint8) (outcome, error) {
-	err := c.channel.Publish(c.route.exchange, c.route.key, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Priority: priority, Body: body})
+	_, err := c.channel.Publish(c.route.exchange, c.route.key, amqp.Publishing{DeliveryMode: amqp.Persistent, Priority: priority, Body: body})
 	return c.awaitConfirm, c.explain("publish", err)
 }
 
 func (c *conn091) awaitConfirm() (history.Outcome, error) {
+	defer c.track("basic.publish")()
 	switch confirm, ok := <-c.confirms; {
 	case !ok:
 		return history.Unknown, c.explain("await a confirm", amqp.ErrClosed)
@@ -147,9 +151,9 @@ func (c *conn091) get(ctx context.Context) (*incoming, error) {
 func (c *conn091) incoming(d amqp.Delivery) *incoming {
 	return &incoming{d.Body, d.Redelivered, func(how history.Settlement) error {
 		if how == history.Acked {
-			return c.explain("acknowledge", d.Ack(false))
+			return c.explain("acknowledge", c.channel.Ack(d.DeliveryTag, false))
 		}
-		return c.explain("reject", d.Reject(how == history.Requeued))
+		return c.explain("reject", c.channel.Reject(d.DeliveryTag, how == history.Requeued))
 	}}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 )
@@ -17,10 +18,12 @@ type conn10 struct {
 	session  *amqp.Session
 	sender   *amqp.Sender
 	receiver *amqp.Receiver
+	track    request.Tracker
 }
 
 func dial10(s *session, queue string) (c *conn10, err error) {
-	c = new(conn10)
+	c = &conn10{track: s.track}
+	defer c.track("open, begin and attach")()
 	options := &amqp.ConnOptions{SASLType: amqp.SASLTypePlain(brokers.User, brokers.Password), IdleTimeout: -1, WriteTimeout: brokers.WaitTimeout}
 	if c.conn, err = amqp.NewConn(context.Background(), s.socket, options); err != nil {
 		return nil, fmt.Errorf("open: %w", err)
@@ -41,6 +44,7 @@ func subscribe10(s *session, queue string) (receiver, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer c.track("attach a receiver")()
 	if c.receiver, err = c.session.NewReceiver(context.Background(), "/queues/"+queue, &amqp.ReceiverOptions{Credit: prefetch}); err != nil {
 		return nil, fmt.Errorf("attach a receiver: %w", err)
 	}
@@ -49,6 +53,7 @@ func subscribe10(s *session, queue string) (receiver, error) {
 
 // close ends the session first, since the library does not wait for the broker when it closes a connection.
 func (c *conn10) close() error {
+	defer c.track("end and close")()
 	if err := c.session.Close(context.Background()); err != nil {
 		return fmt.Errorf("end: %w", err)
 	}
@@ -57,11 +62,13 @@ func (c *conn10) close() error {
 
 func (c *conn10) send(body []byte, priority uint8) (outcome, error) {
 	m := &amqp.Message{Header: &amqp.MessageHeader{Durable: true, Priority: priority}, Data: [][]byte{body}}
+	defer c.track("the credit for a transfer")()
 	receipt, err := c.sender.SendWithReceipt(context.Background(), m, nil)
 	if err != nil {
 		return nil, fmt.Errorf("transfer: %w", err)
 	}
 	return func() (history.Outcome, error) {
+		defer c.track("transfer")()
 		state, err := receipt.Wait(context.Background())
 		switch state.(type) {
 		case *amqp.StateAccepted:
@@ -84,6 +91,7 @@ func (c *conn10) receive(ctx context.Context) (*incoming, error) {
 		return nil, fmt.Errorf("receive: %w", err)
 	}
 	return &incoming{m.GetData(), m.Header == nil || !m.Header.FirstAcquirer, func(how history.Settlement) error {
+		defer c.track("disposition")()
 		switch how {
 		case history.Requeued:
 			return c.receiver.ReleaseMessage(context.Background(), m)

@@ -192,10 +192,16 @@ func (d *device) settle(done func() bool) role {
 	}
 }
 
+// finish is the role that completes the device's messages. Other roles leave without waiting for their answers.
+func (d *device) finish(ctx context.Context, s *session) error {
+	defer s.track("the repeated PUBLISH and PUBREL packets")()
+	return d.settle(func() bool { return len(d.outgoing) == 0 })(ctx, s)
+}
+
 // drainDevices completes the messages of all devices, and then lets each receive those that it lacks.
 func (w *Workload) drainDevices(ctx context.Context) error {
 	for _, d := range w.devices {
-		if err := w.once(ctx, mqttClient("complete the messages of "+d.id, d.settle(func() bool { return len(d.outgoing) == 0 }))); err != nil {
+		if err := w.once(ctx, mqttClient("complete the messages of "+d.id, d.finish)); err != nil {
 			return err
 		}
 	}

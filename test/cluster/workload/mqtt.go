@@ -43,7 +43,7 @@ func withExpiry(connect packet.Connect, expiry time.Duration) packet.Connect {
 func dialMQTT(s *session, connect packet.Connect) (*connMQTT, error) {
 	c := &connMQTT{session: s, version: connect.Version, onPublish: func(p *packet.Publish) error { return unexpected(p) }}
 	connect.Username, connect.Password = []byte(brokers.User), []byte(brokers.Password)
-	ack, err := request[*packet.Connack](c, &connect)
+	ack, err := ask[*packet.Connack](c, "CONNECT "+connect.ClientID, &connect)
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +67,7 @@ func (c *connMQTT) nextID() uint16 {
 }
 
 func (c *connMQTT) write(p packet.Packet) error {
+	defer c.track("the write of a packet")()
 	if _, err := c.socket.Write(p.Append(nil, c.version)); err != nil {
 		return fmt.Errorf("send %T: %w", p, err)
 	}
@@ -138,8 +139,9 @@ func (c *connMQTT) handleMessage(p packet.Packet) error {
 	return unexpected(p)
 }
 
-// await returns the next packet but for messages, which must have type P.
-func await[P packet.Packet](c *connMQTT) (want P, _ error) {
+// await returns the next packet but for messages, which must have type P. It answers the request with a name.
+func await[P packet.Packet](c *connMQTT, name string) (want P, _ error) {
+	defer c.track(name)()
 	for {
 		p, err := c.read(time.Time{})
 		if reply, ok := p.(P); ok {
@@ -154,16 +156,16 @@ func await[P packet.Packet](c *connMQTT) (want P, _ error) {
 	}
 }
 
-// request sends a packet, and awaits the response.
-func request[P packet.Packet](c *connMQTT, p packet.Packet) (none P, _ error) {
+// ask sends a packet, and awaits the response.
+func ask[P packet.Packet](c *connMQTT, name string, p packet.Packet) (none P, _ error) {
 	if err := c.write(p); err != nil {
 		return none, err
 	}
-	return await[P](c)
+	return await[P](c, name)
 }
 
 func (c *connMQTT) awaitPuback(id uint16) error {
-	switch ack, err := await[*packet.Puback](c); {
+	switch ack, err := await[*packet.Puback](c, "PUBLISH"); {
 	case err != nil:
 		return err
 	case ack.PacketID != id: // [MQTT-4.6.0-2]
@@ -184,7 +186,7 @@ func (c *connMQTT) publishAndWait(p packet.Publish) error {
 }
 
 func (c *connMQTT) subscribe(filter string, qos uint8) error {
-	ack, err := request[*packet.Suback](c, &packet.Subscribe{PacketID: c.nextID(), Subscriptions: []packet.Subscription{{Filter: filter, QoS: qos}}})
+	ack, err := ask[*packet.Suback](c, "SUBSCRIBE "+filter, &packet.Subscribe{PacketID: c.nextID(), Subscriptions: []packet.Subscription{{Filter: filter, QoS: qos}}})
 	if err == nil && ack.Reasons[0] != packet.ReasonCode(qos) {
 		err = refusal("SUBACK", ack.Reasons[0], ack.Properties)
 	}
@@ -192,7 +194,7 @@ func (c *connMQTT) subscribe(filter string, qos uint8) error {
 }
 
 func (c *connMQTT) unsubscribe(filter string) error {
-	ack, err := request[*packet.Unsuback](c, &packet.Unsubscribe{PacketID: c.nextID(), Filters: []string{filter}})
+	ack, err := ask[*packet.Unsuback](c, "UNSUBSCRIBE "+filter, &packet.Unsubscribe{PacketID: c.nextID(), Filters: []string{filter}})
 	if err == nil && c.version == packet.V5 && ack.Reasons[0] != packet.Success {
 		err = refusal("UNSUBACK", ack.Reasons[0], ack.Properties)
 	}

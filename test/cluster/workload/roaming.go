@@ -75,6 +75,7 @@ func (l link) burst() error {
 
 // probe publishes on a connection that was taken over, and reads until the broker closes it. [MQTT-3.1.4-2]
 func (c *connMQTT) probe(topic string) {
+	defer c.track("PUBLISH after a takeover")()
 	record := c.history.Publish(history.Publish{ID: c.nextMessage(), Connection: c.Connection, Topic: topic, QoS: 1, Displaced: true})
 	err := c.write(&packet.Publish{QoS: 1, Topic: []byte(topic), PacketID: probeID, Payload: encodeBody(record.ID)})
 	for err == nil {

@@ -185,11 +185,11 @@ func (w *Workload) Store(ctx context.Context, bytes int) error {
 			return err
 		}
 		for range (bytes + size - 1) / size {
-			confirm, err := c.channel.PublishWithDeferredConfirm("", name, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, size)})
+			confirm, err := c.channel.Publish("", name, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, size)})
 			if err != nil {
 				return err
 			}
-			if ok, err := confirm.WaitContext(ctx); !ok {
+			if ok, err := confirm.Wait(ctx); !ok {
 				return errors.Join(fmt.Errorf("a message to %s was not confirmed", name), err)
 			}
 		}

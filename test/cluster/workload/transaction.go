@@ -54,7 +54,7 @@ func transactor091(s *session) (transactor, error) {
 // transact also acknowledges a message of the queue orders, if it commits.
 func (c *conn091) transact(record *history.Publish, commit bool) error {
 	for _, queue := range record.Queues {
-		if err := c.channel.Publish("", queue, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: encodeBody(record.ID)}); err != nil {
+		if _, err := c.channel.Publish("", queue, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: encodeBody(record.ID)}); err != nil {
 			return c.explain("publish", err)
 		}
 	}
@@ -82,7 +82,7 @@ type coordinated struct {
 }
 
 func transactor10(s *session) (transactor, error) {
-	client, err := amqp10.Open(s.socket, s.uniqueID())
+	client, err := amqp10.Open(s.track.Socket(s.socket, "an AMQP 1.0 frame"), s.uniqueID())
 	if err != nil {
 		return nil, fmt.Errorf("open: %w", err)
 	}

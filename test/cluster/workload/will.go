@@ -37,6 +37,7 @@ func bequeath(clientID string) role {
 		if err := c.close(); err != nil {
 			return err
 		}
+		defer s.track("DISCONNECT")()
 		if p, _ := c.read(time.Time{}); p != nil { // any end of the connection will do
 			return unexpected(p)
 		}

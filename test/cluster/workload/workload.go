@@ -1,5 +1,6 @@
 // Package workload runs clients of all protocols on all members of a cluster, and records what they see in a history. It judges
-// nothing but the bytes of bodies and waits that do not end.
+// nothing but the bytes of bodies, the sets of package churn and waits that do not end. Every call that waits for a node goes
+// through the track function of its session.
 //
 // A client is a role that is played on one connection after the other. A new kind of client is a role, an entry in clients, and
 // records and a check in package history.
@@ -16,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/test/churn"
+	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 )
@@ -43,8 +46,20 @@ type session struct {
 	node    *brokers.Node
 	socket  net.Conn
 	random  *rand.Rand
+	alive   context.Context // ends when the connection is aborted
+	track   request.Tracker
 	// published counts the messages of the connection.
 	published uint32
+}
+
+// dial returns a socket that is closed when the session is over.
+func (s *session) dial(port int) (net.Conn, error) {
+	defer s.track(fmt.Sprint("a connection to port ", port))()
+	socket, err := s.node.Host.Dial(s.alive, port)
+	if err == nil {
+		context.AfterFunc(s.alive, func() { socket.Close() }) //nolint:errcheck // the role may have closed it
+	}
+	return socket, err
 }
 
 // end records the end of the connection. A role calls it before it closes the connection, and records no delivery afterwards.
@@ -80,6 +95,7 @@ type Workload struct {
 	random  *rand.Rand
 	stops   []context.CancelFunc
 	devices []*device
+	churn   []*churn.Client
 
 	objects, names, retained keys
 	retainedVersion          atomic.Int64
@@ -97,8 +113,11 @@ func New(c *brokers.Cluster, h *history.History, seed uint64) *Workload {
 	}
 }
 
-// Start declares the queues, and starts the clients of AMQP and HTTP.
+// Start creates the clients' user, declares the queues, and starts the clients of AMQP and HTTP.
 func (w *Workload) Start(ctx context.Context) error {
+	if err := churn.AddUser(ctx, w.cluster.Members()[0].Admin, brokers.User, brokers.Password, "administrator"); err != nil {
+		return fmt.Errorf("create the user %s: %w", brokers.User, err)
+	}
 	if err := w.declare(ctx); err != nil {
 		return err
 	}
@@ -141,12 +160,14 @@ func (w *Workload) keepConnected(ctx context.Context, c client, home int, random
 func (w *Workload) connect(ctx context.Context, c client, n *brokers.Node, random *rand.Rand) error {
 	s := &session{Connection: w.history.Connect(c.name, n.Name), history: w.history, node: n, random: random}
 	alive, abort := context.WithCancel(context.WithoutCancel(ctx))
-	defer w.track(s, abort)()
+	s.alive = alive
+	s.track = func(name string) func() {
+		return w.history.Ask(n.Name, fmt.Sprintf("%s of connection %d (%s)", name, s.ID, c.name))
+	}
+	defer w.register(s, abort)()
 	var err error
 	if c.port != 0 {
-		if s.socket, err = n.Host.Dial(alive, c.port); err == nil {
-			context.AfterFunc(alive, func() { s.socket.Close() }) //nolint:errcheck // the role may have closed it
-		}
+		s.socket, err = s.dial(c.port)
 	}
 	if err == nil {
 		err = c.play(ctx, s)
@@ -158,7 +179,7 @@ func (w *Workload) connect(ctx context.Context, c client, n *brokers.Node, rando
 	return err
 }
 
-func (w *Workload) track(s *session, abort context.CancelFunc) (done func()) {
+func (w *Workload) register(s *session, abort context.CancelFunc) (done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sessions[s] = abort
@@ -183,7 +204,10 @@ func (w *Workload) bounded(ctx context.Context, wait func()) error {
 	ctx, cancel := context.WithTimeout(ctx, brokers.WaitTimeout)
 	defer cancel()
 	waiting := make(chan []string, 1)
-	keep := context.AfterFunc(ctx, func() { waiting <- w.abort() })
+	keep := context.AfterFunc(ctx, func() {
+		requests := w.history.Waiting(history.AllNodes, history.Never)
+		waiting <- append(requests, w.abort()...)
+	})
 	if wait(); keep() {
 		return nil
 	}
