@@ -38,6 +38,8 @@ type Broker struct {
 	User, Password     string
 	Admin              *admin.Client   // tracks its requests by itself
 	Track              request.Tracker // is called by the goroutine of Run
+	// Standalone is set for a broker without replicas. Subscriptions of clean sessions cost it no write, so their bursts are longer.
+	Standalone bool
 }
 
 // A set is the members of a client, as a broker has them.
@@ -82,6 +84,8 @@ const (
 	fast, slow         = 20 * time.Millisecond, 60 * time.Millisecond
 	// maxBurst is how many changes a pipeline gets at once.
 	maxBurst = 24
+	// maxCheapBurst is maxBurst for changes that the broker makes in memory alone.
+	maxCheapBurst = 400
 	// minPaced is the size below which pauses get no shorter.
 	minPaced = 10
 	// turnovers is how many replacements for each member a client makes before it takes the next size.
@@ -113,6 +117,7 @@ type Client struct {
 	band   band
 	random *rand.Rand
 
+	burst    int // the most changes that a pipeline gets at once
 	size     int
 	left     int // replacements at this size
 	replaced int
@@ -181,6 +186,10 @@ type visit struct {
 func (c *Client) Run(ctx context.Context, b Broker, stop <-chan struct{}) error {
 	v := &visit{Client: c, Broker: b, ctx: ctx}
 	defer v.hangUpAll()
+	c.burst = maxBurst
+	if b.Standalone && !c.lasting {
+		c.burst = maxCheapBurst
+	}
 	if !c.lasting {
 		c.held, c.removed, c.doubtful = nil, "", nil
 	}
@@ -216,7 +225,7 @@ func (c *Client) pause() time.Duration {
 func (c *Client) step(s set) (err error) {
 	changes, replaced := 1, 0
 	if _, ok := s.(pipeline); ok {
-		changes += c.random.IntN(maxBurst)
+		changes += c.random.IntN(c.burst)
 	}
 	for ; changes > 0 && err == nil; changes-- {
 		switch {

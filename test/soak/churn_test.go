@@ -18,7 +18,7 @@ func (c *churner) live(l *life, stop <-chan struct{}) {
 	c.left(l, c.client.Run(context.Background(), churn.Broker{ // its calls end with the process
 		DialMQTT: func() (net.Conn, error) { return l.socket("mqtt") },
 		DialAMQP: func() (net.Conn, error) { return l.socket("amqp") },
-		User:     "guest", Password: "guest", Admin: l.admin,
+		User:     "guest", Password: "guest", Admin: l.admin, Standalone: true,
 		Track: func(name string) func() {
 			c.all("%s", name)
 			return l.track(name + " of client " + c.name)
