@@ -19,7 +19,7 @@ func TestBrowsingAgainstModel(t *testing.T) {
 	for round := range seed.Rounds[uint64](8) {
 		newLibrary(t, rand.New(rand.NewPCG(first, round))).play()
 		if t.Failed() {
-			t.Fatalf("seed %d round %d", seed, round)
+			t.Fatalf("seed %d round %d", first, round)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func TestGroupsAgainstModel(t *testing.T) {
 	for round := range seed.Rounds[uint64](12) {
 		newGrouper(t, rand.New(rand.NewPCG(first, round))).play()
 		if t.Failed() {
-			t.Fatalf("seed %d round %d", seed, round)
+			t.Fatalf("seed %d round %d", first, round)
 		}
 	}
 }

@@ -203,7 +203,7 @@ func TestAgainstModel(t *testing.T) {
 	for round := range seed.Rounds[uint64](200) {
 		compare(t, rand.New(rand.NewPCG(first, round)))
 		if t.Failed() {
-			t.Fatalf("seed %d round %d", seed, round)
+			t.Fatalf("seed %d round %d", first, round)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestSelectingAgainstModel(t *testing.T) {
 	for round := range seed.Rounds[uint64](20) {
 		newChooser(t, rand.New(rand.NewPCG(first, round))).play()
 		if t.Failed() {
-			t.Fatalf("seed %d round %d", seed, round)
+			t.Fatalf("seed %d round %d", first, round)
 		}
 	}
 }
