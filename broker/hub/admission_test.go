@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -204,4 +205,18 @@ func TestRatesOfConnections(t *testing.T) {
 			t.Errorf("%d refusals are counted, want 2", n)
 		}
 	})
+}
+
+// A caller that gives up while its passwords are hashed must not leave that work to the plan, which blocks all other changes.
+func TestAbandonedPasswordsAreNotHashed(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	user, err := object.New(object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if results, err := b.hub.Apply(ctx, "", []object.Change{{Object: user}}, hub.ApplyOptions{}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, %v", results, err)
+	}
 }

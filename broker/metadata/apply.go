@@ -33,7 +33,10 @@ func (s *Store) enqueue(a *applyRequest) ([]object.Result, error) {
 	if !s.IsLeader() && !s.stopped() {
 		return nil, errNotLeading
 	}
-	a.passwords = s.preparePasswords(a.ctx, a.Changes)
+	var err error
+	if a.passwords, err = s.preparePasswords(a.ctx, a.Changes); err != nil {
+		return nil, err
+	}
 	s.waiting.add(a)
 	s.change.Lock()
 	defer s.change.Unlock()
@@ -176,11 +179,15 @@ func (s *Store) planTogether(all []*applyRequest, first []object.Change) (result
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var own *passwords // of the current application
+	step := func() *passwords {
+		s.CountChangeStep() // the work is slow if it was not prepared
+		return own
+	}
 	d := s.state.Draft(catalog.Passwords{
-		Hash:   func(password string) (string, error) { return own.hash(password) },
-		Keys:   func(password string, salts []string) ([]string, error) { return own.scramKeys(password, salts) },
+		Hash:   func(password string) (string, error) { return step().hash(password) },
+		Keys:   func(password string, salts []string) ([]string, error) { return step().scramKeys(password, salts) },
 		Now:    time.Now,
-		Verify: func(hash, password string) bool { return own.verify(hash, password) },
+		Verify: func(hash, password string) bool { return step().verify(hash, password) },
 	})
 	d.Strict(s.o.Strictness())
 	d.Reserve(func(k object.Key) bool {

@@ -17,25 +17,29 @@ type passwords struct {
 	right      map[[2]string]bool    // by hash and password
 }
 
-// preparePasswords hashes and verifies the passwords of changes. It ends early with ctx.
-func (s *Store) preparePasswords(ctx context.Context, changes []object.Change) *passwords {
+// preparePasswords hashes and verifies the passwords of changes. It fails if ctx ends before that is done: the plan would
+// otherwise do the rest while it blocks all other changes.
+func (s *Store) preparePasswords(ctx context.Context, changes []object.Change) (*passwords, error) {
 	p := &passwords{
 		iterations: s.o.ScramIterations(),
 		hashes:     make(map[string][]string), keys: make(map[string][][]string), right: make(map[[2]string]bool),
 	}
 	for _, c := range changes {
-		if c.Kind != object.KindUser || c.Delete != "" || ctx.Err() != nil {
+		if c.Kind != object.KindUser || c.Delete != "" {
 			continue
 		}
 		wanted, err := object.Decode[object.UserSpec](c.Object)
 		if err != nil || wanted.Password == "" {
 			continue // the plan reports the error
 		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if err := p.prepare(s.user(c.Key), wanted); err != nil {
-			return p // the plan meets the error again
+			return p, nil // the plan meets the error again
 		}
 	}
-	return p
+	return p, nil
 }
 
 // prepare computes the hash and keys for a plan that gives a user a password.
