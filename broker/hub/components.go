@@ -15,7 +15,7 @@ import (
 func (h *Hub) Components() []watchdog.Component {
 	j := h.store.Journal()
 	all := []watchdog.Component{
-		{Name: named("the journal"), Probe: j.Probe, Steps: j.Commits, Mark: "journal.(*Journal).run"},
+		{Name: named("the journal"), Probe: j.Probe, Steps: j.Steps, Mark: "journal.(*Journal).run"},
 		h.eachHost("the router of virtual host %q", (*VirtualHost).probeRouter, "broker/router."),
 		{Name: named("the catalogue"), Probe: h.metadata.Probe, Steps: h.metadata.Group().Steps, Mark: "broker/metadata."},
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/crash"
@@ -23,6 +24,8 @@ type pool struct {
 	reserve int
 	logger  *slog.Logger
 	manual  bool // no goroutine: files are made when one is taken
+
+	steps atomic.Uint64 // counts the writes to spare files, for which take may wait
 
 	mu     sync.Mutex
 	change sync.Cond
@@ -93,7 +96,7 @@ func (p *pool) prepare() {
 	p.wanted = false
 	p.zeroed++
 	p.mu.Unlock()
-	if err := s.zero(); err != nil {
+	if err := p.zero(s); err != nil {
 		p.logger.Warn("cannot write spare segment", "file", s.name, "error", err) // it is as good as before
 	}
 	p.mu.Lock()
@@ -105,7 +108,7 @@ func (p *pool) prepare() {
 
 // zero writes all of a new file, and each step to the disk before the next: a file of dirty pages that goes to the
 // disk at once keeps the log's own fsync waiting behind it, 30 ms where a step costs it 5.
-func (s *segment) zero() error {
+func (p *pool) zero(s *segment) error {
 	s.written = true
 	zeros := make([]byte, min(zeroAtOnce, s.size))
 	for at := int64(0); at < s.size; at += int64(len(zeros)) {
@@ -115,6 +118,7 @@ func (s *segment) zero() error {
 		if err := s.file.Sync(); err != nil {
 			return err
 		}
+		p.steps.Add(1)
 	}
 	return nil
 }

@@ -21,5 +21,5 @@ func (j *Journal) answerProbeLocked() {
 	}
 }
 
-// Commits returns Stats.Commits, and takes no lock.
-func (j *Journal) Commits() uint64 { return j.counters.commits.Load() }
+// Steps returns a number that grows with each commit, and while a segment is prepared for which the next commit may wait. It takes no lock.
+func (j *Journal) Steps() uint64 { return j.counters.commits.Load() + j.pool.steps.Load() }
