@@ -109,6 +109,12 @@ func New(config func() *config.Config) *Authority {
 // Generation changes whenever an answer of an Access may have changed.
 func (a *Authority) Generation() uint64 { return a.generation.Load() }
 
+// Probe returns when the lock of the users and permissions has been free for readers.
+func (a *Authority) Probe() {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+}
+
 // Update applies a change of the catalogue. Changes come in the order of their revisions.
 func (a *Authority) Update(c catalog.Change) {
 	o := c.After

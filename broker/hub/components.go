@@ -29,6 +29,7 @@ func (h *Hub) Components() []watchdog.Component {
 			watchdog.Component{Name: named("the renewal of the lease"), Probe: func() { h.keeper.Probe(h.store.Done()) }, Mark: "liveness.(*Keeper).Run"},
 		)
 	}
+	all = append(all, h.eachHost("a transient queue of virtual host %q", (*VirtualHost).probeQueues, "broker/queue."))
 	hosts := h.eachHost("virtual host %q", (*VirtualHost).probeLocks, "broker/hub.")
 	hosts.Excused = h.logsWait
 	return append(all, hosts, watchdog.Component{
@@ -86,9 +87,30 @@ func (v *VirtualHost) probeRouter() {
 	v.router.Probe()
 }
 
-// probeLocks passes through the locks by which clients find the virtual host, its queues, sessions and retained messages.
+// maxProbedQueues is how many queues of a virtual host one probe visits.
+const maxProbedQueues = 2000
+
+// probeQueues passes through the locks of the next transient queues. They have no shard: clients run their code.
+func (v *VirtualHost) probeQueues() {
+	if !v.mu.TryRLock() { // probeLocks waits for this lock
+		return
+	}
+	all := v.listed.all
+	if v.probedQueues >= len(all) {
+		v.probedQueues = 0
+	}
+	next := slices.Clone(all[v.probedQueues:min(v.probedQueues+maxProbedQueues, len(all))])
+	v.mu.RUnlock()
+	v.probedQueues += len(next)
+	for _, q := range next {
+		q.Probe()
+	}
+}
+
+// probeLocks passes through the locks by which clients find the virtual host, its users, queues, sessions and retained messages.
 func (v *VirtualHost) probeLocks() {
 	v.hub.stopping()
+	v.hub.authority.Probe()
 	v.sessions.Count()
 	v.state.Retained().Len()
 	v.mu.RLock()

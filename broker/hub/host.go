@@ -41,6 +41,7 @@ type VirtualHost struct {
 
 	enabledEvents atomic.Uint32 // the kinds of events that are published, see events.Mask
 	announcer     *Announcer    // of events; only publishEvents uses it
+	probedQueues  int           // where in listed the next probe begins; only probeQueues uses it
 
 	mu       sync.RWMutex
 	reserved map[object.Key]struct{} // names that a change of the catalogue is creating; see names.go

@@ -23,8 +23,13 @@ func (h *Hub) places() map[string]inject.Place {
 		}
 	}
 	all := map[string]inject.Place{
-		"router":    inRouter(false),
-		"route":     inRouter(true),
+		"router": inRouter(false),
+		"route":  inRouter(true),
+		"queue": func(loop func()) {
+			if v, err := h.VirtualHost(object.DefaultVirtualHost); err == nil {
+				v.holdTransientQueue(loop)
+			}
+		},
 		"catalogue": func(loop func()) { h.metadata.Post(func(*cluster.Group) { loop() }) },
 		"change":    h.metadata.Exclusively,
 	}
@@ -32,4 +37,15 @@ func (h *Hub) places() map[string]inject.Place {
 		all[s.Name()] = func(loop func()) { s.PostToGroup(func(*cluster.Group) { loop() }) }
 	}
 	return all
+}
+
+// holdTransientQueue runs a function under the lock of the newest queue, which must be transient.
+func (v *VirtualHost) holdTransientQueue(f func()) {
+	v.mu.RLock()
+	q := v.listed.all[len(v.listed.all)-1]
+	v.mu.RUnlock()
+	if locked, ok := q.LockTransient(); ok {
+		defer locked.Unlock()
+		f()
+	}
 }

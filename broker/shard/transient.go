@@ -18,6 +18,14 @@ func (q *Queue) LockTransient() (LockedQueue, bool) {
 	return LockedQueue{q}, true
 }
 
+// Probe returns when the lock of a transient queue has been free. For a durable queue it does nothing.
+func (q *Queue) Probe() {
+	if q.shard == nil {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+	}
+}
+
 // Full reports whether the queue has no room for a message.
 func (l LockedQueue) Full(m *message.Message) bool { return l.queue.full(m) }
 

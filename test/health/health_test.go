@@ -71,6 +71,13 @@ func (b *broker) connect(id string) mqtt.Client {
 	return c
 }
 
+func (b *broker) declareTransientQueue() {
+	b.t.Helper()
+	if code, body := b.request(http.MethodPut, "/api/queues/%2F/transient", `{"durable": false}`); code != http.StatusCreated {
+		b.t.Fatalf("declare a queue: %d %s", code, body)
+	}
+}
+
 func (b *broker) finish(what string, t mqtt.Token) {
 	b.t.Helper()
 	if !t.WaitTimeout(awaitTimeout) || t.Error() != nil {
@@ -84,11 +91,13 @@ func TestEndlessLoop(t *testing.T) {
 		{"router", theRouter, "router.(*Table[...]).Hold"},
 		{"route", theRouter, "router.(*Table[...]).Hold"},
 		{"shard 1", "shard 1", "commit.(*Pipeline[...]).Run"},
+		{"queue", `a transient queue of virtual host "/"`, "hub.(*VirtualHost).holdTransientQueue"},
 		{"change", "a change of the catalogue", "metadata.(*Store).Exclusively"},
 	} {
 		t.Run(c.place, func(t *testing.T) {
 			b := startSingle(t)
 			client := b.connect("c")
+			b.declareTransientQueue()
 			b.spin(c.place)
 			client.Subscribe("a/#", 1, nil) // may wait behind the loop, with the locks of its session
 			b.expectStuck(c.component, c.frame)

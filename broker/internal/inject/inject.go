@@ -11,7 +11,8 @@
 //	control NAME      breaks a promise, see package control; only at the start
 //	clock DURATION    sets the offset of the wall clock
 //	hang, resume      blocks and releases the writes of the disk
-//	spin PLACE        runs an endless loop: under the lock of the router, or its shared lock (route), in the catalogue, in a change, in "shard N"
+//	spin PLACE        runs an endless loop: under the lock of the router, or its shared lock (route), in the catalogue, in a change, in "shard N",
+//	                  or under the lock of the newest queue
 //	unspin            ends the loops
 //	power-loss SEED   discards a random part of the changes that are not synced, and kills the process
 package inject
