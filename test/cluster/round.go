@@ -128,7 +128,9 @@ func (r *round) begin() error {
 
 func (r *round) startMQTT() error {
 	err := r.clients.StartMQTT(r.ctx)
-	r.churnFrom = r.history.Now()
+	if r.churnFrom = r.history.Now(); err == nil && r.control == "" { // the churn would delay the finding of a control
+		r.clients.StartChurn(r.ctx)
+	}
 	return err
 }
 

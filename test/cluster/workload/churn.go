@@ -8,9 +8,10 @@ import (
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 )
 
-// startChurn spreads the clients of package churn over the members. A wrong result of their checks is an error like any other, and so
-// counts on survivors.
-func (w *Workload) startChurn(ctx context.Context) {
+// StartChurn spreads the clients of package churn over the members. A wrong result of their checks is an error like any other, and so
+// counts on survivors. It follows StartMQTT.
+func (w *Workload) StartChurn(ctx context.Context) {
+	ctx = w.untilStop(ctx)
 	w.churn = churn.Clients(w.newRandom)
 	for home, c := range w.churn {
 		random := w.newRandom()

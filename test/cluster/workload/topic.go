@@ -56,7 +56,7 @@ func (w *Workload) topicClients(home int) []client {
 	}
 }
 
-// StartMQTT creates the persistent sessions, and starts the clients of topics and the churn. It follows Start.
+// StartMQTT creates the persistent sessions, and starts the clients of topics. It follows Start.
 func (w *Workload) StartMQTT(ctx context.Context) error {
 	if err := w.awaitMQTT(ctx); err != nil {
 		return err
@@ -73,7 +73,6 @@ func (w *Workload) StartMQTT(ctx context.Context) error {
 		w.running.Go(func() { w.roam(ctx, d, random) }) // ends with Stop
 	}
 	w.startOnEachMember(ctx, w.topicClients)
-	w.startChurn(ctx)
 	return nil
 }
 
