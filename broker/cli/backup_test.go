@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -28,6 +27,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // load publishes numbered messages to a broker, one stream a protocol, each number when the one before is confirmed.
@@ -453,7 +453,8 @@ func TestKillRestore(t *testing.T) {
 	file := backupOf(t, p)
 	stop()
 	dir := t.TempDir()
-	for after := time.Duration(1); ; after += 1 + rand.N(after) {
+	random := seed.Rand(t)
+	for after := time.Duration(1); ; after += 1 + time.Duration(random.Int64N(int64(after))) {
 		cmd := command("restore", "--data", dir, file)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -482,7 +483,8 @@ func TestKillBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for after := time.Duration(1); ; after += 1 + rand.N(after) {
+	random := seed.Rand(t)
+	for after := time.Duration(1); ; after += 1 + time.Duration(random.Int64N(int64(after))) {
 		cmd := command("backup", "--url", "http://"+p.address("http"), "--user", "root:secret", file)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -82,7 +82,7 @@ func TestLogChurn(t *testing.T) {
 			Has: func(key int) bool {
 				index := uint64(key)
 				entries, err := l.Entries(index, index+1, 1<<20)
-				term, _ := l.Term(index) //nolint:errcheck // Entries fails then, too
+				term, _ := l.Term(index) // Entries fails then, too
 				return err == nil && entries[0].GetIndex() == index && entries[0].GetTerm() == termOf(index) && term == termOf(index)
 			},
 			Keys: func() (keys []int) {

@@ -51,7 +51,7 @@ func TestClientsOutlastLostParcels(t *testing.T) {
 	withTraffic(t, func(t *traffic) {
 		t.begin(t.nodes)
 		t.loses.Store(new(func(m replication.Message) bool {
-			return m.Parcel != nil && m.Parcel.Service >= replication.Requests && rand.IntN(100) == 0
+			return m.Parcel != nil && m.Parcel.Service >= replication.Requests && chance.IntN(100) == 0
 		}))
 		time.Sleep(2 * time.Second)
 		t.transferAll(3 * time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestModelUnderChanges: transfers, a slow or lossy network and orderly stops change nothing for the clients of the other nodes.
@@ -116,9 +117,12 @@ func newModel(t *testing.T, seed uint64, rough bool) *model {
 
 const maxSkew = 200 * time.Millisecond
 
+// chance decides for several goroutines at once.
+var chance = seed.Shared()
+
 // skewed gives a process a clock of its own.
 func skewed(o *hub.Options) {
-	ahead := rand.N(maxSkew)
+	ahead := time.Duration(chance.Uint64N(uint64(maxSkew)))
 	o.Now = func() int64 { return time.Now().Add(ahead).UnixMilli() }
 }
 
@@ -209,7 +213,7 @@ func (m *model) delay() { m.network.SetLatency(time.Duration(m.rng.IntN(15)) * t
 func (m *model) loseParcels() {
 	percent := m.rng.IntN(3)
 	m.loses.Store(new(func(p replication.Message) bool {
-		return p.Parcel != nil && p.Parcel.Service >= replication.Requests && rand.IntN(100) < percent
+		return p.Parcel != nil && p.Parcel.Service >= replication.Requests && chance.IntN(100) < percent
 	}))
 }
 

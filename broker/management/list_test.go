@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 // TestPagesMakeUpTheList compares the pages of random lists, many of whose sort values are equal, with the sorted list.
@@ -26,8 +26,9 @@ func TestPagesMakeUpTheList(t *testing.T) {
 		numbers: map[string]func(int) float64{"rest": func(n int) float64 { return float64(n % 3) }},
 		item:    func(n int) int { return n },
 	}
+	random := seed.Rand(t)
 	for n := range 60 {
-		rows := rand.Perm(n)
+		rows := random.Perm(n)
 		want := slices.SortedFunc(slices.Values(rows), func(a, b int) int { return cmp.Or(b%3-a%3, a-b) })
 		for _, size := range []int{0, 1, 7, n, math.MaxInt} {
 			var got []int

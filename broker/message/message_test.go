@@ -2,11 +2,13 @@ package message
 
 import (
 	"bytes"
+	"math/rand"
 	"reflect"
 	"testing"
 	"testing/quick"
 
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 func TestAppendDecode(t *testing.T) {
@@ -33,7 +35,7 @@ func TestAppendDecode(t *testing.T) {
 		}
 		return reflect.DeepEqual(got, m)
 	}
-	if err := quick.Check(same, nil); err != nil {
+	if err := quick.Check(same, &quick.Config{Rand: rand.New(rand.NewSource(int64(seed.Logged(t))))}); err != nil {
 		t.Error(err)
 	}
 }

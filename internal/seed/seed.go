@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"sync"
 	"testing"
 )
 
@@ -46,4 +47,18 @@ func Rounds[N ~int | ~uint64](all N) N {
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()
 	return rand.New(rand.NewPCG(Logged(t), 0))
+}
+
+// Shared returns a generator with the seed of this run that is safe for concurrent use.
+func Shared() *rand.Rand { return rand.New(&lockedSource{source: rand.NewPCG(First(), 0)}) }
+
+type lockedSource struct {
+	mu     sync.Mutex
+	source rand.Source
+}
+
+func (s *lockedSource) Uint64() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.source.Uint64()
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 func make2(t *testing.T, kind object.Kind, vhost, name string, spec any) object.Object {
@@ -173,7 +174,7 @@ func TestExport(t *testing.T) {
 	apply(t, from, "", sample(t)[:5]) // users before the objects that name them
 	apply(t, from, "", sample(t))
 	list := from.List("", "")
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	seed.Rand(t).Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	made, skipped := Export(sources(list), Target{Broker: "broker"})
 	if len(skipped) > 0 {
 		t.Fatalf("skipped %+v", skipped)
@@ -283,7 +284,7 @@ func TestNames(t *testing.T) {
 		used[n] = subjects[i].key
 	}
 	again := slices.Clone(subjects)
-	rand.Shuffle(len(again), func(i, j int) { again[i], again[j] = again[j], again[i] })
+	seed.Rand(t).Shuffle(len(again), func(i, j int) { again[i], again[j] = again[j], again[i] })
 	for i, n := range nameAll(again) {
 		if used[n] != again[i].key {
 			t.Fatalf("in another order %s is called %q", again[i].key, n)
