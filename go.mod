@@ -2,6 +2,9 @@ module github.com/turnstone-mq/turnstone
 
 go 1.26.0
 
+// Some packages of npm have Go files.
+ignore node_modules
+
 require (
 	github.com/Azure/go-amqp v1.7.0
 	github.com/coder/websocket v1.8.15

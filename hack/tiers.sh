@@ -18,15 +18,16 @@ tier_gate() {
   run build generated compile
   await
   beside lint
-  beside operator operator-replicas topology kubernetes
-  run unit layers injected-bugs race clients cluster-clients health kills lint-new api manifests web-page
+  beside operator kubernetes
+  beside topology operator-replicas manifests lint-new api web-page
+  run unit layers injected-bugs race clients cluster-clients health kills
   await
   run soak cluster
 }
 
 tier_long() {
   new_seed
-  run downloads programs build generated compile lint lint-new lint-platforms api manifests web-page
+  run downloads programs build generated compile lint lint-new lint-long api manifests web-page
   tier_long-unit
   tier_long-clients
   tier_long-operator
@@ -59,6 +60,8 @@ with_api_server() {
   export KUBEBUILDER_ASSETS
   "$@"
 }
+# Without these the tests would be skipped, and the step would pass.
+can_make_networks() { [[ $EUID = 0 && -c /dev/net/tun ]] || { echo "clusters of processes need root and /dev/net/tun" >&2; return 1; }; }
 
 client_libraries() {
   local python=/usr/lib/python3/dist-packages
@@ -108,14 +111,16 @@ step_lint-new() { ## ESLint and ShellCheck on new files
   hack/lint-new shellcheck
   hack/lint-new eslint
 }
-step_lint-platforms() { ## go vet of the broker for other platforms
+step_lint-long() { ## go vet of the broker for other platforms, and golangci-lint of the module with Argo CD's engine
   hack/lint platforms
+  hack/lint gitops
 }
 step_api() { ## apidiff: the promised Go packages against the last release
+  in_test ./apidiff
   go run -C test ./apidiff "${released[-1]}"
 }
-step_manifests() { ## the chart, the alerts and the other manifests; the benchmark's own tests
-  in_test ./manifests ./bench/... ./apidiff
+step_manifests() { ## the chart, the alerts and the other manifests
+  in_test ./manifests
 }
 step_web-page() { ## the types of the web page, and that the embedded files match its sources
   hack/ui check
@@ -126,9 +131,11 @@ step_web-page() { ## the types of the web page, and that the embedded files matc
 step_unit() { ## unit tests and scenarios, with few random rounds
   in_product -short -p 4 -skip 'Controls$' ./broker/... ./internal/... . ./cmd/... ./hack/...
 }
-step_unit-long() { ## the same with all rounds, and without the tag faults
+step_unit-long() { ## the same with all rounds, and without the tag faults; the tests of the benchmark
   go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
-  in_product ./broker/internal/inject ./broker/hub -run 'Disk|FoundAtOnce'
+  in_product ./broker/internal/inject
+  in_product ./broker/hub -run FoundAtOnce
+  in_test ./bench/...
 }
 step_layers() { ## the order of imports, and the owners of goroutines
   in_test ./layers
@@ -138,7 +145,7 @@ step_injected-bugs() { ## the simulator and the hub's tests notice each bug of p
 }
 step_race() { ## the race detector on storage, replication and the protocols, without their slowest tests
   with_race -skip='PowerLoss|Churn$|AgainstModel$|^Test(Scenarios|AcquisitionIsBounded|FilteredSharedSubscription)$' \
-    ./broker/{journal,commit,cluster,peer,outbox,watchdog,server,mqtt,amqp091,amqp10}
+    ./broker/{journal,commit,cluster,peer,outbox,watchdog,mqtt,amqp091,amqp10}
   with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/hub
 }
 step_race-long() { ## the race detector on all packages with goroutines
@@ -158,12 +165,13 @@ step_fuzz() { ## every fuzz target, for ten seconds
 
 step_clients() { ## real clients, tools and the web page on one node
   client_libraries
-  in_test ./conformance/{amqp091,amqp10,mqtt,gettingstarted,keda,management/...}
+  in_test ./conformance/{amqp091,amqp10,mqtt,gettingstarted,management/...}
 }
-step_clients-long() { ## the same, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
+step_clients-long() { ## the same, KEDA, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
   client_libraries
   # Debian's package starts a server, except where nothing may be started, as in containers.
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server
+  hack/rabbitmq
   hack/tool -path versitygw
   in_test ./conformance/...
 }
@@ -196,10 +204,12 @@ step_soak-long() { ## the same for three minutes
   in_test ./soak -args -soak.for=3m
 }
 step_cluster() { ## clusters of processes: the checkers, two scenarios and the injected bugs
+  can_make_networks
   in_test ./cluster/{history,network}
   in_test -parallel 2 ./cluster -run 'TestScenariosAndControls/^(churn|stopped-router|leader-fsync|no-barrier)$'
 }
 step_cluster-long() { ## the same with all scenarios
+  can_make_networks
   in_test -parallel 2 ./cluster/...
 }
 step_cluster-random() { ## three minutes of random faults
@@ -218,7 +228,7 @@ step_upgrade-cluster() { ## a cluster of the last release is upgraded node by no
 # The operator
 
 step_operator() { ## the operator against a real API server, without the specs that have the label "long"
-  with_api_server in_test ./operator -ginkgo.label-filter '!long'
+  with_api_server in_test -short ./operator
 }
 step_operator-long() { ## the same with all specs, and Argo CD's engine
   hack/gobin test/gitops . gitops
@@ -230,11 +240,11 @@ step_operator-replicas() { ## scaling, a rolling change, a lost volume and two r
 step_operator-replicas-long() { ## all tests with replicas, and eight random sequences
   with_api_server in_test ./operator/replicas
 }
-step_topology() { ## the API types, the controllers' packages and the plugin
-  with_api_server in_product ./api/... ./controllers/... ./plugin/...
+step_topology() { ## the API types, the controllers' packages and the plugin, without the specs that have the label "long"
+  with_api_server in_product -short ./api/... ./controllers/... ./plugin/...
 }
-step_topology-long() { ## the same, and 200 random orders of deletion
-  step_topology
+step_topology-long() { ## the same with all specs, and 200 random orders of deletion
+  with_api_server in_product ./api/... ./controllers/... ./plugin/...
   with_api_server in_product ./controllers/topology -ginkgo.focus "Deletion in random order" \
     -args -deletion.seed $((${TEST_SEED:-1} + 40)) -deletion.seeds 160
 }

@@ -255,7 +255,7 @@ var _ = Describe("with three replicas", func() {
 		Eventually(func() result { return r.run(ctx, "pub", "broker", "a", "x", "--qos", "0") }).Should(succeeded(""))
 	})
 
-	It("the commands work while the first pod is down", func(ctx SpecContext) {
+	It("the commands work while the first pod is down", Label("long"), func(ctx SpecContext) {
 		r := newReplicated(ctx)
 		r.want(ctx, object.KindQueue, "/", "orders", object.QueueSpec{Durable: true})
 		r.subscribe(ctx, r.pods[2])

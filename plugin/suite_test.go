@@ -54,6 +54,9 @@ func TestPlugin(t *testing.T) {
 	SetDefaultEventuallyPollingInterval(20 * time.Millisecond)
 	suite, _ := GinkgoConfiguration()
 	suite.RandomSeed = int64(seed.Logged(t))
+	if testing.Short() {
+		suite.LabelFilter = "!long"
+	}
 	RunSpecs(t, "kubectl plugin", suite)
 }
 

@@ -42,11 +42,11 @@ func TestPoolChurn(t *testing.T) {
 // On a slow disk, a commit may wait long for the segment that is being prepared. That is not a lack of progress.
 func TestPreparingASegmentCountsAsProgress(t *testing.T) {
 	const writes = 5
-	p := &pool{fs: vfs.NewMemory(), dir: "journal", size: writes * zeroAtOnce, logger: slog.New(slog.DiscardHandler), manual: true}
-	p.refill()
-	p.want()
-	p.prepare()
-	if got := (&Journal{pool: p}).Steps(); got != writes {
+	j := &Journal{pool: pool{fs: vfs.NewMemory(), dir: "journal", size: writes * zeroAtOnce, logger: slog.New(slog.DiscardHandler), manual: true}}
+	j.pool.refill()
+	j.pool.want()
+	j.pool.prepare()
+	if got := j.Steps(); got != writes {
 		t.Errorf("%d steps, want %d", got, writes)
 	}
 }

@@ -39,7 +39,8 @@ var _ = Describe("Deletion in random order", func() {
 				}
 			})
 		}
-		for seed := *firstSeed; seed < *firstSeed+*seeds && !CurrentSpecReport().Failed(); seed++ {
+		end := *firstSeed + seed.Rounds(*seeds)
+		for seed := *firstSeed; seed < end && !CurrentSpecReport().Failed(); seed++ {
 			next <- seed
 		}
 		close(next)

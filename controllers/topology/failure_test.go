@@ -67,7 +67,7 @@ func (l *life) live(ctx context.Context) {
 }
 
 var _ = Describe("An API that fails", func() {
-	It("at any call once does not keep anything from getting there", func(ctx SpecContext) {
+	It("at any call once does not keep anything from getting there", Label("long"), func(ctx SpecContext) {
 		l := newLife(ctx)
 		f := &failures{}
 		startOperator(f.between)
@@ -84,7 +84,7 @@ var _ = Describe("An API that fails", func() {
 		Expect(f.failed.Load()).To(BeNumerically(">=", 2*stride))
 	}, SpecTimeout(8*time.Minute))
 
-	It("with a conflict at every write is not asked hotly, and all gets there when it is over", func(ctx SpecContext) {
+	It("with a conflict at every write is not asked hotly, and all gets there when it is over", Label("long"), func(ctx SpecContext) {
 		l := newLife(ctx)
 		c := &conflicts{}
 		c.on.Store(true)

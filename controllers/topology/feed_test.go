@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Describe("An operator whose CustomResourceDefinitions are those of a former version", func() {
-	It("serves the kinds that are there, and the others when they come", func(ctx SpecContext) {
+	It("serves the kinds that are there, and the others when they come", Label("long"), func(ctx SpecContext) {
 		roles := envtest.CRDInstallOptions{Paths: []string{"../../config/crd/bases/messaging.turnstone.dev_roles.yaml"}}
 		install := func() {
 			_, err := envtest.InstallCRDs(restConfig, roles)

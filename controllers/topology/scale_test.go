@@ -51,7 +51,7 @@ var _ = Describe("Many objects", func() {
 		Expect(b.called("")).To(BeNumerically("<", n))
 	})
 
-	It("do not make one that changes cost more", func(ctx SpecContext) {
+	It("do not make one that changes cost more", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
 		manyQueues(ctx, b.namespace, 200)
@@ -83,7 +83,7 @@ var _ = Describe("Many objects", func() {
 		Expect(time.Since(begin)).To(BeNumerically("<", 10*time.Second))
 	})
 
-	It("report once that their broker does not answer, and it is asked once a second at most", func(ctx SpecContext) {
+	It("report once that their broker does not answer, and it is asked once a second at most", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		var writes atomic.Int64
 		startOperator(func(c client.WithWatch) client.Client { return counting(c, b.namespace, &writes) })
@@ -115,7 +115,7 @@ var _ = Describe("Many objects", func() {
 			HaveKeyWithValue("publishRate", int64(0)), HaveKeyWithValue("deliverRate", int64(0))), "columns of kubectl get are not empty")
 	})
 
-	It("show queue statistics within a budget", func(ctx SpecContext) {
+	It("show queue statistics within a budget", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		var writes atomic.Int64
 		serving{queueWrites: 2, wrap: func(c client.WithWatch) client.Client { return counting(c, b.namespace, &writes) }}.start()

@@ -56,6 +56,9 @@ func TestTopology(t *testing.T) {
 	RegisterFailHandler(Fail)
 	suite, _ := GinkgoConfiguration()
 	suite.RandomSeed = int64(seed.Logged(t))
+	if testing.Short() {
+		suite.LabelFilter = "!long"
+	}
 	RunSpecs(t, "Topology", suite)
 }
 

@@ -3,7 +3,6 @@ package topology_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 const waitTimeout = 20 * time.Second
@@ -92,7 +92,7 @@ var _ = Describe("A topology object in a broker", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		objects := samples(b.namespace)
-		rand.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
+		seed.Shared().Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
 		create(ctx, objects...)
 		expectReason(ctx, condition.Synced, objects...)
 		Expect(b.objects(object.KindQueue)).To(ConsistOf("orders"))
@@ -135,11 +135,12 @@ var _ = Describe("A topology object in a broker", func() {
 	It("is deleted in any order, and nothing hangs", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
+		random := seed.Shared()
 		for range 3 {
 			objects := samples(b.namespace)
 			create(ctx, objects...)
 			expectReason(ctx, condition.Synced, objects...)
-			rand.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
+			random.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
 			for _, o := range objects {
 				Expect(api.Delete(ctx, o)).To(Succeed())
 			}
@@ -354,7 +355,7 @@ var _ = Describe("A topology object in a broker", func() {
 		Eventually(binding, waitTimeout).Should(HaveKeyWithValue("ca.crt", []byte("of another issuer")))
 	})
 
-	It("waits for a broker that does not answer, and is released when the broker goes", func(ctx SpecContext) {
+	It("waits for a broker that does not answer, and is released when the broker goes", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
 		objects := samples(b.namespace)
@@ -390,7 +391,7 @@ var _ = Describe("A topology object in a broker", func() {
 		expectReason(ctx, condition.Synced, objects...)
 	})
 
-	It("makes 2,000 queues Ready in batches, and a restart writes nothing", func(ctx SpecContext) {
+	It("makes 2,000 queues Ready in batches, and a restart writes nothing", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		var writes atomic.Int64
 		count := func(c client.WithWatch) client.Client { return counting(c, b.namespace, &writes) }

@@ -264,7 +264,7 @@ var _ = Describe("A MessageBroker", func() {
 		}
 	}, NodeTimeout(5*time.Minute))
 
-	It("comes through an error of the API, also with all that a broker can have", func(ctx SpecContext) {
+	It("comes through an error of the API, also with all that a broker can have", Label("long"), func(ctx SpecContext) {
 		us := newCompany()
 		storageClass(ctx, "grows", true)
 		const limit, stride = 200, 4 // each run tries other calls: each takes a namespace with all of it

@@ -53,7 +53,7 @@ var _ = Describe("The documents", func() {
 		Expect(checked).To(BeNumerically(">=", 14))
 	})
 
-	It("free MessageBrokers of a finalizer that an older operator does not know", func(ctx SpecContext) {
+	It("free MessageBrokers of a finalizer that an older operator does not know", Label("long"), func(ctx SpecContext) {
 		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete })
 		Expect(newBench(api).settle(ctx, o).Finalizers).To(HaveLen(1))
 		commands := regexp.MustCompile(`(?m)^    kubectl get messagebrokers .*\|\n(?:    .*\n)+`).FindString(readFile("../../docs/install.md"))

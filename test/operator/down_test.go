@@ -19,7 +19,7 @@ import (
 )
 
 var _ = Describe("make down in the current cluster", func() {
-	It("deletes only the objects of make up, and nothing while there are others", func(ctx SpecContext) {
+	It("deletes only the objects of make up, and nothing while there are others", Label("long"), func(ctx SpecContext) {
 		env := &envtest.Environment{CRDDirectoryPaths: []string{"../../config/crd/bases"}} // a cluster of its own, since the CRDs go
 		env.ControlPlane.GetAPIServer().Configure().Append("disable-admission-plugins", "StorageObjectInUseProtection")
 		own, err := env.Start()

@@ -142,7 +142,7 @@ var _ = Describe("A GitOps tree", func() {
 		again("after the operator")
 	}, NodeTimeout(2*time.Minute))
 
-	It("becomes Ready in whatever order it is applied", func(ctx SpecContext) {
+	It("becomes Ready in whatever order it is applied", Label("long"), func(ctx SpecContext) {
 		seed := uint64(GinkgoRandomSeed())
 		random := rand.New(rand.NewPCG(seed, seed))
 		for _, overlay := range []string{"staging", "production", "staging", "production"} {

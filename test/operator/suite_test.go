@@ -44,6 +44,9 @@ func TestControllers(t *testing.T) {
 	EnforceDefaultTimeoutsWhenUsingContexts()
 	suite, _ := GinkgoConfiguration()
 	suite.RandomSeed = int64(seed.Logged(t))
+	if testing.Short() {
+		suite.LabelFilter = "!long"
+	}
 	RunSpecs(t, "Operator", suite)
 }
 

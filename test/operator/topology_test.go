@@ -320,7 +320,7 @@ var _ = Describe("The operator", func() {
 		Expect(reread(ctx, claim).OwnerReferences).To(HaveLen(1))
 	}, NodeTimeout(time.Minute))
 
-	It("lets everything go in any order", func(ctx SpecContext) {
+	It("lets everything go in any order", Label("long"), func(ctx SpecContext) {
 		seed := uint64(GinkgoRandomSeed())
 		random := rand.New(rand.NewPCG(seed, seed))
 		for round := range 5 {
