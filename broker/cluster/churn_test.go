@@ -52,7 +52,7 @@ func TestPlacesChurn(t *testing.T) {
 	}
 }
 
-// Entries are appended, some in place of those of another leader, and are applied and compacted.
+// Entries are appended, some in place of another leader's entries, and are applied and compacted.
 func TestLogChurn(t *testing.T) {
 	termOf := func(index uint64) uint64 { return 2 + index/7*2 }
 	o := churn.Options{FIFO: true, Sorted: true, FixedBytes: 32 << 10, BytesPerKey: 512, Peak: 2000, Replacements: 100_000}

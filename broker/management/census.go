@@ -27,7 +27,7 @@ type censuses struct {
 	latest atomic.Pointer[census] // stored under mu; nil before the first
 }
 
-// census returns the current totals; those of a large broker may be as old as maxAge. A stuck broker has only the last ones: a
+// census returns the current totals; a large broker's totals may be as old as maxAge. A stuck broker has only the last totals: a
 // census would wait for its locks, and keep the status from showing the problem.
 func (s *Service) census(maxAge time.Duration) *census {
 	if s.options.Stuck != nil && s.options.Stuck() {

@@ -32,7 +32,7 @@ func (d *deque) at(i int) *Item {
 	return d.place(i)
 }
 
-// place returns a place of the ring, counted from the head with those of the gap.
+// place returns a place of the ring, counted from the head. The gap's places count too.
 func (d *deque) place(i int) *Item { return &d.ring[(d.head+i)&(len(d.ring)-1)] }
 
 // insert puts an item into the place of its ID and returns 1 if it replaces one there.

@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/churn"
 )
 
-// scattered returns a topic for a key; those of neighbouring keys are far from one another.
+// scattered returns a topic for a key. Neighbouring keys get topics that are far apart.
 func scattered(key int) string { return strconv.Itoa(key*7919%10007) + "/" + strconv.Itoa(key) }
 
 func TestOrderedChurn(t *testing.T) {

@@ -2,7 +2,7 @@
 
 package router
 
-// Hold calls a function under the table's lock: that of changes, or the shared one of routes.
+// Hold calls a function under the table's lock: exclusive as for a change, or shared as for a route.
 func (t *Table[T]) Hold(shared bool, f func()) {
 	if shared {
 		t.mu.RLock()

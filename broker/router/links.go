@@ -19,7 +19,7 @@ const fewLinks = 16
 var linkSeed = maphash.MakeSeed() // so that no peer knows which keys meet
 
 // home returns the slot where the search for a binding begins. The key alone would not do: the bindings of a headers
-// exchange usually have the same one, and so may those of different exchanges.
+// exchange usually have the same key, and so may bindings of different exchanges.
 func (l *links[T]) home(id identity[T]) int {
 	h := maphash.String(linkSeed, id.key) ^ maphash.Comparable(linkSeed, id.source) // hashing the struct takes several times as long
 	if id.arguments != "" {

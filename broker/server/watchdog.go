@@ -55,7 +55,7 @@ func (s *Server) exposeWatchdog(m *metrics.Registry) {
 		func() float64 { return float64(s.watchdog.Verdict().Stuck) })
 }
 
-// metricsHandler serves the default metrics. A stuck broker has only those of the process and of the watchdog: the others take
+// metricsHandler serves the default metrics. A stuck broker has only the process's and the watchdog's metrics: the others take
 // locks that may never be released.
 func (s *Server) metricsHandler() http.Handler {
 	lockFree := metrics.New(s.options.Version, s.options.Commit)

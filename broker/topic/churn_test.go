@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/churn"
 )
 
-// spread is a hash that is the same in every run, and as even as that of the broker.
+// spread is a hash that is the same in every run, and as even as the broker's hash.
 func spread(key int) uint32 {
 	h := uint64(key) * 0x9e3779b97f4a7c15
 	h = (h ^ h>>32) * 0xff51afd7ed558ccd

@@ -26,7 +26,7 @@ func Label(name string) {
 // LabelMark returns the Component.Mark of the goroutines that have called Label.
 func LabelMark(name string) string { return fmt.Sprintf("%q:%q", labelKey, name) }
 
-// A stack is that of one or more goroutines.
+// A stack is a call stack that one or more goroutines share.
 type stack struct {
 	goroutines int
 	parked     bool

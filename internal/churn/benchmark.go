@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Keys says which keys a benchmark uses.
+// Keys selects the keys that a benchmark uses.
 type Keys uint8
 
 const (

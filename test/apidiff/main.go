@@ -72,7 +72,7 @@ func extract(repository, commit, dir string) error {
 	return err
 }
 
-// incompatible returns the breaking changes between two copies of a module, in those of the folders that the old copy has.
+// incompatible returns the breaking changes between two copies of a module, in the given folders that the old copy has.
 func incompatible(oldRoot, newRoot string, folders []string) ([]string, error) {
 	before, err := load(oldRoot, folders)
 	if err != nil {

@@ -27,7 +27,7 @@ const (
 	peerPort  = 25671
 )
 
-// User and Password are those of the default user, and of the administrator that the workload puts in its place.
+// User and Password log in the default user, and the administrator that the workload puts in its place.
 const User, Password = "guest", "guest"
 
 const diskBytes = 512 << 20
