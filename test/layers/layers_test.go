@@ -350,7 +350,7 @@ func skip(name, rel string) error {
 		return nil
 	}
 	base := filepath.Base(rel)
-	if strings.HasPrefix(base, ".") || base == "testdata" || base == "bin" || base == "data" {
+	if strings.HasPrefix(base, ".") || base == "testdata" || base == "bin" || base == "data" || base == "node_modules" {
 		return filepath.SkipDir
 	}
 	if _, err := os.Stat(filepath.Join(name, "go.mod")); err == nil && rel != "test" {
