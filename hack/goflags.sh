@@ -2,10 +2,15 @@
 # goflags.sh: one set of flags for the go commands of tests, linters and tools. Sourced, never run.
 # Go's cache has a package once for each set of flags, and Kubernetes' libraries take minutes for each.
 #
-# The flags only shorten the compilation: no information for debuggers, and no inlining in Kubernetes' libraries, which the broker
-# does not use. With -trimpath, the module of the tests would compile the product a second time. "make build" and releases do not
-# read this file.
+# The flags only shorten the compilation: no information for debuggers, and inlining only where tests spend their time: in the
+# standard library, Argon2 and Turnstone. With -trimpath, the module of the tests would compile the product a second time.
+# "make build", releases and benchmarks do not read this file.
 
 GOFLAGS=$(go env GOFLAGS)
-[[ $GOFLAGS == *-dwarf=false* ]] || GOFLAGS+=" -ldflags=-w -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l'"
+if [[ $GOFLAGS != *-dwarf=false* ]]; then
+  GOFLAGS+=" -ldflags=-w '-gcflags=all=-dwarf=false -l'"
+  for inlined in std golang.org/x/crypto/... github.com/turnstone-mq/turnstone/{broker,internal,test}/...; do
+    GOFLAGS+=" -gcflags=$inlined=-dwarf=false"
+  done
+fi
 export GOFLAGS CGO_ENABLED=0 TRIMPATH=false

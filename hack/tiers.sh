@@ -10,9 +10,11 @@ tools=${TURNSTONE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/turnstone}/bin
 
 # Tiers
 
-tier_quick() { run unit layers; }
+tier_quick() { ## before each commit; no root
+  run unit layers
+}
 
-tier_gate() {
+tier_gate() { ## what CI runs: linters and a part of every suite; installs packages, needs root
   never_cached
   beside downloads programs
   run build generated compile
@@ -25,7 +27,7 @@ tier_gate() {
   run soak cluster
 }
 
-tier_long() {
+tier_long() { ## everything, with a new seed; installs packages, needs root
   new_seed
   run downloads programs build generated compile lint lint-new lint-long api manifests web-page
   tier_long-unit
@@ -47,18 +49,18 @@ new_seed() {
 
 # All tests have the tag faults, like the linter, so that each package is compiled once. The brokers that tests start as processes
 # are release builds, except where they inject faults. The linter runs go vet.
-in_product() { go test -tags faults -vet=off -timeout 20m "$@"; }
+# Tests with small heaps would spend a sixth of their time in the garbage collector.
+in_product() { GOGC=400 go test -tags faults -vet=off -timeout 20m "$@"; }
 # These tests build and start programs, which Go's cache of test results does not see.
 in_test() { go test -C test -tags faults -vet=off -timeout 20m -count=1 "$@"; }
 with_race() { # with_race FLAG PACKAGE...
   packages gcc=gcc /usr/include/stdio.h=libc6-dev
-  CGO_ENABLED=1 GOGC=400 go list -race -export -test "${@:2}" >/dev/null
-  CGO_ENABLED=1 go test -race -short -vet=off -timeout 30m "$@"
+  CGO_ENABLED=1 GOGC=400 go test -race -gcflags='all=-dwarf=false -l' -short -vet=off -timeout 30m "$@"
 }
 with_api_server() {
   KUBEBUILDER_ASSETS=$(hack/localcluster/localcluster assets)
-  export KUBEBUILDER_ASSETS
-  "$@"
+  export KUBEBUILDER_ASSETS KUBEBUILDER_CONTROLPLANE_START_TIMEOUT=3m   # beside other steps, a start can take more than the default 20 s
+  GOGC=400 "$@"
 }
 # Without these the tests would be skipped, and the step would pass.
 can_make_networks() { [[ $EUID = 0 && -c /dev/net/tun ]] || { echo "clusters of processes need root and /dev/net/tun" >&2; return 1; }; }
@@ -94,7 +96,7 @@ step_programs() { ## the programs of the local Kubernetes, Helm and the linter
 step_build() { ## the broker, the operator and the plugin
   GOGC=400 hack/build
 }
-step_compile() { ## the tests of both modules, with a setting of the garbage collector that the tests must not inherit
+step_compile() { ## the tests of both modules
   GOGC=400 go list -tags faults -export -test ./... >/dev/null
   GOGC=400 go list -C test -tags faults -export -test ./... >/dev/null
 }
@@ -111,7 +113,8 @@ step_lint-new() { ## ESLint and ShellCheck on new files
   hack/lint-new shellcheck
   hack/lint-new eslint
 }
-step_lint-long() { ## go vet of the broker for other platforms, and golangci-lint of the module with Argo CD's engine
+step_lint-long() { ## go vet of the broker for other platforms; golangci-lint's slowest checks, and its run on Argo CD's engine
+  hack/lint deep
   hack/lint platforms
   hack/lint gitops
 }

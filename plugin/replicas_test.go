@@ -306,7 +306,7 @@ var _ = Describe("with three replicas", func() {
 		))
 	})
 
-	It("force-new-cluster continues with the data of a survivor, and of no other pod", func(ctx SpecContext) {
+	It("force-new-cluster continues with the data of a survivor, and of no other pod", Label("long"), func(ctx SpecContext) {
 		r := newReplicated(ctx)
 		force := func(pod string) result { // as the operator prints it
 			return run(ctx, "", nil, "--server", r.server, "force-new-cluster", "broker", "--namespace", r.namespace, "--accept-data-loss", "--pod", pod)

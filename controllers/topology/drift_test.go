@@ -200,7 +200,7 @@ var _ = Describe("Drift", func() {
 		expectReason(ctx, condition.Synced, q)
 	})
 
-	It("is not looked at when the policy is Ignore", func(ctx SpecContext) {
+	It("is not looked at when the policy is Ignore", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
 		all := withPolicy(b.namespace, v1alpha1.DriftIgnore)

@@ -133,7 +133,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		Expect(sentence(ctx, q)).To(HaveSuffix("does not answer: this is not a Turnstone admin API, or a proxy is in front of it"))
 	})
 
-	It("that answers 500 is asked seldom, and is one reason", func(ctx SpecContext) {
+	It("that answers 500 is asked seldom, and is one reason", Label("long"), func(ctx SpecContext) {
 		var calls atomic.Int64
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			calls.Add(1)

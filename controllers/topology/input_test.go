@@ -10,7 +10,7 @@ import (
 )
 
 var _ = Describe("Input that the schema cannot see through", func() {
-	It("is a condition with a sentence that names the remedy", func(ctx SpecContext) {
+	It("is a condition with a sentence that names the remedy", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
 		raw := func(name, value string) map[string]apiextensionsv1.JSON {

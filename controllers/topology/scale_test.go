@@ -34,7 +34,7 @@ func manyQueues(ctx context.Context, namespace string, n int) {
 }
 
 var _ = Describe("Many objects", func() {
-	It("cost a finalizer and a status each, in any order, and few calls to the broker", func(ctx SpecContext) {
+	It("cost a finalizer and a status each, in any order, and few calls to the broker", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		var writes atomic.Int64
 		startOperator(func(c client.WithWatch) client.Client { return counting(c, b.namespace, &writes) })

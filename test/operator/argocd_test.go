@@ -223,7 +223,7 @@ var _ = Describe("Argo CD and Flux", func() {
 		Eventually(seen(bad, "Policy")).Should(Equal("Degraded Failed"))
 	}, NodeTimeout(time.Minute))
 
-	It("see the results of actions while the operator runs", func(ctx SpecContext) {
+	It("see the results of actions while the operator runs", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		scripts := argocdConfig()
 		o := startOperator(n, &pods{}, time.Minute)

@@ -237,7 +237,7 @@ var _ = Describe("A MessageBroker", func() {
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.BrokerUnavailable))
 	}, NodeTimeout(time.Minute))
 
-	It("comes through an error of the API at every call", func(ctx SpecContext) {
+	It("comes through an error of the API at every call", Label("long"), func(ctx SpecContext) {
 		const limit = 200
 		for failing := 1; ; failing++ {
 			Expect(failing).To(BeNumerically("<", limit), "the reconciler does not come to an end")

@@ -412,7 +412,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		}
 	}, NodeTimeout(time.Minute))
 
-	It("have TLS alone when the listeners are chosen so", func(ctx SpecContext) {
+	It("have TLS alone when the listeners are chosen so", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
 		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
 			s.Listeners = []string{"mqtts", "amqps"}
@@ -506,7 +506,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(reread(ctx, set).Spec.Template).To(Equal(*template))
 	}, NodeTimeout(time.Minute))
 
-	It("lead to the WebSocket listener by Ingress and by Gateway, and go again", func(ctx SpecContext) {
+	It("lead to the WebSocket listener by Ingress and by Gateway, and go again", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
 		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
 			s.WebSocket = &v1alpha1.WebSocket{

@@ -16,7 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
-var _ = Describe("Releases of the operator", Ordered, ContinueOnFailure, func() {
+var _ = Describe("Releases of the operator", Label("long"), Ordered, ContinueOnFailure, func() {
 	var program, config string
 
 	BeforeAll(func(ctx SpecContext) {

@@ -238,7 +238,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 		Expect(bindingCA(ctx, n)).NotTo(BeEmpty())
 	}, NodeTimeout(time.Minute))
 
-	It("take another password to the broker when they are deleted or edited", func(ctx SpecContext) {
+	It("take another password to the broker when they are deleted or edited", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
 		o := newBroker(ctx, newNamespace(ctx), nil)
 		b.settle(ctx, o)

@@ -174,7 +174,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(conn.Close()).To(Succeed())
 	}, NodeTimeout(2*time.Minute))
 
-	It("can be a public one outside and the broker's own inside", func(ctx SpecContext) {
+	It("can be a public one outside and the broker's own inside", Label("long"), func(ctx SpecContext) {
 		us := newCompany()
 		n := newNamespace(ctx)
 		outside := us.issue("mqtt.example.com")
@@ -302,7 +302,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(asked), asked)).To(MatchError(ContainSubstring("not found")))
 	}, NodeTimeout(2*time.Minute))
 
-	It("is renewed by the operator's own watch of a Secret that is not its own", func(ctx SpecContext) {
+	It("is renewed by the operator's own watch of a Secret that is not its own", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		us := newCompany()
 		first, second := us.issue("a"), us.issue("a")

@@ -167,7 +167,7 @@ var _ = Describe("An operator with another image for brokers", func() {
 		Expect(note(o, condition.UpgradeAvailable)).To(because(metav1.ConditionTrue, condition.OwnerDecides))
 	}, NodeTimeout(time.Minute))
 
-	It("restarts none whose StatefulSet is made anew for a larger volume, or deleted", func(ctx SpecContext) {
+	It("restarts none whose StatefulSet is made anew for a larger volume, or deleted", Label("long"), func(ctx SpecContext) {
 		storageClass(ctx, "grows", true)
 		b := newBench(api)
 		o := newBroker(ctx, newNamespace(ctx), nil)

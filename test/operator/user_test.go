@@ -140,7 +140,7 @@ var _ = Describe("The password of a User", func() {
 		Expect(bindingPassword(ctx, u)()).To(Equal("third"))
 	}, NodeTimeout(time.Minute))
 
-	It("is made, and made anew with another revision", func(ctx SpecContext) {
+	It("is made, and made anew with another revision", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		op := startOperator(n, &pods{}, time.Minute)
 		o, p := op.serving(ctx, n)

@@ -104,7 +104,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		Expect(note(o, condition.StorageExpanding)).To(Equal(metav1.Condition{}))
 	}, NodeTimeout(time.Minute))
 
-	It("whose claim is being deleted is reported, and keeps its pod", func(ctx SpecContext) {
+	It("whose claim is being deleted is reported, and keeps its pod", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
 		o, _ := b.serving(ctx)
 		other, _ := b.serving(ctx)
@@ -203,7 +203,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		}, "change the LimitRange"),
 	)
 
-	It("is as large as before when the size is set back, whether it was refused, not granted yet, or granted", func(ctx SpecContext) {
+	It("is as large as before when the size is set back, whether it was refused, not granted yet, or granted", Label("long"), func(ctx SpecContext) {
 		storageClass(ctx, "never", false)
 		storageClass(ctx, "slow", true)
 		b := newBench(api)
