@@ -48,10 +48,16 @@ func (j *Journal) Stats() Stats {
 	for i := range s.SyncTimes {
 		s.SyncTimes[i] = c.syncTimes[i].Load()
 	}
-	if since := c.syncSince.Load(); since != 0 {
-		s.SyncPending = time.Since(j.opened) - time.Duration(since-1)
-	}
+	s.SyncPending = j.SyncPending()
 	return s
+}
+
+// SyncPending returns Stats.SyncPending. It takes no lock.
+func (j *Journal) SyncPending() time.Duration {
+	if since := j.counters.syncSince.Load(); since != 0 {
+		return time.Since(j.opened) - time.Duration(since-1)
+	}
+	return 0
 }
 
 // SegmentStats describes one segment.

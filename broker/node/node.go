@@ -34,6 +34,8 @@ type Node struct {
 	failed   chan error    // why the journal cannot continue
 	stop     chan struct{} // closed when the broker stops
 	running  crash.Group
+	closed   chan struct{} // closed after the journal
+	watching crash.Group   // the goroutine that outlasts running
 	stats    stats.Totals
 
 	identity   replication.Identity
@@ -59,7 +61,7 @@ type Options struct {
 // Open opens the log of a data directory.
 func Open(o Options) (*Node, error) {
 	n := &Node{
-		logger: o.Logger, now: o.Now, peers: o.Peers, stop: make(chan struct{}),
+		logger: o.Logger, now: o.Now, peers: o.Peers, stop: make(chan struct{}), closed: make(chan struct{}),
 		failed: make(chan error, 3), // the journal may both fail and hang, and end the replicas
 	}
 	n.config.Store(&o.Config)
@@ -99,7 +101,8 @@ func Open(o Options) (*Node, error) {
 
 // StartMonitor starts to watch memory and disk.
 func (n *Node) StartMonitor() {
-	n.running.Go(func() { n.pressure.Run(n.stop, n.fatal) }) // ends when stop is closed
+	n.running.Go(func() { n.pressure.Run(n.stop) })                   // ends when stop is closed
+	n.watching.Go(func() { n.pressure.WatchSync(n.closed, n.fatal) }) // ends when the journal is closed
 }
 
 // AwaitLeadership waits until a group takes proposals, or the journal has failed.
@@ -118,7 +121,10 @@ func (n *Node) Shutdown(closeGroups func()) error {
 	close(n.stop)
 	closeGroups()
 	n.awaitGroups()
-	return n.journal.Close()
+	err := n.journal.Close()
+	close(n.closed)
+	n.watching.Wait()
+	return err
 }
 
 // Journal returns the write-ahead log of all groups.

@@ -82,21 +82,35 @@ const (
 	SyncTimeout = 30 * time.Second
 )
 
-// Run checks once a second the fsync that is under way, and the alarms. It ends when stop is closed.
-func (m *Monitor) Run(stop <-chan struct{}, fatal func(error)) {
-	const interval = time.Second
-	tick := time.NewTicker(interval)
+const checkInterval = time.Second
+
+// Run updates the alarms until stop is closed.
+func (m *Monitor) Run(stop <-chan struct{}) {
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
-	var pending time.Duration
-	warned := false
 	for {
 		select {
 		case <-stop:
 			return
 		case <-tick.C:
+			m.updateAlarms()
 		}
-		m.updateAlarms()
-		pending = min(m.journal.Stats().SyncPending, pending+interval) // the time for which the process was stopped is not the disk's
+	}
+}
+
+// WatchSync checks the fsync that is under way until the journal is closed: a stop waits for the disk too.
+func (m *Monitor) WatchSync(closed <-chan struct{}, fatal func(error)) {
+	tick := time.NewTicker(checkInterval)
+	defer tick.Stop()
+	var pending time.Duration
+	warned := false
+	for {
+		select {
+		case <-closed:
+			return
+		case <-tick.C:
+		}
+		pending = min(m.journal.SyncPending(), pending+checkInterval) // the time for which the process was stopped is not the disk's
 		switch {
 		case pending >= SyncTimeout:
 			fatal(fmt.Errorf("the disk has not answered an fsync for %v", pending.Round(time.Second)))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,10 +16,23 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/digests"
 )
 
 func TestHungDiskEndsTheProcess(t *testing.T) {
+	t.Run("while it serves", func(t *testing.T) { hangDisk(t, func(*hub.Hub) {}) })
+	t.Run("while it stops", func(t *testing.T) {
+		hangDisk(t, func(h *hub.Hub) {
+			if err := h.Close(context.Background()); err != nil {
+				t.Error(err)
+			}
+		})
+	})
+}
+
+// hangDisk calls meanwhile during an fsync that does not return, and expects the end of the process.
+func hangDisk(t *testing.T, meanwhile func(*hub.Hub)) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, fatal := vfs.NewFaulty(vfs.NewMemory()), make(chan error, 1)
 		c := config.Default()
@@ -42,12 +56,23 @@ func TestHungDiskEndsTheProcess(t *testing.T) {
 			_, err := v.DeclareQueue(context.Background(), access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}})
 			declared <- err
 		}()
-		err = <-fatal
+		synctest.Wait()
+		var acting sync.WaitGroup
+		acting.Go(func() { meanwhile(h) })
+		select {
+		case err = <-fatal:
+		case <-time.After(2 * shard.HungSync):
+			err = errors.New("the process goes on")
+		}
 		if after := time.Since(began); after < shard.HungSync || after > shard.HungSync+5*time.Second || !strings.Contains(err.Error(), "fsync") {
 			t.Errorf("after %v: %v", after, err)
 		}
 		close(hang)
-		if err := errors.Join(<-declared, h.Close(context.Background())); err != nil {
+		acting.Wait()
+		if err := <-declared; err != nil && !errors.Is(err, status.ErrClosed) {
+			t.Error(err)
+		}
+		if err := h.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
 	})
