@@ -56,6 +56,8 @@ type Options struct {
 	Problems func() []string
 	// Dead returns why the process needs a restart; none while it does not. Neither it nor Problems may block.
 	Dead func() []string
+	// Stuck reports whether a component makes no progress; nil is never.
+	Stuck func() bool
 	// Drain refuses new clients and asks connected ones to leave, or accepts clients again. Without it there are none.
 	Drain func(on bool)
 	// Metrics serves the default metrics, QueueMetrics those by queue.

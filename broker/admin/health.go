@@ -23,7 +23,7 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	if s.Dead != nil {
 		problems = s.Dead()
 	}
-	return answerCheck(w, s.Version, problems)
+	return answerCheck(w, client.Health{Version: s.Version, Problems: problems})
 }
 
 func (s *Server) ready(w http.ResponseWriter, _ *http.Request) error {
@@ -34,15 +34,15 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) error {
 	if s.Hub.OthersHaveRoom() {
 		problems = append(slices.Clip(problems), "the disk of this node is full, and the other members store messages without it: enlarge the disk")
 	}
-	return answerCheck(w, s.Version, problems)
+	return answerCheck(w, client.Health{Version: s.Version, Problems: problems, Stuck: len(problems) > 0 && s.Stuck != nil && s.Stuck()})
 }
 
-func answerCheck(w http.ResponseWriter, version string, problems []string) error {
+func answerCheck(w http.ResponseWriter, h client.Health) error {
 	status := http.StatusOK
-	if len(problems) > 0 {
+	if h.OK = len(h.Problems) == 0; !h.OK {
 		status = http.StatusServiceUnavailable
 	}
-	return answer(w, status, client.Health{OK: len(problems) == 0, Version: version, Problems: problems})
+	return answer(w, status, h)
 }
 
 // Starting serves while the broker recovers: it is alive, and not ready.
@@ -78,7 +78,7 @@ func notReady(health client.Health, why string) http.Handler {
 		case "/healthz":
 			answer(w, http.StatusOK, health) //nolint:errcheck // plain data
 		case "/readyz":
-			answerCheck(w, health.Version, []string{why}) //nolint:errcheck // plain data
+			answerCheck(w, client.Health{Version: health.Version, Problems: []string{why}}) //nolint:errcheck // plain data
 		default:
 			answer(w, http.StatusServiceUnavailable, client.Error{Message: why}) //nolint:errcheck // plain data
 		}

@@ -94,7 +94,7 @@ func (s *Server) serveAdmin(context.Context) error {
 	s.admin = admin.New(admin.Options{
 		Hub: s.hub, Version: s.options.Version, Logger: s.logger, Management: s.management,
 		Connections: s.connections, Count: s.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.takeConfig,
-		Problems: s.problems, Dead: s.dead,
+		Problems: s.problems, Dead: s.dead, Stuck: s.isStuck,
 		API:     s.rabbitAPI(),
 		Storage: s.storage,
 		Free:    s.freeSpace,

@@ -157,6 +157,17 @@ func (s *scope) ask(ctx context.Context, pod *corev1.Pod, p *replica.Pod) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, podTimeout)
 	defer cancel()
+	return askProcess(ctx, c, p)
+}
+
+func askProcess(ctx context.Context, c *adminapi.Client, p *replica.Pod) error {
+	if !p.Ready {
+		var unready *adminapi.Error
+		if _, err := c.Ready(ctx); errors.As(err, &unready) && unready.Stuck { // other requests may get no answer
+			p.Stuck, p.Problems = true, []string{unready.Message}
+			return err
+		}
+	}
 	view, err := c.Members(ctx)
 	switch {
 	case err == nil:

@@ -27,6 +27,8 @@ type Pod struct {
 
 	// Waiting means that its process has no data that it may use, and waits until the cluster adds it.
 	Waiting bool
+	// Stuck means that a component of its process makes no progress. Problems names the component.
+	Stuck bool
 	// View is the cluster as its process sees it; nil if it has not answered as a member.
 	View *admin.Members
 }

@@ -50,6 +50,10 @@ var podWords = map[string]func(*Pod, *admin.Member){
 	"down":        down,
 	"missing":     func(p *Pod, m *admin.Member) { down(p, m); p.Exists = false },
 	"empty":       func(p *Pod, m *admin.Member) { down(p, m); p.Waiting = true },
+	"stuck": func(p *Pod, m *admin.Member) {
+		down(p, m)
+		p.Stuck, p.Problems = true, []string{"shard 3 is stuck"}
+	},
 	"foreign": func(p *Pod, m *admin.Member) {
 		p.View, m.Responds, m.Lease = &admin.Members{Cluster: "other", Settled: true, Members: []admin.Member{*m}}, false, false
 	},
@@ -179,6 +183,9 @@ func TestState(t *testing.T) {
 		{"ok, full, ok", 3, condition.Degraded, "raise storage.size"},
 		{"foreign, ok, ok", 3, condition.Degraded, "pod p0: it has the data of another cluster"},
 		{"down, empty, empty", 3, condition.Pending, "no pod answers"},
+		{"ok, stuck, ok", 3, condition.Degraded, "pod p1: shard 3 is stuck"},
+		{"stuck, stuck, leaseless", 3, condition.BrokerUnavailable, "until the stuck pods restart; pod p0: shard 3 is stuck"},
+		{"stuck, stuck, stuck", 3, condition.BrokerUnavailable, "pod p2: shard 3 is stuck"},
 		{"leaseless, down, empty", 3, condition.NoQuorum, "until 2 pods reach each other"},
 		{"leaseless, down, down, empty, empty", 5, condition.NoQuorum, "until 3 pods reach each other"},
 		{"empty, empty, leaseless", 3, condition.QuorumLost, "force p2"},

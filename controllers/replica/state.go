@@ -17,6 +17,8 @@ func (ps Pods) State(replicas int, force string) condition.State {
 	switch {
 	case ps.hasLostQuorum():
 		return condition.Stuck(condition.QuorumLost, ps.lossOfQuorum(force))
+	case !ps.HasQuorum() && slices.ContainsFunc(ps, func(p Pod) bool { return p.Stuck }): // the network may be sound
+		return ps.waiting(condition.BrokerUnavailable, "no clients are served until the stuck pods restart")
 	case view == nil:
 		return ps.waiting(condition.Pending, "no pod answers as a member")
 	case !ps.HasQuorum():

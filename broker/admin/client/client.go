@@ -125,12 +125,16 @@ type Health struct {
 	Problems []string `json:"problems,omitempty"`
 	// Waiting, in the answer to /healthz, means that the node has no data that it may use, and waits until a cluster adds it.
 	Waiting bool `json:"waiting,omitempty"`
+	// Stuck, in the answer to /readyz, means that a component makes no progress. Problems names it.
+	Stuck bool `json:"stuck,omitempty"`
 }
 
 // Error is the API's answer to a failed request.
 type Error struct {
 	Status  int    `json:"-"`
 	Message string `json:"error"`
+	// Stuck is Health.Stuck, in the error of Ready.
+	Stuck bool `json:"stuck,omitempty"`
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("admin API: %s (HTTP %d)", e.Message, e.Status) }
