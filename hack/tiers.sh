@@ -16,13 +16,16 @@ tier_quick() { ## before each commit; no root
 
 tier_gate() { ## what CI runs: linters and a part of every suite; installs packages, needs root
   never_cached
-  beside downloads programs
-  run build generated compile
+  beside downloads
+  run build generated programs compile   # side by side, these would compile their common libraries twice
   await
   beside lint
   beside operator kubernetes
   beside topology operator-replicas manifests lint-new api web-page
-  run unit layers injected-bugs race clients cluster-clients health kills
+  run unit layers injected-bugs race
+  await
+  beside cluster-clients health kills   # these and the clients mostly wait, and need about one core each
+  run clients
   await
   run soak cluster
 }
@@ -47,20 +50,23 @@ new_seed() {
 
 # Commands
 
+# with_more_memory COMMAND...: Go programs collect less often, and keep their freed pages. That saves up to a third of their time.
+# Brokers that tests measure as users run them must not inherit it.
+with_more_memory() { GOGC=400 GODEBUG=madvdontneed=0 "$@"; }
+
 # All tests have the tag faults, like the linter, so that each package is compiled once. The brokers that tests start as processes
 # are release builds, except where they inject faults. The linter runs go vet.
-# Tests with small heaps would spend a sixth of their time in the garbage collector.
-in_product() { GOGC=400 go test -tags faults -vet=off -timeout 20m "$@"; }
+in_product() { with_more_memory go test -tags faults -vet=off -timeout 20m "$@"; }
 # These tests build and start programs, which Go's cache of test results does not see.
 in_test() { go test -C test -tags faults -vet=off -timeout 20m -count=1 "$@"; }
 with_race() { # with_race FLAG PACKAGE...
   packages gcc=gcc /usr/include/stdio.h=libc6-dev
-  CGO_ENABLED=1 GOGC=400 go test -race -gcflags='all=-dwarf=false -l' -short -vet=off -timeout 30m "$@"
+  CGO_ENABLED=1 with_more_memory go test -race -short -vet=off -timeout 30m "$@"
 }
 with_api_server() {
   KUBEBUILDER_ASSETS=$(hack/localcluster/localcluster assets)
   export KUBEBUILDER_ASSETS KUBEBUILDER_CONTROLPLANE_START_TIMEOUT=3m   # beside other steps, a start can take more than the default 20 s
-  GOGC=400 "$@"
+  with_more_memory "$@"
 }
 # Without these the tests would be skipped, and the step would pass.
 can_make_networks() { [[ $EUID = 0 && -c /dev/net/tun ]] || { echo "clusters of processes need root and /dev/net/tun" >&2; return 1; }; }
@@ -83,31 +89,35 @@ client_libraries() {
 
 # Steps that prepare
 
-step_downloads() { ## Go modules, client libraries and the packages of the local Kubernetes
+step_downloads() { ## Go modules, client libraries, Helm, the linter and the packages of the local Kubernetes
+  local name
   go mod download -C test
+  go mod download -C hack/localcluster/etcd
+  go mod download -C hack/tools/controller-gen
   client_libraries
   hack/localcluster/localcluster packages
-}
-step_programs() { ## the programs of the local Kubernetes, Helm and the linter
-  hack/localcluster/programs
+  for name in $(hack/localcluster/programs --list); do [ -z "$(hack/prebuilt "$name")" ] || hack/localcluster/programs "$name"; done
   hack/tool -path helm
   hack/tool -path golangci-lint
 }
+step_programs() { ## the programs of the local Kubernetes that have no package
+  with_more_memory hack/localcluster/programs
+}
 step_build() { ## the broker, the operator and the plugin
-  GOGC=400 hack/build
+  with_more_memory hack/build
 }
 step_compile() { ## the tests of both modules
-  GOGC=400 go list -tags faults -export -test ./... >/dev/null
-  GOGC=400 go list -C test -tags faults -export -test ./... >/dev/null
+  with_more_memory go list -tags faults -export -test ./... >/dev/null
+  with_more_memory go list -C test -tags faults -export -test ./... >/dev/null
 }
 
 # Static checks
 
 step_generated() { ## formatting, generated files and the chart; no other step may read the sources meanwhile
-  GOGC=400 hack/lint files
+  with_more_memory hack/lint files
 }
 step_lint() { ## golangci-lint, in the processor time that other steps leave
-  nice -n 19 hack/lint code
+  with_more_memory nice -n 19 hack/lint code
 }
 step_lint-new() { ## ESLint and ShellCheck on new files
   hack/lint-new shellcheck
@@ -132,7 +142,8 @@ step_web-page() { ## the types of the web page, and that the embedded files matc
 # The broker in one process
 
 step_unit() { ## unit tests and scenarios, with few random rounds
-  in_product -short -p 4 -skip 'Controls$' ./broker/... ./internal/... . ./cmd/... ./hack/...
+  # The slowest packages come first. With one thread each, the packages spend less time on waking threads.
+  in_product -short -p 4 -cpu 1 -parallel 4 -skip 'Controls$' ./broker/{hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
 }
 step_unit-long() { ## the same with all rounds, and without the tag faults; the tests of the benchmark
   go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
@@ -147,7 +158,8 @@ step_injected-bugs() { ## the simulator and the hub's tests notice each bug of p
   in_product -run 'Controls$' ./broker/cluster/sim ./broker/hub
 }
 step_race() { ## the race detector on storage, replication and the protocols, without their slowest tests
-  with_race -skip='PowerLoss|Churn$|AgainstModel$|^Test(Scenarios|AcquisitionIsBounded|FilteredSharedSubscription)$' \
+  local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
+  with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$|^Test(Scenarios|AcquisitionIsBounded|FilteredSharedSubscription)$' \
     ./broker/{journal,commit,cluster,peer,outbox,watchdog,mqtt,amqp091,amqp10}
   with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/hub
 }
@@ -168,7 +180,7 @@ step_fuzz() { ## every fuzz target, for ten seconds
 
 step_clients() { ## real clients, tools and the web page on one node
   client_libraries
-  in_test ./conformance/{amqp091,amqp10,mqtt,gettingstarted,management/...}
+  in_test -p 3 ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted}
 }
 step_clients-long() { ## the same, KEDA, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
   client_libraries

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 func withShards(n int) config.Config {
@@ -282,7 +283,8 @@ func TestPowerLossWhileShardsAreAdded(t *testing.T) {
 		b.grown(disk, 5, small()).close()
 
 		found := make(map[int]int)
-		for _, left := range losses {
+		for i, n := 0, seed.Rounds(len(losses)); i < n; i++ {
+			left := losses[i*(len(losses)-1)/(n-1)] // evenly spaced, with the first and the last
 			b := open(t, left, small())
 			found[b.shards()]++
 			b.expectStored(names)
