@@ -87,7 +87,7 @@ func (s *Server) safeToStop(w http.ResponseWriter, _ *http.Request) error {
 		out.Reasons = append(slices.Clip(out.Reasons), fmt.Sprintf("%d connections were asked to leave and are still open", out.Connections))
 	}
 	if v := s.Hub.Members(); v.Needs(s.Hub.Member()) {
-		out.Reasons = append(slices.Clip(out.Reasons), "the other members have no quorum without this one: wait until all respond")
+		out.Reasons = append(slices.Clip(out.Reasons), "the other members have no quorum without this one: wait until all respond and make progress")
 	}
 	out.Safe = len(out.Reasons) == 0
 	messages, queues := 0, 0

@@ -9,9 +9,10 @@ import (
 // operator renders none of them for brokers that do not know them.
 type Health struct {
 	// StuckSeconds is for how long a router, the catalogue, a shard or the journal may make no progress before /readyz fails. Waits for
-	// the disk, a processor or a quorum do not count. The default is 15.
+	// the disk, a processor or a quorum do not count. At most 3600; 0 is the default of 15.
 	StuckSeconds int `json:"stuckSeconds,omitempty"`
-	// RestartSeconds is for how long before /healthz fails too. The default is four times StuckSeconds. -1 is never.
+	// RestartSeconds is for how long before /healthz fails too: more than health.stuckSeconds, and at most 86400. 0 is the default
+	// of four times health.stuckSeconds, and -1 is never.
 	RestartSeconds int `json:"restartSeconds,omitempty"`
 }
 

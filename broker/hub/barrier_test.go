@@ -159,11 +159,15 @@ func TestNodeThatCannotApplyLosesItsLease(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withMembers(t, 3, func(f *failover) {
 				leader, n := f.nodes[0], f.nodes[2]
+				reason := "copy of a shard is behind"
+				if name == "hung disk" {
+					reason = "disk does not answer"
+				}
 				disturb(f, n)
 				leader.retain("t", "first")
 				f.takes(maxBarrier, "the first barrier", func() { leader.awaitVisible("t") })
 				for i := range 12 {
-					if _, err := n.hub.Outage(); err == nil || !strings.Contains(err.Error(), "copy of a shard is behind") {
+					if _, err := n.hub.Outage(); err == nil || !strings.Contains(err.Error(), reason) {
 						f.Fatalf("outage: %v", err)
 					}
 					leader.retain("t", fmt.Sprint(i, strings.Repeat(" ", 20<<10)))

@@ -80,16 +80,22 @@ func (h *Hub) Outage() (time.Duration, error) {
 	}
 	lasts, err := h.keeper.Outage()
 	if stall, shard := h.store.Stall(); stall > lasts {
-		return stall, status.Errorf(status.Unavailable, "shard %d does not respond: %s", shard, h.whySilent(shard))
+		lasts, err = stall, status.Errorf(status.Unavailable, "shard %d does not respond: %s", shard, h.whySilent(shard))
+	}
+	if err != nil && h.store.Journal().SyncPending() >= time.Second {
+		err = errSlowDisk
 	}
 	return lasts, err
 }
+
+// errSlowDisk is the cause of an outage during an fsync that has taken a second or more.
+var errSlowDisk = status.Errorf(status.Unavailable, "this node's disk does not answer an fsync: check the volume")
 
 // whySilent returns what the heartbeats of the members show about a shard that does not respond.
 func (h *Hub) whySilent(shard int) string {
 	v := h.Members()
 	if !v.MajorityResponds() {
-		return "it needs a majority of the members"
+		return "this node hears no majority of the members; they are down, cut off or overloaded"
 	}
 	if number, replica := v.Leader(shard + 1); replica != nil {
 		leader, _ := v.Roster.Member(number)

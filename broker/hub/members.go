@@ -47,3 +47,10 @@ func (h *Hub) HandOver(on bool) {
 		r.Drain(on)
 	}
 }
+
+// SetStuck tells the other members whether a component of this node makes no progress. They then take its leaderships.
+func (h *Hub) SetStuck(is bool) {
+	if r := h.store.Replication(); r != nil {
+		r.SetStuck(is)
+	}
+}

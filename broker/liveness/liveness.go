@@ -209,12 +209,12 @@ func (k *Keeper) Release() {
 type obstacle string
 
 const (
-	noMajority   obstacle = "it does not reach a majority of the members; start them, or check the links"
+	noMajority   obstacle = "it hears no majority of the members; they are down, cut off or overloaded"
 	silentLeader obstacle = "no leader of the metadata reports, although a majority of the members responds; wait, or see their logs"
 	lowLevel     obstacle = "some members run an older version; upgrade them"
 	unfenced     obstacle = "its last lease is not fenced in every shard yet; each shard needs a leader"
 	behind       obstacle = "its copy of the catalogue is behind; wait, or see its log"
 	shardBehind  obstacle = "its copy of a shard is behind, or the shard has no leader; wait, or see its log"
-	notGranted   obstacle = "the leader of the metadata grants none; check the links between all members"
+	notGranted   obstacle = "the leader of the metadata grants none; it is overloaded, or some members do not hear each other"
 	stopping     obstacle = "it is stopping"
 )

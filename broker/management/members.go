@@ -56,7 +56,7 @@ func (s *Service) members(v membership.View) client.Members {
 		m := client.Member{
 			Name: p.Name, Address: p.Address, Number: p.Member, State: string(p.State), Responds: p.Responds,
 			Lease: p.Responds && slices.Contains(holders, p.Member), Leads: append([]int{}, p.Leads...), LagBytes: p.LagBytes, Obstacle: s.obstacle(&v, p),
-			DiskFull: p.Full,
+			DiskFull: p.Full, Stuck: p.Stuck,
 		}
 		if p.Responds {
 			m.Version, m.Clients = s.versionOf(p.Member), int64(clients[p.Member])
@@ -73,9 +73,13 @@ func (s *Service) versionOf(member uint64) string {
 	return s.hub.Usage().Version(member)
 }
 
-// obstacle returns why a node is not a voter that responds; it is empty if it is one, or leaves.
+// obstacle returns why a node is not a voter that responds and makes progress; it is empty if it is one, or leaves.
 func (s *Service) obstacle(v *membership.View, p membership.Progress) string {
 	switch {
+	case p.Stuck:
+		return "it is stuck: see its log, and restart it"
+	case p.State == membership.Voter && v.Stalls(p.Member):
+		return "it waits for its disk or for a processor: see its log"
 	case p.State == membership.Leaving, p.State == membership.Voter && p.Responds:
 		return ""
 	case !p.Responds:

@@ -25,7 +25,8 @@ type Progress struct {
 	Seat
 	State    State
 	Responds bool
-	Full     bool  // its disk
+	Full     bool // its disk
+	Stuck    bool
 	Leads    []int // groups
 	// CaughtUp counts the groups whose log the member has, or nearly so. LagBytes is what it lacks of the logs that it receives.
 	CaughtUp int
@@ -88,7 +89,7 @@ func (v *View) progress(seat Seat) Progress {
 	}
 	p := Progress{Seat: seat, State: Voter}
 	if r := v.report(seat.Member); r != nil {
-		p.Responds, p.Full = true, r.Full
+		p.Responds, p.Full, p.Stuck = true, r.Full, r.Stuck
 	}
 	for g := range v.Groups {
 		if !slices.Contains(v.newestMembers(g).Voters, seat.Member) {
@@ -152,10 +153,14 @@ func (v *View) responds(name string) bool {
 	return slices.ContainsFunc(v.Roster.Members, func(m Member) bool { return m.Name == name && v.report(m.Number) != nil })
 }
 
-// Needs reports whether a group has other voters than a member, and no quorum without it.
+// Needs reports whether a group has other voters than a member, and no quorum without it. Members that are stuck, and
+// replicas that are stalled, do not count.
 func (v *View) Needs(member uint64) bool {
 	counts := func(group int) func(uint64) bool {
-		return func(m uint64) bool { return m != member && v.replica(m, group) != nil }
+		return func(m uint64) bool {
+			r := v.replica(m, group)
+			return m != member && r != nil && !r.Stalled && !v.report(m).Stuck
+		}
 	}
 	for g := range v.Groups {
 		m := v.newestMembers(g)

@@ -68,6 +68,12 @@ func TestStopOfAMember(t *testing.T) {
 	if v.Needs(1) || !v.CanHandOver(1) || v.CanHandOver(2) {
 		t.Error("one of three is needed, or hands over what it does not lead")
 	}
+	if v.of(3).Stuck = true; !v.Needs(1) || v.Needs(3) {
+		t.Error("a stuck member counts towards the quorum")
+	}
+	if v.of(3).Stuck, v.of(3).Replicas[0].Stalled = false, true; !v.Needs(1) || v.Needs(3) || !v.Stalls(3) || v.Stalls(1) {
+		t.Error("a stalled replica counts towards the quorum")
+	}
 	v.silence(3)
 	if v.of(2).Unfit = true; !v.Needs(1) || v.CanHandOver(1) {
 		t.Error("one of two is not needed, or hands over to a member that stops as well")

@@ -14,8 +14,10 @@ type Report struct {
 	Supports feature.Level // its program
 	Replicas []Replica     // by group
 	Full     bool          // its disk
-	// Unfit members should lead nothing: they drain, or have a full or hung disk, an ended replica, a wrong clock or no lease.
+	// Unfit members should lead nothing: they drain, or have a full or hung disk, an ended replica, a wrong clock or no lease,
+	// or are stuck.
 	Unfit bool
+	Stuck bool // one of its components makes no progress
 }
 
 // A Replica is the state of a member in one group.
@@ -57,6 +59,12 @@ func (v *View) replica(member uint64, group int) *Replica {
 		return &r.Replicas[group]
 	}
 	return nil
+}
+
+// Stalls reports whether a member responds, and one of its replicas waits for the disk or a processor.
+func (v *View) Stalls(member uint64) bool {
+	r := v.report(member)
+	return r != nil && slices.ContainsFunc(r.Replicas, func(r Replica) bool { return r.Stalled })
 }
 
 // Leader returns the member that leads a group in the newest term, and its replica; nil if none does.

@@ -103,8 +103,11 @@ var (
 
 // errNoAnswer returns the error of a call that has timed out. It blames the quorum only if heartbeats are missing.
 func (r *Relay) errNoAnswer(what string) error {
-	if v := r.o.Peers.View(); !v.MajorityResponds() {
-		return status.Errorf(status.Unavailable, "%s: start a majority of the members, or check the links", what)
+	switch v := r.o.Peers.View(); {
+	case v.Stalls(r.o.Peers.Self().Member):
+		return status.Errorf(status.Unavailable, "%s: this node waits for its disk or for a processor; use another node", what)
+	case !v.MajorityResponds():
+		return status.Errorf(status.Unavailable, "%s: this node hears no majority of the members; they are down, cut off or overloaded", what)
 	}
 	return status.Errorf(status.Unavailable, "%s: a majority of the members responds; try again, or see their logs", what)
 }

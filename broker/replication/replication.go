@@ -70,6 +70,7 @@ type Node struct {
 	verified atomic.Bool
 	draining atomic.Bool
 	unleased atomic.Bool // see SetLeased
+	stuck    atomic.Bool // see SetStuck
 	saving   atomic.Bool // the identity is on its way to the journal
 
 	mu         sync.Mutex
@@ -140,6 +141,9 @@ func (n *Node) Drain(on bool) { n.draining.Store(on) }
 
 // SetLeased sets whether the node has a lease. One that has lost it hands over its leaderships: some node with a lease may not reach it.
 func (n *Node) SetLeased(has bool) { n.unleased.Store(!has) }
+
+// SetStuck sets whether a component of the node makes no progress. Such a node tells the others, and hands over its leaderships.
+func (n *Node) SetStuck(is bool) { n.stuck.Store(is) }
 
 // View returns the cluster as of the last tick. It takes no lock.
 func (n *Node) View() membership.View { return *n.shown.Load() }

@@ -69,12 +69,12 @@ func (n *Node) report(roster membership.Roster) *membership.Report {
 	groups := *n.groups.Load()
 	r := &membership.Report{
 		Member: n.identity.Member, Revision: roster.Revision, Supports: n.o.Supports, Full: n.o.Journal.CheckSpace() != nil,
-		Replicas: make([]membership.Replica, len(groups)),
+		Replicas: make([]membership.Replica, len(groups)), Stuck: n.stuck.Load(),
 	}
 	if !n.unleased.Load() {
 		n.leased = n.ticks
 	}
-	r.Unfit = r.Full || n.draining.Load() || n.skewed() || n.ticks >= n.leased+unleasedTicks
+	r.Unfit = r.Full || r.Stuck || n.draining.Load() || n.skewed() || n.ticks >= n.leased+unleasedTicks
 	for i, g := range groups {
 		own := g.replica(n.o.SteadyTicks)
 		r.Replicas[i], r.Unfit = own, r.Unfit || own.Stalled || own.Failed

@@ -12,7 +12,7 @@ import (
 // newWatchdog returns the watchdog of the hub.
 func (s *Server) newWatchdog() *watchdog.Watchdog {
 	return watchdog.New(watchdog.Options{
-		Components: s.hub.Components(), DiskLags: s.disk.Lags, Logger: s.logger, OnStuck: s.endStuckStop,
+		Components: s.hub.Components(), DiskLags: s.disk.Lags, Logger: s.logger, OnVerdict: s.actOnVerdict,
 		Thresholds: func() watchdog.Thresholds {
 			h := s.hub.Configuration().Health
 			return watchdog.Thresholds{Stuck: h.StuckTimeout(), Restart: h.RestartTimeout()}
@@ -32,9 +32,10 @@ func (s *Server) startWatchdog(context.Context) error {
 	return nil
 }
 
-// endStuckStop ends the process if it is stopping: an orderly stop would wait for the stuck component for ever.
-func (s *Server) endStuckStop(v watchdog.Verdict) {
-	if s.phase.Load() == stopping {
+// actOnVerdict informs the other members. It ends a stuck process that is stopping: an orderly stop would wait for ever.
+func (s *Server) actOnVerdict(v watchdog.Verdict) {
+	s.hub.SetStuck(v.Stuck > 0)
+	if v.Stuck > 0 && s.phase.Load() == stopping {
 		s.logger.Error("the process ends without a clean stop because it is stuck; the next start recovers from the log", "component", v.Cause)
 		s.options.Fatal()
 	}

@@ -46,8 +46,8 @@ type Options struct {
 	// DiskLags reports whether a disk operation has been outstanding since the previous call.
 	DiskLags func() bool
 	Logger   *slog.Logger
-	// OnStuck is called after every check that finds a component stuck.
-	OnStuck func(Verdict)
+	// OnVerdict is called after every check.
+	OnVerdict func(Verdict)
 }
 
 // A Verdict is the result of a check. The zero value means that nothing is stuck.
@@ -105,6 +105,7 @@ func (w *Watchdog) checkUntil(end <-chan struct{}, probe func()) {
 		select {
 		case <-time.After(t.interval()*3/4 + rand.N(t.interval()/2)): // in step with a ticker, each check would find the process busy
 			w.check(t)
+			w.o.OnVerdict(w.Verdict())
 		case <-end:
 			return
 		}
@@ -152,5 +153,4 @@ func (w *Watchdog) check(t Thresholds) {
 		w.o.Logger.Error("the broker is stuck: a component makes no progress; please report it",
 			"component", v.Cause, "for", v.For.Round(100*time.Millisecond), "stuckComponents", v.Stuck, "stack", stacks(c.Mark))
 	}
-	w.o.OnStuck(v)
 }

@@ -23,7 +23,10 @@ func TestDeadlockIsLoggedOnceAndOutlastsAStop(t *testing.T) {
 		Thresholds: func() Thresholds { return Thresholds{Stuck: 100 * time.Millisecond, Restart: 200 * time.Millisecond} },
 		DiskLags:   func() bool { return false },
 		Logger:     slog.New(slog.NewTextHandler(&log, nil)),
-		OnStuck: func(v Verdict) {
+		OnVerdict: func(v Verdict) {
+			if v.Stuck == 0 {
+				return
+			}
 			select {
 			case verdicts <- v:
 			default:

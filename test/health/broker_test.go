@@ -211,6 +211,14 @@ func (b *broker) request(method, path, body string) (code int, text string) {
 	return response.StatusCode, string(all)
 }
 
+// members returns the members of the cluster, in the order of startCluster.
+func (b *broker) members() []client.Member {
+	var m client.Members
+	_, text := b.request(http.MethodGet, "/v1/members", "")
+	must(b.t, json.Unmarshal([]byte(text), &m))
+	return m.Members
+}
+
 // check returns the result of a health check.
 func (b *broker) check(path string) (ok bool, problems string) {
 	code, text := b.request(http.MethodGet, path, "")

@@ -5,12 +5,15 @@ package health
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
 const (
@@ -32,6 +35,9 @@ func (b *broker) expectStuck(component, frame string) {
 	})
 	if alive, _ := b.check("/healthz"); !alive {
 		b.t.Error("/healthz fails as soon as /readyz")
+	}
+	if _, body := b.request(http.MethodGet, "/readyz", ""); !strings.Contains(body, `"stuck":true`) {
+		b.t.Errorf("/readyz does not tell the operator that the broker is stuck: %s", body)
 	}
 	for path, want := range map[string]string{"/metrics": "\nturnstone_stuck_components ", "/v1/goroutines": "inject.endlessLoop", "/v1/status": "is stuck"} {
 		if code, body := b.request(http.MethodGet, path, ""); code != http.StatusOK || !strings.Contains(body, want) || strings.Contains(body, want+"0") {
@@ -96,10 +102,10 @@ func TestEndlessLoop(t *testing.T) {
 	} {
 		t.Run(c.place, func(t *testing.T) {
 			b := startSingle(t)
-			client := b.connect("c")
+			subscriber := b.connect("c")
 			b.declareTransientQueue()
 			b.spin(c.place)
-			client.Subscribe("a/#", 1, nil) // may wait behind the loop, with the locks of its session
+			subscriber.Subscribe("a/#", 1, nil) // may wait behind the loop, with the locks of its session
 			b.expectStuck(c.component, c.frame)
 			b.expectEnd()
 		})
@@ -137,12 +143,12 @@ const beyondRestart = (restartSeconds + 1) * time.Second
 func TestHungDiskAndStoppedProcessAreNotStuck(t *testing.T) {
 	t.Parallel()
 	b := startSingle(t)
-	client := b.connect("c")
-	b.finish("subscribe", client.Subscribe("a", 1, nil))
+	c := b.connect("c")
+	b.finish("subscribe", c.Subscribe("a", 1, nil))
 	b.inject("hang")
 	var published mqtt.Token
 	b.await("a publish that waits for the disk", func() bool {
-		published = client.Publish("a", 1, false, "x")
+		published = c.Publish("a", 1, false, "x")
 		return !published.WaitTimeout(200 * time.Millisecond)
 	})
 	b.await("the warning about the disk", func() bool { return len(b.logged("fsync takes long")) > 0 }) // after 3 seconds
@@ -155,6 +161,18 @@ func TestHungDiskAndStoppedProcessAreNotStuck(t *testing.T) {
 	if alive, problems := b.check("/healthz"); !alive || len(b.logged(stuckLine)) > 0 {
 		t.Errorf("/healthz has %q, and the log %v", problems, b.logged(stuckLine))
 	}
+}
+
+func TestMemberNamesItsHungDisk(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	hung, other := nodes[0], nodes[1]
+	hung.inject("hang")
+	other.await("a member that waits for its disk", func() bool {
+		other.request(http.MethodPut, "/api/queues/%2F/q", `{"durable": true}`) // a write for every member
+		return strings.Contains(other.members()[0].Obstacle, "its disk")
+	})
+	hung.await("/readyz names the disk", func() bool { _, p := hung.check("/readyz"); return strings.Contains(p, "disk does not answer") })
 }
 
 func TestStuckMember(t *testing.T) {
@@ -188,4 +206,29 @@ func TestStuckMember(t *testing.T) {
 			t.Errorf("a sound member is stuck: %v", lines)
 		}
 	}
+}
+
+// A loop in a change of the catalogue stops no heartbeat and ends no lease, so nothing else would move the leadership.
+func TestStuckLeaderOfTheMetadataHandsOver(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	leader := -1
+	nodes[0].await("a leader of the metadata", func() bool {
+		members := nodes[0].members()
+		leader = slices.IndexFunc(members, func(m client.Member) bool { return slices.Contains(m.Leads, 0) })
+		return leader >= 0 && !slices.ContainsFunc(members, func(m client.Member) bool { return len(m.Leads) != 1 }) // balanced for good
+	})
+	stuck, other := nodes[leader], nodes[(leader+1)%len(nodes)]
+	stuck.spin("change")
+	other.await("a stuck member that leads nothing", func() bool {
+		m := other.members()[leader]
+		return m.Stuck && len(m.Leads) == 0 && strings.Contains(m.Obstacle, "stuck")
+	})
+	if _, body := other.request(http.MethodGet, "/v1/safe-to-stop", ""); !strings.Contains(body, "no quorum without this one") {
+		t.Errorf("a second member may stop: %s", body)
+	}
+	other.await("a declaration", func() bool {
+		code, _ := other.request(http.MethodPut, "/api/queues/%2F/q", `{"durable": true}`)
+		return code/100 == 2
+	})
 }

@@ -174,6 +174,8 @@ func summaryOf(members []client.Member) string {
 			parts = append(parts, m.Name+" ("+m.State+")")
 		case !m.Responds:
 			parts = append(parts, m.Name+" (does not respond)")
+		case m.Stuck:
+			parts = append(parts, m.Name+" (stuck)")
 		case m.DiskFull:
 			parts = append(parts, m.Name+" (disk full)")
 		default:

@@ -119,6 +119,9 @@ func (c *coder) block(fields func()) {
 	}
 }
 
+// more reports whether a block has another field. Those of older versions end earlier.
+func (c *coder) more() bool { return !c.decoding || len(c.head) > 0 }
+
 // list codes a count and the elements.
 func list[T any](c *coder, s *[]T, limit int, element func(*coder, *T)) {
 	if n := c.count(len(*s), limit); c.decoding && n > 0 {

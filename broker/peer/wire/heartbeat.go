@@ -43,6 +43,9 @@ func (c *coder) report(r *membership.Report) {
 	list(c, &r.Replicas, maxGroups, (*coder).replica)
 	c.flag(&r.Full)
 	c.flag(&r.Unfit)
+	if c.more() {
+		c.flag(&r.Stuck)
+	}
 }
 
 func (c *coder) replica(r *membership.Replica) {

@@ -212,6 +212,16 @@ func TestUnknownThingsAreSkipped(t *testing.T) {
 	expect(t, stream, m)
 }
 
+// The report of cd1b7cc ends before Stuck.
+func TestReportOfAnOlderVersion(t *testing.T) {
+	older := coder{decoding: true, head: []byte{2, 7, 3, 0, 0, 1}}
+	var got membership.Report
+	older.report(&got)
+	if want := (membership.Report{Member: 2, Revision: 7, Supports: 3, Unfit: true}); older.failed || !reflect.DeepEqual(got, want) {
+		t.Errorf("decoded %+v, failed %v", got, older.failed)
+	}
+}
+
 func TestMalformedInput(t *testing.T) {
 	badEntry := raftMessage(raftpb.MsgApp)
 	badEntry.Group.Raft.Entries = []*raftpb.Entry{{Type: raftpb.EntryType(3).Enum()}}

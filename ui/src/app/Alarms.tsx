@@ -20,9 +20,11 @@ export function Alarms({ status, cluster }: { status: Schema["Status"]; cluster?
       {ailingMembers(cluster).map((m) => (
         <Notice key={m.number} tone="bad">
           <b>
-            Member <Text value={m.name} /> {m.responds ? "has a full disk" : "does not respond"}.
+            Member <Text value={m.name} /> {ailment(m)}.
           </b>{" "}
-          <Text value={m.responds ? "It stores no messages. Enlarge its disk." : sentence(m.obstacle ?? "")} />
+          <Text
+            value={m.responds && !m.stuck ? "It stores no messages. Enlarge its disk." : sentence(m.obstacle ?? "")}
+          />
         </Notice>
       ))}
       {status.node?.problems?.map((problem) => (
@@ -34,8 +36,13 @@ export function Alarms({ status, cluster }: { status: Schema["Status"]; cluster?
   );
 }
 
-/** ailingMembers returns the members that do not respond or have a full disk. */
+function ailment(m: Schema["Member"]): string {
+  if (!m.responds) return "does not respond";
+  return m.stuck ? "makes no progress" : "has a full disk";
+}
+
+/** ailingMembers returns the members that do not respond, are stuck or have a full disk. */
 export function ailingMembers(cluster?: Schema["Members"]): Schema["Member"][] {
   const counts = (m: Schema["Member"]) => m.state === "voter" || m.state === "copying";
-  return cluster?.members.filter((m) => counts(m) && (!m.responds || m.diskFull)) ?? [];
+  return cluster?.members.filter((m) => counts(m) && (!m.responds || m.stuck || m.diskFull)) ?? [];
 }

@@ -45,6 +45,7 @@ function Name({ member, own }: { member: Member; own: boolean }) {
 function State({ member }: { member: Member }) {
   if (member.state !== "voter") return <Badge tone="warn">{member.state}</Badge>;
   if (!member.responds) return <Badge tone="bad">does not respond</Badge>;
+  if (member.stuck) return <Badge tone="bad">stuck</Badge>;
   if (member.diskFull) return <Badge tone="bad">disk full</Badge>;
   return member.lease ? <Badge tone="good">serving</Badge> : <Badge tone="warn">no lease</Badge>;
 }
