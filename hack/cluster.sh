@@ -4,6 +4,7 @@
 
 cache=${TURNSTONE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/turnstone}
 localcluster=hack/localcluster/localcluster
+tool=$PWD/hack/tool   # also in the folder of an earlier commit, whose script would compile Helm inside the cluster
 namespace=default   # of the samples, which bind the queue to the topic
 queue=orders
 topic=orders/new
@@ -19,7 +20,7 @@ case ${CLUSTER:-local} in
 esac
 on_local() { [ "${CLUSTER:-local}" = local ]; }
 kube() { in_cluster kubectl "$@"; }
-helm() { in_cluster hack/tool helm "$@"; }
+helm() { in_cluster "$tool" helm "$@"; }
 
 # deploy OPERATOR-IMAGE BROKER-IMAGE: install the chart, or bring it to these images; back when the operator is ready.
 deploy() {
