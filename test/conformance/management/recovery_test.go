@@ -54,17 +54,36 @@ func buildClientTests(t *testing.T) string {
 	module := strings.TrimSpace(output(t, exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/rabbitmq/amqp091-go")))
 	dir := t.TempDir()
 	process.Check(t, os.CopyFS(dir, os.DirFS(module)))
-	file := filepath.Join(dir, "internal", "utils", "http.go")
-	const transport = "&http.Transport{"
-	before, after, found := strings.Cut(string(process.Must(os.ReadFile(file))), transport)
-	if !found {
-		t.Fatalf("%s has no %s, so its requests cannot be directed to the broker", file, transport)
-	}
-	process.Check(t, os.WriteFile(file, []byte(before+transport+"Dial: dialBroker, "+after), 0o600))
-	process.Check(t, os.WriteFile(filepath.Join(filepath.Dir(file), "dial.go"), []byte(dialBroker), 0o600))
+	utils := filepath.Join(dir, "internal", "utils")
+	replace(t, filepath.Join(utils, "http.go"), "&http.Transport{", "&http.Transport{Dial: dialBroker, ")
+	process.Check(t, os.WriteFile(filepath.Join(utils, "dial.go"), []byte(dialBroker), 0o600))
+	closeCallRace(t, filepath.Join(dir, "channel.go"))
 	program := filepath.Join(dir, "client.test")
 	output(t, exec.Command("go", "test", "-C", dir, "-c", "-vet=off", "-tags", "integration", "-o", program))
 	return program
+}
+
+// closeCallRace removes a race from the client, as of v1.16. Channel.call sends a request, and only then looks up where the answer
+// arrives. On a busy machine, the broker has refused the request and the recovery has replaced that place in between. The call then
+// waits for ever, or takes the recovery's channel.open-ok, with any broker.
+func closeCallRace(t *testing.T, file string) {
+	const (
+		begin  = "func (ch *Channel) call(req message, res ...message) error {\n"
+		lookUp = "\t\tch.m.Lock()\n\t\terrors := ch.errors\n\t\trpc := ch.rpc\n\t\tch.m.Unlock()\n"
+	)
+	replace(t, file, lookUp, "")
+	replace(t, file, begin, begin+"var errors chan *Error\nvar rpc chan message\n"+
+		"if req.wait() { ch.m.Lock(); errors, rpc = ch.errors, ch.rpc; ch.m.Unlock() }\n")
+}
+
+// replace changes the first occurrence of a text in a file of the client.
+func replace(t *testing.T, file, old, with string) {
+	t.Helper()
+	before, after, found := strings.Cut(string(process.Must(os.ReadFile(file))), old)
+	if !found {
+		t.Fatalf("%s no longer contains %q: adapt this test to the client's version", file, old)
+	}
+	process.Check(t, os.WriteFile(file, []byte(before+with+after), 0o600))
 }
 
 func output(t *testing.T, cmd *exec.Cmd) string {
