@@ -3,6 +3,7 @@ package churn
 import (
 	"errors"
 	"fmt"
+	"net"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -15,6 +16,7 @@ const maxProbes = 4
 // A conn091 is a connection of AMQP 0-9-1 with a channel that has confirms.
 type conn091 struct {
 	*visit
+	socket  net.Conn
 	conn    *request.Connection
 	channel *request.Channel
 }
@@ -24,7 +26,7 @@ func (v *visit) connect091() (*conn091, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn091{visit: v}
+	c := &conn091{visit: v, socket: socket}
 	c.conn, err = v.Track.Connect(func() (*amqp.Connection, error) {
 		return amqp.Open(socket, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: v.User, Password: v.Password}}, Vhost: "/", Locale: "en_US"})
 	})
@@ -37,7 +39,10 @@ func (v *visit) connect091() (*conn091, error) {
 	return c, c.channel.Confirm(false)
 }
 
-func (c *conn091) close() error { return c.conn.Close() }
+func (c *conn091) close() error {
+	defer c.hangUp(c.socket)
+	return c.conn.Close()
+}
 
 // publish publishes a message several times, and waits for the confirms.
 func (c *conn091) publish(exchange, key string, m amqp.Publishing, times int) (err error) {

@@ -73,12 +73,9 @@ func (u users) check(held []string, removed string) error {
 func (users) close() error { return nil }
 
 // policies each match the queues whose names begin with the policy's name and a dot.
-type policies struct{ *conn091 }
+type policies struct{ *visit }
 
-func openPolicies(v *visit) (set, error) {
-	c, err := v.connect091()
-	return policies{c}, err
-}
+func openPolicies(v *visit) (set, error) { return policies{v}, nil }
 
 func (p policies) add(member string) error {
 	o, err := object.New(object.KindPolicy, "/", member, object.PolicySpec{Pattern: "^" + member + `\.`, Definition: object.Arguments{"max-length": 1}})
@@ -94,15 +91,25 @@ func (p policies) remove(member string) error {
 
 func (p policies) check(held []string, removed string) error { return p.sample(held, removed, p.works) }
 
-// works reports whether a policy applies to a new queue.
+func (policies) close() error { return nil }
+
+// works reports whether a policy applies to a new queue. It makes a connection of its own: checks are rare, so the error of a kept
+// connection could come long after the restart that caused it.
 func (p policies) works(member string) (bool, error) {
+	c, err := p.connect091()
+	if err != nil {
+		return false, err
+	}
 	queue := member + "." + p.newName()
-	if err := p.declareExclusive(queue); err != nil {
+	if err := c.declareExclusive(queue); err != nil {
 		return false, err
 	}
 	details, err := p.Admin.Queue(p.ctx, "/", queue)
 	if err != nil {
 		return false, err
 	}
-	return details.Queue.Policy == member, p.deleteQueue(queue)
+	if err := c.deleteQueue(queue); err != nil {
+		return false, err
+	}
+	return details.Queue.Policy == member, c.close()
 }
