@@ -157,10 +157,10 @@ step_layers() { ## the order of imports, and the owners of goroutines
 step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package control
   in_product -run 'Controls$' ./broker/cluster/sim ./broker/hub
 }
-step_race() { ## the race detector on storage, replication and the protocols, without their slowest tests
+step_race() { ## the race detector on storage, replication, MQTT and AMQP 0-9-1, without their slowest tests
   local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
-  with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$|^Test(Scenarios|AcquisitionIsBounded|FilteredSharedSubscription)$' \
-    ./broker/{journal,commit,cluster,peer,outbox,watchdog,mqtt,amqp091,amqp10}
+  with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$|^Test(Scenarios|FilteredSharedSubscription)$' \
+    ./broker/{journal,commit,cluster,peer,outbox,watchdog,mqtt,amqp091}
   with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/hub
 }
 step_race-long() { ## the race detector on all packages with goroutines
@@ -249,8 +249,8 @@ step_operator-long() { ## the same with all specs, and Argo CD's engine
   hack/gobin test/gitops . gitops
   with_api_server in_test ./operator
 }
-step_operator-replicas() { ## scaling, a rolling change, a lost volume and two random sequences
-  with_api_server in_test ./operator/replicas -run 'Random|Scaling|Rolling|LostVolume' -args -replicas.seeds 2
+step_operator-replicas() { ## a rolling change, a lost volume and one random sequence
+  with_api_server in_test ./operator/replicas -run 'Random|Rolling|LostVolume' -args -replicas.seeds 1
 }
 step_operator-replicas-long() { ## all tests with replicas, and eight random sequences
   with_api_server in_test ./operator/replicas
