@@ -141,11 +141,13 @@ step_web-page() { ## the types of the web page, and that the embedded files matc
 
 # The broker in one process
 
-step_unit() { ## unit tests and scenarios, with few random rounds
+step_unit() { ## unit tests and scenarios, with few random rounds and without the slowest tests of whole clusters
   # The slowest packages come first. With one thread each, the packages spend less time on waking threads.
-  in_product -short -p 4 -cpu 1 -parallel 4 -skip 'Controls$' ./broker/{hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
+  local slow='LostMajority|EmptiedFounderDoesNotServeAlone|ForceARunningSurvivor|OnlyTheFounder(Founds|Restores)|PasswordFileOfAMember'
+  slow+='|DefinitionsWaitForAQuorum|OldCopyJoinsAgain|CloseConnectionsOfAllNodes|StopSpreadsDisconnects|PowerLossWhileShardsAreAdded'
+  in_product -short -p 4 -cpu 1 -parallel 4 -skip "Controls\$|^Test($slow)\$" ./broker/{hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
 }
-step_unit-long() { ## the same with all rounds, and without the tag faults; the tests of the benchmark
+step_unit-long() { ## the same with all tests and rounds, and without the tag faults; the tests of the benchmark
   go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
   in_product ./broker/internal/inject
   in_product ./broker/hub -run FoundAtOnce
@@ -157,10 +159,9 @@ step_layers() { ## the order of imports, and the owners of goroutines
 step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package control
   in_product -run 'Controls$' ./broker/cluster/sim ./broker/hub
 }
-step_race() { ## the race detector on storage, replication, MQTT and AMQP 0-9-1, without their slowest tests
+step_race() { ## the race detector on storage, replication and the shards, without their slowest tests
   local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
-  with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$|^Test(Scenarios|FilteredSharedSubscription)$' \
-    ./broker/{journal,commit,cluster,peer,outbox,watchdog,mqtt,amqp091}
+  with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$' ./broker/{journal,commit,cluster,peer,outbox,watchdog}
   with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/hub
 }
 step_race-long() { ## the race detector on all packages with goroutines
@@ -178,11 +179,11 @@ step_fuzz() { ## every fuzz target, for ten seconds
 
 # The broker as a program
 
-step_clients() { ## real clients, tools and the web page on one node
+step_clients() { ## real clients, tools and the web page on one node, without the slowest tests
   client_libraries
-  in_test -p 3 ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted}
+  in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted}
 }
-step_clients-long() { ## the same, KEDA, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
+step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
   client_libraries
   # Debian's package starts a server, except where nothing may be started, as in containers.
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server

@@ -43,6 +43,9 @@ func TestPage(t *testing.T) {
 
 	node := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "--test-name-pattern="+*only+".*", "browser/main.js")
 	node.Env = append(os.Environ(), "CHROMIUM="+chromium, "BROKER="+direct.String()+"/", "PROXY="+proxy.URL+prefix+"/", "SCREENSHOTS="+*screenshots)
+	if testing.Short() {
+		node.Env = append(node.Env, "SHORT=1")
+	}
 	out, err := node.CombinedOutput()
 	t.Logf("%s", out)
 	process.Check(t, err)

@@ -93,8 +93,9 @@ scenario("every view is accessible", async () => {
   const findings = await inspect(tab, "login");
   await tab.logIn("admin");
   await tab.see("No alarms");
+  const inspected = Object.entries(views).slice(0, process.env.SHORT ? 2 : undefined);
   // The overview is last, when its charts have the most samples.
-  for (const [name, show] of Object.entries(views).reverse()) {
+  for (const [name, show] of inspected.reverse()) {
     await show(tab);
     findings.push(...(await inspect(tab, name)));
   }
