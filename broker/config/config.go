@@ -258,6 +258,7 @@ type Limits struct {
 	RetainedMessages      int   `json:"retainedMessages,omitempty"`      // retained messages of a virtual host
 	DelayedMessages       int   `json:"delayedMessages,omitempty"`       // delayed messages of a virtual host
 	BodyCacheBytes        int64 `json:"bodyCacheBytes,omitempty"`        // memory for the bodies of durable messages
+	MemoryBudgetBytes     int64 `json:"memoryBudgetBytes,omitempty"`     // all memory that clients can cause. Beyond their share of it they are blocked or refused. The default is half of the memory of the container or machine, and at least five quarters of memoryBytes
 	MemoryBytes           int64 `json:"memoryBytes,omitempty"`           // memory for transient messages. Publishers are blocked beyond it. The default is 40 % of the memory of the container, where that is limited
 	ShardInboxBytes       int64 `json:"shardInboxBytes,omitempty"`       // size of the messages that wait for one shard
 	AuthFailuresPerMin    int   `json:"authFailuresPerMinute,omitempty"` // failed logins for each user and address in a minute. Further logins are delayed

@@ -3,8 +3,6 @@ package config
 import (
 	"os"
 	"strings"
-
-	"github.com/turnstone-mq/turnstone/broker/cgroup"
 )
 
 // variables of the environment replace defaults: a configuration file and flags count before them. A container image sets some.
@@ -27,15 +25,8 @@ var variables = []struct {
 	{"TURNSTONE_LOG_LEVEL", func(c *Config, v string) { c.Log.Level = v }},
 }
 
-// The shares of a container's memory limit that the broker plans with, in percent. Transient messages take most of it;
-// connections, bodies of durable messages and garbage fit beside them.
-const (
-	transientShare = 40
-	processShare   = 90
-)
-
 // DefaultHere returns Default as the environment of this process changes it: by the variables TURNSTONE_…, and by the memory limit of a
-// container or of systemd, so that publishers wait before it is reached.
+// container, of systemd or of GOMEMLIMIT, so that publishers wait before it is reached.
 func DefaultHere() Config {
 	c := Default()
 	for _, v := range variables {
@@ -43,11 +34,8 @@ func DefaultHere() Config {
 			v.set(&c, value)
 		}
 	}
-	if limit := cgroup.MemoryLimit(); limit > 0 {
+	if limit := memoryLimit(); limit > 0 {
 		c.Limits.MemoryBytes = limit / 100 * transientShare
 	}
 	return c
 }
-
-// ProcessMemory returns how much memory the Go runtime should stay within here; 0 is any.
-func ProcessMemory() int64 { return cgroup.MemoryLimit() / 100 * processShare }

@@ -156,7 +156,8 @@ func (c Config) Validate() error {
 	oneOf("limits.rates.onExcess", string(c.Limits.Rates.OnExcess), string(object.SlowDown), string(object.Drop), string(object.Disconnect))
 	v := reflect.ValueOf(c.Limits)
 	for i := range v.NumField() {
-		if v.Field(i).CanInt() && v.Field(i).Int() <= 0 {
+		derived := v.Type().Field(i).Name == "MemoryBudgetBytes" && c.Limits.MemoryBudgetBytes == 0
+		if v.Field(i).CanInt() && v.Field(i).Int() <= 0 && !derived {
 			wrong("limits.%s: must be greater than 0", jsonName(v.Type().Field(i)))
 		}
 	}

@@ -37,6 +37,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
@@ -316,6 +317,9 @@ func (h *Hub) Limits() *config.Limits { return h.store.Limits() }
 
 // Stats returns the hub's totals.
 func (h *Hub) Stats() *Stats { return h.store.Stats() }
+
+// Budget returns the account of all memory that clients cause.
+func (h *Hub) Budget() *budget.Budget { return h.store.Budget() }
 
 // BodyBytes returns how many bytes of durable messages queues hold in memory, MemoryBytes how many of transient ones
 // the broker holds.

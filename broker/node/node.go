@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
@@ -29,6 +30,7 @@ type Node struct {
 	now      func() int64
 	journal  *journal.Journal
 	groups   *cluster.Store
+	budget   *budget.Budget
 	pressure *pressure.Monitor
 	fatal    func(error)
 	failed   chan error    // why the journal cannot continue
@@ -95,7 +97,8 @@ func Open(o Options) (*Node, error) {
 			Endpoint: p.endpoint(), Identity: n.identity, Journal: n.journal, Store: n.groups, Now: n.now, Logger: n.logger, OnExpelled: p.OnExpelled, OnFatal: n.fatal,
 		})
 	}
-	n.pressure = pressure.NewMonitor(n.journal, n.groups.CheckSpace, func() int64 { return n.Limits().MemoryBytes }, n.logger)
+	n.budget = budget.New(func() int64 { return n.Limits().MemoryBudget() })
+	n.pressure = pressure.NewMonitor(n.journal, n.groups.CheckSpace, n.budget, func() int64 { return n.Limits().MemoryBytes }, n.logger)
 	return n, nil
 }
 
@@ -156,6 +159,9 @@ func (n *Node) Now() int64 { return n.now() }
 
 // Stats returns the totals of the broker.
 func (n *Node) Stats() *stats.Totals { return &n.stats }
+
+// Budget returns the account of all memory that clients cause.
+func (n *Node) Budget() *budget.Budget { return n.budget }
 
 // Pressure returns the monitor of memory and disk.
 func (n *Node) Pressure() *pressure.Monitor { return n.pressure }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -15,6 +16,7 @@ type Monitor struct {
 	Disk   Gate // blocked while the disk is full
 	Memory *Memory
 
+	budget  *budget.Budget
 	journal *journal.Journal
 	logger  *slog.Logger
 	space   func() error
@@ -22,8 +24,8 @@ type Monitor struct {
 
 // NewMonitor returns a monitor for the disk of a journal and for a limit of memory in bytes, which may change. Space returns
 // why no messages can be stored: on this disk, or on too many of a cluster.
-func NewMonitor(j *journal.Journal, space func() error, memoryLimit func() int64, logger *slog.Logger) *Monitor {
-	return &Monitor{Memory: NewMemory(memoryLimit), journal: j, logger: logger, space: space}
+func NewMonitor(j *journal.Journal, space func() error, b *budget.Budget, memoryLimit func() int64, logger *slog.Logger) *Monitor {
+	return &Monitor{Memory: NewMemory(memoryLimit), budget: b, journal: j, logger: logger, space: space}
 }
 
 // HandleRefusal raises the disk alarm as soon as the journal refuses an entry for lack of space; updateAlarms clears it.
@@ -47,6 +49,7 @@ func (m *Monitor) updateAlarms() {
 		}
 	}
 	m.Memory.UpdateAlarm()
+	m.budget.Wake()
 }
 
 // Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.

@@ -1,0 +1,137 @@
+package budget
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// ErrExhausted is the cause of every refusal. The refusal itself has the code status.TooMany, and a text for the client.
+var ErrExhausted = errors.New("the memory budget is exhausted")
+
+// An Account is the memory of one holder, such as a connection or the retained messages of a virtual host. Its methods are safe
+// for concurrent use. They write counters that all clients share, so call them for a batch or a buffer, not for a message.
+//
+// A nil Account counts nothing and refuses nothing.
+type Account struct {
+	owner *owner
+	used  atomic.Int64 // near closed after Close
+	kind  Kind
+}
+
+// closed replaces the count of a closed account. It is so low that later calls of Add leave it recognisable.
+const closed = math.MinInt64 / 2
+
+func isClosed(used int64) bool { return used < closed/2 }
+
+// Add counts bytes that came or, if n is negative, went. It does nothing after Close.
+func (a *Account) Add(n int64) {
+	if a != nil && n != 0 && !isClosed(a.used.Add(n)) {
+		a.propagate(n)
+	}
+}
+
+func (a *Account) propagate(n int64) {
+	b := a.owner.budget
+	a.owner.used.Add(n)
+	b.byKind[a.kind].Add(n)
+	b.used.Add(n)
+	if n < 0 {
+		b.released(-n)
+	}
+}
+
+// Take counts n more bytes if the shares allow it. What names them in the error, as in "a transaction".
+func (a *Account) Take(n int64, what string) error {
+	if a.TryTake(n) {
+		return nil
+	}
+	return a.refuse(n, what)
+}
+
+// TryTake is Take for a caller that has an alternative: it reports whether the bytes were counted, and counts no refusal.
+func (a *Account) TryTake(n int64) bool {
+	if a == nil || n <= 0 {
+		a.Add(n)
+		return true
+	}
+	if !a.Fits(n) {
+		return false
+	}
+	a.Add(n)
+	if !a.Fits(0) { // another caller took the same room
+		a.Add(-n)
+		return false
+	}
+	return true
+}
+
+// Check returns the error that Take would return, and counts no bytes. It admits what is counted later, with Add.
+func (a *Account) Check(n int64, what string) error {
+	if a.Fits(n) {
+		return nil
+	}
+	return a.refuse(n, what)
+}
+
+// Fits reports whether the shares allow n more bytes.
+func (a *Account) Fits(n int64) bool {
+	if a == nil {
+		return true
+	}
+	b := a.owner.budget
+	return a.allows(a.Used()+n, a.owner.used.Load()+n, b.limit()-b.used.Load()-n)
+}
+
+// allows reports whether the account and its owner may hold so many bytes while so many are free.
+func (a *Account) allows(held, heldByOwner, free int64) bool {
+	return free >= 0 && heldByOwner/ownerFactor <= free && (a.kind.stored() || held <= free)
+}
+
+func (a *Account) refuse(n int64, what string) error {
+	o, b := a.owner, a.owner.budget
+	b.refused[a.kind].Add(1)
+	holder := fmt.Sprintf("user %q", o.name)
+	switch {
+	case o.host:
+		holder = fmt.Sprintf("virtual host %q", o.name)
+	case o.name == "":
+		holder = "clients without a user"
+	}
+	// The text is short, because AMQP 0-9-1 cuts it after 255 bytes.
+	return status.Wrapf(status.TooMany, ErrExhausted, "no memory for %s of %s: %s of limits.memoryBudgetBytes (%s) are held by %s, and %s are free",
+		what, size(n), size(o.used.Load()), size(b.limit()), holder, size(max(0, b.limit()-b.used.Load())))
+}
+
+// size formats a number of bytes for an error.
+func size(n int64) string {
+	switch {
+	case n >= 10<<20:
+		return fmt.Sprintf("%d MiB", n>>20)
+	case n >= 10<<10:
+		return fmt.Sprintf("%d KiB", n>>10)
+	}
+	return fmt.Sprintf("%d bytes", n)
+}
+
+// Used returns how many bytes the account holds.
+func (a *Account) Used() int64 {
+	if a == nil {
+		return 0
+	}
+	return max(0, a.used.Load())
+}
+
+// Close releases all that the account holds. It is idempotent.
+func (a *Account) Close() {
+	if a == nil {
+		return
+	}
+	if held := a.used.Swap(closed); !isClosed(held) {
+		a.propagate(-held)
+		a.owner.budget.forget(a.owner)
+	}
+}

@@ -1,0 +1,143 @@
+// Package budget counts the memory that clients cause, and decides who may have more. It is internal to the broker.
+//
+// Whatever holds memory for a client has an Account. Each account belongs to an owner: a user for what a connection, session or
+// request holds, and a virtual host for what is stored in it.
+//
+// Shares are not fixed. As in the dynamic thresholds of a shared-memory switch (Choudhury and Hahne, 1998), each is a multiple of
+// the memory that is still free: a connection may hold as much as is free, and an owner four times as much. So one connection gets
+// half of an empty budget and one owner four fifths, and the owners that hold most are always the first to be refused. Fixed shares
+// would either waste the budget of a broker with one user, or let a few users take all of it.
+//
+// Memory is admitted where a client's request enters the cluster, with Take, Await or Check. What follows from the log is counted
+// with Add, which never refuses: the state must not depend on the memory of the node that applies it.
+package budget
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// A Kind is what an account holds memory for.
+type Kind uint8
+
+// The kinds. The owner of the first three is a user, and the owner of the others is a virtual host.
+const (
+	Connections Kind = iota // incomplete messages, transactions, unsent data, channels, links and consumers
+	Sessions                // subscriptions and wills
+	Requests                // bodies and responses of the admin API
+	Transient               // messages that only memory holds
+	Backlog                 // the positions of stored messages, also of delayed ones
+	Retained                // retained messages
+	Objects                 // declared objects
+
+	kinds
+)
+
+var kindNames = [kinds]string{"connections", "sessions", "requests", "transient", "backlog", "retained", "objects"}
+
+// String returns the kind's label in metrics.
+func (k Kind) String() string { return kindNames[k] }
+
+// stored reports whether the kind belongs to a virtual host.
+func (k Kind) stored() bool { return k >= Transient }
+
+// ownerFactor is how many times the free memory an owner may hold.
+const ownerFactor = 4
+
+// A Budget is the memory that all clients of one node may cause. Its methods are safe for concurrent use.
+type Budget struct {
+	limit   func() int64
+	used    atomic.Int64
+	byKind  [kinds]atomic.Int64
+	refused [kinds]atomic.Uint64
+	waiters waiters
+
+	mu     sync.Mutex
+	owners map[ownerKey]*owner // guarded by mu; those with open accounts
+}
+
+type ownerKey struct {
+	name string
+	host bool // a virtual host, not a user
+}
+
+// An owner is a user or a virtual host.
+type owner struct {
+	ownerKey
+	budget   *Budget
+	used     atomic.Int64
+	accounts int // guarded by Budget.mu
+}
+
+// New returns a budget. The limit is in bytes, and may change.
+func New(limit func() int64) *Budget {
+	return &Budget{limit: limit, owners: make(map[ownerKey]*owner)}
+}
+
+// Open returns an empty account of the user or virtual host with a name. The caller closes it.
+func (b *Budget) Open(kind Kind, name string) *Account {
+	key := ownerKey{name, kind.stored()}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	o := b.owners[key]
+	if o == nil {
+		o = &owner{ownerKey: key, budget: b}
+		b.owners[key] = o
+	}
+	o.accounts++
+	return &Account{owner: o, kind: kind}
+}
+
+// forget removes an owner with its last account.
+func (b *Budget) forget(o *owner) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if o.accounts--; o.accounts == 0 {
+		delete(b.owners, o.ownerKey)
+	}
+}
+
+// Limit returns the size of the budget in bytes.
+func (b *Budget) Limit() int64 { return b.limit() }
+
+// Used returns how many bytes all accounts hold.
+func (b *Budget) Used() int64 { return b.used.Load() }
+
+// A KindUsage is the state of all accounts of one kind.
+type KindUsage struct {
+	Kind    Kind
+	Bytes   int64
+	Refused uint64 // requests since the start
+}
+
+// Kinds returns the usage of every kind.
+func (b *Budget) Kinds() []KindUsage {
+	all := make([]KindUsage, kinds)
+	for k := range kinds {
+		all[k] = KindUsage{Kind: k, Bytes: b.byKind[k].Load(), Refused: b.refused[k].Load()}
+	}
+	return all
+}
+
+// An OwnerUsage is the memory of one user or virtual host.
+type OwnerUsage struct {
+	Name        string
+	VirtualHost bool
+	Bytes       int64
+}
+
+// Largest returns the n owners that hold most, the largest first.
+func (b *Budget) Largest(n int) []OwnerUsage {
+	var all []OwnerUsage
+	b.mu.Lock()
+	for _, o := range b.owners {
+		if used := o.used.Load(); used > 0 {
+			all = append(all, OwnerUsage{Name: o.name, VirtualHost: o.host, Bytes: used})
+		}
+	}
+	b.mu.Unlock()
+	slices.SortFunc(all, func(x, y OwnerUsage) int { return cmp.Or(cmp.Compare(y.Bytes, x.Bytes), cmp.Compare(x.Name, y.Name)) })
+	return all[:min(n, len(all))]
+}
