@@ -1,11 +1,15 @@
-// Package body reads the bodies of stored messages back from a shard's log, by their references, and caches the last few
-// entries. It is internal to the broker.
+// Package body reads the bodies of stored messages back from a shard's log, by their references. It is internal to the broker.
+//
+// An entry of the log has many messages and one checksum. A Reader therefore reads an entry whole, and caches the last few. That
+// suits a backlog whose messages lie side by side. Where most of an entry was not wanted, as when many queues were filled in turn or
+// delayed messages fall due in another order, the Reader keeps its outline, and reads the other messages one by one (outline.go).
 package body
 
 import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -13,16 +17,55 @@ import (
 
 // A Reader reads messages from the log of one group. It belongs to the goroutine that owns the group.
 type Reader struct {
-	group func() *cluster.Group
-	cache cache
-	names names // of the message that was read last
+	group    func() *cluster.Group
+	cache    cache
+	outlines outlines
+	names    names // of the message that was read last
 }
 
 // NewReader returns a reader for a group, which need not exist yet.
-func NewReader(group func() *cluster.Group) *Reader { return &Reader{group: group} }
+func NewReader(group func() *cluster.Group, shared *Allowance) *Reader {
+	return &Reader{group: group, outlines: outlines{shared: shared}}
+}
 
 // Reset empties the cache.
-func (r *Reader) Reset() { r.cache = cache{} }
+func (r *Reader) Reset() {
+	r.cache = cache{}
+	r.outlines.reset()
+}
+
+// maxCached is the size of the largest entry that stays in the cache after End.
+const maxCached = 512 << 10
+
+// End ends a series of reads, and frees the memory that only such a series needs.
+func (r *Reader) End() {
+	g := r.group()
+	g.EndRead()
+	r.dropLarge()
+	r.outlines.end(g)
+}
+
+// dropLarge takes a large entry out of the cache. Only the newest one can be large.
+func (r *Reader) dropLarge() {
+	if e := &r.cache.entries[r.cache.newest]; e.body.Size() > maxCached {
+		r.retire(*e)
+		*e = cachedEntry{}
+	}
+}
+
+const (
+	// minOutlined is the size of the smallest entry that is worth an outline.
+	minOutlined = 256
+	// maxWaste is how many times the wanted bytes an entry may have, to be read whole again.
+	maxWaste = 3
+)
+
+// retire keeps the outline of an entry that leaves the cache, if little of it was wanted.
+func (r *Reader) retire(e cachedEntry) {
+	if size := e.body.Size() + journal.RecordOverhead; size >= minOutlined && size > maxWaste*e.wanted {
+		r.outlines.add(e.index, e.body.Outline(boundaries))
+	}
+}
 
 // A cache has the entries that were read last.
 type cache struct {
@@ -32,8 +75,9 @@ type cache struct {
 
 // cachedEntry is an entry read from the log: the bodies of a backlog lie side by side.
 type cachedEntry struct {
-	index uint64
-	body  cluster.Body
+	index  uint64
+	body   cluster.Body
+	wanted int // about how many of its bytes were asked for
 }
 
 // names are the strings that neighbouring messages in the log mostly have in common.
@@ -52,7 +96,7 @@ func (r *Reader) Read(ref queue.Ref) (*message.Message, error) {
 
 // ReadInto is like Read but fills m, without an allocation when its names equal those of the previous message.
 func (r *Reader) ReadInto(m *message.Message, ref queue.Ref) error {
-	data, err := r.stored(ref)
+	data, from, err := r.stored(ref)
 	if err != nil {
 		return err
 	}
@@ -61,23 +105,43 @@ func (r *Reader) ReadInto(m *message.Message, ref queue.Ref) error {
 		return err
 	}
 	if !is {
-		one, err := r.ReadStored(ref)
+		one, err := decode(ref, data)
 		if err != nil {
 			return err
 		}
 		*m = *one.Message
 	}
+	from.count(m)
 	m.Owned = true
 	return nil
 }
 
-// stored returns the bytes of the log from a record on.
-func (r *Reader) stored(ref queue.Ref) ([]byte, error) {
-	body, err := r.entry(ref.Index)
-	if err != nil {
-		return nil, err
+// stored returns the bytes of the log from a record on, and the cached entry that has them; nil if they were read alone.
+func (r *Reader) stored(ref queue.Ref) (data []byte, from *cachedEntry, err error) {
+	if from = r.cache.find(ref.Index); from == nil {
+		if data, ok := r.outlines.read(r.group(), ref); ok {
+			return data, nil, nil
+		}
+		body, err := r.group().Read(ref.Index)
+		if err != nil {
+			return nil, nil, err
+		}
+		r.dropLarge()
+		r.retire(r.cache.add(cachedEntry{index: ref.Index, body: body}))
+		from = r.cache.find(ref.Index)
 	}
-	return body.At(ref.At)
+	data, err = from.body.At(ref.At)
+	return data, from, err
+}
+
+// recordOverhead is about how many bytes a record has beside the texts of its message.
+const recordOverhead = 16
+
+// count records that a message of the entry was wanted. The receiver may be nil.
+func (e *cachedEntry) count(m *message.Message) {
+	if e != nil {
+		e.wanted += m.Size() + len(m.Exchange) + len(m.Publisher) + recordOverhead
+	}
 }
 
 // Stored is a message that a record of the log has.
@@ -88,12 +152,23 @@ type Stored struct {
 	SessionQueue uint64   // the session's queue, for a will; zero for other messages
 }
 
-// ReadStored reads a record that holds a message.
-func (r *Reader) ReadStored(ref queue.Ref) (one Stored, err error) {
-	data, err := r.stored(ref)
+// ReadStored reads a record that holds a message. The caller may keep the message: it holds little memory beside its own.
+func (r *Reader) ReadStored(ref queue.Ref) (Stored, error) {
+	data, from, err := r.stored(ref)
+	if err != nil {
+		return Stored{}, err
+	}
+	one, err := decode(ref, data)
 	if err != nil {
 		return one, err
 	}
+	from.count(one.Message)
+	one.Message.Owned = from != nil && from.body.Size() <= 2*one.Message.Size()
+	one.Message = one.Message.Clone()
+	return one, nil
+}
+
+func decode(ref queue.Ref, data []byte) (one Stored, err error) {
 	rec, err := record.ReadAt(ref.At, data)
 	if err != nil {
 		return one, err
@@ -110,19 +185,7 @@ func (r *Reader) ReadStored(ref queue.Ref) (one Stored, err error) {
 	default:
 		return one, fmt.Errorf("record at %d of entry %d holds no message", ref.At, ref.Index)
 	}
-	one.Message.Owned = true
 	return one, nil
-}
-
-func (r *Reader) entry(index uint64) (cluster.Body, error) {
-	if e := r.cache.find(index); e != nil {
-		return e.body, nil
-	}
-	body, err := r.group().Read(index)
-	if err == nil {
-		r.cache.add(cachedEntry{index: index, body: body})
-	}
-	return body, err
 }
 
 // find returns the entry with an index; nil if the cache does not have it.
@@ -135,8 +198,9 @@ func (c *cache) find(index uint64) *cachedEntry {
 	return nil
 }
 
-// add puts an entry in place of the oldest one.
-func (c *cache) add(e cachedEntry) {
+// add puts an entry in place of the oldest one, which it returns.
+func (c *cache) add(e cachedEntry) (oldest cachedEntry) {
 	c.newest = (c.newest + 1) % len(c.entries)
-	c.entries[c.newest] = e
+	oldest, c.entries[c.newest] = c.entries[c.newest], e
+	return oldest
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
@@ -25,5 +26,31 @@ func TestCacheAgainstSlice(t *testing.T) {
 				model = model[max(0, len(model)-len(c.entries)):]
 			}
 		}
+	}
+}
+
+// Outlines stay within their allowance, a reader without any gets some, and the count returns to zero.
+func TestOutlinesChurn(t *testing.T) {
+	random, one := seed.Rand(t), new(cluster.Outline)
+	limit := 2 * guaranteed * one.Bytes()
+	shared := &Allowance{Limit: func() int64 { return limit }}
+	readers := []*outlines{{shared: shared}, {shared: shared}}
+	for step := range 4000 {
+		all, index := readers[step/2000], uint64(random.IntN(1000))
+		if random.IntN(4) == 0 {
+			all.remove(index)
+		} else if all.add(index, one); all.byIndex[index] == nil {
+			t.Fatalf("step %d: the new outline is missing", step)
+		}
+		have := int64(len(readers[0].byIndex)+len(readers[1].byIndex)) * one.Bytes()
+		if shared.used.Load() != have || have > limit+limit/guaranteed+one.Bytes() {
+			t.Fatalf("step %d: %d bytes are counted, and %d of %d are held", step, shared.used.Load(), have, limit)
+		}
+	}
+	for _, all := range readers {
+		all.reset()
+	}
+	if n := shared.used.Load(); n != 0 {
+		t.Errorf("%d bytes are left", n)
 	}
 }

@@ -52,12 +52,15 @@ func (g *Group) Audit() error {
 // Body is an entry read from the journal, or its live pieces.
 type Body struct {
 	data  []byte
-	moved bool
+	place place
 }
+
+// Size returns how many bytes were read.
+func (b Body) Size() int { return len(b.data) }
 
 // At returns the data from an offset of the whole entry on. They alias the body, which stays as it is.
 func (b Body) At(at uint32) ([]byte, error) {
-	if b.moved {
+	if b.place.moved() {
 		return findMoved(b.data, at)
 	}
 	if int64(at) >= int64(len(b.data)) {
@@ -84,7 +87,7 @@ func (g *Group) Read(index uint64) (Body, error) {
 		g.beginRepair(index, err)
 		return Body{}, err
 	}
-	return Body{data: r.Data, moved: p.moved()}, nil
+	return Body{data: r.Data, place: p}, nil
 }
 
 // EndRead ends a series of calls of Read: it frees the memory of data read ahead.

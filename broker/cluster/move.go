@@ -71,7 +71,7 @@ func (g *Group) Relocate(moves []Move, done func(error)) {
 		g.CountStep()
 		r, err := g.store.journal.Read(m.from.position(), nil)
 		if err == nil {
-			r.Data, err = packPieces(Body{r.Data, m.from.moved()}, m.pieces, g.options.Bodies.Length)
+			r.Data, err = packPieces(Body{data: r.Data, place: m.from}, m.pieces, g.options.Bodies.Length)
 		}
 		if err != nil {
 			done(&ReadError{m.Index, err})

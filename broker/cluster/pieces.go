@@ -40,16 +40,26 @@ func packPieces(from Body, pieces []uint32, length func([]byte) (int, error)) ([
 
 var errPieces = fmt.Errorf("a relocated entry has no list of its pieces: %w", ErrDamaged)
 
+// splitMoved returns the pieces of a relocated entry, and their list.
+func splitMoved(data []byte) (pieces, list []byte, err error) {
+	if len(data) < movedCount {
+		return nil, nil, errPieces
+	}
+	end := uint64(len(data) - movedCount)
+	size := uint64(binary.LittleEndian.Uint32(data[end:])) * movedPiece
+	if size > end {
+		return nil, nil, errPieces
+	}
+	return data[:end-size], data[end-size : end], nil
+}
+
 // findMoved returns the piece that began at an offset of the whole entry.
 func findMoved(data []byte, at uint32) ([]byte, error) {
-	if len(data) < movedCount {
-		return nil, errPieces
+	pieces, list, err := splitMoved(data)
+	if err != nil {
+		return nil, err
 	}
-	n := uint64(binary.LittleEndian.Uint32(data[len(data)-movedCount:]))
-	if n*movedPiece > uint64(len(data)-movedCount) {
-		return nil, errPieces
-	}
-	pieces, list := data[:uint64(len(data)-movedCount)-n*movedPiece], data[uint64(len(data)-movedCount)-n*movedPiece:]
+	n := uint64(len(list) / movedPiece)
 	low, high := uint64(0), n
 	for low < high { // the first piece that does not begin before at
 		if mid := (low + high) / 2; binary.LittleEndian.Uint32(list[mid*movedPiece:]) < at {

@@ -6,21 +6,24 @@ import (
 	"sync"
 )
 
-// ReadAhead reads records one after another. Where they lie close to one another in a segment, it also reads the bytes
-// behind a record, so that a backlog of small records does not cost a system call for each. It belongs to one goroutine.
+// ReadAhead reads records one after another. Where they follow one another in a segment with small gaps, it also reads the bytes
+// behind a record, so that a backlog of small records does not cost a system call for each. It reads ahead by a quarter of what such a
+// run has covered so far, so the bytes that it reads stay in proportion to those that it returns. It belongs to one goroutine.
 type ReadAhead struct {
 	journal *Journal
 	window  *[]byte // nil until the first read; from windows
 	segment uint64
 	from    uint32 // the window has the bytes of the segment from from to to
 	to      uint32
-	last    Position
+
+	end   Position // behind the previous record
+	size  int64    // of the previous record
+	run   int64    // bytes that the run covers, with its gaps
+	slack int64    // bytes that further gaps may have before the run ends
 }
 
 const (
 	windowBytes = 256 << 10
-	// closeBytes is the largest distance to the previous record at which a record is read together with the bytes behind it.
-	closeBytes = windowBytes
 	// maxAhead is the largest size of records that are read ahead: larger ones are worth a call of their own.
 	maxAhead = windowBytes / 8
 )
@@ -32,21 +35,34 @@ func (j *Journal) NewReadAhead() *ReadAhead { return &ReadAhead{journal: j} }
 
 // Read returns the record at a position, as Journal.Read does. Its data belong to the caller.
 func (a *ReadAhead) Read(p Position) (Record, error) {
+	if gap := int64(p.Offset) - int64(a.end.Offset); p.Segment == a.end.Segment && gap >= 0 && gap <= a.slack {
+		a.run, a.slack = a.run+gap, a.slack-gap
+	} else {
+		a.run, a.slack = 0, 0
+	}
+	r, err := a.read(p)
+	if err != nil {
+		return Record{}, err
+	}
+	a.size = int64(recordHeader + len(r.Data))
+	a.end = Position{Segment: p.Segment, Offset: p.Offset + uint32(a.size)}
+	a.run, a.slack = a.run+a.size, min(a.slack+a.size/2+batchRecord, windowBytes)
+	return r, nil
+}
+
+func (a *ReadAhead) read(p Position) (Record, error) {
 	if r, ok := a.held(p); ok {
-		a.last = p
 		return r, nil
 	}
-	near := p.Segment == a.last.Segment && p.Offset > a.last.Offset && p.Offset-a.last.Offset < closeBytes
-	a.last = p
-	if near {
-		if err := a.fill(p); err != nil {
+	if ahead := min(a.run/4, windowBytes); ahead >= 2*a.size && ahead > 0 && a.size <= maxAhead {
+		if err := a.fill(p, ahead); err != nil {
 			return Record{}, err
 		}
 		if r, ok := a.held(p); ok {
 			return r, nil
 		}
 	}
-	return a.journal.Read(p, nil)
+	return a.journal.Read(p, make([]byte, min(a.size+recordHeader, readAhead))) // it is probably about as large as the previous one
 }
 
 // held returns the record if all of it is in the window, and it is small enough to be copied.
@@ -66,8 +82,8 @@ func (a *ReadAhead) held(p Position) (Record, bool) {
 	return r, true
 }
 
-// fill reads the window that begins at a position.
-func (a *ReadAhead) fill(p Position) error {
+// fill reads a window of some bytes that begins at a position.
+func (a *ReadAhead) fill(p Position, size int64) error {
 	s, err := a.journal.hold(p.Segment)
 	if err != nil {
 		return err
@@ -76,7 +92,7 @@ func (a *ReadAhead) fill(p Position) error {
 	if a.window == nil {
 		a.window = windows.Get().(*[]byte)
 	}
-	n := min(int64(len(*a.window)), s.size-int64(p.Offset))
+	n := min(size, s.size-int64(p.Offset))
 	a.segment, a.from, a.to = p.Segment, p.Offset, p.Offset
 	if n < recordHeader {
 		return nil
@@ -94,5 +110,16 @@ func (a *ReadAhead) Done() {
 		windows.Put(a.window)
 		a.window = nil
 	}
-	a.last = Position{}
+	a.end = Position{}
+}
+
+// ReadPart fills buf with the data of the record at a position, from an offset of the data on. It cannot verify the record's checksum:
+// the caller must have its own, from an earlier Read. It is safe for concurrent use.
+func (j *Journal) ReadPart(p Position, offset uint32, buf []byte) error {
+	s, err := j.hold(p.Segment)
+	if err != nil {
+		return err
+	}
+	defer j.letGo(s)
+	return s.readAt(buf, int64(p.Offset)+recordHeader+int64(offset))
 }

@@ -21,7 +21,6 @@ func (s *Shard) load(q *Queue, ds []queue.Delivery) (first error) {
 			first = fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.name, ds[i].ID, err)
 		}
 	}
-	s.Group().EndRead()
 	return first
 }
 

@@ -375,7 +375,7 @@ func (s *Shard) restoreUnnamed(vhost string, ref queue.Ref) error {
 
 // readRetained reads the retained messages of the checkpoint that no later entry has replaced or removed.
 func (s *Shard) readRetained() error {
-	defer s.Group().EndRead()
+	defer s.bodies.End()
 	for _, u := range s.unreadRetained {
 		at, exists := u.host.retained.Position(u.topic)
 		if !exists || at.Index > s.Group().Checkpoint().Index {

@@ -138,7 +138,6 @@ func (s *Shard) takeDue(now int64) (batch []DueMessage) {
 		}
 		batch = append(batch, DueMessage{delayedEntry: e, host: e.Value.host, Message: stored.Message, ExtraKeys: stored.ExtraKeys, Lifetime: stored.Lifetime})
 	}
-	s.Group().EndRead()
 	s.announceDue()
 	return batch
 }

@@ -88,10 +88,7 @@ func firstError(outcomes []<-chan error) (err error) {
 }
 
 func (s *Shard) readMisplaced(t retainedTopic) (m *message.Message, err error) {
-	if !s.Ask(func(s *Shard) {
-		m, err = s.bodies.Read(s.misplaced[t])
-		s.Group().EndRead()
-	}) {
+	if !s.Ask(func(s *Shard) { m, err = s.bodies.Read(s.misplaced[t]) }) {
 		return nil, status.ErrClosed
 	}
 	return m, err

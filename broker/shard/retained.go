@@ -161,7 +161,6 @@ func (s *Shard) retain(h *Host, m *message.Message, ref queue.Ref) {
 
 // readUnread reads the bodies of some unread messages. One that the log lacks stays unread, until it is repaired or replaced.
 func (s *Shard) readUnread(which func(queue.Ref) bool) {
-	defer s.Group().EndRead()
 	for t, ref := range s.unread {
 		if !which(ref) {
 			continue

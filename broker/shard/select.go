@@ -43,9 +43,6 @@ func (q *Queue) examineLater() {
 	step := func(q *Queue, now int64) {
 		q.examining = false
 		q.state.Examine(now)
-		if q.shard != nil {
-			q.shard.Group().EndRead()
-		}
 	}
 	if q.shard != nil {
 		q.later(step)

@@ -353,9 +353,10 @@ func (w *watermarkAction) Fail(s *Shard, err error) {
 	}
 }
 
-// Flush sends the outcomes and events of the last operations.
+// Flush ends a round of operations, and sends their outcomes and events.
 func (s *Shard) Flush() {
 	s.publishApplied()
+	s.bodies.End()
 	if s.service == nil {
 		return
 	}

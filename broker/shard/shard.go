@@ -131,7 +131,7 @@ func newShard(st *Store, number int) *Shard {
 		lastID:         st.firstID(number),
 	}
 	s.Pipeline = commit.New(s, st.Now, func() int64 { return st.Limits().ShardInboxBytes })
-	s.bodies = body.NewReader(s.Group)
+	s.bodies = body.NewReader(s.Group, &st.outlines)
 	s.nextDue = st.clock.NewTimer(s.moveDue)
 	s.publishFences()
 	return s

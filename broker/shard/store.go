@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
+	"github.com/turnstone-mq/turnstone/broker/body"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/compaction"
 	"github.com/turnstone-mq/turnstone/broker/crash"
@@ -32,6 +33,7 @@ type Store struct {
 	compactor       *compaction.Compactor
 	clock           *delay.Clock
 	transientDelays *delay.Transient[*Host]
+	outlines        body.Allowance
 	bodies          atomic.Int64 // bytes of durable messages that queues hold in memory
 
 	mu      sync.RWMutex
@@ -82,12 +84,16 @@ type Options struct {
 	SettingsAt func(g *cluster.Group, index uint64, q *Queue) Settings
 }
 
+// outlineShare is the fraction of the memory budget that is the limit of body.Allowance.
+const outlineShare = 8
+
 // NewStore returns a store without shards.
 func NewStore(n *node.Node, o Options) *Store {
 	s := &Store{
 		Node: n, running: n.Running(), options: o, clock: delay.NewClock(n.Now),
 		hosts: make(map[string]*Host), orphans: make(map[string]*Host),
 	}
+	s.outlines.Limit = func() int64 { return n.Budget().Limit() / outlineShare }
 	s.unknownHost = newHost(s, "")
 	s.transientDelays = delay.NewTransient(s.clock, n.Pressure().Memory, s.deliverTransient)
 	return s

@@ -200,7 +200,6 @@ func (o *willOp) Fail(s *Shard, err error) {
 // noticed when it is due.
 func (s *Shard) mayReleaseWill(sess *Session, w *StoredWill) bool {
 	stored, err := s.bodies.ReadStored(w.ref)
-	s.Group().EndRead()
 	return err != nil || sess.host.Hooks.MayPublishWill(sess, stored.Message)
 }
 
