@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/control"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -74,7 +75,7 @@ func decodeCheckpoint(r journal.Record) (c savedCheckpoint, err error) {
 	field, kind, n := protowire.ConsumeTag(rest)
 	list, m := protowire.ConsumeBytes(rest[max(n, 0):])
 	if field != voidsField || kind != protowire.BytesType || n+m != len(rest) {
-		return c, errors.New("the checkpoint record was written by a newer version")
+		return c, fmt.Errorf("the checkpoint record has an unknown field: %w", feature.ErrNewer)
 	}
 	c.voids, err = decodeVoids(list)
 	return c, err
@@ -115,7 +116,7 @@ func (g *Group) Capture() func(done func(Checkpoint, error)) {
 }
 
 func (g *Group) mayCapture() bool {
-	return g.capturing == nil && g.log.applied > g.log.checkpoint.Index && g.failed == nil && (g.incoming == nil || !g.incoming.installing)
+	return g.capturing == nil && (g.log.applied > g.log.checkpoint.Index || g.rewrite) && g.failed == nil && (g.incoming == nil || !g.incoming.installing)
 }
 
 // Captured ends the checkpoint that Capture began.
@@ -125,8 +126,10 @@ func (g *Group) Captured(c Checkpoint, err error) {
 	if err != nil {
 		return // the next one tries again; the next start removes the file
 	}
-	g.dropCheckpoint()
-	g.log.checkpoint, g.log.savedConf = c, conf
+	if c.Index != g.log.checkpoint.Index { // otherwise it has replaced a damaged file of the same name
+		g.dropCheckpoint()
+	}
+	g.log.checkpoint, g.log.savedConf, g.currentFormat, g.rewrite = c, conf, true, false
 	g.compact()
 }
 
@@ -140,8 +143,11 @@ func (g *Group) dropCheckpoint() {
 // Checkpoint returns the newest durable checkpoint.
 func (g *Group) Checkpoint() Checkpoint { return g.log.checkpoint }
 
-// NeedsCheckpoint reports whether a snapshot for a peer, or the repair of an entry, waits for a new checkpoint.
-func (g *Group) NeedsCheckpoint() bool { return g.log.wanted > g.log.checkpoint.Index }
+// HasCurrentCheckpoint reports whether the checkpoint has a file of the format that this version writes.
+func (g *Group) HasCurrentCheckpoint() bool { return g.currentFormat }
+
+// NeedsCheckpoint reports whether a snapshot for a peer, or a repair, waits for a new checkpoint.
+func (g *Group) NeedsCheckpoint() bool { return g.log.wanted > g.log.checkpoint.Index || g.rewrite }
 
 func (s *Store) removeCheckpoint(name string) {
 	if err := s.fs.Remove(name); err != nil {
@@ -226,6 +232,7 @@ func (g *Group) readCheckpoint(c Checkpoint, restore func(*CheckpointReader) err
 		return err
 	}
 	if err = r.header(g.id, c); err == nil {
+		g.currentFormat = r.version == checkpointVersion
 		err = restore(r)
 	}
 	if err == nil {

@@ -7,13 +7,13 @@ import (
 	"io"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 const (
 	checkpointMagic   = "TSNC"
-	checkpointVersion = 1
-	extendedVersion   = 2  // see Extend
+	checkpointVersion = 2  // version 1 has the same layout, and is the only one that Turnstone 0.1.0 reads
 	checkpointHeader  = 32 // magic, version u32, group u32, 0 u32, term u64, index u64
 )
 
@@ -35,12 +35,6 @@ func (w *CheckpointWriter) header(group uint32, c Checkpoint) {
 	b = binary.LittleEndian.AppendUint32(b, 0)
 	b = binary.LittleEndian.AppendUint64(b, c.Term)
 	w.Bytes(binary.LittleEndian.AppendUint64(b, c.Index))
-}
-
-// Extend gives the file the version of states with parts of a feature level. Older programs then refuse it for its version, and
-// do not take those parts for damage. It must be the first call.
-func (w *CheckpointWriter) Extend() {
-	binary.LittleEndian.PutUint32(w.buf[len(checkpointMagic):], extendedVersion)
 }
 
 // Bytes writes bytes as they are.
@@ -95,6 +89,8 @@ type CheckpointReader struct {
 	at    int64 // in the file, of the end of buf
 	buf   []byte
 	err   error
+
+	version uint32 // of the format
 }
 
 func (r *CheckpointReader) checksum() (crc uint32, err error) {
@@ -115,12 +111,12 @@ func (r *CheckpointReader) header(group uint32, c Checkpoint) error {
 	if r.err != nil {
 		return r.err
 	}
+	if r.version = binary.LittleEndian.Uint32(b[4:]); r.version > checkpointVersion { // the checksum of the file is right
+		return fmt.Errorf("its format has version %d, this program reads versions up to %d: %w", r.version, checkpointVersion, feature.ErrNewer)
+	}
 	if string(b[:4]) != checkpointMagic || binary.LittleEndian.Uint32(b[8:]) != group ||
 		binary.LittleEndian.Uint64(b[16:]) != c.Term || binary.LittleEndian.Uint64(b[24:]) != c.Index {
 		return fmt.Errorf("it belongs to something else: %w", ErrDamaged)
-	}
-	if v := binary.LittleEndian.Uint32(b[4:]); v != checkpointVersion && v != extendedVersion {
-		return fmt.Errorf("its format has version %d, this program reads versions up to %d", v, extendedVersion)
 	}
 	return nil
 }
@@ -197,7 +193,7 @@ func (r *CheckpointReader) Err() error { return r.err }
 
 func (r *CheckpointReader) end() error {
 	if r.err == nil && (len(r.buf) > 0 || r.at < r.size) {
-		r.err = fmt.Errorf("%d bytes are left over: %w", int64(len(r.buf))+r.size-r.at, ErrDamaged)
+		r.err = fmt.Errorf("it has %d bytes of unknown sections: %w", int64(len(r.buf))+r.size-r.at, feature.ErrNewer) // its checksum is right
 	}
 	return r.err
 }

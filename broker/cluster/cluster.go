@@ -35,6 +35,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
@@ -148,11 +149,11 @@ func (s *Store) Replay(groups ...*Group) error {
 }
 
 // ErrDamaged is the error of a journal and checkpoints that do not fit together. Nothing was changed.
-var ErrDamaged = errors.New("the log is damaged; nothing was deleted: restore the data directory from a copy, or move it away to begin empty")
+var ErrDamaged = errors.New("the log is damaged; nothing was deleted")
 
-// asDamage makes the error of a read one of damage, unless the process has only run out of a resource.
+// asDamage makes the error of a read one of damage, unless the process has only run out of a resource, or is too old.
 func asDamage(err error) error {
-	for _, other := range [...]error{ErrDamaged, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
+	for _, other := range [...]error{ErrDamaged, feature.ErrNewer, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
 		if errors.Is(err, other) {
 			return err
 		}

@@ -71,6 +71,9 @@ type Group struct {
 	capturing *raftpb.ConfState // of the checkpoint that is being written; nil for none
 	failed    error             // why the replica has ended
 
+	currentFormat bool // see HasCurrentCheckpoint
+	rewrite       bool // the file of the checkpoint is damaged
+
 	members   membership
 	election  election
 	proposals proposals

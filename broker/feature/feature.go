@@ -3,7 +3,10 @@
 // The package is internal to the broker.
 package feature
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // A Level is a set of record kinds. Each level includes the lower ones. The values are on disk.
 type Level uint32
@@ -26,11 +29,13 @@ const (
 // to act as an older version.
 var Readable = Supported
 
+// ErrNewer is the error of data that are intact, and that this version cannot read. It is never reported as damage.
+var ErrNewer = errors.New("it was written by a newer version: start that version, or restore a backup from before the upgrade")
+
 // Parse returns the level with a stored number. It fails if this program cannot read that level.
 func Parse(stored uint64) (Level, error) {
 	if stored > uint64(Readable) {
-		return 0, fmt.Errorf("the data has feature level %d, and this version reads levels up to %d: "+
-			"start the version that wrote it, or a newer one, or restore a backup from before the upgrade", stored, Readable)
+		return 0, fmt.Errorf("the data has feature level %d, and this version reads levels up to %d: %w", stored, Readable, ErrNewer)
 	}
 	return Level(stored), nil
 }

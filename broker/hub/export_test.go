@@ -24,9 +24,6 @@ func StateOf(v *VirtualHost) *shard.Host { return v.state }
 // Review reviews the subscriptions of all sessions, as after a change of permissions.
 func Review(v *VirtualHost) { v.hub.review() }
 
-// Checkpoint makes a checkpoint of every group, whatever is on its way.
-func (h *Hub) Checkpoint() { h.store.Checkpoint() }
-
 // Groups returns the status of the node's replicas: that of the metadata, and then those of the shards.
 func (h *Hub) Groups() []cluster.Status {
 	all := make([]cluster.Status, 1+len(h.store.Shards()))

@@ -91,7 +91,7 @@ func TestNewerFeatureLevelIsRefused(t *testing.T) {
 		open(t, fs, small()).closeAndAppend(fs, 3, byte(feature.Supported+1))
 		before := fileContents(t, fs)
 		_, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data"})
-		if err == nil || !strings.Contains(err.Error(), "start the version that wrote it") {
+		if err == nil || !strings.Contains(err.Error(), "written by a newer version") {
 			t.Errorf("the start gives %v", err)
 		}
 		if !maps.Equal(before, fileContents(t, fs)) {

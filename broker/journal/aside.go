@@ -52,11 +52,11 @@ func NewestSegmentBytes(fs vfs.FS, dir string) (int64, error) {
 	return size, errors.Join(err, f.Close())
 }
 
-// Exists reports whether a directory has a journal.
+// Exists reports whether a directory has a journal, or the witness of one.
 func Exists(fs vfs.FS, dir string) (bool, error) {
 	if err := fs.MkdirAll(dir); err != nil {
 		return false, fmt.Errorf("journal directory: %w", err)
 	}
 	names, err := fs.List(dir)
-	return slices.ContainsFunc(names, isSegment), err
+	return slices.ContainsFunc(names, isSegment) || slices.Contains(names, witnessFile), err
 }

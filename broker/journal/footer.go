@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/turnstone-mq/turnstone/broker/feature"
 )
 
 // A sealed segment ends with a Footer record, the index of its records, and in the last bytes of the file a trailer
@@ -132,7 +134,7 @@ func (s *segment) readFooter() (t trailer, data []byte, err error) {
 		})
 	}
 	if err != nil {
-		return t, nil, &DamageError{File: s.name, Offset: int64(t.offset), What: err.Error()}
+		return t, nil, damageAt(s.name, int64(t.offset), err)
 	}
 	return t, r.Data, nil
 }
@@ -146,8 +148,11 @@ func eachIndexed(data []byte, t trailer, fn func(Indexed) error) error {
 	for len(c.data) > 0 {
 		gap := c.uvarint()
 		kind, group, term, index, length := Type(c.byte()), c.uvarint(), c.uvarint(), c.uvarint(), c.uvarint()
-		if c.bad || gap > uint64(t.offset) || length > uint64(t.offset) || group > 1<<32-1 || !kind.callers() && kind != Free {
+		if c.bad || gap > uint64(t.offset) || length > uint64(t.offset) || group > 1<<32-1 || kind <= Node && !kind.callers() && kind != Free {
 			return errFooter
+		}
+		if kind > Node {
+			return fmt.Errorf("a record has type %d, which this version does not know: %w", kind, feature.ErrNewer)
 		}
 		offset := end + gap
 		end = offset + recordHeader + length

@@ -102,6 +102,9 @@ type Journal struct {
 	backlog  atomic.Int64  // bytes of appends that are not done
 	durable  atomic.Uint64 // see End: segment << 32 | offset
 
+	witnessing sync.Mutex // held by RecordEnd
+	witnessed  Position   // guarded by witnessing
+
 	// The request queue and the segments, shared by callers and the journal's goroutine.
 
 	mu       sync.Mutex
@@ -138,6 +141,7 @@ type request struct {
 	bytes   int      // of the records as they are stored
 	own     bool     // one record of the journal itself, which may use the last bytes of a segment
 	release []uint64 // if own: the segments to release
+	seal    uint64   // if own: the segment that must not be the newest afterwards
 	invalid error
 	// image, if set, is filled in and nothing is written. Only own requests have one.
 	image *Image
@@ -388,7 +392,7 @@ func (j *Journal) admit(r *request) error {
 	if r.own {
 		bytes, records = j.releaseSize(len(r.release)), 1
 	}
-	if j.fits(bytes, records, r.own) {
+	if j.fits(bytes, records, r.own) && r.seal != j.current.sequence {
 		return nil
 	}
 	if maxBytes := j.pool.size - headerSize - batchRecord - recordHeader - trailerSize - j.reserve() - j.carried.size() - int64(len(r.records))*maxIndexed; int64(r.bytes) > maxBytes {

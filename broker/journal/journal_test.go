@@ -299,7 +299,7 @@ func TestDamageStopsTheStartAndDeletesNothing(t *testing.T) {
 		"a bit of a record in the newest segment": {flip(third, func(at []journal.Position) int { return int(at[6].Offset) + 45 }), third + " at offset"},
 		"a bit of the last record":                {flip(third, func(at []journal.Position) int { return int(at[7].Offset) + 45 }), third + " at offset"},
 		"the header of the newest segment":        {flip(third, func([]journal.Position) int { return 2 }), "there is no segment header"},
-		"a newer version":                         {flip(third, func([]journal.Position) int { return 4 }), "the format has version 6"},
+		"a bit of the version":                    {flip(third, func([]journal.Position) int { return 4 }), "the checksum of the segment header"},
 		"the header of a sealed segment":          {flip(second, func([]journal.Position) int { return 9 }), "the checksum of the segment header"},
 		"the first file":                          {remove(first), first + " at offset 0: the file is missing"},
 		"a file in the middle":                    {remove(second), second + " at offset 0: the file is missing"},

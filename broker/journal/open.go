@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
@@ -34,14 +35,22 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("journal is damaged: %s at offset %d: %s; nothing was deleted: restore the data directory from a copy, or move it away to begin empty", e.File, e.Offset, e.What)
+	return fmt.Sprintf("journal is damaged: %s at offset %d: %s; nothing was deleted", e.File, e.Offset, e.What)
+}
+
+// damageAt returns the error for bytes that cannot be decoded: a DamageError, unless a newer version has written them.
+func damageAt(file string, offset int64, cause error) error {
+	if errors.Is(cause, feature.ErrNewer) {
+		return fmt.Errorf("%s at offset %d: %w", file, offset, cause)
+	}
+	return &DamageError{File: file, Offset: offset, What: cause.Error()}
 }
 
 // Open opens the journal in a directory, which it makes if need be.
 //
 // The newest segment may end in a commit that a crash cut short: the bytes after its last whole record are cut off
 // and counted in Recovery. A bad record before data that are known to have been durable is damage, and so is a
-// missing segment: Open (for sealed segments: Replay, Read) fails with a DamageError and deletes nothing.
+// missing or shortened segment, and an end before the one that RecordEnd has recorded: Open (for sealed segments: Replay, Read) fails with a DamageError and deletes nothing.
 func Open(o Options) (*Journal, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS
@@ -90,13 +99,20 @@ func (j *Journal) recover() error {
 	if err != nil {
 		return err
 	}
+	known := readWitness(j.fs, j.dir)
 	if j.newest == 0 {
+		if err := known.check(j.dir, Position{}, nil); err != nil {
+			return err
+		}
 		if err := j.adoptSpares(spares); err != nil {
 			return err
 		}
 		return j.firstSegment()
 	}
 	tail, err := j.readNewest()
+	if err == nil {
+		err = known.check(j.dir, Position{Segment: j.newest, Offset: uint32(tail.end)}, tail.data)
+	}
 	if err != nil {
 		return err
 	}
@@ -244,17 +260,28 @@ func (j *Journal) readNewest() (t tail, err error) {
 	if err != nil {
 		return t, err
 	}
+	if errors.Is(t.bad, feature.ErrNewer) { // its checksum is right, so it is no torn commit
+		return t, damageAt(t.segment.name, t.end, t.bad)
+	}
 	if t.sealed {
 		return t, &DamageError{File: segmentName(j.dir, j.newest+1), What: "the file is missing: the segment before it was sealed"}
 	}
 	if at, ok := laterBatch(t.data, t.end, j.newest); ok {
 		return t, &DamageError{File: t.segment.name, Offset: t.end, What: fmt.Sprintf("%v, and it was durable before the commit at %d", t.bad, at)}
 	}
+	// A commit is written only if the file has room for it and for the footer.
+	if max(t.end, t.commitEnd)+j.index.size() > t.segment.size {
+		return t, t.segment.shortened()
+	}
 	t.oldest = max(t.header.oldest, t.released)
 	if t.oldest == 0 || t.oldest > j.newest {
 		return t, &DamageError{File: t.segment.name, What: fmt.Sprintf("it names %d as the oldest segment", t.oldest)}
 	}
 	return t, nil
+}
+
+func (s *segment) shortened() error {
+	return &DamageError{File: s.name, Offset: s.size, What: "the file was shortened"}
 }
 
 // checkHeader reads the header at the start of data.
@@ -264,7 +291,7 @@ func (s *segment) checkHeader(data []byte) (header, error) {
 		err = fmt.Errorf("the header is that of segment %d", h.sequence)
 	}
 	if err != nil {
-		return h, &DamageError{File: s.name, What: err.Error()}
+		return h, damageAt(s.name, 0, err)
 	}
 	return h, nil
 }
@@ -274,6 +301,9 @@ func (s *segment) checkHeader(data []byte) (header, error) {
 func (j *Journal) findCarried(t tail) error {
 	j.carried.due = t.whole == 0
 	if s := j.segments[j.newest-1]; j.carried.due && s != nil {
+		if s.size < int64(t.header.previousEnd) {
+			return s.shortened()
+		}
 		data, err := s.load(nil, int64(t.header.previousEnd))
 		if err != nil {
 			return err
@@ -335,7 +365,11 @@ func (j *Journal) checkSealed(t tail) error {
 		if err := s.readAt(head[:], 0); err != nil {
 			return err
 		}
-		if _, err := s.checkHeader(head[:]); err != nil {
+		h, err := s.checkHeader(head[:])
+		if err == nil {
+			err = j.segments[n-1].checkEnd(h)
+		}
+		if err != nil {
 			return err
 		}
 		f, _, err := s.readFooter()
@@ -350,7 +384,15 @@ func (j *Journal) checkSealed(t tail) error {
 		j.longest = max(j.longest, f.longest)
 		j.recovered.Records += uint64(f.records)
 	}
-	return nil
+	return j.segments[j.newest-1].checkEnd(t.header)
+}
+
+// checkEnd verifies that a sealed segment, which may be nil, ends where the header of the next one says.
+func (s *segment) checkEnd(next header) error {
+	if s == nil || s.end == int64(next.previousEnd) {
+		return nil
+	}
+	return &DamageError{File: s.name, Offset: s.end, What: fmt.Sprintf("the next segment continues one that ends at %d: one of the two files belongs to another journal", next.previousEnd)}
 }
 
 // sealAgain writes the footer of a segment whose end is known from the header of the next one. Every record before that

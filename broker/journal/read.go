@@ -46,7 +46,7 @@ func (s *segment) read(offset uint32, buf []byte) (Record, error) {
 	}
 	r, _, err := decodeRecord(buf, s.sequence)
 	if err != nil {
-		return Record{}, &DamageError{File: s.name, Offset: int64(offset), What: err.Error()}
+		return Record{}, damageAt(s.name, int64(offset), err)
 	}
 	return r, nil
 }

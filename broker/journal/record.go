@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/turnstone-mq/turnstone/broker/feature"
 )
 
 // A record lies in a segment as
@@ -99,7 +101,7 @@ func decodeRecord(src []byte, segment uint64) (r Record, size int, err error) {
 	}
 	r.Type = Type(src[8])
 	if r.Type < Entry || r.Type > Node || src[9]|src[10]|src[11] != 0 {
-		return r, 0, fmt.Errorf("the record has type %d, which this program does not know", binary.LittleEndian.Uint32(src[8:]))
+		return r, 0, fmt.Errorf("the record has type %d, which this version does not know: %w", binary.LittleEndian.Uint32(src[8:]), feature.ErrNewer)
 	}
 	r.Group = binary.LittleEndian.Uint32(src[12:])
 	r.Term = binary.LittleEndian.Uint64(src[24:])

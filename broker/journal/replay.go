@@ -55,7 +55,7 @@ func (j *Journal) replaySegment(s *segment, buf []byte, fn func(Record, Position
 		return data, err
 	}
 	if found.end != end || s.sequence != j.newest && found.records != s.records {
-		return data, &DamageError{File: s.name, Offset: found.end, What: fmt.Sprintf("%v, %d records were read", found.bad, found.records)}
+		return data, damageAt(s.name, found.end, fmt.Errorf("%w, %d records were read", found.bad, found.records))
 	}
 	return data, nil
 }

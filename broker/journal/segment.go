@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
@@ -65,17 +67,20 @@ func decodeHeader(src []byte) (h header, err error) {
 	if len(src) < headerSize || binary.LittleEndian.Uint32(src) != headerMagic {
 		return h, errNoHeader
 	}
-	// The version comes first: it defines the rest of the header.
-	if v := binary.LittleEndian.Uint32(src[4:]); v != version {
-		return h, fmt.Errorf("the format has version %d, this program reads version %d", v, version)
-	}
-	if crc32.Checksum(src[:headerSize-4], castagnoli) != binary.LittleEndian.Uint32(src[headerSize-4:]) {
-		return h, errors.New("the checksum of the segment header is wrong")
-	}
 	h.sequence = binary.LittleEndian.Uint64(src[8:])
 	h.oldest = binary.LittleEndian.Uint64(src[16:])
 	h.previousEnd = binary.LittleEndian.Uint32(src[24:])
-	return h, nil
+	fits := bytes.Equal(h.append(nil)[8:], src[8:headerSize]) // the checksum is that of the present version
+	switch v := binary.LittleEndian.Uint32(src[4:]); {
+	case v == version && fits:
+		return h, nil
+	case v == version || fits:
+		return header{}, errors.New("the checksum of the segment header is wrong")
+	case v > version:
+		return header{}, fmt.Errorf("the format has version %d, this program reads version %d: %w", v, version, feature.ErrNewer)
+	default:
+		return header{}, fmt.Errorf("the format has version %d, this program reads version %d", v, version)
+	}
 }
 
 // load reads the file up to an offset into buf, which it replaces when it is too small.

@@ -36,9 +36,6 @@ func (m machine) Capture() func(*cluster.CheckpointWriter) error {
 	defer m.mu.RUnlock()
 	objects, sections := m.state.Snapshot(), m.sections()
 	return func(w *cluster.CheckpointWriter) error {
-		if len(sections) > 0 {
-			w.Extend()
-		}
 		w.Block(objects)
 		for _, section := range sections {
 			w.Block(section)

@@ -85,7 +85,7 @@ func (m machine) apply(index uint64, kind byte, data []byte) ([]catalog.Change, 
 }
 
 func unknownKind(kind byte) error {
-	return fmt.Errorf("kind %d is unknown: it was written by a newer version", kind)
+	return fmt.Errorf("kind %d is unknown: %w", kind, feature.ErrNewer)
 }
 
 // Dropped notifies the caller that its change was not made.

@@ -54,6 +54,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
@@ -316,7 +317,7 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 	case kindMaybeDelivered:
 		rec = &MaybeDelivered{}
 	default:
-		return nil, nil, fmt.Errorf("command %d is unknown: it was written by a newer version", kind)
+		return nil, nil, fmt.Errorf("command %d is unknown: %w", kind, feature.ErrNewer)
 	}
 	if d.err != nil {
 		return nil, nil, d.err

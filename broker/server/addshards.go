@@ -41,7 +41,7 @@ func maintain(c config.Config, remedy string, fn func(hub.Options) error) (err e
 		return owned(err)
 	}
 	defer func() { err = errors.Join(err, release()) }()
-	if _, err := identity(c.DataDir); err != nil {
+	if _, err := ownIdentity(c.DataDir, false); err != nil {
 		return err
 	}
 	return fn(offline(c))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 )
 
 // The contents of a data directory.
@@ -108,6 +109,8 @@ func heldBy(f *os.File) string {
 type node struct {
 	Format int    `json:"format"`
 	ID     string `json:"id"` // random, made once and never used again
+	// HasJournal is set by the first start that opens the journal. From then on a directory without one has lost it.
+	HasJournal bool `json:"hasJournal,omitempty"`
 }
 
 const nodeFormat = 1
@@ -116,31 +119,50 @@ const nodeFormat = 1
 // journal without it means that the file was lost.
 func identity(dir string) (string, error) {
 	if r, err := readRestoreRecord(dir); err != nil {
-		return "", err
+		return "", fmt.Errorf("%w: if the restore has finished, delete %s; otherwise empty the directory and restore again", err, filepath.Join(dir, restoreFile))
 	} else if r.Source != "" && !r.Finished {
 		return "", fmt.Errorf("data directory %s has a part of a backup: restore %s again, or empty the directory to begin anew", dir, r.Source)
 	}
-	path := filepath.Join(dir, identityFile)
-	b, err := os.ReadFile(path)
+	n, err := readNode(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return newIdentity(dir)
 	}
+	return n.ID, err
+}
+
+func readNode(dir string) (n node, err error) {
+	path := filepath.Join(dir, identityFile)
+	b, err := os.ReadFile(path)
 	if err != nil {
-		return "", fmt.Errorf("read identity: %w", err)
+		return n, fmt.Errorf("read identity: %w", err)
 	}
-	var n node
-	if err := json.Unmarshal(b, &n); err != nil || n.ID == "" {
-		return "", fmt.Errorf("%s is damaged: restore it from a backup; a new one would make this another broker", path)
+	switch err := json.Unmarshal(b, &n); {
+	case n.Format > nodeFormat:
+		return node{}, fmt.Errorf("%s has format %d, this version reads %d: %w", path, n.Format, nodeFormat, feature.ErrNewer)
+	case err != nil || n.ID == "" || n.Format != nodeFormat:
+		return node{}, fmt.Errorf("%s is damaged: restore it from a copy, or %s", path, salvageAdvice(dir))
 	}
-	if n.Format != nodeFormat {
-		return "", fmt.Errorf("%s has format %d, this version reads %d: start the version that wrote it", path, n.Format, nodeFormat)
+	return n, nil
+}
+
+func salvageAdvice(dir string) string {
+	return fmt.Sprintf("run turnstone check-data %s --salvage NEWDIR, which copies the data into a directory with a new identity", dir)
+}
+
+func (n node) write(dir string) error {
+	b, err := json.Marshal(n)
+	if err == nil {
+		err = writeDurably(dir, identityFile, append(b, '\n'))
 	}
-	return n.ID, nil
+	if err != nil {
+		return fmt.Errorf("write identity: %w", err)
+	}
+	return nil
 }
 
 func newIdentity(dir string) (string, error) {
 	if _, err := os.Stat(filepath.Join(dir, journalFolder)); err == nil {
-		return "", fmt.Errorf("data directory %s has a journal but no %s: restore that file from a backup", dir, identityFile)
+		return "", fmt.Errorf("data directory %s has a journal but no %s: restore that file from a copy, or %s", dir, identityFile, salvageAdvice(dir))
 	}
 	return makeIdentity(dir)
 }
@@ -153,15 +175,8 @@ func newID() string {
 }
 
 func makeIdentity(dir string) (string, error) {
-	n := node{nodeFormat, newID()}
-	b, err := json.Marshal(n)
-	if err != nil {
-		return "", fmt.Errorf("make identity: %w", err)
-	}
-	if err := writeDurably(dir, identityFile, append(b, '\n')); err != nil {
-		return "", fmt.Errorf("write identity: %w", err)
-	}
-	return n.ID, nil
+	n := node{Format: nodeFormat, ID: newID()}
+	return n.ID, n.write(dir)
 }
 
 // writeDurably puts a file into place whole, or not at all.

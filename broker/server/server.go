@@ -255,7 +255,7 @@ func (s *Server) problems() []string {
 }
 
 func (s *Server) openHub(ctx context.Context) error {
-	incarnation, err := identity(s.options.Config.DataDir)
+	incarnation, err := ownIdentity(s.options.Config.DataDir, s.peers != nil && s.joins())
 	if err != nil {
 		return err
 	}
@@ -267,12 +267,19 @@ func (s *Server) openHub(ctx context.Context) error {
 		Selector: s.selector, Annotate: s.annotate, JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
 	})
 	if err != nil {
-		return fmt.Errorf("open data directory %s: %w", s.options.Config.DataDir, err)
+		return s.refusal(err)
 	}
 	s.hub, s.directoryID = h, incarnation
 	s.watchdog = s.newWatchdog()
 	s.logger.Debug("data directory is open", "node", incarnation, "took", time.Since(began))
-	s.onStop(func() error { return h.Close(context.Background()) })
+	endGuard, err := s.guardData()
+	if err != nil {
+		return errors.Join(err, h.Close(context.Background()))
+	}
+	s.onStop(func() error {
+		defer endGuard()
+		return h.Close(context.Background())
+	})
 	return nil
 }
 
