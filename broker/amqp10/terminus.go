@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
@@ -80,7 +81,8 @@ func (l *outgoing) holding(how terminus.Cause) terminus.Holding {
 	if o == queue.Accept {
 		o = queue.Release
 	}
-	failed := how.Fails() && !errors.Is(l.session.conn.end.Cause(), endpoint.ErrShutdown)
+	cause := l.session.conn.end.Cause()
+	failed := how.Fails() && !errors.Is(cause, endpoint.ErrShutdown) && !errors.Is(cause, hub.ErrClaimLost)
 	if o == queue.Release && failed {
 		o = queue.Requeue
 	}

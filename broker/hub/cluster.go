@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/relay"
+	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
@@ -16,15 +17,12 @@ import (
 // prepareMember makes the parts that only a member has.
 func (h *Hub) prepareMember() {
 	peers := h.store.Replication()
-	h.keeper = liveness.New(liveness.Options{Peers: peers, Metadata: h.metadata, Shards: h.store, Running: h.running, Closing: h.closing})
+	h.keeper = liveness.New(liveness.Options{
+		Peers: peers, Metadata: h.metadata, Shards: h.store, Logger: h.logger, Running: h.running, Closing: h.closing,
+	})
 	h.relay = relay.New(relay.Options{Peers: peers, Metadata: h.metadata, Keeper: h.keeper, AwaitDropped: h.store.AwaitDropped, Closing: h.closing})
-	h.origins.Store(firstOrigin(peers.Member(), h.store.Starts()))
+	h.origins.Store(shard.FirstOrigin(peers.Member(), h.store.Starts()))
 }
-
-// firstOrigin returns the number after which a process numbers its connections. JavaScript has 53 bits for it:
-//
-//	member, 12 bits | start, 7 bits | connection, 34 bits
-func firstOrigin(member, start uint64) uint64 { return member%(1<<12)<<41 | start%(1<<7)<<34 }
 
 // startMember begins to keep a lease. The sole member of a cluster has one afterwards; others do not wait for their peers.
 func (h *Hub) startMember() error {
@@ -79,8 +77,8 @@ func (h *Hub) Outage() (time.Duration, error) {
 		return 0, nil
 	}
 	lasts, err := h.keeper.Outage()
-	if stall, shard := h.store.Stall(); stall > lasts {
-		lasts, err = stall, status.Errorf(status.Unavailable, "shard %d does not respond: %s", shard, h.whySilent(shard))
+	if stall, number := h.store.Stall(); stall > lasts {
+		lasts, err = stall, status.Errorf(status.Unavailable, "shard %d does not respond: %s", number, h.whySilent(number))
 	}
 	if err != nil && h.store.Journal().SyncPending() >= time.Second {
 		err = errSlowDisk
@@ -92,12 +90,12 @@ func (h *Hub) Outage() (time.Duration, error) {
 var errSlowDisk = status.Errorf(status.Unavailable, "this node's disk does not answer an fsync: check the volume")
 
 // whySilent returns what the heartbeats of the members show about a shard that does not respond.
-func (h *Hub) whySilent(shard int) string {
+func (h *Hub) whySilent(shardNumber int) string {
 	v := h.Members()
 	if !v.MajorityResponds() {
 		return "this node hears no majority of the members; they are down, cut off or overloaded"
 	}
-	if number, replica := v.Leader(shard + 1); replica != nil {
+	if number, replica := v.Leader(shardNumber + 1); replica != nil {
 		leader, _ := v.Roster.Member(number)
 		return "a majority of the members responds; see the log of its leader, member " + leader.Name
 	}
@@ -113,3 +111,6 @@ func (h *Hub) LeaseHolders() (members []uint64) {
 	}
 	return members
 }
+
+// LostLeases is liveness.Keeper.LostLeases. It is for members.
+func (h *Hub) LostLeases() (own, others uint64) { return h.keeper.LostLeases() }

@@ -1,6 +1,7 @@
 // Package liveness runs the state machines of package visibility in a member of a cluster: it keeps the lease of the process, grants
 // those of all processes while the node leads the metadata, and knows which changes of the catalogue have passed the barrier. It also
-// ends the transient objects that depend on leases and processes (reaper.go). The hub calls it. The package is internal to the broker.
+// ends the transient objects that depend on leases and processes (reaper.go), and reports lost leases (loss.go). The hub calls it. The
+// package is internal to the broker.
 //
 // Each process reports to all the revision of the catalogue that it has installed: at once, and again with every tick. The leader of the
 // metadata adds its term, by which the others find it.
@@ -16,6 +17,7 @@ package liveness
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +43,7 @@ type Shards interface {
 	SetLease(number uint64)
 	FollowLeases(visibility.Leases)
 	Fenced(visibility.Lease) bool
+	LossOf(visibility.Lease) visibility.Loss
 	CatchUpAll(context.Context) error
 	Owed() visibility.Positions
 	AppliedIndex(shard int) uint64
@@ -51,6 +54,7 @@ type Options struct {
 	Peers    *replication.Node
 	Metadata *metadata.Store
 	Shards   Shards
+	Logger   *slog.Logger
 	Running  *crash.Group    // waits for the goroutines that the keeper starts
 	Closing  <-chan struct{} // closed when the broker begins to stop; ends all waits
 }
@@ -69,7 +73,9 @@ type Keeper struct {
 	state      atomic.Pointer[state]
 	changed    notify.Signal            // of state
 	validAt    atomic.Int64             // when the lease was last seen valid
-	responding atomic.Pointer[[]uint64] // the ids of the processes that report, in order
+	responding atomic.Pointer[[]uint64] // the ids of the processes that may run, in order; see publishResponding
+
+	lostOwn, lostOthers atomic.Uint64 // see LostLeases
 }
 
 // state is what other goroutines may know of the keeper.

@@ -16,6 +16,7 @@ type loop struct {
 	*Keeper
 	next   state             // published at the end of a step
 	leases visibility.Leases // as applied
+	ended  visibility.Leases // those that reportLosses has yet to report
 	own    message           // the last report of this process
 	peers  map[uint64]*peer  // the other members of the roster
 	office *office           // nil unless the node leads the metadata
@@ -29,8 +30,9 @@ type loop struct {
 
 // peer is the last report of another member.
 type peer struct {
-	report message
-	heard  time.Duration
+	report   message
+	heard    time.Duration
+	released uint64 // the process that has last released its lease
 }
 
 // goal is the revision that the process must install before it uses a lease.
@@ -73,10 +75,13 @@ func (l *loop) step() {
 	own.applied = l.o.Metadata.Revision()
 
 	changed := !slices.Equal(leases, l.leases)
-	if l.leases = leases; changed {
+	if changed {
+		l.noteEnds(l.leases, leases)
 		l.o.Shards.FollowLeases(leases)
 	}
+	l.leases = leases
 	l.followRoster()
+	l.reportLosses()
 	l.followTerm(own.term)
 	news := own.installed != l.own.installed || own.term != l.own.term
 	if l.own = own; news {
@@ -87,7 +92,9 @@ func (l *loop) step() {
 	l.publish()
 	if l.released && l.releasedIn != l.next.leader.Term { // after publish: the lease ends at its holder first
 		l.releasedIn = l.next.leader.Term
-		l.send(l.next.leader.Member, message{kind: release})
+		m := message{kind: release}
+		l.o.Peers.Broadcast(replication.Leases, m.encode())
+		l.send(l.self.Member, m)
 	}
 	if l.office != nil {
 		l.office.step(changed)
@@ -130,11 +137,15 @@ func (l *loop) receive(m message) {
 		l.noteLeader(m.from.Member, m)
 	case m.kind == grant:
 		l.holder.Receive(visibility.Grant{Process: visibility.Process{Member: l.self.Member, ID: m.process}, Sent: m.sent, Number: m.number})
-	case l.office == nil:
-	case m.kind == request:
-		l.office.confirm(visibility.Request{Process: m.from, Sent: m.sent, Renews: m.number, Silent: m.silent})
 	case m.kind == release:
-		l.office.release(m.from)
+		if p := l.peers[m.from.Member]; p != nil {
+			p.released = m.from.ID
+		}
+		if l.office != nil {
+			l.office.release(m.from)
+		}
+	case m.kind == request && l.office != nil:
+		l.office.confirm(visibility.Request{Process: m.from, Sent: m.sent, Renews: m.number, Silent: m.silent})
 	}
 }
 

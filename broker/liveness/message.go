@@ -31,7 +31,7 @@ const (
 	report  kind = 1 + iota // to all
 	request                 // to the leader
 	grant                   // from the leader
-	release                 // to the leader: the sender no longer uses its lease, and asks for no other
+	release                 // to all: the sender no longer uses its lease, and asks for no other
 )
 
 // maxSilent bounds the members that a request names. A change of members has ten at most.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -40,7 +41,7 @@ func (k *Keeper) RunReaper() {
 }
 
 // Reap deletes the exclusive queues whose lease is fenced, and the other transient objects of which no process is left. A process
-// is left while it has a lease or responds, so that one which is between two leases counts.
+// is left while it has a lease or is not known to have ended, so that one which pauses counts.
 func (k *Keeper) Reap() error {
 	responding := *k.responding.Load()
 	return k.o.Metadata.DeleteEnded(func(life *catalog.Lifetime, leases visibility.Leases) bool {
@@ -48,17 +49,21 @@ func (k *Keeper) Reap() error {
 			return !slices.ContainsFunc(leases, func(l visibility.Lease) bool { return l.Number == life.Lease })
 		}
 		left := func(process uint64) bool {
-			return slices.Contains(responding, process) || slices.ContainsFunc(leases, func(l visibility.Lease) bool { return l.ID == process })
+			return slices.Contains(responding, process) || slices.Contains(responding, unknownProcess) ||
+				slices.ContainsFunc(leases, func(l visibility.Lease) bool { return l.ID == process })
 		}
 		return len(life.Processes) > 0 && !slices.ContainsFunc(life.Processes, left)
 	})
 }
 
-// publishResponding shows the processes that report, this one included, to the reaper.
+// unknownProcess stands for the process of a member that has never reported to this one.
+const unknownProcess = 0
+
+// publishResponding shows the processes that report or may only pause, this one included, to the reaper.
 func (l *loop) publishResponding() {
 	processes := []uint64{l.self.ID}
 	for member, p := range l.peers {
-		if !l.isSilent(member) {
+		if !l.isSilent(member) || !l.o.Peers.Ended(replication.Process{Member: member, ID: p.report.from.ID}) {
 			processes = append(processes, p.report.from.ID)
 		}
 	}

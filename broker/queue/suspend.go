@@ -39,6 +39,9 @@ func (q *Queue) wake(c *Consumer) {
 	}
 }
 
+// Suspended reports whether the consumer is suspended.
+func (c *Consumer) Suspended() bool { return c.suspended }
+
 // Suspended returns how many consumers are suspended.
 func (q *Queue) Suspended() int { return q.suspended }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
@@ -50,6 +51,7 @@ type Client struct {
 	leader    uint64 // zero until one has spoken
 	term      uint64
 	lease     uint64 // the last valid one
+	unleased  bool   // it has run out
 	epoch     uint64
 	sequence  uint64        // of the last events of the epoch
 	register  *pending      // of the epoch, until it has its outcome
@@ -184,7 +186,8 @@ func (c *Client) SetLease(number uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sender.SetLease(number)
-	if number == 0 {
+	if c.unleased = number == 0; c.unleased {
+		c.excuseClosed()
 		return
 	}
 	if number != c.lease && c.lease != 0 && c.leader != 0 { // the fence of the last one has ended the consumers
@@ -192,6 +195,17 @@ func (c *Client) SetLease(number uint64) {
 	}
 	c.lease = number
 	c.flush(c.o.Now())
+}
+
+// excuseClosed keeps the deliveries of consumers that have just ended from counting towards a delivery limit: their clients may have
+// left because this node did not respond. Mu is held.
+func (c *Client) excuseClosed() {
+	for p := range c.sender.All() {
+		if u, ok := p.request.(*Update); ok && u.Outcome == queue.Requeue && u.Change == (queue.RemoveConsumer{}) {
+			excused := *u
+			excused.Outcome, p.request = queue.Release, &excused
+		}
+	}
 }
 
 // Stall returns for how long requests have waited without any outcome.

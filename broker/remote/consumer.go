@@ -251,12 +251,15 @@ func (k *Consumer) Suspend() {
 	k.sync()
 }
 
-// Close ends the consumer, and gives its unsettled deliveries an outcome. It waits for the leader.
+// Close ends the consumer, and gives its unsettled deliveries an outcome. It waits for the leader. In an outage a return does not count.
 func (k *Consumer) Close(o queue.Outcome) {
 	k.update(func(u *Update) {
 		if k.client.consumers[k.id] == k {
 			k.client.removeConsumer(k)
 			k.rewind(u)
+			if o == queue.Requeue && (k.client.unleased || k.client.failure != nil) {
+				o = queue.Release
+			}
 			u.Outcome, u.Runs, u.Change = o, k.held.take(everything), queue.RemoveConsumer{}
 		}
 	})

@@ -2,7 +2,9 @@ package replication
 
 import (
 	"slices"
+	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -12,19 +14,28 @@ const (
 	goneTicks = 20
 )
 
+// AbsenceTimeout is for how long a silent process may return with its clients. It disconnects them after ten seconds without a lease,
+// and again after ten seconds without an answer of a shard.
+const AbsenceTimeout = 30 * time.Second
+
 // Gone reports whether a process has ended, or has been out of reach for so long that its clients must be given up.
-func (n *Node) Gone(p Process) bool {
+func (n *Node) Gone(p Process) bool { return n.absent(p, goneTicks) }
+
+// Ended reports whether a process has ended, or has been out of reach for AbsenceTimeout. The id zero stands for any process of the member.
+func (n *Node) Ended(p Process) bool { return n.absent(p, int(AbsenceTimeout/cluster.TickInterval)) }
+
+func (n *Node) absent(p Process, ticks int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if p.Member == n.identity.Member {
-		return p.ID != n.o.Process
+		return p.ID != 0 && p.ID != n.o.Process
 	}
 	i := slices.IndexFunc(n.peers, func(o *peer) bool { return o.member == p.Member })
 	if i < 0 {
-		return n.ticks >= goneTicks
+		return n.ticks >= uint64(ticks)
 	}
 	known := n.peers[i]
-	return known.process != p.ID || known.missed >= goneTicks || known.lost && known.silent >= silentTicks+lostTicks
+	return p.ID != 0 && known.process != p.ID || known.missed >= ticks || known.lost && known.silent >= silentTicks+lostTicks
 }
 
 // hearsMajority reports whether this node gets heartbeats from a majority. A node that is cut off gets none, and may

@@ -26,13 +26,16 @@ func (s *Server) ofCluster() metrics.Group {
 			{Name: "turnstone_cluster_lag_bytes", Help: "Bytes that this node lacks of the logs that it receives."},
 			{Name: "turnstone_cluster_elections_total", Help: "Elections in all raft groups, planned transfers included: the sum of their terms.", Counts: true},
 			{Name: "turnstone_cluster_disks_full", Help: "Responding members whose disk is full."},
+			{Name: "turnstone_cluster_leases_lost_total", Help: "Leases that this node has lost, and with them its MQTT connections and exclusive queues.", Counts: true},
+			{Name: "turnstone_cluster_peer_leases_lost_total", Help: "Leases that other members have lost, also by a crash.", Counts: true},
 		},
 		Read: func(emit func(metrics.Sample)) {
 			v := s.hub.Members()
 			c, own := v.Census(), v.ProgressOf(s.hub.Member())
+			lost, lostByPeers := s.hub.LostLeases()
 			for i, value := range []float64{
 				float64(c.Members), float64(c.Responding), gaugeOf(s.hub.HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
-				float64(v.Groups - own.CaughtUp), float64(own.LagBytes), float64(s.terms()), float64(c.Full),
+				float64(v.Groups - own.CaughtUp), float64(own.LagBytes), float64(s.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
 			} {
 				emit(metrics.Sample{Metric: i, Value: value})
 			}

@@ -190,8 +190,9 @@ func (a *applier) release(rec *record.Release) {
 func (a *applier) fence(rec *record.Fence) {
 	s := a.shard
 	s.watermarks.Fence(rec.Fence)
-	s.publishFences()
 	freed := s.claims.Fence(rec.Fence)
+	s.countLoss(rec.Fence, freed)
+	s.publishFences()
 	for i := range freed {
 		s.reportClaim(&freed[i], true)
 	}

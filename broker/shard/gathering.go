@@ -92,6 +92,7 @@ func (v *service) review(now int64) {
 			v.write(now, &record.Fence{Fence: f})
 		}
 	}
+	v.endAbsences(v.isOver)
 }
 
 // write writes a record for which no client waits, and proposes it at once.
@@ -111,6 +112,7 @@ func (v *service) skip(now int64, which func(forward.Origin) bool) {
 
 // registered records that a process has registered its consumers.
 func (v *service) registered(now int64, o forward.Origin) {
+	v.endAbsences(func(a *absence) bool { return a.Member == o.Member })
 	if g := v.gathering; g != nil {
 		g.missing = slices.DeleteFunc(g.missing, func(m forward.Origin) bool { return m == o })
 		v.resumeIfGathered(now)
@@ -124,7 +126,7 @@ func (v *service) resumeIfGathered(now int64) {
 		return
 	}
 	v.gathering = nil
-	s.gathers.Store(false)
+	v.awaitUnregistered()
 	for _, q := range s.queues {
 		if q.state.OnHold() {
 			q.state.Hold(false)
@@ -139,18 +141,22 @@ func (v *service) resumeIfGathered(now int64) {
 	}
 }
 
-// giveUp ends the consumers of a process as if their connections were lost. If it lives, it registers them again.
+// giveUp ends the consumers of a process, whose deliveries return without counting towards a limit. If it lives, it registers them again.
 func (a *agent) giveUp(now int64) {
 	if a.outlet.Epoch() == 0 {
 		return
 	}
 	a.outlet.Begin(0)
 	a.outlet.Send(nil)
+	used := make(map[*Queue]bool)
 	for _, c := range a.consumers {
-		c.state.Pause(true)
+		if c.state.Pause(true); c.state.Active() || c.state.Suspended() {
+			used[c.queue] = true
+		}
 	}
+	a.service.beginAbsence(&absence{Origin: a.watermark.Origin, queues: used})
 	for id := range a.consumers {
-		a.remove(now, id, queue.Requeue)
+		a.remove(now, id, queue.Release)
 	}
 }
 

@@ -252,7 +252,7 @@ func (a afterUnlock) run(q *Queue) {
 	}
 	if a.remove {
 		// A durable queue is removed through its shard and the catalogue, for which the shard itself must not wait.
-		crash.Go(func() { q.host.Hooks.RemoveUnused(q) }) // ends when the queue is gone, or cannot be removed
+		crash.Go(q.removeUnused) // ends when the queue is gone, or cannot be removed
 	}
 }
 

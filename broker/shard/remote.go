@@ -21,6 +21,7 @@ import (
 //	this file              carries requests and events between the nodes
 //	service.go             admits requests at the leader, and writes their watermarks
 //	gathering.go           has a new leader wait for the consumers of all nodes
+//	absence.go             keeps the queues of a node that is silent for a while
 //	agent.go, call.go      carry requests out
 //	counts.go              shows the leader's counts on the other nodes
 //	claim.go, held.go      let one node at a time change an MQTT session or a producer
@@ -38,6 +39,7 @@ type forwarding struct {
 	mu     sync.Mutex
 	leases visibility.Leases // guarded by mu; never changed
 	absent []forward.Origin  // guarded by mu; never changed; the holders of leases that are gone
+	losses map[uint64]loss   // guarded by mu; of the newest fenced lease of each member
 }
 
 // connect makes the clients of the shards.
@@ -47,6 +49,7 @@ func (st *Store) connect() {
 		return
 	}
 	f := &forwarding{node: n, barrier: st.newBarrier(n), epoch: time.Now().Add(-time.Second), probes: make(chan struct{})}
+	f.losses = make(map[uint64]loss)
 	f.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendParcel(member, replication.Claims, data) }, st.Done())
 	n.Handle(replication.Claims, func(_ replication.Process, data []byte) { f.claims.Receive(data) })
 	st.forwarding = f

@@ -170,7 +170,8 @@ func (q *Queue) DiscardWhenEmpty(yes bool) (there bool) {
 
 // drained reports whether the queue must be removed now that it is empty; its owner calls it. In a cluster suspended consumers keep it.
 func (q *Queue) drained() bool {
-	return q.discardWhenEmpty && q.holds() == 0 && !q.state.OnHold() && (q.shard == nil || q.state.Suspended() == 0)
+	return q.discardWhenEmpty && q.deleting == nil && !q.removalPostponed && q.holds() == 0 && !q.mayHaveAbsentConsumers() &&
+		(q.shard == nil || q.state.Suspended() == 0)
 }
 
 // holds returns how many messages the queue has: ready, unacked, pending dead letters, and unreadable ones.
@@ -185,7 +186,7 @@ func (q *Queue) consumerCount() int { return q.state.Active() + q.state.Suspende
 // unused reports whether the queue must be removed now: it has no consumers, and it is an auto-delete queue that had
 // one, or its lease is over. Its owner calls it.
 func (q *Queue) unused() bool {
-	return (q.auto && q.hadConsumer || q.expired) && !q.removalPostponed && q.deleting == nil && q.consumerCount() == 0 && !q.state.OnHold()
+	return (q.auto && q.hadConsumer || q.expired) && !q.removalPostponed && q.deleting == nil && q.consumerCount() == 0 && !q.mayHaveAbsentConsumers()
 }
 
 // setHadConsumer sets whether an auto-delete queue may be removed. In a cluster the log has that, for the next leader.
@@ -217,12 +218,19 @@ func (q *Queue) Redeclare() (bool, error) {
 func (q *Queue) removeIfDrained() {
 	goes := false
 	q.do(func(q *Queue, _ int64) {
-		if goes = q.deleting == nil && q.drained(); goes {
-			q.deleting, q.sealed, q.discardWhenEmpty = make(chan struct{}), true, false
+		if goes = q.drained(); goes {
+			q.deleting, q.sealed = make(chan struct{}), true
 		}
 	})
-	if goes {
+	if goes && q.confirmLock() {
 		q.host.Hooks.Remove(q)
+	}
+}
+
+// removeUnused removes a queue that its owner has locked for deletion.
+func (q *Queue) removeUnused() {
+	if q.confirmLock() {
+		q.host.Hooks.RemoveUnused(q)
 	}
 }
 
@@ -268,5 +276,7 @@ type leaseHolder struct{ queue *Queue }
 func (st leaseHolder) InUse() bool { return st.queue.live.consumers.Load() > 0 }
 
 func (st leaseHolder) Expire() {
-	st.queue.later(func(q *Queue, _ int64) { q.expired = q.consumerCount() == 0 && q.lease.Expired() })
+	st.queue.later(func(q *Queue, _ int64) {
+		q.expired = q.consumerCount() == 0 && !q.mayHaveAbsentConsumers() && q.lease.Expired()
+	})
 }

@@ -244,7 +244,7 @@ type lockQueue struct {
 func (r *lockQueue) handle(q *Queue, _ int64) {
 	r.messages = q.state.Ready()
 	switch has := q.countMessages(r.condition.Without); {
-	case r.condition.Unused && q.consumerCount() > 0:
+	case r.condition.Unused && (q.consumerCount() > 0 || q.hasAbsentConsumers()):
 		r.err = status.Errorf(status.Precondition, "queue '%s' in vhost '%s' in use", q.name, q.host.name)
 	case has > 0:
 		r.messages, r.err = has, status.Errorf(status.Precondition, "queue '%s' in vhost '%s' not empty", q.name, q.host.name)

@@ -33,6 +33,7 @@ type service struct {
 	awaits   bool   // a goroutine waits for a later one
 
 	gathering *gathering
+	absences  []*absence
 	changed   map[*Queue]totals        // the queues whose counts were not reported yet, with the totals that were
 	locks     map[*Queue]chan struct{} // the locks for deletion that calls have taken
 }

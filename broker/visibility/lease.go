@@ -25,6 +25,13 @@ const (
 	Fenced       // in every shard; it is no longer listed
 )
 
+// A Loss is what the fence of a lease has taken from the clients of its holder.
+type Loss struct {
+	Clients         int // MQTT connections and links of AMQP 1.0 that held claims
+	Wills           int
+	ExclusiveQueues int
+}
+
 // Leases are the part of the replicated state of group 0 that lists the leases, at most one for each member, by number.
 type Leases []Lease
 
