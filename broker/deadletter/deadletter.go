@@ -14,7 +14,7 @@ import (
 )
 
 // Messages that die in a queue go to its dead-letter exchange. One of a durable queue is settled only when the
-// exchange's queues have it: a crash in between sends it twice, and never loses it.
+// exchange's queues have it: a crash of a single node in between sends it twice, and never loses it. In a cluster both are one transaction.
 //
 // A dead letter may find no exchange, no queue, or only queues that are full. With the strategy at-most-once it is
 // dropped; with at-least-once it stays in its queue as a pending dead letter, which no consumer gets and which counts
@@ -32,9 +32,13 @@ type Letter struct {
 	epoch  uint32   // of the backlog when it was sent
 	again  bool     // it was pending before this attempt
 	logged bool     // the log has it as pending
-	Has    []string // the queues that have it
+	had    int      // how many queues had it before this attempt
+	Has    []string // the queues that have it, beginning with those
 	Err    error    // why it is pending after the attempt; nil when it is done with
 }
+
+// Postpone leaves the letter pending. The queues to which this attempt has sent it get it again.
+func (l *Letter) Postpone(why error) { l.Err, l.Has = why, l.Has[:l.had] }
 
 // MaxBatch is how many dead letters are sent at once, MaxProbe how many pending ones while none of
 // them can be delivered.
@@ -64,7 +68,7 @@ type sentLetter struct {
 	pending bool // the log has it as pending
 }
 
-// partialDelivery is the state of a pending dead letter that is in memory only.
+// partialDelivery is the state of a pending dead letter beside its item.
 type partialDelivery struct {
 	has         []string // the queues that have it
 	annotations []byte   // annotations of an item that is not durable
@@ -98,6 +102,11 @@ func (b *Backlog) AddLogged(dead []queue.Dead) (list []Letter, durable []*Letter
 		}
 	}
 	return list, durable
+}
+
+// Sent reports whether letters are on their way from the backlog as it is now: it was not cleared since.
+func (b *Backlog) Sent(letters []Letter) bool {
+	return !slices.ContainsFunc(letters, func(l Letter) bool { return l.epoch != b.epoch })
 }
 
 // Waiting returns how many dead letters are pending, including those of the current attempt, and their size in bytes.
@@ -149,6 +158,7 @@ func (b *Backlog) Snapshot() *queue.Snapshot {
 type Result struct {
 	Settled        []queue.Item // durable items that are done with
 	Pending        []*Letter    // durable ones that the log does not yet have as pending
+	Received, Void []Receipt    // to add to the log, and to remove from it
 	Died, Finished int          // counts of those in their first attempt: the ones in Settled, and the others
 	Published      int          // how many reached a queue
 	FreedBytes     int64        // of durable bodies that left memory
@@ -182,7 +192,7 @@ func (b *Backlog) Finish(batch []Letter) (r Result) {
 				r.Pending = append(r.Pending, l)
 			}
 		case l.Durable:
-			r.Settled = append(r.Settled, l.Item)
+			r.Settled, r.Void = append(r.Settled, l.Item), appendReceipts(r.Void, l.ID, l.Has[:l.had])
 		}
 		switch {
 		case l.again:
@@ -204,19 +214,25 @@ func (b *Backlog) keep(l *Letter, r *Result) {
 	}
 	b.Restore(it, l.Reason)
 	kept := partialDelivery{has: l.Has}
-	if !it.Durable {
+	if it.Durable {
+		r.Received = appendReceipts(r.Received, l.ID, l.Has[l.had:])
+	} else {
 		kept.annotations = l.Annotations
 	}
 	if len(kept.has)+len(kept.annotations) > 0 {
-		if b.partly == nil {
-			b.partly = make(map[uint64]partialDelivery)
-		}
-		b.partly[it.ID] = kept
+		b.setPartly(it.ID, kept)
 	}
 	if reason := l.Err.Error(); reason != b.reason {
 		b.reason = reason
 		r.NewReasons = append(r.NewReasons, reason)
 	}
+}
+
+func (b *Backlog) setPartly(item uint64, p partialDelivery) {
+	if b.partly == nil {
+		b.partly = make(map[uint64]partialDelivery)
+	}
+	b.partly[item] = p
 }
 
 // Retry returns the next pending dead letters, in turn: some of them may be deliverable while others are not.
@@ -236,7 +252,8 @@ func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 	for i, it := range items {
 		kept := b.partly[it.ID]
 		delete(b.partly, it.ID)
-		list[i] = Letter{Dead: queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: kept.annotations}, epoch: b.epoch, again: true, logged: it.Durable, Has: kept.has}
+		list[i] = Letter{Dead: queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: kept.annotations}, epoch: b.epoch, again: true, logged: it.Durable}
+		list[i].had, list[i].Has = len(kept.has), kept.has
 		if it.Durable {
 			list[i].Annotations = source.Annotations(it.ID)
 		}
@@ -274,9 +291,7 @@ func (b *Backlog) Clear() {
 // Drop removes up to n pending dead letters. It returns the durable ones, and whether there may be more.
 func (b *Backlog) Drop(n int) (durable []queue.Item, more bool) {
 	items := b.pending.TakeNext(0, n)
-	if more = len(items) == n; !more {
-		b.partly = nil
-	}
+	more = len(items) == n
 	return slices.DeleteFunc(items, func(it queue.Item) bool { return !it.Durable }), more
 }
 

@@ -1,17 +1,22 @@
 package publisher
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/batch"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Death describes how a message died, for the dead-letter header of the protocol.
@@ -92,8 +97,9 @@ func refusedBytes(letters []deadletter.Letter) (n int64) {
 
 func (d *deadLetter) work() {
 	for {
+		moves := d.queue.MovesDeadLetters()
 		d.mu.Lock()
-		letters := d.letters[:min(len(d.letters), deadletter.MaxBatch)]
+		letters := d.letters[:batchLength(d.letters, moves)]
 		d.letters = d.letters[len(letters):]
 		if len(letters) == 0 {
 			d.working, d.letters = false, nil
@@ -101,54 +107,141 @@ func (d *deadLetter) work() {
 			return
 		}
 		d.mu.Unlock()
-		d.send(letters)
-		d.host.Node.Pressure().Memory.Add(-refusedBytes(letters))
-		d.queue.SentDeadLetters(letters)
+		d.send(letters, moves && letters[0].Durable)
 	}
 }
 
-// send publishes a batch and waits until it is in its queues. It does not wait for room in memory or on the disk: consumers
-// of the queue, which free space, may be waiting for expired messages to leave its head.
-func (d *deadLetter) send(letters []deadletter.Letter) {
+// A transaction takes three commits, so it takes more letters than a batch, as long as they fit into an entry of the log.
+const (
+	maxMoved      = 4 * deadletter.MaxBatch
+	maxMovedBytes = 1 << 20
+)
+
+// batchLength returns how many of the letters are sent together. Those of a transaction are all durable.
+func batchLength(letters []deadletter.Letter, moves bool) int {
+	if !moves {
+		return min(len(letters), deadletter.MaxBatch)
+	}
+	bytes := 0
+	for i := range letters {
+		if bytes += int(letters[i].Size); i == maxMoved || i > 0 && (bytes > maxMovedBytes || letters[i].Durable != letters[0].Durable) {
+			return i
+		}
+	}
+	return len(letters)
+}
+
+// send publishes a batch, waits until it is in its queues, and reports the outcome. It does not wait for room in memory or on the disk:
+// consumers of the queue, which free space, may be waiting for expired messages to leave its head.
+func (d *deadLetter) send(letters []deadletter.Letter, moves bool) {
 	if err := d.host.awaitLease(); err != nil {
 		postpone(letters, err)
+		d.report(letters)
 		return
 	}
-	bodies := d.queue.LoadDead(letters)
-	memoryFull := d.host.Node.Pressure().Memory.Full()
-	for _, e := range message.Encodings {
-		refused := make(chan []batch.Refusal, 1)
-		p := d.host.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: func(c batch.Confirmation) { refused <- slices.Clone(c.Refused) }})
-		p.batch.ReportEachRefusal()
-		for i := range letters {
-			if m := bodies[i]; m != nil {
-				if memoryFull && letters[i].Durable { // transient ones already count in memory
-					letters[i].Err = errMemoryFull
-					continue
-				}
-				if dead := d.message(m, &letters[i].Dead); dead.Message.Encoding == e {
-					letters[i].Err = d.route(p, &letters[i], dead, uint64(i+1))
-				}
-			}
+	dead, memoryFull := make([]Dead, len(letters)), d.host.Node.Pressure().Memory.Full()
+	for i, m := range d.queue.LoadDead(letters) {
+		switch {
+		case m == nil:
+		case memoryFull && letters[i].Durable: // transient ones already count in memory
+			letters[i].Err = errMemoryFull
+		default:
+			dead[i] = d.message(m, &letters[i].Dead)
 		}
-		if !p.batch.HasToken() {
-			continue // a batch without tokens is not confirmed
+	}
+	for len(letters) > 0 {
+		n, encoding := sameEncoding(dead)
+		if !moves || !d.move(letters[:n], dead[:n], encoding) {
+			d.submit(letters[:n], dead[:n], encoding)
 		}
-		if s := d.queue.Shard(); s != nil && s.CheckLeader() != nil {
-			postpone(letters, s.CheckLeader()) // the next leader has them
-			return
-		}
-		p.Submit()
-		for _, r := range <-refused { // is signalled also when the broker stops
-			d.refused(&letters[r.Token-1], r)
-		}
+		letters, dead = letters[n:], dead[n:]
 	}
 }
 
-// postpone leaves dead letters pending. It is not known which queues have them.
+// sameEncoding returns how many of the first dead letters one publisher can take, and its encoding. Some may have no message.
+func sameEncoding(dead []Dead) (n int, e message.Encoding) {
+	var first *message.Message
+	for ; n < len(dead); n++ {
+		if m := dead[n].Message; m != nil {
+			if first = cmp.Or(first, m); m.Encoding != first.Encoding {
+				break
+			}
+		}
+	}
+	if first == nil {
+		return n, message.AMQP091
+	}
+	return n, first.Encoding
+}
+
+func (d *deadLetter) report(letters []deadletter.Letter) {
+	d.host.Node.Pressure().Memory.Add(-refusedBytes(letters))
+	d.queue.SentDeadLetters(letters)
+}
+
+// routeAll returns a publisher whose batch has the dead letters. Confirmed may be nil.
+func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e message.Encoding, confirmed func(batch.Confirmation)) *Publisher {
+	p := d.host.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: confirmed})
+	p.batch.ReportEachRefusal()
+	for i := range letters {
+		if dead[i].Message == nil {
+			continue
+		}
+		token := uint64(i + 1)
+		if confirmed == nil {
+			token = 0
+		}
+		letters[i].Err = d.route(p, &letters[i], dead[i], token)
+	}
+	return p
+}
+
+// submit publishes dead letters as a client does. Their queue settles them afterwards.
+func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.Encoding) {
+	defer d.report(letters)
+	refused := make(chan []batch.Refusal, 1)
+	p := d.routeAll(letters, dead, e, func(c batch.Confirmation) { refused <- slices.Clone(c.Refused) })
+	if !p.batch.HasToken() {
+		return // a batch without tokens is not confirmed
+	}
+	if s := d.queue.Shard(); s != nil && s.CheckLeader() != nil {
+		postpone(letters, s.CheckLeader()) // the next leader has them
+		return
+	}
+	p.Submit()
+	for _, r := range <-refused { // is signalled also when the broker stops
+		d.refused(&letters[r.Token-1], r)
+	}
+}
+
+// move publishes and settles dead letters in one transaction. It returns false if that is refused for their size or for a full queue:
+// only submit can tell which queues take which letters then.
+func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
+	p, taken := d.routeAll(letters, dead, e, nil), false
+	err := p.batch.MoveDead(d.queue.Shard(), !d.atLeastOnce, func(id record.TransactionID, deadline time.Time) (err error) {
+		taken, err = d.queue.DecideMove(id, deadline, letters)
+		return err
+	})
+	if err == nil {
+		p.Submit()
+	}
+	if taken {
+		return true
+	}
+	if err != nil {
+		postpone(letters, err)
+	}
+	if errors.Is(err, journal.ErrTooLarge) || status.CodeOf(err) == status.Precondition {
+		return false
+	}
+	d.report(letters)
+	return true
+}
+
+// postpone leaves dead letters pending.
 func postpone(letters []deadletter.Letter, why error) {
 	for i := range letters {
-		letters[i].Err, letters[i].Has = why, nil
+		letters[i].Postpone(why)
 	}
 }
 
@@ -193,7 +286,7 @@ func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token 
 // refused records that a queue refused the dead letter.
 func (d *deadLetter) refused(a *deadletter.Letter, r batch.Refusal) {
 	if r.Queue == nil {
-		a.Has = nil // it is not known which queues lack it
+		a.Postpone(a.Err) // it is not known which queues lack it
 	} else {
 		a.Has = slices.DeleteFunc(a.Has, func(name string) bool { return name == r.Queue.Name() })
 	}

@@ -1,11 +1,14 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
 // logsDeaths reports whether the entry of the step in which an item dies makes it a pending dead letter.
@@ -66,9 +69,51 @@ func (q *Queue) finishDeadLetters(now int64, batch []deadletter.Letter) {
 		entry, _ := q.shard.Write(store.Now(), q.durability)
 		*entry = deadletter.AppendPending(*entry, q.id, r.Pending)
 	}
+	q.addReceipts(r.Received)
+	q.shard.removeReceipts(q.id, r.Void)
 	q.tryDeadLetters(r.Progress)
 	if q.state.FinishDead(r.Finished) {
 		q.state.Pump(now)
+	}
+}
+
+// addReceipts has the log record which queues have pending dead letters, so that these do not get them again after a restart.
+func (q *Queue) addReceipts(receipts []deadletter.Receipt) {
+	for some := range slices.Chunk(receipts, deadletter.MaxBatch) {
+		o := &recordOp{durability: q.durability}
+		for _, r := range some {
+			o.records = append(o.records, &record.Dedup{DedupKey: record.DedupKey{Producer: q.id, MessageID: r}})
+		}
+		q.shard.Post(o)
+	}
+}
+
+// removeReceipts is the reverse of addReceipts. A transient queue has no shard, and no receipts in a log.
+func (s *Shard) removeReceipts(queueID uint64, receipts []deadletter.Receipt) {
+	if s == nil {
+		return
+	}
+	for some := range slices.Chunk(receipts, deadletter.MaxBatch) {
+		s.Post(&recordOp{records: []record.Record{&record.Complete{Producer: queueID, Messages: some}}, durability: s.store.durability()})
+	}
+}
+
+// isReceipt reports whether a deduplication entry is a deadletter.Receipt: declared queues publish nothing else.
+func isReceipt(k record.DedupKey) bool { return k.Producer&sessionQueueBit == 0 }
+
+// restoreReceipts gives a new leader's queues their receipts, and removes those whose dead letters are gone.
+func (s *Shard) restoreReceipts() {
+	void := make(map[uint64][]deadletter.Receipt)
+	for k := range s.dedup {
+		if !isReceipt(k) {
+			continue
+		}
+		if q := s.queues[k.Producer]; q == nil || !q.dead.RestoreReceipt(k.MessageID) {
+			void[k.Producer] = append(void[k.Producer], k.MessageID)
+		}
+	}
+	for id, receipts := range void {
+		s.removeReceipts(id, receipts)
 	}
 }
 
@@ -93,6 +138,7 @@ func (q *Queue) sendPending(n int) {
 
 // dropDeadLetters settles the pending dead letters, maxPurged at a time.
 func (q *Queue) dropDeadLetters() {
+	q.shard.removeReceipts(q.id, q.dead.TakeReceipts())
 	for left := true; left; {
 		var items []queue.Item
 		if items, left = q.dead.Drop(maxPurged); len(items) == 0 {

@@ -97,7 +97,7 @@ func (s *Shard) restoreDedup() {
 	for r := range s.dedup {
 		if l := s.store.dedupSetOf(r.Producer); l != nil {
 			l.Add(r.MessageID, s)
-		} else {
+		} else if !isReceipt(r) {
 			void[r.Producer] = append(void[r.Producer], r.MessageID)
 		}
 	}

@@ -79,6 +79,7 @@ func (s *Shard) takeOver(now int64) {
 	s.dropDeleted(now)
 	s.beginService(now)
 	s.forgetCounts()
+	s.restoreReceipts()
 	for _, q := range s.queues {
 		q.takeOver(now)
 	}

@@ -107,6 +107,7 @@ func (q *Queue) endDeletion() {
 func (q *Queue) close() {
 	if !q.closed && q.shard != nil && q.session == nil { // otherwise the log has the end of the session
 		q.shard.writeDeletion(q)
+		q.shard.removeReceipts(q.id, q.dead.TakeReceipts())
 	}
 	q.drop()
 }

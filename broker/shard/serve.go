@@ -38,6 +38,9 @@ func (o *serveOp) Abandon()    { o.begun <- struct{}{} }
 func (o *serveOp) Run(s *Shard, now int64) {
 	s.serving = true
 	s.followFeatureLevel(now)
+	if !s.following.Load() {
+		s.restoreReceipts()
+	}
 	for _, step := range s.early {
 		step.Run(s, now)
 	}

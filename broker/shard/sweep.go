@@ -44,10 +44,10 @@ func (st *Store) endedPublishers() map[uint64]bool {
 	return ids
 }
 
-// dropLiving deletes the ids of the sessions and producers that the node has. It returns false if the store has stopped.
+// dropLiving deletes the ids of the sessions, producers and queues that the node has. It returns false if the store has stopped.
 func (st *Store) dropLiving(ids map[uint64]bool) bool {
 	drop := func(s *Shard) {
-		maps.DeleteFunc(ids, func(id uint64, _ bool) bool { return s.sessionWith(id) != nil || s.producers[id] != nil })
+		maps.DeleteFunc(ids, func(id uint64, _ bool) bool { return s.queues[id] != nil || s.producers[id] != nil })
 	}
 	for _, s := range st.shards {
 		if len(ids) > 0 && !s.Ask(drop) {

@@ -52,10 +52,18 @@ func (t Transaction) Commit() error {
 		return <-t[0].Commit()
 	}
 	coordinator := t[0].Shard
-	id := coordinator.Store().NewTransactionID()
+	return t.CommitBy(coordinator, func(id record.TransactionID, _ time.Time) error { return <-coordinator.Decide(id) })
+}
+
+// A Decision writes decide into the log of the coordinator. If that has no part, it must refuse after the deadline.
+type Decision func(id record.TransactionID, deadline time.Time) error
+
+// CommitBy is Commit in two phases with any shard as the coordinator.
+func (t Transaction) CommitBy(coordinator *shard.Shard, decide Decision) error {
+	id, deadline := coordinator.Store().NewTransactionID(), time.Now().Add(prepareTimeout)
 	err := t.prepare(id, coordinator)
 	if err == nil {
-		if err = <-coordinator.Decide(id); IsInDoubt(err) {
+		if err = decide(id, deadline); IsInDoubt(err) {
 			return err // only the log of the coordinator can tell; see Recover and RunResolver
 		}
 	}
