@@ -176,6 +176,9 @@ func flag(t frame.Table, name string) bool {
 // refused ends a connection that failed to authenticate. A client that does not support the error for it is cut off.
 func (c *connection) refused(mechanism string, sendsClose bool, cause error) error {
 	c.endpoint.stats.Refused.Add(1)
+	if errors.Is(cause, auth.ErrBusy) { // a client takes a connection that is cut off now for a wrong password
+		return errorf(frame.ConnectionForced, "%v", cause)
+	}
 	if !sendsClose || auth.Reason(cause) != cause.Error() {
 		c.logRefused(cause)
 	}

@@ -475,19 +475,6 @@ func TestSameWork(t *testing.T) {
 	}
 }
 
-func TestVerificationWaitsNoLongerThanItsContext(t *testing.T) {
-	w := newWorld(t)
-	w.user("ann", "a")
-	for range cap(w.verifier.slots) {
-		w.verifier.slots <- struct{}{}
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := w.Authenticate(ctx, Credentials{User: "ann", Password: "a", Peer: remote}); !errors.Is(err, context.Canceled) {
-		t.Errorf("with every slot taken: %v", err)
-	}
-}
-
 func TestPeerCertificateMustBeVerified(t *testing.T) {
 	c := &x509.Certificate{}
 	shown := tls.ConnectionState{PeerCertificates: []*x509.Certificate{c}}

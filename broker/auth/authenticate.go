@@ -43,12 +43,12 @@ const GuestName = "guest"
 // anonymousName is the user whose permissions anonymous clients have, if there is such a user.
 const anonymousName = "anonymous"
 
-// Authenticate identifies a peer and decides whether it may enter the virtual host. The error is one of the Err values, a
-// *Denied, or that of ctx, which bounds the wait for the password to be verified.
+// Authenticate identifies a peer and decides whether it may enter the virtual host. The error is one of the Err values or a
+// *Denied. The context bounds the wait for the password to be verified: see ErrBusy.
 func (a *Authority) Authenticate(ctx context.Context, c Credentials) (*Access, error) {
 	w, err := a.identify(ctx, c)
 	if err != nil {
-		a.failures.Add(1)
+		a.countFailure(err)
 		return nil, err
 	}
 	access, err := a.admit(w, c)
@@ -56,6 +56,13 @@ func (a *Authority) Authenticate(ctx context.Context, c Credentials) (*Access, e
 		a.failures.Add(1)
 	}
 	return access, err
+}
+
+// countFailure counts a failed login, unless the broker has not judged it.
+func (a *Authority) countFailure(err error) {
+	if !errors.Is(err, ErrBusy) {
+		a.failures.Add(1)
+	}
 }
 
 // admit gives an authenticated peer access to the virtual host.
@@ -123,7 +130,7 @@ func (a *Authority) byPassword(ctx context.Context, c Credentials) (principal, e
 	if !a.throttle.isWrong(c, u, p, time.Now()) {
 		ok := a.verifier.known(u, c.Password)
 		if !ok {
-			if ok, err = a.verifier.verify(ctx, u, c.Password, late); err != nil {
+			if ok, err = a.verifier.verify(ctx, c, u, late); err != nil {
 				return principal{}, err
 			}
 		}

@@ -102,7 +102,7 @@ func (e *Exchange) Step(ctx context.Context, in []byte) (out []byte, access *Acc
 	}
 	var denied *Denied
 	if err != nil && !errors.As(err, &denied) {
-		e.authority.failures.Add(1)
+		e.authority.countFailure(err)
 	}
 	e.ended = err != nil || access != nil
 	return out, access, err

@@ -1,18 +1,12 @@
 package auth
 
 import (
-	"context"
-	"crypto/hmac"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"golang.org/x/crypto/argon2"
 )
@@ -65,7 +59,23 @@ type encoded struct {
 	salt, hash   []byte
 }
 
+// maxHashes is how many hashes of the usual cost the process computes at a time. More would speed up only a storm of different users.
+const maxHashes = 4
+
+// hashing bounds the memory of all hashes of the process, those of new passwords too. A hash takes a unit for each costMemory
+// that it needs, or else all units.
+var hashing = struct {
+	taking chan struct{} // a lock: two hashes that each held some of their units would wait for ever
+	units  chan struct{}
+}{make(chan struct{}, 1), make(chan struct{}, maxHashes)}
+
 func (e encoded) sum(password string, n int) []byte {
+	hashing.taking <- struct{}{}
+	for range min((int(e.memory)+costMemory-1)/costMemory, maxHashes) {
+		hashing.units <- struct{}{}
+		defer func() { <-hashing.units }()
+	}
+	<-hashing.taking
 	return argon2.IDKey([]byte(password), e.salt, e.time, e.memory, e.threads, uint32(n))
 }
 
@@ -95,97 +105,4 @@ func parse(s string) (e encoded, err error) {
 		return e, errForm
 	}
 	return e, nil
-}
-
-// A Proof stands for a user's password that was verified against a hash: a MAC of all three under the Secret. It fits no other hash, so
-// one that arrives after a change of the password admits no client.
-type Proof [sha256.Size]byte
-
-// verifier verifies passwords against hashes, a few at a time, and recognizes passwords that it verified before.
-type verifier struct {
-	secret     *atomic.Pointer[Secret] // of the authority
-	onVerified func(user string)       // nil on a single node
-
-	decoy string // a hash of no password, for users who do not exist
-	slots chan struct{}
-	late  chan struct{} // the one slot that attempts after many failures have
-	done  atomic.Uint64 // verifications
-}
-
-func newVerifier(secret *atomic.Pointer[Secret]) *verifier {
-	v := &verifier{secret: secret, slots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0))), late: make(chan struct{}, 1)}
-	random := make([]byte, saltBytes+hashBytes)
-	rand.Read(random)
-	v.decoy = encoded{costMemory, costTime, costThreads, random[:saltBytes], random[saltBytes:]}.String()
-	return v
-}
-
-func (v *verifier) proofOf(user, hash, password string) Proof {
-	m := hmac.New(sha256.New, v.secret.Load().Key[:])
-	fmt.Fprintf(m, "proof %d:%s%d:%s%s", len(user), user, len(hash), hash, password)
-	return Proof(m.Sum(nil))
-}
-
-// known reports whether the password is one that was right last, the present or the former one, without much work.
-func (v *verifier) known(u *user, password string) bool {
-	if u == nil {
-		return false
-	}
-	fits := func(right *Proof, hash string) bool {
-		if right == nil {
-			return false
-		}
-		got := v.proofOf(u.name, hash, password)
-		return hmac.Equal(got[:], right[:])
-	}
-	if fits(u.verified.Load(), u.hash) {
-		return true
-	}
-	p := u.former(time.Now())
-	return p != nil && fits(p.verified.Load(), p.hash)
-}
-
-// verify takes the same steps whether there is such a user, whether the user has a password, and whether it is right; of
-// a user whose former password is right too, a wrong one takes twice as long. It waits for its turn until ctx ends. Those that are
-// late, since many failed before, take turns with one another, and so leave room for others.
-func (v *verifier) verify(ctx context.Context, u *user, password string, late bool) (bool, error) {
-	turns := []chan struct{}{v.slots}
-	if late {
-		turns = []chan struct{}{v.late, v.slots}
-	}
-	for _, turn := range turns {
-		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
-		case <-ctx.Done():
-			return false, errTooLate(ctx)
-		}
-	}
-	if u == nil || u.hash == "" {
-		return v.verifyHash(v.decoy, nil, u, password), nil
-	}
-	if v.verifyHash(u.hash, &u.verified, u, password) {
-		if v.onVerified != nil {
-			v.onVerified(u.name)
-		}
-		return true, nil
-	}
-	p := u.former(time.Now())
-	return p != nil && v.verifyHash(p.hash, &p.verified, u, password), nil
-}
-
-// errTooLate returns the error for a password that was not verified while its client waited.
-func errTooLate(ctx context.Context) error {
-	return fmt.Errorf("wait to verify a password: %w", ctx.Err())
-}
-
-// verifyHash verifies a password and, if it is right, keeps its proof.
-func (v *verifier) verifyHash(hash string, keep *atomic.Pointer[Proof], u *user, password string) bool {
-	ok := Verify(hash, password)
-	v.done.Add(1)
-	if ok && keep != nil {
-		p := v.proofOf(u.name, hash, password)
-		keep.Store(&p)
-	}
-	return ok && keep != nil
 }

@@ -114,7 +114,7 @@ func (t *throttle) await(ctx context.Context, c Credentials, limit int) (late bo
 	case <-timer.C:
 		return true, nil
 	case <-ctx.Done():
-		return true, errTooLate(ctx)
+		return true, errBusy(ctx)
 	}
 }
 

@@ -146,14 +146,15 @@ func TestRepeatedWrongPassword(t *testing.T) {
 func TestLateVerificationsTakeTurns(t *testing.T) {
 	w := newWorld(t)
 	w.user("ann", "a")
-	w.verifier.late <- struct{}{}
+	w.verifier.late.enter(t.Context(), struct{}{}, 1, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	u, _ := w.find("ann")
-	if _, err := w.verifier.verify(ctx, u, "a", true); !errors.Is(err, context.Canceled) {
+	c := Credentials{User: "ann", Password: "a"}
+	if _, err := w.verifier.verify(ctx, c, u, true); !errors.Is(err, context.Canceled) {
 		t.Errorf("a second late one has a slot: %v", err)
 	}
-	if ok, err := w.verifier.verify(t.Context(), u, "a", false); !ok || err != nil {
+	if ok, err := w.verifier.verify(t.Context(), c, u, false); !ok || err != nil {
 		t.Errorf("another one has none: %v", err)
 	}
 }
