@@ -6,8 +6,10 @@ import (
 	"context"
 	"encoding/csv"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/pflag"
 
@@ -99,7 +101,18 @@ func (l layout[T]) pick(names []string) (positions []int, header []string, err e
 	return positions, header, nil
 }
 
-// rowWriter returns the functions that write rows and format cells. Names and CSV are unchanged, except on a terminal.
+// csvCell returns the text of a value as a cell that a spreadsheet does not evaluate: clients choose names. Negative numbers stay numbers.
+func csvCell(v any, text string) string {
+	if value := reflect.ValueOf(v); value.CanInt() || value.CanFloat() {
+		return text
+	}
+	if begin := strings.TrimLeftFunc(text, unicode.IsSpace); begin != "" && strings.ContainsRune("=+-@", rune(begin[0])) {
+		return "'" + text
+	}
+	return text
+}
+
+// rowWriter returns the functions that write rows and format cells. Names are unchanged, except on a terminal and in formulas.
 func (p printer) rowWriter() (write func(...string) error, flush func() error, text func(any) string) {
 	text = exact
 	if console.IsTerminal(p.out) {
@@ -108,6 +121,8 @@ func (p printer) rowWriter() (write func(...string) error, flush func() error, t
 	switch p.format {
 	case formatCSV:
 		w := csv.NewWriter(p.out)
+		plain := text
+		text = func(v any) string { return csvCell(v, plain(v)) }
 		return func(cells ...string) error { return w.Write(cells) }, func() error { w.Flush(); return w.Error() }, text
 	case formatName:
 		w := bufio.NewWriter(p.out)
