@@ -177,9 +177,16 @@ func TLSState(conn net.Conn) *tls.ConnectionState {
 }
 
 // Peer returns the client's address. A client on a Unix socket is on this machine; the zero address is that of a transport
-// which has none.
+// which has none, and that of a web page from elsewhere in a browser on this machine.
 func Peer(conn net.Conn) netip.Addr {
-	a := conn.RemoteAddr()
+	a := ipOf(conn.RemoteAddr())
+	if page, ok := conn.(interface{ Foreign() bool }); ok && page.Foreign() && a.IsLoopback() {
+		return netip.Addr{}
+	}
+	return a
+}
+
+func ipOf(a net.Addr) netip.Addr {
 	if a == nil {
 		return netip.Addr{}
 	}

@@ -25,8 +25,7 @@ func (s *Server) webSocket(scheme string) http.Handler {
 		}
 		ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{
 			Subprotocols: slices.Sorted(maps.Keys(webSocketProtocols)), // [MQTT-6.0.0-4]
-			// Unless origins are named, any page may connect: a client is authenticated by the page's credentials, never by
-			// those that the browser remembers.
+			// Unless origins are named, any page may connect: it then needs credentials of its own (see ambientCredentials).
 			InsecureSkipVerify: len(settings.Origins) == 0,
 			OriginPatterns:     settings.Origins,
 			CompressionMode:    websocket.CompressionDisabled,
@@ -43,8 +42,8 @@ func (s *Server) webSocket(scheme string) http.Handler {
 		}
 		// A message is no packet: a packet may come in parts, and one message may bring many [MQTT-6.0.0-2]. It has no limit of its
 		// own, since it is read as a stream.
-		conn := websocket.NetConn(context.Background(), ws, websocket.MessageBinary)                             // [MQTT-6.0.0-1]
-		s.endpoints[protocol].Serve(&webSocketConn{Conn: conn, secure: r.TLS, peer: peerOf(r, conn)}, func() {}) // which cannot be parked: it returns with the end
+		conn := websocket.NetConn(context.Background(), ws, websocket.MessageBinary)        // [MQTT-6.0.0-1]
+		s.endpoints[protocol].Serve(newWebSocketConn(conn, r, settings.Origins), func() {}) // which cannot be parked: it returns with the end
 	})
 }
 
@@ -53,7 +52,23 @@ type webSocketConn struct {
 	net.Conn
 	secure *tls.ConnectionState
 	peer   net.Addr
+	// foreign is set for a page from elsewhere in a browser: a loopback address gives it no rights.
+	foreign bool
 }
+
+// newWebSocketConn returns the connection of a handshake, without the credentials that a browser has added for a foreign page.
+func newWebSocketConn(conn net.Conn, r *http.Request, origins []string) *webSocketConn {
+	certificate, loopback := ambientCredentials(r, origins)
+	c := &webSocketConn{Conn: conn, secure: r.TLS, peer: peerOf(r, conn), foreign: !loopback}
+	if r.TLS != nil && !certificate {
+		c.secure = new(*r.TLS)
+		c.secure.PeerCertificates, c.secure.VerifiedChains = nil, nil
+	}
+	return c
+}
+
+// Foreign is for endpoint.Peer.
+func (c *webSocketConn) Foreign() bool { return c.foreign }
 
 // RemoteAddr implements net.Conn.
 func (c *webSocketConn) RemoteAddr() net.Addr { return c.peer }
