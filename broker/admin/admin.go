@@ -82,7 +82,6 @@ type Server struct {
 
 // Bounds of requests, beside those that Serve's http.Server has.
 const (
-	maxBody       = 64 << 20
 	maxChanges    = 20_000
 	maxWatches    = 256
 	bodyTimeout   = time.Minute
@@ -201,6 +200,7 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 	// Deadlines are those of the connection: an earlier request may have left one.
 	deadline(w, answerTimeout)
+	awaitBody(w, r)
 	byMethod, ok := s.routes[r.URL.Path]
 	if vhost, of := strings.CutPrefix(r.URL.Path, definitionsOf); !ok && of {
 		if strings.HasSuffix(r.URL.EscapedPath(), "/") { // a trailing slash, and not one of the name
@@ -228,10 +228,11 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 	if err := checkOrigin(r, method); err != nil {
 		return err
 	}
-	r, err := s.admit(r, rt.need)
+	r, end, err := s.admit(w, r, rt.need)
 	if err != nil {
 		return err
 	}
+	defer end()
 	for name := range r.URL.Query() {
 		if !slices.Contains(rt.query, name) && !below(rt.path, "/metrics") && !below(rt.path, "/api") { // RabbitMQ ignores unknown parameters
 			return failf(http.StatusBadRequest, "%s has no parameter %q; it has %v", r.URL.Path, name, rt.query)
@@ -248,7 +249,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 func credentials(r *http.Request) auth.Credentials {
 	c := auth.Credentials{Peer: peerOf(r)}
 	c.User, c.Password, _ = r.BasicAuth()
-	if r.TLS != nil {
+	if r.TLS != nil && checkOrigin(r, http.MethodPost) == nil { // a browser presents it for every page, also in a GET
 		c.Certificate = auth.PeerCertificate(*r.TLS)
 	}
 	return c

@@ -1,14 +1,12 @@
 package admin
 
 import (
-	"encoding/json"
 	"errors"
-	"io"
-	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
+	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
@@ -22,7 +20,7 @@ func (s *Server) apply(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	request, err := readApply(w, r)
+	request, err := s.readApply(r)
 	if err != nil {
 		return err
 	}
@@ -44,42 +42,18 @@ func applyOptions(r *http.Request) (hub.ApplyOptions, error) {
 	}
 }
 
-func readApply(w http.ResponseWriter, r *http.Request) (client.ApplyRequest, error) {
+func (s *Server) readApply(r *http.Request) (client.ApplyRequest, error) {
 	var request client.ApplyRequest
-	if err := readBody(w, r, &request, "send fewer changes at a time"); err != nil {
+	if err := s.Management.MayApplyAnything(callerOf(r)); err != nil {
+		return request, err
+	}
+	if err := applyBody.decode(r, &request); err != nil {
 		return request, err
 	}
 	if len(request.Changes) > maxChanges {
 		return request, failf(http.StatusRequestEntityTooLarge, "%d changes are more than %d: send fewer at a time", len(request.Changes), maxChanges)
 	}
 	return request, nil
-}
-
-// readBody reads the body into a request; shorter is the advice in the error for one that is too long. It insists on JSON's
-// media type: a web page elsewhere cannot send that with the user's password that a browser remembers.
-func readBody(w http.ResponseWriter, r *http.Request, request any, shorter string) error {
-	if t, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || t != "application/json" {
-		return failf(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
-	}
-	d := json.NewDecoder(limitBody(w, r))
-	d.DisallowUnknownFields()
-	if err := d.Decode(request); err != nil {
-		var tooLong *http.MaxBytesError
-		if errors.As(err, &tooLong) {
-			return failf(http.StatusRequestEntityTooLarge, "body is longer than %d bytes: %s", tooLong.Limit, shorter)
-		}
-		return failf(http.StatusBadRequest, "body: %v", err)
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return failf(http.StatusBadRequest, "body: unexpected data after the request")
-	}
-	return nil
-}
-
-// limitBody returns the body of a request, bounded in size and in time.
-func limitBody(w http.ResponseWriter, r *http.Request) io.ReadCloser {
-	http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) //nolint:errcheck // recorders of tests have none
-	return http.MaxBytesReader(w, r.Body, maxBody)
 }
 
 // unavailable converts an error that concerns no single change to an answer.
@@ -109,11 +83,13 @@ func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
 	} else {
 		list, out.Revision = s.Hub.ObjectsIn(owner, kind, buckets)
 	}
-	out.Objects = make([]object.Object, 0, len(list))
-	for _, o := range list {
-		out.Objects = append(out.Objects, management.WithoutPasswords(o))
+	if err := callerOf(r).Reserve(int64(len(list))*int64(unsafe.Sizeof(object.Object{})), "a list"); err != nil {
+		return err
 	}
-	return answer(w, http.StatusOK, out)
+	out.Objects = []object.Object{}
+	return answerItems(w, out, func(yield func(object.Object) bool) {
+		slices.Values(list)(func(o object.Object) bool { return yield(management.WithoutPasswords(o)) })
+	})
 }
 
 // kindOf reads the parameter kind, which may be missing.

@@ -12,7 +12,7 @@ import (
 // authorize reports whether a user may do something. It makes the same checks as for a client, and changes nothing.
 func (s *Server) authorize(w http.ResponseWriter, r *http.Request) error {
 	var q client.Question
-	if err := readBody(w, r, &q, "ask one question at a time"); err != nil {
+	if err := ObjectBody.decode(r, &q); err != nil {
 		return err
 	}
 	action := auth.Action(q.Action)

@@ -2,12 +2,11 @@ package admin
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"mime"
 	"mime/multipart"
 	"net/http"
-	"time"
+	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
@@ -33,14 +32,27 @@ func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error
 		}
 	}
 	all, _ := s.Hub.Objects("", "")
+	if err := callerOf(r).Reserve(exportSize(all, vhost), "an export"); err != nil {
+		return err
+	}
 	file, err := definitions.Export(all, vhost, s.Version)
 	if err != nil {
 		return err
 	}
-	deadline(w, answerTimeout)
-	w.Header().Set("Content-Type", "application/json")
+	setJSON(w)
 	w.Write(file) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil
+}
+
+// exportSize estimates the memory of an export, which decodes the objects and writes all of them into one text.
+func exportSize(all []object.Object, vhost string) int64 {
+	size := int64(len(all)) * int64(unsafe.Sizeof(object.Object{}))
+	for i := range all {
+		if o := &all[i]; vhost == "" || o.VirtualHost == vhost {
+			size += decodedSize(o.Spec, strictJSON) - levelCost + byteCost*int64(len(o.VirtualHost)+len(o.Name))
+		}
+	}
+	return size
 }
 
 func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error {
@@ -48,7 +60,7 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	file, err := readDefinitions(w, r)
+	file, err := readDefinitions(r)
 	if err != nil {
 		return err
 	}
@@ -82,7 +94,7 @@ func (s *Server) unused(vhost string) bool {
 
 // readDefinitions reads the body, which is JSON or a form with the field "file". Any web page can post a form with the
 // password that a browser remembers, so forms of browsers are refused.
-func readDefinitions(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+func readDefinitions(r *http.Request) ([]byte, error) {
 	t, parameters, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	form := t == "multipart/form-data"
 	if err != nil || t != "application/json" && !form {
@@ -91,14 +103,12 @@ func readDefinitions(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if form && (r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "") {
 		return nil, failf(http.StatusForbidden, "forms of web pages are refused: send the file as application/json")
 	}
-	http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) //nolint:errcheck // recorders of tests have none
-	file, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
-	var tooLong *http.MaxBytesError
-	if errors.As(err, &tooLong) {
-		return nil, failf(http.StatusRequestEntityTooLarge, "definitions are longer than %d bytes: import one virtual host at a time", maxBody)
-	}
+	file, err := definitionsBody.read(r)
 	if err != nil {
-		return nil, failf(http.StatusBadRequest, "body: %v", err)
+		return nil, err
+	}
+	if err := definitionsBody.reserve(r, decodedSize(file, looseJSON), "decoded definitions"); err != nil {
+		return nil, err
 	}
 	if form {
 		return formFile(file, parameters["boundary"])

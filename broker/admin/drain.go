@@ -17,7 +17,7 @@ const drainingProblem = "broker is draining: DELETE /v1/drain lets clients in ag
 
 func (s *Server) startDrain(w http.ResponseWriter, r *http.Request) error {
 	var nothing struct{}
-	if err := readBody(w, r, &nothing, "it has none"); err != nil {
+	if err := orderBody.decode(r, &nothing); err != nil {
 		return err
 	}
 	s.setDraining(true)

@@ -2,13 +2,18 @@ package admin
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"unsafe"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -68,32 +73,51 @@ func listRoute[T any](name string, list func(*management.Caller, management.Quer
 		if err != nil {
 			return err
 		}
-		return answerList(w, l)
+		return answerItems(w, client.Page[T]{Paging: l.Paging, Items: []T{}}, l.Items)
 	}}
 }
 
-// answerList writes a client.Page item by item, so that a long list is never in memory as a whole. After an error the
-// JSON stays incomplete.
-func answerList[T any](w http.ResponseWriter, l management.List[T]) error {
-	paging, err := json.Marshal(l.Paging)
+// listPaths are the routes, and the folders of routes, whose responses grow with the number of objects or clients.
+var listPaths = []string{
+	"/v1/list", "/v1/objects", "/v1/queues", "/v1/queue", "/v1/connections", "/v1/definitions", "/api",
+	"/metrics/queues", "/metrics/per-object", "/metrics/detailed",
+}
+
+func readsList(r *http.Request) bool {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return reads && slices.ContainsFunc(listPaths, func(folder string) bool { return below(r.URL.Path, folder) })
+}
+
+// answerItems writes a value whose JSON ends in an empty list, with items in that list. It writes them one by one, so that the
+// JSON of a long list is never in memory as a whole. After an error the JSON stays incomplete.
+func answerItems[T any](w http.ResponseWriter, empty any, items iter.Seq[T]) error {
+	frame, err := json.Marshal(empty)
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
 	setJSON(w)
 	const bufferSize = 32 << 10
-	out := bufio.NewWriterSize(w, bufferSize) // keeps its first error, which Encode returns
-	fmt.Fprintf(out, `%s,"items":[`, paging[:len(paging)-1])
+	out, end := bufio.NewWriterSize(w, bufferSize), bytes.LastIndexByte(frame, ']') // out keeps its first error, which Encode returns
+	fmt.Fprintf(out, "%s", frame[:end])
 	encoder, separator := json.NewEncoder(out), ""
-	for item := range l.Items {
+	for item := range items {
 		fmt.Fprint(out, separator)
 		if encoder.Encode(item) != nil {
 			return nil // the peer is gone
 		}
 		separator = ","
 	}
-	fmt.Fprint(out, "]}\n")
+	fmt.Fprintf(out, "%s\n", frame[end:])
 	out.Flush() //nolint:errcheck // the peer is gone: no one can get the error
 	return nil
+}
+
+// answerSlice writes a list that is in memory, and counts it while the client reads.
+func answerSlice[T any](w http.ResponseWriter, r *http.Request, items []T) error {
+	if err := callerOf(r).Reserve(int64(len(items))*int64(unsafe.Sizeof(*new(T))), "a list"); err != nil {
+		return err
+	}
+	return answerItems(w, []T{}, slices.Values(items))
 }
 
 // listObjects is Service.Objects without the hashes of passwords, which /v1 returns only in definitions.

@@ -17,7 +17,7 @@ func (s *Server) queues(w http.ResponseWriter, r *http.Request) error {
 	for _, q := range s.Hub.Inspect(r.URL.Query().Get("vhost")) {
 		out = append(out, s.queueState(q))
 	}
-	return answer(w, http.StatusOK, out)
+	return answerSlice(w, r, out)
 }
 
 func (s *Server) queueState(q hub.QueueInfo) client.QueueState {
@@ -29,12 +29,8 @@ func (s *Server) queueState(q hub.QueueInfo) client.QueueState {
 	}
 }
 
-func (s *Server) connections(w http.ResponseWriter, _ *http.Request) error {
-	out := s.Connections()
-	if out == nil {
-		out = []client.ConnectionState{}
-	}
-	return answer(w, http.StatusOK, out)
+func (s *Server) connections(w http.ResponseWriter, r *http.Request) error {
+	return answerSlice(w, r, s.Connections())
 }
 
 func (s *Server) overview(w http.ResponseWriter, _ *http.Request) error {
@@ -65,7 +61,11 @@ func (s *Server) config(w http.ResponseWriter, _ *http.Request) error {
 // takeConfig puts the live keys of a configuration into force.
 func (s *Server) takeConfig(w http.ResponseWriter, r *http.Request) error {
 	var file client.ConfigFile
-	if err := readBody(w, r, &file, "a configuration is a few kilobytes"); err != nil {
+	if err := configBody.decode(r, &file); err != nil {
+		return err
+	}
+	const yamlCost = 256 // for each byte: a node can be as short as two, and is converted to JSON and decoded again
+	if err := configBody.reserve(r, yamlCost*int64(len(file.Text)), "a decoded configuration"); err != nil {
 		return err
 	}
 	restart, err := s.TakeConfig(file.Text)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -13,11 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/management"
 )
 
-const (
-	loginPath = "/v1/login"
-	// maxLoginBody bounds the only body that is read before its sender is known.
-	maxLoginBody = 8 << 10
-)
+const loginPath = "/v1/login"
 
 // callerKey is the key of the caller in the context of a request that was admitted.
 type callerKey struct{}
@@ -26,16 +23,46 @@ func callerOf(r *http.Request) *management.Caller {
 	return r.Context().Value(callerKey{}).(*management.Caller)
 }
 
-// admit returns the request with its caller, if that has the tag of a route.
-func (s *Server) admit(r *http.Request, n need) (*http.Request, error) {
+// admit returns the request with its caller, if that has the tag of a route. The caller counts the request's memory until end.
+func (s *Server) admit(w http.ResponseWriter, r *http.Request, n need) (_ *http.Request, end func(), err error) {
 	if n == nothing {
-		return r, nil
+		return r, func() {}, nil
 	}
+	c, err := s.require(r, n)
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.begin(w, r, c)
+}
+
+// require returns the user of a request, if that has a tag.
+func (s *Server) require(r *http.Request, n need) (*management.Caller, error) {
 	c, err := s.identify(r)
 	if err != nil {
 		return nil, err
 	}
-	return r.WithContext(context.WithValue(r.Context(), callerKey{}, c)), c.Require(n)
+	return c, c.Require(n)
+}
+
+// begin gives a request its caller. A request for a list waits for its turn.
+func (s *Server) begin(w http.ResponseWriter, r *http.Request, c *management.Caller) (_ *http.Request, end func(), err error) {
+	c, release, err := s.Management.Begin(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
+	if !readsList(r) {
+		return r, release, nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
+	defer cancel()
+	done, err := c.AwaitTurn(ctx)
+	deadline(w, answerTimeout)
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return r, func() { done(); release() }, nil
 }
 
 // identify returns the user of a request: by its cookie, or else by its password or its certificate.
@@ -52,13 +79,15 @@ func (s *Server) authenticate(r *http.Request, c auth.Credentials) (*management.
 	if c.User == "" && c.Password == "" && c.Certificate == nil { // it asks whether it has to log in, which is no failed attempt
 		return nil, failf(http.StatusUnauthorized, "%v", auth.ErrCredentials)
 	}
-	caller, err := s.Management.Authenticate(r.Context(), c)
+	ctx, cancel := context.WithTimeout(r.Context(), s.Hub.Limits().ConnectTimeout())
+	defer cancel()
+	caller, err := s.Management.Authenticate(ctx, c)
 	if err != nil {
 		s.Logger.Warn("login refused", "protocol", "http", "peer", r.RemoteAddr, "user", c.User, "error", auth.Reason(err))
 	}
 	switch {
-	case r.Context().Err() != nil:
-		return nil, failf(http.StatusServiceUnavailable, "request ended before the password was verified")
+	case errors.Is(err, auth.ErrBusy):
+		return nil, err
 	case err != nil:
 		return nil, failf(http.StatusUnauthorized, "%v", err)
 	}
@@ -94,8 +123,7 @@ func (s *Server) setCookie(w http.ResponseWriter, r *http.Request, token string,
 
 func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	var given client.Credentials
-	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBody)
-	if err := readBody(w, r, &given, "send a user and a password"); err != nil {
+	if err := loginBody.decode(r, &given); err != nil {
 		return err
 	}
 	caller, err := s.authenticate(r, auth.Credentials{User: given.User, Password: given.Password, Peer: peerOf(r)})

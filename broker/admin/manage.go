@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -22,8 +23,8 @@ func (s *Server) managementRoutes() []route {
 		{get, "/v1/status", anyTag, nil, call(s.status)},
 		{get, "/v1/history", anyTag, []string{"seconds"}, call(s.history)},
 		{get, membersPath, monitoring, nil, call(s.members)},
-		{put, membersPath, administrator, nil, call(withBody(m.SetMembers))},
-		{post, membersPath + "/force", administrator, nil, call(withBody(m.ForceNewCluster))},
+		{put, membersPath, administrator, nil, call(withBody(orderBody, byTag, m.SetMembers))},
+		{post, membersPath + "/force", administrator, nil, call(withBody(orderBody, byTag, m.ForceNewCluster))},
 
 		listRoute("vhosts", m.VirtualHosts, "history"),
 		listRoute("queues", m.Queues, "sessions", "history"),
@@ -40,16 +41,16 @@ func (s *Server) managementRoutes() []route {
 		{put, "/v1/queue", anyTag, named, call(s.declareQueue)},
 		{del, "/v1/queue", anyTag, []string{"vhost", "name", "ifEmpty", "ifUnused"}, call(s.deleteQueue)},
 		{del, "/v1/queue/messages", anyTag, named, call(s.purge)},
-		{post, "/v1/queue/get", anyTag, nil, call(withBody(s.get))},
-		{post, "/v1/queue/move", anyTag, nil, call(withBody(m.Move))},
+		{post, "/v1/queue/get", anyTag, nil, call(withBody(orderBody, auth.ActionRead, s.get))},
+		{post, "/v1/queue/move", anyTag, nil, call(withBody(orderBody, auth.ActionRead, m.Move))},
 		{get, "/v1/exchange", anyTag, named, call(s.exchange)},
 		{put, "/v1/exchange", anyTag, named, call(s.declareExchange)},
 		{del, "/v1/exchange", anyTag, []string{"vhost", "name", "ifUnused"}, call(s.deleteExchange)},
 		{post, "/v1/bind", anyTag, []string{"vhost"}, call(s.bind)},
 		{post, "/v1/unbind", anyTag, []string{"vhost"}, call(s.unbind)},
-		{post, "/v1/route", anyTag, nil, call(withBody(s.route))},
-		{post, "/v1/publish", anyTag, nil, call(withBody(m.Publish))},
-		{post, "/v1/policy/preview", policymaker, nil, call(withBody(m.PreviewPolicy))},
+		{post, "/v1/route", anyTag, nil, call(withBody(ObjectBody, byTag, s.route))},
+		{post, "/v1/publish", anyTag, nil, call(withBody(MessageBody, auth.ActionWrite, m.Publish))},
+		{post, "/v1/policy/preview", policymaker, nil, call(withBody(ObjectBody, byTag, m.PreviewPolicy))},
 		{get, "/v1/connection", anyTag, []string{"id"}, call(s.connection)},
 		{del, "/v1/connection", administrator, []string{"id", "reason"}, call(s.closeConnection)},
 		{del, "/v1/connections", administrator, []string{"id", "vhost", "user", "name", "all", "reason"}, call(s.closeConnections)},
@@ -64,7 +65,6 @@ func (s *Server) managementRoutes() []route {
 type request struct {
 	*parameters
 	http   *http.Request
-	w      http.ResponseWriter
 	caller *management.Caller
 }
 
@@ -72,8 +72,18 @@ func (r *request) context() context.Context { return r.http.Context() }
 func (r *request) vhost() string            { return r.Get("vhost") }
 func (r *request) name() string             { return r.Get("name") }
 
-// read decodes the body.
-func (r *request) read(body any) error { return readBody(r.w, r.http, body, "send less") }
+// byTag stands for the right that a route needs if its tag is enough.
+const byTag auth.Action = ""
+
+// read decodes the body, unless the caller has a right for no name at all. The service checks the names.
+func (r *request) read(limit BodyLimit, right auth.Action, body any) error {
+	if right != byTag {
+		if err := r.caller.MayAnything(right); err != nil {
+			return err
+		}
+	}
+	return limit.decode(r.http, body)
+}
 
 // done is the answer of an action that has nothing to report.
 type done struct{}
@@ -82,7 +92,7 @@ type done struct{}
 func call[T any](fn func(*request) (T, error)) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		http.NewResponseController(w).SetWriteDeadline(time.Time{}) //nolint:errcheck // a move takes as long as it needs; answer sets the deadline again
-		out, err := fn(&request{parametersOf(r), r, w, callerOf(r)})
+		out, err := fn(&request{parametersOf(r), r, callerOf(r)})
 		if err != nil {
 			return err
 		}
@@ -91,13 +101,12 @@ func call[T any](fn func(*request) (T, error)) func(http.ResponseWriter, *http.R
 }
 
 // withBody adapts a method of the service whose argument is the body.
-func withBody[In, Out any](fn func(context.Context, *management.Caller, In) (Out, error)) func(*request) (Out, error) {
+func withBody[In, Out any](limit BodyLimit, right auth.Action, fn func(context.Context, *management.Caller, In) (Out, error)) func(*request) (Out, error) {
 	return func(r *request) (out Out, err error) {
 		var in In
-		if err := r.read(&in); err != nil {
+		if err := r.read(limit, right, &in); err != nil {
 			return out, err
 		}
-		http.NewResponseController(r.w).SetReadDeadline(time.Time{}) //nolint:errcheck // its end would cancel the request
 		return fn(r.context(), r.caller, in)
 	}
 }
@@ -122,7 +131,7 @@ func (s *Server) queue(r *request) (client.QueueDetails, error) {
 
 func (s *Server) declareQueue(r *request) (client.Declared, error) {
 	var spec object.QueueSpec
-	if err := r.read(&spec); err != nil {
+	if err := r.read(ObjectBody, auth.ActionConfigure, &spec); err != nil {
 		return client.Declared{}, err
 	}
 	return s.Management.DeclareQueue(r.context(), r.caller, r.vhost(), r.name(), spec)
@@ -151,7 +160,7 @@ func (s *Server) exchange(r *request) (client.Exchange, error) {
 
 func (s *Server) declareExchange(r *request) (client.Declared, error) {
 	var spec object.ExchangeSpec
-	if err := r.read(&spec); err != nil {
+	if err := r.read(ObjectBody, auth.ActionConfigure, &spec); err != nil {
 		return client.Declared{}, err
 	}
 	return s.Management.DeclareExchange(r.context(), r.caller, r.vhost(), r.name(), spec)
@@ -167,7 +176,7 @@ func (s *Server) deleteExchange(r *request) (done, error) {
 
 func (s *Server) bind(r *request) (client.Declared, error) {
 	var spec object.BindingSpec
-	if err := r.read(&spec); err != nil {
+	if err := r.read(ObjectBody, auth.ActionWrite, &spec); err != nil {
 		return client.Declared{}, err
 	}
 	return s.Management.Bind(r.context(), r.caller, r.vhost(), spec)
@@ -175,7 +184,7 @@ func (s *Server) bind(r *request) (client.Declared, error) {
 
 func (s *Server) unbind(r *request) (done, error) {
 	var spec object.BindingSpec
-	if err := r.read(&spec); err != nil {
+	if err := r.read(ObjectBody, auth.ActionWrite, &spec); err != nil {
 		return done{}, err
 	}
 	return done{}, s.Management.Unbind(r.context(), r.caller, r.vhost(), spec)

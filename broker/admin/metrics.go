@@ -1,6 +1,10 @@
 package admin
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/turnstone-mq/turnstone/broker/management"
+)
 
 // MetricsOnly returns a handler that serves the metrics and the health checks without a login, and nothing else.
 func (s *Server) MetricsOnly() http.Handler {
@@ -9,6 +13,14 @@ func (s *Server) MetricsOnly() http.Handler {
 		serve := s.routes[path][http.MethodGet].serve
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			deadline(w, answerTimeout)
+			if readsList(r) {
+				_, end, err := s.begin(w, r, management.Observer())
+				if err != nil {
+					s.refuse(w, r, err)
+					return
+				}
+				defer end()
+			}
 			serve(w, r) //nolint:errcheck // these routes write their own answers and return no error
 		})
 	}

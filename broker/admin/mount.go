@@ -12,7 +12,7 @@ import (
 
 // An API serves /api and the paths below it, except those of definitions, in a format of its own.
 type API interface {
-	// Serve answers a request of a caller with any tag. Requests of other origins were refused, and the body is bounded.
+	// Serve answers a request of a caller with any tag. Requests of other origins were refused. A BodyLimit reads the body.
 	Serve(w http.ResponseWriter, r *http.Request, c *management.Caller)
 	// IsLocal reports whether a path concerns the node itself, and so is served without a quorum.
 	IsLocal(path string) bool
@@ -39,21 +39,16 @@ func (s *Server) serveMounted(w http.ResponseWriter, r *http.Request) bool {
 }
 
 func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) {
-	admitted, err := r, checkOrigin(r, r.Method)
-	if err == nil {
-		admitted, err = s.admit(r, anyTag)
-	}
-	if err != nil {
-		code := StatusOf(err)
-		if code == http.StatusUnauthorized {
-			s.challenge(w, r)
-		}
-		s.API.Refuse(w, r, code, err.Error())
+	if err := checkOrigin(r, r.Method); err != nil {
+		s.refuse(w, r, err)
 		return
 	}
-	if r.ContentLength != 0 {
-		admitted.Body = limitBody(w, r)
+	admitted, end, err := s.admit(w, r, anyTag)
+	if err != nil {
+		s.refuse(w, r, err)
+		return
 	}
+	defer end()
 	serve := func(w http.ResponseWriter) { s.API.Serve(w, admitted, callerOf(admitted)) }
 	if s.API.IsLocal(r.URL.Path) {
 		serve(w)

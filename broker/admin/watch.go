@@ -43,7 +43,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 		if s.Hub.AwaitLease(ctx) != nil {
 			return nil // a bookmark would say that nothing has changed
 		}
-		if _, err := s.admit(r, monitoring); err != nil {
+		if _, err := s.require(r, monitoring); err != nil {
 			return nil // one of the changes took the user's tag, or password, away
 		}
 		for _, c := range changes {

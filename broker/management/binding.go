@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
@@ -31,7 +32,8 @@ var bindingTable = table[*client.Binding, client.Binding]{
 		"destination": func(b *client.Binding) string { return b.Destination },
 		"routingKey":  func(b *client.Binding) string { return b.RoutingKey },
 	},
-	item: itself[client.Binding],
+	item:     itself[client.Binding],
+	rowBytes: unsafe.Sizeof(client.Binding{}),
 }
 
 // Bindings lists the bindings, transient ones and those of the default exchange included; with Query.Sessions also the
@@ -43,17 +45,17 @@ func (s *Service) Bindings(c *Caller, q Query) (List[client.Binding], error) {
 	}
 	var rows []*client.Binding
 	for _, v := range hosts {
-		rows = appendBindings(rows, v, selectBindings(v, q), q.Sessions)
+		rows = c.appendBindings(rows, v, c.selectBindings(v, q), q.Sessions)
 	}
-	return bindingTable.list(rows, q)
+	return bindingTable.list(c, rows, q)
 }
 
 // selectBindings returns the bindings with the ends that a query names.
-func selectBindings(v *hub.VirtualHost, q Query) (all []routerBinding) {
+func (c *Caller) selectBindings(v *hub.VirtualHost, q Query) (all []routerBinding) {
 	routes, source := v.Router(), exchangeNamed(q.Source)
 	switch {
 	case q.Queue != "":
-		if queue, err := findQueue(v, q.Queue); err == nil {
+		if queue, err := c.findQueue(v, q.Queue); err == nil {
 			all = routes.BindingsOf(queue)
 		}
 	case q.Exchange != "":
@@ -68,17 +70,27 @@ func selectBindings(v *hub.VirtualHost, q Query) (all []routerBinding) {
 	return slices.DeleteFunc(all, func(b routerBinding) bool { return q.Source != "" && b.Source != source })
 }
 
-func appendBindings(dst []*client.Binding, v *hub.VirtualHost, all []routerBinding, subscriptions bool) []*client.Binding {
+func (c *Caller) appendBindings(dst []*client.Binding, v *hub.VirtualHost, all []routerBinding, subscriptions bool) []*client.Binding {
 	for _, b := range all {
-		if !isLiveView(b) && (subscriptions || b.Form != topic.MQTT) {
+		if (subscriptions || b.Form != topic.MQTT) && c.seesBinding(v, b) {
 			dst = append(dst, new(describeBinding(v, b)))
 		}
 	}
 	return dst
 }
 
-// isLiveView reports whether a binding is the subscription of a live view, whose queue has no name.
-func isLiveView(b routerBinding) bool { return !b.ToExchange && b.Target.Name() == "" }
+// seesBinding reports whether the caller may know of a binding. The subscription of a live view, whose queue has no name, is never shown.
+func (c *Caller) seesBinding(v *hub.VirtualHost, b routerBinding) bool {
+	switch {
+	case b.ToExchange:
+		return true
+	case b.Target.Name() == "":
+		return false
+	case b.Form == topic.MQTT && strings.HasPrefix(b.Target.Name(), "$share/"):
+		return c.Has(Monitoring) || v.Sessions().Shares(c.User(), b.Target.Name())
+	}
+	return c.seesQueue(v, b.Target)
+}
 
 func describeBinding(v *hub.VirtualHost, b routerBinding) client.Binding {
 	spec := object.BindingSpec{Source: b.Source, DestinationType: object.DestinationExchange, Destination: b.Exchange, RoutingKey: b.Key, Arguments: b.Arguments}
@@ -170,9 +182,13 @@ func (s *Service) Route(c *Caller, r client.RouteRequest) (client.Route, error) 
 	if err != nil {
 		return client.Route{}, noExchange(v, exchange)
 	}
+	const stepBytes = 1 << 10 // with its JSON
+	if err := c.Reserve(int64(len(steps))*stepBytes, "a response"); err != nil {
+		return client.Route{}, err
+	}
 	out := client.Route{Queues: []string{}, Steps: []client.RouteStep{}}
 	for _, step := range steps {
-		if isLiveView(step.Binding) {
+		if !c.seesBinding(v, step.Binding) {
 			continue
 		}
 		out.Steps = append(out.Steps, client.RouteStep{Binding: describeBinding(v, step.Binding), Alternate: step.Alternate})

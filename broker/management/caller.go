@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
@@ -19,7 +20,7 @@ type Tag string
 
 // The tags. Each includes Management, and Administrator includes all.
 const (
-	// Management sees the virtual hosts in which the user has a permission, and the user's own connections and sessions.
+	// Management sees the virtual hosts in which the user has a permission, and the user's own connections, consumers and sessions.
 	Management Tag = "management"
 	// Policymaker also sees and changes the policies of these virtual hosts.
 	Policymaker Tag = "policymaker"
@@ -37,7 +38,8 @@ type Caller struct {
 	access *auth.Access // in no virtual host; nil for the Observer
 	// password reports whether the user's password is still the one of the login; nil if the caller showed none.
 	password func() bool
-	login    *login // nil for a caller that showed credentials
+	login    *login   // nil for a caller that showed credentials
+	request  *request // nil unless the caller is from Begin
 }
 
 // Observer returns a caller with the tag Monitoring and no user, for metrics that need no login. Its requests do not start
@@ -94,6 +96,30 @@ func (c *Caller) Require(t Tag) error {
 	return status.Errorf(status.Refused, "user %q needs the tag %s for this", c.User(), t)
 }
 
+// MayAnything returns an error of code status.Refused if the user has a right for no name in any virtual host. It refuses a
+// request before its body is read.
+func (c *Caller) MayAnything(right auth.Action) error {
+	if c.access == nil || !c.access.MayAnything(right) {
+		return status.Errorf(status.Refused, "user %q needs a permission to %s for this, and has none in any vhost", c.User(), right)
+	}
+	return nil
+}
+
+// May returns an error unless the caller has the right to configure, write or read a name. It refuses a request before its
+// body is read.
+func (s *Service) May(c *Caller, vhost string, right auth.Action, name string) error {
+	_, access, err := s.connect(c, vhost)
+	switch {
+	case err != nil:
+		return err
+	case right == auth.ActionConfigure:
+		return access.Configure(name)
+	case right == auth.ActionWrite:
+		return access.Write(name)
+	}
+	return access.Read(name)
+}
+
 // Check returns ErrLoginEnded if the user could not log in like this again, or if the login is over. Streams call it while
 // they run.
 func (c *Caller) Check() error {
@@ -121,6 +147,16 @@ func (c *Caller) sees(vhost string) bool {
 func (c *Caller) owns() func(user string) bool {
 	all, own := c.Has(Monitoring), c.User()
 	return func(user string) bool { return all || user == own }
+}
+
+// seesQueue reports whether the caller may know of a queue in a virtual host that it sees: the queue of a session, with its name
+// and its subscriptions, belongs to the session's user.
+func (c *Caller) seesQueue(v *hub.VirtualHost, q *hub.Queue) bool {
+	if !q.IsSession() || c.Has(Monitoring) {
+		return true
+	}
+	session := v.Sessions().Lookup(strings.TrimPrefix(q.Name(), sessionQueuePrefix))
+	return session != nil && session.Queue() == q && session.Identity().User() == c.User()
 }
 
 // visibleHost returns a virtual host that the caller may see. A caller without the tag Monitoring does not learn whether

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
@@ -71,10 +72,12 @@ func (s *Service) Objects(c *Caller, q Query) (List[object.Object], error) {
 	var rows []row
 	all, _ := s.hub.Objects("", q.Kind)
 	sees := c.seesObjects()
-	for i := range all {
-		if o := &all[i]; selects(q.VirtualHost, o.VirtualHost) && sees(o.Key) {
-			rows = append(rows, o)
-		}
+	shown := slices.DeleteFunc(all, func(o object.Object) bool { return !selects(q.VirtualHost, o.VirtualHost) || !sees(o.Key) })
+	if len(shown) < len(all)/2 {
+		shown = slices.Clone(shown) // or a short list would hold the memory of all objects
+	}
+	for i := range shown {
+		rows = append(rows, &shown[i])
 	}
 	t := table[row, object.Object]{
 		key: func(o row) (string, string) { return o.VirtualHost, o.Name },
@@ -85,9 +88,10 @@ func (s *Service) Objects(c *Caller, q Query) (List[object.Object], error) {
 			"name":  func(o row) string { return o.Name },
 			"owner": func(o row) string { return o.Owner },
 		},
-		item: func(o row) object.Object { return c.shown(*o) },
+		item:     func(o row) object.Object { return c.shown(*o) },
+		rowBytes: unsafe.Sizeof(object.Object{}),
 	}
-	return t.list(rows, q)
+	return t.list(c, rows, q)
 }
 
 // Object returns an object of the catalogue. One that the caller may not see does not exist.
@@ -112,6 +116,27 @@ func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []
 		return nil, err
 	}
 	return s.hub.Apply(ctx, owner, changes, o)
+}
+
+// MayApplyAnything returns an error if Apply would refuse every change of the caller.
+func (s *Service) MayApplyAnything(c *Caller) error {
+	if err := c.Require(Policymaker); err != nil || c.Has(Administrator) {
+		return err
+	}
+	for _, v := range s.hub.VirtualHosts() {
+		if _, err := c.in(v.Name()); err == nil {
+			return nil
+		}
+	}
+	return status.Errorf(status.Refused, "user %q needs a permission in a vhost to change its policies", c.User())
+}
+
+// MayApply returns an error if Apply would refuse every change of an object by the caller.
+func (s *Service) MayApply(c *Caller, k object.Key) error {
+	if err := c.Require(Policymaker); err != nil {
+		return err
+	}
+	return s.mayApply(c, AnyOwner, []object.Change{{Object: object.Object{Key: k}, Delete: object.DeleteAlways}})
 }
 
 func (s *Service) mayApply(c *Caller, owner string, changes []object.Change) error {

@@ -3,6 +3,7 @@ package management
 import (
 	"cmp"
 	"slices"
+	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
@@ -68,7 +69,7 @@ func (s *Service) Connections(c *Caller, q Query) (List[client.Connection], erro
 		},
 		item: func(r row) client.Connection { return s.describeConnection(r) },
 	}
-	return t.list(rows, q)
+	return t.list(c, rows, q)
 }
 
 func (s *Service) describeConnection(conn endpoint.Inspectable) client.Connection {
@@ -119,7 +120,8 @@ var channelTable = table[*client.Channel, client.Channel]{
 		"unacked":    func(ch *client.Channel) float64 { return float64(ch.Unacked) },
 		"delivered":  func(ch *client.Channel) float64 { return float64(ch.Delivered) },
 	},
-	item: itself[client.Channel],
+	item:     itself[client.Channel],
+	rowBytes: unsafe.Sizeof(client.Channel{}),
 }
 
 // Channels lists the channels of AMQP 0-9-1 and the sessions of AMQP 1.0, by connection and number. Query.Name is matched
@@ -143,7 +145,7 @@ func (s *Service) Channels(c *Caller, q Query) (List[client.Channel], error) {
 			rows = append(rows, ch)
 		}
 	}
-	return channelTable.list(rows, q)
+	return channelTable.list(c, rows, q)
 }
 
 // A consumerRow is a consumer with its queue.
@@ -152,7 +154,7 @@ type consumerRow struct {
 	*hub.ConsumerInfo
 }
 
-// Consumers lists the consumers of the queues that the caller may see, by queue; with Query.Sessions also connected MQTT
+// Consumers lists the consumers of the connections that the caller may see, by queue; with Query.Sessions also connected MQTT
 // sessions. Query.Name is matched with the queue and the tag. Each queue with consumers is asked for them.
 func (s *Service) Consumers(c *Caller, q Query) (List[client.Consumer], error) {
 	hosts, err := s.visibleHosts(c, q.VirtualHost)
@@ -160,10 +162,10 @@ func (s *Service) Consumers(c *Caller, q Query) (List[client.Consumer], error) {
 		return List[client.Consumer]{}, err
 	}
 	others := func(queue *hub.Queue) bool { return !selects(q.Queue, queue.Name()) }
-	return s.listConsumers(slices.DeleteFunc(queuesOf(hosts, q.Sessions), others), q)
+	return s.listConsumers(c, slices.DeleteFunc(c.queuesOf(hosts, q.Sessions), others), q)
 }
 
-func (s *Service) listConsumers(queues []*hub.Queue, q Query) (List[client.Consumer], error) {
+func (s *Service) listConsumers(c *Caller, queues []*hub.Queue, q Query) (List[client.Consumer], error) {
 	type row = consumerRow
 	var rows []row
 	connections := make(map[uint64]endpoint.Inspectable) // of the rows; nil for one that has ended
@@ -185,6 +187,12 @@ func (s *Service) listConsumers(queues []*hub.Queue, q Query) (List[client.Consu
 			}
 		}
 	}
+	if !c.Has(Monitoring) {
+		rows = slices.DeleteFunc(rows, func(r row) bool {
+			conn := connections[r.Origin]
+			return conn == nil || conn.Summary().User != c.User()
+		})
+	}
 	t := table[row, client.Consumer]{
 		key: func(r row) (string, string) { return r.queue.VirtualHost(), r.queue.Name() },
 		tie: func(a, b row) int {
@@ -200,9 +208,10 @@ func (s *Service) listConsumers(queues []*hub.Queue, q Query) (List[client.Consu
 			"connection": func(r row) float64 { return float64(r.Origin) },
 			"unacked":    func(r row) float64 { return float64(r.Unsettled) },
 		},
-		item: func(r row) client.Consumer { return s.describeConsumer(r, connections[r.Origin]) },
+		item:     func(r row) client.Consumer { return s.describeConsumer(r, connections[r.Origin]) },
+		rowBytes: unsafe.Sizeof(hub.ConsumerInfo{}),
 	}
-	return t.list(rows, q)
+	return t.list(c, rows, q)
 }
 
 func (s *Service) describeConsumer(r consumerRow, conn endpoint.Inspectable) client.Consumer {

@@ -2,6 +2,7 @@ package management
 
 import (
 	"context"
+	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
@@ -41,9 +42,10 @@ func (s *Service) Exchanges(c *Caller, q Query) (List[client.Exchange], error) {
 			"bindings":     func(r row) float64 { return float64(r.host.Router().BindingCount(r.Name)) },
 			"spec.durable": func(r row) float64 { return numberOf(r.Spec.Durable) },
 		},
-		item: func(r row) client.Exchange { return s.describeExchange(r.host, r.Name, r.Spec) },
+		item:     func(r row) client.Exchange { return s.describeExchange(r.host, r.Name, r.Spec) },
+		rowBytes: unsafe.Sizeof(router.Exchange{}),
 	}
-	return t.list(rows, q)
+	return t.list(c, rows, q)
 }
 
 func (s *Service) describeExchange(v *hub.VirtualHost, name string, spec object.ExchangeSpec) client.Exchange {

@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
-// Bounds of one get. It ends with the message that reaches either.
+// Bounds of one get. It ends with the message that reaches either, or before one for which there is no memory.
 const (
 	maxGetCount = 10_000
 	maxGetBytes = 16 << 20 // of the payloads as they are shown, and of the properties
@@ -80,6 +80,12 @@ func (s *Service) Get(ctx context.Context, c *Caller, r client.GetRequest) ([]cl
 				return nil, err
 			}
 			break
+		}
+		if err := c.Reserve(render.size(d.Message), "a message"); err != nil {
+			if len(messages) == 0 {
+				return nil, err
+			}
+			break // this one returns to the queue
 		}
 		m := render.describe(d.Message)
 		m.Redelivered, m.DeliveryCount, m.Remaining = d.Returned, d.Count, remaining

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -35,6 +36,8 @@ type table[R, T any] struct {
 	numbers map[string]func(R) float64
 	texts   map[string]func(R) string
 	item    func(R) T
+	// rowBytes is the memory that a row holds beside its entry.
+	rowBytes uintptr
 }
 
 // An entry is a row with the values by which it is sorted. They are read once, since rows change meanwhile.
@@ -45,7 +48,10 @@ type entry[R any] struct {
 }
 
 // list returns the page of rows that a query asks for. It takes linear time, apart from sorting that page.
-func (t *table[R, T]) list(rows []R, q Query) (List[T], error) {
+func (t *table[R, T]) list(c *Caller, rows []R, q Query) (List[T], error) {
+	if err := c.Reserve(int64(len(rows))*int64(unsafe.Sizeof(entry[R]{})+t.rowBytes), "a list"); err != nil {
+		return List[T]{}, err
+	}
 	entries, err := t.entries(rows, q)
 	if err != nil {
 		return List[T]{}, err
@@ -191,8 +197,14 @@ func pageOf(q Query, filtered, total int) (p client.Paging, from, to int, err er
 	return p, from, min(from+size, filtered), nil
 }
 
-// collect returns the items of a list; never nil.
-func collect[T any](l List[T]) []T { return slices.AppendSeq([]T{}, l.Items) }
+// collect returns the items of a list, never nil, for a response that is encoded as a whole.
+func collect[T any](c *Caller, l List[T]) ([]T, error) {
+	const itemBytes = 1 << 10 // with its JSON
+	if err := c.Reserve(int64(l.Filtered)*itemBytes, "a response"); err != nil {
+		return nil, err
+	}
+	return slices.AppendSeq([]T{}, l.Items), nil
+}
 
 // itself is the item function of tables whose rows point to their items.
 func itself[T any](row *T) T { return *row }

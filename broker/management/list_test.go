@@ -33,9 +33,9 @@ func TestPagesMakeUpTheList(t *testing.T) {
 		for _, size := range []int{0, 1, 7, n, math.MaxInt} {
 			var got []int
 			q := Query{Sort: "rest", Reverse: true, PageSize: size}
-			pages := must(numbers.list(rows, q)).PageCount
+			pages := must(numbers.list(Observer(), rows, q)).PageCount
 			for q.Page = 1; q.Page <= pages+1; q.Page++ {
-				got = slices.AppendSeq(got, must(numbers.list(rows, q)).Items)
+				got = slices.AppendSeq(got, must(numbers.list(Observer(), rows, q)).Items)
 			}
 			if !slices.Equal(got, want) {
 				t.Fatalf("pages of %d of %v: %v, want %v", size, rows, got, want)

@@ -18,7 +18,7 @@ import (
 
 const (
 	maxLiveViews = 64
-	// A live view drops new messages while it has this many, or this many bytes, that were not read.
+	// A live view drops new messages while it has this many, or this many bytes, that were not read, or while there is no memory.
 	maxLiveMessages = 1024
 	maxLiveBytes    = 4 << 20
 	// liveCheckInterval is how soon a view without messages notices a lost permission, or reports dropped messages.
@@ -43,12 +43,14 @@ type LiveView struct {
 	check     *time.Ticker
 	lastEvent time.Time
 	reported  uint64 // dropped messages in the last event
+	reserved  int64  // bytes for the message of the last event
 }
 
 // liveBuffer is the sink of a live view.
 type liveBuffer struct {
 	messages  chan *message.Message // drops new ones when it is full
 	bytes     atomic.Int64          // of messages
+	caller    *Caller               // counts them
 	dropped   atomic.Uint64
 	logger    *slog.Logger
 	failed    atomic.Bool
@@ -68,7 +70,7 @@ func (b *liveBuffer) Deliver(_ *hub.Consumer, ds []queue.Delivery) (hasRoom bool
 	defer crash.ContainCallback(b)
 	dropped := uint64(0)
 	for i := range ds {
-		if len(b.messages) == cap(b.messages) || b.bytes.Load() >= maxLiveBytes {
+		if len(b.messages) == cap(b.messages) || b.bytes.Load() >= maxLiveBytes || b.caller.Reserve(int64(ds[i].Message.Size()), "a live view") != nil {
 			dropped++
 			continue
 		}
@@ -94,7 +96,7 @@ func (s *Service) Subscribe(ctx context.Context, c *Caller, vhost, filter string
 		return nil, err
 	}
 	l := &LiveView{service: s, caller: c, host: v, access: access}
-	l.buffer.messages, l.buffer.logger = make(chan *message.Message, maxLiveMessages), s.options.Logger
+	l.buffer.messages, l.buffer.logger, l.buffer.caller = make(chan *message.Message, maxLiveMessages), s.options.Logger, c
 	if l.render, err = renderingOf(truncate, client.Plain); err != nil {
 		return nil, err
 	}
@@ -126,6 +128,8 @@ func (l *LiveView) Close() { l.stop() }
 // Next returns the next event. Events without a message come first, when messages were dropped, and as a sign of life. It
 // fails when ctx ends, and when the user has lost the permission or the login.
 func (l *LiveView) Next(ctx context.Context) (client.LiveEvent, error) {
+	l.caller.Release(l.reserved)
+	l.reserved = 0
 	for !l.lastEvent.IsZero() && time.Since(l.lastEvent) < liveHeartbeatInterval {
 		var m *message.Message
 		select {
@@ -133,13 +137,16 @@ func (l *LiveView) Next(ctx context.Context) (client.LiveEvent, error) {
 			return client.LiveEvent{}, ctx.Err()
 		case m = <-l.buffer.messages:
 			l.buffer.bytes.Add(-int64(m.Size()))
+			l.caller.Release(int64(m.Size()))
 		case <-l.check.C:
 		}
 		if err := l.ended(); err != nil {
 			return client.LiveEvent{}, err
 		}
 		if m != nil && readable(l.access, l.filter)(m) {
-			return l.event(new(l.render.describe(m))), nil
+			shown, reserved := l.render.describeNext(l.caller, m)
+			l.reserved = reserved
+			return l.event(&shown), nil
 		}
 		if m == nil && l.buffer.dropped.Load() != l.reported {
 			break

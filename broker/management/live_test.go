@@ -1,6 +1,7 @@
 package management
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -29,7 +30,7 @@ func TestLiveViewDropsAndEnds(t *testing.T) {
 			t.Errorf("sign of life is %+v", e)
 		}
 		if l := must(f.Bindings(f.root, Query{Sessions: true})); l.Total != 0 {
-			t.Errorf("the view is listed: %+v", collect(l))
+			t.Errorf("the view is listed: %+v", slices.Collect(l.Items))
 		}
 		f.put(object.KindPermission, "/", "ann", object.PermissionSpec{})
 		if _, err := view.Next(t.Context()); status.CodeOf(err) != status.Refused {

@@ -53,6 +53,7 @@ type Service struct {
 	series   series
 	tracks   tracks
 	logins   logins
+	shares   shares
 	views    chan struct{} // a slot for each live view
 }
 

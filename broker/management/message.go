@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"encoding/base64"
 	"math"
 	"strings"
@@ -34,6 +35,55 @@ func renderingOf(truncate int, e client.Encoding) (rendering, error) {
 		return rendering{}, status.Errorf(status.Invalid, "%v", err)
 	}
 	return rendering{truncate, e == client.Base64}, nil
+}
+
+// size estimates from above the memory of a message while it is described and encoded.
+func (r rendering) size(m *message.Message) int64 {
+	const (
+		fixed        = 1 << 10 // the description, and the names of its fields in JSON
+		copies       = 3       // of JSON: the encoder's buffer grows, and is copied
+		propertyCost = 32      // for each byte: a header of a few bytes becomes a slot of a map
+	)
+	payload := mapping.Payload(m)
+	text := !r.base64 && utf8.Valid(payload)
+	if r.truncate > 0 {
+		payload = payload[:min(r.truncate, len(payload))]
+	}
+	encoded := base64.StdEncoding.EncodedLen(len(payload))
+	if text {
+		encoded = escapedLen(payload)
+	}
+	return int64(fixed + propertyCost*len(m.Properties) + (1+copies)*encoded)
+}
+
+// escapedLen estimates from above the length of a text in JSON.
+func escapedLen(text []byte) int {
+	n := len(text)
+	for _, c := range text {
+		switch {
+		case c == '"', c == '\\', c == '\n', c == '\t':
+			n++
+		case c < ' ', c == '<', c == '>', c == '&', c == 0xe2: // the last begins U+2028
+			n += len(`\u0000`) - 1
+		}
+	}
+	return n
+}
+
+// shortPayload is how many bytes of a payload a stream shows if there is no memory for more.
+const shortPayload = 1 << 10
+
+// describeNext describes the next message of a stream, which cannot fail any more. It returns how many bytes it has reserved.
+func (r rendering) describeNext(c *Caller, m *message.Message) (_ client.Message, reserved int64) {
+	if size := r.size(m); c.Reserve(size, "a message") == nil {
+		return r.describe(m), size
+	}
+	r.truncate = min(cmp.Or(r.truncate, shortPayload), shortPayload)
+	out := r.describe(m)
+	if len(m.Properties) > shortPayload {
+		out.Properties, out.MQTT, out.Truncated = client.Properties{}, nil, true
+	}
+	return out, 0
 }
 
 // describe returns a message of any protocol. The result does not alias the message.

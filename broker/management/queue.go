@@ -35,13 +35,20 @@ func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 		},
 		item: func(r row) client.Queue { return s.describeQueue(byName[r.VirtualHost()], r, q.History) },
 	}
-	return t.list(queuesOf(hosts, q.Sessions), q)
+	return t.list(c, c.queuesOf(hosts, q.Sessions), q)
 }
 
-func queuesOf(hosts []*hub.VirtualHost, sessions bool) (all []*hub.Queue) {
+// queuesOf returns the queues of some virtual hosts, and on request those of the sessions that the caller may see.
+func (c *Caller) queuesOf(hosts []*hub.VirtualHost, sessions bool) (all []*hub.Queue) {
+	owns := c.owns()
 	for _, v := range hosts {
-		if all = v.AppendQueues(all); sessions {
-			all = append(all, v.Sessions().Queues()...)
+		if all = v.AppendQueues(all); !sessions {
+			continue
+		}
+		for _, session := range v.Sessions().Clients() {
+			if owns(session.Identity().User()) {
+				all = append(all, session.Queue())
+			}
 		}
 	}
 	return all
@@ -98,12 +105,12 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 const sessionQueuePrefix = "mqtt-subscription-"
 
 // findQueue returns a queue to look at, which may be exclusive or that of a session.
-func findQueue(v *hub.VirtualHost, name string) (*hub.Queue, error) {
+func (c *Caller) findQueue(v *hub.VirtualHost, name string) (*hub.Queue, error) {
 	if q := v.LookupQueue(name); q != nil {
 		return q, nil
 	}
 	if id, ok := strings.CutPrefix(name, sessionQueuePrefix); ok {
-		if session := v.Sessions().Lookup(id); session != nil {
+		if session := v.Sessions().Lookup(id); session != nil && c.seesQueue(v, session.Queue()) {
 			return session.Queue(), nil
 		}
 	}
@@ -120,19 +127,24 @@ func (s *Service) Queue(c *Caller, vhost, name string) (out client.QueueDetails,
 	if err != nil {
 		return out, err
 	}
-	q, err := findQueue(v, name)
+	q, err := c.findQueue(v, name)
 	if err != nil {
 		return out, err
 	}
-	consumers, err := s.listConsumers([]*hub.Queue{q}, Query{})
+	consumers, err := s.listConsumers(c, []*hub.Queue{q}, Query{})
 	if err != nil {
 		return out, err
 	}
-	bindings, err := bindingTable.list(appendBindings(nil, v, v.Router().BindingsOf(q), true), Query{})
+	bindings, err := bindingTable.list(c, c.appendBindings(nil, v, v.Router().BindingsOf(q), true), Query{})
 	if err != nil {
 		return out, err
 	}
-	return client.QueueDetails{Queue: s.describeQueue(v, q, true), Consumers: collect(consumers), Bindings: collect(bindings)}, nil
+	out.Queue = s.describeQueue(v, q, true)
+	if out.Consumers, err = collect(c, consumers); err != nil {
+		return out, err
+	}
+	out.Bindings, err = collect(c, bindings)
+	return out, err
 }
 
 // DeclareQueue declares a queue as an AMQP client does. With an empty name the broker makes one up.

@@ -90,7 +90,14 @@ func (s *Service) Retained(c *Caller, q Query) (out List[client.Message], err er
 			if !matches(m.Topic()) {
 				continue
 			}
-			if i++; i > to || i > from && !yield(render.describe(m)) {
+			if i++; i > to {
+				return
+			} else if i <= from {
+				continue
+			}
+			shown, reserved := render.describeNext(c, m)
+			more := yield(shown)
+			if c.Release(reserved); !more {
 				return
 			}
 		}

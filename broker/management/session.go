@@ -42,7 +42,7 @@ func (s *Service) Sessions(c *Caller, q Query) (List[client.Session], error) {
 			}
 		}
 	}
-	return sessionTable.list(rows, q)
+	return sessionTable.list(c, rows, q)
 }
 
 func describeSession(r sessionRow) client.Session {

@@ -86,5 +86,5 @@ func (s *Service) VirtualHosts(c *Caller, q Query) (List[client.VirtualHost], er
 			return out
 		},
 	}
-	return t.list(hosts, q)
+	return t.list(c, hosts, q)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -89,7 +90,7 @@ func (a *API) bind(r *request) error {
 		RoutingKey string            `json:"routing_key"`
 		Arguments  definitions.Pairs `json:"arguments"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionRead, r.path["source"]), &body); err != nil {
 		return err
 	}
 	spec := object.BindingSpec{

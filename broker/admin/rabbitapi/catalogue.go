@@ -32,6 +32,9 @@ func entries[T any](a *API, r *request, kind object.Kind) ([]entry[T], error) {
 		if user != "" && o.Name != user {
 			continue
 		}
+		if err := r.caller.Reserve(itemBytes+int64(len(o.Spec)), "a list"); err != nil {
+			return nil, err
+		}
 		spec, err := object.Decode[T](o)
 		if err != nil {
 			return nil, err

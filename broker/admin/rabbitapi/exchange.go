@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -48,7 +49,7 @@ func (a *API) putExchange(r *request) error {
 		Internal   boolean           `json:"internal"`
 		Arguments  definitions.Pairs `json:"arguments"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionConfigure, r.path["exchange"]), &body); err != nil {
 		return err
 	}
 	declared, err := a.service.DeclareExchange(r.Context(), r.caller, r.path["vhost"], r.path["exchange"], object.ExchangeSpec{

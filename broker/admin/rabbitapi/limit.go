@@ -33,7 +33,7 @@ func (r *request) limitValue() (integer, error) {
 	var body struct {
 		Value *integer `json:"value"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(r.administrator(), &body); err != nil {
 		return 0, err
 	}
 	if body.Value == nil {

@@ -22,6 +22,9 @@ const (
 	maxPageSize     = 500
 )
 
+// itemBytes is about the memory of an item that is kept until its list is complete.
+const itemBytes = 1 << 10
+
 // listQuery returns the request's scope with the parameters of lists. Page is zero for a list without pages, in which
 // RabbitMQ ignores the name.
 func (r *request) listQuery() (q management.Query, err error) {
@@ -100,6 +103,9 @@ func serveList[T any](r *request, items iter.Seq[T]) error {
 	var p client.Paging
 	for item := range items {
 		if p.Total++; matches(sortKeyOf(&item, "name").text) {
+			if err := r.caller.Reserve(itemBytes, "a sorted list"); err != nil {
+				return err
+			}
 			rows = append(rows, row{sortKeyOf(&item, q.Sort), &item})
 		}
 	}

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -76,7 +78,7 @@ func (a *API) publish(r *request) error {
 		Payload    *string    `json:"payload"`
 		Encoding   string     `json:"payload_encoding"`
 	}
-	if err := r.decodeLarge(&body); err != nil {
+	if err := r.decodeUpTo(admin.MessageBody, a.may(r, auth.ActionWrite, r.path["exchange"]), &body); err != nil {
 		return err
 	}
 	if body.RoutingKey == nil || body.Payload == nil {
@@ -104,7 +106,7 @@ func (a *API) getMessages(r *request) error {
 		Encoding string         `json:"encoding"`
 		Truncate integer        `json:"truncate"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionRead, r.path["queue"]), &body); err != nil {
 		return err
 	}
 	if body.Count == nil || *body.Count < 1 || body.AckMode == "" {

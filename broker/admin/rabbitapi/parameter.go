@@ -42,7 +42,7 @@ func (a *API) setParameter(r *request) error {
 		Value map[string]integer `json:"value"`
 	}
 	if r.Method == http.MethodPut {
-		if err := r.decode(&body); err != nil {
+		if err := r.decode(r.administrator(), &body); err != nil {
 			return err
 		}
 		if body.Value == nil {

@@ -39,7 +39,7 @@ func (a *API) getPermission(r *request) error {
 
 func (a *API) putPermission(r *request) error {
 	var body struct{ Configure, Write, Read *string }
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
 	}
 	if body.Configure == nil || body.Write == nil || body.Read == nil {
@@ -89,7 +89,7 @@ func (a *API) getTopicPermissions(r *request) error {
 
 func (a *API) putTopicPermission(r *request) error {
 	var body struct{ Exchange, Write, Read *string }
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
 	}
 	if body.Exchange == nil || body.Write == nil || body.Read == nil {

@@ -48,7 +48,7 @@ func (k policyKind) put(r *request) error {
 		Priority   integer           `json:"priority"`
 		Definition definitions.Pairs `json:"definition"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(k.api.service.MayApply(r.caller, k.key(r)), &body); err != nil {
 		return err
 	}
 	if body.Pattern == nil || body.Definition == nil {

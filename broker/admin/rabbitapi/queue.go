@@ -3,6 +3,7 @@ package rabbitapi
 import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/arguments"
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/management"
@@ -134,7 +135,7 @@ func (a *API) putQueue(r *request) error {
 		Exclusive  boolean           `json:"exclusive"`
 		Arguments  definitions.Pairs `json:"arguments"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionConfigure, r.path["queue"]), &body); err != nil {
 		return err
 	}
 	if body.Exclusive {

@@ -5,17 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/admin"
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/management"
 )
-
-// maxBody bounds every body but that of a publish, which has the bound of package admin.
-const maxBody = 1 << 20
 
 // A request is an HTTP request with its caller and its response.
 type request struct {
@@ -36,19 +34,30 @@ func (r *request) scope() management.Query {
 	}
 }
 
-// decode reads a body of at most maxBody bytes.
-func (r *request) decode(into any) error {
-	r.Body = http.MaxBytesReader(r.w, r.Body, maxBody)
-	return r.decodeLarge(into)
+// administrator returns an error unless the caller has that tag.
+func (r *request) administrator() error { return r.caller.Require(management.Administrator) }
+
+// may returns an error unless the caller has a right for a name in the path's virtual host.
+func (a *API) may(r *request, right auth.Action, name string) error {
+	return a.service.May(r.caller, r.path["vhost"], right, name)
 }
 
-// decodeLarge reads a body as RabbitMQ does: the media type and unknown fields are ignored, and no body is an empty object.
-func (r *request) decodeLarge(into any) error {
-	body, err := io.ReadAll(r.Body)
-	if tooLong, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return &failure{http.StatusRequestEntityTooLarge, fmt.Sprintf("body is longer than %d bytes", tooLong.Limit)}
+// decode is decodeUpTo for the body of one object.
+func (r *request) decode(denied error, into any) error {
+	return r.decodeUpTo(admin.ObjectBody, denied, into)
+}
+
+// decodeUpTo reads a body as RabbitMQ does: the media type and unknown fields are ignored, and no body is an empty object.
+// Denied is the result of checking the caller's permission: if it is an error, the body stays unread.
+func (r *request) decodeUpTo(limit admin.BodyLimit, denied error, into any) error {
+	if denied != nil {
+		return denied
 	}
-	if err == nil && len(body) > 0 {
+	body, err := limit.ReadJSON(r.Request)
+	if err != nil {
+		return err
+	}
+	if len(body) > 0 {
 		err = json.Unmarshal(body, into)
 	}
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

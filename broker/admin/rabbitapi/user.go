@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
-	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -67,7 +66,7 @@ type userSettings struct {
 
 func (a *API) putUser(r *request) error {
 	var body userSettings
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
 	}
 	return r.stored(edit(a, r, userKey(r.path["user"]), func(spec *object.UserSpec, exists bool) error {
@@ -113,7 +112,7 @@ func (a *API) deleteUsers(r *request) error {
 	var body struct {
 		Users []string `json:"users"`
 	}
-	if err := cmp.Or(r.caller.Require(management.Administrator), r.decode(&body)); err != nil {
+	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
 	}
 	slices.Sort(body.Users)

@@ -60,7 +60,7 @@ func (a *API) putHost(r *request) error {
 		Protected        *boolean `json:"protected_from_deletion"`
 		Tracing          boolean  `json:"tracing"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
 	}
 	if body.Tracing {
