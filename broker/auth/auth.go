@@ -11,7 +11,6 @@ package auth
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 	"github.com/turnstone-mq/turnstone/broker/rate"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
@@ -231,14 +231,20 @@ func newExpressions(configure, write, read string) expressions {
 // expression is a regular expression over names; nil matches nothing.
 type expression func(name string) bool
 
-func compile(pattern string) expression {
-	switch pattern {
-	case "":
+// compile compiles an expression of the catalogue.
+func compile(text string) expression {
+	switch {
+	case text == "":
 		return func(string) bool { return false }
-	case ".*", "^.*$", "^.*", ".*$":
+	case matchesAll(text):
 		return func(string) bool { return true }
 	}
-	return regexp.MustCompile(pattern).MatchString // the catalogue has compiled it before
+	return pattern.Stored(text).Match
+}
+
+// matchesAll reports whether an expression is one of the usual ways to allow every name.
+func matchesAll(text string) bool {
+	return text == ".*" || text == "^.*$" || text == "^.*" || text == ".*$"
 }
 
 // Verifications counts the passwords that were verified against a hash, which takes tens of milliseconds each.

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,6 +48,19 @@ func TestClientExpressionsChurn(t *testing.T) {
 		id, key := strconv.Itoa(i/2+random.IntN(window)), strconv.Itoa(i/2+random.IntN(window))
 		if !e.allows(id, id) || e.allows(key, id) != (key == id) || len(e.byClient) > maxClientExpressions {
 			t.Fatalf("client %s gets a wrong answer for %s, or %d expressions are kept", id, key, len(e.byClient))
+		}
+	}
+}
+
+func TestExpressionsWithClientIDsAreBounded(t *testing.T) {
+	long := strings.Repeat("c", maxPlacedClientID-1)
+	if huge := newKeyExpression("^(?:{client_id}){1,1000}$", "u", "/"); huge.allows(long, long) || !huge.allows("c", "c") {
+		t.Error("only the id that makes the program too large must match nothing")
+	}
+	e := newKeyExpression("^(?:{client_id}){1,10}$", "u", "/")
+	for c := 'a'; c < 'i'; c++ {
+		if id := long + string(c); !e.allows(id, id) || e.size > maxClientBytes {
+			t.Fatalf("a client is refused, or %d expressions with %d bytes are kept", len(e.byClient), e.size)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 )
 
 // keyRule is an object.TopicPermission ready to be asked. An anonymous client is asked for as the user of that name.
@@ -23,6 +25,7 @@ type keyExpression struct {
 
 	mu       sync.Mutex
 	byClient map[string]expression // guarded by mu
+	size     int64                 // guarded by mu; of byClient, in bytes
 }
 
 // The placeholders of RabbitMQ.
@@ -32,31 +35,36 @@ const (
 	clientPlaceholder = "{client_id}"
 )
 
-// Bounds of expressions with a client id, which clients choose: how many are kept for those that ask again, and how long an id may
-// be; a longer one matches nothing.
+// Bounds of expressions with a client id, which clients choose: how many are kept for those that ask again, their memory, and how
+// long an id may be; a longer one matches nothing.
 const (
 	maxClientExpressions = 1024
+	maxClientBytes       = 8 << 20
 	maxPlacedClientID    = 1024 // bytes
 )
 
-func newKeyExpression(pattern, user, host string) *keyExpression {
-	if pattern == "" {
-		pattern = "^$"
+func newKeyExpression(text, user, host string) *keyExpression {
+	if text == "" {
+		text = "^$"
 	}
 	names := strings.NewReplacer(userPlaceholder, regexp.QuoteMeta(user), hostPlaceholder, regexp.QuoteMeta(host))
-	e := &keyExpression{text: names.Replace(pattern)}
+	e := &keyExpression{text: names.Replace(text)}
 	if !strings.Contains(e.text, clientPlaceholder) {
-		e.matches = compileNamed(e.text)
+		e.matches, _ = compileNamed(e.text)
 	}
 	return e
 }
 
-// compileNamed is compile for a pattern with names in it, which can make it one that is none: that matches nothing.
-func compileNamed(pattern string) expression {
-	if _, err := regexp.Compile(pattern); err != nil {
-		return compile("")
+// compileNamed is compile for an expression with names in it, which can make it invalid or too large: then it matches nothing.
+func compileNamed(text string) (_ expression, size int64) {
+	p, err := pattern.CompileExpanded(text)
+	switch {
+	case err != nil:
+		return compile(""), 0
+	case matchesAll(text):
+		return compile(text), 0
 	}
-	return compile(pattern)
+	return p.Match, p.Size()
 }
 
 // allows reports whether the expression matches a routing key. For a client without an id, one with the client id matches nothing.
@@ -72,11 +80,13 @@ func (e *keyExpression) allows(key, clientID string) bool {
 	defer e.mu.Unlock()
 	matches := e.byClient[clientID]
 	if matches == nil {
-		if e.byClient == nil || len(e.byClient) >= maxClientExpressions {
-			e.byClient = make(map[string]expression)
+		var size int64
+		matches, size = compileNamed(strings.ReplaceAll(e.text, clientPlaceholder, regexp.QuoteMeta(clientID)))
+		if e.byClient == nil || len(e.byClient) >= maxClientExpressions || e.size+size > maxClientBytes {
+			e.byClient, e.size = make(map[string]expression), 0
 		}
-		matches = compileNamed(strings.ReplaceAll(e.text, clientPlaceholder, regexp.QuoteMeta(clientID)))
 		e.byClient[clientID] = matches
+		e.size += size
 	}
 	return matches(key)
 }
@@ -104,9 +114,9 @@ func (e *keyExpression) allowsAll(filter, clientID string) bool {
 }
 
 // isOpenEnded reports whether an expression that matches a key also matches every key that begins with it.
-func isOpenEnded(pattern string) bool {
-	if rest, ok := strings.CutSuffix(pattern, ".*$"); ok && !strings.HasSuffix(rest, `\`) {
-		pattern = rest
+func isOpenEnded(text string) bool {
+	if rest, ok := strings.CutSuffix(text, ".*$"); ok && !strings.HasSuffix(rest, `\`) {
+		text = rest
 	}
-	return !slices.ContainsFunc([]string{`$`, `\z`, `\b`, `\B`}, func(assertion string) bool { return strings.Contains(pattern, assertion) })
+	return !slices.ContainsFunc([]string{`$`, `\z`, `\b`, `\B`}, func(assertion string) bool { return strings.Contains(text, assertion) })
 }

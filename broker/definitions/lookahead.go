@@ -7,6 +7,8 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 )
 
 // excluding is an expression that matches every name but those with certain beginnings or endings. RabbitMQ's manual and its users write
@@ -15,6 +17,9 @@ var excluding = regexp.MustCompile(`^\^\(\?!(.+)\)(|\.\*|\.\+)\$?$`)
 
 // withoutLookahead returns an expression of RE2 that matches the same names; ok is false for other expressions.
 func withoutLookahead(expression string) (same string, ok bool) {
+	if len(expression) > pattern.MaxLength {
+		return "", false
+	}
 	m := excluding.FindStringSubmatch(expression)
 	if m == nil || m[2] == "" && strings.HasSuffix(expression, "$") {
 		return "", false

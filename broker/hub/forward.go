@@ -2,10 +2,10 @@ package hub
 
 import (
 	"cmp"
-	"regexp"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
@@ -68,13 +68,13 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 	if err != nil {
 		return precondition(err)
 	}
-	pattern, err := regexp.Compile(p.Pattern)
+	names, err := pattern.Compile(p.Pattern)
 	if err != nil {
 		return precondition(err)
 	}
 	var errs []error
 	mayRead := func(name string) {
-		if pattern.MatchString(name) {
+		if names.Match(name) {
 			errs = append(errs, access.Read(name))
 		}
 	}

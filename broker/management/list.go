@@ -5,13 +5,12 @@ import (
 	"iter"
 	"maps"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
@@ -174,10 +173,11 @@ func matcherOf(q Query) (func(string) bool, error) {
 		part := strings.ToLower(q.Name)
 		return func(name string) bool { return strings.Contains(strings.ToLower(name), part) }, nil
 	}
-	if err := object.CheckExpression(q.Name); err != nil {
+	names, err := pattern.Compile(q.Name)
+	if err != nil {
 		return nil, status.Errorf(status.Invalid, "name %v", err)
 	}
-	return regexp.MustCompile(q.Name).MatchString, nil
+	return names.Match, nil
 }
 
 // pageOf returns the page of a query among filtered items, and the range of its items.

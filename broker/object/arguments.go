@@ -75,6 +75,32 @@ func (a Arguments) canonical() []byte {
 	return b
 }
 
+// Size returns an estimate of the memory that the arguments hold, in bytes.
+func (a Arguments) Size() int64 {
+	if a == nil {
+		return 0
+	}
+	return sizeOf(map[string]any(a))
+}
+
+func sizeOf(value any) (size int64) {
+	const boxBytes, mapBytes, entryBytes, elementBytes = 24, 288, 72, 32
+	switch v := value.(type) {
+	case string:
+		size = int64(len(v))
+	case []any:
+		for _, element := range v {
+			size += elementBytes + sizeOf(element)
+		}
+	case map[string]any:
+		size = mapBytes
+		for name, element := range v {
+			size += entryBytes + int64(len(name)) + sizeOf(element)
+		}
+	}
+	return boxBytes + size
+}
+
 // Int reads a whole number; ok is false when the argument is absent.
 func (a Arguments) Int(name string) (n int64, ok bool, err error) {
 	v, ok := a[name]

@@ -1,15 +1,16 @@
 // Package object holds the declarative objects of a broker: virtual hosts, exchanges, queues, bindings, users,
 // permissions and policies, as the admin API takes them, the catalogue stores them and the operator sends them.
 //
-// It is a leaf: plain data with JSON tags, equality and digests. It knows nothing of how an object is served.
+// It is plain data with JSON tags, equality and digests. It knows nothing of how an object is served.
 package object
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 )
 
 // Kind names one kind of object, spelled as in the JSON of the admin API and as the Kubernetes kind.
@@ -59,8 +60,10 @@ func (k Key) String() string {
 
 // Compare orders keys by dependency rank, virtual host and name.
 func (k Key) Compare(o Key) int {
-	if d := k.Kind.Rank() - o.Kind.Rank(); d != 0 {
-		return d
+	if k.Kind != o.Kind {
+		if d := k.Kind.Rank() - o.Kind.Rank(); d != 0 {
+			return d
+		}
 	}
 	if d := strings.Compare(k.VirtualHost, o.VirtualHost); d != 0 {
 		return d
@@ -239,26 +242,8 @@ type TopicPermission struct {
 	Read     string `json:"read"`
 }
 
-// maxExpression is how long a regular expression may be, in bytes.
-const maxExpression = 4096
-
-// lookaround matches the beginning of a lookahead or lookbehind of PCRE.
-var lookaround = regexp.MustCompile(`\(\?<?[!=]`)
-
-// CheckExpression reports why a text is no regular expression over names or routing keys; nil when it is one.
-func CheckExpression(e string) error {
-	if len(e) > maxExpression {
-		return fmt.Errorf("is %d bytes long, the maximum is %d", len(e), maxExpression)
-	}
-	if _, err := regexp.Compile(e); err != nil {
-		if lookaround.MatchString(e) {
-			return fmt.Errorf("%q is not a regular expression (RE2 syntax), which has no lookahead or lookbehind: "+
-				"list the names that match, as in ^(orders|billing), or give a policy's exceptions a policy of higher priority", e)
-		}
-		return fmt.Errorf("%q is not a regular expression (RE2 syntax): %w", e, err)
-	}
-	return nil
-}
+// CheckExpression reports why a text is no regular expression over names or routing keys, or too large a one; nil when it is one.
+func CheckExpression(e string) error { return pattern.Check(e) }
 
 // TopicRule allows topics. %u stands for the user's name and %c for the MQTT client id; their values are literal.
 type TopicRule struct {

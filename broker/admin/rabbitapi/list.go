@@ -6,14 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/management"
-	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 )
 
 // RabbitMQ's sizes of a page.
@@ -126,10 +125,11 @@ func nameFilter(q management.Query) (func(string) bool, error) {
 		part := strings.ToLower(q.Name)
 		return func(name string) bool { return strings.Contains(strings.ToLower(name), part) }, nil
 	}
-	if err := object.CheckExpression(q.Name); err != nil {
+	names, err := pattern.Compile(q.Name)
+	if err != nil {
 		return nil, badRequest("name %v", err)
 	}
-	return regexp.MustCompile(q.Name).MatchString, nil
+	return names.Match, nil
 }
 
 // writeList writes a list or a page item by item, so that its JSON is never in memory as a whole. After an error the JSON
