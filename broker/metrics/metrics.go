@@ -9,6 +9,7 @@ package metrics
 import (
 	"net/http"
 	"runtime"
+	"strings"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -149,7 +150,11 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		if c.Metrics[s.Metric].Counts {
 			kind = prometheus.CounterValue
 		}
-		out <- prometheus.MustNewConstMetric(c.descriptions[s.Metric], kind, s.Value, s.Labels...)
+		values := make([]string, len(s.Labels))
+		for i, name := range s.Labels {
+			values[i] = strings.ToValidUTF8(name, "\uFFFD") // a client may name a transient queue with any bytes
+		}
+		out <- prometheus.MustNewConstMetric(c.descriptions[s.Metric], kind, s.Value, values...)
 	})
 }
 
@@ -165,5 +170,6 @@ func (r *Registry) Handler() http.Handler {
 func GroupHandler(g Group) http.Handler {
 	alone := prometheus.NewRegistry()
 	alone.MustRegister(newCollector(g))
-	return promhttp.HandlerFor(alone, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
+	// Two queues can have the same labels, as when one is named like a session's queue. The scrape then lacks only the second.
+	return promhttp.HandlerFor(alone, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }

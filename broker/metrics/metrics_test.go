@@ -52,3 +52,20 @@ func TestScrape(t *testing.T) {
 		t.Errorf("a group by itself is %s", alone)
 	}
 }
+
+func TestNoNameBreaksAScrape(t *testing.T) {
+	got := scrape(t, GroupHandler(Group{
+		Metrics: []Metric{{Name: "turnstone_a", Help: "A."}},
+		Labels:  []string{"queue"},
+		Read: func(emit func(Sample)) {
+			for _, name := range []string{"caf\xe9", "caf\xe8", "twice", "twice", "\x00\n\"", "last"} {
+				emit(Sample{Value: 1, Labels: []string{name}})
+			}
+		},
+	}))
+	for _, name := range []string{"caf\uFFFD", "twice", "last"} {
+		if strings.Count(got, `{queue="`+name+`"}`) != 1 {
+			t.Errorf("no single series for %q in\n%s", name, got)
+		}
+	}
+}
