@@ -29,6 +29,7 @@ type special struct {
 	arguments string // as JSON, empty for none
 	args      object.Arguments
 	headers   *predicate // compiled args when the source is a headers exchange
+	filedAt   []int32    // its index in the list of each place of headers
 	weight    float64    // when the source is a consistent-hash exchange
 	seed      uint64     // of the end, likewise
 }
@@ -201,6 +202,7 @@ func (t *Table[T]) insertBinding(b *binding[T]) {
 		x.onward.add(b, inOnward)
 	}
 	b.to.links.add(b)
+	t.account.Add(b.size())
 	t.generation.Add(1)
 }
 
@@ -213,6 +215,7 @@ func (t *Table[T]) removeBinding(b *binding[T]) {
 		x.onward.remove(b, inOnward)
 	}
 	e.links.remove(b)
+	t.account.Add(-b.size())
 	if e.exchange == nil && e.links.n == 0 {
 		delete(t.targets, e.target)
 		t.ids.give(e.id)
@@ -238,15 +241,31 @@ func (t *Table[T]) drop(b *binding[T], gone []string) []string {
 }
 
 func (t *Table[T]) unbindFrom(e *endpoint[T], source, key string, args object.Arguments) (removed bool, gone []string) {
-	text, err := argumentsText(args)
-	if err != nil || source == "" {
-		return false, nil
-	}
-	b := e.links.find(identity[T]{source: t.exchanges[source], key: key, form: topic.AMQP, arguments: text})
+	b := t.find(e, source, key, args)
 	if b == nil {
 		return false, nil
 	}
 	return true, t.drop(b, nil)
+}
+
+// find returns a binding that ends at an endpoint; nil if there is none.
+func (t *Table[T]) find(e *endpoint[T], source, key string, args object.Arguments) *binding[T] {
+	text, err := argumentsText(args)
+	if err != nil || source == "" {
+		return nil
+	}
+	return e.links.find(identity[T]{source: t.exchanges[source], key: key, form: topic.AMQP, arguments: text})
+}
+
+// Has reports whether a binding exists that is no subscription.
+func (t *Table[T]) Has(b Binding[T]) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	e := t.targets[b.Target]
+	if x := t.exchanges[b.Exchange]; b.ToExchange && x != nil {
+		e = &x.endpoint
+	}
+	return e != nil && t.find(e, b.Source, b.Key, b.Arguments) != nil
 }
 
 // Binding describes a binding. The ends that are not exchanges are targets.

@@ -110,13 +110,16 @@ func TestTableChurn(t *testing.T) {
 		kind    string
 		binding func(key int) (string, object.Arguments)
 	}{
-		"fanout":  {object.ExchangeFanout, func(key int) (string, object.Arguments) { return strconv.Itoa(key), nil }},
-		"direct":  {object.ExchangeDirect, func(int) (string, object.Arguments) { return "a", nil }},
-		"topic":   {object.ExchangeTopic, func(int) (string, object.Arguments) { return "*", nil }},
+		"fanout": {object.ExchangeFanout, func(key int) (string, object.Arguments) { return strconv.Itoa(key), nil }},
+		"direct": {object.ExchangeDirect, func(int) (string, object.Arguments) { return "a", nil }},
+		"topic":  {object.ExchangeTopic, func(int) (string, object.Arguments) { return "*", nil }},
+		"headers in several lists": {object.ExchangeHeaders, func(key int) (string, object.Arguments) {
+			return "", object.Arguments{"x-match": "any", "a": int64(key % 3), "h": "v"}
+		}},
 		"headers": {object.ExchangeHeaders, func(int) (string, object.Arguments) { return "", object.Arguments{"h": "v"} }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := churn.Options{Returns: true, FixedBytes: 2048, BytesPerKey: 1024, Peak: peak, Replacements: 30_000}
+			o := churn.Options{Returns: true, FixedBytes: 2048, BytesPerKey: 1536, Peak: peak, Replacements: 30_000}
 			churn.Run(t, o, func(t *testing.T) churn.Structure {
 				table, source := New[int](), "amq."+c.kind
 				return churn.Structure{
@@ -142,12 +145,26 @@ func TestTableChurn(t *testing.T) {
 						if used := int(table.ids.next) - len(table.ids.free); used != len(table.targets)+len(table.exchanges) || table.ids.next > peak+100 {
 							return fmt.Errorf("%d of %d numbers are in use for %d queues", used, table.ids.next, len(table.targets))
 						}
-						return nil
+						return checkFilings(table.exchanges[source].index)
 					},
 				}
 			})
 		})
 	}
+}
+
+// checkFilings checks that each binding of a headers exchange knows its places, so that its removal searches no list.
+func checkFilings(i index[int]) error {
+	if x, ok := i.(*headers[int]); ok {
+		for v, l := range x.filed {
+			for at, f := range l {
+				if known := f.bound.special.filedAt[f.place]; int(known) != at {
+					return fmt.Errorf("the binding at %d under %v takes itself to be at %d", at, v, known)
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // oneHeader is the attributes of a message whose headers are all "v".

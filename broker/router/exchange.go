@@ -210,6 +210,7 @@ func (t *Table[T]) add(name string, spec object.ExchangeSpec, alternate string) 
 	x.exchange = x
 	x.id = t.ids.take()
 	t.exchanges[name] = x
+	t.account.Add(ExchangeSize(name, spec.Arguments))
 	t.generation.Add(1)
 }
 
@@ -217,6 +218,7 @@ func (t *Table[T]) add(name string, spec object.ExchangeSpec, alternate string) 
 func (t *Table[T]) remove(x *exchange[T], gone []string) []string {
 	delete(t.exchanges, x.name)
 	delete(t.abandoned, x)
+	t.account.Add(-ExchangeSize(x.name, x.spec.Arguments))
 	for _, b := range x.bindings() {
 		t.removeBinding(b)
 	}

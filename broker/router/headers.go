@@ -16,9 +16,15 @@ import (
 // each of them, so that a message meets only the bindings that have something in common with it. Those that ask for no
 // value, or for one that is an array or a table, are asked every time.
 type headers[T comparable] struct {
-	filed map[headerValue][]*binding[T]
+	filed map[headerValue][]filing[T]
 	names map[string]int // of headers under which something is filed: how many lists
 	rest  list[T]
+}
+
+// A filing is a binding in one of the lists of headers.filed.
+type filing[T comparable] struct {
+	*binding[T]
+	place int // which of the binding's places the list is
 }
 
 // headerValue is a value of a header in a form that can be compared: numbers by value.
@@ -29,7 +35,7 @@ type headerValue struct {
 }
 
 func newHeaders[T comparable]() *headers[T] {
-	return &headers[T]{filed: make(map[headerValue][]*binding[T]), names: make(map[string]int)}
+	return &headers[T]{filed: make(map[headerValue][]filing[T]), names: make(map[string]int)}
 }
 
 // fileUnder returns the key under which a header's value is filed; false if it cannot be filed.
@@ -71,11 +77,14 @@ func (x *headers[T]) add(b *binding[T]) {
 	if len(places) == 0 {
 		x.rest.add(b, inIndex)
 	}
-	for _, v := range places {
-		if x.filed[v] == nil {
+	b.bound.special.filedAt = make([]int32, len(places))
+	for i, v := range places {
+		l := x.filed[v]
+		if l == nil {
 			x.names[v.name]++
 		}
-		x.filed[v] = append(x.filed[v], b)
+		b.bound.special.filedAt[i] = int32(len(l))
+		x.filed[v] = append(l, filing[T]{b, i})
 	}
 }
 
@@ -84,11 +93,14 @@ func (x *headers[T]) remove(b *binding[T]) {
 	if len(places) == 0 {
 		x.rest.remove(b, inIndex)
 	}
-	for _, v := range places {
-		l := x.filed[v]
-		i := slices.Index(l, b)
-		if l = slices.Delete(l, i, i+1); len(l) > 0 {
-			x.filed[v] = capacity.Trim(l, fewLinks)
+	for i, v := range places {
+		l, at := x.filed[v], b.bound.special.filedAt[i]
+		if last := len(l) - 1; last > 0 {
+			moved := l[last]
+			moved.bound.special.filedAt[moved.place] = at
+			l[at] = moved
+			l[last] = filing[T]{}
+			x.filed[v] = capacity.Trim(l[:last], fewLinks)
 			continue
 		}
 		delete(x.filed, v)
@@ -100,10 +112,10 @@ func (x *headers[T]) remove(b *binding[T]) {
 
 func (x *headers[T]) each(visit func(*binding[T])) {
 	x.rest.each(visit)
-	for v, l := range x.filed {
-		for _, b := range l {
-			if b.bound.special.headers.places()[0] == v { // it may be filed under others, too
-				visit(b)
+	for _, l := range x.filed {
+		for _, f := range l {
+			if f.place == 0 { // it may be filed under others, too
+				visit(f.binding)
 			}
 		}
 	}
@@ -127,9 +139,9 @@ func (x *headers[T]) match(m *Message, visit func(*binding[T])) {
 		if !ok {
 			continue
 		}
-		for _, b := range x.filed[v] {
-			if b.bound.special.headers.match(m.Attributes) {
-				visit(b)
+		for _, f := range x.filed[v] {
+			if f.bound.special.headers.match(m.Attributes) {
+				visit(f.binding)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
@@ -79,6 +80,7 @@ type Attributes interface {
 // use; those that only read run side by side.
 type Table[T comparable] struct {
 	generation atomic.Uint64
+	account    *budget.Account // see CountIn
 
 	mu        sync.RWMutex
 	exchanges map[string]*exchange[T]   // guarded by mu, as is all that they refer to

@@ -1,0 +1,48 @@
+package router
+
+import (
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// The memory of the parts of a table, in bytes.
+const (
+	exchangeBytes = 384
+	bindingBytes  = 192
+	specialBytes  = 192 // of a binding with arguments
+	termBytes     = 256 // of each of its arguments, which a headers exchange may file
+	levelBytes    = 128 // of each word of a key in a topic exchange
+)
+
+// CountIn makes the table count its exchanges and bindings in an account. Subscriptions belong to their sessions, and are not
+// counted. It is called before the table is used.
+func (t *Table[T]) CountIn(a *budget.Account) { t.account = a }
+
+// ExchangeSize returns an estimate of the memory of an exchange, in bytes.
+func ExchangeSize(name string, args object.Arguments) int64 {
+	return exchangeBytes + int64(len(name)) + args.Size()
+}
+
+// BindingSize returns an estimate of the memory of a binding, in bytes. It takes any key for that of a topic exchange.
+func BindingSize(key string, args object.Arguments) int64 {
+	size := bindingBytes + int64(len(key)+(1+strings.Count(key, "."))*levelBytes)
+	if len(args) > 0 {
+		size += specialBytes + int64(len(args))*termBytes + args.Size()
+	}
+	return size
+}
+
+func (b *binding[T]) size() int64 {
+	switch sp := b.special(); {
+	case b.bound == nil:
+		return 0
+	case b.source.name == "":
+		return bindingBytes
+	case sp == nil:
+		return BindingSize(b.key, nil)
+	default:
+		return BindingSize(b.key, sp.args) + int64(len(sp.arguments))
+	}
+}
