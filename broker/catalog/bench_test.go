@@ -79,7 +79,7 @@ func BenchmarkDigests(b *testing.B) {
 	}
 	b.Run("first", func(b *testing.B) {
 		for b.Loop() {
-			s.digests.forget()
+			s.digests = new(digests)
 			if _, err := s.Digests("op"); err != nil {
 				b.Fatal(err)
 			}

@@ -20,18 +20,24 @@ const maxOwners = 64
 // instead: declarations of clients, which have no owner, are then not slowed down by sums.
 type digests struct {
 	mu      sync.Mutex
-	byOwner map[string]*sums
+	byOwner map[string]*keptSums
 }
 
-// sums are the sums of one owner's objects.
-type sums map[object.Kind]*[object.Buckets]sum
+// keptSums are the sums of one owner. Until they are complete they have only the changes since the first request.
+type keptSums struct {
+	Sums
+	complete bool
+}
+
+// Sums are the sums of one owner's objects.
+type Sums map[object.Kind]*[object.Buckets]sum
 
 type sum struct {
 	count int
 	total object.Sum
 }
 
-func (s sums) add(o *object.Object) error {
+func (s Sums) add(o *object.Object) error {
 	n, err := o.Sum()
 	if err != nil {
 		return err
@@ -41,7 +47,7 @@ func (s sums) add(o *object.Object) error {
 	return nil
 }
 
-func (s sums) remove(o *object.Object) error {
+func (s Sums) remove(o *object.Object) error {
 	n, err := o.Sum()
 	if err != nil {
 		return err
@@ -51,7 +57,7 @@ func (s sums) remove(o *object.Object) error {
 	return nil
 }
 
-func (s sums) bucket(k object.Key) *sum {
+func (s Sums) bucket(k object.Key) *sum {
 	if s[k.Kind] == nil {
 		s[k.Kind] = new([object.Buckets]sum)
 	}
@@ -81,71 +87,80 @@ func (d *digests) change(before, after *object.Object) {
 	}
 }
 
-func (d *digests) forget() {
+// merge adds other sums.
+func (s Sums) merge(other Sums) {
+	for kind, buckets := range other {
+		if s[kind] == nil {
+			s[kind] = new([object.Buckets]sum)
+		}
+		for i, b := range buckets {
+			own := &s[kind][i]
+			own.count, own.total = own.count+b.count, own.total.Add(b.total)
+		}
+	}
+}
+
+// Sums returns a function that computes the sums of an owner's objects at the present revision; an empty owner means all objects.
+// The function may be slow, and may run while the state changes.
+func (s *State) Sums(owner string) func() (Sums, error) {
+	d, out := s.digests, make(Sums)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.byOwner = nil
-}
-
-// sumsOf returns the sums of an owner's objects, which the caller must not keep.
-func (s *State) sumsOf(owner string) (sums, error) {
-	d := &s.digests
-	if known := d.byOwner[owner]; known != nil {
-		return *known, nil
+	var first *keptSums // if this request completes them
+	switch kept := d.byOwner[owner]; {
+	case kept != nil && kept.complete:
+		out.merge(kept.Sums)
+		return func() (Sums, error) { return out, nil }
+	case owner != "":
+		if d.byOwner == nil || len(d.byOwner) >= maxOwners {
+			d.byOwner = make(map[string]*keptSums)
+		}
+		first = &keptSums{Sums: make(Sums)}
+		d.byOwner[owner] = first
 	}
-	fresh := make(sums)
-	for _, o := range s.objects {
-		if (owner == "" || o.Owner == owner) && s.transient[o.Key] == nil {
-			if err := fresh.add(o); err != nil {
-				return nil, err
+	v := s.View("")
+	return func() (Sums, error) {
+		for _, st := range v.steps {
+			if st.Lifetime == nil && (owner == "" || st.Put.Owner == owner) {
+				if err := out.add(st.Put); err != nil {
+					return nil, err
+				}
 			}
 		}
-	}
-	if owner != "" {
-		if d.byOwner == nil || len(d.byOwner) >= maxOwners {
-			d.byOwner = make(map[string]*sums)
+		if first != nil {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			first.merge(out)
+			first.complete = true
 		}
-		d.byOwner[owner] = &fresh
+		return out, nil
 	}
-	return fresh, nil
 }
 
-// Digests returns the digests of an owner's objects by kind, every kind included; an empty owner means all objects.
-func (s *State) Digests(owner string) (map[object.Kind]Digest, error) {
-	s.digests.mu.Lock()
-	defer s.digests.mu.Unlock()
-	of, err := s.sumsOf(owner)
-	if err != nil {
-		return nil, err
-	}
+// Digests returns the digests by kind, every kind included.
+func (s Sums) Digests() map[object.Kind]Digest {
 	out := make(map[object.Kind]Digest, len(object.Kinds))
 	for _, k := range object.Kinds {
 		var all sum
-		if of[k] != nil {
-			for _, b := range of[k] {
+		if s[k] != nil {
+			for _, b := range s[k] {
 				all.count, all.total = all.count+b.count, all.total.Add(b.total)
 			}
 		}
 		out[k] = Digest{Count: all.count, Digest: all.total.String()}
 	}
-	return out, nil
+	return out
 }
 
-// BucketDigests returns the digests of an owner's objects of one kind, by bucket.
-func (s *State) BucketDigests(owner string, kind object.Kind) ([]Digest, error) {
-	s.digests.mu.Lock()
-	defer s.digests.mu.Unlock()
-	of, err := s.sumsOf(owner)
-	if err != nil {
-		return nil, err
-	}
+// BucketDigests returns the digests of one kind, by bucket.
+func (s Sums) BucketDigests(kind object.Kind) []Digest {
 	out := make([]Digest, object.Buckets)
 	for i := range out {
 		var b sum
-		if of[kind] != nil {
-			b = of[kind][i]
+		if s[kind] != nil {
+			b = s[kind][i]
 		}
 		out[i] = Digest{Count: b.count, Digest: b.total.String()}
 	}
-	return out, nil
+	return out
 }

@@ -13,7 +13,7 @@ import (
 // Plan is the result of planning a list of changes.
 type Plan struct {
 	Results []object.Result // one per change, in the order of the request
-	Command []byte          // for Apply; nil when nothing changes
+	Command []byte          // for Decode; nil when nothing changes
 }
 
 // Passwords are the functions that convert a password to its stored forms and verify it.
@@ -33,18 +33,19 @@ type draft struct {
 	with      Passwords
 	changed   map[object.Key]*object.Object // nil: deleted
 	lifetimes map[object.Key]*Lifetime      // of the transient ones among changed
+	created   map[object.Key][]object.Key   // the children among changed that are new, by parent
 	queues    map[string]int                // count by virtual host
 	admins    map[string]struct{}
 	steps     []step
 	revision  uint64
 	explain   bool // results have the differences, field by field
 	reserve   func(object.Key) bool
+	admit     Admission
 	strict    Strictness
 }
 
-// Plan plans the changes that an owner requests. Deletions come first, in reverse order of dependency, then wanted
-// objects, in order of dependency; a refused change does not block the others. The error concerns none of the
-// changes: the password could not be hashed.
+// Plan plans the changes that an owner requests, in the order of Arrange; a refused change does not block the others. The error
+// concerns none of the changes: the password could not be hashed.
 func (s *State) Plan(owner string, changes []object.Change, with Passwords) (Plan, error) {
 	d := s.Draft(with)
 	results, err := d.Plan(owner, changes)
@@ -65,6 +66,8 @@ func (s *State) Draft(with Passwords) *Draft {
 		State: s, with: with,
 		changed:   make(map[object.Key]*object.Object),
 		lifetimes: make(map[object.Key]*Lifetime),
+		created:   make(map[object.Key][]object.Key),
+		admit:     func(_, _ *object.Object) error { return nil },
 		queues:    maps.Clone(s.queues),
 		admins:    maps.Clone(s.admins),
 		revision:  s.revision,
@@ -81,78 +84,35 @@ func (d *Draft) Strict(s Strictness) { d.strict = s }
 // a client has a transient one of the name, and the object is refused.
 func (d *Draft) Reserve(reserve func(object.Key) bool) { d.reserve = reserve }
 
-// Plan adds a list of changes to the draft; see State.Plan. Only the first list may delete. After an error the draft
-// has the previous lists, and perhaps a part of this one: it must not be used any more.
-func (d *Draft) Plan(owner string, changes []object.Change) ([]object.Result, error) {
+// An Admission returns why there is no room for an object that a draft creates or changes. Before is nil for a new one.
+type Admission func(before, wanted *object.Object) error
+
+// Admit sets the admission; without it, there is room for every object.
+func (d *Draft) Admit(a Admission) { d.admit = a }
+
+// Plan adds a list of changes to the draft; see State.Plan. No list may create what an earlier one has deleted. After an error the
+// draft has the previous lists, and perhaps a part of this one: it must not be used any more.
+func (d *Draft) Plan(owner string, changes []object.Change) (_ []object.Result, err error) {
 	d.owner = owner
-	results := make([]object.Result, len(changes))
-	seen := make(map[object.Key]bool, len(changes))
-	normal := make([]object.Change, len(changes))
-	order := make([]int, 0, len(changes))
-	for i, c := range changes {
-		named, err := nameBinding(c)
-		normal[i] = named
-		switch {
-		case err != nil:
-			results[i] = refused(named.Key, object.ReasonInvalid, "%v", err)
-		case seen[named.Key]:
-			results[i] = refused(named.Key, object.ReasonInvalid, "%s is named twice in one request: name it once", named.Key)
-		default:
-			seen[named.Key] = true
-			order = append(order, i)
-		}
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return inOrder(normal[a], normal[b]) })
-	for _, i := range order {
-		r, err := d.change(normal[i])
-		if err != nil {
+	a := Arrange(changes)
+	for _, i := range a.Order {
+		if a.Results[i], err = d.change(a.Changes[i]); err != nil {
 			return nil, err
 		}
-		results[i] = r
 	}
-	return results, nil
+	return a.Results, nil
 }
 
-// Command returns the command for Apply with all changes of the draft; nil when there are none.
+// Command returns the command for Decode with all changes of the draft; nil when there are none.
 func (d *Draft) Command() ([]byte, error) {
 	if len(d.steps) == 0 {
 		return nil, nil
 	}
-	b, err := json.Marshal(command{d.steps})
+	b, err := json.Marshal(Command{d.steps})
 	if err != nil {
 		return nil, fmt.Errorf("encode catalogue command: %w", err)
 	}
 	return b, nil
-}
-
-// inOrder compares changes: deletions before wanted objects; deletions from dependents to dependencies, wanted
-// objects the other way.
-func inOrder(a, b object.Change) int {
-	switch {
-	case a.Delete != "" && b.Delete != "":
-		return b.Key.Compare(a.Key)
-	case a.Delete != "":
-		return -1
-	case b.Delete != "":
-		return 1
-	}
-	return a.Key.Compare(b.Key)
-}
-
-// nameBinding gives a binding its name, which follows from its spec.
-func nameBinding(c object.Change) (object.Change, error) {
-	if c.Kind != object.KindBinding || c.Delete != "" && c.Name != "" {
-		return c, nil
-	}
-	spec, err := object.Decode[object.BindingSpec](c.Object)
-	if err != nil {
-		return c, err
-	}
-	if c.Name != "" && c.Name != spec.Name() {
-		return c, fmt.Errorf("the name of this binding follows from its spec: it is %q, or leave it empty", spec.Name())
-	}
-	c.Name = spec.Name()
-	return c, nil
 }
 
 func refused(k object.Key, reason object.Reason, format string, args ...any) object.Result {
@@ -186,86 +146,6 @@ func (d *draft) change(c object.Change) (object.Result, error) {
 	return d.want(c)
 }
 
-// remove plans a deletion. The object's children are deleted with it, even those of other owners. A deletion with
-// an id spares a later object of the same name.
-func (d *draft) remove(c object.Change) object.Result {
-	if err := c.Delete.Check(c.Kind); err != nil {
-		return refused(c.Key, object.ReasonInvalid, "%v", err)
-	}
-	if c.Adopt != "" {
-		return refused(c.Key, object.ReasonInvalid, "adopt cannot be used with a deletion")
-	}
-	if c.Kind == object.KindExchange && BuiltIn(c.Name) {
-		return refused(c.Key, object.ReasonProtected, "%s is built in and cannot be deleted", c.Key)
-	}
-	before := d.objects[c.Key]
-	if before == nil || d.client == nil && d.transient[c.Key] != nil || c.ID != 0 && c.ID != before.ID {
-		return object.Result{Key: c.Key, Outcome: object.Unchanged}
-	}
-	if d.owner != Anyone && (before.Owner != d.owner || c.Ref != "" && c.Ref != before.Ref) {
-		return conflict(before)
-	}
-	if d.get(c.Key) == nil { // it was deleted with another object of this plan
-		return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision}
-	}
-	if c.Kind == object.KindExchange && c.Delete == object.DeleteIfUnused {
-		if n := d.outOf(c.Key); n > 0 {
-			r := refused(c.Key, object.ReasonInUse, "%s has %d bindings: delete them first", c.Key, n)
-			r.Bindings = n
-			return r
-		}
-	}
-	if c.Kind == object.KindVirtualHost && stored[object.VirtualHostSpec](before).ProtectedFromDeletion {
-		return refused(c.Key, object.ReasonProtected, "%s is protected from deletion: apply it without protectedFromDeletion first", c.Key)
-	}
-	if administrates(before) && len(d.admins) == 1 {
-		return refused(c.Key, object.ReasonProtected, "user %q is the last administrator: create another one first", c.Name)
-	}
-	bindings := d.bindings(c.Key)
-	d.cascade(c.Key)
-	return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision, Toll: object.Toll{Bindings: bindings}}
-}
-
-// outOf returns how many bindings have an exchange as their source.
-func (d *draft) outOf(exchange object.Key) (n int) {
-	for k := range d.children[exchange] {
-		if o := d.get(k); o != nil && !d.hidden(k) && k.Kind == object.KindBinding && stored[object.BindingSpec](o).Source == exchange.Name {
-			n++
-		}
-	}
-	return n
-}
-
-// bindings returns how many bindings are deleted with an object.
-func (d *draft) bindings(of object.Key) (n int) {
-	for k := range d.children[of] {
-		if k.Kind == object.KindBinding && d.get(k) != nil && !d.hidden(k) {
-			n++
-		}
-	}
-	return n
-}
-
-// cascade deletes an object after all that refer to it.
-func (d *draft) cascade(k object.Key) {
-	children := slices.SortedFunc(maps.Keys(d.children[k]), func(a, b object.Key) int { return b.Compare(a) })
-	for _, child := range children {
-		if d.get(child) != nil {
-			d.cascade(child)
-		}
-	}
-	o, life := d.get(k), d.lifetime(k)
-	d.changed[k] = nil
-	d.steps = append(d.steps, step{Delete: &k})
-	d.revision++
-	if o.Kind == object.KindQueue && life == nil {
-		d.queues[o.VirtualHost]--
-	}
-	if o.Kind == object.KindUser {
-		delete(d.admins, o.Name)
-	}
-}
-
 // want plans an object as requested.
 func (d *draft) want(c object.Change) (object.Result, error) {
 	o := c.Object
@@ -285,7 +165,8 @@ func (d *draft) want(c object.Change) (object.Result, error) {
 	if err != nil {
 		return refused(o.Key, object.ReasonInvalid, "%v", err), nil
 	}
-	for _, p := range parents(&wanted) {
+	up := parents(&wanted)
+	for _, p := range up {
 		if d.get(p) == nil || d.hidden(p) {
 			return refused(o.Key, object.ReasonMissing, "%s refers to %s, which does not exist: create it first, or in the same request", o.Key, p), nil
 		}
@@ -295,7 +176,7 @@ func (d *draft) want(c object.Change) (object.Result, error) {
 	}
 	before := d.get(o.Key)
 	if before == nil || d.hidden(o.Key) {
-		return d.create(wanted)
+		return d.create(wanted, up)
 	}
 	return d.update(before, wanted, c.Adopt)
 }
@@ -314,7 +195,8 @@ func (d *draft) checkWeight(o *object.Object) error {
 	return err
 }
 
-func (d *draft) create(o object.Object) (object.Result, error) {
+// create plans a new object with its parents.
+func (d *draft) create(o object.Object, up []object.Key) (object.Result, error) {
 	if d.owner != Anyone {
 		o.Owner = d.owner
 	}
@@ -325,12 +207,18 @@ func (d *draft) create(o object.Object) (object.Result, error) {
 	if named := o.Kind == object.KindExchange || o.Kind == object.KindQueue; named && (d.hidden(o.Key) || d.reserve != nil && !d.reserve(o.Key)) {
 		return taken(o.Key), nil
 	}
+	if err := d.admit(nil, &o); err != nil {
+		return refused(o.Key, object.ReasonUnavailable, "%v", err), nil
+	}
 	if o.Kind == object.KindUser {
 		if err := d.setPassword(&o, object.UserSpec{}); err != nil {
 			return object.Result{}, err
 		}
 	}
 	d.put(o, life)
+	for _, p := range up {
+		d.created[p] = append(d.created[p], o.Key)
+	}
 	return object.Result{Key: o.Key, Outcome: object.Created, Revision: d.revision, Differences: d.explained(nil, o)}, nil
 }
 
@@ -385,6 +273,9 @@ func (d *draft) update(before *object.Object, wanted object.Object, how object.A
 	}
 	if string(before.Spec) == string(wanted.Spec) && !adopted && before.Ref == wanted.Ref {
 		return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil
+	}
+	if err := d.admit(before, &wanted); err != nil {
+		return refused(wanted.Key, object.ReasonUnavailable, "%v", err), nil
 	}
 	d.put(wanted, d.lifetime(wanted.Key))
 	return object.Result{Key: wanted.Key, Outcome: object.Updated, Revision: d.revision, Adopted: adopted, Differences: d.explained(before, wanted)}, nil

@@ -8,7 +8,7 @@ import (
 )
 
 // In a cluster the catalogue also has the transient objects of clients: queues that are exclusive or not durable, exchanges that are
-// not durable, and their bindings. Only the plans of clients, and All, see them. For everything else they are names that are taken,
+// not durable, and their bindings. Only the plans of clients, and View.All, see them. For everything else they are names that are taken,
 // as on a single node, whose catalogue does not have them.
 
 // ReplyTo is the prefix of the names of queues for direct replies, without its final dot.
@@ -34,21 +34,11 @@ type Client struct {
 // For sets the client whose changes the next Plan gets; nil for changes that are not a client's.
 func (d *Draft) For(c *Client) { d.client = c }
 
-// All returns the creation of every object, transient ones included, in dependency order.
-func (s *State) All() []Change {
-	all := make([]Change, 0, len(s.objects))
-	for k, o := range s.objects {
-		all = append(all, Change{Revision: o.Revision, After: o, Lifetime: s.transient[k]})
-	}
-	slices.SortFunc(all, func(a, b Change) int { return a.After.Key.Compare(b.After.Key) })
-	return all
-}
-
 // Ended returns the deletions of the transient objects whose lifetime has ended, for the plan of a client.
 func (s *State) Ended(ended func(*Lifetime) bool) (deletions []object.Change) {
 	for k, l := range s.transient {
 		if ended(l) {
-			deletions = append(deletions, object.Change{Object: object.Object{Key: k}, Delete: object.DeleteAlways})
+			deletions = append(deletions, unconditionally(s.objects[k]))
 		}
 	}
 	return deletions
@@ -67,10 +57,11 @@ func (d *draft) hidden(k object.Key) bool { return d.client == nil && d.lifetime
 
 // newLifetime returns the lifetime of an object that is about to be created; nil unless it is transient.
 func (d *draft) newLifetime(o *object.Object) *Lifetime {
-	up := parents(o)
-	switch c := d.client; {
-	case c == nil:
+	c := d.client
+	if c == nil {
 		return nil
+	}
+	switch up := parents(o); {
 	case o.Kind == object.KindQueue && c.Origin != 0:
 		return &Lifetime{Processes: []uint64{c.Process}, Origin: c.Origin, Lease: c.Lease}
 	case slices.ContainsFunc(up, func(p object.Key) bool { return d.lifetime(p) != nil }):

@@ -70,7 +70,7 @@ func TestLifetimes(t *testing.T) {
 	}
 
 	restored := New()
-	if err := restored.Restore(s.Snapshot()); err != nil || !reflect.DeepEqual(restored.All(), s.All()) {
+	if err := restored.Restore(s.Snapshot()); err != nil || !reflect.DeepEqual(restored.View("").All(), s.View("").All()) {
 		t.Errorf("a snapshot has other objects: %v", err)
 	}
 	transient := 0

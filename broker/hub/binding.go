@@ -38,6 +38,9 @@ func (v *VirtualHost) Bind(ctx context.Context, access *auth.Access, b Binding) 
 			return status.Errorf(status.NotFound, "no queue '%s' in vhost '%s'", q.Name(), v.Name())
 		}
 	}
+	if err := v.admitBinding(b, q); err != nil {
+		return err
+	}
 	if declared {
 		if err := v.hub.declare(ctx, object.KindBinding, v.Name(), b.spec().Name(), b.spec()); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
@@ -32,12 +31,12 @@ func (h *Hub) submit(ctx context.Context, r metadata.Request, locked bool) ([]ob
 		return h.metadata.Apply(ctx, r)
 	}
 	timeout := liveness.Timeout
-	for i := range r.Changes {
-		switch c := &r.Changes[i]; {
-		case c.Kind == object.KindUser:
+	for _, c := range r.Changes {
+		if err := catalog.CheckForm(c); err != nil { // JSON would not bring it to the leader as it is
+			return nil, precondition(err)
+		}
+		if c.Kind == object.KindUser {
 			timeout += passwordTimeout
-		case c.Kind != object.KindBinding && r.Client && !utf8.ValidString(c.Name): // JSON would change it
-			return nil, status.Errorf(status.Precondition, "name of a %s: %v", c.Kind, catalog.CheckName(c.Name))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

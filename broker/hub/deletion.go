@@ -65,7 +65,7 @@ func (l *deletionLocks) refuse(c object.Change, reason object.Reason, t object.T
 
 func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
 	v, q := h.queueOf(c.Key)
-	if q == nil {
+	if q == nil || c.Delete == object.DeleteAlways && c.ID != 0 { // only the broker's own deletions have an id, and need no toll
 		return true
 	}
 	var messages int
@@ -159,8 +159,8 @@ func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.To
 // losses returns the losses from deleting a virtual host: messages, consumers and connections.
 func (v *VirtualHost) losses() object.Toll {
 	t := object.Toll{Connections: int(v.connections.Load()) + int(v.hub.usage.Elsewhere(v.usageKey())), Messages: v.state.Delayed()}
-	for _, q := range v.Queues() {
-		info := v.info(q)
+	for _, q := range append(v.AppendQueues(nil), v.sessions.Queues()...) {
+		info := q.Metrics()
 		t.Messages += info.Ready + info.Unacked + info.DeadLetters
 		t.Consumers += info.Consumers
 	}
@@ -172,6 +172,9 @@ func (l *deletionLocks) Kept() []object.Change { return l.kept }
 
 // Unlock unlocks the queues that the applied changes did not delete.
 func (l *deletionLocks) Unlock(applied []catalog.Change) {
+	if len(l.locked) == 0 {
+		return
+	}
 	gone := make(map[object.Key]bool)
 	for _, c := range applied {
 		if c.After == nil {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/policy"
@@ -36,32 +37,38 @@ type VirtualHost struct {
 	publishers *publisher.Host
 	router     *router.Table[*shard.Queue]
 	policies   policy.Set
+	objects    *budget.Account // see size.go
 
-	connections atomic.Int64 // counted by Connect
+	policyChanges atomic.Uint64 // see catchUpPolicies
+	connections   atomic.Int64  // counted by Connect
 
 	enabledEvents atomic.Uint32 // the kinds of events that are published, see events.Mask
 	announcer     *Announcer    // of events; only publishEvents uses it
 	probedQueues  int           // where in listed the next probe begins; only probeQueues uses it
 
-	mu       sync.RWMutex
-	reserved map[object.Key]struct{} // names that a change of the catalogue is creating; see names.go
-	queues   map[string]*shard.Queue
-	listed   queueList                              // the same queues
-	watchers map[*shard.Queue]map[*watcher]struct{} // see OnQueueRemoved; only queues that have any
-	owners   map[uint64]struct{}                    // in a cluster: the open connections that have declared an exclusive queue
-	replies  int                                    // number of queues for direct replies
+	mu        sync.RWMutex
+	reserved  map[object.Key]struct{} // names that a change of the catalogue is creating; see names.go
+	queues    map[string]*shard.Queue
+	listed    queueList                              // the same queues
+	exclusive map[uint64]map[*shard.Queue]struct{}   // the exclusive ones among them, by their connection
+	watchers  map[*shard.Queue]map[*watcher]struct{} // see OnQueueRemoved; only queues that have any
+	owners    map[uint64]struct{}                    // in a cluster: the open connections that have declared an exclusive queue
+	replies   int                                    // number of queues for direct replies
 }
 
 var _ shard.Hooks = (*VirtualHost)(nil)
 
 func (h *Hub) newHost(name string) *VirtualHost {
 	v := &VirtualHost{
-		state:    h.store.AddHost(name),
-		hub:      h,
-		router:   router.New[*shard.Queue](),
-		queues:   make(map[string]*shard.Queue),
-		watchers: make(map[*shard.Queue]map[*watcher]struct{}),
+		state:     h.store.AddHost(name),
+		hub:       h,
+		router:    router.New[*shard.Queue](),
+		objects:   h.Budget().Open(budget.Objects, name),
+		exclusive: make(map[uint64]map[*shard.Queue]struct{}),
+		queues:    make(map[string]*shard.Queue),
+		watchers:  make(map[*shard.Queue]map[*watcher]struct{}),
 	}
+	v.router.CountIn(v.objects)
 	if h.keeper != nil {
 		v.router.KeepAbandoned()
 		v.owners = make(map[uint64]struct{})
@@ -130,6 +137,9 @@ func (v *VirtualHost) DeclareExchange(ctx context.Context, access *auth.Access, 
 	}
 	if strings.HasPrefix(d.Name, "amq.") {
 		return status.Errorf(status.Refused, "exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
+	}
+	if err := v.admit(object.KindExchange, d.Name, d.Spec.Arguments); err != nil {
+		return err
 	}
 	if d.Spec.Durable || v.hub.keeper != nil {
 		err := v.hub.declare(ctx, object.KindExchange, v.Name(), d.Name, d.Spec)
@@ -273,6 +283,9 @@ func (v *VirtualHost) DeclareQueue(ctx context.Context, access *auth.Access, d Q
 		if err := v.roomForQueue(d.Name); err != nil {
 			return nil, err
 		}
+		if err := v.admit(object.KindQueue, d.Name, d.Spec.Arguments); err != nil {
+			return nil, err
+		}
 		if q, err := v.makeQueue(ctx, d); q != nil || err != nil {
 			return q, err
 		}
@@ -356,6 +369,7 @@ func (v *VirtualHost) makeOwnQueue(ctx context.Context, d QueueDeclaration) erro
 	if d.Exclusive {
 		identity.Exclusive = d.Origin
 	}
+	seen := v.policyChanges.Load()
 	q := v.newQueue(d.Name, d.Spec, identity)
 	faster := false // another connection has declared it meanwhile
 	v.claimName(object.KindQueue, d.Name, func() {
@@ -366,6 +380,7 @@ func (v *VirtualHost) makeOwnQueue(ctx context.Context, d QueueDeclaration) erro
 	if faster {
 		return nil
 	}
+	v.catchUpPolicies(q, seen)
 	v.router.AddQueue(d.Name, q)
 	q.BeginLease()
 	return nil
@@ -381,29 +396,6 @@ func randomName() string {
 	var b [16]byte
 	rand.Read(b[:])
 	return base64.RawURLEncoding.EncodeToString(b[:])
-}
-
-// followPolicies applies the current policies to live queues and exchanges.
-func (v *VirtualHost) followPolicies() {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	for _, q := range v.queues {
-		q.Reconfigure()
-		v.hub.metadata.CountChangeStep()
-	}
-	for _, x := range v.router.Exchanges() {
-		v.followExchange(x.Name, x.Spec)
-	}
-}
-
-// followExchange sets the alternate of an exchange from the policies.
-func (v *VirtualHost) followExchange(name string, spec object.ExchangeSpec) {
-	if name == "" {
-		return // the default exchange never has one
-	}
-	v.hub.unknown.warn(v.hub.logger, catalog.UnknownExchangeArguments(spec.Arguments), "vhost", v.Name(), "exchange", name)
-	alternate, _, _ := v.policies.Exchange(name, spec.Arguments).Arguments.Text(object.AlternateExchange)
-	v.router.SetAlternate(name, alternate)
 }
 
 func locked(queue, vhost string) error {

@@ -224,7 +224,7 @@ func newHub(o Options) (*Hub, error) {
 		permissions:    make(chan struct{}, 1),
 		closing:        make(chan struct{}),
 	}
-	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness}
+	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Logger: o.Logger}
 	if o.Peers != nil {
 		options.OnReceipt = func(r metadata.Receipt) { h.relay.HandleReceipt(r) }
 		options.OnSnapshot = func() { h.relay.HandleSnapshot() }

@@ -20,40 +20,30 @@ import (
 // hostOf returns the virtual host of a queue.
 func hostOf(q *shard.Queue) *VirtualHost { return q.Hooks().(*VirtualHost) }
 
-// install applies a change of the catalogue to the running broker.
-func (h *Hub) install(ctx context.Context, c catalog.Change) {
-	if err := h.installChange(ctx, c); err != nil && !h.stopping() {
-		// The catalogue checked the change: the remaining errors are races with transient objects of the same name.
-		h.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
+// install applies changes of the catalogue to the running broker.
+func (h *Hub) install(changes []catalog.Change) {
+	policies := make(pendingPolicies)
+	for _, c := range changes {
+		if c.After != nil && catalog.IsTopology(c.After.Kind) {
+			policies.follow() // a new queue or exchange begins with their settings
+		}
+		if err := h.installChange(c, policies); err != nil && !h.stopping() {
+			// The catalogue checked the change: the remaining errors are races with transient objects of the same name.
+			h.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
+		}
+		h.authority.Update(c)
+		h.metadata.CountChangeStep()
 	}
-	h.authority.Update(c)
-	h.afterPolicy(c)
-	h.metadata.CountChangeStep()
+	policies.follow()
 }
 
-// afterPolicy applies a changed policy to live queues and exchanges.
-func (h *Hub) afterPolicy(c catalog.Change) {
-	o := c.Object()
-	if !metadata.IsPolicy(o.Kind) {
-		return
-	}
-	v, err := h.VirtualHost(o.VirtualHost)
-	if err != nil {
-		return // it was deleted with its virtual host
-	}
-	if o.Kind != object.KindTopicPolicy {
-		v.policies.Update(*o, c.After != nil)
-	}
-	v.followPolicies()
-}
-
-func (h *Hub) installChange(ctx context.Context, c catalog.Change) error {
+func (h *Hub) installChange(c catalog.Change, policies pendingPolicies) error {
 	o := c.Object()
 	switch o.Kind {
 	case object.KindVirtualHost:
 		return h.installHost(c)
-	case object.KindUser, object.KindPermission:
-		return nil // package auth reads them
+	case object.KindUser:
+		return nil // package auth reads it
 	}
 	v, err := h.VirtualHost(o.VirtualHost)
 	if err != nil {
@@ -62,6 +52,7 @@ func (h *Hub) installChange(ctx context.Context, c catalog.Change) error {
 		}
 		return err
 	}
+	v.objects.Add(storedSize(c.After) - storedSize(c.Before))
 	switch o.Kind {
 	case object.KindExchange:
 		return v.installExchange(c, o)
@@ -70,7 +61,7 @@ func (h *Hub) installChange(ctx context.Context, c catalog.Change) error {
 	case object.KindBinding:
 		return v.installBinding(c, o)
 	case object.KindTopicPolicy, object.KindPolicy, object.KindOperatorPolicy:
-		return nil // see afterPolicy
+		policies[v] = append(policies[v], c)
 	}
 	return nil
 }
@@ -104,6 +95,7 @@ func (h *Hub) removeHost(name string) error {
 	if v == nil {
 		return nil
 	}
+	v.objects.Close()
 	h.store.RemoveHost(v.state)
 	err := v.state.Drop()() // a new host of the name waits for metadata.Store.change, like all changes of the metadata
 	h.running.Go(v.end)     // ends when its queues and sessions are gone
@@ -160,7 +152,9 @@ func (v *VirtualHost) installQueue(c catalog.Change, o *object.Object) error {
 	case c.After != nil && c.Before == nil:
 		return fmt.Errorf("queue %q in vhost %q exists as a transient queue of a client", o.Name, v.Name())
 	case c.After != nil: // its object has changed
+		before := queueSize(q)
 		q.SetSpec(spec)
+		v.objects.Add(queueSize(q) - before)
 		q.Reconfigure()
 	}
 	return nil
@@ -234,17 +228,32 @@ func deletion(kind object.Kind, vhost, name string, d object.Deletion) object.Ch
 // undeclareQueue deletes the object of a queue, but not a later one of the same name.
 // Conditional means that the deletion relies on the queue's lock.
 func (h *Hub) undeclareQueue(ctx context.Context, q *shard.Queue, conditional bool) error {
+	if conditional {
+		return outcome(h.submit(ctx, h.clientRequest(deletionOfQueue(q)), true))
+	}
+	return h.applyOne(ctx, deletionOfQueue(q))
+}
+
+func deletionOfQueue(q *shard.Queue) object.Change {
 	c := deletion(object.KindQueue, q.VirtualHost(), q.Name(), object.DeleteAlways)
 	c.ID = q.Identity()
-	return outcome(h.submit(ctx, h.clientRequest(c), conditional))
+	return c
 }
 
 func (h *Hub) applyOne(ctx context.Context, c object.Change) error {
-	return outcome(h.submit(ctx, h.clientRequest(c), false))
+	return outcome(h.applyForClient(ctx, c))
 }
 
-func (h *Hub) clientRequest(c object.Change) metadata.Request {
-	return metadata.Request{Owner: clientOwner, Changes: []object.Change{c}, Client: h.keeper != nil}
+func (h *Hub) applyForClient(ctx context.Context, changes ...object.Change) ([]object.Result, error) {
+	r := h.clientRequest(changes...)
+	if _, err := h.thin(ctx, r); err != nil {
+		return nil, err
+	}
+	return h.submit(ctx, r, false)
+}
+
+func (h *Hub) clientRequest(changes ...object.Change) metadata.Request {
+	return metadata.Request{Owner: clientOwner, Changes: changes, Client: h.keeper != nil}
 }
 
 // outcome returns the error of an application with one change.

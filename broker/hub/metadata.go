@@ -2,7 +2,6 @@ package hub
 
 import (
 	"context"
-	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/feature"
@@ -18,17 +17,10 @@ type ApplyOptions struct {
 // ErrCompacted is returned for a revision whose following changes are no longer kept.
 var ErrCompacted = metadata.ErrCompacted
 
-// Apply brings objects to their wanted state as one change of the metadata, and returns the result of each, in the
-// order of changes. When it returns, the change is durable and in force. The error concerns all of them.
+// Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
+// durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
-	r := metadata.Request{Owner: owner, Changes: slices.Clone(changes), DryRun: o.DryRun}
-	for i := range r.Changes {
-		r.Changes[i].ID = 0 // that of an object which the caller has listed means nothing
-	}
-	if h.keeper != nil {
-		return h.applyAsMember(ctx, r)
-	}
-	return h.metadata.Apply(ctx, r)
+	return h.applyInPortions(ctx, metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun})
 }
 
 // Objects returns objects of the catalogue with the revision of the list; an empty owner or kind means all.
@@ -56,6 +48,9 @@ func (h *Hub) BucketDigests(owner string, kind object.Kind) ([]catalog.Digest, u
 func (h *Hub) Changes(ctx context.Context, revision uint64) ([]catalog.Change, error) {
 	return h.metadata.Changes(ctx, revision)
 }
+
+// SkippedCommands returns how many entries of the metadata's log this process has skipped because they cannot be decoded.
+func (h *Hub) SkippedCommands() uint64 { return h.metadata.Skipped() }
 
 // Revision returns the revision of the metadata.
 func (h *Hub) Revision() uint64 { return h.metadata.Revision() }
@@ -92,11 +87,9 @@ func (r runtime) Lock(changes []object.Change, dryRun bool) metadata.Locks {
 }
 
 // Install applies changes of the catalogue to the running broker.
-func (r runtime) Install(ctx context.Context, changes []catalog.Change) {
+func (r runtime) Install(_ context.Context, changes []catalog.Change) {
 	before := r.authority.Generation()
-	for _, c := range changes {
-		r.install(ctx, c)
-	}
+	r.install(changes)
 	if r.authority.Generation() != before {
 		r.permissionsChanged()
 	}

@@ -18,7 +18,31 @@ func (v *VirtualHost) addLocked(q *Queue) {
 	if isReplyQueue(q.Name()) {
 		v.replies++
 	}
+	if origin := q.Owner(); origin != 0 {
+		if v.exclusive[origin] == nil {
+			v.exclusive[origin] = make(map[*Queue]struct{})
+		}
+		v.exclusive[origin][q] = struct{}{}
+	}
 	v.listed.add(q)
+	v.objects.Add(queueSize(q))
+}
+
+// removeLocked is the reverse of addLocked. It does nothing for a queue that does not have its name.
+func (v *VirtualHost) removeLocked(q *Queue) {
+	if v.queues[q.Name()] != q {
+		return
+	}
+	delete(v.queues, q.Name())
+	if isReplyQueue(q.Name()) {
+		v.replies--
+	}
+	if delete(v.exclusive[q.Owner()], q); len(v.exclusive[q.Owner()]) == 0 {
+		delete(v.exclusive, q.Owner())
+	}
+	v.listed.remove(q)
+	v.objects.Add(-queueSize(q))
+	v.hub.Stats().Churn.QueuesDeleted.Add(1)
 }
 
 func (l *queueList) add(q *Queue) {

@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
@@ -19,9 +18,7 @@ func (h *Hub) recover() (err error) {
 	}
 	revision := h.metadata.Revision()
 	h.store.MakeShards(h.metadata.Slots(), revision == 0)
-	for _, c := range h.metadata.All() {
-		h.install(context.Background(), c)
-	}
+	h.install(h.metadata.All(""))
 	h.metadata.BeginWatches()
 	messages, err := h.store.Recover(h.metadata.Group(), h.adoptClients)
 	h.metadata.ForgetPolicyChanges()
@@ -60,10 +57,8 @@ func (h *Hub) settingsAt(g *cluster.Group, index uint64, q *shard.Queue) shard.S
 // declaredQueues returns the ids of the queues in the catalogue.
 func (h *Hub) declaredQueues() map[uint64]bool {
 	ids := make(map[uint64]bool)
-	for _, c := range h.metadata.All() {
-		if c.After.Kind == object.KindQueue {
-			ids[c.After.ID] = true
-		}
+	for _, c := range h.metadata.All(object.KindQueue) {
+		ids[c.After.ID] = true
 	}
 	return ids
 }

@@ -3,6 +3,8 @@ package hub
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/shard"
@@ -93,14 +95,7 @@ func (v *VirtualHost) removeTransient(queues ...*shard.Queue) {
 // remove removes a queue from the virtual host: first its bindings, then its consumers, which are notified.
 func (v *VirtualHost) remove(q *shard.Queue) {
 	v.mu.Lock()
-	if v.queues[q.Name()] == q {
-		delete(v.queues, q.Name())
-		v.hub.Stats().Churn.QueuesDeleted.Add(1)
-		if isReplyQueue(q.Name()) {
-			v.replies--
-		}
-	}
-	v.listed.remove(q)
+	v.removeLocked(q)
 	watchers := v.watchers[q]
 	delete(v.watchers, q)
 	v.mu.Unlock()
@@ -163,12 +158,7 @@ func (v *VirtualHost) RemoveExclusiveQueues(origin uint64) {
 		v.mu.Unlock()
 	}
 	v.mu.RLock()
-	var mine []*shard.Queue
-	for _, q := range v.queues {
-		if q.Exclusive() && q.MayUse(origin) {
-			mine = append(mine, q)
-		}
-	}
+	mine := slices.Collect(maps.Keys(v.exclusive[origin]))
 	v.mu.RUnlock()
 	v.removeTransient(mine...)
 }

@@ -18,7 +18,11 @@ func (v *VirtualHost) ConsumeReplies(o shard.ConsumerOptions) (*shard.Consumer, 
 	if v.hub.keeper == nil {
 		return v.ConsumeLocalReplies(o)
 	}
-	q, err := v.makeSharedQueue(context.Background(), replyQueue(o.Origin))
+	d := replyQueue(o.Origin)
+	if err := v.admit(object.KindQueue, d.Name, nil); err != nil {
+		return nil, err
+	}
+	q, err := v.makeSharedQueue(context.Background(), d)
 	if err != nil {
 		return nil, err
 	}
@@ -32,10 +36,15 @@ func replyQueue(origin uint64) QueueDeclaration {
 // ConsumeLocalReplies is ConsumeReplies for replies that only this node publishes.
 func (v *VirtualHost) ConsumeLocalReplies(o shard.ConsumerOptions) (*shard.Consumer, error) {
 	d := replyQueue(o.Origin)
+	if err := v.admit(object.KindQueue, d.Name, nil); err != nil {
+		return nil, err
+	}
+	seen := v.policyChanges.Load()
 	q := v.newQueue(d.Name, d.Spec, shard.Identity{Exclusive: d.Origin})
 	v.mu.Lock()
 	v.addLocked(q)
 	v.mu.Unlock()
+	v.catchUpPolicies(q, seen)
 	v.router.AddQueue(q.Name(), q)
 	q.BeginLease()
 	return q.Join(o)

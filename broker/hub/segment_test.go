@@ -2,7 +2,7 @@ package hub_test
 
 import (
 	"context"
-	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -43,14 +43,11 @@ func TestManyLargeMessagesDueAtOnce(t *testing.T) {
 // TestChangeLargerThanASegment: it is refused, and nothing else is.
 func TestChangeLargerThanASegment(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
-	changes := make([]object.Change, 10_000)
-	for i := range changes {
-		o, err := object.New(object.KindQueue, "/", fmt.Sprint(i, strings.Repeat("n", 200)), object.QueueSpec{Durable: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		changes[i].Object = o
+	o, err := object.New(object.KindRole, "/", "r", object.RoleSpec{Users: slices.Repeat([]string{strings.Repeat("n", 200)}, 6000), Read: ".*"})
+	if err != nil {
+		t.Fatal(err)
 	}
+	changes := []object.Change{{Object: o}}
 	if _, err := b.hub.Apply(context.Background(), "", changes, hub.ApplyOptions{}); status.CodeOf(err) != status.Unavailable {
 		t.Errorf("a change of megabytes: %v", err)
 	}

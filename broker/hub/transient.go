@@ -87,8 +87,8 @@ func (h *Hub) discard(queues ...*shard.Queue) <-chan struct{} {
 	}
 	h.running.Go(func() { // ends as done says
 		defer close(done)
-		for _, q := range queues {
-			for !h.tryToDiscard(q) {
+		for some := range slices.Chunk(queues, portionSize) {
+			for !h.tryToDiscard(some) {
 				select {
 				case <-time.After(discardInterval):
 				case <-h.closing:
@@ -100,8 +100,12 @@ func (h *Hub) discard(queues ...*shard.Queue) <-chan struct{} {
 }
 
 // tryToDiscard reports whether no further attempt is needed.
-func (h *Hub) tryToDiscard(q *shard.Queue) bool {
-	err := h.undeclareQueue(context.Background(), q, false)
+func (h *Hub) tryToDiscard(queues []*shard.Queue) bool {
+	changes := make([]object.Change, len(queues))
+	for i, q := range queues {
+		changes[i] = deletionOfQueue(q)
+	}
+	_, err := h.applyForClient(context.Background(), changes...)
 	return err == nil || errors.Is(err, status.ErrClosed) || h.stopping()
 }
 

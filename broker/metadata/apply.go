@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -37,6 +38,7 @@ func (s *Store) enqueue(a *applyRequest) ([]object.Result, error) {
 	if a.passwords, err = s.preparePasswords(a.ctx, a.Changes); err != nil {
 		return nil, err
 	}
+	a.weight, a.turn = s.Weight(a.Changes...), turnOf(a.Request)
 	s.waiting.add(a)
 	s.change.Lock()
 	defer s.change.Unlock()
@@ -52,6 +54,8 @@ type applyRequest struct {
 	ctx       context.Context
 	passwords *passwords
 	caller    *Caller // nil on a single node
+	weight    int     // see Store.Weight
+	turn      turn
 
 	done    bool
 	results []object.Result
@@ -62,10 +66,43 @@ func (a *applyRequest) end(results []object.Result, err error) {
 	a.results, a.err, a.done = results, err, true
 }
 
-// exclusive reports whether the application cannot share an entry of the log with those before it: it deletes
-// objects, whose dependents must already exist; or it is a dry run.
-func (a *applyRequest) exclusive() bool {
-	return a.DryRun || slices.ContainsFunc(a.Changes, func(c object.Change) bool { return c.Delete != "" })
+// A turn is where a request may stand in an entry of the log.
+type turn uint8
+
+const (
+	// early requests create and change objects.
+	early turn = iota
+	// late requests delete exchanges, queues and bindings without a condition. They follow the early ones, which would otherwise
+	// plan with an auto-delete exchange that they have removed.
+	late
+	// alone are dry runs and the other deletions: what they check must be installed, and they may create objects as well.
+	alone
+)
+
+func turnOf(r Request) turn {
+	deletes := slices.ContainsFunc(r.Changes, func(c object.Change) bool { return c.Delete != "" })
+	other := func(c object.Change) bool { return c.Delete != object.DeleteAlways || !catalog.IsTopology(c.Kind) }
+	switch {
+	case r.DryRun || deletes && slices.ContainsFunc(r.Changes, other):
+		return alone
+	case deletes:
+		return late
+	}
+	return early
+}
+
+// bytesPerObject is how many bytes of a spec weigh as much as one more object.
+const bytesPerObject = 1024
+
+// Weight returns the work of changes as a number of ordinary objects. Those that a deletion takes with it count as well.
+func (s *Store) Weight(changes ...object.Change) (n int) {
+	for i := range changes {
+		c := &changes[i]
+		if n += 1 + len(c.Spec)/bytesPerObject; c.Delete != "" {
+			n += s.Dependents(c.Key)
+		}
+	}
+	return n
 }
 
 // applyQueue has the applications that wait for their turn, so that the first goroutine makes one entry of the log for all.
@@ -80,22 +117,21 @@ func (q *applyQueue) add(a *applyRequest) {
 	q.mu.Unlock()
 }
 
-// maxTogether is how many changes share an entry, unless one application has more.
-const maxTogether = 1000
+// maxTogether is the weight of the applications that share an entry, unless one has more.
+const maxTogether = 500
 
-// take returns the applications that share the next entry.
+// take returns the applications that share the next entry. All of them wait, so their order is free.
 func (q *applyQueue) take() []*applyRequest {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n, changes := 1, len(q.list[0].Changes)
-	if !q.list[0].exclusive() {
-		for n < len(q.list) && !q.list[n].exclusive() && changes+len(q.list[n].Changes) <= maxTogether {
-			changes += len(q.list[n].Changes)
-			n++
-		}
+	n, weight := 1, q.list[0].weight
+	for q.list[0].turn != alone && n < len(q.list) && q.list[n].turn != alone && weight+q.list[n].weight <= maxTogether {
+		weight += q.list[n].weight
+		n++
 	}
 	together := slices.Clone(q.list[:n])
 	q.list = slices.Delete(q.list, 0, n)
+	slices.SortStableFunc(together, func(a, b *applyRequest) int { return cmp.Compare(a.turn, b.turn) })
 	return together
 }
 
@@ -117,24 +153,27 @@ func (s *Store) applyTogether(all []*applyRequest) {
 		fail(all, err)
 		return
 	}
-	locks := s.runtime.Lock(all[0].Changes, all[0].DryRun) // only the first may delete
-	results, command, err := s.planTogether(all, locks.Kept())
+	locks, kept := make([]Locks, len(all)), make([][]object.Change, len(all))
+	for i, a := range all {
+		locks[i] = s.runtime.Lock(a.Changes, a.DryRun)
+		kept[i] = locks[i].Kept()
+	}
+	results, command, err := s.planTogether(all, kept)
 	var applied []catalog.Change
 	if err == nil && command != nil && !all[0].DryRun {
-		applied, err = s.commit(all[0].ctx, entryFor(all, results, command))
+		applied, err = s.commitCommand(all[0].ctx, entryFor(all, results, command), command)
 	}
 	s.runtime.EndReservations()
-	locks.Unlock(applied)
+	for _, l := range locks {
+		l.Unlock(applied)
+	}
 	s.runtime.DeleteUnbound(hosts) //nolint:errcheck // the next change tries again
+	if err != nil {
+		fail(all, err)
+		return
+	}
 	for i, a := range all {
-		switch {
-		case err != nil:
-			a.end(nil, err)
-		case i == 0:
-			a.end(locks.Answer(a.Changes, results[0]), nil)
-		default:
-			a.end(results[i], nil)
-		}
+		a.end(locks[i].Answer(a.Changes, results[i]), nil)
 	}
 }
 
@@ -167,15 +206,15 @@ func hostsOf(all []*applyRequest) (hosts []string) {
 // ApplyHeld deletes objects of any owner, also transient ones, for Runtime.DeleteUnbound, or for a function of Exclusively.
 func (s *Store) ApplyHeld(changes []object.Change) error {
 	a := &applyRequest{Request: Request{Owner: catalog.Anyone, Changes: changes, Client: true}}
-	_, command, err := s.planTogether([]*applyRequest{a}, changes)
+	_, command, err := s.planTogether([]*applyRequest{a}, [][]object.Change{changes})
 	if err == nil && command != nil {
-		_, err = s.commit(context.Background(), commandEntry(command))
+		_, err = s.commitCommand(context.Background(), commandEntry(command), command)
 	}
 	return err
 }
 
-// planTogether plans applications on top of one another; first are the remaining changes of the first one.
-func (s *Store) planTogether(all []*applyRequest, first []object.Change) (results [][]object.Result, command []byte, err error) {
+// planTogether plans applications on top of one another; kept are the remaining changes of each.
+func (s *Store) planTogether(all []*applyRequest, kept [][]object.Change) (results [][]object.Result, command []byte, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var own *passwords // of the current application
@@ -190,6 +229,7 @@ func (s *Store) planTogether(all []*applyRequest, first []object.Change) (result
 		Verify: func(hash, password string) bool { return step().verify(hash, password) },
 	})
 	d.Strict(s.o.Strictness())
+	d.Admit(s.runtime.Admission())
 	d.Reserve(func(k object.Key) bool {
 		_, declared := s.state.Get(k)
 		return s.runtime.Reserve(k, declared)
@@ -199,12 +239,8 @@ func (s *Store) planTogether(all []*applyRequest, first []object.Change) (result
 	}
 	for i, a := range all {
 		own = a.passwords
-		changes := a.Changes
-		if i == 0 {
-			changes = first
-		}
-		d.For(s.clientLocked(a))
-		r, err := d.Plan(a.Owner, changes)
+		d.For(s.clientOf(a))
+		r, err := d.Plan(a.Owner, kept[i])
 		if err != nil {
 			return nil, nil, err
 		}

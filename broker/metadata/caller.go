@@ -55,7 +55,7 @@ func (s *Store) admit(a *applyRequest) error {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	l, _ := s.leases.Of(c.Process)
+	l, _ := s.Leases().Of(c.Process)
 	if l.Number != c.Lease || l.State != visibility.Held || s.hostDeleted > c.Dropped && len(s.newHostsLocked(a.Changes)) > 0 {
 		return ErrOutdated
 	}
@@ -80,8 +80,8 @@ func (s *Store) newHostsLocked(changes []object.Change) (names []string) {
 	return names
 }
 
-// clientLocked returns the client of a request; nil if it has none.
-func (s *Store) clientLocked(a *applyRequest) *catalog.Client {
+// clientOf returns the client of a request; nil if it has none.
+func (s *Store) clientOf(a *applyRequest) *catalog.Client {
 	if !a.Client {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (s *Store) clientLocked(a *applyRequest) *catalog.Client {
 	if a.caller != nil {
 		c.Process, c.Lease = a.caller.ID, a.caller.Lease
 	}
-	for _, l := range s.leases {
+	for _, l := range s.Leases() {
 		c.Running = append(c.Running, l.ID)
 	}
 	return c
@@ -113,13 +113,17 @@ func entryFor(all []*applyRequest, results [][]object.Result, command []byte) []
 	return slices.Concat(binary.AppendUvarint([]byte{kindCalls}, uint64(len(encoded))), encoded, command)
 }
 
-// applyCalls applies an entry with receipts; mu is held.
+// applyCalls applies an entry with receipts.
 func (s *Store) applyCalls(data []byte) ([]catalog.Change, error) {
 	size, n := binary.Uvarint(data)
 	if n <= 0 || size > uint64(len(data)-n) {
 		return nil, errors.New("receipts are cut short")
 	}
-	encoded, command := data[n:][:size], data[n:][size:]
+	encoded := data[n:][:size]
+	command, err := s.decode(data[n:][size:])
+	if err != nil { // first: the caller of a command that is skipped must find no receipt
+		return nil, err
+	}
 	if s.recovered && s.o.OnReceipt != nil {
 		var receipts []Receipt
 		if err := json.Unmarshal(encoded, &receipts); err != nil {
@@ -129,16 +133,5 @@ func (s *Store) applyCalls(data []byte) ([]catalog.Change, error) {
 			s.o.OnReceipt(r)
 		}
 	}
-	return s.applyCommand(command)
-}
-
-// applyCommand applies a command of the catalogue; mu is held.
-func (s *Store) applyCommand(command []byte) ([]catalog.Change, error) {
-	changes, err := s.state.Apply(command)
-	for _, c := range changes {
-		if c.After == nil && c.Before.Kind == object.KindVirtualHost {
-			s.hostDeleted = c.Revision
-		}
-	}
-	return changes, err
+	return s.applyCommand(command), nil
 }

@@ -25,7 +25,7 @@ func (m machine) sections() (all [][]byte) {
 		all = append(all, rosterEntry(*r))
 	}
 	if m.FeatureLevel() >= feature.Forwarding {
-		all = append(all, m.leases.Append([]byte{kindLeases}))
+		all = append(all, m.Leases().Append([]byte{kindLeases}))
 	}
 	return all
 }
@@ -34,9 +34,9 @@ func (m machine) sections() (all [][]byte) {
 func (m machine) Capture() func(*cluster.CheckpointWriter) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	objects, sections := m.state.Snapshot(), m.sections()
+	objects, sections := m.state.View(""), m.sections()
 	return func(w *cluster.CheckpointWriter) error {
-		w.Block(objects)
+		w.Block(objects.Snapshot())
 		for _, section := range sections {
 			w.Block(section)
 		}
@@ -63,7 +63,9 @@ func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
 	}
 	m.mu.Lock()
 	before := m.state
-	m.state, m.leases, m.hostDeleted = restored, leases, restored.Revision()
+	m.state, m.hostDeleted = restored, restored.Revision()
+	m.revision.Store(restored.Revision())
+	m.leases.Store(&leases)
 	m.mu.Unlock()
 	defer m.progress.Broadcast()
 	if m.recovered {

@@ -14,15 +14,20 @@ import (
 // proposal is one entry on its way through the log.
 type proposal struct {
 	entry   []byte
-	tenure  uint64 // in which it was planned
+	command *plannedCommand // in the entry; nil for none
+	tenure  uint64          // in which it was planned
 	applied []catalog.Change
 	done    chan error
 }
 
 // commit writes an entry of the log, and returns its changes of objects when it is in force. It follows beginChange.
 func (s *Store) commit(ctx context.Context, entry []byte) ([]catalog.Change, error) {
-	s.checkLevel(entry[0])
-	p := &proposal{entry: entry, tenure: s.plannedIn, done: make(chan error, 1)}
+	return s.commitProposal(ctx, &proposal{entry: entry})
+}
+
+func (s *Store) commitProposal(ctx context.Context, p *proposal) ([]catalog.Change, error) {
+	s.checkLevel(p.entry[0])
+	p.tenure, p.done = s.plannedIn, make(chan error, 1)
 	if !s.loop.Do(func(g *cluster.Group) { s.propose(g, p) }) {
 		return nil, status.ErrClosed
 	}

@@ -7,11 +7,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
-// Leases returns the leases as of the applied entries. They must not be changed.
+// Leases returns the leases as of the applied entries. They must not be changed. It takes no lock, so that no work on the
+// catalogue delays a renewal.
 func (s *Store) Leases() visibility.Leases {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.leases
+	if l := s.leases.Load(); l != nil {
+		return *l
+	}
+	return nil
 }
 
 // A leaseProposal is the tag of an entry with a lease. It is called if the entry is not made.
@@ -44,8 +46,9 @@ func (s *Store) ConfirmTerm(term uint64, onConfirmed func()) {
 func (s *Store) applyLease(index uint64, data []byte) error {
 	record, err := visibility.DecodeLease(data)
 	if err == nil {
-		s.leases = slices.Clone(s.leases)
-		s.leases.Apply(index, record)
+		leases := slices.Clone(s.Leases())
+		leases.Apply(index, record)
+		s.leases.Store(&leases)
 	}
 	return err
 }

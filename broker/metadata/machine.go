@@ -40,6 +40,9 @@ func (m machine) Apply(e cluster.Entry, proposed any) {
 	defer m.progress.Broadcast()
 	level := m.FeatureLevel()
 	applied, err := m.apply(e.Index, e.Data[0], e.Data[1:])
+	if m.skips(e.Index, err) {
+		return
+	}
 	if err != nil {
 		panic(cluster.Unreadable{Err: fmt.Errorf("metadata entry %d: %w", e.Index, err)}) // otherwise the plan that made it would have failed
 	}
@@ -63,11 +66,13 @@ func (m machine) awaits(tag any) bool { return m.awaited != nil && tag == m.awai
 
 // apply applies the data of an entry, and returns its changes of objects.
 func (m machine) apply(index uint64, kind byte, data []byte) ([]catalog.Change, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	switch kind {
 	case kindCommand:
-		return m.applyCommand(data)
+		command, err := m.decode(data)
+		if err != nil {
+			return nil, err
+		}
+		return m.applyCommand(command), nil
 	case kindCalls:
 		return m.applyCalls(data)
 	case kindRoster:
@@ -75,6 +80,8 @@ func (m machine) apply(index uint64, kind byte, data []byte) ([]catalog.Change, 
 	case kindFeatureLevel:
 		return nil, m.applyFeatureLevel(data)
 	case kindSlots:
+		m.mu.Lock()
+		defer m.mu.Unlock()
 		var err error
 		m.slots, err = slot.Decode(data)
 		return nil, err

@@ -10,6 +10,7 @@ package metadata
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 
@@ -46,11 +47,13 @@ type Store struct {
 	committing atomic.Bool   // see Committing
 
 	// Written by the owner of the group.
-	mu          sync.RWMutex // guards state, slots, leases and hostDeleted
+	mu          sync.RWMutex // guards state, slots and hostDeleted
 	state       *catalog.State
 	slots       *slot.Layout                      // nil until shards are added
-	leases      visibility.Leases                 // replaced, never changed
 	hostDeleted uint64                            // no virtual host was deleted after this revision
+	revision    atomic.Uint64                     // of state
+	leases      atomic.Pointer[visibility.Leases] // replaced, never changed; stored after the revision that precedes them
+	skipped     atomic.Uint64                     // see Skipped
 	level       atomic.Uint32                     // a feature.Level
 	roster      atomic.Pointer[membership.Roster] // nil until peers are wanted
 	tenure      atomic.Uint64                     // see Term
@@ -79,6 +82,7 @@ type Options struct {
 	// the change is installed. They must not block or call the store, and are nil on a single node.
 	OnReceipt  func(Receipt)
 	OnSnapshot func()
+	Logger     *slog.Logger
 }
 
 // Runtime is the running broker, to which the objects are applied. All its methods but DeleteUnbound are called
@@ -90,6 +94,8 @@ type Runtime interface {
 	// has a transient object of that name. Declared means that such an object exists, which the plan deletes.
 	Reserve(k object.Key, declared bool) bool
 	EndReservations()
+	// Admission returns the check of the room for the objects of one plan.
+	Admission() catalog.Admission
 	// Install applies durable changes to the running broker.
 	Install(ctx context.Context, changes []catalog.Change)
 	// FollowFeatureLevel is called when the feature level has risen.
@@ -187,47 +193,67 @@ func (s *Store) Get(k object.Key) (object.Object, bool) {
 	return s.state.Get(k)
 }
 
-// Revision returns the revision of the objects.
-func (s *Store) Revision() uint64 {
+// Revision returns the revision of the objects. It takes no lock.
+func (s *Store) Revision() uint64 { return s.revision.Load() }
+
+// view returns the objects of a kind, or all. Readers of many objects work on it, so that they hold up no change.
+func (s *Store) view(kind object.Kind) catalog.View {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.state.Revision()
+	return s.state.View(kind)
 }
 
 // List returns objects with the revision of the list; an empty owner or kind means all.
 func (s *Store) List(owner string, kind object.Kind) ([]object.Object, uint64) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.state.List(owner, kind), s.state.Revision()
+	v := s.view(kind)
+	return v.List(owner), v.Revision
 }
 
 // Select returns an owner's objects of one kind that are in some of its buckets.
 func (s *Store) Select(owner string, kind object.Kind, buckets map[int]bool) ([]object.Object, uint64) {
+	v := s.view(kind)
+	return v.Select(owner, func(k object.Key) bool { return buckets[k.Bucket()] }), v.Revision
+}
+
+func (s *Store) sums(owner string) (catalog.Sums, uint64, error) {
 	s.mu.RLock()
-	defer s.mu.RUnlock()
-	in := func(k object.Key) bool { return buckets[k.Bucket()] }
-	return s.state.Select(owner, kind, in), s.state.Revision()
+	compute, revision := s.state.Sums(owner), s.state.Revision()
+	s.mu.RUnlock()
+	sums, err := compute()
+	return sums, revision, err
 }
 
 // Digests returns the digests of an owner's objects by kind, with their revision.
 func (s *Store) Digests(owner string) (map[object.Kind]catalog.Digest, uint64, error) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	d, err := s.state.Digests(owner)
-	return d, s.state.Revision(), err
+	sums, revision, err := s.sums(owner)
+	return sums.Digests(), revision, err
 }
 
 // BucketDigests returns the digests of an owner's objects of one kind by bucket, with their revision.
 func (s *Store) BucketDigests(owner string, kind object.Kind) ([]catalog.Digest, uint64, error) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	d, err := s.state.BucketDigests(owner, kind)
-	return d, s.state.Revision(), err
+	sums, revision, err := s.sums(owner)
+	return sums.BucketDigests(kind), revision, err
 }
 
 // Users returns how many users there are, and how many of them are administrators.
 func (s *Store) Users() (all, administrators int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return len(s.state.List("", object.KindUser)), s.state.Administrators()
+	return s.state.Count(object.KindUser), s.state.Administrators()
+}
+
+// Dependents returns how many objects are deleted with one.
+func (s *Store) Dependents(k object.Key) int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.state.Dependents(k)
+}
+
+// Thin returns a first portion of a deletion in a request; see catalog.Draft.Thin.
+func (s *Store) Thin(r Request, c object.Change, n int) []object.Change {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	d := s.state.Draft(catalog.Passwords{})
+	d.For(s.clientOf(&applyRequest{Request: r}))
+	return d.Thin(r.Owner, c, n)
 }

@@ -27,7 +27,7 @@ func (s *Store) AwaitRevision(ended <-chan struct{}, revision uint64) bool {
 // Probe passes through the store's goroutine and the lock of the catalogue. AwaitChange does the same for changes.
 func (s *Store) Probe() {
 	s.loop.Probe()
-	s.Revision()
+	s.Users()
 }
 
 // ChangeSteps returns a number that grows while changes are made and installed. It takes no lock.

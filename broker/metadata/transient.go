@@ -5,36 +5,44 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // maxEnded is how many transient objects one entry deletes, beside their bindings.
 const maxEnded = 100
 
-// All returns the creation of every object, transient ones included, in dependency order.
-func (s *Store) All() []catalog.Change {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.state.All()
-}
+// All returns the creation of every object of a kind, transient ones included, in dependency order. An empty kind means all.
+func (s *Store) All(kind object.Kind) []catalog.Change { return s.view(kind).All() }
 
 // DeleteEnded deletes the transient objects whose lifetime has ended under the present leases. It fails unless this node leads.
 func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) bool) error {
+	var deletions []object.Change
+	err := s.whileLeading(func() error {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		leases := s.Leases()
+		deletions = s.state.Ended(func(l *catalog.Lifetime) bool { return ended(l, leases) })
+		return nil
+	})
+	for some := range slices.Chunk(deletions, maxEnded) { // other changes take their turns in between
+		err = s.whileLeading(func() error {
+			defer s.deleteAllUnbound()
+			return s.ApplyHeld(some)
+		})
+		if err != nil {
+			break
+		}
+	}
+	return err
+}
+
+// whileLeading is Exclusively with the error of the function, or that of a node that does not lead.
+func (s *Store) whileLeading(fn func() error) error {
 	s.change.Lock()
 	defer s.change.Unlock()
 	if err := s.beginChange(context.Background()); err != nil {
 		return err
 	}
-	s.mu.RLock()
-	deletions := s.state.Ended(func(l *catalog.Lifetime) bool { return ended(l, s.leases) })
-	s.mu.RUnlock()
-	for some := range slices.Chunk(deletions, maxEnded) {
-		if err := s.ApplyHeld(some); err != nil {
-			return err
-		}
-	}
-	if len(deletions) > 0 {
-		s.deleteAllUnbound()
-	}
-	return nil
+	return fn()
 }

@@ -3,22 +3,28 @@ package metadata
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // ErrCompacted is returned for a revision whose following changes are no longer kept.
 var ErrCompacted = errors.New("revision is too old")
 
-// keptChanges is how many changes the stream keeps.
-const keptChanges = 16384
+// The stream keeps so many changes, as long as they have no more than so many bytes. Deleted objects count in no budget.
+const (
+	keptChanges = 16384
+	keptBytes   = 16 << 20
+)
 
 // watches is the change stream: the newest changes of the catalogue without those of transient objects, and a signal for the next.
 type watches struct {
 	mu      sync.Mutex
 	changes []catalog.Change // newest last
+	bytes   int              // of the names and specs in changes
 	oldest  uint64           // changes after this revision are all in changes
 	next    chan struct{}    // closed when a change comes or the store is closed
 	closed  bool
@@ -28,7 +34,7 @@ type watches struct {
 func (w *watches) begin(revision uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.changes, w.oldest = nil, revision
+	w.changes, w.bytes, w.oldest = nil, 0, revision
 	w.wake()
 }
 
@@ -37,14 +43,26 @@ func (w *watches) add(changes []catalog.Change) {
 	defer w.mu.Unlock()
 	for _, c := range changes {
 		if c.Lifetime == nil {
-			w.changes = append(w.changes, c)
+			w.changes, w.bytes = append(w.changes, c), w.bytes+bytesOf(c)
 		}
 	}
-	if over := len(w.changes) - keptChanges; over > keptChanges/2 { // not one by one: it copies the rest
-		w.oldest = w.changes[over-1].Revision
-		w.changes = append(w.changes[:0:0], w.changes[over:]...)
+	if len(w.changes) > keptChanges*3/2 || w.bytes > keptBytes*3/2 { // not one by one: it copies the rest
+		kept := w.changes
+		for ; len(kept) > keptChanges || w.bytes > keptBytes; kept = kept[1:] {
+			w.oldest, w.bytes = kept[0].Revision, w.bytes-bytesOf(kept[0])
+		}
+		w.changes = slices.Clone(kept)
 	}
 	w.wake()
+}
+
+func bytesOf(c catalog.Change) (n int) {
+	for _, o := range [...]*object.Object{c.Before, c.After} {
+		if o != nil {
+			n += len(o.Name) + len(o.Spec)
+		}
+	}
+	return n
 }
 
 func (w *watches) wake() {

@@ -8,76 +8,52 @@
 package policy
 
 import (
-	"cmp"
 	"maps"
-	"regexp"
-	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/pattern"
 )
 
 // Set is the policies of one virtual host. Its methods are safe for concurrent use.
 type Set struct {
-	mu        sync.RWMutex
-	users     []policy // guarded by mu; the one that wins comes first
-	operators []policy // likewise
+	changing sync.Mutex
+	current  atomic.Pointer[rankings] // nil: none
 }
 
+// rankings are the policies of a Set at one time.
+type rankings struct{ users, operators *ranking }
+
+func (s *Set) load() rankings {
+	if r := s.current.Load(); r != nil {
+		return *r
+	}
+	return rankings{}
+}
+
+// A policy is immutable.
 type policy struct {
 	name       string
 	priority   int
-	pattern    *regexp.Regexp
+	pattern    *pattern.Pattern
 	applyTo    object.ApplyTo
 	definition object.Arguments
 }
 
-func (p *policy) compare(o *policy) int {
-	return cmp.Or(cmp.Compare(o.priority, p.priority), cmp.Compare(p.name, o.name))
-}
-
-// Update applies an object of kind Policy or OperatorPolicy that was created, changed or, unless there, deleted.
-func (s *Set) Update(o object.Object, there bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	list := &s.users
-	if o.Kind == object.KindOperatorPolicy {
-		list = &s.operators
-	}
-	kept := slices.DeleteFunc(slices.Clone(*list), func(p policy) bool { return p.name == o.Name })
-	if there {
-		p := newPolicy(o)
-		at, _ := slices.BinarySearchFunc(kept, p, func(a, b policy) int { return a.compare(&b) })
-		kept = slices.Insert(kept, at, p)
-	}
-	*list = kept
-}
-
-func newPolicy(o object.Object) policy {
-	spec, err := object.Decode[object.PolicySpec](o)
-	if err != nil {
-		panic("catalogue has an invalid object: " + err.Error())
-	}
-	return policy{name: o.Name, priority: spec.Priority, pattern: regexp.MustCompile(spec.Pattern), applyTo: spec.ApplyTo, definition: spec.Definition}
-}
-
-// find returns the policy of a list that applies to a name; nil if none does.
-func find(list []policy, name string, kinds ...object.ApplyTo) *policy {
-	for i := range list {
-		if p := &list[i]; slices.Contains(kinds, p.applyTo) && p.pattern.MatchString(name) {
-			return p
-		}
-	}
-	return nil
-}
+// The policies that can apply to each kind of object.
+var (
+	exchangeKinds = []object.ApplyTo{object.ApplyToAll, object.ApplyToExchanges}
+	classicKinds  = []object.ApplyTo{object.ApplyToAll, object.ApplyToQueues, object.ApplyToClassicQueues}
+	quorumKinds   = []object.ApplyTo{object.ApplyToAll, object.ApplyToQueues, object.ApplyToQuorumQueues}
+)
 
 // queueKinds returns the policies that can apply to a queue.
 func queueKinds(own object.Arguments) []object.ApplyTo {
-	kind := object.ApplyToClassicQueues
 	if own[object.QueueType] == object.QueueQuorum {
-		kind = object.ApplyToQuorumQueues
+		return quorumKinds
 	}
-	return []object.ApplyTo{object.ApplyToAll, object.ApplyToQueues, kind}
+	return classicKinds
 }
 
 // Applied is the policies that apply to a queue or an exchange.
@@ -90,10 +66,8 @@ type Applied struct {
 // the lowest of the queue's own, its policy's and its operator policy's counts; of everything else the queue's own, or else
 // its policy's. A default is for arguments that neither of the two sets.
 func (s *Set) Queue(name string, own, defaults object.Arguments) Applied {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	kinds := queueKinds(own)
-	user, operator := find(s.users, name, kinds...), find(s.operators, name, kinds...)
+	r, kinds := s.load(), queueKinds(own)
+	user, operator := r.users.find(name, kinds), r.operators.find(name, kinds)
 	if user == nil && operator == nil && len(defaults) == 0 {
 		return Applied{Arguments: own}
 	}
@@ -147,9 +121,7 @@ func lower(a, b any) any {
 
 // Exchange returns the policies that apply to an exchange with arguments of its own.
 func (s *Set) Exchange(name string, own object.Arguments) Applied {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	p := find(s.users, name, object.ApplyToAll, object.ApplyToExchanges)
+	p := s.load().users.find(name, exchangeKinds)
 	if p == nil {
 		return Applied{Arguments: own}
 	}

@@ -2,8 +2,11 @@ package policy
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"regexp"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -67,5 +70,50 @@ func TestQueue(t *testing.T) {
 	}
 	if got := s.Queue("orders", nil, nil); got.Policy != "b" || fmt.Sprint(got.Arguments["x-max-length"]) != "2" {
 		t.Errorf("when the policy is gone, the next one gives %+v", got)
+	}
+}
+
+// TestSetAgainstList compares the index and the effect of changes with a search through all policies.
+func TestSetAgainstList(t *testing.T) {
+	patterns := []string{"", "^a", "^ab", `^ab\.`, "^b", "b$", "^(a|b)b", "^abc$", "c"}
+	names := []string{"", "a", "ab", "abc", "ab.c", "bb", "c"}
+	random := rand.New(rand.NewPCG(1, 2))
+	model := make(map[string]object.PolicySpec)
+	winner := func(name string) (found string) {
+		for n, p := range model {
+			if first := p.Priority > model[found].Priority || p.Priority == model[found].Priority && n < found; (found == "" || first) && regexp.MustCompile(p.Pattern).MatchString(name) {
+				found = n
+			}
+		}
+		return found
+	}
+	var s Set
+	for range 200 {
+		before, changed := make(map[string]string), make(map[string]bool)
+		for _, name := range names {
+			before[name] = winner(name)
+		}
+		var changes []catalog.Change
+		for range 1 + random.IntN(3) {
+			name := fmt.Sprint("p", random.IntN(8))
+			spec := object.PolicySpec{Pattern: patterns[random.IntN(len(patterns))], Priority: random.IntN(3), ApplyTo: object.ApplyToAll}
+			o, _ := object.New(object.KindPolicy, "/", name, spec)
+			if changed[name] = true; random.IntN(2) == 0 {
+				model[name], changes = spec, append(changes, catalog.Change{After: &o})
+			} else {
+				delete(model, name)
+				changes = append(changes, catalog.Change{Before: &o})
+			}
+		}
+		effect := s.Apply(changes)
+		for _, name := range names {
+			want := winner(name)
+			if got := s.Queue(name, nil, nil).Policy; got != want {
+				t.Fatalf("queue %q gets %q, not %q, of %v", name, got, want, model)
+			}
+			if concerned := want != before[name] || changed[want]; effect.Queue(name, nil) != concerned || effect.Exchange(name) != concerned {
+				t.Fatalf("%q had %q and has %q after changes of %v, but the effect is not %t", name, before[name], want, changed, concerned)
+			}
+		}
 	}
 }

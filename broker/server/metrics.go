@@ -24,6 +24,7 @@ func (s *Server) expose() {
 	m.Gauge("turnstone_alarm_memory", "1 while publishers wait because transient messages fill limits.memoryBytes.", func() float64 { low, _ := s.hub.Alarms(); return gaugeOf(low) })
 	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := s.hub.Alarms(); return gaugeOf(low) })
 	m.Gauge("turnstone_metadata_revision", "Revision of the metadata.", func() float64 { return float64(s.hub.Revision()) })
+	m.Counter("turnstone_metadata_skipped_total", "Commands of the catalogue that were skipped because they cannot be decoded. The log names their objects.", s.hub.SkippedCommands)
 	m.Gauge("turnstone_sockets", "Open sockets of every listener.", func() float64 { return float64(t.open.Load()) })
 	m.Counter("turnstone_sockets_accepted_total", "Sockets accepted by any listener.", t.accepted.Load)
 	m.Counter("turnstone_sockets_refused_total", "Sockets closed at once because of limits.connections.", t.refused.Load)

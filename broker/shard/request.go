@@ -283,11 +283,8 @@ func (r *countQueue) handle(q *Queue, _ int64) {
 }
 
 func (configureQueue) handle(q *Queue, now int64) {
-	s := q.host.store.options.Settings(q)
-	q.unconfigured = false
-	q.state.Configure(s.Options)
-	q.apply(s)
-	q.state.Pump(now)
+	s := setSettings(q.host.store.options.Settings(q))
+	s.handle(q, now)
 }
 
 func (redeclareQueue) handle(q *Queue, _ int64) {

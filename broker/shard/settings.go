@@ -55,9 +55,26 @@ func (h *Host) NewQueue(name string, spec object.QueueSpec, i Identity) *Queue {
 // SetSpec sets the queue's declared spec. Reconfigure brings it into force.
 func (q *Queue) SetSpec(spec object.QueueSpec) { q.live.spec.Store(&spec) }
 
-// Reconfigure has the queue take its current settings. The number of its priorities stays. Its owner reads them when it is
-// its turn: at a start, none of the policies counts before all are installed.
+// Reconfigure has the queue take its current settings, which its owner reads when it is its turn. The number of its priorities stays.
 func (q *Queue) Reconfigure() { q.send(configureQueue{}, noWait) }
+
+// Configure is Reconfigure with settings that the caller has computed, to spare the owner that work. Calls must not overlap.
+func (q *Queue) Configure(s Settings) { q.send((*setSettings)(&s), noWait) }
+
+// setSettings is configureQueue with given settings.
+type setSettings Settings
+
+func (r *setSettings) handle(q *Queue, now int64) {
+	q.unconfigured = false
+	q.state.Configure(r.Options)
+	q.apply(Settings(*r))
+	q.state.Pump(now)
+}
+
+func (*setSettings) follow(q *Queue, _ int64, _ error) { q.unconfigured = true }
+
+// Owner returns the origin of the only connection that may use the queue; zero unless it is exclusive.
+func (q *Queue) Owner() uint64 { return q.exclusive }
 
 func (q *Queue) apply(s Settings) {
 	q.deadLetter, q.keySource, q.durability = s.DeadLetter, s.KeySource, s.Durability

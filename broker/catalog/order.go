@@ -1,0 +1,87 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// An Arrangement is a list of changes as far as it can be planned without the state.
+type Arrangement struct {
+	Changes []object.Change // those of the list, with the names of bindings
+	Results []object.Result // one for each change; set for those that are refused
+	Order   []int           // the other changes, in the order in which they are planned
+}
+
+// Arrange checks the form of changes, and orders them. Deletions come first, in reverse order of dependency, then wanted objects,
+// in order of dependency.
+func Arrange(changes []object.Change) Arrangement {
+	a := Arrangement{Changes: make([]object.Change, len(changes)), Results: make([]object.Result, len(changes)), Order: make([]int, 0, len(changes))}
+	seen := make(map[object.Key]bool, len(changes))
+	for i, c := range changes {
+		err := CheckForm(c)
+		if err == nil {
+			c, err = nameBinding(c)
+		}
+		switch a.Changes[i] = c; {
+		case err != nil:
+			a.Results[i] = refused(c.Key, object.ReasonInvalid, "%v", err)
+		case seen[c.Key]:
+			a.Results[i] = refused(c.Key, object.ReasonInvalid, "%s is named twice in one request: name it once", c.Key)
+		default:
+			seen[c.Key] = true
+			a.Order = append(a.Order, i)
+		}
+	}
+	slices.SortStableFunc(a.Order, func(i, j int) int { return inOrder(&a.Changes[i], &a.Changes[j]) })
+	return a
+}
+
+// Portions cuts Order into one or more portions of about a weight, which have the same effect when they are planned one after the other.
+// Users, permissions and policies stay in one portion: a part of them could give rights or drop messages that the whole does not.
+func (a Arrangement) Portions(weight int, weigh func(...object.Change) int) (portions [][]int) {
+	begin, sum := 0, 0
+	for i, at := range a.Order {
+		own := weigh(a.Changes[at])
+		if i > begin && sum+own > weight && (IsTopology(a.Changes[a.Order[i-1]].Kind) || IsTopology(a.Changes[at].Kind)) {
+			portions, begin, sum = append(portions, a.Order[begin:i]), i, 0
+		}
+		sum += own
+	}
+	return append(portions, a.Order[begin:])
+}
+
+// IsTopology reports whether a kind is that of exchanges, queues or bindings.
+func IsTopology(k object.Kind) bool {
+	return k == object.KindExchange || k == object.KindQueue || k == object.KindBinding
+}
+
+func inOrder(a, b *object.Change) int {
+	switch {
+	case a.Delete != "" && b.Delete != "":
+		return b.Key.Compare(a.Key)
+	case a.Delete != "":
+		return -1
+	case b.Delete != "":
+		return 1
+	}
+	return a.Key.Compare(b.Key)
+}
+
+// nameBinding gives a binding its name, which follows from its spec.
+func nameBinding(c object.Change) (object.Change, error) {
+	if c.Kind != object.KindBinding || c.Delete != "" && c.Name != "" {
+		return c, nil
+	}
+	spec, err := object.Decode[object.BindingSpec](c.Object)
+	if err != nil {
+		return c, err
+	}
+	name := spec.Name()
+	if c.Name != "" && c.Name != name {
+		return c, fmt.Errorf("the name of this binding follows from its spec: it is %q, or leave it empty", name)
+	}
+	c.Name = name
+	return c, nil
+}

@@ -1,0 +1,36 @@
+package catalog
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+func TestPortionsKeepPoliciesTogether(t *testing.T) {
+	r := &scenario{t: t}
+	a := Arrange(r.changes([]string{
+		"want Queue / a", "want Policy / p", "delete Always Policy / old", "want Queue / b", "delete Always Queue / c", "want Queue / a", "want User u",
+	}))
+	if got := fmt.Sprint(a.Portions(1, func(...object.Change) int { return 1 })); got != "[[4] [2 6 1] [0] [3]]" || a.Results[5].Outcome != object.Refused {
+		t.Errorf("portions %s with results %v", got, a.Results)
+	}
+}
+
+func TestDeletionTakesWhatItsDraftHasCreated(t *testing.T) {
+	r := &scenario{t: t, state: New(), replica: New()}
+	r.apply("", []string{"want VirtualHost /", `want Queue / old {"durable":true}`})
+	bind := func(queue string) string {
+		return fmt.Sprintf(`want Binding / {"source":"amq.direct","destinationType":"queue","destination":%q}`, queue)
+	}
+	d := r.state.Draft(plain)
+	for _, lines := range [][]string{{`want Queue / new {"durable":true}`, bind("new"), bind("old")}, {"delete Always Queue / new"}, {"delete Always Queue / old"}} {
+		if results, err := d.Plan("", r.changes(lines)); err != nil || len(lines) == 1 && results[0].Bindings != 1 {
+			t.Fatalf("%v: %v, %v", lines, results, err)
+		}
+	}
+	command, _ := d.Command()
+	if _, err := r.state.Apply(command); err != nil || len(r.state.objects) != 1 {
+		t.Errorf("%v remain: %v", r.state.List("", ""), err)
+	}
+}

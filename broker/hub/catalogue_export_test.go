@@ -1,0 +1,24 @@
+package hub
+
+import "github.com/turnstone-mq/turnstone/broker/cluster"
+
+// ProposeCommand writes a command of the catalogue into the log without any check, as older versions could.
+func (h *Hub) ProposeCommand(command string) (err error) {
+	const kindCommand = "\x01"
+	h.metadata.Ask(func(g *cluster.Group) {
+		err = g.Propose(cluster.Proposal{Data: []byte(kindCommand + command), Essential: true, Tag: new(int)})
+	})
+	return err
+}
+
+// MetadataEntries returns how many entries of the metadata's log are applied.
+func (h *Hub) MetadataEntries() (n uint64) {
+	h.metadata.Ask(func(g *cluster.Group) { n = g.Applied() })
+	return n
+}
+
+// HoldChanges calls a function while no change of the metadata is made.
+func (h *Hub) HoldChanges(fn func()) { h.metadata.Exclusively(fn) }
+
+// ChangeSteps returns a measure of the work of installing changes.
+func (h *Hub) ChangeSteps() uint64 { return h.metadata.ChangeSteps() }

@@ -1,0 +1,164 @@
+package hub
+
+import (
+	"bytes"
+
+	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/pattern"
+	"github.com/turnstone-mq/turnstone/broker/router"
+)
+
+// The memory of declared objects is counted in VirtualHost.objects, by those who hold it: an object of the catalogue when it is
+// installed, a queue while it has its name, and exchanges and bindings by the router. Users, and virtual hosts themselves, are not
+// counted: only administrators make them.
+
+// The memory of the parts of objects, in bytes. TestObjectsCountAsMuchAsTheyHold compares them with the heap.
+const (
+	objectBytes = 512  // in the catalogue and its indexes
+	parentBytes = 512  // of an exchange or queue in the catalogue: the index of its bindings
+	queueBytes  = 1536 // in the virtual host and in its shard, without messages
+)
+
+// objectsShare is the part of the budget that the objects of a virtual host may have however full it is. Messages must not keep
+// out the consumer's queue, or the policy, that would remove them.
+const objectsShare = 64
+
+// storedSize returns the memory of an object of the catalogue, without its running queue, exchange or binding; zero for nil.
+func storedSize(o *object.Object) int64 {
+	if o == nil {
+		return 0
+	}
+	size := int64(objectBytes + len(o.VirtualHost) + len(o.Name) + len(o.Owner) + len(o.Ref) + len(o.Spec))
+	var expressions []string
+	switch o.Kind {
+	case object.KindExchange, object.KindQueue:
+		return size + parentBytes
+	case object.KindBinding:
+		return size + objectBytes/2 // it has two more parents
+	case object.KindPolicy, object.KindOperatorPolicy:
+		s := specOf[object.PolicySpec](o)
+		size, expressions = size+s.Definition.Size(), []string{s.Pattern}
+	case object.KindTopicPolicy:
+		s := specOf[object.TopicPolicySpec](o)
+		size, expressions = size+s.QueueArguments.Size(), []string{s.QueuePattern}
+	case object.KindRole:
+		s := specOf[object.RoleSpec](o)
+		expressions = []string{s.Configure, s.Write, s.Read}
+	case object.KindPermission:
+		s := specOf[object.PermissionSpec](o)
+		expressions = []string{s.Configure, s.Write, s.Read}
+		for _, t := range s.TopicPermissions {
+			expressions = append(expressions, t.Write, t.Read)
+		}
+	}
+	for _, e := range expressions {
+		if e != "" && e != ".*" { // they need no program in a permission
+			size += pattern.SizeOf(e)
+		}
+	}
+	return size + 2*int64(len(o.Spec)) // it is also kept decoded
+}
+
+// runningSize returns the memory of a running exchange, queue or binding, whose name is its key; zero for other kinds.
+func runningSize(kind object.Kind, name string, args object.Arguments) int64 {
+	switch kind {
+	case object.KindExchange:
+		return router.ExchangeSize(name, args)
+	case object.KindQueue:
+		return queueBytes + int64(len(name)) + args.Size()
+	case object.KindBinding:
+		return router.BindingSize(name, args)
+	}
+	return 0
+}
+
+func queueSize(q *Queue) int64 { return runningSize(object.KindQueue, q.Name(), q.Spec().Arguments) }
+
+// totalSize returns all memory of an object of the catalogue; zero for nil.
+func totalSize(o *object.Object) int64 {
+	if o == nil {
+		return 0
+	}
+	var args object.Arguments
+	switch name := o.Name; {
+	case !bytes.Contains(o.Spec, []byte(`"arguments"`)):
+		return storedSize(o) + runningSize(o.Kind, name, nil)
+	case o.Kind == object.KindExchange:
+		args = specOf[object.ExchangeSpec](o).Arguments
+	case o.Kind == object.KindQueue:
+		args = specOf[object.QueueSpec](o).Arguments
+	case o.Kind == object.KindBinding:
+		args = specOf[object.BindingSpec](o).Arguments
+	}
+	return storedSize(o) + runningSize(o.Kind, o.Name, args)
+}
+
+// specOf decodes a spec that the catalogue has checked.
+func specOf[T any](o *object.Object) T {
+	spec, err := object.Decode[T](*o)
+	if err != nil {
+		panic("catalogue has an invalid object: " + err.Error())
+	}
+	return spec
+}
+
+// checkRoom returns why the objects of a virtual host may not grow by a size.
+func (h *Hub) checkRoom(objects *budget.Account, size int64) error {
+	if objects.Used()+size <= h.Budget().Limit()/objectsShare {
+		return nil
+	}
+	return objects.Check(size, "declarations")
+}
+
+// admit checks the form and the memory of an exchange, queue or binding that a client is about to create, durable or not.
+func (v *VirtualHost) admit(kind object.Kind, name string, args object.Arguments) error {
+	if err := catalog.CheckTransient(kind, name, args); err != nil {
+		return precondition(err)
+	}
+	return v.hub.checkRoom(v.objects, newSize(kind, name, args))
+}
+
+// newSize returns the most memory that a client's declaration needs, so that the catalogue seldom refuses what admit has not.
+func newSize(kind object.Kind, name string, args object.Arguments) int64 {
+	return 2*runningSize(kind, name, args) + objectBytes + parentBytes
+}
+
+// admitBinding is admit for a binding, which is not refused if it exists.
+func (v *VirtualHost) admitBinding(b Binding, q *Queue) error {
+	if err := catalog.CheckTransient(object.KindBinding, "", b.Arguments); err != nil {
+		return precondition(err)
+	}
+	size := newSize(object.KindBinding, b.Key, b.Arguments)
+	if v.objects.Fits(size) || v.router.Has(router.Binding[*Queue]{Source: b.Source, Target: q, ToExchange: b.ToExchange, Exchange: b.Destination, Key: b.Key, Arguments: b.Arguments}) {
+		return nil
+	}
+	return v.hub.checkRoom(v.objects, size)
+}
+
+// Admission returns the check of the memory that the objects of one draft need together.
+func (r runtime) Admission() catalog.Admission {
+	var planned int64
+	return func(before, wanted *object.Object) error {
+		if wanted.VirtualHost == "" {
+			return nil
+		}
+		growth := totalSize(wanted) - totalSize(before)
+		if growth <= 0 {
+			return nil
+		}
+		var objects *budget.Account
+		if v, err := r.VirtualHost(wanted.VirtualHost); err == nil {
+			objects = v.objects
+		} else { // the draft creates it, too
+			objects = r.Budget().Open(budget.Objects, wanted.VirtualHost)
+			defer objects.Close()
+		}
+		err := r.checkRoom(objects, planned+growth)
+		if err == nil {
+			planned += growth
+		}
+		return err
+	}
+}
