@@ -38,6 +38,7 @@ type channel struct {
 	generated   int            // consumer tags that were made up
 	settling    []*consumer    // with deliveries settled since the last flush
 	taken       []settledRange // scratch of settle
+	counted     int64          // bytes in the connection's account, beside channelBytes and the content
 	touched     bool           // in conn.touched
 	ending      bool           // channel.close was sent: everything but its answer is ignored
 
@@ -59,7 +60,7 @@ func newChannel(c *connection, number uint16) *channel {
 		getters:   make(map[string]*consumer),
 		leaving:   make(map[*consumer]struct{}),
 	}
-	ch.publisher = c.host.NewPublisher(hub.PublisherOptions{Access: c.access, Origin: c.origin, Encoding: message.AMQP091, Confirmed: ch.confirm, Ended: c.end.Done(), RateLimiter: c.rateLimiter, Blockage: &c.blockage})
+	ch.publisher = c.host.NewPublisher(hub.PublisherOptions{Access: c.access, Origin: c.origin, Encoding: message.AMQP091, Confirmed: ch.confirm, Ended: c.end.Done(), RateLimiter: c.rateLimiter, Blockage: &c.blockage, Account: c.account})
 	return ch
 }
 
@@ -230,6 +231,7 @@ func (ch *channel) touch() {
 // flush submits settled deliveries and published messages to the hub.
 func (ch *channel) flush() {
 	ch.touched = false
+	ch.forgetMessage()
 	ch.flushSettled()
 	if ch.transaction != nil {
 		ch.hold()
@@ -265,6 +267,7 @@ func (ch *channel) remove() {
 	delete(ch.conn.channels, ch.number)
 	ch.conn.channelsMu.Unlock()
 	ch.conn.current = nil
+	ch.conn.account.Add(-channelBytes)
 	ch.conn.channelCount.Add(-1)
 	if ch.sends {
 		ch.conn.publishers.Add(-1)
@@ -282,7 +285,10 @@ func (ch *channel) end(last frame.Method) {
 	if again {
 		return
 	}
-	ch.content.reset()
+	ch.endContent()
+	ch.forgetMessage()
+	ch.publisher.Close()
+	ch.conn.account.Add(-ch.counted)
 	unacked := queue.Requeue
 	if errors.Is(ch.conn.end.Cause(), endpoint.ErrShutdown) { // that is not the messages' fault
 		unacked = queue.Release

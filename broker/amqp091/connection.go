@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
@@ -57,6 +58,7 @@ type connection struct {
 	heartbeat  int64 // seconds; zero is none
 	notify     bool  // the client understands basic.cancel from the server
 	blockable  bool  // the client understands connection.blocked
+	account    *budget.Account
 
 	// Owned by the reader.
 	state       state
@@ -68,6 +70,8 @@ type connection struct {
 	rateLimiter *hub.RateLimiter    // of all channels
 	presence    endpoint.Presence
 	begun       []*channel // began to assemble a message since the last flush
+	routed      int        // pairs of a message and a queue since the last flush
+	completed   int64      // bytes in the account for messages that have arrived whole since then
 	teardown    hub.Teardown
 
 	// Shared with other goroutines.
@@ -159,6 +163,7 @@ func (c *connection) serve() {
 	}
 	c.out.Close(endpoint.Linger)
 	c.in.Release()
+	c.account.Close()
 	if err != nil && !errors.Is(err, io.EOF) {
 		c.log(slog.LevelInfo, "connection ended", "error", err)
 	}
@@ -170,6 +175,9 @@ func (c *connection) log(level slog.Level, msg string, args ...any) {
 
 func (c *connection) run() error {
 	defer crash.Contain(c)
+	if err := c.openAccount(budget.Unauthenticated, 0); err != nil {
+		return err
+	}
 	if err := c.conn.SetReadDeadline(time.Now().Add(c.config.Limits.ConnectTimeout())); err != nil {
 		return err
 	}
@@ -181,6 +189,10 @@ func (c *connection) run() error {
 		err := c.in.Fill()
 		c.reading.Store(false)
 		if err != nil {
+			if c.state == open && errors.Is(err, budget.ErrExhausted) {
+				c.fail(errorf(frame.ResourceError, "%v", err))
+				return nil // the frame cannot be read, and so neither can the answer
+			}
 			if c.end.Begun() && c.state < closing && endpoint.Interrupted(err) {
 				continue // woken by stop
 			}
@@ -221,6 +233,8 @@ func (c *connection) beginForcedClose() {
 		c.state = closed // the peer is gone, or cannot receive a close yet
 	case errors.Is(c.end.Cause(), endpoint.ErrShutdown), errors.Is(c.end.Cause(), endpoint.ErrRevoked), errors.Is(c.end.Cause(), endpoint.ErrForced):
 		c.fail(errorf(frame.ConnectionForced, "%v", c.end.Cause()))
+	case errors.Is(c.end.Cause(), budget.ErrExhausted):
+		c.fail(errorf(frame.ResourceError, "%v", c.end.Cause()))
 	default:
 		c.state = closed
 	}
@@ -232,6 +246,9 @@ func (c *connection) handleRead() {
 		return
 	}
 	for c.state < discarding {
+		if c.routed >= endpoint.MaxRouted {
+			c.flush()
+		}
 		if n, err := c.publishRepeated(c.in.Unread()); n > 0 {
 			c.in.Take(n)
 			if err != nil {
@@ -337,6 +354,9 @@ func (c *connection) handleUnopened(f frame.Frame) error {
 	if _, err := decode(id, args); err != nil {
 		return err
 	}
+	if err := c.account.Take(channelBytes, "a channel"); err != nil {
+		return errorf(frame.ResourceError, "%v", err)
+	}
 	ch := newChannel(c, f.Channel)
 	c.channelsMu.Lock()
 	c.channels[f.Channel] = ch
@@ -378,7 +398,8 @@ func (c *connection) fail(e *Error) {
 	reason := endpoint.CloseReason(e.rate, e.Code == frame.ConnectionForced, c.end.Cause())
 	c.presence.Closed = events.Disconnected{Reason: reason, Code: int(e.Code), Text: e.Text}
 	c.endChannels()
-	c.send(0, &frame.ConnectionClose{ReplyCode: uint16(e.Code), ReplyText: e.replyText(), ClassID: e.Method.Class(), MethodID: e.Method.Method()})
+	last := &frame.ConnectionClose{ReplyCode: uint16(e.Code), ReplyText: e.replyText(), ClassID: e.Method.Class(), MethodID: e.Method.Method()}
+	c.out.AppendLast(func(dst []byte) []byte { return frame.AppendMethod(dst, 0, last) })
 	c.state = closing
 	c.live.Store(false)
 	if err := c.conn.SetReadDeadline(time.Now().Add(endpoint.CloseTimeout)); err != nil {
@@ -426,9 +447,10 @@ func (c *connection) submit() {
 	c.touched = c.touched[:0]
 	for i, ch := range c.begun {
 		c.begun[i] = nil
-		ch.content.detach()
+		ch.detachContent()
 	}
-	c.begun = c.begun[:0]
+	c.account.Add(-c.completed)
+	c.begun, c.routed, c.completed = c.begun[:0], 0, 0
 }
 
 func (c *connection) endChannels() {

@@ -67,6 +67,9 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	if err := ch.admitConsumer(m); err != nil {
 		return err
 	}
+	if err := ch.takeMemory(consumerBytes, "a consumer"); err != nil {
+		return err
+	}
 	s := &consumer{channel: ch, tag: m.ConsumerTag, noAck: m.NoAck}
 	maximum := ch.conn.config.Limits.UnackedPerChannel
 	limit := maximum
@@ -157,6 +160,7 @@ func (ch *channel) leaveIfSettled(s *consumer) {
 	if !holds {
 		s.hub.Close()
 		delete(ch.leaving, s)
+		ch.releaseMemory(consumerBytes)
 	}
 }
 
@@ -208,7 +212,9 @@ func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery) []
 
 // envelope returns the routing key and the properties of a delivery, valid until the next one; ch.mu is held.
 func (ch *channel) envelope(d *queue.Delivery) (key string, p frame.Properties) {
-	key, p, ch.scratch = mapping.AMQP091(d.Message, ch.scratch, ch.conn.frameMax)
+	if key, p, ch.scratch = mapping.AMQP091(d.Message, ch.scratch, ch.conn.frameMax); cap(ch.scratch) > keptScratch {
+		ch.scratch = nil
+	}
 	if d.Count > 0 {
 		p = counted(p, d.Count)
 	}
@@ -288,6 +294,9 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 			ch.drop(s)
 			break
 		}
+	}
+	if err := ch.takeMemory(consumerBytes, "a consumer"); err != nil {
+		return nil, err
 	}
 	s := &consumer{channel: ch, noAck: noAck}
 	s.hub, err = ch.conn.host.Consume(ch.conn.access, name, hub.ConsumerOptions{Sink: s, NoAck: noAck, Passive: true, Origin: ch.conn.origin})

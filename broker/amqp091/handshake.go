@@ -268,6 +268,9 @@ func (c *connection) open(m *frame.ConnectionOpen) error {
 	}
 	access, err := c.authenticate(m.VirtualHost)
 	if err == nil {
+		err = c.openAccount(access.Account(), len(c.properties.Value()))
+	}
+	if err == nil {
 		c.host, err = c.endpoint.hub.Connect(access)
 	}
 	var denied *auth.Denied

@@ -15,12 +15,12 @@ var heartbeatFrame = frame.AppendHeartbeat(nil)
 func (e *Endpoint) tick() {
 	e.connections.EverySecond(e.hub.Authority().Generation, func(second uint32, changed bool) {
 		e.seconds.Store(second)
-		e.checkConnections(changed, cmp.Or(e.connections.Blocked(), e.hub.Alarm()))
+		e.checkConnections(changed, e.connections.Blocked())
 	})
 }
 
-func (e *Endpoint) checkConnections(recheck bool, alarm string) {
-	now := e.seconds.Load()
+func (e *Endpoint) checkConnections(recheck bool, outage string) {
+	now, short := e.seconds.Load(), e.hub.Alarm() != ""
 	e.connections.Each(func(c *connection) {
 		if !c.Live() {
 			return
@@ -31,7 +31,11 @@ func (e *Endpoint) checkConnections(recheck bool, alarm string) {
 		if c.heartbeat > 0 {
 			c.checkHeartbeat()
 		}
-		c.alarm(alarm)
+		reason := outage
+		if short {
+			reason = cmp.Or(outage, c.host.Alarm())
+		}
+		c.alarm(reason)
 		if now%unacked.CheckInterval == 0 && c.isOverdue(now) {
 			c.overdue.Store(true)
 			c.interrupt()

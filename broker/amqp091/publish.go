@@ -16,11 +16,13 @@ import (
 // content is a message whose frames are arriving behind its method, the channel's last: header, bodies. §4.2.6
 //
 // The parts that arrived within one read alias the read buffer, and a message that did so as a whole is never copied here.
-// detach copies the parts that must outlive the read. A body of several frames is put together in a buffer that grows with
+// detachContent copies the parts that must outlive the read. A body of several frames is put together in a buffer that grows with
 // it.
 type content struct {
 	step       step
-	listed     bool // in the connection's begun
+	listed     bool  // in the connection's begun
+	detached   bool  // properties is a copy
+	reserved   int64 // bytes in the connection's account
 	properties frame.Properties
 	size       uint64
 	body       []byte // the received part of a body in several frames; owned
@@ -41,17 +43,6 @@ func (c *content) next() string {
 		return "header for class 60"
 	}
 	return "body"
-}
-
-func (c *content) reset() { *c = content{listed: c.listed} }
-
-// detach makes the received parts independent of the read buffer.
-func (c *content) detach() {
-	c.listed = false
-	if c.step == nothing {
-		return
-	}
-	c.properties = bytes.Clone(c.properties)
 }
 
 // handleBasicPublish takes a basic.publish, whose content follows. One that equals the last takes publishRepeated instead.
@@ -92,6 +83,9 @@ func (ch *channel) contentHeader(payload []byte) error {
 		return ch.complete(nil, false)
 	}
 	ch.begin()
+	if len(c.properties) > keptScratch { // the body may never come
+		return ch.reserveContent()
+	}
 	return nil
 }
 
@@ -109,6 +103,9 @@ func (ch *channel) contentBody(payload []byte) error {
 	case len(c.body) == 0 && uint64(len(payload)) == c.size:
 		return ch.complete(payload, false)
 	}
+	if err := ch.reserveContent(); err != nil {
+		return err
+	}
 	if need := len(c.body) + len(payload); need > cap(c.body) {
 		room := min(c.size, uint64(max(2*need, firstBody)))
 		c.body = append(make([]byte, 0, room), c.body...)
@@ -123,7 +120,7 @@ func (ch *channel) contentBody(payload []byte) error {
 // complete publishes a complete message; owned means that payload is not in the read buffer.
 func (ch *channel) complete(payload []byte, owned bool) error {
 	properties := ch.content.properties
-	ch.content.reset()
+	ch.endContent()
 	if err := ch.publishMessage(properties, payload, owned); err != nil {
 		return toError(err, frame.BasicPublishID)
 	}
@@ -182,6 +179,7 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 	}
 	ch.touch()
 	routed, err := ch.publisher.Publish(r, m, &ch.attributes, token)
+	ch.conn.routed += routed
 	if status.CodeOf(err) == status.TooFast { // dropped, and counted
 		if ch.confirming {
 			ch.publisher.Refuse(token, err)

@@ -55,6 +55,13 @@ func (ch *channel) settleLater(s settlement) error {
 	case len(t.settled) >= ch.conn.config.Limits.UnackedPerChannel:
 		return errorf(frame.PreconditionFailed, "more than %d acknowledgements in a transaction", len(t.settled))
 	}
+	if len(t.settled) == cap(t.settled) {
+		more := max(len(t.settled), 16)
+		if err := ch.takeMemory(int64(more)*settlementBytes, "a transaction"); err != nil {
+			return err
+		}
+		t.settled = append(make([]settlement, 0, len(t.settled)+more), t.settled...)
+	}
 	t.settled = append(t.settled, s)
 	return nil
 }
@@ -67,8 +74,9 @@ func (ch *channel) commitTx() error {
 		return errorf(frame.PreconditionFailed, "channel is not transactional")
 	}
 	ch.transaction = nil // settle is immediate now
-	defer func() { ch.transaction = &transaction{} }()
+	defer ch.renewTx(t)
 	if t.failed != nil {
+		ch.publisher.Rollback()
 		return t.failed
 	}
 	for _, s := range t.settled {
@@ -92,9 +100,15 @@ func (ch *channel) rollbackTx() error {
 		return errorf(frame.PreconditionFailed, "channel is not transactional")
 	}
 	ch.publisher.Rollback()
-	ch.transaction = &transaction{}
+	ch.renewTx(ch.transaction)
 	ch.send(&frame.TxRollbackOk{})
 	return nil
+}
+
+// renewTx begins the next transaction.
+func (ch *channel) renewTx(ended *transaction) {
+	ch.releaseMemory(int64(cap(ended.settled)) * settlementBytes)
+	ch.transaction = &transaction{}
 }
 
 // settlements takes out the collected settlements for the hub.

@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
@@ -57,6 +58,7 @@ type connection struct {
 	// Set by the handshake; immutable once live.
 	access          *auth.Access // nil before the peer is authenticated; in no virtual host before open
 	host            *hub.VirtualHost
+	account         *budget.Account
 	container       string                // the peer's container-id
 	properties      unique.Handle[string] // the map of the peer's, which many peers share
 	maxSent         int                   // bytes of a frame that the peer takes
@@ -79,6 +81,8 @@ type connection struct {
 	flushed      []*session                     // and may have to wait
 	rateLimiter  *hub.RateLimiter               // of all sessions
 	presence     endpoint.Presence
+	routed       int   // pairs of a message and a queue since the last flush
+	completed    int64 // bytes in the account for messages that have arrived whole since then
 	teardown     hub.Teardown
 	*scratch     // nil while no frame is handled
 
@@ -199,6 +203,7 @@ func (c *connection) serve() {
 	c.leavePoller()
 	c.out.Close(endpoint.Linger)
 	c.in.Release()
+	c.account.Close()
 	if err != nil && !errors.Is(err, io.EOF) {
 		c.log(slog.LevelInfo, "connection ended", "error", err)
 	}
@@ -214,6 +219,9 @@ func (c *connection) log(level slog.Level, msg string, args ...any) {
 func (c *connection) run() (parked bool, err error) {
 	defer crash.Contain(c)
 	if c.state == awaitHeader && c.access == nil {
+		if err := c.openAccount(budget.Unauthenticated, endpoint.ReaderBytes); err != nil {
+			return false, err
+		}
 		if err := c.conn.SetReadDeadline(time.Now().Add(c.config.Limits.ConnectTimeout())); err != nil {
 			return false, err
 		}
@@ -227,6 +235,10 @@ func (c *connection) run() (parked bool, err error) {
 			return true, nil
 		}
 		if err != nil {
+			if c.state == open && errors.Is(err, budget.ErrExhausted) {
+				c.fail(exhausted(err))
+				return false, nil // the frame cannot be read, and so neither can the answer
+			}
 			if c.end.Begun() && c.state < closing && endpoint.Interrupted(err) {
 				continue
 			}
@@ -283,6 +295,8 @@ func (c *connection) beginForcedClose() {
 	case errors.Is(c.end.Cause(), endpoint.ErrShutdown), errors.Is(c.end.Cause(), endpoint.ErrRevoked), errors.Is(c.end.Cause(), errStolen),
 		errors.Is(c.end.Cause(), endpoint.ErrForced), errors.Is(c.end.Cause(), hub.ErrClaimLost):
 		c.fail(fault.Connection(frame.ConnectionForced, "%v", c.end.Cause()))
+	case errors.Is(c.end.Cause(), budget.ErrExhausted):
+		c.fail(exhausted(c.end.Cause()))
 	default:
 		c.state = closed
 	}
@@ -296,6 +310,8 @@ type scratch struct {
 	scan       frame.Message      // of the message that is published
 	message    message.Message    // likewise
 	attributes section.Attributes // of scan
+
+	attachBytes int // the size of the attach at hand
 }
 
 var scratches = sync.Pool{New: func() any {
@@ -314,6 +330,9 @@ func (c *connection) handleRead() {
 				return
 			}
 			continue
+		}
+		if c.routed >= endpoint.MaxRouted {
+			c.flush()
 		}
 		f, n, err := frame.Read(c.in.Unread(), c.maxReceived())
 		if err != nil {
@@ -432,7 +451,10 @@ func (c *connection) fail(e *fault.Error) {
 	if !c.opened {
 		c.sendOpen() // 2 §2.4.1
 	}
-	c.send(0, &frame.Close{Error: e.Wire()})
+	c.out.AppendLast(func(dst []byte) []byte {
+		dst, _ = frame.AppendFrame(dst, 0, &frame.Close{Error: e.Wire()}, c.maxSent) // if it does not fit, the socket is closed without it
+		return dst
+	})
 	c.state = closing
 	c.live.Store(false)
 	if err := c.conn.SetReadDeadline(time.Now().Add(endpoint.CloseTimeout)); err != nil {
@@ -470,7 +492,8 @@ func (c *connection) submit() {
 		s.flush()
 		c.flushed = append(c.flushed, s)
 	}
-	c.touched = c.touched[:0]
+	c.account.Add(-c.completed)
+	c.touched, c.routed, c.completed = c.touched[:0], 0, 0
 }
 
 func (c *connection) endSessions() {
@@ -490,5 +513,5 @@ func (c *connection) endSessions() {
 
 // newPublisher returns a publisher for a session.
 func (c *connection) newPublisher(confirmed func(hub.Confirmation)) *hub.Publisher {
-	return c.host.NewPublisher(hub.PublisherOptions{Access: c.access, Origin: c.origin, Encoding: message.AMQP10, Confirmed: confirmed, Ended: c.end.Done(), RateLimiter: c.rateLimiter, Blockage: &c.blockage})
+	return c.host.NewPublisher(hub.PublisherOptions{Access: c.access, Origin: c.origin, Encoding: message.AMQP10, Confirmed: confirmed, Ended: c.end.Done(), RateLimiter: c.rateLimiter, Blockage: &c.blockage, Account: c.account})
 }

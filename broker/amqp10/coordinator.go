@@ -65,6 +65,9 @@ func (l *incoming) declare(id uint32, settled bool, v frame.Value) error {
 	case s.declared >= maxTransactions:
 		return l.refuseRequest(id, settled, fault.Link(frame.ResourceLimitExceeded, "the session has %d transactions, as many as it may: discharge one first", s.declared))
 	}
+	if err := s.conn.account.Take(transactionBytes, "a transaction"); err != nil {
+		return l.refuseRequest(id, settled, fault.From(err))
+	}
 	ts := &s.conn.transactions
 	ts.last++
 	t := &transaction{id: string(binary.BigEndian.AppendUint64(nil, ts.last)), owner: l, since: s.conn.endpoint.seconds.Load(), publisher: s.conn.newPublisher(nil)}

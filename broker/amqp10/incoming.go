@@ -25,6 +25,7 @@ type incoming struct {
 	crediting bool // in session.crediting
 	rejects   bool // the source of a coordinator link takes the outcome rejected
 	delivery  delivery
+	bodyBytes int // that are counted for its body
 
 	unwatch func() // ends watchQueue; nil where no queue is watched
 
@@ -217,6 +218,7 @@ func (l *incoming) leave(how terminus.Cause) {
 		l.session.conn.endpoint.termini.DropPart(&l.part)
 	}
 	l.delivery = delivery{}
+	l.releaseBody()
 	if how == terminus.Detached {
 		t.Link.session = l.session
 	}
@@ -259,7 +261,7 @@ func (l *incoming) maxCredit() uint32 {
 	if l.dedup == nil {
 		return linkCredit
 	}
-	return uint32(min(max(l.session.conn.config.Limits.UnsettledPerLink-l.dedup.Len(), 0), linkCredit))
+	return uint32(l.unsettledRoom(min(max(l.session.conn.config.Limits.UnsettledPerLink-l.dedup.Len(), 0), linkCredit)))
 }
 
 // transfer takes a transfer, and with the last one of a delivery publishes its message. 2 §2.6.14
@@ -302,13 +304,12 @@ func (l *incoming) transfer(t *frame.Transfer) error {
 	if size := int64(len(d.body) + len(t.Payload)); size > l.session.conn.config.Limits.MessageBytes {
 		return fault.Link(frame.MessageSizeExceeded, "message of more than %d bytes", l.session.conn.config.Limits.MessageBytes)
 	}
-	if t.More {
-		d.body = append(d.body, t.Payload...)
-		return nil
-	}
-	payload, owned := t.Payload, false
-	if len(d.body) > 0 {
-		payload, owned = append(d.body, t.Payload...), true
+	payload, owned := t.Payload, t.More || len(d.body) > 0
+	if owned {
+		if err := l.appendBody(t.Payload, !t.More); err != nil || t.More {
+			return err
+		}
+		payload = d.body
 	}
 	whole := *d
 	*d = delivery{}
@@ -365,6 +366,7 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 		token = s.published
 	}
 	routed, err := l.publish(s.publishing(), payload, owned, token, nil)
+	s.conn.routed += routed
 	switch {
 	case status.CodeOf(err) == status.TooFast && settled:
 		return nil // dropped, and counted
@@ -398,6 +400,7 @@ func (l *incoming) publishOnce(r *dedup.Entry, id uint32, payload []byte, owned 
 	s.published++
 	s.pending.Add(s, r, id)
 	routed, err := l.publish(s.publishing(), payload, owned, s.published, r)
+	s.conn.routed += routed
 	outcome := frame.Released
 	var ends error
 	switch {

@@ -42,6 +42,16 @@ func (s *session) handleAttach(f *frame.Frame) error {
 	case s.incoming.Get(a.Handle) != nil || s.outgoing.Get(a.Handle) != nil:
 		return fault.Session(frame.HandleInUse, "handle %d is in use", a.Handle)
 	}
+	if err := s.conn.account.Take(handleBytes, "a link"); err != nil {
+		return exhausted(err)
+	}
+	defer func() {
+		if s.incoming.Get(a.Handle) == nil && s.outgoing.Get(a.Handle) == nil { // the session or connection ends
+			s.conn.account.Add(-handleBytes)
+		}
+	}()
+	s.conn.attachBytes = len(f.Body)
+	s.touch() // so that the route of a target is counted
 	var err error
 	if a.Role == frame.Sender {
 		err = s.attachIncoming(&a)
@@ -62,7 +72,7 @@ func (s *session) refuse(a *frame.Attach, e *fault.Error) error {
 	s.conn.endpoint.stats.LinkErrors.Add(1)
 	s.conn.log(slog.LevelDebug, "link refused", "channel", s.channel, "link", a.Name, "error", e)
 	reply := frame.Attach{Name: a.Name, Handle: a.Handle, Role: !a.Role, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode}
-	l := link{session: s, handle: a.Handle, name: a.Name, detached: true}
+	l := link{session: s, handle: a.Handle, detached: true}
 	if a.Role == frame.Sender {
 		s.incoming.Set(a.Handle, &incoming{link: l})
 	} else {
@@ -84,6 +94,7 @@ func (s *session) handleDetach(f *frame.Frame) error {
 	}
 	if l := s.incoming.Get(p.Handle); l != nil {
 		s.incoming.Delete(p.Handle)
+		s.conn.account.Add(-handleBytes)
 		if !l.detached {
 			l.leave(detachCause(&p))
 			s.send(&frame.Detach{Handle: p.Handle, Closed: p.Closed})
@@ -92,6 +103,7 @@ func (s *session) handleDetach(f *frame.Frame) error {
 	}
 	if l := s.outgoing.Get(p.Handle); l != nil {
 		s.outgoing.Delete(p.Handle)
+		s.conn.account.Add(-handleBytes)
 		detachSent := l.detached || l.isGone()
 		l.leave(detachCause(&p))
 		if l.hub != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/status"
@@ -89,6 +90,9 @@ func (c *connection) enter(name string) error {
 	}
 	access, err := c.access.In(name)
 	var host *hub.VirtualHost
+	if err == nil {
+		err = c.openAccount(access.Account(), 2*endpoint.ParkedBytes+len(c.container)+len(c.properties.Value()))
+	}
 	if err == nil {
 		host, err = c.endpoint.hub.Connect(access)
 	}

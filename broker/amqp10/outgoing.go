@@ -165,6 +165,11 @@ func (s *session) wait(w undelivered) {
 		w.head = append([]byte(nil), w.head...) // it is the scratch
 	}
 	s.waiting = append(s.waiting, w)
+	if err := s.conn.account.TakeUrgent(w.size(), "deliveries that wait for the incoming-window"); err != nil {
+		s.conn.Stop(err)
+		return
+	}
+	s.waitingBytes += w.size()
 }
 
 // appendDelivery writes a delivery, or as much of it as fits into the peer's window: the rest waits. The lock is held.
@@ -193,6 +198,9 @@ func (s *session) sendWaiting() {
 				w.head = append([]byte(nil), w.head...) // it may be the scratch
 				break
 			}
+			counted := min(w.size(), s.waitingBytes)
+			s.conn.account.Add(-counted)
+			s.waitingBytes -= counted
 			*w = undelivered{}
 			s.waiting = s.waiting[1:]
 		}
@@ -269,8 +277,9 @@ func (s *session) appendTransfers(dst []byte, w *undelivered) ([]byte, bool) {
 // begin encodes the bytes before the payload; it returns false if the message is larger than the peer takes. The lock is
 // held.
 func (s *session) begin(w *undelivered) bool {
-	s.scratch = section.AppendHead(s.scratch[:0], &w.delivery)
-	w.head, w.begun = s.scratch, true
+	if w.head, w.begun = section.AppendHead(s.scratch[:0], &w.delivery), true; cap(w.head) <= keptScratch {
+		s.scratch = w.head
+	}
 	l := w.link
 	return l.maxMessageSize == 0 || uint64(len(w.head)+len(w.delivery.Message.Payload)) <= l.maxMessageSize
 }

@@ -55,6 +55,7 @@ type session struct {
 	unsettled     unacked.Set[outgoing] // guarded by mu
 	acquiredCount int                   // guarded by mu; deliveries that are acquired in transactions
 	waiting       []undelivered         // guarded by mu; deliveries for which the peer has no room, in order
+	waitingBytes  int64                 // guarded by mu; those that are counted for them
 	paused        []*outgoing           // guarded by mu; links paused because the peer's window is full
 	full          []*outgoing           // guarded by mu; links paused because too much is unsettled
 	scratch       []byte                // guarded by mu
@@ -89,6 +90,9 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 	var p frame.Begin
 	if err := p.Decode(f.Body, c.limits()); err != nil {
 		return err
+	}
+	if err := c.account.Take(sessionBytes, "a session"); err != nil {
+		return exhausted(err)
 	}
 	s := &session{
 		conn: c, channel: f.Channel,
@@ -180,6 +184,7 @@ func (s *session) remove() {
 	s.conn.sessions.Delete(s.channel)
 	s.conn.sessionsMu.Unlock()
 	s.conn.sessionCount.Add(-1)
+	s.conn.account.Add(-sessionBytes)
 	if s.sends {
 		s.conn.publishers.Add(-1)
 	}
@@ -192,7 +197,8 @@ func (s *session) end() {
 	s.mu.Lock()
 	again := s.closed
 	s.closed = true
-	s.waiting = nil
+	s.conn.account.Add(-s.waitingBytes)
+	s.waiting, s.waitingBytes = nil, 0
 	s.awaits = slices.DeleteFunc(s.awaits, func(a pendingOutcome) bool { return a.entry == nil })
 	s.mu.Unlock()
 	if again {
@@ -203,6 +209,10 @@ func (s *session) end() {
 	}
 	for _, l := range s.outgoing.All() {
 		crash.Each(s.conn, func() { l.leave(terminus.SessionEnded) })
+	}
+	s.conn.account.Add(-handleBytes * int64(s.incoming.Len()+s.outgoing.Len()))
+	if s.publisher != nil {
+		s.publisher.Close()
 	}
 	s.incoming.Clear()
 	s.outgoing.Clear()
@@ -273,6 +283,7 @@ func (s *session) shrink() {
 		return
 	}
 	if s.publisher != nil && s.publisher.AllConfirmed() {
+		s.publisher.Close()
 		s.publisher = nil
 		for _, l := range s.incoming.All() {
 			l.to = destination{}
@@ -408,6 +419,9 @@ func (s *session) handleTransfer(f *frame.Frame) error {
 		return nil // it was sent before our detach arrived
 	}
 	err := l.transfer(t)
+	if l.delivery.body == nil {
+		l.releaseBody()
+	}
 	if err == nil {
 		return nil
 	}

@@ -16,7 +16,10 @@ func (c *connection) claim(a *frame.Attach) (*linkEnd, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.endpoint.termini.Acquire(t, c.client(), a); err != nil {
+	if err = c.admitTerminus(t, a); err == nil {
+		err = c.endpoint.termini.Acquire(t, c.client(), a)
+	}
+	if err != nil {
 		c.leaveTerminus(t, terminus.Detached)
 		return nil, err
 	}

@@ -26,6 +26,7 @@ type transaction struct {
 	retired   []*retirement
 	posted    int64        // bytes of messages, as the publisher counts them
 	held      int64        // bytes in all, which owner.session.held counts too
+	outcomes  int64        // bytes in the connection's account for retired
 	failed    *fault.Error // it was rolled back: its discharge reports that
 
 	acquisitions []*acquisition // of each link that acquires in it, or did; they stay until it is discharged
@@ -79,6 +80,7 @@ func (ts *transactions) remove(t *transaction) {
 	t.removeAcquisitions()
 	delete(ts.byID, t.id)
 	t.owner.session.declared--
+	t.owner.session.conn.account.Add(-transactionBytes)
 	if len(ts.byID) == 0 {
 		ts.oldest.Store(0)
 	}
@@ -120,6 +122,15 @@ func (t *transaction) grow(n int64) {
 	}
 }
 
+// countOutcomes counts the memory of outcomes, and rolls the transaction back when there is none.
+func (t *transaction) countOutcomes(n int64) {
+	if err := t.owner.session.conn.account.Take(n, "a transaction"); err != nil {
+		t.fail(rollbackError("%v", err))
+		return
+	}
+	t.outcomes += n
+}
+
 // release forgets the contents of the transaction.
 func (t *transaction) release() {
 	t.owner.session.held -= t.held
@@ -130,7 +141,11 @@ func (t *transaction) release() {
 		}
 	}
 	t.releaseAcquired()
-	t.publisher, t.retired, t.posted, t.held = nil, nil, 0, 0
+	if t.publisher != nil {
+		t.publisher.Close()
+	}
+	t.owner.session.conn.account.Add(-t.outcomes)
+	t.publisher, t.retired, t.posted, t.held, t.outcomes = nil, nil, 0, 0, 0
 }
 
 // rollback forgets the messages and the outcomes. Deliveries stay with their links, except those that the peer has settled,

@@ -128,7 +128,9 @@ func (s *session) enlist(t *transaction, v *retiredOutcome, list []unretired, se
 		s.retiring[d.id] = r
 		t.retired = append(t.retired, r)
 	}
-	t.grow(int64(len(v.state.Fields)))
+	if t.countOutcomes(int64(len(list)*unsettledBytes + len(v.state.Fields))); t.failed == nil {
+		t.grow(int64(len(v.state.Fields)))
+	}
 	return true
 }
 

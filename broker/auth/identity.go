@@ -46,6 +46,9 @@ func (i Identity) principal() principal {
 	return principal{kind: named, name: name, id: id}
 }
 
+// Name returns the name of the user or of the certificate; it is empty for anonymous clients.
+func (i Identity) Name() string { return i.principal().name }
+
 // Identity is that of the peer.
 func (a *Access) Identity() Identity {
 	switch a.principal.kind {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
@@ -26,6 +27,10 @@ type Batch struct {
 	OnLate func(message int32, share *shard.Queue, token uint64)
 	// Blockage gets the alarm for which Wait waits; it may be nil.
 	Blockage *stats.Blockage
+	// Ended is closed when the connection ends: the batch then waits for nothing. Nil is never.
+	Ended <-chan struct{}
+	// Account counts what Hold keeps; it may be nil.
+	Account *budget.Account
 	// Claim is the one under which Submit hands the batch to shards; nil for none.
 	Claim *shard.Claim
 
@@ -39,6 +44,7 @@ type Batch struct {
 	parts  []*shardEntries // by shard number, made when first needed
 	local  []*localEntries // those that have entries
 	shard  []*shardEntries // likewise
+	room   int             // capacity of the entries of all targets
 
 	retain          []retaining
 	retainsOnce     bool                   // one of them is published only once
@@ -57,7 +63,7 @@ type Batch struct {
 func New(v *shard.Host, confirmed func(Confirmation)) Batch {
 	return Batch{
 		host: v, order: confirmOrder{confirmed: confirmed, totals: &v.Store().Stats().Messages},
-		locals: make(map[*shard.Queue]*localEntries), parts: make([]*shardEntries, len(v.Store().Shards())),
+		parts: make([]*shardEntries, len(v.Store().Shards())),
 	}
 }
 
@@ -112,6 +118,9 @@ func (b *Batch) Target(q *shard.Queue) Target {
 	}
 	if q.Shard() == nil || q.IsSession() {
 		if t.local = b.locals[q]; t.local == nil {
+			if b.locals == nil {
+				b.locals = make(map[*shard.Queue]*localEntries)
+			}
 			t.local = &localEntries{queue: q}
 			b.locals[q] = t.local
 		}
@@ -128,9 +137,6 @@ func (b *Batch) shardEntries(s *shard.Shard) *shardEntries {
 
 // Targets returns about how many Targets the batch keeps until Forget.
 func (b *Batch) Targets() int { return len(b.locals) }
-
-// Forget invalidates the Targets that Target has returned. The batch must be empty.
-func (b *Batch) Forget() { clear(b.locals) }
 
 // Empty reports whether the batch has no messages except those that wait in memory.
 func (b *Batch) Empty() bool { return len(b.messages) == 0 }
@@ -194,7 +200,7 @@ func (b *Batch) addLocal(l *localEntries) *entry {
 	if len(l.items) == 0 {
 		b.local = append(b.local, l)
 	}
-	l.items = append(l.items, entry{})
+	l.items = b.grow(l.items)
 	return &l.items[len(l.items)-1]
 }
 
@@ -202,7 +208,7 @@ func (b *Batch) addTo(s *shardEntries) *entry {
 	if len(s.items) == 0 {
 		b.shard = append(b.shard, s)
 	}
-	s.items = append(s.items, entry{})
+	s.items = b.grow(s.items)
 	return &s.items[len(s.items)-1]
 }
 
@@ -240,7 +246,7 @@ func (b *Batch) begin() bool {
 	return b.hadMessages || b.upTo != 0
 }
 
-// Submit hands the batch over. It blocks while a shard's inbox is full, and briefly while a member that gets messages of QoS 0 is busy.
+// Submit hands the batch over. It blocks while a shard's inbox is full or messages on their way to the log fill their memory, and briefly while a member that gets messages of QoS 0 is busy.
 func (b *Batch) Submit() {
 	if !b.begin() {
 		return
@@ -257,7 +263,8 @@ func (b *Batch) Submit() {
 		b.order.totals.ToConfirm.AddAny(uint64(b.tokens))
 	}
 	for _, s := range b.shard {
-		s.shard.Enqueue(b.Claim, b.keep(s.items), f)
+		p := b.newPart(f, s.items) // before the messages are copied
+		s.shard.Enqueue(b.Claim, b.keep(s.items), p)
 		s.items = s.items[:0]
 	}
 	b.submitRetained(f)
@@ -352,22 +359,20 @@ func (b *Batch) reset() {
 	b.retainsOnce, b.once.spare, b.tokens = false, nil, 0
 }
 
-// Wait blocks while the disk is full, or while transient messages fill their share of memory, unless the last Submit
-// or Hold had no messages: consumers make room. It returns when ended is closed, and whether there were messages.
-func (b *Batch) Wait(ended <-chan struct{}) bool {
+// Wait blocks while the disk is full, or while the messages of the virtual host fill their share of memory, unless the last Submit
+// or Hold had no messages: consumers make room. It returns when Ended is closed, and whether there were messages.
+func (b *Batch) Wait() bool {
 	if !b.hadMessages {
 		return false
 	}
 	store := b.host.Store()
 	if disk := &store.Pressure().Disk; b.hadDurable && disk.Blocked() {
 		b.Blockage.Set(stats.DiskLimit)
-		disk.Wait(store.Done(), ended)
+		disk.Wait(store.Done(), b.Ended)
 		b.Blockage.Set(stats.NoLimit)
 	}
-	if memory := store.Pressure().Memory; memory.Full() {
-		b.Blockage.Set(stats.MemoryLimit)
-		memory.Wait(store.Done(), ended)
-		b.Blockage.Set(stats.NoLimit)
+	if b.host.Memory().Full() {
+		b.awaitMemory()
 	}
 	return true
 }

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
@@ -13,13 +14,14 @@ type heldMessages struct {
 	parts           transaction.Transaction
 	transientDelays []shard.TransientDelay
 	delays          int64 // delayed messages, in memory and in shards
-	bytes           int64
+	bytes           int64 // of the messages
+	memory          int64 // in the account: with the entries that Commit makes
 }
 
 // Hold keeps the batch for the next Commit, instead of handing it over. It fails when that becomes too much; then nothing is kept.
 func (b *Batch) Hold() error {
 	b.begin()
-	h, before := &b.held, b.held.delays
+	h, before, memory := &b.held, b.held.delays, b.heldCost()
 	if b.host.Store().Carrier() != nil {
 		b.holdDirect()
 	}
@@ -55,17 +57,43 @@ func (b *Batch) Hold() error {
 		b.Rollback()
 		return status.Errorf(status.Precondition, "transaction of more than %d bytes", limit)
 	}
+	if err := b.Account.Take(memory, "a transaction"); err != nil {
+		b.Rollback()
+		return err
+	}
+	h.memory += memory
 	return nil
 }
 
+// heldCost returns the memory that the batch needs until it is committed.
+func (b *Batch) heldCost() (n int64) {
+	for i := range b.messages {
+		n += int64(b.messages[i].Size()) + message.Overhead
+	}
+	for _, l := range b.local {
+		n += int64(len(l.items)) * itemBytes
+	}
+	for _, s := range b.shard {
+		n += b.cost(s.items) * (copies - 1) / copies // the messages themselves are counted above
+	}
+	for _, f := range b.transientDelays {
+		n += f.Value.Size()
+	}
+	return n
+}
+
 // Rollback drops the messages that Hold kept.
-func (b *Batch) Rollback() { b.held = heldMessages{} }
+func (b *Batch) Rollback() {
+	b.Account.Add(-b.held.memory)
+	b.held = heldMessages{}
+}
 
 // Commit commits the messages that Hold kept together with settlements, and returns when that is durable and
 // visible. If it fails, none of it happened, and deliveries that it would have settled may be back in their queues.
 func (b *Batch) Commit(settlements []shard.Settlement) error {
 	h := b.held
-	b.Rollback()
+	b.held = heldMessages{}
+	defer b.Account.Add(-h.memory)
 	var after []shard.Settlement
 	for _, s := range settlements {
 		if !s.IsLogged() {

@@ -44,25 +44,53 @@ func (a *Account) propagate(n int64) {
 	}
 }
 
+// A factor is how many times the free memory an owner may hold.
+type factor int64
+
+const (
+	usual  factor = 4
+	urgent factor = 8
+
+	// smallRequest is the size up to which a request is urgent.
+	smallRequest = 16 << 10
+)
+
+func factorOf(n int64) factor {
+	if n <= smallRequest {
+		return urgent
+	}
+	return usual
+}
+
 // Take counts n more bytes if the shares allow it. What names them in the error, as in "a transaction".
 func (a *Account) Take(n int64, what string) error {
-	if a.TryTake(n) {
+	if a.take(n, factorOf(n)) {
+		return nil
+	}
+	return a.refuse(n, what)
+}
+
+// TakeUrgent is Take for memory of any size that is needed to deliver messages.
+func (a *Account) TakeUrgent(n int64, what string) error {
+	if a.take(n, urgent) {
 		return nil
 	}
 	return a.refuse(n, what)
 }
 
 // TryTake is Take for a caller that has an alternative: it reports whether the bytes were counted, and counts no refusal.
-func (a *Account) TryTake(n int64) bool {
+func (a *Account) TryTake(n int64) bool { return a.take(n, usual) }
+
+func (a *Account) take(n int64, f factor) bool {
 	if a == nil || n <= 0 {
 		a.Add(n)
 		return true
 	}
-	if !a.Fits(n) {
+	if !a.fits(n, f) {
 		return false
 	}
 	a.Add(n)
-	if !a.Fits(0) { // another caller took the same room
+	if !a.fits(0, f) { // another caller took the same room
 		a.Add(-n)
 		return false
 	}
@@ -71,24 +99,30 @@ func (a *Account) TryTake(n int64) bool {
 
 // Check returns the error that Take would return, and counts no bytes. It admits what is counted later, with Add.
 func (a *Account) Check(n int64, what string) error {
-	if a.Fits(n) {
+	if a.fits(n, factorOf(n)) {
 		return nil
 	}
 	return a.refuse(n, what)
 }
 
-// Fits reports whether the shares allow n more bytes.
-func (a *Account) Fits(n int64) bool {
+// Fits reports whether TryTake would succeed, and FitsUrgent whether TakeUrgent would.
+func (a *Account) Fits(n int64) bool       { return a.fits(n, usual) }
+func (a *Account) FitsUrgent(n int64) bool { return a.fits(n, urgent) }
+
+func (a *Account) fits(n int64, f factor) bool {
 	if a == nil {
 		return true
 	}
 	b := a.owner.budget
-	return a.allows(a.Used()+n, a.owner.used.Load()+n, b.limit()-b.used.Load()-n)
+	return a.allows(a.Used()+n, a.owner.used.Load()+n, b.limit()-b.used.Load()-n, f)
 }
 
 // allows reports whether the account and its owner may hold so many bytes while so many are free.
-func (a *Account) allows(held, heldByOwner, free int64) bool {
-	return free >= 0 && heldByOwner/ownerFactor <= free && (a.kind.stored() || held <= free)
+func (a *Account) allows(held, heldByOwner, free int64, f factor) bool {
+	if a.owner.name == Unauthenticated {
+		heldByOwner *= int64(urgent)
+	}
+	return free >= 0 && heldByOwner/int64(f) <= free && (a.kind.stored() || held/int64(f/usual) <= free)
 }
 
 func (a *Account) refuse(n int64, what string) error {
@@ -98,6 +132,8 @@ func (a *Account) refuse(n int64, what string) error {
 	switch {
 	case o.host:
 		holder = fmt.Sprintf("virtual host %q", o.name)
+	case o.name == Unauthenticated:
+		holder = "clients that have not logged in"
 	case o.name == "":
 		holder = "clients without a user"
 	}
@@ -116,6 +152,9 @@ func size(n int64) string {
 	}
 	return fmt.Sprintf("%d bytes", n)
 }
+
+// Owner returns the name of the account's user or virtual host.
+func (a *Account) Owner() string { return a.owner.name }
 
 // Used returns how many bytes the account holds.
 func (a *Account) Used() int64 {

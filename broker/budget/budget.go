@@ -8,6 +8,9 @@
 // half of an empty budget and one owner four fifths, and the owners that hold most are always the first to be refused. Fixed shares
 // would either waste the budget of a broker with one user, or let a few users take all of it.
 //
+// Small requests, and deliveries, may go on until the owner holds eight times the free memory. So a user whose publishers have used up
+// its share can still connect, subscribe and consume, which is how that memory comes back.
+//
 // Memory is admitted where a client's request enters the cluster, with Take, Await or Check. What follows from the log is counted
 // with Add, which never refuses: the state must not depend on the memory of the node that applies it.
 package budget
@@ -27,6 +30,7 @@ const (
 	Connections Kind = iota // incomplete messages, transactions, unsent data, channels, links and consumers
 	Sessions                // subscriptions and wills
 	Requests                // bodies and responses of the admin API
+	Writes                  // messages on their way to the log
 	Transient               // messages that only memory holds
 	Backlog                 // the positions of stored messages, also of delayed ones
 	Retained                // retained messages
@@ -35,16 +39,19 @@ const (
 	kinds
 )
 
-var kindNames = [kinds]string{"connections", "sessions", "requests", "transient", "backlog", "retained", "objects"}
+var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "transient", "backlog", "retained", "objects"}
 
 // String returns the kind's label in metrics.
 func (k Kind) String() string { return kindNames[k] }
 
-// stored reports whether the kind belongs to a virtual host.
+// ofHost reports whether the kind belongs to a virtual host.
+func (k Kind) ofHost() bool { return k >= Writes }
+
+// stored reports whether the kind is all that a virtual host stores of something, so that only the owner's share applies.
 func (k Kind) stored() bool { return k >= Transient }
 
-// ownerFactor is how many times the free memory an owner may hold.
-const ownerFactor = 4
+// Unauthenticated is the owner of connections before their login. Its share is an eighth of a user's. No user has this name.
+const Unauthenticated = "\x00"
 
 // A Budget is the memory that all clients of one node may cause. Its methods are safe for concurrent use.
 type Budget struct {
@@ -53,6 +60,7 @@ type Budget struct {
 	byKind  [kinds]atomic.Int64
 	refused [kinds]atomic.Uint64
 	waiters waiters
+	lent    atomic.Bool // see Loan
 
 	mu     sync.Mutex
 	owners map[ownerKey]*owner // guarded by mu; those with open accounts
@@ -78,7 +86,7 @@ func New(limit func() int64) *Budget {
 
 // Open returns an empty account of the user or virtual host with a name. The caller closes it.
 func (b *Budget) Open(kind Kind, name string) *Account {
-	key := ownerKey{name, kind.stored()}
+	key := ownerKey{name, kind.ofHost()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	o := b.owners[key]
@@ -133,7 +141,7 @@ func (b *Budget) Largest(n int) []OwnerUsage {
 	var all []OwnerUsage
 	b.mu.Lock()
 	for _, o := range b.owners {
-		if used := o.used.Load(); used > 0 {
+		if used := o.used.Load(); used > 0 && o.name != Unauthenticated {
 			all = append(all, OwnerUsage{Name: o.name, VirtualHost: o.host, Bytes: used})
 		}
 	}

@@ -26,13 +26,19 @@ type waiter struct {
 // Await is Take, but it waits for room until done is closed. It refuses at once what would not fit even if all other accounts
 // were empty. A caller must not wait while it holds memory that only it can release, unless done has a deadline.
 func (a *Account) Await(n int64, what string, done <-chan struct{}) error {
-	if a.TryTake(n) {
+	return a.AwaitEither(n, what, done, nil)
+}
+
+// AwaitEither is Await until one of two channels is closed.
+func (a *Account) AwaitEither(n int64, what string, done, stop <-chan struct{}) error {
+	f := factorOf(n)
+	if a.take(n, f) {
 		return nil
 	}
 	b, held := a.owner.budget, a.Used()+n
-	if a.allows(held, held, b.limit()-held) {
-		for b.Wait(func() bool { return a.Fits(n) }, done, nil) {
-			if a.TryTake(n) {
+	if a.allows(held, held, b.limit()-held, f) {
+		for b.Wait(func() bool { return a.fits(n, f) }, done, stop) {
+			if a.take(n, f) {
 				return nil
 			}
 		}

@@ -53,3 +53,9 @@ func (l *Limits) MemoryBudget() int64 {
 	}
 	return max(defaultBudget(), min(l.MemoryBytes, math.MaxInt64/2)/transientShare*budgetShare)
 }
+
+// cacheFraction is the part of the budget that the cache of bodies may have beside it.
+const cacheFraction = 8
+
+// BodyCache returns BodyCacheBytes, or less where memory is short.
+func (l *Limits) BodyCache() int64 { return min(l.BodyCacheBytes, l.MemoryBudget()/cacheFraction) }

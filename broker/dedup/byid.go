@@ -44,6 +44,13 @@ func (m *byID[V]) delete(id record.MessageID) {
 	}
 }
 
+func (m *byID[V]) len() int {
+	if m.idMaps == nil {
+		return 0
+	}
+	return len(m.packets) + len(m.tagged)
+}
+
 // all iterates over the map, in no order.
 func (m *byID[V]) all(yield func(record.MessageID, V) bool) {
 	if m.idMaps == nil {

@@ -46,6 +46,13 @@ func (s *Set[S]) Add(id record.MessageID, shard S) {
 	s.messages.put(id, x)
 }
 
+// Len returns how many IDs there are.
+func (s *Set[S]) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.messages.len()
+}
+
 // Has reports whether a message was taken and is not completed.
 func (s *Set[S]) Has(id record.MessageID) bool {
 	s.mu.Lock()

@@ -11,8 +11,14 @@ import (
 // MaxBatch is the largest number of due messages that are published together.
 const MaxBatch = 256
 
+// A Host is a virtual host, in whose memory its messages are counted.
+type Host interface {
+	comparable
+	Memory() *pressure.Host
+}
+
 // A Message is a delayed message of a virtual host H that waits in memory.
-type Message[H comparable] struct {
+type Message[H Host] struct {
 	Host      H
 	Message   *message.Message
 	ExtraKeys *[]string // further keys; nil for none
@@ -22,17 +28,16 @@ type Message[H comparable] struct {
 func (m Message[H]) Size() int64 { return int64(m.Message.Size()) + message.Overhead }
 
 // Transient has the delayed messages that are not durable, of all virtual hosts. It is safe for concurrent use.
-type Transient[H comparable] struct {
-	timer  *Timer
-	memory *pressure.Memory
+type Transient[H Host] struct {
+	timer *Timer
 
 	mu       sync.Mutex
 	schedule schedule.Schedule[Message[H]] // guarded by mu
 }
 
 // NewTransient returns an empty Transient that passes due messages to publish.
-func NewTransient[H comparable](c *Clock, memory *pressure.Memory, publish func([]Message[H])) *Transient[H] {
-	t := &Transient[H]{memory: memory}
+func NewTransient[H Host](c *Clock, _ *pressure.Memory, publish func([]Message[H])) *Transient[H] {
+	t := new(Transient[H])
 	t.timer = c.NewTimer(func() {
 		for due := t.takeDue(c.now()); len(due) > 0; due = t.takeDue(c.now()) {
 			publish(due)
@@ -50,7 +55,7 @@ func (t *Transient[H]) Add(list []schedule.Entry[Message[H]]) {
 	defer t.mu.Unlock()
 	for _, e := range list {
 		t.schedule.Add(e.Due, e.Value)
-		t.memory.Add(e.Value.Size())
+		e.Value.Host.Memory().AddTransient(e.Value.Size())
 	}
 	t.timer.Set(t.schedule.Next())
 }
@@ -61,7 +66,7 @@ func (t *Transient[H]) Drop(host H) int {
 	defer t.mu.Unlock()
 	dropped := t.schedule.Drop(func(m Message[H]) bool { return m.Host == host })
 	for _, e := range dropped {
-		t.memory.Add(-e.Value.Size())
+		e.Value.Host.Memory().AddTransient(-e.Value.Size())
 	}
 	t.timer.Set(t.schedule.Next())
 	return len(dropped)
@@ -83,7 +88,7 @@ func (t *Transient[H]) takeDue(now int64) (due []Message[H]) {
 			break
 		}
 		due = append(due, e.Value)
-		t.memory.Add(-e.Value.Size())
+		e.Value.Host.Memory().AddTransient(-e.Value.Size())
 	}
 	t.timer.Set(t.schedule.Next())
 	return due

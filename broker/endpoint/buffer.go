@@ -7,11 +7,15 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/socket"
 )
 
 // bufferSize is the most that one read returns: some hundred small messages.
 const bufferSize = 64 << 10
+
+// SmallBuffer is the size of a buffer that is part of its connection, and not counted apart.
+const SmallBuffer = 1 << 10
 
 var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
@@ -22,9 +26,12 @@ type Buffer struct {
 	conn net.Conn
 	read atomic.Uint64 // bytes since the start
 
-	pooled     *[bufferSize]byte // the array behind buf, unless Resize made that
+	pooled     *[bufferSize]byte // the array behind buf, unless resize made that
 	buf        []byte            // nil while the connection is idle
 	start, end int               // of the bytes not yet handled
+
+	account *budget.Account // see OpenAccount
+	counted int             // bytes in the account: the size of buf, or more after Grow
 
 	raw    syscall.RawConn // nil when the connection cannot wait without a buffer
 	ready  func(fd uintptr) bool
@@ -65,16 +72,45 @@ func (b *Buffer) Compact() {
 	}
 }
 
-// Resize moves the unread bytes to new memory of a size.
-func (b *Buffer) Resize(size int) {
+// Shrink moves the unread bytes to memory of the size SmallBuffer.
+func (b *Buffer) Shrink() { b.resize(SmallBuffer) }
+
+func (b *Buffer) resize(size int) {
 	buf := make([]byte, size)
 	n := copy(buf, b.Unread())
-	b.Release()
+	b.free()
 	b.buf, b.end = buf, n
 }
 
-// Borrow moves the unread bytes of a smaller buffer to memory of the pool.
+// Grow enlarges a buffer that is full with a part of a frame of a size. The memory grows with the bytes that arrive, not with the
+// announced size. The budget is asked for all of it at once, twice for the copy that a queue keeps: readers that each had a part
+// would wait for each other. End is nil for a reader that must not wait.
+func (b *Buffer) Grow(size int, end *Ending) (err error) {
+	if more := 2*size - b.counted; more > 0 {
+		const what = "a packet or frame"
+		if end == nil {
+			err = b.account.Take(int64(more), what)
+		} else {
+			err = Reserve(b.account, int64(more), what, end)
+		}
+		if err != nil {
+			return err
+		}
+		b.counted += more
+	}
+	b.resize(min(size, 4*len(b.buf)))
+	return nil
+}
+
+// Borrow moves the unread bytes of a smaller buffer to memory of the pool. While the share of the connection is used up, it makes
+// room in a small buffer instead, so that acknowledgements are still read.
 func (b *Buffer) Borrow() {
+	if !b.account.Fits(bufferSize) {
+		if b.Compact(); b.buf == nil {
+			b.Shrink()
+		}
+		return
+	}
 	b.pooled = buffers.Get().(*[bufferSize]byte)
 	n := copy(b.pooled[:], b.Unread())
 	b.buf, b.start, b.end = b.pooled[:], 0, n
@@ -82,6 +118,20 @@ func (b *Buffer) Borrow() {
 
 // Release frees the memory; its content is lost.
 func (b *Buffer) Release() {
+	b.free()
+	b.account.Add(int64(-b.counted))
+	b.counted = 0
+}
+
+// count counts memory of the pool, once the buffer keeps it.
+func (b *Buffer) count() {
+	if b.pooled != nil && b.counted == 0 {
+		b.account.Add(bufferSize)
+		b.counted = bufferSize
+	}
+}
+
+func (b *Buffer) free() {
 	if b.pooled != nil {
 		buffers.Put(b.pooled)
 	}
@@ -108,6 +158,7 @@ func (b *Buffer) Receive() error {
 	if b.buf == nil {
 		b.Borrow()
 	}
+	b.count()
 	n, err := b.conn.Read(b.buf[b.end:])
 	if b.n, b.end = int32(n), b.end+n; n > 0 {
 		b.read.Add(uint64(n))
@@ -152,11 +203,9 @@ func (b *Buffer) readNow(fd uintptr) bool {
 	}
 	n, err := socket.Read(fd, b.buf[b.end:])
 	b.n, b.failed = int32(n), err
-	if b.failed != syscall.EAGAIN {
-		return true
-	}
-	if idle {
+	if idle && b.failed == syscall.EAGAIN {
 		b.Release()
 	}
-	return b.once
+	b.count()
+	return b.failed != syscall.EAGAIN || b.once
 }

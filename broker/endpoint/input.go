@@ -20,29 +20,35 @@ func NewInput(conn net.Conn, size func(src []byte) int) Input {
 
 // IdleSocket returns the socket of a connection that can wait without a buffer, and that has none now; nil for any other.
 func (in *Input) IdleSocket() syscall.RawConn {
-	if in.makeRoom(); in.buf != nil || !in.CanWait() {
+	if in.start < in.end || !in.CanWait() {
 		return nil
 	}
+	in.Release()
 	return in.raw
 }
 
 // Fill reads once, one byte at least. Slices that alias the buffer are invalid afterwards.
 func (in *Input) Fill() error {
-	in.makeRoom()
+	if err := in.makeRoom(); err != nil {
+		return err
+	}
 	return in.Receive()
 }
 
-// makeRoom moves the rest of a frame to the front. A frame larger than the buffer gets one of its own that grows with the
-// bytes that arrive, not with the announced size.
-func (in *Input) makeRoom() {
+// makeRoom moves the rest of a frame to the front. A frame larger than the buffer gets one of its own, or an error if the budget
+// has no room for that.
+func (in *Input) makeRoom() error {
 	left := in.end - in.start
-	switch {
-	case in.buf == nil:
-	case left == 0:
+	if left == 0 {
 		in.Release()
-	case left == len(in.buf):
-		in.Resize(min(max(in.size(in.Unread()), left+1), 4*left))
-	default:
-		in.Compact()
+		return nil
 	}
+	if len(in.buf) == SmallBuffer { // memory was short
+		in.Borrow()
+	}
+	if left == len(in.buf) {
+		return in.Grow(max(in.size(in.Unread()), left+1), nil)
+	}
+	in.Compact()
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/events"
 	"github.com/turnstone-mq/turnstone/broker/hub"
@@ -21,6 +22,9 @@ import (
 
 // accept reads CONNECT and responds to it. When it returns nil, the connection is live.
 func (c *connection) accept() error {
+	if err := c.openAccount(budget.Unauthenticated, endpoint.ReaderBytes); err != nil {
+		return err
+	}
 	deadline := c.since().Add(c.limits.ConnectTimeout())
 	if err := c.conn.SetReadDeadline(deadline); err != nil {
 		return fmt.Errorf("set deadline: %w", err)
@@ -55,7 +59,7 @@ func (c *connection) accept() error {
 		c.out.Uncork()
 		return endpoint.ErrRevoked
 	}
-	c.in.trust()
+	c.in.trusted = true
 	c.active = c.endpoint.keepAlives.now.Load()
 	c.endpoint.keepAlives.add(c)
 	c.autoSubscribe() // in force before the client reads CONNACK
@@ -95,7 +99,7 @@ func (c *connection) refuseUnread(err error) error {
 	switch {
 	case v == 0:
 		return err
-	case errors.Is(err, errReserve):
+	case errors.Is(err, budget.ErrExhausted):
 		return c.refuse(v, &refusal{packet.ServerBusy, err})
 	}
 	return c.refuseMalformed(v, err)
@@ -113,7 +117,7 @@ func (c *connection) await(limit int, fits func(first []byte) error) ([]byte, er
 		if frame, err := c.in.next(limit); frame != nil || err != nil {
 			return frame, err
 		}
-		if err := c.in.fill(); err != nil {
+		if err := c.in.fill(&c.end); err != nil {
 			return nil, err
 		}
 	}
@@ -190,6 +194,9 @@ func (c *connection) connect(ctx context.Context, p *packet.Connect, ack *packet
 	if err := c.authenticate(ctx, p, ack); err != nil { // [MQTT5-3.1.4-2]
 		return err
 	}
+	if err := c.openAccount(c.access.Account(), connectBytes(p)); err != nil {
+		return err
+	}
 	c.host, err = c.endpoint.hub.Connect(c.access)
 	if status.CodeOf(err) == status.TooFast {
 		return &refusal{packet.ConnectionRateExceeded, err}
@@ -203,7 +210,7 @@ func (c *connection) connect(ctx context.Context, p *packet.Connect, ack *packet
 	loggedWill := c.loggedWill()
 	c.session, ack.SessionPresent, err = c.host.OpenSession(ctx, hub.SessionOptions{
 		ClientID: c.clientID, Clean: p.CleanStart, Expiry: c.expiry, Access: c.access, Sink: c, Origin: c.origin,
-		Limit: int(c.inFlight), Will: loggedWill, Yield: c.yield,
+		Limit: int(c.inFlight), Will: loggedWill, Yield: c.yield, Account: c.account,
 	})
 	if err != nil {
 		return err

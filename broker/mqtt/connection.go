@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
@@ -42,6 +43,7 @@ type connection struct {
 	clientID      string
 	host          *hub.VirtualHost
 	access        *auth.Access
+	account       *budget.Account
 	session       *hub.Session
 	ended         func() // called once when the connection has ended
 	maxSilence    int32  // seconds after which the client counts as gone; zero is never
@@ -96,7 +98,6 @@ func newConnection(e *Endpoint, conn net.Conn) *connection {
 		limits:   e.hub.Limits(),
 	}
 	c.in.Buffer = endpoint.NewBuffer(conn)
-	c.in.reserved = reserved{reserve: &e.reserve, free: c.limits.PreAuthPacketBytes, limit: reserveBytes(c.limits)}
 	c.out = endpoint.NewOutbox(conn, outbox.Options{
 		Limit:      c.limits.OutboxBytes,
 		OnWritable: c.onWritable,
@@ -185,6 +186,7 @@ func (c *connection) work() error {
 	if err != nil {
 		return err // it does not wait: the connection ends
 	}
+	c.in.trim()
 	c.waitForLimits()
 	return c.waitWritable()
 }
@@ -199,7 +201,7 @@ func (c *connection) finishUnlessParked(parked bool, err error) {
 	}
 	c.finish(err)
 	c.in.Release()
-	c.in.reserved.release()
+	c.account.Close()
 	c.endpoint.connections.Remove(c)
 	c.ended()
 }
@@ -294,7 +296,7 @@ func (c *connection) read() (parked bool, err error) {
 		}
 	}
 	if !ready && err == nil {
-		err = c.in.fill()
+		err = c.in.fill(&c.end)
 	}
 	c.waits.Add(uint32(c.endpoint.keepAlives.now.Load()))
 	if c.maxSilence > 0 {
@@ -371,14 +373,16 @@ func (c *connection) handleDisconnect(frame []byte) error {
 // send appends a packet to the outbox, unless it is larger than the client takes: that counts as sent. [MQTT5-3.1.2-24],
 // [MQTT5-3.1.2-25]
 func (c *connection) send(p packet.Packet) {
+	c.out.Append(func(dst []byte) []byte { return c.appendPacket(dst, p) })
+}
+
+func (c *connection) appendPacket(dst []byte, p packet.Packet) []byte {
 	c.endpoint.stats.PacketsOut.Add(1)
-	c.out.Append(func(dst []byte) []byte {
-		at := len(dst)
-		if dst = p.Append(dst, c.version); !c.outgoing.fits(len(dst) - at) {
-			return dst[:at]
-		}
-		return dst
-	})
+	at := len(dst)
+	if dst = p.Append(dst, c.version); !c.outgoing.fits(len(dst) - at) {
+		return dst[:at]
+	}
+	return dst
 }
 
 // fitting returns the properties if a packet with them and with a payload of so many bytes is not too large for the

@@ -39,7 +39,7 @@ func (a *aliases) of(topic string) (alias uint16, known bool) {
 	if a.limit == 0 {
 		return 0, false
 	}
-	if alias, known = a.given[topic]; known || len(a.given) >= a.limit {
+	if alias, known = a.given[topic]; known || len(a.given) >= a.limit || len(topic) > keptBytes {
 		return alias, known
 	}
 	if a.given == nil {
@@ -54,7 +54,7 @@ func (a *aliases) of(topic string) (alias uint16, known bool) {
 // others come only when there is: the hub pauses after a false.
 func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(c)
-	skip := !c.Live() || c.out.Full()
+	skip := !c.Live() || c.out.Full() || !c.hasMemoryFor(ds)
 	dropped := uint64(0)
 	o := &c.outgoing
 	o.mu.Lock()
@@ -157,7 +157,9 @@ func (c *connection) appendExtended(dst []byte, f packet.PublishFlags, id uint16
 	if p = mapping.AppendMQTT(p, m); known {
 		topic = ""
 	}
-	o.scratch = p
+	if cap(p) <= keptBytes {
+		o.scratch = p
+	}
 	return packet.AppendPublish(dst, c.version, f, topic, id, p, mapping.Payload(m))
 }
 

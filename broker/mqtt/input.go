@@ -8,16 +8,15 @@ import (
 )
 
 // smallSize is the buffer of connections that keep one while they wait.
-const smallSize = 1 << 10
+const smallSize = endpoint.SmallBuffer
 
 // input is the read side of a connection. Between packets it has no buffer: it waits until there is something to read
 // before it borrows one. A peer that is not trusted, and a connection that cannot wait without a buffer, have a small
 // one until they fill it with a read.
 type input struct {
 	endpoint.Buffer
-	trusted  bool     // the peer is authenticated
-	wanted   int      // the size of the partly received packet; zero when it is not known
-	reserved reserved // the part of a large buffer that was reserved before the peer was trusted
+	trusted bool // the peer is authenticated
+	wanted  int  // the size of the partly received packet; zero when it is not known
 }
 
 // next takes the next packet out of the buffer; nil when it is not there yet. The packet is valid until fill.
@@ -36,8 +35,8 @@ func (in *input) next(limit int) ([]byte, error) {
 }
 
 // fill reads once, one byte at least.
-func (in *input) fill() error {
-	if err := in.compact(); err != nil {
+func (in *input) fill(end *endpoint.Ending) error {
+	if err := in.compact(end); err != nil {
 		return err
 	}
 	if len(in.Unread()) == 0 && in.trusted && in.CanWait() {
@@ -48,14 +47,17 @@ func (in *input) fill() error {
 	case in.trusted && in.LastRead() >= smallSize: // busy
 		in.Borrow()
 	default:
-		in.Resize(smallSize)
+		in.Shrink()
 	}
 	return in.Receive()
 }
 
-// compact makes room behind the rest of the last read. A packet that is larger than the buffer gets one that grows with the
-// bytes that arrive, not with the announced length. An error means that an unauthenticated peer exceeds the reserve.
-func (in *input) compact() error {
+// compact makes room behind the rest of the last read. A packet that is larger than the buffer gets one of its own.
+// An error means that the budget has no room for that; only an authenticated peer waits for room, until its connection ends.
+func (in *input) compact(end *endpoint.Ending) error {
+	if in.trusted && in.small() && in.Full() && len(in.Unread()) > 0 { // busy
+		in.Borrow()
+	}
 	left := len(in.Unread())
 	switch {
 	case in.Size() == 0:
@@ -63,26 +65,22 @@ func (in *input) compact() error {
 		in.Compact() // kept for the next wait
 	case left == 0:
 		in.Release()
-	case in.trusted && in.small() && in.Full(): // busy
-		in.Borrow()
 	case in.wanted > in.Size() && left == in.Size():
-		size := min(in.wanted, 4*in.Size())
 		if !in.trusted {
-			if err := in.reserved.cover(size); err != nil {
-				return err
-			}
+			end = nil
 		}
-		in.Resize(size)
+		return in.Grow(in.wanted, end)
 	default:
 		in.Compact()
 	}
 	return nil
 }
 
-// trust records that the peer is authenticated.
-func (in *input) trust() {
-	in.trusted = true
-	in.reserved.release()
+// trim frees a large buffer whose packets are handled, before the reader waits.
+func (in *input) trim() {
+	if len(in.Unread()) == 0 && !in.small() {
+		in.Release()
+	}
 }
 
 // small reports whether the buffer has smallSize bytes.
@@ -91,7 +89,7 @@ func (in *input) small() bool { return in.Size() == smallSize }
 // idleSocket returns the socket of a connection that can wait without a buffer and holds no part of a packet, after it gave
 // its buffer back; nil for any other connection, such as one over TLS or WebSocket.
 func (in *input) idleSocket() syscall.RawConn {
-	if err := in.compact(); err != nil || len(in.Unread()) > 0 || !in.trusted || !in.CanWait() {
+	if len(in.Unread()) > 0 || !in.trusted || !in.CanWait() {
 		return nil
 	}
 	in.Release()

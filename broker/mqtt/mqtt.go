@@ -45,7 +45,6 @@ type Endpoint struct {
 	keepAlives *keepAlives
 	began      time.Time
 
-	reserve     reserve
 	wills       pendingWills
 	connections *endpoint.Connections[*connection]
 	parker      *idle.Parker

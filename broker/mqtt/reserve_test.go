@@ -92,7 +92,7 @@ func (b *broker) endSession(connect *packet.Connect) {
 func TestReserve(t *testing.T) {
 	b := newBroker(t)
 	b.config.Auth.Anonymous = "always"
-	b.config.Limits.MemoryBytes = 1 // the reserve has its least size, which is two of these packets
+	b.config.Limits.MemoryBudgetBytes = 12 << 20 // a third of it is for two of these packets, each with a copy
 	b.config.Limits.ConnectTimeoutMillis = int(waitTimeout.Milliseconds())
 	b.hub.Reconfigure(b.config)
 	b.user("ann", object.UserLimits{})

@@ -4,7 +4,7 @@
 // which spares a second one where there is little to do; otherwise a writer goroutine does, which exists only while there
 // is something to write, and frames appended meanwhile go with its next write. Appending never blocks: a producer that must
 // not overfill a peer calls Full before it appends, and the drained callback runs when there is room again. Producers
-// decide which frames to drop.
+// decide which frames to drop. Buffers that wait for the writer are counted in the budget; see memory.go.
 //
 // The package is internal to the broker.
 package outbox
@@ -32,7 +32,7 @@ type Outbox struct {
 	timeout time.Duration // one write may take this long
 	drained func()        // called by the writer when a box that was full is half empty
 	wrote   func(n int)   // called with the number of bytes that the socket took
-	failed  func(error)   // called once, by the writer, when a write failed
+	failed  func(error)   // called when a write failed, or frames were dropped for lack of memory
 
 	raw     syscall.RawConn              // nil when the socket cannot be written to without blocking
 	attempt func(fd uintptr) (done bool) // writes moving into the socket as far as it goes, bound once
@@ -41,11 +41,14 @@ type Outbox struct {
 
 	waiting atomic.Int64 // bytes appended and not yet written
 	wasFull atomic.Bool
+	short   atomic.Bool // the share of memory is used up, so the box is full with its first byte
+	refused atomic.Bool // frames were dropped for lack of memory, so only the last one may follow
 	written atomic.Uint64
 
 	mu      sync.Mutex
 	buf     []byte // frames appended since the writer last took them
 	spare   []byte // the writer's last buffer, for reuse
+	memory  memory
 	writing bool
 	held    bool      // appended frames wait for Uncork
 	ended   bool      // CloseWrite was called
@@ -77,29 +80,38 @@ func New(conn net.Conn, o Options) *Outbox {
 // Append calls fill with the waiting bytes, to which fill appends whole frames; they will be written in order. Fill runs
 // under the box's lock: it encodes and returns. Append returns false when the connection is gone.
 func (b *Outbox) Append(fill func(dst []byte) []byte) bool {
+	ok, refusal := b.appendFrames(fill, false)
+	if refusal != nil && b.failed != nil {
+		b.failed(refusal)
+	}
+	return ok
+}
+
+// AppendLast is Append for the frame that closes the connection, which is also sent after others were refused for lack of memory.
+func (b *Outbox) AppendLast(fill func(dst []byte) []byte) bool {
+	ok, _ := b.appendFrames(fill, true) // the last frame is not refused
+	return ok
+}
+
+func (b *Outbox) appendFrames(fill func(dst []byte) []byte, last bool) (ok bool, refusal error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.err != nil || b.ended {
-		return false
+	if b.err != nil || b.ended || b.refused.Load() && !last {
+		return false, nil
 	}
 	b.borrow()
 	before := len(b.buf)
 	b.buf = fill(b.buf)
+	if (b.writing || len(b.buf) > maxDirect) && !last {
+		refusal = b.admit(before)
+	}
 	b.added(len(b.buf) - before)
-	return true
+	return refusal == nil, refusal
 }
 
 // Write appends one whole frame that is encoded already. It returns false when the connection is gone.
 func (b *Outbox) Write(frame []byte) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.err != nil || b.ended {
-		return false
-	}
-	b.borrow()
-	b.buf = append(b.buf, frame...)
-	b.added(len(frame))
-	return true
+	return b.Append(func(dst []byte) []byte { return append(dst, frame...) })
 }
 
 // CloseWrite refuses further frames. Waiting ones are still written.
@@ -128,6 +140,7 @@ func (b *Outbox) releaseBuffer() {
 		}
 	}
 	b.buf, b.spare = nil, nil
+	b.uncount()
 }
 
 func (b *Outbox) added(n int) {
@@ -137,7 +150,7 @@ func (b *Outbox) added(n int) {
 		}
 		return
 	}
-	if b.waiting.Add(int64(n)) >= int64(b.limit) {
+	if b.waiting.Add(int64(n)) >= b.fullAt() {
 		b.wasFull.Store(true)
 	}
 	if !b.held {
@@ -149,6 +162,7 @@ func (b *Outbox) added(n int) {
 func (b *Outbox) begin() {
 	if !b.writing && !b.direct() {
 		b.writing = true
+		b.countBuffers()
 		go b.writeLoop() // ends when nothing waits or a write failed
 	}
 }
@@ -222,13 +236,13 @@ func (b *Outbox) writeSocket(fd uintptr) bool {
 	return true // also after an error: no goroutine waits here
 }
 
-// Full reports whether limit bytes or more wait to be written. A caller that pauses then is woken through OnWritable.
+// Full reports whether limit bytes or more wait to be written, or any while memory is short. A caller that pauses then is woken through OnWritable.
 func (b *Outbox) Full() bool {
-	if b.waiting.Load() < int64(b.limit) {
+	if b.waiting.Load() < b.fullAt() {
 		return false
 	}
 	b.wasFull.Store(true)
-	return b.waiting.Load() >= int64(b.limit) // else the writer may have passed the mark before it was set
+	return b.waiting.Load() >= b.fullAt() // else the writer may have passed the mark before it was set
 }
 
 func (b *Outbox) count(n int) {
@@ -277,14 +291,16 @@ func (b *Outbox) writeLoop() {
 			return
 		}
 		out := b.buf
-		b.buf, b.spare = b.spare[:0], nil
+		b.buf, b.spare, b.memory.flushing = b.spare[:0], nil, cap(out)
 		b.mu.Unlock()
 
 		err := b.flush(out)
 
 		b.mu.Lock()
-		if cap(out) <= biggestKept {
+		if b.memory.flushing = 0; cap(out) <= biggestKept && !b.short.Load() {
 			b.spare = out[:0]
+		} else {
+			b.uncount()
 		}
 		if err != nil && b.err == nil {
 			b.err = err
@@ -305,7 +321,7 @@ func (b *Outbox) flush(out []byte) error {
 		n, err := b.put(chunk)
 		b.count(n)
 		left := b.waiting.Add(-int64(n))
-		if left <= int64(b.limit)/2 && b.wasFull.CompareAndSwap(true, false) && b.drained != nil {
+		if left <= b.fullAt()/2 && b.wasFull.CompareAndSwap(true, false) && b.drained != nil {
 			b.drained()
 		}
 		if err != nil {

@@ -16,7 +16,6 @@ type Monitor struct {
 	Disk   Gate // blocked while the disk is full
 	Memory *Memory
 
-	budget  *budget.Budget
 	journal *journal.Journal
 	logger  *slog.Logger
 	space   func() error
@@ -25,7 +24,7 @@ type Monitor struct {
 // NewMonitor returns a monitor for the disk of a journal and for a limit of memory in bytes, which may change. Space returns
 // why no messages can be stored: on this disk, or on too many of a cluster.
 func NewMonitor(j *journal.Journal, space func() error, b *budget.Budget, memoryLimit func() int64, logger *slog.Logger) *Monitor {
-	return &Monitor{Memory: NewMemory(memoryLimit), budget: b, journal: j, logger: logger, space: space}
+	return &Monitor{Memory: NewMemory(b, memoryLimit), journal: j, logger: logger, space: space}
 }
 
 // HandleRefusal raises the disk alarm as soon as the journal refuses an entry for lack of space; updateAlarms clears it.
@@ -49,13 +48,17 @@ func (m *Monitor) updateAlarms() {
 		}
 	}
 	m.Memory.UpdateAlarm()
-	m.budget.Wake()
 }
 
 // Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
-func (m *Monitor) Alarm() string {
+func (m *Monitor) Alarm() string { return m.alarm(m.Memory.Low()) }
+
+// AlarmOf is Alarm for the publishers of one virtual host.
+func (m *Monitor) AlarmOf(h *Host) string { return m.alarm(h.Low()) }
+
+func (m *Monitor) alarm(memory bool) string {
 	var low []string
-	if m.Memory.Low() {
+	if memory {
 		low = append(low, "memory")
 	}
 	if m.Disk.Blocked() {

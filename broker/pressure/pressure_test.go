@@ -4,6 +4,8 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"github.com/turnstone-mq/turnstone/broker/budget"
 )
 
 // waits reports whether a function that waits for room is still waiting when everything else has come to rest.
@@ -46,31 +48,39 @@ func TestGate(t *testing.T) {
 	})
 }
 
+func newMemory(limit, transient int64) *Memory {
+	return NewMemory(budget.New(func() int64 { return limit }), func() int64 { return transient })
+}
+
 func TestMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMemory(func() int64 { return 100 })
-		m.Add(100)
-		if waits(func() { m.Wait(nil, nil) })() || m.Full() {
+		m := newMemory(1<<30, 100)
+		h, other := m.NewHost("/"), m.NewHost("other")
+		h.AddTransient(99)
+		other.AddTransient(1)
+		if waits(func() { h.Wait(nil, nil) })() || h.Full() {
 			t.Error("waits at the limit")
 		}
-		m.Add(1)
+		h.AddTransient(1)
 		m.UpdateAlarm()
-		if !m.Low() || !m.Full() {
+		if !m.Low() || !h.Low() || !h.Full() {
 			t.Error("not low over the limit")
 		}
-		a, b := waits(func() { m.Wait(nil, nil) }), waits(func() { m.Wait(nil, nil) })
+		if other.Full() || other.Low() {
+			t.Error("a virtual host with few messages waits for those of another")
+		}
+		a, b := waits(func() { h.Wait(nil, nil) }), waits(func() { h.Wait(nil, nil) })
 		if !a() || !b() {
 			t.Error("passes over the limit")
 		}
-		m.Add(-1)
-		m.UpdateAlarm()
+		h.AddTransient(-1)
 		if a() || b() {
 			t.Error("waits although there is room")
 		}
-		if !m.Low() {
+		if m.UpdateAlarm(); !m.Low() {
 			t.Error("not low any more with a tenth of the limit to go")
 		}
-		m.Add(-20)
+		h.AddTransient(-20)
 		m.UpdateAlarm()
 		if m.Low() || m.Used() != 80 {
 			t.Errorf("low is %v with %d of 100 bytes", m.Low(), m.Used())
@@ -78,16 +88,36 @@ func TestMemory(t *testing.T) {
 	})
 }
 
+func TestBacklogBeyondItsShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(1<<20, 1<<30)
+		h := m.NewHost("/")
+		h.AddBacklog(800 << 10)
+		h.AddBacklog(100 << 10)
+		still := waits(func() { h.Wait(nil, nil) })
+		if !still() || m.NewHost("other").Full() {
+			t.Error("the publishers of the virtual host alone must wait")
+		}
+		if m.UpdateAlarm(); !m.Low() {
+			t.Error("there is no alarm")
+		}
+		if h.AddBacklog(-100 << 10); still() {
+			t.Error("waits although there is room")
+		}
+	})
+}
+
 // TestMemoryWakesEveryone has publishers come and wait while consumers make room: none is forgotten.
 func TestMemoryWakesEveryone(t *testing.T) {
-	m := NewMemory(func() int64 { return 10 })
+	m := newMemory(1<<30, 10)
+	h := m.NewHost("/")
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
 			for range 2000 {
-				m.Wait(nil, nil)
-				m.Add(7)
-				m.Add(-7)
+				h.Wait(nil, nil)
+				h.AddTransient(7)
+				h.AddTransient(-7)
 			}
 		})
 	}

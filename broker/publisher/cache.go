@@ -15,6 +15,7 @@ type cache struct {
 	sources map[string]*source // by exchange
 	last    *source            // of the newest lookup
 	size    int                // sources and routes
+	bytes   int                // an estimate of their memory
 	misses  int                // since it is full
 	clears  uint64             // how often it was emptied, together with the targets of the batch
 }
@@ -22,8 +23,7 @@ type cache struct {
 // find returns the route of an exchange and key, which may be out of date. Done is nil, or a route that its holder gives up.
 func (c *cache) find(b *batch.Batch, done *Route, exchange, key []byte) *Route {
 	if c.full() && b.Empty() && (c.misses > maxMisses || c.misses > 0 && b.Targets() > maxCachedRoutes) {
-		*c = cache{clears: c.clears + 1}
-		b.Forget()
+		c.clear(b)
 	}
 	from := c.source(exchange)
 	if r := from.routes[string(key)]; r != nil {
@@ -43,7 +43,14 @@ func (c *cache) find(b *batch.Batch, done *Route, exchange, key []byte) *Route {
 	}
 	from.routes[r.asked] = r
 	c.size++
+	c.bytes += routeBytes + len(key) + cap(r.to)*destinationBytes
 	return r
+}
+
+// clear empties the cache, and the targets of its batch, which must be empty.
+func (c *cache) clear(b *batch.Batch) {
+	*c = cache{clears: c.clears + 1}
+	b.Forget()
 }
 
 func (c *cache) full() bool { return c.size >= maxCachedRoutes }
@@ -63,6 +70,7 @@ func (c *cache) source(exchange []byte) *source {
 	if !c.full() {
 		c.sources[c.last.name] = c.last
 		c.size++
+		c.bytes += routeBytes + len(exchange)
 	}
 	return c.last
 }

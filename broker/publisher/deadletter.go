@@ -74,7 +74,7 @@ func (d *deadLetter) Name() string { return d.exchange }
 
 // Publish takes dead letters; it does not wait, because shards call it.
 func (d *deadLetter) Publish(dead []deadletter.Letter) {
-	d.host.Node.Pressure().Memory.Add(refusedBytes(dead))
+	d.host.State.Memory().AddTransient(refusedBytes(dead))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.letters = append(d.letters, dead...)
@@ -139,7 +139,7 @@ func (d *deadLetter) send(letters []deadletter.Letter, moves bool) {
 		d.report(letters)
 		return
 	}
-	dead, memoryFull := make([]Dead, len(letters)), d.host.Node.Pressure().Memory.Full()
+	dead, memoryFull := make([]Dead, len(letters)), d.host.State.Memory().Full()
 	for i, m := range d.queue.LoadDead(letters) {
 		switch {
 		case m == nil:
@@ -175,7 +175,7 @@ func sameEncoding(dead []Dead) (n int, e message.Encoding) {
 }
 
 func (d *deadLetter) report(letters []deadletter.Letter) {
-	d.host.Node.Pressure().Memory.Add(-refusedBytes(letters))
+	d.host.State.Memory().AddTransient(-refusedBytes(letters))
 	d.queue.SentDeadLetters(letters)
 }
 
@@ -249,7 +249,7 @@ func postpone(letters []deadletter.Letter, why error) {
 var (
 	errNoQueue    = errors.New("no queue is bound to the exchange for its key")
 	errCycle      = errors.New("the exchange routes it only to queues that have dead-lettered it before")
-	errMemoryFull = errors.New("transient messages fill the memory that they may have")
+	errMemoryFull = errors.New("the messages of the virtual host fill the memory that they may have")
 )
 
 // route adds a dead letter to the publisher's batch, for the queues that do not have it yet. The error is the reason

@@ -6,6 +6,7 @@ package publisher
 import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/batch"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/session"
@@ -21,9 +22,9 @@ type Publisher struct {
 	access   *auth.Access
 	origin   uint64
 	encoding message.Encoding
-	ended    <-chan struct{}
 
-	routes cache
+	routes  cache
+	counted int // bytes in the account of the batch; see memory.go
 
 	batch       batch.Batch
 	counts      counts                       // of the batch, by Publish
@@ -51,6 +52,8 @@ type Options struct {
 	RateLimiter *throttle.Limiter
 	// Blockage gets the alarm for which the publisher waits; it may be nil.
 	Blockage *stats.Blockage
+	// Account counts the publisher's routes and transaction until Close; it may be nil.
+	Account *budget.Account
 }
 
 // internal is the access of the broker's own publishers: dead letters go to the exchange in the queue's arguments, on
@@ -60,10 +63,10 @@ var internal = new(auth.Access)
 // NewPublisher makes a publisher in the virtual host.
 func (h *Host) NewPublisher(o Options) *Publisher {
 	p := &Publisher{
-		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, ended: o.Ended, rateLimiter: o.RateLimiter,
+		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, rateLimiter: o.RateLimiter,
 		batch: batch.New(h.State, o.Confirmed),
 	}
-	p.batch.Blockage = o.Blockage
+	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account
 	p.batch.OnLate = func(i int32, share *shard.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
 	}
@@ -76,7 +79,7 @@ func (p *Publisher) awaitLease() error {
 	if p.host.AwaitLease == nil || !p.batch.Empty() || p.access == internal {
 		return nil
 	}
-	if err := p.host.AwaitLease(p.ended); err != nil {
+	if err := p.host.AwaitLease(p.batch.Ended); err != nil {
 		return err
 	}
 	return p.batch.Claim.Err()
@@ -98,6 +101,12 @@ func (p *Publisher) SetClaim(c *shard.Claim) {
 // valid until the next Submit returns. Attributes may be nil. With a token other than zero, which must rise from call
 // to call, the message takes part in confirmations.
 func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, token uint64) (routed int, err error) {
+	if p.batch.Empty() && p.access != internal {
+		if err := p.batch.Admit(); err != nil {
+			p.delayUntil = 0
+			return 0, err
+		}
+	}
 	if r.Delays && p.delayUntil == 0 && !p.byClient { // a due message is published by client, and not delayed again
 		p.delayAsHeader(a)
 	}
@@ -185,17 +194,18 @@ func (p *Publisher) Flush() {
 	p.Wait()
 }
 
-// Wait blocks while the disk is full, while transient messages fill their share of memory, or while the publisher is
+// Wait blocks while the disk is full, while the messages of the virtual host fill their share of memory, or while the publisher is
 // over its rate: a reader that waits here does not read its socket. It returns at once if the last Submit or Hold
 // had no messages: consumers make room.
 func (p *Publisher) Wait() {
-	if p.batch.Wait(p.ended) {
-		p.rateLimiter.Wait(p.host.Node.Done(), p.ended)
+	if p.batch.Wait() {
+		p.rateLimiter.Wait(p.host.Node.Done(), p.batch.Ended)
 	}
 }
 
 // Submit hands the batch to its queues. It blocks while a shard's inbox is full.
 func (p *Publisher) Submit() {
+	defer p.countMemory()
 	p.count()
 	if s := p.onceFor; s != nil {
 		p.onceFor = nil

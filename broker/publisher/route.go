@@ -223,6 +223,7 @@ func (p *Publisher) find(r *Route, a router.Attributes) error {
 	if err != nil {
 		return err
 	}
+	before := cap(r.to)
 	r.to = r.to[:0]
 	for _, m := range p.match {
 		if s := session.Of(m.Target); s != nil && s.Filtered() && !s.Takes(p.topicOf(r)) {
@@ -232,6 +233,9 @@ func (p *Publisher) find(r *Route, a router.Attributes) error {
 			continue
 		}
 		r.to = append(r.to, p.destination(m.Target, m.Options))
+	}
+	if r.cached {
+		p.routes.bytes += (cap(r.to) - before) * destinationBytes
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import "github.com/turnstone-mq/turnstone/broker/shard"
 // Hold keeps the messages published since the last Submit or Hold for the next Commit, instead of handing them over.
 // It fails when they are too many bytes; then nothing is kept.
 func (p *Publisher) Hold() error {
+	defer p.countMemory()
 	p.count()
 	return p.batch.Hold()
 }

@@ -20,6 +20,7 @@ type Consumer struct {
 	limit    int  // maximum of unacknowledged deliveries; zero is no limit
 	paused   bool // its connection has no room
 	gone     bool
+	throttle int32   // see Throttle; zero for none
 	flow     *Flow   // nil for a consumer without one
 	cursor   *cursor // nil for a consumer that always takes the first item
 	credit   credit
@@ -125,7 +126,7 @@ func (c *Consumer) Unsettled() int { return c.held.live }
 
 func (c *Consumer) wants() bool {
 	return !c.passive && !c.paused && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0) &&
-		(c.noAck || c.limit == 0 || c.held.live < c.limit) && c.flow.Open(c.noAck)
+		(c.noAck || c.limit == 0 || c.held.live < c.limit) && !c.throttled() && c.flow.Open(c.noAck)
 }
 
 // pick returns the consumer that gets an item: of those of the highest priority that want it, each in turn. The item
@@ -205,13 +206,16 @@ func (c *Consumer) offer(it *Item, tag uint64) {
 	n := len(c.pending)
 	c.pending = slices.Grow(c.pending, 1)[:n+1]
 	c.queue.setDelivery(&c.pending[n], it, tag)
-	if c.offered += int(it.Size); c.offered >= maxOffered {
+	if c.offered += int(it.Size) + deliveryBytes; c.offered >= maxOffered {
 		c.queue.more = true
 	}
 }
 
 // maxOffered is how many bytes a consumer gets before TakeEffects: then its sink may report that it is full.
 const maxOffered = 256 << 10
+
+// deliveryBytes is about the size of a Delivery, which counts towards maxOffered.
+const deliveryBytes = 100
 
 // Get gives the consumer the next item, whatever its credit. Remaining is how many items wait behind it.
 func (q *Queue) Get(now int64, c *Consumer) (d Delivery, remaining int, ok bool) {

@@ -36,12 +36,12 @@ func (s *Session) HasPacketID(packet uint16) bool {
 	return s.state.Dedup().Knows(record.MessageID{Packet: packet})
 }
 
-// BeginPublish fails if another connection has the session.
+// BeginPublish precedes a message of QoS 2. It fails if another connection has the session, or its user has no memory for the exchange.
 func (s *Session) BeginPublish() error {
 	if s.displaced.Load() {
 		return errTakenOver()
 	}
-	return nil
+	return s.state.admitExchange()
 }
 
 // Complete ends the exchange of messages of QoS 2 that their client released or that are refused, and calls done when

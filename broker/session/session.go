@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/retain"
@@ -31,11 +32,14 @@ type Client struct {
 	filtered atomic.Bool // see filter.go
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
 
+	exchangeSteps atomic.Int32 // see memory.go
+
 	mu      sync.Mutex
-	current *Session    // guarded by mu; nil while no connection is attached
-	ending  *time.Timer // guarded by mu; ends the session; nil while a connection is attached, and for sessions that never expire
-	closed  bool        // guarded by mu
-	overdue bool        // guarded by mu; ending has fired
+	current *Session        // guarded by mu; nil while no connection is attached
+	account *budget.Account // guarded by mu; see memory.go
+	ending  *time.Timer     // guarded by mu; ends the session; nil while a connection is attached, and for sessions that never expire
+	closed  bool            // guarded by mu
+	overdue bool            // guarded by mu; ending has fired
 
 	formerShares map[string]struct{} // guarded by mu; see rememberShare
 
@@ -81,6 +85,8 @@ type OpenOptions struct {
 	Access *auth.Access
 	Sink   Sink
 	Origin uint64
+	// Account is the connection's. A new session is refused if its user has no memory for it.
+	Account *budget.Account
 	// Yield is Sink.Displaced in a cluster: the connection must end, and call Release. See shard.ClaimOptions.
 	Yield func(lost bool)
 	// Limit is the maximum of unsettled deliveries.
@@ -129,6 +135,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *shard.Claim) (
 	} else if err := errors.Join(st.SetOwner(ctx, o.Access.Identity()), st.SetExpiry(ctx, o.Expiry)); err != nil {
 		return nil, false, err
 	}
+	st.countMemory()
 	if s, err = st.attach(o); err != nil {
 		return nil, false, err
 	}
@@ -342,6 +349,9 @@ func (r *Registry) clientOf(state *shard.Session) *Client {
 }
 
 func (r *Registry) newSession(ctx context.Context, o OpenOptions, held *shard.Claim) (*Client, error) {
+	if err := o.Account.Check(int64(shard.SessionBytes(o.ClientID)), "a session"); err != nil {
+		return nil, err
+	}
 	options := shard.SessionOptions{ClientID: o.ClientID, Owner: o.Access.Identity(), Expiry: o.Expiry}
 	if held != nil {
 		return r.newClaimed(ctx, options, held)
@@ -370,6 +380,7 @@ func (r *Registry) remove(s *Client) {
 		}
 	}
 	r.mu.Unlock()
+	s.countMemory()
 	r.o.Router.RemoveTarget(s.Queue())
 	r.o.Unbound()
 }

@@ -45,6 +45,9 @@ func (s *Session) Subscribe(ctx context.Context, subs []shard.Subscription) (exi
 	if limit := st.host.o.Config().Limits.Subscriptions; total > limit {
 		return nil, status.Errorf(status.TooMany, "more than %d subscriptions", limit)
 	}
+	if err := st.admitSubscriptions(subs, existed); err != nil {
+		return nil, err
+	}
 	if err := st.Alter(ctx, subs, nil); err != nil {
 		return nil, err
 	}
@@ -90,6 +93,7 @@ func errTakenOver() error { return status.Errorf(status.Unavailable, "session wa
 // enforce updates the router for subscriptions that were made, changed or ended. When one cannot be brought into
 // force, it returns that one and all after it, none of which is in force.
 func (c *Client) enforce(access *auth.Access, filters []string) (failed []string, err error) {
+	c.countMemory()
 	e := &c.enforcement
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -149,6 +153,7 @@ func (c *Client) ownerAccess() *auth.Access {
 
 // install updates the router for subscriptions that the log has added, changed or removed.
 func (c *Client) install(filters []string) {
+	c.countMemory()
 	e, access := &c.enforcement, c.ownerAccess()
 	if current := c.connection(); current != nil {
 		access = current.access

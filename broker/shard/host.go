@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/keylock"
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/pressure"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/retain"
 )
@@ -15,7 +16,8 @@ type Host struct {
 	name     string
 	Hooks    Hooks
 	retained *retain.Store
-	opening  keylock.Locks // by MQTT client id, and by the names of producers
+	memory   *pressure.Host // nil in a detached store
+	opening  keylock.Locks  // by MQTT client id, and by the names of producers
 
 	observers atomic.Pointer[observers] // nil until Declare
 	deleted   atomic.Bool               // nothing more is written for it
@@ -43,11 +45,18 @@ type Hooks interface {
 }
 
 func newHost(st *Store, name string) *Host {
-	return &Host{
+	h := &Host{
 		store: st, name: name, retained: st.newRetained(),
 		Producers: make(map[string]*Producer), Sessions: make(map[string]*Session),
 	}
+	if !st.detached() {
+		h.memory = st.Pressure().Memory.NewHost(name)
+	}
+	return h
 }
+
+// Memory returns the memory of the virtual host's messages.
+func (h *Host) Memory() *pressure.Host { return h.memory }
 
 // Name returns the virtual host's name.
 func (h *Host) Name() string { return h.name }

@@ -45,11 +45,12 @@ type Queue struct {
 	lastID     uint64 // of the newest item that was proposed
 	inFlight   int    // proposed and not yet enqueued
 	flightSize int64
-	held       int64 // bytes counted for the queue in the store's memory
+	held       int64 // bytes of transient messages that are counted for the queue; see memory.go
 	settling   queue.Settling
 	dead       deadletter.Backlog
 	unreadable []queue.Item // durable ones that cannot be read from the log; see body.go
-	receiving  int          // writes under way of deliveries that the client of a session has received
+	receiving  int32        // writes under way of deliveries that the client of a session has received
+	backlog    uint32       // the places of stored messages that are counted for the queue, in units of backlogUnit
 	timer      *time.Timer  // expires heads; nil when nothing expires
 
 	// The owner's: settings, which change with policies.
@@ -171,6 +172,7 @@ func (q *Queue) deliver(c *queue.Consumer, ds []queue.Delivery) {
 	if !consumer.sink.Deliver(consumer, ds) {
 		c.Pause(true)
 	}
+	c.Throttle(q.holdsTooMany())
 }
 
 // permitted returns the deliveries that the user of a consumer may have, and counts them.
@@ -202,13 +204,10 @@ func (q *Queue) publishState() {
 	}
 	q.host.store.Stats().Messages.Acknowledged.AddAny(uint64(q.state.TakeAcceptedCount()))
 	q.live.consumers.Store(int64(stats.Consumers))
-	held := q.state.MemoryBytes()
 	if q.dead.Pending() != nil {
-		held += q.dead.Pending().MemoryBytes()
 		q.host.store.bodies.Add(-q.dead.Pending().TakeFreedBytes())
 	}
-	q.host.store.Pressure().Memory.Add(held - q.held)
-	q.held = held
+	q.countMemory()
 	p, d, s := q.state.Counters()
 	q.live.published.Store(p)
 	q.live.delivered.Store(d)

@@ -119,10 +119,7 @@ func (q *Queue) drop() {
 	}
 	q.closed = true
 	q.endDeletion()
-	if q.held != 0 {
-		q.host.store.Pressure().Memory.Add(-q.held)
-		q.held = 0
-	}
+	q.setMemory(0, 0)
 	if q.timer != nil {
 		q.timer.Stop()
 	}

@@ -29,6 +29,7 @@ type Session struct {
 	mu sync.Mutex
 	// The next fields are guarded by mu. Those of a durable session change in its shard only, together with the log.
 	subscriptions map[string]router.Options
+	filterBytes   int      // see MemoryBytes
 	formerShares  []string // see FormerShares
 	owner         auth.Identity
 	expiry        uint32 // seconds that it outlives its connection; session.Never is for ever
@@ -168,6 +169,35 @@ func (s *Session) SubscriptionCount() int {
 	return len(s.subscriptions)
 }
 
+// Estimates of memory, in bytes.
+const (
+	sessionBytes      = 1500 // with its queue
+	subscriptionBytes = 200
+	levelBytes        = 120 // a node of the router's tree, which has the filters with wildcards
+)
+
+// SessionBytes estimates the memory of a session without subscriptions.
+func SessionBytes(clientID string) int { return sessionBytes + 2*len(clientID) }
+
+// SubscriptionBytes estimates the memory of a subscription, in its session and in the router.
+func SubscriptionBytes(filter string) int {
+	n := subscriptionBytes + len(filter)
+	if strings.ContainsAny(filter, "+#") {
+		n += len(filter) + levelBytes*strings.Count(filter, "/")
+	}
+	if strings.HasPrefix(filter, "$") { // a shared subscription has a group, and a subscription to a queue has a consumer
+		n += sessionBytes + len(filter)
+	}
+	return n
+}
+
+// MemoryBytes estimates the memory of the session without its messages.
+func (s *Session) MemoryBytes() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return SessionBytes(s.clientID) + s.filterBytes
+}
+
 // KeptWillID begins the client ids of sessions that only hold a will. No client has such an id, since MQTT has no U+0000 in strings.
 const KeptWillID = "\x00will\x00"
 
@@ -239,13 +269,21 @@ func (s *Session) alter(ctx context.Context, expiry uint32, added []Subscription
 func (s *Session) remember(added map[string]router.Options, removed []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for f := range added {
+		if _, had := s.subscriptions[f]; !had {
+			s.filterBytes += SubscriptionBytes(f)
+		}
+	}
 	if s.subscriptions == nil {
 		s.subscriptions = added
 	} else {
 		maps.Copy(s.subscriptions, added)
 	}
 	for _, f := range removed {
-		delete(s.subscriptions, f)
+		if _, had := s.subscriptions[f]; had {
+			s.filterBytes -= SubscriptionBytes(f)
+			delete(s.subscriptions, f)
+		}
 	}
 	if len(s.subscriptions) == 0 {
 		s.subscriptions = nil
@@ -386,7 +424,9 @@ func (a *applier) endClient(id uint64) {
 func (s *Session) setState(state record.SessionState) (changed []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.filterBytes = 0
 	for filter, o := range state.Subscriptions {
+		s.filterBytes += SubscriptionBytes(filter)
 		if old, had := s.subscriptions[filter]; !had || old != o {
 			changed = append(changed, filter)
 		}

@@ -119,6 +119,7 @@ func (r *Registry[C, L]) removeLocked(t *Terminus[C, L]) {
 	delete(r.timed, t)
 	delete(r.demands, t)
 	r.countLocked(t, false)
+	t.Account.Close()
 }
 
 // Expire removes the termini without an owner whose time is up, takes the holdings of those that must return their

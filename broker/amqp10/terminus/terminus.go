@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/dedup"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/endpoint/unacked"
 	"github.com/turnstone-mq/turnstone/broker/hub"
@@ -42,6 +43,10 @@ type Terminus[C, L any] struct {
 	// Of a target.
 	Dedup *dedup.Set // of deliveries that the sender has not settled; nil where none is kept
 	Part  Part       // of a delivery that can be resumed
+
+	// Account counts its memory until it is removed; Counted is the part for its attach. The owner sets both.
+	Account *budget.Account
+	Counted int64
 
 	Link L // the owner sets and clears it
 

@@ -1,0 +1,145 @@
+package amqp091_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/budget"
+)
+
+const smallBudget = 8 << 20
+
+func startSmall(t *testing.T) *broker {
+	c := defaults()
+	c.Limits.MemoryBudgetBytes = smallBudget
+	return start(t, c)
+}
+
+func (b *broker) held(kind budget.Kind) int64 { return b.hub.Budget().Kinds()[kind].Bytes }
+
+func TestIncompleteBodiesAreCounted(t *testing.T) {
+	b := startSmall(t)
+	p := b.open()
+	for channel := uint16(2); channel < 8; channel++ {
+		p.send(channel, &frame.ChannelOpen{})
+		expect[*frame.ChannelOpenOk](p)
+		whole := frame.AppendContent(method(channel, &frame.BasicPublish{}), channel, frame.Properties{0, 0}, make([]byte, 1<<20), 4096)
+		n := 0
+		for range 3 { // the method, the header and the first part of the body
+			_, size, err := frame.Read(whole[n:], 1<<20)
+			check(t, err)
+			n += size
+		}
+		p.write(whole[:n])
+		p.send(1, &frame.BasicQos{})
+		if _, m := p.method(); m.ID() == frame.ChannelCloseID {
+			if refusal := m.(*frame.ChannelClose); refusal.ReplyCode != uint16(frame.ContentTooLarge) || channel != 5 {
+				t.Errorf("channel %d is closed with %+v", channel, refusal)
+			}
+			return
+		}
+	}
+	t.Error("six bodies of 1 MiB are taken in a budget of 8 MiB")
+}
+
+func TestTransactionsShareTheMemoryOfTheirConnection(t *testing.T) {
+	b := startSmall(t)
+	conn, first := b.client()
+	must(first.QueueDeclare("q", true, false, false, false, nil))
+	var open []*amqp.Channel
+	for range 50 {
+		ch := must(conn.Channel())
+		check(t, ch.Tx())
+		check(t, ch.Publish("", "q", false, false, amqp.Publishing{Body: make([]byte, 100<<10)}))
+		open = append(open, ch)
+	}
+	check(t, first.Qos(0, 0, false))
+	if held := b.held(budget.Connections); held < smallBudget/4 || held > smallBudget*6/10 {
+		t.Errorf("the connection holds %d bytes", held)
+	}
+	check(t, open[0].TxCommit())
+	var refusal *amqp.Error
+	if err := open[len(open)-1].TxCommit(); !errors.As(err, &refusal) || !strings.Contains(refusal.Reason, "no memory for a transaction") {
+		t.Errorf("the last commit: %v", err)
+	}
+	for _, ch := range open {
+		ch.Close() //nolint:errcheck // the broker has closed one
+	}
+	check(t, first.Qos(0, 0, false))
+	if held := b.held(budget.Connections); held > 200<<10 {
+		t.Errorf("%d bytes are left", held)
+	}
+}
+
+func TestConsumersAndChannelsAreCounted(t *testing.T) {
+	b := startSmall(t)
+	p := b.open()
+	p.send(1, &frame.QueueDeclare{Queue: "q"})
+	expect[*frame.QueueDeclareOk](p)
+	var many []byte
+	for i := range 10_000 {
+		many = append(many, method(1, &frame.BasicConsume{Queue: "q", ConsumerTag: fmt.Sprint(i), NoWait: true})...)
+	}
+	p.write(many)
+	if refusal := expect[*frame.ChannelClose](p); !strings.Contains(refusal.ReplyText, "no memory for a consumer") {
+		t.Errorf("got %+v", refusal)
+	}
+	if held := b.held(budget.Connections); held > 200<<10 {
+		t.Errorf("%d bytes are left after the channel", held)
+	}
+	many = nil
+	for channel := range uint16(2000) {
+		many = append(many, method(2+channel, &frame.ChannelOpen{})...)
+	}
+	p.write(many)
+	for {
+		if _, m := p.method(); m.ID() != frame.ChannelOpenOkID {
+			if refusal, ok := m.(*frame.ConnectionClose); !ok || refusal.ReplyCode != uint16(frame.ResourceError) {
+				t.Errorf("got %+v", m)
+			}
+			return
+		}
+	}
+}
+
+// TestBacklogBlocksItsPublishers: stored messages are counted too, and a consumer of the same user frees their memory.
+func TestBacklogBlocksItsPublishers(t *testing.T) {
+	c := defaults()
+	c.Limits.MemoryBudgetBytes = 2 << 20
+	b := start(t, c)
+	conn, ch := b.client()
+	blocked := conn.NotifyBlocked(make(chan amqp.Blocking, 2))
+	const queues, messages = 20, 500
+	for i := range queues {
+		must(ch.QueueDeclare(fmt.Sprint(i), true, false, false, false, nil))
+		check(t, ch.QueueBind(fmt.Sprint(i), "", "amq.fanout", false, nil))
+	}
+	check(t, ch.Confirm(false))
+	confirms := ch.NotifyPublish(make(chan amqp.Confirmation, messages+1))
+	publish := func() {
+		check(t, ch.Publish("amq.fanout", "", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent}))
+	}
+	go func() { // ends with the last confirm
+		for range messages {
+			publish()
+			<-confirms
+		}
+		publish()
+	}()
+	if got := receive(t, "connection.blocked", blocked); !got.Active || got.Reason != "low on memory" {
+		t.Fatalf("got %+v", got)
+	}
+	_, other := b.client()
+	last := must(other.Consume("0", "", true, false, false, false, nil))
+	for i := 1; i < queues; i++ {
+		must(other.QueueDelete(fmt.Sprint(i), false, false, false))
+	}
+	for range messages + 1 {
+		receive(t, "a message", last)
+	}
+}

@@ -1,0 +1,104 @@
+package batch
+
+import (
+	"unsafe"
+
+	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/stats"
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+// Estimates of memory, in bytes.
+const (
+	// copies is how often a message is in memory on its way to the log: in the request, the entry and the journal's write.
+	copies = 3
+	// itemBytes is what a message needs for each of its queues meanwhile.
+	itemBytes = 200
+	// targetBytes is the size of a Target of a transient queue.
+	targetBytes = 100
+)
+
+// cost returns the memory that entries need on their way to a shard's log.
+func (b *Batch) cost(entries []entry) int64 {
+	n, last := len(entries)*itemBytes, int32(-1)
+	for i := range entries {
+		if at := entries[i].message; at != last {
+			n, last = n+copies*b.messages[at].Size()+message.Overhead, at
+		}
+	}
+	return int64(n)
+}
+
+// A part is the messages of a submission for one shard.
+type part struct {
+	*submission
+	loan budget.Loan
+}
+
+// newPart waits until the virtual host has memory for entries.
+func (b *Batch) newPart(s *submission, entries []entry) *part {
+	return &part{s, b.host.Memory().Borrow(b.cost(entries), b.host.Store().Done(), b.Ended)}
+}
+
+// Done records that the shard has finished the part.
+func (p *part) Done() {
+	p.loan.Repay()
+	p.submission.Done()
+}
+
+// excessFraction is the part of the budget by which messages may exceed the share of their virtual host.
+const excessFraction = 16
+
+// Admit waits before the first message of a batch while the messages of the virtual host exceed its share. Wait alone would let
+// each new connection add a batch. A publisher that cannot wait, since its connection has ended, is refused if the excess is large.
+func (b *Batch) Admit() error {
+	memory := b.host.Memory()
+	if memory.Excess() == 0 {
+		return nil
+	}
+	if b.Ended != nil {
+		b.awaitMemory()
+		if !isClosed(b.Ended) {
+			return nil
+		}
+	}
+	if memory.Excess() > b.host.Store().Budget().Limit()/excessFraction {
+		return status.Wrapf(status.TooMany, budget.ErrExhausted, "the messages in vhost '%s' exceed its share of limits.memoryBudgetBytes", b.host.Name())
+	}
+	return nil
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func (b *Batch) awaitMemory() {
+	b.Blockage.Set(stats.MemoryLimit)
+	b.host.Memory().Wait(b.host.Store().Done(), b.Ended)
+	b.Blockage.Set(stats.NoLimit)
+}
+
+// grow appends an empty entry, and counts the room that this takes.
+func (b *Batch) grow(entries []entry) []entry {
+	before := cap(entries)
+	entries = append(entries, entry{})
+	b.room += cap(entries) - before
+	return entries
+}
+
+// KeptBytes estimates the memory that an empty batch keeps for the next one.
+func (b *Batch) KeptBytes() int {
+	return b.room*int(unsafe.Sizeof(entry{})) + len(b.locals)*targetBytes + cap(b.messages)*int(unsafe.Sizeof(message.Message{}))
+}
+
+// Forget invalidates the Targets that Target has returned, and frees the memory that KeptBytes counts. The batch must be empty.
+func (b *Batch) Forget() {
+	clear(b.parts)
+	b.locals, b.local, b.shard, b.messages, b.clones, b.room = nil, nil, nil, nil, nil, 0
+}

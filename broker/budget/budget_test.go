@@ -1,0 +1,172 @@
+package budget
+
+import (
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/turnstone-mq/turnstone/broker/status"
+)
+
+const mebibyte = 1 << 20
+
+func newBudget() *Budget { return New(func() int64 { return 100 * mebibyte }) }
+
+// fill takes mebibytes until one is refused, and returns how many it got.
+func fill(a *Account) (n int) {
+	for a.Take(mebibyte, "a test") == nil {
+		n++
+	}
+	return n
+}
+
+// fillUser fills new connections of a user until one gets nothing.
+func fillUser(b *Budget, user string) (n int) {
+	for {
+		got := fill(b.Open(Connections, user))
+		if got == 0 {
+			return n
+		}
+		n += got
+	}
+}
+
+// waits reports whether a function is still waiting when everything else has come to rest.
+func waits(wait func()) (still func() bool) {
+	done := make(chan struct{})
+	go func() { wait(); close(done) }() // ends when the test makes room
+	return func() bool {
+		synctest.Wait()
+		select {
+		case <-done:
+			return false
+		default:
+			return true
+		}
+	}
+}
+
+func TestShares(t *testing.T) {
+	for name, c := range map[string]struct{ got, want int }{
+		"a connection":             {fill(newBudget().Open(Connections, "ann")), 50},
+		"a user":                   {fillUser(newBudget(), "ann"), 80},
+		"a virtual host":           {fill(newBudget().Open(Retained, "/")), 80},
+		"clients before the login": {fillUser(newBudget(), Unauthenticated), 33},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s gets %d of 100 MiB, want %d", name, c.got, c.want)
+		}
+	}
+}
+
+func TestOthersAreServedBesideOwnersAtTheirLimit(t *testing.T) {
+	b := newBudget()
+	fillUser(b, "ann")
+	fill(b.Open(Retained, "/"))
+	if err := b.Open(Connections, "bob").Take(mebibyte, "a test"); err != nil {
+		t.Errorf("another user: %v", err)
+	}
+	if err := b.Open(Objects, "ann").Take(mebibyte, "a test"); err != nil {
+		t.Errorf("a virtual host with the name of the user: %v", err)
+	}
+	if got := b.Largest(1); len(got) != 1 || got[0] != (OwnerUsage{Name: "ann", Bytes: 80 * mebibyte}) {
+		t.Errorf("the largest owner is %v", got)
+	}
+}
+
+func TestUserAtItsLimitCanStillConsume(t *testing.T) {
+	b := newBudget()
+	fillUser(b, "ann")
+	a := b.Open(Connections, "ann")
+	if err := errors.Join(a.Take(smallRequest, "a connection"), a.TakeUrgent(4*mebibyte, "unsent data")); err != nil {
+		t.Error(err)
+	}
+	err := a.Take(mebibyte, "a transaction")
+	if !errors.Is(err, ErrExhausted) || status.CodeOf(err) != status.TooMany ||
+		!strings.HasPrefix(err.Error(), `no memory for a transaction of 1024 KiB: 84 MiB of limits.memoryBudgetBytes (100 MiB) are held by user "ann"`) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestCloseReleasesEverythingOnce(t *testing.T) {
+	b := newBudget()
+	var all sync.WaitGroup
+	for range 4 {
+		a := b.Open(Connections, "ann")
+		all.Go(func() {
+			for range 1000 {
+				a.Add(rand.Int64N(1000))
+			}
+		})
+		all.Go(a.Close)
+		all.Go(a.Close)
+	}
+	all.Wait()
+	if b.Used() != 0 || b.Kinds()[Connections].Bytes != 0 || len(b.owners) != 0 {
+		t.Errorf("%d bytes and %d owners are left", b.Used(), len(b.owners))
+	}
+}
+
+func TestAwait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget()
+		holder, a := b.Open(Retained, "/"), b.Open(Connections, "ann")
+		fill(holder)
+		if err := a.Await(51*mebibyte, "a test", nil); !errors.Is(err, ErrExhausted) {
+			t.Errorf("more than a connection can ever have: %v", err)
+		}
+		var first, second error
+		done := make(chan struct{})
+		ended := waits(func() { first = a.Await(30*mebibyte, "a test", done) })
+		served := waits(func() { second = a.Await(30*mebibyte, "a test", nil) })
+		if !ended() || !served() {
+			t.Fatal("does not wait")
+		}
+		if close(done); ended() || !errors.Is(first, ErrExhausted) {
+			t.Errorf("after its end: %v", first)
+		}
+		if holder.Close(); served() || second != nil || a.Used() != 30*mebibyte {
+			t.Errorf("with room: %v, and %d bytes", second, a.Used())
+		}
+	})
+}
+
+func TestOneLoanMayExceedItsShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget()
+		a := b.Open(Writes, "/")
+		first := a.Borrow(200*mebibyte, nil, nil)
+		var second Loan
+		still := waits(func() { second = a.Borrow(200*mebibyte, nil, nil) })
+		if !still() {
+			t.Fatal("two loans exceed their share")
+		}
+		if first.Repay(); still() {
+			t.Fatal("waits after the other loan was repaid")
+		}
+		if second.Repay(); b.Used() != 0 {
+			t.Errorf("%d bytes are left", b.Used())
+		}
+	})
+}
+
+func TestExcessOfAStockIsNotCharged(t *testing.T) {
+	b := newBudget()
+	s := b.NewStock(Transient, "/")
+	s.Add(10 * mebibyte)
+	s.Add(1000 * mebibyte)
+	if s.Excess() != 1000*mebibyte || b.Used() != 10*mebibyte {
+		t.Errorf("the excess is %d, and %d bytes are charged", s.Excess(), b.Used())
+	}
+	s.Add(-990 * mebibyte)
+	if s.Excess() != 0 || b.Used() != 20*mebibyte {
+		t.Errorf("the excess is %d, and %d bytes are charged", s.Excess(), b.Used())
+	}
+	s.Add(-20 * mebibyte)
+	if b.Used() != 0 || len(b.owners) != 0 {
+		t.Errorf("%d bytes and %d owners are left", b.Used(), len(b.owners))
+	}
+}

@@ -1,0 +1,54 @@
+package mqtt
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/mapping"
+	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/broker/queue"
+)
+
+const (
+	// incomingBytes estimates the memory that a connection needs to publish.
+	incomingBytes = 2 << 10
+	// keptBytes is the size of the largest topic or scratch buffer that a connection keeps without counting it.
+	keptBytes = 1 << 10
+	// smallDeliveries is the size of a batch of QoS 0 that is sent however short memory is.
+	smallDeliveries = 8 << 10
+)
+
+// openAccount moves the connection to the account of an owner; see endpoint.OpenAccount.
+func (c *connection) openAccount(owner string, size int) error {
+	a, err := endpoint.OpenAccount(c.endpoint.hub.Budget(), owner, size, &c.in.Buffer, c.out)
+	if err == nil {
+		c.account = a
+	}
+	return err
+}
+
+// connectBytes estimates the memory of a connection with what it keeps of CONNECT. Its session may keep the will as well.
+func connectBytes(p *packet.Connect) int {
+	n := endpoint.ParkedBytes + len(p.ClientID)
+	if w := p.Will; w != nil {
+		n += len(w.Topic) + len(w.Properties) + len(w.Payload)
+	}
+	return n
+}
+
+// forgetPacket drops the references to the last PUBLISH, and so to the buffer in which it came.
+func (in *incoming) forgetPacket() {
+	known := in.publish.Known
+	if cap(known) > keptBytes {
+		known, in.last = nil, nil
+	}
+	in.publish, in.message, in.attributes = packet.Publish{Known: known}, message.Message{}, mapping.Attributes{}
+}
+
+// hasMemoryFor reports whether the outbox may have deliveries. Those of QoS 0 are dropped otherwise, which spares the connection.
+func (c *connection) hasMemoryFor(ds []queue.Delivery) bool {
+	n := 0
+	for i := range ds {
+		n += int(ds[i].Size)
+	}
+	return n <= smallDeliveries || c.account.Fits(int64(n+n/4)) // a buffer grows by a quarter
+}

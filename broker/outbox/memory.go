@@ -1,0 +1,101 @@
+package outbox
+
+import (
+	"bytes"
+
+	"github.com/turnstone-mq/turnstone/broker/budget"
+)
+
+// A box whose peer keeps up writes at once and counts nothing. Otherwise it counts its buffers. When the share of its connection is
+// used up, the box is full with its first byte, so its producers hand over one batch at a time. If even that does not fit, the
+// batch is dropped and the connection ends; deliveries that need an acknowledgement return to their queues.
+
+// alwaysFits is how many waiting bytes are never refused: the responses to a client's requests.
+const alwaysFits = 16 << 10
+
+// memory is the part of the budget that a box holds. It is guarded by Outbox.mu.
+type memory struct {
+	account  *budget.Account
+	counted  int
+	flushing int // capacity of the buffer that the writer has
+}
+
+// SetAccount has the box count its buffers in an account from now on.
+func (b *Outbox) SetAccount(a *budget.Account) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.memory.account.Add(int64(-b.memory.counted))
+	b.memory.account, b.memory.counted = a, 0
+}
+
+// fullAt returns from how many waiting bytes the box is full.
+func (b *Outbox) fullAt() int64 {
+	switch {
+	case b.refused.Load():
+		return 0
+	case b.short.Load():
+		return 1
+	}
+	return int64(b.limit)
+}
+
+// uncounted returns by how many bytes the buffers exceed their count.
+func (b *Outbox) uncounted() int {
+	return cap(b.buf) + cap(b.spare) + b.memory.flushing - b.memory.counted
+}
+
+// tryCount counts the buffers if they fit, and otherwise cuts them down to the frames that wait.
+func (b *Outbox) tryCount() bool {
+	more := b.uncounted()
+	if more <= 0 {
+		return true
+	}
+	if b.memory.account.TryTake(int64(more)) {
+		b.memory.counted += more
+		return true
+	}
+	b.short.Store(true)
+	if b.spare = nil; cap(b.buf) > 2*len(b.buf) {
+		b.buf = bytes.Clone(b.buf)
+	}
+	return false
+}
+
+// countBuffers counts the buffers, whether they fit or not.
+func (b *Outbox) countBuffers() {
+	if !b.tryCount() {
+		more := b.uncounted()
+		b.memory.account.Add(int64(more))
+		b.memory.counted += more
+	}
+}
+
+// admit counts the buffers after frames were appended behind so many bytes, or drops these frames.
+func (b *Outbox) admit(before int) error {
+	if len(b.buf) <= alwaysFits {
+		b.countBuffers()
+		return nil
+	}
+	if b.tryCount() {
+		return nil
+	}
+	more := b.uncounted()
+	if err := b.memory.account.TakeUrgent(int64(more), "unsent data"); err != nil {
+		b.buf = bytes.Clone(b.buf[:before])
+		b.refused.Store(true)
+		return err
+	}
+	b.memory.counted += more
+	return nil
+}
+
+// uncount follows when the box has dropped a buffer.
+func (b *Outbox) uncount() {
+	if less := -b.uncounted(); less > 0 {
+		b.memory.account.Add(int64(-less))
+		b.memory.counted -= less
+	}
+	if b.memory.counted == 0 && b.short.Load() {
+		b.short.Store(false)
+	}
+}
