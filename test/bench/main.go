@@ -5,6 +5,7 @@
 //	hack/bench -only ^cluster
 //	hack/bench -peers turnstone -baseline /tmp/turnstone-before
 //	hack/bench -address amqp://guest:guest@broker:5672 -only transient
+//	hack/bench -growth -only bindings -nodes 3
 //
 // A closed loop gives each publisher a window of 1,000 messages between publish and receive, so that nothing is dropped by
 // overload and the throughput is the broker's maximum; workloads with a rate send when a message is due, and count its
@@ -42,10 +43,10 @@ type options struct {
 	baseline, floor                 string
 	tolerance                       float64
 	markdown, json, profile         string
-	rounds                          int
+	rounds, nodes                   int
 	scale                           scale
 	length, warmUp                  time.Duration
-	list                            bool
+	list, growth                    bool
 }
 
 func main() {
@@ -69,6 +70,8 @@ func main() {
 	flag.DurationVar(&o.length, "length", 3*time.Second, "length of one measurement")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "time before it")
 	flag.BoolVar(&o.list, "list", false, "list the works")
+	flag.BoolVar(&o.growth, "growth", false, "run the works that measure how Turnstone's cost grows with their size, beside a bystander")
+	flag.IntVar(&o.nodes, "nodes", 1, "with -growth: 1 or 3 nodes")
 	flag.Parse()
 	if o.floor != "" {
 		log.Fatal(serveFloor(o.floor))
@@ -93,6 +96,9 @@ func run(ctx context.Context, o options) error {
 	only, err := regexp.Compile(o.only)
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
+	}
+	if o.growth {
+		return runGrowth(ctx, o, only)
 	}
 	if o.scale.trials < 1 {
 		return fmt.Errorf("-trials is %d; want at least 1", o.scale.trials)

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 )
 
 // Options describe a cluster.
@@ -20,6 +21,8 @@ type Options struct {
 	Size    int      // number of members
 	Schemes []string // listeners for clients; each node also has http and peer
 	Args    []string // further arguments of turnstone serve
+	// Standalone leaves out the peer listener, so that the only node is no member of a cluster. Size must be 1.
+	Standalone bool
 	// User and Password are those of an administrator; guest if empty.
 	User, Password string
 }
@@ -56,7 +59,9 @@ func (c *Cluster) form(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		n.args = append(n.args, "--peer-certs", certificates)
+		if !c.options.Standalone {
+			n.args = append(n.args, "--name", n.Name, "--peer-certs", certificates)
+		}
 		if i > 0 {
 			n.args = append(n.args, "--join")
 		}
@@ -65,13 +70,33 @@ func (c *Cluster) form(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.Nodes[0].AwaitReady(ctx); err != nil {
+	if err := c.Nodes[0].AwaitReady(ctx); err != nil || c.options.Standalone {
 		return err
 	}
 	if err := c.setMembers(ctx); err != nil {
 		return err
 	}
 	return c.AwaitSettled(ctx)
+}
+
+// Restart stops all nodes in an orderly way, starts them again, and waits until they are ready and their leaderships balanced.
+func (c *Cluster) Restart(ctx context.Context) error {
+	for _, step := range []func(*Node) error{
+		func(n *Node) error { return n.Signal(syscall.SIGTERM) },
+		func(n *Node) error { _, err := n.AwaitExit(ctx); return err },
+		(*Node).Start,
+		func(n *Node) error { return n.AwaitReady(ctx) },
+	} {
+		for _, n := range c.Nodes {
+			if err := step(n); err != nil {
+				return err
+			}
+		}
+	}
+	if c.options.Standalone {
+		return nil
+	}
+	return c.AwaitBalanced(ctx)
 }
 
 // Close kills the processes and waits until they have ended.

@@ -31,8 +31,12 @@ type Node struct {
 
 func newNode(o Options, name, host string) (*Node, error) {
 	n := &Node{Name: name, options: o, addresses: make(map[string]string)}
-	n.args = []string{"serve", "--name", name, "--data", filepath.Join(o.Dir, name)}
-	for _, scheme := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Schemes, []string{"http", "peer"})))) {
+	n.args = []string{"serve", "--data", filepath.Join(o.Dir, name)}
+	schemes := slices.Concat(o.Schemes, []string{"http"})
+	if !o.Standalone {
+		schemes = append(schemes, "peer")
+	}
+	for _, scheme := range slices.Compact(slices.Sorted(slices.Values(schemes))) {
 		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 		if err != nil {
 			return nil, fmt.Errorf("choose a port of node %s: %w", name, err)

@@ -172,6 +172,15 @@ func (c *Client) Consume(queue string, prefetch int) error {
 	return c.call(method(nil, 1, 60, 20, body), consumeOK)
 }
 
+// ConsumeAll begins to consume from several queues at once, without acknowledgements. It waits for no response.
+func (c *Client) ConsumeAll(queues []string) error {
+	const noAck, noWait = 2, 8
+	for _, queue := range queues {
+		c.out = method(c.out, 1, 60, 20, append(short(short([]byte{0, 0}, queue), ""), noAck|noWait, 0, 0, 0, 0))
+	}
+	return c.Flush()
+}
+
 // Route is where messages are published to, encoded.
 type Route []byte
 

@@ -58,19 +58,29 @@ func ClusterPeers(turnstone string, tools map[string]string) []ClusterPeer {
 
 // TurnstoneCluster returns a build of the broker as a cluster, which starts with balanced leaderships.
 func TurnstoneCluster(name, program string) ClusterPeer {
+	return TurnstoneNodes(name, program, ClusterSize)
+}
+
+// TurnstoneNodes is TurnstoneCluster with a number of nodes. A single node has no peer listener.
+func TurnstoneNodes(name, program string, size int) ClusterPeer {
 	return ClusterPeer{Name: name, Protocol: "amqp", start: func(ctx context.Context, c *Cluster) error {
 		dir, err := os.MkdirTemp("", "bench-"+name+"-")
 		if err != nil {
 			return err
 		}
 		c.cleanups = append(c.cleanups, func() error { return os.RemoveAll(dir) })
-		c.Turnstone, err = loopback.Start(ctx, loopback.Options{Program: program, Dir: dir, Size: ClusterSize, Schemes: []string{"amqp", "mqtt"}})
+		c.Turnstone, err = loopback.Start(ctx, loopback.Options{
+			Program: program, Dir: dir, Size: size, Standalone: size == 1, Schemes: []string{"amqp", "mqtt"},
+		})
 		if err != nil {
 			return err
 		}
 		c.cleanups = append(c.cleanups, func() error { c.Turnstone.Close(); return nil })
 		for _, n := range c.Turnstone.Nodes {
 			c.Nodes = append(c.Nodes, n)
+		}
+		if size == 1 {
+			return nil
 		}
 		return c.Turnstone.AwaitBalanced(ctx)
 	}}

@@ -217,6 +217,7 @@ type Usage struct {
 	CPU      time.Duration
 	Resident int64 // bytes of memory
 	Peak     int64 // the same at its highest since ResetPeak, the sum over the processes
+	Read     int64 // bytes that system calls have read, from files and sockets
 	// Written is bytes that the device of the broker's directory has written for all processes: /proc/PID/io counts whole
 	// folios, of up to a megabyte, for each byte that is changed in them.
 	Written int64
@@ -248,6 +249,7 @@ func (u *Usage) add(o Usage) {
 	u.CPU += o.CPU
 	u.Resident += o.Resident
 	u.Peak += o.Peak
+	u.Read += o.Read
 }
 
 // descendants returns a process and all below it.
@@ -283,20 +285,18 @@ func stat(pid int) []string {
 	return strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 }
 
-// ticks is USER_HZ, which Linux fixes at 100 for programs.
-const ticks = 100
+// cpuClock returns the id of the clock that counts the CPU time of a process, as clock_getcpuclockid(3) does. It has
+// nanoseconds, where /proc/PID/stat has hundredths of a second.
+func cpuClock(pid int) int32 { return int32(^pid<<3 | 2) }
 
 func usage(pid int) (u Usage, err error) {
-	fields := stat(pid)
-	if len(fields) < 13 {
-		return u, os.ErrNotExist
+	var cpu unix.Timespec
+	if err := unix.ClockGettime(cpuClock(pid), &cpu); err != nil {
+		return u, err
 	}
-	for _, f := range fields[11:13] { // utime, stime
-		n, err := strconv.ParseInt(f, 10, 64)
-		if err != nil {
-			return u, err
-		}
-		u.CPU += time.Duration(n) * time.Second / ticks
+	u.CPU = time.Duration(cpu.Nano())
+	if io, err := named(pid, "io", "rchar:"); err == nil { // not readable for a peer that has changed its user
+		u.Read = io["rchar:"]
 	}
 	memory, err := named(pid, "status", "VmRSS:", "VmHWM:")
 	if err != nil {
