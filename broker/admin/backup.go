@@ -28,6 +28,14 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 		return failf(http.StatusServiceUnavailable, "%v", err)
 	}
 	m := backup.Manifest{Version: s.Version, Incarnation: s.Hub.Incarnation(), Time: time.Now().UTC(), HasPeers: !s.Hub.Alone()}
+	if err := s.Hub.CheckReplicas(); err != nil {
+		return err
+	}
+	if err := s.Hub.CatchUp(r.Context()); err != nil { // without a quorum, a backup is needed more than ever
+		m.Behind = err.Error()
+		s.Logger.Warn("backup may lack what other members have confirmed", "reason", err)
+		w.Header().Set(client.BackupBehind, m.Behind)
+	}
 	files := map[string]string{}
 	if s.Files != nil {
 		var err error
@@ -48,6 +56,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Content-Type", "application/zstd")
 	h.Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", backup.NameAt(m.Time, m.Incarnation)))
 	h.Set(client.BackupBytes, strconv.FormatInt(m.Bytes, 10))
+	h.Set(client.BackupIncarnation, m.Incarnation)
 	if r.Method == http.MethodHead {
 		return nil
 	}
@@ -58,9 +67,9 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 
 // A transfer for which the disk keeps files must continue.
 const (
-	progressEvery = 30 * time.Second // in which a client takes at least
-	minProgress   = 1 << 20          // bytes of the files
-	roomEvery     = time.Second      // between two checks of the disk
+	usualPause = time.Minute // for which a client may read nothing
+	maxPause   = time.Hour   // that a client may ask for
+	roomEvery  = time.Second // between two checks of the disk
 )
 
 // transfer is a backup on its way to a client.
@@ -114,7 +123,7 @@ func (t *transfer) write(w io.Writer, m backup.Manifest, files map[string]string
 func (t *transfer) watch(done <-chan struct{}) error {
 	look := time.NewTicker(roomEvery)
 	defer look.Stop()
-	p := rateLimiter{since: time.Now()}
+	p := pace{since: time.Now(), pause: pauseOf(t.request)}
 	for {
 		var err error
 		select {
@@ -141,19 +150,29 @@ func (t *transfer) breakOff() {
 	t.response.SetWriteDeadline(time.Unix(1, 0)) //nolint:errcheck // recorders of tests have none
 }
 
-// rateLimiter is how fast a client reads.
-type rateLimiter struct {
-	since time.Time
-	from  int64 // bytes that were read then
+// pauseOf returns how long the client of a request may read nothing.
+func pauseOf(r *http.Request) time.Duration {
+	seconds, err := strconv.ParseUint(r.Header.Get(client.BackupPause), 10, 32)
+	if err != nil {
+		return usualPause
+	}
+	return min(max(time.Duration(seconds)*time.Second, usualPause), maxPause)
 }
 
-// check returns an error when the client has read too little for too long.
-func (p *rateLimiter) check(now time.Time, read int64) error {
-	if read-p.from >= minProgress {
-		p.since, p.from = now, read
+// pace is when a client has last read.
+type pace struct {
+	pause time.Duration // the longest that is allowed
+	since time.Time
+	read  int64 // bytes until then
+}
+
+// check returns an error when the client has read nothing for too long.
+func (p *pace) check(now time.Time, read int64) error {
+	if read > p.read {
+		p.since, p.read = now, read
 	}
-	if now.Sub(p.since) >= progressEvery {
-		return fmt.Errorf("the client has read less than %d bytes in %v", minProgress, progressEvery)
+	if now.Sub(p.since) >= p.pause {
+		return fmt.Errorf("the client has read nothing for %v", p.pause)
 	}
 	return nil
 }

@@ -113,20 +113,28 @@ func (a *api) secureClient(t *testing.T, user string) *client.Client {
 
 func TestPace(t *testing.T) {
 	begin := time.Unix(1000, 0)
-	p := rateLimiter{since: begin}
+	p := pace{since: begin, pause: usualPause}
 	for _, step := range []struct {
 		after time.Duration
 		read  int64
 		ends  bool
 	}{
 		{time.Second, 0, false},
-		{29 * time.Second, minProgress - 1, false},
-		{29 * time.Second, minProgress, false},
-		{58 * time.Second, 2*minProgress - 1, false},
-		{59 * time.Second, 2*minProgress - 1, true},
+		{59 * time.Second, 0, false},
+		{59 * time.Second, 1, false},
+		{118 * time.Second, 1, false},
+		{119 * time.Second, 1, true},
 	} {
 		if err := p.check(begin.Add(step.after), step.read); (err != nil) != step.ends {
 			t.Errorf("%d bytes after %v: %v", step.read, step.after, err)
+		}
+	}
+}
+
+func TestClientChoosesItsPause(t *testing.T) {
+	for seconds, want := range map[string]time.Duration{"": usualPause, "0": usualPause, "-1": usualPause, "600": 10 * time.Minute, "4000000000": maxPause} {
+		if got := pauseOf(&http.Request{Header: http.Header{client.BackupPause: {seconds}}}); got != want {
+			t.Errorf("%q seconds are %v, want %v", seconds, got, want)
 		}
 	}
 }

@@ -37,11 +37,13 @@ type Manifest struct {
 	Format      int       `json:"format"`
 	Version     string    `json:"version"`     // of the broker
 	Incarnation string    `json:"incarnation"` // of its data directory
-	Time        time.Time `json:"time"`        // everything that was confirmed before is in the archive
+	Time        time.Time `json:"time"`        // everything that was confirmed before is in the archive, unless Behind is set
 	Files       int       `json:"files"`
 	Bytes       int64     `json:"bytes"` // of all files
 	// HasPeers means that the node was one of several members of a cluster, and cannot serve without them.
 	HasPeers bool `json:"hasPeers,omitempty"`
+	// Behind is why the node could not catch up with its cluster, and so may lack what other members had confirmed; empty if it could.
+	Behind string `json:"behind,omitempty"`
 }
 
 // Writer writes an archive. It has no goroutine: one that is not closed can be dropped.

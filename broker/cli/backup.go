@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/backup/s3"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // archived is the result of a backup or a restore, as --result writes it.
@@ -25,6 +27,23 @@ type archived struct {
 	Name  string    `json:"name"`
 	Bytes int64     `json:"bytes"` // of the archive
 	Time  time.Time `json:"time"`  // of the backup
+	// Warning is what is wrong with a backup that succeeded.
+	Warning string `json:"warning,omitempty"`
+}
+
+// mayLack returns the warning for a backup of a member that was behind its cluster for a reason; none without one.
+func mayLack(behind string) string {
+	if behind == "" {
+		return ""
+	}
+	return "the backup may lack what other members had confirmed, because " + behind
+}
+
+// warn prints the warning, if there is one.
+func (a archived) warn(stderr io.Writer) {
+	if a.Warning != "" {
+		fmt.Fprintln(stderr, "warning:", a.Warning)
+	}
 }
 
 // resultFlag adds --result.
@@ -76,7 +95,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 	var result string
 	cmd := &cobra.Command{
 		Use: "backup DESTINATION", Short: "Back up the data of a running broker", Args: cobra.ExactArgs(1),
-		Long: "Back up the data of a running broker. Everything that was confirmed before is in the backup.\n" +
+		Long: "Back up the data of a running broker. Everything that was confirmed before is in the backup, or a warning says why not.\n" +
 			"DESTINATION is a file, - for standard output, or s3://BUCKET/PREFIX. In a bucket the backup gets a name with its time.\n" + s3Help,
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := signalled()
@@ -89,6 +108,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 				return err
 			}
 			_, err = fmt.Fprintf(stderr, "%s has the backup: %d bytes\n", done.Name, done.Bytes)
+			done.warn(stderr)
 			return err
 		},
 	}
@@ -137,41 +157,54 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 			return archived{}, usageError{err}
 		}
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the request, which Close cannot do beside a read that has stalled
 	c, err := o.client()
 	if err != nil {
 		return archived{}, err
 	}
 	defer c.Close()
-	from, began, err := o.request(ctx, c, stderr)
+	var how client.BackupOptions
+	if place != nil {
+		how.Pause = uploadPause
+	}
+	from, began, err := o.request(ctx, c, how, stderr)
 	done := archived{Name: destination, Time: began.UTC()}
 	if err != nil {
 		return done, fmt.Errorf("backup: %w", err)
 	}
-	defer from.Close() //nolint:errcheck // an error of reading was returned
+	done.Warning = mayLack(from.Behind)
+	archive := watchReader(ctx, "the broker", from)
 	switch {
 	case place != nil:
-		data, err := c.Digest(ctx, "")
-		if err != nil {
-			return done, fmt.Errorf("backup: %w", err)
+		if from.Incarnation == "" {
+			data, err := c.Digest(ctx, "")
+			if err != nil {
+				return done, fmt.Errorf("backup: %w", err)
+			}
+			from.Incarnation = data.Incarnation
 		}
-		return o.upload(ctx, place, data.Incarnation, done, from)
+		return o.upload(ctx, place, done, from, archive)
 	case destination == "-":
 		done.Name = "standard output"
-		done.Bytes, err = io.Copy(stdout, from)
+		done.Bytes, err = io.Copy(watchedWriter{ctx, stdout}, archive)
 	default:
-		done.Bytes, err = saveBackup(destination, from)
+		done.Bytes, err = saveBackup(ctx, destination, archive)
 	}
 	return done, err
 }
+
+// uploadPause is how long the broker waits while a part goes to a bucket. The upload itself ends sooner if it stalls.
+const uploadPause = time.Hour
 
 // retryInterval is the time between two requests for a backup.
 const retryInterval = time.Second
 
 // request asks for a backup, again and again while --wait allows it. It also returns the time of the last request.
-func (o *backupOptions) request(ctx context.Context, c *client.Client, stderr io.Writer) (*client.Backup, time.Time, error) {
+func (o *backupOptions) request(ctx context.Context, c *client.Client, how client.BackupOptions, stderr io.Writer) (*client.Backup, time.Time, error) {
 	for deadline := time.Now().Add(o.wait); ; {
 		began := time.Now()
-		from, err := c.Backup(ctx)
+		from, err := unlessStalled(ctx, "the broker", func() (*client.Backup, error) { return c.BackupWith(ctx, how) })
 		if !temporary(err) || !time.Now().Before(deadline) {
 			return from, began, err
 		}
@@ -194,21 +227,32 @@ func temporary(err error) bool {
 }
 
 // upload stores a backup in a bucket, and then deletes those of the same data that are too many.
-func (o *backupOptions) upload(ctx context.Context, place *s3.Place, incarnation string, done archived, from *client.Backup) (archived, error) {
-	stored, err := place.Put(ctx, backup.NameAt(done.Time, incarnation), from, backup.MaxSize(from.Bytes))
+func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archived, b *client.Backup, archive io.Reader) (archived, error) {
+	stored, err := place.Put(ctx, backup.NameAt(done.Time, b.Incarnation), archive, backup.MaxSize(b.Bytes))
 	if err != nil {
 		return done, err
 	}
 	done.Name, done.Bytes = stored.Name, stored.Bytes
-	if o.keep > 0 {
-		err = place.Trim(ctx, incarnation, o.keep)
+	if o.keep == 0 {
+		return done, nil
+	}
+	if b.Behind != "" { // an earlier backup of another member may have more
+		done.Warning += "; no backup was deleted"
+		return done, nil
+	}
+	if err := place.Trim(ctx, b.Incarnation, o.keep); err != nil {
+		return done, err
+	}
+	all, err := place.List(ctx)
+	if n := len(all); n > 0 && all[n-1].Name > stored.Name {
+		done.Warning = all[n-1].Name + " has a later time, so a restore of the newest backup takes that one: check the clocks, and delete it"
 	}
 	return done, err
 }
 
 // saveBackup writes a file, which has its name only when it is whole and durable. Anything but a regular file is written in
 // place.
-func saveBackup(name string, from *client.Backup) (int64, error) {
+func saveBackup(ctx context.Context, name string, from io.Reader) (int64, error) {
 	part, flags := name+".part", os.O_WRONLY|os.O_CREATE|os.O_TRUNC
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		part, flags = name, os.O_WRONLY
@@ -218,7 +262,7 @@ func saveBackup(name string, from *client.Backup) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	n, err := io.Copy(f, from)
+	n, err := io.Copy(watchedWriter{ctx, f}, from)
 	if part == name {
 		return n, errors.Join(err, f.Close())
 	}
@@ -231,5 +275,5 @@ func saveBackup(name string, from *client.Backup) (int64, error) {
 	if err != nil {
 		return n, errors.Join(err, os.Remove(part))
 	}
-	return n, nil
+	return n, vfs.OS.SyncDir(filepath.Dir(name))
 }

@@ -49,6 +49,7 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 				return err
 			}
 			_, err = fmt.Fprintln(stdout, said)
+			done.warn(stderr)
 			return err
 		},
 	}
@@ -81,7 +82,7 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 	if err != nil {
 		return done, "", fmt.Errorf("restore %s: %w", source, err)
 	}
-	done = archived{Name: cmp.Or(from.object, source), Bytes: from.read, Time: r.Time}
+	done = archived{Name: cmp.Or(from.object, source), Bytes: from.read, Time: r.Time, Warning: mayLack(r.Behind)}
 	switch taken := r.Time.Format(time.RFC3339); {
 	case o.verify:
 		said = fmt.Sprintf("%s is intact; backup of %s; %s", done.Name, taken, contents)
@@ -100,16 +101,16 @@ type archiveSource struct {
 	name   string // the same for the same source; empty when there is no telling
 	object string // the name in a bucket, when it is open
 	from   func() (io.ReadCloser, error)
-	ended  func() error // an error when the command is to end
-	read   int64        // bytes
+	ctx    context.Context // of the command
+	read   int64           // bytes
 }
 
 func sourceOf(ctx context.Context, source string, stdin io.Reader) (*archiveSource, error) {
 	if source == "-" {
-		return &archiveSource{ended: ctx.Err, from: func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil }}, nil
+		return &archiveSource{ctx: ctx, from: func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil }}, nil
 	}
 	if strings.HasPrefix(source, s3.Scheme) {
-		s := &archiveSource{name: source, ended: ctx.Err}
+		s := &archiveSource{name: source, ctx: ctx}
 		s.from = func() (io.ReadCloser, error) { // a directory that has the backup needs no access to the bucket
 			place, err := s3.Open(source, os.Getenv)
 			if err != nil {
@@ -125,7 +126,9 @@ func sourceOf(ctx context.Context, source string, stdin io.Reader) (*archiveSour
 	if err != nil {
 		return nil, err
 	}
-	return &archiveSource{ended: ctx.Err, name: name, from: func() (io.ReadCloser, error) { return os.Open(source) }}, nil
+	return &archiveSource{ctx: ctx, name: name, from: func() (io.ReadCloser, error) {
+		return unlessStalled(ctx, "the source", func() (io.ReadCloser, error) { return os.Open(source) }) // a named pipe waits for its writer
+	}}, nil
 }
 
 func (s *archiveSource) open() (io.ReadCloser, error) {
@@ -133,20 +136,21 @@ func (s *archiveSource) open() (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &archiveReader{from, s}, nil
+	return &archiveReader{watchReader(s.ctx, "the source", from), from, s}, nil
 }
 
-// archiveReader counts the bytes that are read, and ends with the command.
+// archiveReader counts the bytes that are read, and ends with the command or when its source stalls.
 type archiveReader struct {
-	io.ReadCloser
+	io.Reader
+	io.Closer
 	source *archiveSource
 }
 
 func (r *archiveReader) Read(b []byte) (int, error) {
-	if r.source.ended() != nil {
+	n, err := r.Reader.Read(b)
+	if r.source.ctx.Err() != nil {
 		return 0, errors.New("the restore was interrupted")
 	}
-	n, err := r.ReadCloser.Read(b)
 	r.source.read += int64(n)
 	return n, err
 }

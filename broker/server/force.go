@@ -30,10 +30,10 @@ func ForceNewCluster(c config.Config) (f Forced, err error) {
 	return f, err
 }
 
-// force is ForceNewCluster in a directory that the caller has locked. If the configuration has a peer address, the member takes
-// that and the node's name.
+// force is ForceNewCluster in a directory that the caller has locked. The member takes the name and the peer address of the
+// configuration, as far as it has them; with an address and no name, that of the host.
 func force(o hub.Options) (f Forced, err error) {
-	var seat membership.Seat
+	seat := membership.Seat{Name: o.Config.Cluster.Name}
 	if seat.Address = o.Config.Cluster.Address; seat.Address != "" {
 		if seat.Name, err = o.Config.Cluster.NodeName(); err != nil {
 			return f, err

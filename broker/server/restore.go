@@ -46,6 +46,8 @@ type restoreRecord struct {
 	Source   string    `json:"source"`
 	Finished bool      `json:"finished"`
 	Backup   time.Time `json:"backup,omitzero"` // when it was taken
+	// Unnamed is set until the first start of a member that the restore has left with the name or the address of the backup.
+	Unnamed bool `json:"unnamed,omitempty"`
 }
 
 // unnamedSource stands for a backup without a name in restoreFile.
@@ -92,6 +94,9 @@ func (o RestoreOptions) NeedsBackup() (bool, error) {
 // only one of a new cluster.
 func Restore(o RestoreOptions) (Restored, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+		return Restored{}, fmt.Errorf("make data directory: %w", err)
+	}
+	if err := vfs.OS.SyncDir(filepath.Join(o.Dir, "..")); err != nil && !errors.Is(err, fs.ErrPermission) { // the parent of a volume may be closed
 		return Restored{}, fmt.Errorf("make data directory: %w", err)
 	}
 	release, err := lock(o.Dir)
@@ -160,11 +165,29 @@ func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
 	}
 	settings := config.Default()
 	settings.DataDir, settings.Cluster = o.Dir, o.Cluster
-	if _, err := force(offline(settings)); err != nil && !errors.Is(err, replication.ErrNoMember) {
+	if _, err = force(offline(settings)); err != nil && !errors.Is(err, replication.ErrNoMember) {
 		return m, err
 	}
-	record.Finished, record.Backup = true, m.Time
+	record.Finished, record.Backup, record.Unnamed = true, m.Time, err == nil && o.Cluster.Address == ""
 	return m, record.write(o.Dir)
+}
+
+// nameRestored gives a restored member the name and the address of its first start. A restore reads no flags of serve and no
+// configuration file. The member has never met a peer, so it can still become another one.
+func (s *Server) nameRestored() error {
+	c := s.options.Config
+	r, err := readRestoreRecord(c.DataDir)
+	if err != nil || !r.Unnamed {
+		return err
+	}
+	if s.peers != nil {
+		c.Cluster.Name, c.Cluster.Address = s.peers.name, s.peers.address
+		if _, err := force(offline(c)); err != nil {
+			return err
+		}
+	}
+	r.Unnamed = false
+	return r.write(c.DataDir)
 }
 
 // removeUnwritten removes records that a crash kept from getting their name.

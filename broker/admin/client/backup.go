@@ -7,15 +7,27 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 )
 
 // BackupBytes is the header of GET /v1/backup with the size in bytes of the files in the archive, uncompressed.
 const BackupBytes = "Turnstone-Backup-Bytes"
 
+// More headers of GET /v1/backup.
+const (
+	BackupIncarnation = "Turnstone-Backup-Incarnation"   // of the response: Backup.Incarnation
+	BackupBehind      = "Turnstone-Backup-Behind"        // of the response: Backup.Behind
+	BackupPause       = "Turnstone-Backup-Pause-Seconds" // of the request: BackupOptions.Pause
+)
+
 // Backup is an archive as it comes from the broker. A read fails when the broker breaks it off: only after io.EOF it is whole.
 type Backup struct {
 	Bytes int64 // of the files in it, uncompressed
-	body  io.ReadCloser
+	// Incarnation is that of the broker's data; empty if the broker is too old to send it.
+	Incarnation string
+	// Behind is why the archive may lack what other members of the cluster had confirmed; empty if it lacks nothing.
+	Behind string
+	body   io.ReadCloser
 }
 
 // ErrBrokenOff is the error of a backup that the broker did not finish.
@@ -34,7 +46,18 @@ func (b *Backup) Close() error { return b.body.Close() }
 
 // Backup asks for a backup, which lasts as long as the caller reads.
 func (c *Client) Backup(ctx context.Context) (*Backup, error) {
-	resp, err := c.send(ctx, http.MethodGet, "/v1/backup", nil, nil)
+	return c.BackupWith(ctx, BackupOptions{})
+}
+
+// BackupOptions of BackupWith.
+type BackupOptions struct {
+	// Pause is how long the caller may read nothing, such as while it uploads a part. The broker allows from a minute to an hour.
+	Pause time.Duration
+}
+
+// BackupWith is Backup with options.
+func (c *Client) BackupWith(ctx context.Context, o BackupOptions) (*Backup, error) {
+	resp, err := c.sendWith(ctx, http.MethodGet, "/v1/backup", nil, nil, http.Header{BackupPause: {strconv.Itoa(int(o.Pause.Seconds()))}})
 	if err != nil {
 		return nil, err
 	}
@@ -43,5 +66,5 @@ func (c *Client) Backup(ctx context.Context) (*Backup, error) {
 		resp.Body.Close()
 		return nil, fmt.Errorf("GET /v1/backup: header %s is %q: this is not a Turnstone admin API", BackupBytes, resp.Header.Get(BackupBytes))
 	}
-	return &Backup{n, resp.Body}, nil
+	return &Backup{Bytes: n, Incarnation: resp.Header.Get(BackupIncarnation), Behind: resp.Header.Get(BackupBehind), body: resp.Body}, nil
 }

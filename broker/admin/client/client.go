@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -371,6 +372,11 @@ func (c *Client) call(ctx context.Context, method, path string, q url.Values, in
 
 // send returns a response with status 200, or the error of any other.
 func (c *Client) send(ctx context.Context, method, path string, q url.Values, in any) (*http.Response, error) {
+	return c.sendWith(ctx, method, path, q, in, nil)
+}
+
+// sendWith is send with more headers.
+func (c *Client) sendWith(ctx context.Context, method, path string, q url.Values, in any, header http.Header) (*http.Response, error) {
 	var body io.Reader
 	switch in := in.(type) {
 	case nil:
@@ -389,6 +395,7 @@ func (c *Client) send(ctx context.Context, method, path string, q url.Values, in
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", method, path, err)
 	}
+	maps.Copy(req.Header, header)
 	if in != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}

@@ -40,6 +40,9 @@ func unquoted(err error) error {
 	if source, ok := errors.AsType[sourceError](err); ok {
 		return source
 	}
+	if errors.Is(err, errStalled) {
+		return errStalled
+	}
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		return refusal(response)
 	}

@@ -35,6 +35,7 @@ type Place struct {
 	bucket string
 	prefix string // empty, or with a slash at its end
 	name   string // of one backup; empty if the address is that of all
+	stored string // the name of the backup that Put has stored last
 }
 
 // Object is a backup in a bucket.
@@ -86,8 +87,12 @@ func options(env func(string) string) (endpoint string, o *minio.Options, err er
 		}
 		endpoint, o.Secure, o.BucketLookup = u.Host, u.Scheme == "https", minio.BucketLookupPath
 	}
-	o.Transport, err = transport(o.Secure, env("AWS_CA_BUNDLE"))
-	return endpoint, o, err
+	t, err := transport(o.Secure, env("AWS_CA_BUNDLE"))
+	if err != nil {
+		return "", nil, err
+	}
+	o.Transport = watch(t)
+	return endpoint, o, nil
 }
 
 func transport(secure bool, authorities string) (*http.Transport, error) {
@@ -131,11 +136,14 @@ func (p *Place) Put(ctx context.Context, name string, from io.Reader, atMost int
 	if p.name != "" {
 		return Object{}, fmt.Errorf("%s is the name of one backup: leave it out, each gets a name of its own", p)
 	}
+	// Every store checks Content-MD5, and buckets with Object Lock refuse parts without a checksum.
+	o := minio.PutObjectOptions{PartSize: partSize(atMost), ContentType: "application/zstd", SendContentMd5: true}
 	// An io.ErrUnexpectedEOF of the reader would count as the end of the object.
-	info, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name, &wrapped{from}, -1, minio.PutObjectOptions{PartSize: partSize(atMost), ContentType: "application/zstd"})
+	info, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name, &wrapped{from}, -1, o)
 	if err != nil {
 		return Object{}, p.explain("upload to", err)
 	}
+	p.stored = name
 	return Object{name, info.Size}, nil
 }
 
@@ -168,13 +176,14 @@ func (p *Place) List(ctx context.Context) ([]Object, error) {
 }
 
 // Trim deletes all backups of the data with an incarnation except the newest ones. Those of other data stay: a
-// broker that lost its volume and starts empty must not push out the backups from which it can be restored.
+// broker that lost its volume and starts empty must not push out the backups from which it can be restored. Backups with a later
+// time than the one that Put has stored stay too, and do not count: one of two clocks was wrong, and either may be the newest.
 func (p *Place) Trim(ctx context.Context, incarnation string, keep int) error {
 	all, err := p.List(ctx)
 	if err != nil {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(o Object) bool { return !backup.IsOf(o.Name, incarnation) })
+	all = slices.DeleteFunc(all, func(o Object) bool { return !backup.IsOf(o.Name, incarnation) || p.stored != "" && o.Name > p.stored })
 	for _, o := range all[:max(0, len(all)-keep)] {
 		if err := p.client.RemoveObject(ctx, p.bucket, p.prefix+o.Name, minio.RemoveObjectOptions{}); err != nil {
 			return p.explain("delete "+o.Name+" in", err)
