@@ -58,9 +58,10 @@ func (b Build) line() string { return fmt.Sprintf("turnstone %s (commit %s)\n", 
 
 // The exit codes, on which scripts rely.
 const (
-	exitFailed = 1 // the broker could not start, or ended badly
-	exitUsage  = 2 // the command line or the configuration is wrong
-	exitCrash  = 3 // an internal error in state that all connections share
+	exitFailed  = 1 // the broker could not start, or ended badly
+	exitUsage   = 2 // the command line or the configuration is wrong
+	exitCrash   = 3 // an internal error in state that all connections share
+	exitDamaged = 4 // check-data has found damage
 )
 
 // usageError is a mistake in the command line or the configuration.
@@ -117,7 +118,7 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 	}
 	root.SetVersionTemplate(b.line())
 	root.AddCommand(serve(b, stderr), checkConfig(stdout), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
-		peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
+		checkDataCommand(stdout, stderr), peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
 	root.AddGroup(&cobra.Group{ID: "broker", Title: "Run and maintain a broker:"}, &cobra.Group{ID: "manage", Title: "Manage a running broker:"})
 	for _, c := range root.Commands() {
 		c.GroupID = "broker"

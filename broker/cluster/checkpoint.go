@@ -135,6 +135,7 @@ func (g *Group) Captured(c Checkpoint, err error) {
 
 // dropCheckpoint removes the file of the group's checkpoint, which a newer one has replaced.
 func (g *Group) dropCheckpoint() {
+	g.rewrite = false
 	if old := g.log.checkpoint; old.Size > 0 {
 		g.store.replaceCheckpoint(g.store.checkpointName(g.id, old))
 	}

@@ -72,8 +72,9 @@ type Store struct {
 	maxLag       int64
 	snapshotRate int64
 
-	sending  atomic.Int32 // snapshots
-	shortage atomic.Bool  // see SetShortage
+	sending  atomic.Int32             // snapshots
+	shortage atomic.Bool              // see SetShortage
+	full     atomic.Pointer[[]uint64] // see SetFull
 	replaced replaced
 	gauges   sync.Map // *gauge by group ID
 }

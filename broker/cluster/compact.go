@@ -12,6 +12,9 @@ import (
 type retention struct {
 	keep  uint64 // the oldest entry that a peer needs, as far as the leader knows
 	floor uint64 // of a leader: no peer needed an older entry when it was elected
+
+	ticks    int
+	relieved []uint64 // see tickRelief
 }
 
 // compact drops the entries that the checkpoint has and no peer needs.
@@ -40,10 +43,10 @@ func (g *Group) neededByPeers() uint64 {
 			oldest = index
 		}
 	}
-	g.raw.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
+	g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if p.State == tracker.StateSnapshot {
 			consider(p.PendingSnapshot + 1)
-		} else {
+		} else if !g.relieves(id) {
 			consider(max(p.Match+1, g.retention.floor))
 		}
 	})

@@ -74,16 +74,18 @@ type Group struct {
 	currentFormat bool // see HasCurrentCheckpoint
 	rewrite       bool // the file of the checkpoint is damaged
 
-	members   membership
-	election  election
-	proposals proposals
-	writes    writes
-	reads     reads
-	notices   notices
-	retention retention
-	outgoing  []*outgoing // snapshots on their way to peers
-	incoming  *incoming   // nil unless a snapshot is being received
-	repairs   []*repair
+	members      membership
+	election     election
+	proposals    proposals
+	writes       writes
+	reads        reads
+	notices      notices
+	retention    retention
+	outgoing     []*outgoing // snapshots on their way to peers
+	incoming     *incoming   // nil unless a snapshot is being received
+	repairs      []*repair
+	digests      digests
+	verification verification
 
 	ahead *journal.ReadAhead // of Read; nil before the first
 	gauge gauge
@@ -139,6 +141,8 @@ func (g *Group) Tick() {
 	g.tickOutgoing()
 	g.tickIncoming()
 	g.tickRepairs()
+	g.tickRelief()
+	g.verification.tick()
 	g.compact()
 }
 
@@ -192,6 +196,7 @@ func (g *Group) apply(m *raftpb.Message) {
 			g.fail(err)
 			return
 		}
+		g.captureIfAsked()
 	}
 	g.log.trimRecent(g.HasPeers())
 	g.deliver(m.Responses)

@@ -69,7 +69,8 @@ var ErrChanging = errors.New("another membership change is under way, or has end
 
 // ChangeMembers proposes to change the voters and learners of the group, if they are still those of from. New voters must be learners.
 // Voters change in one joint step, which this leader or a later one ends. Status shows the outcome: a change that is lost
-// with the leadership, or that raft refuses, leaves the group stable with its old members.
+// with the leadership, or that raft refuses, leaves the group stable with its old members. After ErrVerifying the caller repeats
+// the call with each tick.
 func (g *Group) ChangeMembers(from, to Members) error {
 	switch {
 	case g.failed != nil:
@@ -82,6 +83,9 @@ func (g *Group) ChangeMembers(from, to Members) error {
 	cc, err := confChange(from, to)
 	if err != nil || len(cc.Changes) == 0 {
 		return err
+	}
+	if len(from.Voters) > 1 && slices.Equal(to.Voters, []uint64{g.options.Replica}) && !g.verifyCopy() {
+		return ErrVerifying
 	}
 	if !g.proposeChange(cc) {
 		return ErrNotLeading

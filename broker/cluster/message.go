@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
-// A Message goes from one replica of a group to another. It has one of the four pointers. Messages may be lost,
+// A Message goes from one replica of a group to another. It has one of the pointers. Messages may be lost,
 // repeated and reordered. Neither end changes one after it was sent.
 type Message struct {
 	Group    uint32
@@ -21,6 +21,7 @@ type Message struct {
 	Chunk  *Chunk
 	Cursor *Cursor
 	Repair *Repair
+	Digest *Digest
 
 	Keep    uint64  // with a heartbeat: the oldest entry that the leader keeps for its peers
 	Applied EntryID // with a pre-vote and its response: the newest entry that the sender has applied
@@ -75,6 +76,8 @@ func (g *Group) Step(m Message) {
 		g.handleCursor(m.From, *m.Cursor)
 	case m.Repair != nil:
 		g.handleRepair(m.From, m.Repair)
+	case m.Digest != nil:
+		g.handleDigest(m.From, m.Digest)
 	}
 }
 

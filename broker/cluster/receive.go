@@ -84,14 +84,15 @@ func (g *Group) acceptOffer(c Checkpoint) *incoming {
 // storePieces writes the pieces of a chunk, and asks for the next one when they are durable.
 func (g *Group) storePieces(c *Chunk) {
 	in, j := g.incoming, g.store.journal
-	records := make([]journal.Record, len(c.Pieces))
+	records, bytes := make([]journal.Record, len(c.Pieces)), 0
 	for i, p := range c.Pieces {
 		if p.Index < c.At.Entry || p.Index > c.Checkpoint.Index {
 			return
 		}
 		records[i] = journal.Record{Type: journal.Received, Group: g.id, Term: c.Checkpoint.Index, Index: p.Index, Data: p.Data}
+		bytes += len(p.Data) + journal.RecordOverhead
 	}
-	if j.Behind() || j.CheckSpace() != nil {
+	if j.Behind() || j.CheckSpace() != nil && !g.store.hasReserve(bytes) {
 		return // the leader offers it again
 	}
 	in.writing = true

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/control"
@@ -28,12 +29,41 @@ type repair struct {
 const (
 	maxRepairs  = 8 // at once; further entries are found again by the next read
 	repairTicks = 3 // between two requests
+	// hopelessTicks is for how long peers are asked before an entry counts as lost. The requests go on while no other entry needs a turn.
+	hopelessTicks = 100
 )
+
+// unansweredTicks returns for how long peers have been asked for an entry.
+func (g *Group) unansweredTicks(index uint64) int {
+	for _, r := range g.repairs {
+		if r.index == index && !r.writing {
+			return r.ticks
+		}
+	}
+	return 0
+}
+
+// givesUp reports whether a snapshot goes without an entry that cannot be read. That of a sole voter does: no other copy can turn
+// up, and the group could never grow. The new replicas then set its messages aside as this one does.
+func (g *Group) givesUp(index uint64, cause error) bool {
+	if !g.soleVoter() || !errors.Is(asDamage(cause), ErrDamaged) || g.unansweredTicks(index) <= hopelessTicks {
+		return false
+	}
+	g.store.logger.Error("cannot read an entry; new members get the data without its messages", "group", g.id, "entry", index, "error", cause)
+	return true
+}
 
 func (g *Group) beginRepair(index uint64, cause error) {
 	known := func(r *repair) bool { return r.index == index }
-	if !g.HasPeers() || len(g.repairs) == maxRepairs || slices.ContainsFunc(g.repairs, known) || control.NoRepair {
+	if !g.HasPeers() || slices.ContainsFunc(g.repairs, known) || control.NoRepair {
 		return
+	}
+	if len(g.repairs) == maxRepairs {
+		i := slices.IndexFunc(g.repairs, func(r *repair) bool { return !r.writing && r.ticks > hopelessTicks })
+		if i < 0 {
+			return
+		}
+		g.repairs = slices.Delete(g.repairs, i, i+1)
 	}
 	g.store.logger.Warn("cannot read an entry; fetching it from another node", "group", g.id, "entry", index, "error", cause)
 	g.log.markDamaged(index)

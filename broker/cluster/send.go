@@ -207,6 +207,9 @@ func (g *Group) serve(o *outgoing) {
 		if !g.addPieces(o, c, limit) {
 			return // the next offer follows the repair
 		}
+		if to := o.snap.GetTo(); len(c.Pieces) > 0 && g.store.isFull(to) && !slices.Contains(g.retention.relieved, to) {
+			return // they would use up its reserve
+		}
 	default:
 		c.File = make([]byte, min(int64(limit), o.checkpoint.Size-c.At.Offset))
 		if n, cause := o.file.ReadAt(c.File, c.At.Offset); n < len(c.File) {
@@ -231,7 +234,7 @@ func (g *Group) addPieces(o *outgoing, c *Chunk, limit int) bool {
 		c.Next = last + 1
 		for _, m := range g.liveEntries(first, last, func(uint64) bool { return true }) {
 			data, err := g.readPieces(m.Index, m.pieces)
-			if errors.Is(err, ErrReleased) {
+			if errors.Is(err, ErrReleased) || err != nil && g.givesUp(m.Index, err) {
 				continue
 			}
 			if size += len(data) + journal.RecordOverhead; err != nil || size > limit && len(c.Pieces) > 0 {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
@@ -32,12 +33,13 @@ type Options struct {
 // An Owner runs a question on the goroutine that owns a group, and waits for it. It returns false if that has ended.
 type Owner func(question func(*cluster.Group)) bool
 
-// A Compactor belongs to one goroutine; Checkpoint is safe for concurrent use.
+// A Compactor belongs to one goroutine; Checkpoint and Evacuate are safe for concurrent use.
 type Compactor struct {
 	o         Options
 	stuck     map[uint64]bool // segments that cannot be moved before the next start
 	repairing map[uint64]bool // segments that cannot be moved before the next run
 	failed    atomic.Bool     // the last checkpoint
+	damaged   sync.Map        // has the segments of Evacuate as its keys
 }
 
 // New returns a compactor.
@@ -51,9 +53,28 @@ const spareSegments = 4
 // Run frees the space that can be freed now.
 func (c *Compactor) Run() {
 	clear(c.repairing)
+	c.vacateDamaged()
 	c.checkpointStale()
 	for c.release() && c.compactSparsest() {
 		continue
+	}
+}
+
+// Evacuate has the next runs free a damaged segment, however much of it is alive. It stays as long as it has a live entry that
+// neither this node nor a peer can read; recovery does not need it even then.
+func (c *Compactor) Evacuate(segment uint64) { c.damaged.Store(segment, nil) }
+
+// vacateDamaged ends the damaged segments, and asks for the checkpoints that replace their logs.
+func (c *Compactor) vacateDamaged() {
+	for key := range c.damaged.Range {
+		segment := key.(uint64)
+		if !c.o.Journal.HasAny(segment, segment) {
+			c.damaged.Delete(key)
+		} else if c.o.Journal.Seal(segment) == nil { // otherwise the disk is full, and the next run tries again
+			for _, own := range c.o.Groups {
+				own(func(g *cluster.Group) { g.Vacate(segment) })
+			}
+		}
 	}
 }
 
@@ -206,7 +227,13 @@ func (c *Compactor) sparsest() (segment uint64, ok bool) {
 	var sparse []usage
 	for _, u := range all {
 		live, bytes = live+u.live, bytes+u.bytes
-		if !u.pinned && 2*u.live < u.bytes && !c.stuck[u.sequence] && !c.repairing[u.sequence] {
+		if u.pinned || c.stuck[u.sequence] || c.repairing[u.sequence] {
+			continue
+		}
+		if _, damaged := c.damaged.Load(u.sequence); damaged && !full {
+			return u.sequence, true
+		}
+		if 2*u.live < u.bytes {
 			sparse = append(sparse, u)
 		}
 	}

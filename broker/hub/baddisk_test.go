@@ -2,11 +2,11 @@ package hub_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -105,6 +105,20 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 			check(f.T, disk.Remove(all[len(all)-1-f.rng.IntN(2)]))
 			f.comeBack(n, disk)
 		},
+		"with a shortened segment": func(f *failover, n *failoverNode) {
+			disk := f.powerOff(n)
+			all := f.files(disk, segmentSuffix)
+			old, err := disk.Open(all[len(all)-1])
+			check(f.T, err)
+			head := make([]byte, 100)
+			_, err = old.ReadAt(head, 0)
+			check(f.T, errors.Join(err, disk.Remove(all[len(all)-1])))
+			short, err := disk.Create(all[len(all)-1])
+			check(f.T, err)
+			_, err = short.WriteAt(head, 0)
+			check(f.T, errors.Join(err, short.Sync(), disk.SyncDir("data")))
+			f.comeBack(n, disk)
+		},
 		"in a real directory": func(f *failover, n *failoverNode) {
 			f.powerOff(n)
 			dir := filepath.Join(f.TempDir(), "data")
@@ -183,8 +197,8 @@ func TestFlippedBodiesAreRepaired(t *testing.T) {
 	})
 }
 
-// TestUnreadableMessageHoldsUpGrowth: a single node that cannot copy a message goes on serving, and grows when the message is purged.
-func TestUnreadableMessageHoldsUpGrowth(t *testing.T) {
+// TestGrowthWithAnUnreadableMessage: a single node that cannot copy a message grows without it.
+func TestGrowthWithAnUnreadableMessage(t *testing.T) {
 	withSeeds(t, func(f *failover) {
 		f.config.Limits.BodyCacheBytes = 1
 		f.found()
@@ -197,14 +211,10 @@ func TestUnreadableMessageHoldsUpGrowth(t *testing.T) {
 		if got := n.bodies("q"); len(got) > 0 {
 			f.Fatalf("got %q", got)
 		}
-		f.resize(3, sync.OnceFunc(func() {
-			if time.Sleep(20 * time.Second); f.isSettled(3) {
-				f.Error("the new members vote without the message")
-			}
-			f.expectConfirmations()
-			_, err := q.Purge()
-			check(f.T, err)
-		}))
+		f.resize(3, f.publish)
+		f.lead(n)
+		_, err := q.Purge()
+		check(f.T, err)
 		f.finish()
 	})
 }

@@ -1,6 +1,9 @@
 package hub
 
-import "github.com/turnstone-mq/turnstone/broker/node"
+import (
+	"github.com/turnstone-mq/turnstone/broker/node"
+	"github.com/turnstone-mq/turnstone/broker/scrub"
+)
 
 // IsDamage reports whether Open has failed because the data directory lacks data that it once had.
 func IsDamage(err error) bool { return node.IsDamage(err) }
@@ -14,3 +17,6 @@ func (h *Hub) MarkVersion() { h.store.UpgradeMetadataCheckpoint() }
 
 // Checkpoint makes a checkpoint of every group.
 func (h *Hub) Checkpoint() { h.store.Checkpoint() }
+
+// NewScrubber returns a scrubber for the hub's data. Its Run must end before Close.
+func (h *Hub) NewScrubber(totals *scrub.Totals) *scrub.Scrubber { return h.store.NewScrubber(totals) }

@@ -452,8 +452,13 @@ func (j *Journal) cut(t tail) error {
 
 // laterBatch finds a Batch record behind an offset. It proves that everything before it was durable.
 func laterBatch(data []byte, after int64, sequence uint64) (int64, bool) {
+	return nextBatch(data, after, sequence, Batch)
+}
+
+// nextBatch finds a Batch or a LooseBatch record behind an offset.
+func nextBatch(data []byte, after int64, sequence uint64, kind Type) (int64, bool) {
 	// Length, type, group and sequence number: the content of a body cannot make this slow.
-	pattern := []byte{batchData, 0, 0, 0, byte(Batch), 0, 0, 0, 0, 0, 0, 0}
+	pattern := []byte{batchData, 0, 0, 0, byte(kind), 0, 0, 0, 0, 0, 0, 0}
 	pattern = binary.LittleEndian.AppendUint64(pattern, sequence)
 	for at := after + 1; ; at++ {
 		n := bytes.Index(data[min(at+4, int64(len(data))):], pattern) // the length is at 4

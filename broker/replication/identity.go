@@ -72,6 +72,12 @@ func ReadIdentity(j *journal.Journal) (id Identity, ok bool, err error) {
 	return id, err == nil, err
 }
 
+// MemberOf returns the member number in a Node record.
+func MemberOf(r journal.Record) (uint64, error) {
+	id, err := decodeIdentity(r.Data)
+	return id.Member, err
+}
+
 var errIdentity = fmt.Errorf("the identity of the node cannot be read: %w", cluster.ErrDamaged)
 
 func decodeIdentity(data []byte) (id Identity, err error) {

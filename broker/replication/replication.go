@@ -214,6 +214,7 @@ func (n *Node) Tick() {
 	n.view = n.viewWith(roster, own)
 	n.shown.Store(new(n.view))
 	n.o.Store.SetShortage(n.view.Shortage())
+	n.o.Store.SetFull(n.fullMembers())
 	n.sendHeartbeats(roster, own)
 	n.saveIdentity(roster)
 	n.act(own)
@@ -221,6 +222,15 @@ func (n *Node) Tick() {
 	for _, g := range *n.groups.Load() {
 		g.tick()
 	}
+}
+
+func (n *Node) fullMembers() (members []uint64) {
+	for _, r := range n.view.Reports {
+		if r.Full {
+			members = append(members, r.Member)
+		}
+	}
+	return members
 }
 
 // end takes the node out of its cluster, and reports why.

@@ -198,7 +198,12 @@ func TestEverySpoiledFile(t *testing.T) {
 				for how, spoil := range spoilers(path, files, others) {
 					spoiled := s.copyOf(dir)
 					s.check(spoil(spoiled))
-					s.expectAllOrRefusal(spoiled, fmt.Sprintf("member %t, %s, %s %s", member, state, path, how))
+					what := fmt.Sprintf("member %t, %s, %s %s", member, state, path, how)
+					salvages := !testing.Short() && (!member || dir == stopped) || how == "halved"
+					intact := salvages && !s.expectSalvage(spoiled, what)
+					if refused := s.expectAllOrRefusal(spoiled, what); refused && intact {
+						t.Errorf("%s: the broker refuses a directory that check-data calls intact", what)
+					}
 				}
 			}
 			for _, pattern := range []string{"journal", "journal/*", "journal/*.seg"} {
@@ -212,7 +217,7 @@ func TestEverySpoiledFile(t *testing.T) {
 	}
 }
 
-func (s *site) expectAllOrRefusal(dir, what string) {
+func (s *site) expectAllOrRefusal(dir, what string) (refused bool) {
 	s.Helper()
 	err := s.run(dir, func(b *managed) {
 		if got := s.take(b, "q"); len(got) != storedMessages {
@@ -223,6 +228,7 @@ func (s *site) expectAllOrRefusal(dir, what string) {
 	if err != nil && !slices.ContainsFunc(remedies, func(r string) bool { return strings.Contains(err.Error(), r) }) {
 		s.Errorf("%s: the refusal has no remedy: %v", what, err)
 	}
+	return err != nil
 }
 
 // TestDirectoryIsMarkedForOldVersions: version 0.1.0 reads the checkpoint of the metadata first, and refuses one of version 2.

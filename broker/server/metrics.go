@@ -44,6 +44,7 @@ func (s *Server) expose() {
 	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(s.hub.JournalSegments()) })
 	s.exposeWatchdog(m)
 	s.exposeJournal()
+	s.exposeScrubber()
 	m.Group(s.overQueues())
 	m.Group(s.byProtocol())
 	s.exposeMQTT()

@@ -29,6 +29,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 	"github.com/turnstone-mq/turnstone/broker/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/scrub"
 	"github.com/turnstone-mq/turnstone/broker/watchdog"
 )
 
@@ -69,6 +70,7 @@ type Server struct {
 	hub          *hub.Hub
 	disk         *vfs.Watched // of the journal
 	watchdog     *watchdog.Watchdog
+	scrubbed     scrub.Totals
 	directoryID  string // also that of the cluster which the directory has founded
 	management   *management.Service
 	admin        *admin.Server
@@ -200,6 +202,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.listenPeers,
 		s.checkFounding,
 		s.openHub,
+		s.startScrubber,
 		s.awaitRoster,
 		s.bootstrap,
 		s.openPasswordFiles,

@@ -40,7 +40,7 @@ var levels = [][]string{
 	{"broker/shard", "broker/metadata", "broker/usage"},
 	{"broker/direct", "broker/divergence", "broker/remote", "broker/internal/inject"},
 	{"broker/checkpoint", "broker/body", "broker/dedup", "broker/deadletter", "broker/delay", "broker/node", "broker/peer", "broker/barrier", "broker/claim"},
-	{"broker/replication"},
+	{"broker/replication", "broker/scrub"},
 	{"broker/membership", "broker/record", "broker/commit", "broker/compaction", "broker/pressure", "broker/shutdown", "broker/arguments", "broker/throttle"},
 	{"broker/router", "broker/queue", "broker/schedule", "broker/retain", "broker/auth", "broker/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
 	{"broker/catalog", "broker/events", "broker/journal", "broker/message", "broker/config", "broker/metrics", "broker/admin/client"},

@@ -18,6 +18,7 @@ const (
 	kindChunk
 	kindCursor
 	kindRepair
+	kindDigest
 )
 
 func kindOf(m *replication.Message) kind {
@@ -36,6 +37,8 @@ func kindOf(m *replication.Message) kind {
 		return kindCursor
 	case m.Group.Repair != nil:
 		return kindRepair
+	case m.Group.Digest != nil:
+		return kindDigest
 	}
 	return 0
 }
@@ -57,7 +60,7 @@ func (c *coder) decode(head []byte, bodies [][]byte) (m replication.Message, kno
 
 func (c *coder) message(m *replication.Message) (known bool) {
 	k := kindOf(m)
-	if number(c, &k); k < kindHeartbeat || k > kindRepair {
+	if number(c, &k); k < kindHeartbeat || k > kindDigest {
 		return false
 	}
 	c.numbers(&m.Process, &m.To)
@@ -97,6 +100,8 @@ func (c *coder) group(k kind, m *cluster.Message) (known bool) {
 		c.chunk(target(c, &m.Chunk))
 	case kindCursor:
 		c.cursor(target(c, &m.Cursor))
+	case kindDigest:
+		c.digest(target(c, &m.Digest))
 	default:
 		c.repair(target(c, &m.Repair))
 	}
@@ -121,6 +126,12 @@ func (c *coder) piece(p *cluster.Piece) {
 func (c *coder) cursor(at *cluster.Cursor) {
 	c.numbers(&at.Index, &at.Entry)
 	number(c, &at.Offset)
+}
+
+func (c *coder) digest(d *cluster.Digest) {
+	number(c, &d.Index)
+	number(c, &d.Level)
+	c.body(&d.Sum)
 }
 
 func (c *coder) repair(r *cluster.Repair) {

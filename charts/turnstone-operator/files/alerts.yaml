@@ -131,6 +131,19 @@ groups:
     annotations:
       summary: The disk of a member of broker {{ $labels.namespace }}/{{ $labels.broker }} is full
       description: The other members still store messages, and their disks may be next. Raise spec.storage.size.
+  - alert: TurnstoneDataDamaged
+    expr: max by (namespace, broker, pod) (turnstone_damaged_files) > 0
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: Pod {{ $labels.pod }} of broker {{ $labels.namespace }}/{{ $labels.broker }} has damaged data
+      description: It cannot replace {{ $value }} files. Its log names them, and the queues whose messages cannot be read.
+  - alert: TurnstoneReplicasDiffer
+    expr: sum by (namespace, broker) (increase(turnstone_replica_mismatches_total[2h])) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: The replicas of broker {{ $labels.namespace }}/{{ $labels.broker }} differ
+      description: Their states differ after the same entry of the log. The log of the leader names the members.
   - alert: TurnstoneClockSkew
     # A member with a wrong clock sees all others as wrong.
     expr: min by (namespace, broker, member) (abs(turnstone_clock_skew_seconds)) > 0.5

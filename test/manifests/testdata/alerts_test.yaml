@@ -276,6 +276,33 @@ tests:
       exp_annotations:
         summary: 'The disk of a member of broker n/b is full'
         description: 'The other members still store messages, and their disks may be next. Raise spec.storage.size.'
+- name: TurnstoneDataDamaged
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_damaged_files{namespace="n",broker="b",pod="b-0"}', values: '0 2x15'}
+  - {series: 'turnstone_damaged_files{namespace="n",broker="b",pod="b-1"}', values: '0 1x3 0x11'}
+  alert_rule_test:
+  - {eval_time: 3m, alertname: TurnstoneDataDamaged, exp_alerts: []}
+  - eval_time: 13m
+    alertname: TurnstoneDataDamaged
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, pod: b-0, severity: critical}
+      exp_annotations:
+        summary: 'Pod b-0 of broker n/b has damaged data'
+        description: 'It cannot replace 2 files. Its log names them, and the queues whose messages cannot be read.'
+- name: TurnstoneReplicasDiffer
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_replica_mismatches_total{namespace="n",broker="b",pod="b-0"}', values: '0x5 1x10'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: TurnstoneReplicasDiffer, exp_alerts: []}
+  - eval_time: 10m
+    alertname: TurnstoneReplicasDiffer
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, severity: critical}
+      exp_annotations:
+        summary: 'The replicas of broker n/b differ'
+        description: 'Their states differ after the same entry of the log. The log of the leader names the members.'
 - name: TurnstoneClockSkew
   interval: 1m
   input_series:

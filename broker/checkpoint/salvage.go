@@ -1,0 +1,100 @@
+package checkpoint
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/queue"
+)
+
+// Dropped counts the messages that were removed from a state.
+type Dropped struct {
+	Queued   map[uint64]int // by queue id, with pending dead letters and those of open transactions
+	Retained []Retained
+	Delayed  map[string]int // by virtual host
+	Wills    int
+}
+
+// DropUnreadable removes the messages of a captured state whose bodies cannot be read.
+func (s *State) DropUnreadable(readable func(queue.Ref) bool) Dropped {
+	d := Dropped{Queued: make(map[uint64]int), Delayed: make(map[string]int)}
+	type itemKey struct{ queue, item uint64 }
+	lost := make(map[itemKey]bool)
+	isLost := func(id uint64, it *queue.Item) bool {
+		if readable(it.Ref) {
+			return false
+		}
+		lost[itemKey{id, it.ID}] = true
+		d.Queued[id]++
+		return true
+	}
+	for _, queues := range [...][]Queue{s.Queues, s.DeadLetters} {
+		for i, q := range queues {
+			before := len(lost)
+			if q.Items.Each(func(it *queue.Item) { isLost(q.ID, it) }); len(lost) > before {
+				queues[i].Items = q.Items.Select(func(first, last uint64) bool { return first != last || !lost[itemKey{q.ID, first}] })
+			}
+		}
+	}
+	for _, p := range s.Parts {
+		for i, q := range p.Queues {
+			drops := func(it queue.Item) bool { return isLost(q.Queue, &it) }
+			p.Queues[i].Enqueued, p.Queues[i].Settled = slices.DeleteFunc(q.Enqueued, drops), slices.DeleteFunc(q.Settled, drops)
+		}
+	}
+	s.Annotations = slices.DeleteFunc(s.Annotations, func(a Annotations) bool { return lost[itemKey{a.Queue, a.Item}] })
+	s.Retained = slices.DeleteFunc(s.Retained, func(r Retained) bool {
+		if readable(r.Ref) {
+			return false
+		}
+		d.Retained = append(d.Retained, r)
+		return true
+	})
+	d.Wills = len(s.Wills)
+	s.Wills = slices.DeleteFunc(s.Wills, func(w Will) bool { return !readable(w.Ref) })
+	d.Wills -= len(s.Wills)
+	dropDelayed := func(all *[]Delayed) {
+		*all = slices.DeleteFunc(*all, func(m Delayed) bool {
+			if readable(m.Ref) {
+				return false
+			}
+			d.Delayed[m.VirtualHost]++
+			return true
+		})
+	}
+	dropDelayed(&s.Delayed)
+	for _, parts := range [...][]PartMessages{s.DueInParts, s.DelayedInParts} {
+		for i := range parts {
+			dropDelayed(&parts[i].Messages)
+		}
+	}
+	return d
+}
+
+// Renumber gives queues other ids; the id zero removes a queue. It returns how many pending dead letters and messages of open
+// transactions these queues had, by their former ids: only waiting messages are kept.
+func (s *State) Renumber(ids map[uint64]uint64) (dropped map[uint64]int) {
+	dropped = make(map[uint64]int)
+	changes := func(id uint64) bool { _, is := ids[id]; return is }
+	s.Queues = slices.DeleteFunc(s.Queues, func(q Queue) bool { return changes(q.ID) && ids[q.ID] == 0 })
+	for i, q := range s.Queues {
+		s.Queues[i].ID = cmp.Or(ids[q.ID], q.ID)
+	}
+	s.DeadLetters = slices.DeleteFunc(s.DeadLetters, func(q Queue) bool {
+		if changes(q.ID) {
+			q.Items.Each(func(*queue.Item) { dropped[q.ID]++ })
+		}
+		return changes(q.ID)
+	})
+	for i := range s.Parts {
+		s.Parts[i].Queues = slices.DeleteFunc(s.Parts[i].Queues, func(q PartItems) bool {
+			if changes(q.Queue) {
+				dropped[q.Queue] += len(q.Enqueued) + len(q.Settled)
+			}
+			return changes(q.Queue)
+		})
+	}
+	s.Annotations = slices.DeleteFunc(s.Annotations, func(a Annotations) bool { return changes(a.Queue) })
+	s.InUse = slices.DeleteFunc(s.InUse, changes)
+	return dropped
+}

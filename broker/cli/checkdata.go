@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/turnstone-mq/turnstone/broker/cli/manage"
+	"github.com/turnstone-mq/turnstone/broker/console"
+	"github.com/turnstone-mq/turnstone/broker/server"
+)
+
+// checkProgressInterval is the least time before a line of progress.
+const checkProgressInterval = 2 * time.Second
+
+func checkDataCommand(stdout, stderr io.Writer) *cobra.Command {
+	var o server.CheckOptions
+	cmd := &cobra.Command{
+		Use: "check-data DIR [--salvage NEWDIR]", Short: "Find damage in the data directory of a stopped broker, and salvage the rest", Args: cobra.ExactArgs(1),
+		Long: "Read every record, checkpoint and message in the data directory of a stopped broker, and list the damage. DIR is never changed.\n\n" +
+			"With --salvage, copy what is left into NEWDIR and list what is lost. A broker starts in NEWDIR under a new identity, and\n" +
+			"the copy of a member is the only member of a new cluster. NEWDIR needs as much space as DIR.\n\n" +
+			"The exit code is 0 if DIR is intact or was salvaged, 4 if it is damaged, and 1 if it could not be checked or salvaged.",
+		RunE: func(_ *cobra.Command, args []string) error {
+			last := time.Now()
+			o.Dir, o.Progress = args[0], func(step string) {
+				if time.Since(last) >= checkProgressInterval {
+					last = time.Now()
+					fmt.Fprintln(stderr, step)
+				}
+			}
+			c, err := server.CheckData(o)
+			if err != nil {
+				return err
+			}
+			if _, err := io.WriteString(stdout, checkedText(o, c)); err != nil || len(c.Damage) == 0 || o.Salvage != "" {
+				return err
+			}
+			return &manage.ExitError{Code: exitDamaged}
+		},
+	}
+	cmd.Flags().StringVar(&o.Salvage, "salvage", "", "copy what is left into `NEWDIR`, which must be new or empty")
+	return cmd
+}
+
+func checkedText(o server.CheckOptions, c server.Checked) string {
+	var text strings.Builder
+	for _, line := range c.Damage {
+		fmt.Fprintln(&text, "damaged:", console.Visible(strings.ReplaceAll(line, "\n", "; ")))
+	}
+	for _, line := range c.Lost {
+		fmt.Fprintln(&text, "lost:", console.Visible(line))
+	}
+	counts := fmt.Sprintf("%d objects, %d messages, %d retained messages", c.Objects, c.Messages, c.Retained)
+	switch {
+	case o.Salvage != "":
+		fmt.Fprintf(&text, "salvaged %s: start the broker with --data %s\n", counts, o.Salvage)
+	case len(c.Damage) == 0:
+		fmt.Fprintf(&text, "%s is intact: %s\n", o.Dir, counts)
+	case c.Recovers:
+		fmt.Fprintf(&text, "%s is damaged; %s can be read: restore a backup, or copy them with --salvage NEWDIR\n", o.Dir, counts)
+	default:
+		fmt.Fprintf(&text, "%s is damaged, and a broker cannot start with it: restore a backup, or add --salvage NEWDIR, which copies the rest and lists all that is lost\n", o.Dir)
+	}
+	return text.String()
+}

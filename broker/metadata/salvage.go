@@ -1,0 +1,22 @@
+package metadata
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Salvage is catalog.State.Salvage for a store that is recovered and has not started. It saves the result as the checkpoint. Member is
+// the node's number, or zero for a single node; the roster has it afterwards.
+func (s *Store) Salvage(added []object.Object, member uint64) (deleted []object.Key, err error) {
+	deleted = s.state.Salvage(added)
+	r := s.Roster()
+	if _, listed := r.Member(member); member != 0 && !listed {
+		r.Members, r.Wanted = []membership.Member{{Number: member, Name: "salvaged"}}, []membership.Seat{{Name: "salvaged", Member: member}}
+		r.Revision, r.Next, r.Level = r.Revision+1, max(r.Next, member+1), max(r.Level, feature.Replication)
+		if err := s.applyRoster(r.Encode(), true); err != nil {
+			return nil, err
+		}
+	}
+	return deleted, s.group.SaveState(machine{s}.Capture())
+}

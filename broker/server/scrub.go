@@ -1,0 +1,32 @@
+package server
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/scrub"
+)
+
+// startScrubber begins to check the stored data in the background.
+func (s *Server) startScrubber(context.Context) error {
+	scrubber := s.hub.NewScrubber(&s.scrubbed)
+	var running crash.Group
+	stop := make(chan struct{})
+	running.Go(func() { scrubber.Run(scrub.Delay, stop) }) // ends when stop is closed
+	s.onStop(func() error {
+		close(stop)
+		running.Wait()
+		return nil
+	})
+	return nil
+}
+
+func (s *Server) exposeScrubber() {
+	m, c := s.metrics, &s.scrubbed
+	m.Counter("turnstone_scrub_bytes_total", "Bytes of stored files that were read in the background to find damage.", c.Bytes.Load)
+	m.Counter("turnstone_scrub_passes_total", "Completed passes over all stored files.", c.Passes.Load)
+	m.Counter("turnstone_scrub_damage_total", "Damaged files that were found, replaced or not.", c.Found.Load)
+	m.Gauge("turnstone_damaged_files", "Damaged files that have not been replaced.", func() float64 { return float64(c.Damaged.Load()) })
+	m.Counter("turnstone_replica_comparisons_total", "Digests of other replicas that this node compared with its own as a leader.", c.Compared.Load)
+	m.Counter("turnstone_replica_mismatches_total", "Digests of other replicas that differed from this node's after the same entry.", c.Mismatches.Load)
+}
