@@ -224,6 +224,11 @@ type Limits struct {
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	DelayedMessages *int64 `json:"delayedMessages,omitempty"`
+	// MemoryBudgetBytes is all memory that clients can cause on a node; unset, half of the memory that resources.limits allows the
+	// broker's container. Beyond their share of it, clients are blocked or refused.
+	// +kubebuilder:validation:Minimum=1
+	// +optional
+	MemoryBudgetBytes *int64 `json:"memoryBudgetBytes,omitempty"`
 	// MemoryBytes of transient messages in queues, beyond which publishers wait; unset, 40 % of the memory that resources.limits
 	// allows the broker's container, or 512 MiB if that is not limited.
 	// +kubebuilder:validation:Minimum=1

@@ -832,6 +832,11 @@ func (in *Limits) DeepCopyInto(out *Limits) {
 		*out = new(int64)
 		**out = **in
 	}
+	if in.MemoryBudgetBytes != nil {
+		in, out := &in.MemoryBudgetBytes, &out.MemoryBudgetBytes
+		*out = new(int64)
+		**out = **in
+	}
 	if in.MemoryBytes != nil {
 		in, out := &in.MemoryBytes, &out.MemoryBytes
 		*out = new(int64)

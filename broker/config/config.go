@@ -236,7 +236,7 @@ const (
 type Limits struct {
 	Connections           int   `json:"connections,omitempty"`           // open connections
 	ConnectTimeoutMillis  int   `json:"connectTimeoutMillis,omitempty"`  // time from the connection to the end of the login
-	PreAuthPacketBytes    int   `json:"preAuthPacketBytes,omitempty"`    // size of a frame, or of an AUTH packet, before the login. The part of a CONNECT packet beyond it shares an eighth of memoryBytes
+	PreAuthPacketBytes    int   `json:"preAuthPacketBytes,omitempty"`    // size of a frame, or of an AUTH packet, before the login. A CONNECT packet may be larger
 	PacketBytes           int   `json:"packetBytes,omitempty"`           // size of an MQTT packet
 	MessageBytes          int64 `json:"messageBytes,omitempty"`          // size of a message body
 	Subscriptions         int   `json:"subscriptions,omitempty"`         // subscriptions of an MQTT session
@@ -257,7 +257,7 @@ type Limits struct {
 	TableEntries          int   `json:"tableEntries,omitempty"`          // entries of an AMQP table or array
 	RetainedMessages      int   `json:"retainedMessages,omitempty"`      // retained messages of a virtual host
 	DelayedMessages       int   `json:"delayedMessages,omitempty"`       // delayed messages of a virtual host
-	BodyCacheBytes        int64 `json:"bodyCacheBytes,omitempty"`        // memory for the bodies of durable messages
+	BodyCacheBytes        int64 `json:"bodyCacheBytes,omitempty"`        // memory for the bodies of durable messages, up to an eighth of memoryBudgetBytes
 	MemoryBudgetBytes     int64 `json:"memoryBudgetBytes,omitempty"`     // all memory that clients can cause. Beyond their share of it they are blocked or refused. The default is half of the memory of the container or machine, and at least five quarters of memoryBytes
 	MemoryBytes           int64 `json:"memoryBytes,omitempty"`           // memory for transient messages. Publishers are blocked beyond it. The default is 40 % of the memory of the container, where that is limited
 	ShardInboxBytes       int64 `json:"shardInboxBytes,omitempty"`       // size of the messages that wait for one shard

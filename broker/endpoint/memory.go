@@ -13,8 +13,8 @@ const (
 	// ParkedBytes is the size of a connection that has no goroutine while it is idle, and ReaderBytes of one that has.
 	ParkedBytes = 2 << 10
 	ReaderBytes = 12 << 10
-	// wrappedBytes is the size of a connection over TLS or WebSocket, with the goroutine and the buffers that it keeps.
-	wrappedBytes = 32 << 10
+	// WrappedBytes is the size of a connection over TLS or WebSocket, with the goroutine and the buffers that it keeps.
+	WrappedBytes = 32 << 10
 )
 
 // MaxRouted is for how many pairs of a message and a queue a reader collects messages before it submits them. One read can bring
@@ -34,7 +34,7 @@ func OpenAccount(b *budget.Budget, owner string, size int, in *Buffer, out *outb
 		return nil, err
 	}
 	if a.Add(int64(in.counted)); !in.CanWait() {
-		a.Add(wrappedBytes)
+		a.Add(WrappedBytes)
 	}
 	out.SetAccount(a)
 	in.account.Close()

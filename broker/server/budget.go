@@ -1,8 +1,27 @@
 package server
 
 import (
+	"net"
+
+	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
+
+// admitArrival counts the memory of a connection until its endpoint does. It closes a connection for which there is none.
+func (s *Server) admitArrival(conn net.Conn, secure bool) (_ *budget.Account, ok bool) {
+	account := s.hub.Budget().Open(budget.Connections, budget.Unauthenticated)
+	if account.Take(endpoint.ReaderBytes, "a connection") != nil { // the budget counts the refusal
+		account.Close()
+		conn.Close() //nolint:errcheck // refused
+		s.traffic.leave()
+		return nil, false
+	}
+	if secure {
+		account.Add(endpoint.WrappedBytes)
+	}
+	return account, true
+}
 
 // largestOwners is how many users and virtual hosts the metrics name.
 const largestOwners = 10

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/endpoint"
 )
 
 // bound is one listener with its real address.
@@ -191,11 +192,16 @@ func (s *Server) accept(ctx context.Context, scheme string, l net.Listener, secu
 func (s *Server) welcome(ctx context.Context, scheme string, conn net.Conn, secure *tls.Config) {
 	defer crash.Contain(&arrival{s, scheme, conn})
 	timeout := s.hub.Config().Limits.ConnectTimeout()
+	account, ok := s.admitArrival(conn, secure != nil)
+	if !ok {
+		return
+	}
+	defer account.Close()
 	conn = s.trusted.unwrap(conn, timeout)
 	if secure != nil {
 		conn = s.handshake(ctx, conn, secure)
 	}
-	if conn == nil {
+	if account.Close(); conn == nil {
 		s.traffic.leave()
 		return
 	}
@@ -212,9 +218,15 @@ func (s *Server) serveConn(scheme string, conn net.Conn, timeout time.Duration) 
 	if own != protocolAMQP {
 		own = ""
 	}
+	account, ok := s.admitArrival(conn, endpoint.TLSState(conn) != nil)
+	if !ok {
+		return
+	}
+	defer account.Close()
 	release := s.sniffing.hold(conn)
 	conn, protocol, err := sniff(conn, timeout, own)
 	release()
+	account.Close()
 	if err != nil {
 		s.logger.Log(context.Background(), turnedAway(err), "cannot detect protocol of connection", "scheme", scheme, "peer", conn.RemoteAddr(), "error", err)
 		conn.Close() //nolint:errcheck // refused
