@@ -34,6 +34,7 @@ func (s *Service) node() client.Node {
 	n.Started, n.UptimeSeconds = s.started.UTC(), int64(time.Since(s.started).Seconds())
 	n.PID, n.Processors, n.Goroutines = os.Getpid(), runtime.GOMAXPROCS(0), runtime.NumGoroutine()
 	n.Memory, n.MessageMemory, n.MessageMemoryLimit = s.options.Memory(), s.hub.MemoryBytes(), s.hub.Limits().MemoryBytes
+	n.BudgetUsed, n.Budget = s.hub.Budget().Used(), s.hub.Budget().Limit()
 	return n
 }
 

@@ -123,7 +123,7 @@ func TestManagementTagsAndPermissions(t *testing.T) {
 func TestManagementStatus(t *testing.T) {
 	b := startManaged(t)
 	s := must(b.root.Status(t.Context()))
-	if n := s.Node; s.Version != "1.2.3" || s.Name == "" || n.Memory == 0 || n.MessageMemoryLimit == 0 || n.DiskFree == 0 || n.Files == 0 || n.FileLimit == 0 || len(n.Listeners) != 3 {
+	if n := s.Node; s.Version != "1.2.3" || s.Name == "" || n.Memory == 0 || n.MessageMemoryLimit == 0 || n.Budget == 0 || n.DiskFree == 0 || n.Files == 0 || n.FileLimit == 0 || len(n.Listeners) != 3 {
 		t.Errorf("status is %+v with %+v", s, n)
 	}
 }

@@ -77,11 +77,13 @@ type Node struct {
 	PID                int        `json:"pid"`
 	Processors         int        `json:"processors"`
 	Goroutines         int        `json:"goroutines"`
-	Memory             int64      `json:"memory"`             // resident
-	MemoryLimit        int64      `json:"memoryLimit"`        // of the container, or else of the machine
-	MessageMemory      int64      `json:"messageMemory"`      // of transient messages
-	MessageMemoryLimit int64      `json:"messageMemoryLimit"` // beyond which the memory alarm blocks publishers
-	DiskUsed           int64      `json:"diskUsed"`           // by the data directory
+	Memory             int64      `json:"memory"`               // resident
+	MemoryLimit        int64      `json:"memoryLimit"`          // of the container, or else of the machine
+	MessageMemory      int64      `json:"messageMemory"`        // of transient messages
+	MessageMemoryLimit int64      `json:"messageMemoryLimit"`   // beyond which the memory alarm blocks publishers
+	BudgetUsed         int64      `json:"budgetUsed,omitempty"` // of the memory budget
+	Budget             int64      `json:"budget,omitempty"`     // the memory that clients may cause
+	DiskUsed           int64      `json:"diskUsed"`             // by the data directory
 	DiskFree           int64      `json:"diskFree"`
 	DiskSize           int64      `json:"diskSize"`
 	Files              int64      `json:"files"` // open file descriptors
