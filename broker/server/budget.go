@@ -4,21 +4,21 @@ import (
 	"net"
 
 	"github.com/turnstone-mq/turnstone/broker/budget"
-	"github.com/turnstone-mq/turnstone/broker/endpoint"
+	connection "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 
 // admitArrival counts the memory of a connection until its endpoint does. It closes a connection for which there is none.
 func (s *Server) admitArrival(conn net.Conn, secure bool) (_ *budget.Account, ok bool) {
 	account := s.hub.Budget().Open(budget.Connections, budget.Unauthenticated)
-	if account.Take(endpoint.ReaderBytes, "a connection") != nil { // the budget counts the refusal
+	if account.Take(connection.ReaderBytes, "a connection") != nil { // the budget counts the refusal
 		account.Close()
 		conn.Close() //nolint:errcheck // refused
 		s.traffic.leave()
 		return nil, false
 	}
 	if secure {
-		account.Add(endpoint.WrappedBytes)
+		account.Add(connection.WrappedBytes)
 	}
 	return account, true
 }

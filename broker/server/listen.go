@@ -20,7 +20,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
-	"github.com/turnstone-mq/turnstone/broker/endpoint"
 )
 
 // bound is one listener with its real address.
@@ -218,7 +217,7 @@ func (s *Server) serveConn(scheme string, conn net.Conn, timeout time.Duration) 
 	if own != protocolAMQP {
 		own = ""
 	}
-	account, ok := s.admitArrival(conn, endpoint.TLSState(conn) != nil)
+	account, ok := s.admitArrival(conn, strings.HasSuffix(scheme, "s"))
 	if !ok {
 		return
 	}
