@@ -31,6 +31,8 @@ type Batch struct {
 	Ended <-chan struct{}
 	// Account counts what Hold keeps; it may be nil.
 	Account *budget.Account
+	// ReportsUnretained refuses a message that is not retained because of a limit. Its queues get it all the same.
+	ReportsUnretained bool
 	// Claim is the one under which Submit hands the batch to shards; nil for none.
 	Claim *shard.Claim
 

@@ -12,7 +12,7 @@ type retaining struct {
 // Stage has message i of the batch become the retained one of its topic; see shard.Host.Stage.
 func (b *Batch) Stage(i int32, token uint64) {
 	m := &b.messages[i]
-	b.retain = append(b.retain, retaining{message: i, token: token, staging: b.host.Stage(m)})
+	b.retain = append(b.retain, retaining{message: i, token: token, staging: b.host.Stage(m, b.ReportsUnretained)})
 	b.retainsOnce = b.retainsOnce || b.once.tag != nil
 }
 

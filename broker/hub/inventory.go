@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/policy"
 	"github.com/turnstone-mq/turnstone/broker/retain"
@@ -56,6 +57,11 @@ func (v *VirtualHost) Router() *router.Table[*Queue] { return v.router }
 
 // Retained returns the retained messages. The caller must not change them.
 func (v *VirtualHost) Retained() *retain.Store { return v.state.Retained() }
+
+// LoadRetained replaces the stubs among retained messages by their messages; see shard.Host.LoadRetained.
+func (v *VirtualHost) LoadRetained(page []*message.Message) []*message.Message {
+	return v.state.LoadRetained(page)
+}
 
 // CatchUpRetained waits until Retained has the messages of a filter that are committed. It returns at once on a single node.
 func (v *VirtualHost) CatchUpRetained(ctx context.Context, filter string) error {

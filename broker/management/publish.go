@@ -34,7 +34,7 @@ type sender struct {
 func (s *Service) newSender(ctx context.Context, v *hub.VirtualHost, access *auth.Access, e message.Encoding) *sender {
 	p := &sender{hub: s.hub, confirmed: make(chan []hub.Refusal, 1)}
 	p.publisher = v.NewPublisher(hub.PublisherOptions{
-		Access: access, Encoding: e, Ended: ctx.Done(),
+		Access: access, Encoding: e, Ended: ctx.Done(), ReportsUnretained: true,
 		Confirmed:   func(c hub.Confirmation) { p.confirmed <- slices.Clone(c.Refused) },
 		RateLimiter: s.hub.NewRateLimiter(hub.RateLimiterOptions{Access: access, MayDrop: func(*message.Message) bool { return true }}),
 	})

@@ -41,7 +41,7 @@ func readable(access *auth.Access, filter string) func(*message.Message) bool {
 	return func(m *message.Message) bool { return all || access.Subscribe(m.Topic()) == nil }
 }
 
-// retained yields the retained messages that a subscriber of a filter gets, in the order of their topics.
+// retained yields the retained messages that a subscriber of a filter gets, in the order of their topics. Large ones are stubs.
 func retained(v *hub.VirtualHost, access *auth.Access, filter string) iter.Seq[*message.Message] {
 	return func(yield func(*message.Message) bool) {
 		mayRead, now := readable(access, filter), time.Now().UnixMilli()
@@ -95,7 +95,11 @@ func (s *Service) Retained(c *Caller, q Query) (out List[client.Message], err er
 			} else if i <= from {
 				continue
 			}
-			shown, reserved := render.describeNext(c, m)
+			loaded := v.LoadRetained([]*message.Message{m})
+			if len(loaded) == 0 {
+				continue
+			}
+			shown, reserved := render.describeNext(c, loaded[0])
 			more := yield(shown)
 			if c.Release(reserved); !more {
 				return

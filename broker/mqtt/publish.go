@@ -74,7 +74,8 @@ func (c *connection) startPublishing() {
 	if c.incoming == nil {
 		c.incoming = &incoming{publisher: c.host.NewPublisher(hub.PublisherOptions{
 			Access: c.access, Origin: c.origin, Encoding: message.MQTT, Confirmed: c.confirmed, Ended: c.end.Done(), Blockage: &c.blockage,
-			RateLimiter: c.endpoint.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: c.mayDrop, Blockage: &c.blockage}),
+			ReportsUnretained: c.version == packet.V5, // older versions could only be disconnected, and would repeat the message
+			RateLimiter:       c.endpoint.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: c.mayDrop, Blockage: &c.blockage}),
 		})}
 		if c.session != nil {
 			c.publisher.SetClaim(c.session.Claim())

@@ -33,6 +33,9 @@ type replaying struct {
 const (
 	replayPage    = 128
 	replayBacklog = 1024 // messages waiting in the session's queue from which the replay waits
+	// heavyPage is the size from which a page must have reached the session's queue before the next one is read. Until then it is
+	// in memory, and the queue's backlog does not show it.
+	heavyPage = 256 << 10
 )
 
 // startReplay sends the retained messages that the subscriptions of prepareReplay match. Only the reader calls it. [MQTT-3.3.1-6],
@@ -86,7 +89,10 @@ func (c *connection) replayPage(filter string, p *replaying) (more bool) {
 	}
 	var page []*message.Message
 	page, p.at, more = c.session.Retained(filter, p.at, replayPage)
-	p.queued = c.sendRetained(page, p.qos)
+	queued := c.sendRetained(c.session.LoadRetained(page), p.qos)
+	if p.queued = queued > 0; queued >= heavyPage {
+		c.session.AwaitReplay()
+	}
 	return more
 }
 
@@ -131,6 +137,8 @@ func (c *connection) roomToReplay() bool {
 	switch {
 	case c.out.Full():
 		return false
+	case c.session.BacklogBytes() > retain.PageBytes: // that count lags, and only a waiting message leads to another wake
+		return c.session.ExactBacklog() == 0
 	case c.replay.order != nil:
 		return c.session.ExactBacklog() <= replayBacklog
 	}
@@ -150,8 +158,9 @@ func (c *connection) awaitReplay() bool {
 	return !c.end.Begun()
 }
 
-// sendRetained sends a page of retained messages with the RETAIN flag. [MQTT-3.3.1-8]
-func (c *connection) sendRetained(page []*message.Message, qos uint8) (queued bool) {
+// sendRetained sends a page of retained messages with the RETAIN flag, and returns how many bytes of them go through the session's
+// queue. [MQTT-3.3.1-8]
+func (c *connection) sendRetained(page []*message.Message, qos uint8) (queued int) {
 	now := time.Now().UnixMilli()
 	acknowledged, order := page[:0], c.replay.order
 	c.appendLocked(func(dst []byte) []byte {
@@ -159,7 +168,7 @@ func (c *connection) sendRetained(page []*message.Message, qos uint8) (queued bo
 			switch {
 			case m.Expiry != 0 && m.Expiry <= now: // [MQTT5-3.3.2-5]
 			case min(m.QoS, qos) > 0:
-				acknowledged = append(acknowledged, m)
+				acknowledged, queued = append(acknowledged, m), queued+m.Size()
 			case order == nil || !order.superseded.Replayed(m.Topic(), 0):
 				dst = c.appendRetained(dst, m)
 			}
@@ -170,7 +179,7 @@ func (c *connection) sendRetained(page []*message.Message, qos uint8) (queued bo
 		return dst
 	})
 	c.session.Replay(acknowledged, qos)
-	return len(acknowledged) > 0
+	return queued
 }
 
 // appendLocked appends packets to the outbox with outgoing locked.

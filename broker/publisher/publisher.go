@@ -52,6 +52,8 @@ type Options struct {
 	RateLimiter *throttle.Limiter
 	// Blockage gets the alarm for which the publisher waits; it may be nil.
 	Blockage *stats.Blockage
+	// ReportsUnretained is that of batch.Batch.
+	ReportsUnretained bool
 	// Account counts the publisher's routes and transaction until Close; it may be nil.
 	Account *budget.Account
 }
@@ -67,6 +69,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 		batch: batch.New(h.State, o.Confirmed),
 	}
 	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account
+	p.batch.ReportsUnretained = o.ReportsUnretained
 	p.batch.OnLate = func(i int32, share *shard.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
 	}

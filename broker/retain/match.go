@@ -15,10 +15,13 @@ type Cursor struct {
 // looksPerMatch bounds the work of a page: it ends after limit messages or limit × looksPerMatch compared topics.
 const looksPerMatch = 16
 
+// PageBytes is the size of its messages at which a page ends.
+const PageBytes = 1 << 20
+
 // Match returns a page of the messages whose topics match a valid filter: at most limit, which is positive, in the order of
 // topics, those that come after a cursor. With more, there may be others, from next on; a page can then be short or empty,
 // when many topics were passed over to make it. The store may change between pages: a message that stays is returned once,
-// one that comes or goes meanwhile may be returned or not. Messages may have expired.
+// one that comes or goes meanwhile may be returned or not. Messages may have expired, and may be stubs.
 func (s *Store) Match(filter string, after Cursor, limit int) (page []*message.Message, next Cursor, more bool) {
 	if limit < 1 {
 		panic(fmt.Sprintf("BUG: a page of %d messages", limit))
@@ -31,18 +34,18 @@ func (s *Store) Match(filter string, after Cursor, limit int) (page []*message.M
 		from = after.from
 	}
 	w := walk{stored: &s.topics, staged: &s.staged, at: s.topics.seek(from), atStaged: s.staged.seek(from)}
-	for looks := limit * looksPerMatch; ; looks-- {
+	for looks, size := limit*looksPerMatch, 0; ; looks-- {
 		it := w.item()
 		if it == nil {
 			return page, Cursor{}, false
 		}
-		if len(page) == limit || looks == 0 {
+		if len(page) == limit || size >= PageBytes || looks == 0 {
 			return page, Cursor{from: it.topic}, true
 		}
 		switch f.compare(it.topic) {
 		case matches:
-			if m := it.record.message(it.topic); len(m.Payload) > 0 {
-				page = append(page, m)
+			if m, omitted := it.record.message(it.topic), it.record.omitted(); len(m.Payload)+omitted > 0 {
+				page, size = append(page, m), size+m.Size()+omitted
 			}
 			w.pass(it.topic)
 		case beyond:

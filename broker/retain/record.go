@@ -16,20 +16,26 @@ type Position struct {
 
 // record is a message as the store keeps it, in one piece and without its topic:
 //
-//	index | at | share | origin | message without key, in the form of the journal
+//	index | at | share | origin | omitted | message without key, in the form of the journal
 //
-// where the first four are uvarints. A message is made of it when one is wanted.
+// where the first five are uvarints. A message is made of it when one is wanted. Omitted is the size of the properties and the payload
+// of a stub; see IsStub.
 type record []byte
 
-func newRecord(m *message.Message, at Position) record {
+// newRecord returns the record of a message, or of its stub.
+func newRecord(m *message.Message, at Position, stub bool) record {
+	kept, omitted := *m, 0
+	if kept.Key = ""; stub {
+		omitted = kept.Size()
+		kept.Exchange, kept.Publisher, kept.Properties, kept.Payload = "", "", nil, nil
+	}
 	var space [512]byte
 	b := binary.AppendUvarint(space[:0], at.Index)
 	b = binary.AppendUvarint(b, uint64(at.At))
 	b = binary.AppendUvarint(b, uint64(at.Share))
 	b = binary.AppendUvarint(b, m.Origin)
-	keyless := *m
-	keyless.Key = ""
-	b = keyless.Append(b)
+	b = binary.AppendUvarint(b, uint64(omitted))
+	b = kept.Append(b)
 	return append(make(record, 0, len(b)), b...) // with no room for more
 }
 
@@ -44,11 +50,24 @@ func (r record) place() (p Position, rest []byte) {
 	return Position{Index: n[0], At: uint32(n[1]), Share: uint32(n[2])}, rest
 }
 
-// message returns the record as the message of a topic. Its properties and payload are the record's.
-func (r record) message(name string) *message.Message {
+// body returns the fields of the record behind its place.
+func (r record) body() (origin uint64, omitted int, encoded []byte) {
 	_, rest := r.place()
 	origin, w := binary.Uvarint(rest)
-	m, _, err := message.Decode(rest[w:])
+	n, v := binary.Uvarint(rest[w:])
+	return origin, int(n), rest[w+v:]
+}
+
+// omitted returns how many bytes the record's message lacks.
+func (r record) omitted() int {
+	_, n, _ := r.body()
+	return n
+}
+
+// message returns the record as the message of a topic. Its properties and payload are the record's.
+func (r record) message(name string) *message.Message {
+	origin, _, encoded := r.body()
+	m, _, err := message.Decode(encoded)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: record of a retained message: %v", err))
 	}

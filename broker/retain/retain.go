@@ -2,13 +2,14 @@
 // so that a filter that matches a million of them neither blocks other callers nor fills the memory.
 // The package is internal to the broker.
 //
-// It has no goroutine, no clock and no I/O: expiry takes the time as an argument, and package hub, which calls it, makes
-// its messages durable.
+// It has no goroutine, no clock and no I/O: expiry takes the time as an argument, and package shard, which calls it, makes
+// its messages durable, and reads those that are not in memory (memory.go).
 package retain
 
 import (
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/message"
 )
 
@@ -20,7 +21,9 @@ type Store struct {
 	expiring expiry  // guarded by mu
 	bytes    int64   // guarded by mu; sum of the messages' sizes
 
-	hidesStaged bool // see NewReplica
+	hidesStaged bool            // see NewReplica
+	account     *budget.Account // see CountIn
+	maxCached   func() int64    // likewise
 
 	// Of messages on their way to the log, see staged.go.
 	staged   ordered            // guarded by mu; the newest of each topic
@@ -50,7 +53,7 @@ func (s *Store) Bytes() int64 {
 	return s.bytes
 }
 
-// Get returns the message of a topic, nil if there is none. It may have expired.
+// Get returns the message of a topic, nil if there is none. It may have expired, and may be a stub.
 func (s *Store) Get(topic string) *message.Message {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -70,18 +73,20 @@ func (s *Store) Has(topic string) bool {
 // Set makes m, which is at a place, the message of a topic, which is a valid topic name, and returns the place of the one
 // before.
 func (s *Store) Set(topic string, m *message.Message, at Position) (previous Position, existed bool) {
-	r := newRecord(m, at)
+	r := newRecord(m, at, at.Index != 0 && !s.keeps(m))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.topics.set(topic, r)
 	s.bytes += int64(m.Size())
 	if old == nil {
+		s.account.Add(int64(len(r)) + topicBytes(topic))
 		s.expiring.add(topic, m.Expiry)
 		s.countLocked(topic, -1)
 		return previous, false
 	}
 	before := old.message(topic)
-	s.bytes -= int64(before.Size())
+	s.bytes -= int64(before.Size() + old.omitted())
+	s.account.Add(int64(len(r) - len(old)))
 	if before.Expiry != m.Expiry { // else the existing entry is right
 		s.expiring.add(topic, m.Expiry)
 		s.expiring.discard(before.Expiry, &s.topics)
@@ -99,8 +104,10 @@ func (s *Store) Clear(topic string) (previous Position, existed bool) {
 		return previous, false
 	}
 	m := it.record.message(topic)
-	previous, _ = s.topics.remove(topic).place()
-	s.bytes -= int64(m.Size())
+	old := s.topics.remove(topic)
+	previous, _ = old.place()
+	s.bytes -= int64(m.Size() + old.omitted())
+	s.account.Add(-int64(len(old)) - topicBytes(topic))
 	s.countLocked(topic, +1)
 	s.expiring.discard(m.Expiry, &s.topics)
 	return previous, true

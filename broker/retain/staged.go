@@ -23,7 +23,7 @@ type staged struct {
 func (s *Store) Stage(topic string, m *message.Message) (version uint64) {
 	var r record
 	if !s.hidesStaged {
-		r = newRecord(m, Position{})
+		r = newRecord(m, Position{}, false)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

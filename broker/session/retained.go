@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 
+	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/retain"
 )
 
@@ -21,6 +22,14 @@ func (s *Session) MayHaveRetained(filter string) bool {
 	page, _, more := s.state.host.o.Host.Retained().Match(filter, retain.Cursor{}, 1)
 	return more || len(page) > 0
 }
+
+// LoadRetained replaces the stubs in a page of Retained by their messages; see shard.Host.LoadRetained.
+func (s *Session) LoadRetained(page []*message.Message) []*message.Message {
+	return s.state.host.o.Host.LoadRetained(page)
+}
+
+// BacklogBytes returns about how many bytes wait in the session's queue.
+func (s *Session) BacklogBytes() int64 { return s.state.Queue().Metrics().Bytes }
 
 // NextID returns the ID that the session's queue gives to its next message, in a cluster.
 func (s *Session) NextID() (uint64, error) { return s.state.Queue().NextID() }

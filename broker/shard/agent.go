@@ -90,7 +90,10 @@ func (a *agent) retain(now int64, r *remote.Retain) {
 	if h == nil {
 		return // it was deleted
 	}
-	h.newRetainOp(m, h.retained.Stage(m.Topic(), m), wholeRequest, noReply{}).Run(s, now)
+	o := h.newRetainOp(m, Staging{version: h.retained.Stage(m.Topic(), m)}, wholeRequest, noReply{})
+	if o.Run(s, now); o.overLimit {
+		a.refuse(wholeRequest, reasonUnretained)
+	}
 }
 
 func (a *agent) part(now int64, r *remote.Part) {

@@ -50,10 +50,16 @@ func (h *Host) DelayTransient(list []TransientDelay) { h.store.transientDelays.A
 // CancelDelayed is the reverse of AdmitDelayed, for messages that were not handed over.
 func (h *Host) CancelDelayed(n int64) { h.delayed.Add(-n) }
 
-// AdmitDelayed counts n more delayed messages if the limit allows them.
+// AdmitDelayed counts n more delayed messages if the limit and the memory budget allow them.
 func (h *Host) AdmitDelayed(n int64) error {
+	if n == 0 {
+		return nil
+	}
+	if err := h.delayed.account.Check(n*delayedBytes, "a delayed message"); err != nil {
+		return err
+	}
 	limit := int64(h.store.Limits().DelayedMessages)
-	if n > 0 && h.delayed.Add(n) > limit {
+	if h.delayed.Add(n) > limit {
 		h.delayed.Add(-n)
 		return status.Errorf(status.TooMany, "vhost '%s' has %d delayed messages, as many as limits.delayedMessages allows", h.name, limit)
 	}

@@ -29,6 +29,7 @@ const (
 	reasonFenced
 	reasonDeleted
 	reasonUnforwarded
+	reasonUnretained
 )
 
 // wholeRequest is the token of a refusal that concerns all items. That of an item is its index plus one.
@@ -166,7 +167,13 @@ func uncountDelays(items []Enqueue) {
 
 func (s *Shard) forwardRetain(c *Claim, h *Host, m *message.Message, staging Staging, token uint64, reply Reply) {
 	s.client.Publish(s.under(c, &remote.Retain{Host: h.reference(), Message: m}), func(refusals []forward.Refusal, err error) {
-		if err = s.outcome(refusals, err); err != nil {
+		switch {
+		case len(refusals) == 0 || refusals[0].Reason != reasonUnretained:
+			err = s.outcome(refusals, err)
+		case staging.reports:
+			err = errTooManyRetained(h)
+		}
+		if err != nil {
 			reply.Refuse(nil, token, err)
 		}
 		h.Unstage(m, staging)

@@ -21,7 +21,7 @@ type Host struct {
 
 	observers atomic.Pointer[observers] // nil until Declare
 	deleted   atomic.Bool               // nothing more is written for it
-	delayed   atomic.Int64              // messages that wait for their time
+	delayed   delayedCount              // messages that wait for their time
 	announced atomic.Int64              // retained messages of the broker itself, which do not count against the limit
 
 	// The sessions and producers in the log, by their names; the hub takes them over after recovery.

@@ -61,8 +61,11 @@ func (s *Shard) retainedPosition(t retainedTopic) (ref queue.Ref, ok bool) {
 	return ref, ref.Index != 0
 }
 
-func (h *Host) newRetainOp(m *message.Message, version, token uint64, reply Reply) *retainOp {
-	return &retainOp{reply: reply, host: h, topic: m.Topic(), record: record.Retain{VirtualHost: h.name, Message: m}, token: token, version: version}
+func (h *Host) newRetainOp(m *message.Message, staging Staging, token uint64, reply Reply) *retainOp {
+	return &retainOp{
+		reply: reply, host: h, topic: m.Topic(), record: record.Retain{VirtualHost: h.name, Message: m},
+		token: token, version: staging.version, reports: staging.reports,
+	}
 }
 
 // retainOp makes a message the retained one of its topic, whatever its QoS; an empty payload clears the topic.
@@ -74,7 +77,10 @@ type retainOp struct {
 	record  record.Retain
 	token   uint64
 	version uint64 // of retain.Store
-	late    bool   // the topic already has a newer message: nothing is written
+	reports bool   // see Host.Stage
+
+	late      bool // the topic already has a newer message: nothing is written
+	overLimit bool // the virtual host has too many: likewise
 }
 
 func (o *retainOp) Size() int64 { return int64(o.record.Message.Size()) + 64 }
@@ -91,8 +97,11 @@ func (o *retainOp) Run(s *Shard, now int64) {
 	}
 	limit := s.store.Limits().RetainedMessages + int(o.host.announced.Load())
 	entry := o.host.retained.Admit(o.topic, o.version, len(o.record.Message.Payload) > 0, limit)
-	if entry == retain.Refused {
-		s.store.Stats().RetainRefused.Add(1)
+	if o.overLimit = entry == retain.Refused; o.overLimit {
+		err := errTooManyRetained(o.host)
+		if o.host.noteUnretained(o.topic, err); o.reports {
+			o.reply.Refuse(nil, o.token, err)
+		}
 		o.done()
 		return
 	}
@@ -133,6 +142,18 @@ func (o *retainOp) refuse(err error) {
 func (o *retainOp) done() {
 	o.host.retained.Unstage(o.topic, o.version)
 	o.reply.Done()
+}
+
+func errTooManyRetained(h *Host) error {
+	return status.Errorf(status.TooMany, "message was not retained: vhost '%s' has as many retained messages as limits.retainedMessages allows", h.name)
+}
+
+// noteUnretained counts a message that was not retained because of a limit, and logs one now and then.
+func (h *Host) noteUnretained(topic string, why error) {
+	st := h.store
+	if st.Stats().RetainRefused.Add(1); st.unretained.due(st.Now()) {
+		st.Logger().Warn("cannot retain a message; turnstone_retained_refused_total counts further ones", "vhost", h.name, "topic", topic, "error", why)
+	}
 }
 
 // retain applies a retain record.

@@ -2,11 +2,14 @@ package shard
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/barrier"
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/retain"
 )
 
@@ -22,36 +25,91 @@ func (st *Store) newRetained() *retain.Store {
 	return retain.NewReplica()
 }
 
-// A Staging is a retained message on its way to the log. It has one of the two fields.
+// A Staging is a retained message on its way to the log. It has one of the first three fields.
 type Staging struct {
 	version uint64        // of retain.Store
 	write   barrier.Write // if it goes through the client of its shard
+	refusal error         // if there is no memory for its topic
+	reports bool
 }
 
-// Stage begins the way of a retained message. Retain or Unstage must follow.
-func (h *Host) Stage(m *message.Message) Staging {
-	if f := h.store.forwarding; f != nil && f.serves.Load() {
-		return Staging{write: f.barrier.BeginWrite()}
+// Stage begins the way of a retained message. Retain or Unstage must follow. A new topic is not retained beyond the limits of the
+// virtual host. With reports, its Reply then gets a refusal.
+func (h *Host) Stage(m *message.Message, reports bool) Staging {
+	if err := h.retained.CheckMemory(m); err != nil {
+		return Staging{refusal: err, reports: reports}
 	}
-	return Staging{version: h.retained.Stage(m.Topic(), m)}
+	if f := h.store.forwarding; f != nil && f.serves.Load() {
+		return Staging{write: f.barrier.BeginWrite(), reports: reports}
+	}
+	return Staging{version: h.retained.Stage(m.Topic(), m), reports: reports}
 }
 
 // Unstage is the reverse of Stage.
 func (h *Host) Unstage(m *message.Message, staging Staging) {
 	if staging.write != 0 {
 		h.store.forwarding.barrier.EndWrite(staging.write)
-	} else {
+	} else if staging.refusal == nil {
 		h.retained.Unstage(m.Topic(), staging.version)
 	}
 }
 
 // Retain stores a staged message in the shard of its topic.
 func (h *Host) Retain(c *Claim, m *message.Message, staging Staging, token uint64, reply Reply) {
-	if s := h.store.ShardFor(h.name, m.Topic()); staging.write != 0 {
+	switch s := h.store.ShardFor(h.name, m.Topic()); {
+	case staging.refusal != nil:
+		if h.noteUnretained(m.Topic(), staging.refusal); staging.reports {
+			reply.Refuse(nil, token, staging.refusal)
+		}
+		reply.Done()
+	case staging.write != 0:
 		s.forwardRetain(c, h, m, staging, token, reply)
-	} else {
-		s.Post(h.newRetainOp(m, staging.version, token, reply))
+	default:
+		s.Post(h.newRetainOp(m, staging, token, reply))
 	}
+}
+
+// LoadRetained replaces the stubs in a page of retain.Store.Match by their messages, which it reads from the logs. It leaves out those
+// that cannot be read. The page is as current afterwards as it was before: a subscriber must not get a value behind a newer one.
+func (h *Host) LoadRetained(page []*message.Message) []*message.Message {
+	if !slices.ContainsFunc(page, retain.IsStub) {
+		return page
+	}
+	read := make([]retain.Position, len(page))
+	for i, m := range page {
+		if retain.IsStub(m) {
+			s := h.store.ShardFor(h.name, m.Topic())
+			s.AskGroup(func(*cluster.Group) { read[i] = s.loadRetained(h, &page[i]) })
+		}
+	}
+	loaded := page[:0]
+	for i, m := range page {
+		switch current, at := h.retained.Visible(m.Topic()); {
+		case current == nil:
+		case !retain.IsStub(current):
+			loaded = append(loaded, current)
+		case at == read[i]: // otherwise it was published just now, and subscribers get it as such
+			m.Origin = current.Origin
+			loaded = append(loaded, m)
+		}
+	}
+	return loaded
+}
+
+// loadRetained replaces a stub by the present message of its topic, and returns the position of that; zero if it has read none.
+func (s *Shard) loadRetained(h *Host, stub **message.Message) retain.Position {
+	topic := (*stub).Topic()
+	at, _ := h.retained.Position(topic)
+	if at.Index == 0 {
+		return at
+	}
+	stored, err := s.bodies.ReadStored(queue.Ref(at))
+	if err != nil {
+		s.damaged(fmt.Errorf("retained message of topic %q in vhost %q: %w", topic, h.name, err))
+		return retain.Position{}
+	}
+	*stub = stored.Message
+	return at
 }
 
 // CatchUpRetained waits until Retained has the committed messages that match some filters; see Store.CatchUp.

@@ -24,17 +24,18 @@ import (
 type Store struct {
 	// Set before the shards start, and safe for concurrent use.
 	*node.Node
-	running         *crash.Group // of the node
-	options         Options
-	shards          []*Shard
-	forwarding      *forwarding  // nil on a single node
-	subscribers     *subscribers // likewise
-	slots           *slot.Layout
-	compactor       *compaction.Compactor
-	clock           *delay.Clock
-	transientDelays *delay.Transient[*Host]
-	outlines        body.Allowance
-	bodies          atomic.Int64 // bytes of durable messages that queues hold in memory
+	running                *crash.Group // of the node
+	options                Options
+	shards                 []*Shard
+	forwarding             *forwarding  // nil on a single node
+	subscribers            *subscribers // likewise
+	slots                  *slot.Layout
+	compactor              *compaction.Compactor
+	clock                  *delay.Clock
+	transientDelays        *delay.Transient[*Host]
+	unretained, unexamined occasion // of warnings
+	outlines               body.Allowance
+	bodies                 atomic.Int64 // bytes of durable messages that queues hold in memory
 
 	mu      sync.RWMutex
 	hosts   map[string]*Host // guarded by mu
@@ -118,6 +119,7 @@ func (st *Store) hostOrOrphan(name string) *Host {
 	h := cmp.Or(st.hosts[name], st.orphans[name])
 	if h == nil {
 		h = newHost(st, name)
+		h.openAccounts()
 		st.orphans[name] = h
 	}
 	return h
@@ -129,6 +131,7 @@ func (st *Store) deleteOrphan(h *Host) {
 	defer st.mu.Unlock()
 	if st.hosts[h.name] != h {
 		h.deleted.Store(true)
+		h.closeAccounts()
 	}
 }
 
@@ -139,6 +142,7 @@ func (st *Store) AddHost(name string) *Host {
 	h := st.orphans[name]
 	if delete(st.orphans, name); h == nil || h.Deleted() {
 		h = newHost(st, name)
+		h.openAccounts()
 	}
 	st.hosts[name] = h
 	return h
@@ -151,6 +155,7 @@ func (st *Store) RemoveHost(h *Host) {
 	if st.hosts[h.name] == h {
 		delete(st.hosts, h.name)
 	}
+	h.closeAccounts()
 }
 
 // StartedWithPeers reports whether a group had peers at the start. The node's state may then be behind that of the cluster.
