@@ -169,7 +169,7 @@ func checkSource(s *frame.Source) error {
 
 // selects is the queue.Filter of the link. A message that cannot be examined ends the connection and stays in the queue, where a
 // subscription would discard one that is not selected.
-func (l *outgoing) selects(it *queue.Item) (matches bool) {
+func (l *outgoing) selects(it *queue.Item) (matches bool, cost int) {
 	defer crash.ContainCallback(l.session.conn)
 	matches = true
 	return l.filters.Matches(it)

@@ -263,10 +263,18 @@ func (k *taker) Deliver(_ *hub.Consumer, ds []queue.Delivery) (room bool) {
 }
 
 // take checks a delivery; model.mu is held.
+func (k *taker) selects(d *queue.Delivery) bool {
+	if k.Select == nil {
+		return true
+	}
+	matches, _ := k.Select(&d.Item)
+	return matches
+}
+
 func (k *taker) take(d *queue.Delivery) {
 	m, it := k.model, k.itemOf(d)
 	it.log(k, fmt.Sprintf("%s tag %d returned %t", k.stream.name, d.Tag, d.Returned))
-	if k.given++; k.stopped || k.Credited && k.given > k.upTo || k.Select != nil && !k.Select(&d.Item) {
+	if k.given++; k.stopped || k.Credited && k.given > k.upTo || !k.selects(d) {
 		m.violate("%v came unasked", it)
 	}
 	if i := slices.Index(k.again, d.Tag); i >= 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -14,7 +15,7 @@ import (
 
 // has is a filter for bodies that contain a text.
 func has(text string) queue.Filter {
-	return func(it *queue.Item) bool { return bytes.Contains(it.Message.Payload, []byte(text)) }
+	return func(it *queue.Item) (bool, int) { return bytes.Contains(it.Message.Payload, []byte(text)), 0 }
 }
 
 // TestSelectAndBrowse looks through a backlog whose bodies the log alone has, and through one in memory.
@@ -102,5 +103,35 @@ func BenchmarkSelect(b *testing.B) {
 			n += <-s.hit
 		}
 		c.Close()
+	}
+}
+
+// Queues with heavy filters take turns, and leave their shard to others after each message.
+func TestHeavyFiltersLeaveTheShardToOthers(t *testing.T) {
+	const queues, messages = 8, 10
+	c := small()
+	c.Storage.Shards = 1
+	b := open(t, vfs.NewMemory(), c)
+	shard := hub.StateOf(b.host).Store().Shards()[0]
+	var calls, longest int // the shard's; since it has turned to other work
+	heavy := func(*queue.Item) (bool, int) {
+		if calls++; calls == 1 {
+			shard.PostToGroup(func(*cluster.Group) { calls = 0 })
+		}
+		longest = max(longest, calls)
+		return true, queue.MaxCost
+	}
+	got, p := newSink(), b.publisher(message.AMQP091)
+	for i := range queues {
+		b.queue(fmt.Sprint(i), object.QueueSpec{Durable: true})
+		b.consume(fmt.Sprint(i), got, hub.ConsumerOptions{Select: heavy})
+	}
+	for i := range queues * messages {
+		p.send("", fmt.Sprint(i%queues), durable("m"))
+	}
+	p.settle()
+	got.wait(t, "the delivery of all messages", func() bool { return len(got.got) == queues*messages })
+	if longest > 3 {
+		t.Errorf("the shard ran %d filters without other work", longest)
 	}
 }

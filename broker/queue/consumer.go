@@ -34,6 +34,7 @@ type Consumer struct {
 	pending []Delivery // deliveries for TakeEffects
 	offered int        // bytes of pending
 	held    holding
+	place
 }
 
 // ConsumerOptions of AddConsumer.
@@ -54,12 +55,9 @@ type ConsumerOptions struct {
 // AddConsumer adds a consumer. It gets nothing before the next Pump.
 func (q *Queue) AddConsumer(o ConsumerOptions) *Consumer {
 	c := &Consumer{Owner: o.Owner, queue: q, noAck: o.NoAck, passive: o.Passive, final: o.Final, priority: o.Priority, limit: o.Limit, flow: o.Flow, credit: credit{counted: o.Credited}}
-	at := len(q.consumers)
-	for at > 0 && q.consumers[at-1].priority < c.priority {
-		at--
-	}
-	q.consumers = slices.Insert(q.consumers, at, c)
+	q.consumers.add(c)
 	q.lookUp(c, o)
+	c.review()
 	if !c.passive {
 		q.active++
 		q.rebalance()
@@ -72,14 +70,18 @@ func (q *Queue) RemoveConsumer(c *Consumer, o Outcome) {
 	if c.gone {
 		return
 	}
-	if i := slices.Index(q.consumers, c); i >= 0 {
-		q.consumers = slices.Delete(q.consumers, i, i+1)
-	}
 	q.Stop(c)
 	q.lookAway(c)
 	q.wake(c)
 	q.repeatNone(c)
 	q.refusals.leave(c)
+	if q.turn == c {
+		q.turn = c.next
+	}
+	if q.firstCursor == c {
+		q.firstCursor = c.next
+	}
+	q.consumers.remove(c)
 	c.gone = true
 	c.held.drain(func(it Item) { q.back(c, it, o, nil) })
 }
@@ -90,6 +92,7 @@ func (q *Queue) Stop(c *Consumer) {
 		c.passive = true
 		q.active--
 		q.ungroup(c)
+		c.review()
 	}
 }
 
@@ -100,15 +103,19 @@ func (c *Consumer) Active() bool { return !c.passive && !c.gone }
 func (c *Consumer) takesItems() bool { return c.Active() && (c.cursor == nil || !c.cursor.browse) }
 
 // HasActiveConsumer reports whether the queue has a consumer that gets messages without Get, and not only copies.
-func (q *Queue) HasActiveConsumer() bool {
-	return slices.ContainsFunc(q.consumers, (*Consumer).takesItems)
-}
+func (q *Queue) HasActiveConsumer() bool { return q.consumers.firstWith(taking) != nil }
 
 // Keep sets whether new deliveries to the consumer need settling.
-func (c *Consumer) Keep(keep bool) { c.noAck = !keep }
+func (c *Consumer) Keep(keep bool) {
+	c.noAck = !keep
+	c.review()
+}
 
 // SetLimit changes how many deliveries may be unacknowledged.
-func (c *Consumer) SetLimit(n int) { c.limit = n }
+func (c *Consumer) SetLimit(n int) {
+	c.limit = n
+	c.review()
+}
 
 // SetFlow adds the consumer to a flow, with the deliveries that it holds already.
 func (c *Consumer) SetFlow(f *Flow) {
@@ -119,83 +126,21 @@ func (c *Consumer) SetFlow(f *Flow) {
 }
 
 // Pause stops deliveries while the consumer's connection has no room.
-func (c *Consumer) Pause(paused bool) { c.paused = paused }
+func (c *Consumer) Pause(paused bool) {
+	c.paused = paused
+	c.review()
+}
 
 // Unsettled returns how many deliveries the consumer holds.
 func (c *Consumer) Unsettled() int { return c.held.live }
 
-func (c *Consumer) wants() bool {
+// wants reports whether the consumer takes a delivery now.
+func (c *Consumer) wants() bool { return c.hasRoom() && c.flow.Open(c.noAck) }
+
+// hasRoom is wants without the flow, which other queues change. A change that can make it true is followed by review.
+func (c *Consumer) hasRoom() bool {
 	return !c.passive && !c.paused && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0) &&
-		(c.noAck || c.limit == 0 || c.held.live < c.limit) && !c.throttled() && c.flow.Open(c.noAck)
-}
-
-// pick returns the consumer that gets an item: of those of the highest priority that want it, each in turn. The item
-// matters only to consumers that select.
-func (q *Queue) pick(it *Item) *Consumer {
-	n := len(q.consumers)
-	if n == 0 {
-		return nil
-	}
-	if q.options.SingleActive {
-		if c := q.sole(); c != nil && c.wants() && c.takes(it) {
-			return c
-		}
-		return nil
-	}
-	var best *Consumer
-	at := 0
-	for i := range n {
-		j := q.turn + i
-		if j >= n {
-			j -= n
-			if j >= n {
-				j %= n
-			}
-		}
-		c := q.consumers[j]
-		if (best == nil || c.priority > best.priority) && c.wants() && c.takes(it) {
-			best, at = c, j
-			if c.priority >= q.consumers[0].priority {
-				break
-			}
-		}
-	}
-	if best != nil {
-		q.turn = at + 1
-		if q.turn >= n {
-			q.turn = 0
-		}
-	}
-	return best
-}
-
-// sole returns the one consumer that gets items of a queue with a single active one; nil when none does now. A consumer of
-// a higher priority takes over when the one before it has settled its deliveries; that one gets nothing more until then.
-func (q *Queue) sole() *Consumer {
-	i := slices.IndexFunc(q.consumers, (*Consumer).takesItems)
-	switch {
-	case i < 0:
-		q.only = nil
-	case q.only == nil || !q.only.takesItems():
-		q.only = q.consumers[i]
-	case q.consumers[i].priority > q.only.priority && q.only.held.live > 0:
-		return nil
-	case q.consumers[i].priority > q.only.priority:
-		q.only = q.consumers[i]
-	}
-	return q.only
-}
-
-// chosen is pick, and also takes room in the consumer's flow. Only deliveries need that room. [MQTT5-3.3.4-10],
-// [MQTT5-4.9.0-2], [MQTT5-4.9.0-3]
-func (q *Queue) chosen(it *Item) *Consumer {
-	for {
-		c := q.pick(it)
-		if c == nil || c.noAck || c.flow.Take() {
-			return c
-		}
-		// A consumer of another queue took the room: pick skips this one now.
-	}
+		(c.noAck || c.limit == 0 || c.held.live < c.limit) && !c.throttled()
 }
 
 func (c *Consumer) offer(it *Item, tag uint64) {
@@ -268,6 +213,7 @@ func (q *Queue) Settle(c *Consumer, from, to uint64, o Outcome) int {
 		n++
 		q.back(c, it, o, nil)
 	})
+	c.review()
 	return n
 }
 
@@ -282,6 +228,7 @@ func (q *Queue) SettleAnnotated(c *Consumer, from, to uint64, o Outcome, r Annot
 		}
 		q.back(c, it, o, left)
 	})
+	c.review()
 	return n
 }
 

@@ -27,6 +27,7 @@ type Credit struct {
 func (q *Queue) Grant(c *Consumer, upTo uint32, drain, ask bool) {
 	c.credit.left = uint32(max(int32(upTo-c.credit.given), 0))
 	c.credit.drain = drain
+	c.review()
 	if (ask || drain) && !c.credit.asked && !c.gone {
 		c.credit.asked = true
 		q.asking = append(q.asking, c)

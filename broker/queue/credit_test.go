@@ -215,7 +215,7 @@ func TestFailCounts(t *testing.T) {
 
 // TestDrainOfAConsumerThatSelects waits with the answer until everything was looked at.
 func TestDrainOfAConsumerThatSelects(t *testing.T) {
-	q := newCredited(ConsumerOptions{Filter: func(it *Item) bool { return it.ID%1000 == 0 }})
+	q := newCredited(ConsumerOptions{Filter: func(it *Item) (bool, int) { return it.ID%1000 == 0, 0 }})
 	q.publish(3 * maxExamined)
 	q.grant(10, true, false)
 	q.expect(t, 2)

@@ -59,9 +59,9 @@ func (q *Queue) join(c *Consumer, it *Item) bool {
 		return true
 	}
 	best := c
-	for _, o := range q.consumers {
+	for o := range q.consumers.with(selecting) {
 		// A consumer that selects may have examined the item already, and does not examine it again.
-		if o != c && o.cursor != nil && o.cursor.filter == nil && !o.cursor.browse && o.wants() && !q.refusals.refused(o, it.ID) && (o.priority > best.priority || o.priority == best.priority && o.groups < best.groups) {
+		if o != c && o.cursor.filter == nil && !o.cursor.browse && o.wants() && !q.refusals.refused(o, it.ID) && (o.priority > best.priority || o.priority == best.priority && o.groups < best.groups) {
 			best = o
 		}
 	}
@@ -166,13 +166,13 @@ func (q *Queue) rebalance() {
 
 // regroup handles a change of the number of buckets: consumers keep only those of which they hold messages, and these end.
 func (q *Queue) regroup() {
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		c.groups = 0
 	}
 	if q.groups = nil; q.options.GroupBuckets > 0 {
 		q.groups = &groups{buckets: uint64(q.options.GroupBuckets), owned: make(map[uint64]*ownership)}
 	}
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		q.adapt(c)
 		if q.groups == nil {
 			continue

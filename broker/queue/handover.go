@@ -22,16 +22,20 @@ func (q *Queue) Hold(on bool) { q.onHold = on }
 func (q *Queue) OnHold() bool { return q.onHold }
 
 // Rewind undoes the deliveries to a consumer from a tag on, which is that of its next delivery. Their items are as they were before.
-// Deliveries that TakeEffects has not passed on are dropped, whatever their tags.
-func (q *Queue) Rewind(c *Consumer, tag uint64) {
-	clear(c.pending)
-	c.pending, c.offered = c.pending[:0], 0
-	q.touched = slices.DeleteFunc(q.touched, func(o *Consumer) bool { return o == c })
+// Deliveries that TakeEffects has not passed on are dropped, whatever their tags. It reports whether items have come back.
+func (q *Queue) Rewind(c *Consumer, tag uint64) (undone bool) {
+	defer c.review()
+	if len(c.pending) > 0 {
+		clear(c.pending)
+		c.pending, c.offered = c.pending[:0], 0
+		q.touched = slices.DeleteFunc(q.touched, func(o *Consumer) bool { return o == c })
+	}
 	h := &c.held
 	if tag = max(tag, 1); tag >= h.next {
-		return
+		return false
 	}
 	h.each(tag, h.next-1, func(it Item) {
+		undone = true
 		q.unacked--
 		q.delivered--
 		if q.groups != nil && it.Key != 0 {
@@ -40,6 +44,7 @@ func (q *Queue) Rewind(c *Consumer, tag uint64) {
 		q.put(it)
 	})
 	h.first, h.next = min(h.first, tag), tag
+	return undone
 }
 
 // Adopt gives a new consumer the deliveries that it has from another leader, as far as their items are ready. Its next delivery gets
@@ -178,7 +183,7 @@ func (q *Queue) counts(o Outcome) bool {
 // annotateAdopted annotates the items of a run that other consumers than c hold.
 func (q *Queue) annotateAdopted(c *Consumer, r Run, of AnnotateFunc) {
 	annotate := q.annotator(of)
-	for _, other := range q.consumers {
+	for other := range q.consumers.all() {
 		if other == c {
 			continue
 		}
@@ -216,17 +221,22 @@ func (q *Queue) Continue(c *Consumer, p Progress) {
 		for level := range l.next {
 			l.next[level] = p.Marks.newest(&q.options, level) + 1
 		}
+		c.review()
 	}
 }
 
 // SortConsumers puts the consumers of equal priority into the order in which they joined.
 func (q *Queue) SortConsumers(joined func(a, b *Consumer) int) {
-	slices.SortStableFunc(q.consumers, func(a, b *Consumer) int {
+	all := slices.SortedStableFunc(q.consumers.all(), func(a, b *Consumer) int {
 		if a.priority != b.priority {
 			return cmp.Compare(b.priority, a.priority)
 		}
 		return joined(a, b)
 	})
+	q.consumers = roster{}
+	for _, c := range all {
+		q.consumers.add(c)
+	}
 }
 
 // Runs returns the deliveries that a consumer holds, in the order of their tags, and the tag of its next one.

@@ -73,7 +73,7 @@ func TestSortConsumers(t *testing.T) {
 	}
 	q.SortConsumers(func(a, b *Consumer) int { return b.Owner.(int) - a.Owner.(int) })
 	for i, want := range []int{3, 2, 0, 1} {
-		if got := q.consumers[i].Owner; got != want {
+		if got := slices.Collect(q.consumers.all())[i].Owner; got != want {
 			t.Errorf("consumer %v is at place %d, want %d", got, i, want)
 		}
 	}

@@ -1,7 +1,5 @@
 package queue
 
-import "slices"
-
 // ConsumerState describes a consumer.
 type ConsumerState struct {
 	NoAck     bool
@@ -16,10 +14,10 @@ type ConsumerState struct {
 // Inspect calls fn for every consumer that gets messages without Get. It changes nothing.
 func (q *Queue) Inspect(fn func(*Consumer, ConsumerState)) {
 	sole := q.only
-	if i := slices.IndexFunc(q.consumers, (*Consumer).takesItems); i >= 0 && (sole == nil || !sole.takesItems()) {
-		sole = q.consumers[i]
+	if sole == nil || !sole.takesItems() {
+		sole = q.consumers.firstWith(taking)
 	}
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		if c.Active() {
 			fn(c, ConsumerState{
 				NoAck: c.noAck, Standby: q.options.SingleActive && c.takesItems() && c != sole, Credited: c.credit.counted, Credit: c.credit.left,

@@ -25,6 +25,7 @@ func (c *Consumer) Throttle(on bool) {
 	if c.throttle = 0; on {
 		c.throttle = int32(c.held.live)
 	}
+	c.review()
 }
 
 func (c *Consumer) throttled() bool { return c.throttle > 0 && c.held.live >= int(c.throttle) }

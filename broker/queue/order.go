@@ -42,7 +42,7 @@ func (q *Queue) KeepOrder(marksOf func(*Consumer) Marks) {
 	for level := range q.levels {
 		var takers []taker
 		var bound uint64
-		for _, c := range q.consumers {
+		for c := range q.consumers.all() {
 			if !c.gone && !c.selects() { // one that takes by Get is past items too, though it is given none
 				takers = append(takers, taker{c, q.newest(c, marksOf(c), level)})
 				bound = max(bound, takers[len(takers)-1].newest)

@@ -10,124 +10,7 @@ package queue
 import (
 	"math"
 	"slices"
-
-	"github.com/turnstone-mq/turnstone/broker/message"
 )
-
-// Ref is the position of a message in the log of the queue's shard: an entry, and an offset in it. It is the same on
-// every replica. The zero Ref refers to nothing.
-type Ref struct {
-	Index uint64 // of the entry
-	At    uint32 // of the record in the entry
-	Share uint32 // bytes of the entry that the item keeps alive: queues that share a body share its bytes
-}
-
-// Item is one message in one queue.
-type Item struct {
-	// ID grows by one with each message of the queue and is never reused; order in the queue is the order of IDs.
-	ID uint64
-	// Message is nil when only the journal holds the body, at Ref.
-	Message *message.Message
-	Ref     Ref
-	// Expiry is when the item may no longer be delivered; zero is never.
-	Expiry int64
-	Size   uint32
-	Count  uint32 // how often the item came back
-	// Key identifies the item's group, or its last value; zero is none. See Options.
-	Key      uint64
-	Priority uint8
-	QoS      uint8 // of the delivery: that of the publish, lowered to that of the subscription
-	Retained bool  // a retained message for a new subscription, not one just published
-	Shared   bool  // it came by a shared subscription: another member may have it instead
-	Durable  bool  // the journal has it
-	Returned bool  // was delivered before
-	// Received: its consumer has received it and must not get it again; only the end of the exchange is missing (QoS
-	// 2 of MQTT, between PUBREC and PUBCOMP). It does not expire, and is not dropped for lack of room.
-	Received bool
-	Closes   bool // it is the last one of its group, which may then change its consumer
-}
-
-// held returns how many bytes an item counts against the memory of messages that are in memory only.
-func (it *Item) held() int64 { return int64(it.Size) + message.Overhead }
-
-// Overflow is the rule for a message for which there is no room.
-type Overflow uint8
-
-// The overflow rules, as RabbitMQ names them: drop-head, reject-publish, reject-publish-dlx.
-const (
-	DropHead Overflow = iota
-	RejectPublish
-	RejectPublishDeadLetter
-)
-
-// Options are the limits and rules from a queue's arguments. The zero value means no limit.
-type Options struct {
-	MaxLength     int64  // with HasMaxLength: how many messages may wait
-	MaxBytes      int64  // with HasMaxBytes: how many bytes of messages may wait
-	TTL           int64  // with HasTTL: milliseconds a message may wait; zero expires messages that cannot be delivered at once
-	DeliveryLimit uint32 // with HasDeliveryLimit: how often an item may come back
-	GroupBuckets  uint32 // items with a Key belong to groups, each of which goes to one consumer; zero is no groups
-
-	HasMaxLength     bool
-	HasMaxBytes      bool
-	Overflow         Overflow
-	HasTTL           bool
-	HasDeliveryLimit bool
-	CountReturns     bool // count in items how often they came back; a delivery limit does so anyway
-	MaxPriority      uint8
-	FairPriority     bool // with MaxPriority 1: see fair.go
-	SingleActive     bool // one consumer at a time, the others stand by
-	NoDeadLetter     bool // there is no dead-letter exchange: dead items are gone for good
-	KeepSent         bool // an item of QoS 2 that was delivered does not expire, and is not dropped for lack of room
-	StickyGroups     bool // a consumer that joins gets only new groups
-	LastValue        bool // an item replaces the waiting one with its Key
-}
-
-// Outcome is a consumer's decision about a delivery.
-type Outcome uint8
-
-// The outcomes. Requeue counts against the delivery limit, Release does not: the consumer did not look at it. Fail
-// is Requeue that counts even in a queue that otherwise does not count returns. Undeliverable and FailUndeliverable
-// are Release and Fail of an item that the consumer must not get again; with a dead-letter exchange they are Reject.
-const (
-	Accept Outcome = iota
-	Reject
-	Requeue
-	Release
-	Fail
-	Undeliverable
-	FailUndeliverable
-)
-
-// DeathReason is the reason why an item left without being accepted.
-type DeathReason uint8
-
-// The deaths, as x-death names them.
-const (
-	Rejected DeathReason = iota
-	Expired
-	MaxLen
-	DeliveryLimit
-)
-
-func (d DeathReason) String() string {
-	return [...]string{"rejected", "expired", "maxlen", "delivery_limit"}[d]
-}
-
-// Delivery is one item on its way to one consumer. Item.Message is nil when its body must be read from the journal.
-// With an acknowledging consumer, Tag is the number of the delivery at that consumer, from 1, without gaps.
-type Delivery struct {
-	Item
-	Tag         uint64
-	Annotations []byte // left by previous consumers; nil for none
-}
-
-// Dead is an item that left without being accepted.
-type Dead struct {
-	Item
-	Reason      DeathReason
-	Annotations []byte // left by previous consumers
-}
 
 // Queue is the state machine. Make it with New.
 type Queue struct {
@@ -144,12 +27,11 @@ type Queue struct {
 	deaths    deaths
 
 	// The consumers, and the choice among them.
-	consumers []*Consumer // in the order in which they joined, highest priority first
-	active    int         // consumers that get messages without Get
-	suspended int         // suspended consumers
-	repeating int         // consumers with deliveries to repeat
-	turn      int         // the next consumer in the round
-	only      *Consumer   // see sole; nil without a single active consumer
+	consumers roster
+	active    int       // consumers that get messages without Get
+	suspended int       // suspended consumers
+	turn      *Consumer // the next one in the round; nil for the first
+	only      *Consumer // see sole; nil without a single active consumer
 	refusals  refusals
 	groups    *groups // nil without groups
 	onHold    bool    // see Hold
@@ -159,8 +41,9 @@ type Queue struct {
 	examining   bool // see Examining
 	again       bool // consumers that have examined all items must examine again those with IDs from from on
 	from        uint64
-	cursors     int // consumers that select or browse
-	firstCursor int // the one that examines first
+	cursors     int       // consumers that select or browse
+	firstCursor *Consumer // the one that examines first; nil for the first
+	effort      *Effort   // see ShareEffort
 
 	// Last values; see last.go.
 	last       map[uint64]value  // ID of the newest unsettled item, by Key; nil while the queue does not index them
@@ -196,33 +79,13 @@ func (q *Queue) Emptied() *Queue {
 	return empty
 }
 
-// Configure changes the options of a live queue, except for its priorities.
-func (q *Queue) Configure(o Options) {
-	o.MaxPriority, o.FairPriority = q.options.MaxPriority, q.options.FairPriority
-	if o.SingleActive {
-		o.GroupBuckets = 0 // all of them belong to one consumer
-	}
-	regroup := o.GroupBuckets != q.options.GroupBuckets
-	q.options = o
-	if o.FairPriority && o.keyed() && q.levels != nil {
-		q.mergeLevels()
-	}
-	if regroup {
-		q.regroup()
-	}
-	if !o.LastValue {
-		q.last = nil
-	}
-	q.dropOverLimit()
-}
-
 // Ready returns how many items wait, Unacked how many are with consumers, Bytes the size of those that wait.
 func (q *Queue) Ready() int   { return q.ready }
 func (q *Queue) Unacked() int { return q.unacked }
 func (q *Queue) Bytes() int64 { return q.bytes }
 
 // Consumers returns how many consumers there are.
-func (q *Queue) Consumers() int { return len(q.consumers) }
+func (q *Queue) Consumers() int { return q.consumers.len }
 
 // MemoryBytes returns how much memory the items take that are in memory only, waiting or with consumers.
 func (q *Queue) MemoryBytes() int64 { return q.held }
@@ -232,19 +95,33 @@ func (q *Queue) Active() int { return q.active }
 
 // WouldDeliver reports whether an item that came now would go to a consumer at once.
 func (q *Queue) WouldDeliver() bool {
-	return q.ready == 0 && slices.ContainsFunc(q.consumers, func(c *Consumer) bool { return !c.selects() && c.wants() })
+	return q.ready == 0 && q.hasTaker(func(*Consumer) bool { return true })
 }
 
 // WouldKeep reports whether the message of an item, shared or not, would stay if it came now: to wait, or because it may return.
 // A queue may still keep it after false, but seldom does.
 func (q *Queue) WouldKeep(shared bool) bool {
-	passesOn := func(c *Consumer) bool { return (c.noAck || c.forgets(shared)) && !c.selects() && c.wants() }
-	return q.ready > 0 || !slices.ContainsFunc(q.consumers, passesOn)
+	return q.ready > 0 || !q.hasTaker(func(c *Consumer) bool { return c.noAck || c.forgets(shared) })
+}
+
+// maxAsked is how many consumers hasTaker looks at.
+const maxAsked = 16
+
+// hasTaker reports whether one of the first consumers that are awake takes any item now, and meets a condition.
+func (q *Queue) hasTaker(meets func(*Consumer) bool) bool {
+	c := q.consumers.firstWith(awake)
+	for asked := 0; c != nil && asked < maxAsked; asked++ {
+		if !c.selects() && c.wants() && meets(c) {
+			return true
+		}
+		c = q.consumers.from(c.next, awake)
+	}
+	return false
 }
 
 // EachConsumer calls fn for every consumer.
 func (q *Queue) EachConsumer(fn func(*Consumer)) {
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		fn(c)
 	}
 }
@@ -326,17 +203,6 @@ func (q *Queue) Restore(it Item) {
 	q.put(it)
 }
 
-// Expiry returns when an item that comes now expires: at its own time, or at the queue's if that is earlier; zero is never.
-func (q *Queue) Expiry(now, own int64) int64 { return q.options.Expiry(now, own) }
-
-// Expiry is Queue.Expiry for a queue with these options.
-func (o *Options) Expiry(now, own int64) int64 {
-	if at := now + o.TTL; o.HasTTL && (own == 0 || at < own) {
-		return at
-	}
-	return own
-}
-
 // EndRestore marks the present items as restored. It is unknown which of them were delivered before: they count as returned.
 func (q *Queue) EndRestore() { q.unsure = q.next }
 
@@ -348,7 +214,11 @@ func (q *Queue) RestoreMaybeDelivered(first uint64) { q.unsure = first }
 
 // admit records an item's ID, and its size if it is in memory only.
 func (q *Queue) admit(it *Item) {
-	q.next = max(q.next, it.ID+1)
+	if q.next = max(q.next, it.ID+1); q.cursors > 0 {
+		for c := range q.consumers.with(selecting) {
+			c.review()
+		}
+	}
 	if !it.Durable {
 		q.held += it.held()
 	}
@@ -379,26 +249,6 @@ func (q *Queue) level(priority uint8) *level {
 		}
 	}
 	return &q.levels[q.options.level(priority)]
-}
-
-// TakeFreedBytes returns how many bytes of bodies the queue has dropped from memory since the last call: the log has them.
-func (q *Queue) TakeFreedBytes() int64 {
-	n := q.freed
-	q.freed = 0
-	return n
-}
-
-// TakeDroppedCount returns how many items were dropped since the last call because there was no room.
-func (q *Queue) TakeDroppedCount() int64 {
-	n := q.lost
-	q.lost = 0
-	return n
-}
-
-func (it *Item) own() {
-	if it.Message != nil && !it.Message.Owned {
-		it.Message = it.Message.Clone()
-	}
 }
 
 // dropOverLimit drops items over the limits from the head, as far as deaths are allowed. Refusing publishes is up to the
@@ -471,7 +321,7 @@ func (q *Queue) Pump(now int64) {
 		q.acceptAll()
 	}
 	q.expire(now)
-	if q.repeating > 0 {
+	if q.consumers.root.subtreeTraits()&repeating != 0 {
 		q.repeat()
 	}
 	q.serve(now)
@@ -597,7 +447,7 @@ func (q *Queue) Each(fn func(*Item)) {
 	for i := range q.levels {
 		q.levels[i].each(fn)
 	}
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		c.each(fn)
 	}
 }
@@ -613,95 +463,7 @@ func (q *Queue) EachRef(first, last uint64, fn func(Ref)) {
 	for i := range q.levels {
 		q.levels[i].eachIn(first, last, within)
 	}
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		c.each(within)
 	}
-}
-
-// TakeEffects calls deliver for each consumer with new deliveries, and returns the durable items that left for good and
-// the dead ones, which the owner must still dead-letter; those are not among the former. All of it is valid until the next
-// call of a method. The owner calls TakeEffects until DeliverMore returns false: in between, deliver may pause a consumer.
-func (q *Queue) TakeEffects(deliver func(*Consumer, []Delivery)) (gone []Item, dead []Dead) {
-	for _, c := range q.touched {
-		if c.gone {
-			continue
-		}
-		deliver(c, c.pending)
-	}
-	for i, c := range q.touched {
-		clear(c.pending)
-		c.pending, c.offered = c.pending[:0], 0
-		q.touched[i] = nil
-	}
-	q.touched = q.touched[:0]
-	gone, dead = q.gone, q.dead
-	q.gone, q.dead = q.gone[:0], q.dead[:0]
-	return gone, dead
-}
-
-// Departed returns the items that the next TakeEffects returns as gone or dead.
-func (q *Queue) Departed() []Item {
-	items := slices.Clone(q.gone)
-	for i := range q.dead {
-		items = append(items, q.dead[i].Item)
-	}
-	return items
-}
-
-// Unwritten returns what TakeReturned and TakeReceived have for the log, without taking it.
-func (q *Queue) Unwritten() (returned []Return, received []Item) { return q.returned, q.received }
-
-// Receive marks those deliveries of tags from to to that the consumer still holds as received.
-func (q *Queue) Receive(c *Consumer, from, to uint64) {
-	c.held.visit(from, to, func(it *Item) {
-		if it.Received {
-			return
-		}
-		it.Received, it.Returned, it.Expiry = true, true, 0
-		if it.Durable {
-			q.received = append(q.received, *it)
-		}
-	})
-}
-
-// TakeReceived returns the durable items that were marked since the last call, for the log. It is valid until the
-// next call of a method.
-func (q *Queue) TakeReceived() []Item {
-	r := q.received
-	q.received = q.received[:0]
-	return r
-}
-
-// HasReceived reports whether TakeReceived would return an item.
-func (q *Queue) HasReceived() bool { return len(q.received) > 0 }
-
-// ResetReceived makes the next TakeReceived return all marked items: the log refused them.
-func (q *Queue) ResetReceived() {
-	q.received = q.received[:0]
-	q.Each(func(it *Item) {
-		if it.Received && it.Durable {
-			q.received = append(q.received, *it)
-		}
-	})
-}
-
-// MarkReceived marks ready items with IDs from first to last as received, from the log.
-func (q *Queue) MarkReceived(first, last uint64) {
-	var found []Item
-	q.Remove(first, last, func(it *Item) { found = append(found, *it) })
-	for _, it := range found {
-		it.Received, it.Returned, it.Expiry = true, true, 0
-		q.put(it)
-	}
-}
-
-// DeliverMore gives waiting items to consumers that took all that one TakeEffects passes on, and reports whether
-// there are effects to take.
-func (q *Queue) DeliverMore(now int64) bool {
-	if !q.more {
-		return false
-	}
-	q.more = false
-	q.Pump(now)
-	return len(q.touched) > 0
 }

@@ -107,9 +107,9 @@ func (s *stage) run(words []string) {
 			Limit: int(number("limit")), Priority: int(number("priority")), Owner: words[1], Credited: slices.Contains(words, "credited"),
 		}
 		if prefix, ok := arg("select"); ok {
-			o.Filter = func(it *Item) bool {
+			o.Filter = func(it *Item) (bool, int) {
 				fmt.Fprintf(&s.out, "%s looks at %s\n", words[1], it.Message.Payload)
-				return strings.HasPrefix(string(it.Message.Payload), prefix)
+				return strings.HasPrefix(string(it.Message.Payload), prefix), 0
 			}
 		}
 		s.consumers[words[1]] = s.queue.AddConsumer(o)
@@ -193,6 +193,9 @@ func (s *stage) show() {
 	}
 	for _, d := range dead {
 		fmt.Fprintf(&s.out, "dead %d %s\n", d.ID, d.Reason)
+	}
+	if err := s.queue.checkTraits(); err != nil {
+		fmt.Fprintln(&s.out, err)
 	}
 	fmt.Fprintf(&s.out, "ready=%d unacked=%d bytes=%d\n", s.queue.Ready(), s.queue.Unacked(), s.queue.Bytes())
 }

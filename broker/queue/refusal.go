@@ -25,6 +25,9 @@ func (r *refusals) forget(id uint64) {
 
 // leave drops the refusals of a consumer.
 func (r *refusals) leave(c *Consumer) {
+	if !c.refuses {
+		return
+	}
 	for id, by := range r.by {
 		if i := slices.Index(by, c); i >= 0 {
 			if r.by[id] = slices.Delete(by, i, i+1); len(r.by[id]) == 0 {
@@ -62,7 +65,7 @@ func (q *Queue) refuse(c *Consumer, it *Item, o Outcome) Outcome {
 // acceptAll makes consumers that selected only because of their refusals take the first item again.
 func (q *Queue) acceptAll() {
 	q.refusals = refusals{}
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		c.refuses = false
 		q.adapt(c)
 	}

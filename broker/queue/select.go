@@ -10,7 +10,8 @@ import (
 // that an item is examined once for each of them: again only when it came back to the queue.
 //
 // Examining is done in slices, since a long backlog takes long: the queue's owner calls Examine as long as Examining
-// returns true, and does other work in between. Meanwhile Pump does not examine.
+// returns true, and does other work in between. Meanwhile Pump does not examine. A slice ends after a number of items, or
+// when filters have used up their Effort.
 
 // maxExamined limits how many items are examined at a time.
 const maxExamined = 2048
@@ -18,9 +19,6 @@ const maxExamined = 2048
 // maxRevisited limits how many returned items a consumer remembers one by one; of more, it remembers the first. A
 // consumer that browses must not get the others again: it remembers as many as wait.
 const maxRevisited = 256
-
-// Filter reports whether a consumer wants an item. It may read the body from the log, and must not retain the item.
-type Filter func(*Item) bool
 
 // cursors is the position of a consumer that selects or browses.
 type cursor struct {
@@ -45,22 +43,23 @@ func (v visited) compare(o visited) int {
 // selects reports whether the consumer examines items instead of taking the first.
 func (c *Consumer) selects() bool { return c.cursor != nil }
 
-// takes reports whether the consumer wants an item that is at the head of its level: there is none that it would
-// have to examine before.
-func (c *Consumer) takes(it *Item) bool {
-	l := c.cursor
-	if l == nil {
-		return true
-	}
+// takes returns the verdict of a consumer that selects about an item that is at the head of its level: there is none that it would
+// have to examine before. It is stop while the consumer's filter must wait.
+func (c *Consumer) takes(it *Item) verdict {
+	l, q := c.cursor, c.queue
 	next := &l.next[min(int(it.Priority), len(l.next)-1)]
 	if l.browse || l.discard || it.ID < *next {
-		return false
+		return leave
 	}
-	if !c.queue.mayHave(c, it) || c.queue.refusals.refused(c, it.ID) || l.filter != nil && !l.filter(it) || !c.queue.join(c, it) {
+	v := leave
+	if q.mayHave(c, it) && !q.refusals.refused(c, it.ID) {
+		v = q.evaluate(l, it)
+	}
+	if v == leave || v == take && !q.join(c, it) {
 		*next = it.ID + 1
-		return false
+		return leave
 	}
-	return true
+	return v
 }
 
 // lookUp makes a new consumer examine items if it has to, beginning with the first.
@@ -73,12 +72,14 @@ func (q *Queue) lookUp(c *Consumer, o ConsumerOptions) {
 func (q *Queue) beginLooking(c *Consumer, o ConsumerOptions) {
 	c.cursor = &cursor{filter: o.Filter, browse: o.Browse, discard: o.Discard, next: make([]uint64, int(q.options.MaxPriority)+1)}
 	q.cursors++
+	c.review()
 }
 
 func (q *Queue) lookAway(c *Consumer) {
 	if c.cursor != nil {
 		q.cursors--
 		c.cursor = nil
+		c.review()
 	}
 }
 
@@ -88,9 +89,8 @@ func (q *Queue) came(level int, id uint64, returned bool) {
 	if q.cursors == 0 {
 		return
 	}
-	for _, c := range q.consumers {
+	for c := range q.consumers.with(selecting) {
 		switch l := c.cursor; {
-		case l == nil:
 		case id >= l.next[level]:
 			if l.upTo > id { // it was never examined: it went to a consumer as it came
 				l.upTo = 0
@@ -100,6 +100,7 @@ func (q *Queue) came(level int, id uint64, returned bool) {
 		case !returned:
 			q.showLater(l, visited{level, id})
 		}
+		c.review()
 	}
 }
 
@@ -137,22 +138,22 @@ func (q *Queue) lookAgain(from uint64) {
 	if q.from = min(q.from, from); !q.again {
 		q.from, q.again = from, true
 	}
-	for _, c := range q.consumers {
-		if c.cursor != nil {
-			c.cursor.upTo = 0
-		}
+	for c := range q.consumers.with(selecting) {
+		c.cursor.upTo = 0
+		c.review()
 	}
 }
 
 // rewind begins a round.
 func (q *Queue) rewind() {
 	q.again = false
-	for _, c := range q.consumers {
+	for c := range q.consumers.with(selecting) {
 		l := c.cursor
-		if l == nil || l.browse {
+		if l.browse {
 			continue
 		}
 		l.upTo = 0
+		c.review()
 		for i := range l.next {
 			l.next[i] = min(l.next[i], q.from)
 		}
@@ -179,17 +180,19 @@ func (q *Queue) examineWaiting(now int64) {
 
 // examineOnce is one round of examine, and returns the rest of the budget.
 func (q *Queue) examineOnce(now int64, budget int) int {
-	for i := range q.consumers {
-		c := q.consumers[(q.firstCursor+i)%len(q.consumers)]
-		if c.cursor == nil || !q.serves(c) {
-			continue
-		}
-		if budget = q.lookFor(now, c, budget); budget == 0 {
-			q.examining, q.firstCursor = true, (q.firstCursor+i)%len(q.consumers)
-			return 0
+	all, start := &q.consumers, cmp.Or(q.firstCursor, q.consumers.first)
+	for _, part := range [...]struct{ from, end *Consumer }{{start, nil}, {all.first, start}} {
+		for c := all.from(part.from, looking); c != nil && (part.end == nil || c.before(part.end)); c = all.from(c.next, looking) {
+			if q.serves(c) {
+				budget = q.lookFor(now, c, budget)
+			}
+			if c.review(); budget == 0 {
+				q.examining, q.firstCursor = true, c
+				return 0
+			}
 		}
 	}
-	q.firstCursor = 0
+	q.firstCursor = nil
 	return budget
 }
 
@@ -214,14 +217,16 @@ func (q *Queue) lookFor(now int64, c *Consumer, budget int) int {
 	}
 	for len(l.revisit) > 0 && c.wants() {
 		v, one := l.revisit[0], 1
-		if _, done := q.sift(now, c, v.level, v.id, v.id, &one); !done && one == 1 {
+		if _, done := q.sift(now, c, v.level, v.id, v.id, &one); q.examining {
+			return 0
+		} else if !done && one == 1 {
 			return budget
 		}
 		l.revisit = slices.Delete(l.revisit, 0, 1)
 	}
 	for i := len(q.levels) - 1; i >= 0; i-- {
 		for c.wants() {
-			if budget == 0 {
+			if budget == 0 || q.examining {
 				return 0
 			}
 			at, done := q.sift(now, c, i, l.next[i], q.next, &budget)
@@ -277,10 +282,11 @@ func (q *Queue) show(now int64, c *Consumer, it *Item) verdict {
 		return take
 	case !l.browse && (!q.mayHave(c, it) || q.refusals.refused(c, it.ID)):
 		return leave
-	case l.filter != nil && !l.filter(it):
-		if !l.discard {
-			return leave
-		}
+	}
+	switch v := q.evaluate(l, it); {
+	case v == stop, v == leave && !l.discard:
+		return v
+	case v == leave:
 		q.left(it)
 		q.leave(it)
 		return take

@@ -70,11 +70,12 @@ func (s *chooser) join() {
 	c.rest = s.rand.Uint64N(c.of)
 	o := ConsumerOptions{Limit: c.limit, Browse: c.browses, Owner: c}
 	if c.of > 1 {
-		o.Filter = func(it *Item) bool {
+		o.Filter = func(it *Item) (bool, int) {
 			s.examined++
-			return it.ID%c.of == c.rest
+			return it.ID%c.of == c.rest, int(it.ID%7) * maxEffort / 100
 		}
 	}
+	s.queue.ShareEffort(new(Effort))
 	c.state = s.queue.AddConsumer(o)
 	s.consumers = append(s.consumers, c)
 }
@@ -124,10 +125,14 @@ func (s *chooser) settle() {
 
 func (s *chooser) pump() {
 	for again := true; again; again = s.queue.Examining() {
+		s.queue.Effort().Renew()
 		s.queue.Examine(0)
 		for more := true; more; more = s.queue.DeliverMore(0) {
 			s.queue.TakeEffects(s.take)
 		}
+	}
+	if err := s.queue.checkTraits(); err != nil {
+		s.Fatal(err)
 	}
 }
 
@@ -181,7 +186,7 @@ func TestExaminingIsSliced(t *testing.T) {
 		q.Enqueue(0, &Item{Durable: true, Size: 10})
 	}
 	firstCursor := 0
-	q.AddConsumer(ConsumerOptions{Filter: func(*Item) bool { firstCursor++; return false }})
+	q.AddConsumer(ConsumerOptions{Filter: func(*Item) (bool, int) { firstCursor++; return false, 0 }})
 	slices := 0
 	for q.Examine(0); q.Examining(); q.Examine(0) {
 		slices++
@@ -200,7 +205,7 @@ func TestExaminingIsSliced(t *testing.T) {
 // BenchmarkSelect looks at a backlog, a tenth of which is wanted: the figure is for one item.
 func BenchmarkSelect(b *testing.B) {
 	q := New(Options{NoDeadLetter: true})
-	c := q.AddConsumer(ConsumerOptions{Limit: 1000, Filter: func(it *Item) bool { return it.ID%10 == 0 }})
+	c := q.AddConsumer(ConsumerOptions{Limit: 1000, Filter: func(it *Item) (bool, int) { return it.ID%10 == 0, 0 }})
 	b.ReportAllocs()
 	for left := b.N; left > 0; {
 		b.StopTimer()

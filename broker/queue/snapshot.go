@@ -37,7 +37,7 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 		}
 	}
 	add := func(it *Item) { s.levels[q.options.level(it.Priority)].add(it) }
-	for _, c := range q.consumers {
+	for c := range q.consumers.all() {
 		c.each(add)
 	}
 	for i := range others {

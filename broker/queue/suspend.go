@@ -29,6 +29,7 @@ func (q *Queue) Reattach(c *Consumer) {
 	c.credit = credit{counted: c.credit.counted}
 	q.active++
 	q.adapt(c)
+	c.review()
 }
 
 // wake ends the suspension of a consumer.
@@ -55,13 +56,8 @@ func (q *Queue) Redeliver(c *Consumer, tags []uint64, only bool) {
 		q.Stop(c)
 		c.onlyAgain = true
 	}
-	if len(tags) == 0 {
-		return
-	}
-	if len(c.again) == 0 {
-		q.repeating++
-	}
 	c.again = append(c.again, tags...)
+	c.review()
 }
 
 // CountLost requeues deliveries that a consumer lost in a failure, if the queue has a delivery limit. Otherwise it keeps them.
@@ -76,24 +72,22 @@ func (q *Queue) CountLost(c *Consumer, tags []uint64) {
 
 // repeatNone cancels deliveries that were to be repeated.
 func (q *Queue) repeatNone(c *Consumer) {
-	if len(c.again) > 0 {
-		c.again = nil
-		q.repeating--
-	}
+	c.again = nil
+	c.review()
 }
 
 // repeat repeats deliveries.
 func (q *Queue) repeat() {
-	for _, c := range q.consumers {
+	for c := range q.consumers.with(repeating) {
 		for len(c.again) > 0 && c.open() {
 			tag := c.again[0]
 			c.again = c.again[1:]
 			c.held.visit(tag, tag, func(it *Item) { c.offer(it, tag) })
 			if len(c.again) == 0 {
 				c.again = nil
-				q.repeating--
 			}
 		}
+		c.review()
 	}
 }
 

@@ -17,6 +17,7 @@ func (q *Queue) Withdraw(c *Consumer, from, to uint64) (items []Item) {
 		}
 		items = append(items, it)
 	})
+	c.review()
 	return items
 }
 
@@ -38,6 +39,7 @@ func (q *Queue) Reclaim(c *Consumer, d *Delivery) (it Item, ok bool) {
 	if c.credit.counted {
 		c.credit.given--
 		c.credit.left++
+		c.review()
 	}
 	if d.Tag != 0 {
 		c.flow.giveBack()
@@ -52,6 +54,15 @@ func (q *Queue) Reclaim(c *Consumer, d *Delivery) (it Item, ok bool) {
 	q.gone = slices.Delete(q.gone, i, i+1)
 	q.settled--
 	return it, true
+}
+
+// Discard settles an item if it is ready.
+func (q *Queue) Discard(id uint64) {
+	q.Remove(id, id, func(it *Item) {
+		if q.settled++; it.Durable {
+			q.gone = append(q.gone, *it)
+		}
+	})
 }
 
 // TakeNext removes up to n ready items, those with IDs beyond after, and returns them in the order of their IDs. It

@@ -92,7 +92,11 @@ func newComparison(op operator, left, right operand) condition {
 }
 
 func (c *comparison) truth(e *Evaluation) truth {
-	return compare(c.op, c.left.value(e), c.right.value(e))
+	a, b := c.left.value(e), c.right.value(e)
+	if a.kind == Text && b.kind == Text && !e.Spend(min(len(a.text), len(b.text))/comparedPerStep) {
+		return unknown
+	}
+	return compare(c.op, a, b)
 }
 
 func (c *comparison) visit(f func(*identifier)) {
@@ -197,7 +201,7 @@ type like struct {
 
 func (c *like) truth(e *Evaluation) truth {
 	x := c.x.value(e)
-	if x.kind != Text {
+	if x.kind != Text || !e.Spend(c.pattern.cost(len(x.text))) {
 		return unknown
 	}
 	return truthOf(c.pattern.match(x.text) != c.negated)

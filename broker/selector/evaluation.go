@@ -13,6 +13,32 @@ type Evaluation struct {
 	names      []Name // of the selector
 	slots      []slot // at least one for each name
 	read       []int  // the slots that are known
+
+	cost, limit int // see Limit
+}
+
+// Costs are in steps, each of which takes about as long as the search for a pattern with a _ takes for one character.
+const (
+	searchedPerStep = 4  // bytes of a text in which a string is looked for
+	comparedPerStep = 64 // bytes of two texts that are compared
+	selectorPerStep = 4  // bytes of a selector, for all that does not depend on the size of a message
+)
+
+// Limit sets the cost to zero, and limits it; zero is no limit. Beyond the limit Matches reads no more texts and properties, and its
+// result means nothing.
+func (e *Evaluation) Limit(steps int) { e.cost, e.limit = 0, steps }
+
+// Cost returns the steps since Limit.
+func (e *Evaluation) Cost() int { return e.cost }
+
+// Spend adds to the cost, and reports whether that is still within the limit. Properties call it for their own work. The
+// receiver may be nil.
+func (e *Evaluation) Spend(steps int) bool {
+	if e == nil {
+		return true
+	}
+	e.cost += steps
+	return e.limit == 0 || e.cost <= e.limit
 }
 
 // slot is the value of one name.
@@ -46,9 +72,11 @@ func (e *Evaluation) forget() {
 func (e *Evaluation) load(i int) Value {
 	n := &e.names[i]
 	var v Value
-	if n.Header != 0 {
+	switch {
+	case !e.Spend(0):
+	case n.Header != 0:
 		v = e.properties.Header(n.Header)
-	} else {
+	default:
 		v = e.properties.Property(n.Property)
 	}
 	e.slots[i] = slot{v, true}

@@ -121,6 +121,17 @@ func (p *pattern) plain() (string, bool) {
 	}
 }
 
+// cost returns the most steps that match takes for a text of n bytes, beside those for the pattern's own characters.
+func (p *pattern) cost(n int) int {
+	switch {
+	case len(p.rest) < 2:
+		return 0
+	case slices.ContainsFunc(p.rest, func(r run) bool { return r.finder != nil }):
+		return n
+	}
+	return n / searchedPerStep
+}
+
 func (p *pattern) match(s string) bool {
 	s, ok := p.first.prefix(s)
 	if !ok || len(p.rest) == 0 {

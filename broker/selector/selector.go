@@ -12,6 +12,7 @@ package selector
 type Selector struct {
 	root  condition
 	names []Name
+	cost  int // of an evaluation, at most, without its texts and properties
 }
 
 // Limits bound a selector before it is compiled. A limit of zero allows none.
@@ -35,7 +36,7 @@ func Compile(text string, limits Limits) (*Selector, error) {
 		return &Selector{root: yes}, nil
 	}
 	b := builder{text: text, names: make(map[Name]*identifier)}
-	s := &Selector{root: b.condition(t, false, false)}
+	s := &Selector{root: b.condition(t, false, false), cost: len(text) / selectorPerStep}
 	if b.err != nil {
 		return nil, b.err
 	}
@@ -55,6 +56,7 @@ func (s *Selector) Matches(p Properties, e *Evaluation) bool {
 		return t == yes
 	}
 	e.begin(p, s.names)
+	e.Spend(s.cost)
 	matches := s.root.truth(e) == yes
 	e.end()
 	return matches

@@ -147,7 +147,7 @@ func (s *Server) selector(encoded []byte) (_ queue.Filter, err error) {
 	if decodeErr != nil {
 		return nil, decodeErr
 	}
-	return func(it *queue.Item) (matches bool) {
+	return func(it *queue.Item) (matches bool, cost int) {
 		defer crash.ContainCallback(owner)
 		matches = true
 		return filters.Matches(it)

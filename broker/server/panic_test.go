@@ -22,10 +22,10 @@ func TestSelectorKeepsAMessageThatItCannotExamine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if selects(&queue.Item{Message: &message.Message{Origin: origin}}) {
+	if selected, _ := selects(&queue.Item{Message: &message.Message{Origin: origin}}); selected {
 		t.Error("a local message is selected")
 	}
-	if !selects(&queue.Item{}) || !strings.Contains(log.String(), "cannot be examined") { // it panics without a message
+	if selected, _ := selects(&queue.Item{}); !selected || !strings.Contains(log.String(), "cannot be examined") { // it panics without a message
 		t.Errorf("the message is not selected, or the log lacks the panic: %s", &log)
 	}
 }

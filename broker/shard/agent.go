@@ -203,9 +203,10 @@ func (a *agent) update(now int64, u *remote.Update) {
 		return
 	}
 	if c != nil && u.Round != 0 {
-		q.state.Rewind(c.state, u.NextTag)
-		c.sink.(*agentSink).beginRound(c, u.Round, u.Marks)
-		q.state.KeepOrder(marksOf)
+		undone := q.state.Rewind(c.state, u.NextTag)
+		if c.sink.(*agentSink).beginRound(c, u.Round, u.Marks); undone {
+			q.state.KeepOrder(marksOf)
+		}
 	}
 	if u.Uses {
 		q.setHadConsumer(true)

@@ -54,7 +54,7 @@ type ConsumerOptions struct {
 	Credited bool
 	// Passive consumers take messages by Get alone.
 	Passive bool
-	// Select reports whether the consumer takes a message, wherever it waits; nil selects all. The queue's owner
+	// Select decides whether the consumer takes a message, wherever it waits; nil selects all. The queue's owner
 	// calls it, with the item's message loaded, and it must not retain the item.
 	Select queue.Filter
 	// Selector is Select as data, for a queue that another node leads; see Options.CompileSelector. It is set if Select is.

@@ -2,35 +2,101 @@ package shard
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
-// filter applies sel to the queue's items, some of which have their bodies only in the log.
+// Filters run on the queue's owner, in slices of a queue.Effort. A transient queue has its own, which is renewed whenever its lock is
+// released. In a shard all queues of a virtual host share one, which is renewed after each round of operations. So a round takes no
+// longer for many queues with heavy filters than for one, and the filters of other virtual hosts do not wait for them.
+
+// An examiner has the queues of one virtual host in a shard take turns at examining. The shard's goroutine owns it.
+type examiner struct {
+	effort  queue.Effort
+	working bool     // it is in Shard.working
+	waiting []*Queue // those that are to be examined; an operation is posted while there are any
+}
+
+// examinerOf returns the examiner of a virtual host.
+func (s *Shard) examinerOf(h *Host) *examiner {
+	if e := s.examiners[h]; e != nil {
+		return e
+	}
+	if s.examiners == nil {
+		s.examiners = make(map[*Host]*examiner)
+	}
+	maps.DeleteFunc(s.examiners, func(h *Host, _ *examiner) bool { return h.Deleted() })
+	s.examiners[h] = new(examiner)
+	return s.examiners[h]
+}
+
+// renewEfforts ends a round.
+func (s *Shard) renewEfforts() {
+	for _, e := range s.working {
+		e.effort.Renew()
+		e.working = false
+	}
+	s.working = nil
+}
+
+// readPerStep is how many bytes of a stored message count as one step of a queue.Effort.
+const readPerStep = 8
+
+// filter returns sel for the queue's items, some of which have their bodies only in the log.
 func (q *Queue) filter(sel queue.Filter) queue.Filter {
-	if sel == nil || q.shard == nil {
+	if sel == nil {
+		return nil
+	}
+	sel = q.reporting(sel)
+	s := q.shard
+	if s == nil {
+		q.state.ShareEffort(new(queue.Effort))
 		return sel
 	}
+	e := s.examinerOf(q.host)
+	q.state.ShareEffort(&e.effort)
 	var whole queue.Item  // shared by all calls, which avoids an allocation
 	var m message.Message // likewise
-	return func(it *queue.Item) bool {
+	return func(it *queue.Item) (matches bool, cost int) {
+		if !e.working {
+			e.working, s.working = true, append(s.working, e)
+		}
 		if it.Message != nil {
 			return sel(it)
 		}
-		if err := q.shard.bodies.ReadInto(&m, it.Ref); err != nil {
-			q.shard.damaged(fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.name, it.ID, err))
-			return false
+		e.effort.Add(int(it.Size) / readPerStep)
+		if err := s.bodies.ReadInto(&m, it.Ref); err != nil {
+			s.damaged(fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.name, it.ID, err))
+			return false, queue.MaxCost + 1 // a subscription must not discard it
 		}
 		whole = *it
 		whole.Message = &m
-		return sel(&whole)
+		matches, cost = sel(&whole)
+		m.Properties, m.Payload = nil, nil // they alias a whole entry
+		return matches, cost
 	}
 }
 
-// toExamine reports whether Examine must be called and no call is scheduled.
+// reporting returns sel with a warning, now and then, when it gives up.
+func (q *Queue) reporting(sel queue.Filter) queue.Filter {
+	st := q.host.store
+	return func(it *queue.Item) (matches bool, cost int) {
+		if matches, cost = sel(it); cost > queue.MaxCost && st.unexamined.due(st.Now()) {
+			st.Logger().Warn("a selector takes too long for a message, which stays in its queue or goes to its subscription unselected: "+
+				"use fewer LIKE terms or shorter properties", "vhost", q.host.name, "queue", q.name)
+		}
+		return matches, cost
+	}
+}
+
+// toExamine ends a step of the queue, and reports whether Examine must be called and no call is scheduled.
 func (q *Queue) toExamine() bool {
+	if q.shard == nil {
+		q.state.Effort().Renew()
+	}
 	if q.examining || !q.state.Examining() {
 		return false
 	}
@@ -38,15 +104,34 @@ func (q *Queue) toExamine() bool {
 	return true
 }
 
+func (q *Queue) examine(now int64) {
+	q.examining = false
+	q.state.Examine(now)
+}
+
 // examineLater continues to examine the queue after its owner's other work.
 func (q *Queue) examineLater() {
-	step := func(q *Queue, now int64) {
-		q.examining = false
-		q.state.Examine(now)
-	}
-	if q.shard != nil {
-		q.later(step)
+	if q.shard == nil {
+		crash.Go(func() { q.later((*Queue).examine) }) // ends after one slice
 		return
 	}
-	crash.Go(func() { q.later(step) }) // ends after one slice
+	e := q.shard.examinerOf(q.host)
+	if e.waiting = append(e.waiting, q); len(e.waiting) == 1 {
+		q.shard.Post(localOp(e.run))
+	}
+}
+
+// run examines waiting queues until the effort is spent. It has an effort of its own, so that new messages cannot starve them.
+func (e *examiner) run(s *Shard, now int64) {
+	e.effort.Renew()
+	done := 0
+	for n := len(e.waiting); done < n && !e.effort.Spent(); done++ {
+		(&taskOp{queue: e.waiting[done], task: task{request: step((*Queue).examine)}}).Run(s, now)
+	}
+	clear(e.waiting[:done])
+	if e.waiting = e.waiting[done:]; len(e.waiting) > 0 {
+		s.Post(localOp(e.run))
+	} else {
+		e.waiting = nil
+	}
 }

@@ -358,6 +358,7 @@ func (w *watermarkAction) Fail(s *Shard, err error) {
 func (s *Shard) Flush() {
 	s.publishApplied()
 	s.bodies.End()
+	s.renewEfforts()
 	if s.service == nil {
 		return
 	}

@@ -90,6 +90,8 @@ type Shard struct {
 	parked     []delayedEntry                // those in moving that cannot be moved yet; see takeDue
 	aborting   map[record.TransactionID]bool // transactions whose abort is on its way to the log
 	service    *service                      // nil on a single node, and on a follower
+	examiners  map[*Host]*examiner           // see select.go
+	working    []*examiner                   // those whose filters have run in this round
 	bodies     *body.Reader
 	check      *check // nil except in tests
 

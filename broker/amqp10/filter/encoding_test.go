@@ -73,7 +73,7 @@ func exampleItems() []queue.Item {
 // matches has an x for each of exampleItems that a set matches.
 func matches(fs *Set) (marks string) {
 	for _, it := range exampleItems() {
-		if fs.Matches(&it) {
+		if matches, _ := fs.Matches(&it); matches {
 			marks += "x"
 		} else {
 			marks += "-"

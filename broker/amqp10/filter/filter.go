@@ -100,27 +100,52 @@ func (fs *Set) MatchesAll() bool {
 	return fs == nil || !fs.noLocal && len(fs.conditions) == 0 && (fs.selector == nil || fs.selector.Always())
 }
 
-// Matches reports whether the filters select the message of an item.
-func (fs *Set) Matches(it *queue.Item) bool {
+// maxScratch is the size of the largest converted message whose memory a Set keeps for the next one.
+const maxScratch = 16 << 10
+
+// Matches is the queue.Filter of the set.
+func (fs *Set) Matches(it *queue.Item) (matches bool, cost int) {
 	if fs.noLocal && it.Message.Origin == fs.origin {
-		return false
+		return false, 0
 	}
 	if fs.selector == nil && len(fs.conditions) == 0 {
-		return true
+		return true, 0
 	}
+	fs.evaluation.Limit(queue.MaxCost)
 	head := it.Message.Properties
 	if it.Message.Encoding != message.AMQP10 {
-		fs.scratch = mapping.AppendAMQP10(fs.scratch[:0], it.Message, nil)
-		head = fs.scratch
+		head = mapping.AppendAMQP10(fs.scratch[:0], it.Message, nil)
+		if fs.evaluation.Spend(len(head) / convertedPerStep); cap(head) <= maxScratch {
+			fs.scratch = head
+		}
 	}
 	fs.item, fs.read = it, false
 	fs.sections.Locate(head) // the sections were checked when the message was published
-	matches := fs.selector == nil || fs.selector.Matches(fs, &fs.evaluation)
+	matches = fs.selector == nil || fs.selector.Matches(fs, &fs.evaluation)
 	for i := 0; i < len(fs.conditions) && matches; i++ {
 		matches = fs.meets(&fs.conditions[i])
 	}
 	fs.item, fs.sections, fs.properties = nil, frame.Sections{}, frame.Properties{}
-	return matches
+	return matches, fs.evaluation.Cost()
+}
+
+// Costs in the steps of package selector.
+const (
+	convertedPerStep = 4 // bytes of a message of another protocol
+	entrySteps       = 4 // for an application property that is passed over
+)
+
+// lookUp returns an application property of the message at hand. It finds none beyond the limit of the cost.
+func (fs *Set) lookUp(name string) (frame.Value, bool) {
+	for k, v := range fs.sections.ApplicationProperties.Map().All() {
+		if !fs.evaluation.Spend(entrySteps) {
+			break
+		}
+		if k.IsKey(name) {
+			return v, true
+		}
+	}
+	return frame.Value{}, false
 }
 
 // Restrict removes the filters that a node does not support, from the set and from the source for the answer: no-local where

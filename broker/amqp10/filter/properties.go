@@ -93,7 +93,7 @@ func (fs *Set) meets(k *requirement) bool {
 	if k.header != 0 {
 		return fs.headerMeets(k)
 	}
-	v, ok := fs.sections.ApplicationProperties.Map().Lookup(k.name)
+	v, ok := fs.lookUp(k.name)
 	if !ok || k.want.IsNull() {
 		return ok
 	}

@@ -46,7 +46,7 @@ func (fs *Set) decoded() *frame.Properties {
 
 // Property implements selector.Properties.
 func (fs *Set) Property(name string) selector.Value {
-	v, ok := fs.sections.ApplicationProperties.Map().Lookup(name)
+	v, ok := fs.lookUp(name)
 	if !ok {
 		return selector.Value{}
 	}

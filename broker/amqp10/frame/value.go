@@ -275,11 +275,17 @@ func (m Map) All() iter.Seq2[Value, Value] {
 // Lookup finds the value of a key that is a symbol or a string.
 func (m Map) Lookup(key string) (Value, bool) {
 	for k, v := range m.All() {
-		if b, ok := k.Bytes(); ok && k.Kind() != KindBinary && string(b) == key && !k.Described() {
+		if k.IsKey(key) {
 			return v, true
 		}
 	}
 	return Value{}, false
+}
+
+// IsKey reports whether the value is a string or a symbol with a text, and has no descriptor.
+func (v Value) IsKey(text string) bool {
+	b, ok := v.Bytes()
+	return ok && v.Kind() != KindBinary && string(b) == text && !v.Described()
 }
 
 // spelled returns a descriptor as text.

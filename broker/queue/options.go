@@ -1,0 +1,65 @@
+package queue
+
+// Overflow is the rule for a message for which there is no room.
+type Overflow uint8
+
+// The overflow rules, as RabbitMQ names them: drop-head, reject-publish, reject-publish-dlx.
+const (
+	DropHead Overflow = iota
+	RejectPublish
+	RejectPublishDeadLetter
+)
+
+// Options are the limits and rules from a queue's arguments. The zero value means no limit.
+type Options struct {
+	MaxLength     int64  // with HasMaxLength: how many messages may wait
+	MaxBytes      int64  // with HasMaxBytes: how many bytes of messages may wait
+	TTL           int64  // with HasTTL: milliseconds a message may wait; zero expires messages that cannot be delivered at once
+	DeliveryLimit uint32 // with HasDeliveryLimit: how often an item may come back
+	GroupBuckets  uint32 // items with a Key belong to groups, each of which goes to one consumer; zero is no groups
+
+	HasMaxLength     bool
+	HasMaxBytes      bool
+	Overflow         Overflow
+	HasTTL           bool
+	HasDeliveryLimit bool
+	CountReturns     bool // count in items how often they came back; a delivery limit does so anyway
+	MaxPriority      uint8
+	FairPriority     bool // with MaxPriority 1: see fair.go
+	SingleActive     bool // one consumer at a time, the others stand by
+	NoDeadLetter     bool // there is no dead-letter exchange: dead items are gone for good
+	KeepSent         bool // an item of QoS 2 that was delivered does not expire, and is not dropped for lack of room
+	StickyGroups     bool // a consumer that joins gets only new groups
+	LastValue        bool // an item replaces the waiting one with its Key
+}
+
+// Configure changes the options of a live queue, except for its priorities.
+func (q *Queue) Configure(o Options) {
+	o.MaxPriority, o.FairPriority = q.options.MaxPriority, q.options.FairPriority
+	if o.SingleActive {
+		o.GroupBuckets = 0 // all of them belong to one consumer
+	}
+	regroup := o.GroupBuckets != q.options.GroupBuckets
+	q.options = o
+	if o.FairPriority && o.keyed() && q.levels != nil {
+		q.mergeLevels()
+	}
+	if regroup {
+		q.regroup()
+	}
+	if !o.LastValue {
+		q.last = nil
+	}
+	q.dropOverLimit()
+}
+
+// Expiry returns when an item that comes now expires: at its own time, or at the queue's if that is earlier; zero is never.
+func (q *Queue) Expiry(now, own int64) int64 { return q.options.Expiry(now, own) }
+
+// Expiry is Queue.Expiry for a queue with these options.
+func (o *Options) Expiry(now, own int64) int64 {
+	if at := now + o.TTL; o.HasTTL && (own == 0 || at < own) {
+		return at
+	}
+	return own
+}
