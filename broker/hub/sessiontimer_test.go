@@ -1,8 +1,10 @@
 package hub_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
@@ -64,5 +66,25 @@ func TestConnectedSessionsOutlastTransfers(t *testing.T) {
 		}
 		newTraffic(f).transferAll(3 * time.Second)
 		expect(0, len(sessions))
+	})
+}
+
+// A session whose end could not be awaited is ended again, and does not stay until its client returns.
+func TestFailedEndOfASessionIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := newStalling()
+		b := open(t, disk, small())
+		s, _ := b.session("s", false, newSink())
+		check(t, s.SetExpiry(t.Context(), 0))
+		disk.stall()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if s.Close(ctx) == nil {
+			t.Error("the session has ended without the disk")
+		}
+		disk.goOn()
+		if time.Sleep(time.Minute); b.host.Sessions().Count() != 0 {
+			t.Error("the session stays")
+		}
 	})
 }

@@ -20,12 +20,28 @@ func (c *Client) awaitEnd() {
 	expiry := c.Expires()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current != nil || c.closed || expiry == record.NeverExpires || c.Holder() != 0 || c.host.stopped.Load() {
+	if c.current == nil && !c.closed && expiry != record.NeverExpires && c.Holder() == 0 {
+		c.endAfterLocked(time.Duration(expiry) * time.Second)
+	}
+}
+
+// retryEndInterval is the time before a single node writes the end of a session again that its log has refused.
+const retryEndInterval = 5 * time.Second
+
+// endLater ends a closed session again.
+func (c *Client) endLater() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endAfterLocked(retryEndInterval)
+}
+
+func (c *Client) endAfterLocked(wait time.Duration) {
+	if c.host.stopped.Load() {
 		return
 	}
 	c.stopEndLocked()
 	var timer *time.Timer
-	timer = crash.AfterFunc(time.Duration(expiry)*time.Second, func() { c.expire(&timer) })
+	timer = crash.AfterFunc(wait, func() { c.expire(&timer) })
 	c.ending = timer
 }
 

@@ -107,7 +107,7 @@ func (r *Registry) SubscriptionCount() (all, shared, suspended int) {
 	r.sharing.Lock()
 	defer r.sharing.Unlock()
 	for _, g := range r.groups {
-		shared += len(g.list())
+		shared += len(g.members.list())
 	}
 	return all, shared, int(r.suspended.Load())
 }

@@ -27,6 +27,7 @@ func (c *Client) follow() {
 	}
 	changed, denied := c.review(access)
 	if !changed || current == nil {
+		c.host.sweeper.add(c)
 		return
 	}
 	if c.host.mayWithhold(access) {
@@ -61,6 +62,36 @@ func (c *Client) mayHave(access *auth.Access, name string) bool {
 // are checked at delivery.
 func (r *Registry) mayWithhold(access *auth.Access) bool {
 	return access == nil || !access.SubscribesFreely() || access.Read(r.o.Config().MQTT.Exchange) != nil
+}
+
+// forwardStranded gives other members the waiting messages of shared subscriptions that the user of a session without a connection may
+// no longer have. Those that no member can take stay: the permission may return. The caller has locked the client id.
+func (c *Client) forwardStranded() error {
+	access, shares := c.ownerAccess(), c.shares()
+	if !c.strands.Swap(false) || access == nil {
+		return nil
+	}
+	reads := access.Read(c.host.o.Config().MQTT.Exchange) == nil
+	left, _ := c.Queue().ListShared(0)
+	left = slices.DeleteFunc(left, func(d queue.Delivery) bool {
+		if d.Message == nil || reads && c.mayHave(access, d.Message.Topic()) {
+			return true
+		}
+		g := c.host.groupFor(shares, d.Message)
+		if g == nil {
+			return true
+		}
+		to := g.Shared().(*Group).pickMember(d.Message)
+		return to == nil || to.session == c
+	})
+	slices.SortFunc(left, compareIDs)
+	if err := c.forward(shares, left); err != nil {
+		c.strands.Store(true)
+		return err
+	}
+	c.host.o.Stats.Withheld.Add(uint64(len(left)))
+	c.Queue().SettleForwarded(left)
+	return nil
 }
 
 // Withhold returns the deliveries that the user of a session may have. The others are settled, and those of shared

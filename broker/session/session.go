@@ -31,6 +31,7 @@ type Client struct {
 	full     atomic.Bool // the connection's outbox is full, as far as is known
 	filtered atomic.Bool // see filter.go
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
+	strands  atomic.Bool // a shared subscription was suspended; see forwardStranded
 
 	exchangeSteps atomic.Int32 // see memory.go
 
@@ -120,6 +121,11 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *shard.Claim) (
 			return nil, false, err
 		}
 		old.displace()
+		defer func(displaced *Client) {
+			if err != nil { // no connection has taken the place
+				displaced.awaitEnd()
+			}
+		}(old)
 		if o.Clean || !old.Durable() || old.Expires() == 0 || old.ended() || !old.continues(o.Access) {
 			if err := old.end(ctx); err != nil {
 				return nil, false, err
@@ -262,6 +268,7 @@ func (s *Session) closeLocked(ctx context.Context) error {
 	st.full.Store(false)
 	if st.Durable() && st.Expires() > 0 {
 		st.awaitEnd()
+		st.host.sweeper.add(st)
 		return nil
 	}
 	err := st.end(ctx)
@@ -279,7 +286,7 @@ func (c *Client) ended() bool {
 }
 
 // end removes the session for good. The caller has locked the client id, so that no connection attaches meanwhile.
-// After an error the session is unusable, and must be ended again.
+// After an error the session is unusable, and is ended again later.
 func (c *Client) end(ctx context.Context) error {
 	if c.Claim() != nil {
 		return c.endClaimed(ctx)
@@ -291,6 +298,7 @@ func (c *Client) end(ctx context.Context) error {
 		return nil
 	}
 	if err := c.WriteEnd(ctx); err != nil {
+		c.endLater()
 		return err
 	}
 	c.host.remove(c)

@@ -2,8 +2,8 @@ package session
 
 import (
 	"cmp"
+	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,22 +25,9 @@ type Group struct {
 	queue *shard.Queue
 	share string // $share/NAME/FILTER
 
-	mu      sync.Mutex
-	members atomic.Pointer[[]member] // replaced with mu held; in the order of their client ids
-	turn    atomic.Uint32            // next member for round-robin
+	members members
+	turn    atomic.Uint32 // next member for round-robin
 	sticky  atomic.Pointer[Client]
-}
-
-type member struct {
-	session *Client
-	options router.Options
-}
-
-func (g *Group) list() []member {
-	if m := g.members.Load(); m != nil {
-		return *m
-	}
-	return nil
 }
 
 // share makes a session a member of a shared subscription, or changes its options.
@@ -57,14 +44,7 @@ func (r *Registry) share(exchange, share string, s *Client, o router.Options) er
 		}
 		r.groups[share] = g
 	}
-	g.change(func(ms []member) []member {
-		if i := slices.IndexFunc(ms, func(m member) bool { return m.session == s }); i >= 0 {
-			ms[i].options = o
-			return ms
-		}
-		at, _ := slices.BinarySearchFunc(ms, s.ClientID(), func(m member, id string) int { return cmp.Compare(m.session.ClientID(), id) })
-		return slices.Insert(ms, at, member{s, o})
-	})
+	g.members.put(member{s, o})
 	return nil
 }
 
@@ -76,23 +56,13 @@ func (r *Registry) unshare(share string, s *Client) {
 	if g == nil {
 		return
 	}
-	left := g.change(func(ms []member) []member {
-		return slices.DeleteFunc(ms, func(m member) bool { return m.session == s })
-	})
+	left := g.members.remove(s)
 	g.sticky.CompareAndSwap(s, nil)
 	if left == 0 {
 		delete(r.groups, share)
 		r.o.Router.RemoveTarget(g.queue)
 		r.o.Unbound()
 	}
-}
-
-func (g *Group) change(edit func([]member) []member) (left int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	next := edit(slices.Clone(g.list()))
-	g.members.Store(&next)
-	return len(next)
 }
 
 // Pick returns the queue and the options of the member that gets a message; false if no member can.
@@ -107,7 +77,7 @@ func (g *Group) Pick(m *message.Message) (q *shard.Queue, o router.Options, ok b
 // pickMember returns the member that gets a message, nil if none can: it prefers members that are connected and have room,
 // then connected ones, then, unless the message has QoS 0, disconnected ones.
 func (g *Group) pickMember(m *message.Message) *member {
-	ms := takers(g.list(), m)
+	ms := takers(g.members.list(), m)
 	if len(ms) == 0 {
 		return nil
 	}
@@ -197,12 +167,68 @@ func (c *Client) standing(qos uint8) standing {
 // they came. A message of QoS 2 that was delivered, or may have been, is not given to another client. [MQTT5-4.8.2-5]
 // It begins with an ID, and returns the one after the last.
 func (c *Client) redistribute(shares []string, from uint64) (next uint64, err error) {
-	if len(shares) == 0 {
+	forgets := c.Durable() && !c.host.o.Host.Clustered() && c.host.hasGroups()
+	if len(shares) == 0 && !forgets {
 		return from, nil
 	}
 	left, next := c.Queue().ListShared(from)
-	slices.SortFunc(left, func(a, b queue.Delivery) int { return cmp.Compare(a.ID, b.ID) })
-	return next, c.forward(shares, left)
+	slices.SortFunc(left, compareIDs)
+	if err := c.forward(shares, left); err != nil || !forgets {
+		return next, err
+	}
+	return next, c.forwardForgotten(shares, left)
+}
+
+func compareIDs(a, b queue.Delivery) int { return cmp.Compare(a.ID, b.ID) }
+
+// forwardForgotten forwards the messages that none of the shares matches. They came by a subscription that ended before a restart, which
+// the log of a single node does not record. Every group that matches gets one of QoS 1, since a duplicate is better than a loss. One of
+// QoS 2 is forwarded only if there is no choice.
+func (c *Client) forwardForgotten(shares []string, left []queue.Delivery) error {
+	if len(left) == 0 {
+		return nil
+	}
+	byShare := make(map[string][]queue.Delivery)
+	all := c.host.shareNames()
+	for _, d := range left {
+		if d.Message == nil || len(matching(shares, d.Message)) > 0 {
+			continue
+		}
+		if found := matching(all, d.Message); d.QoS < 2 || len(found) == 1 {
+			for _, share := range found {
+				byShare[share] = append(byShare[share], d)
+			}
+		}
+	}
+	for share, ds := range byShare {
+		if err := c.forward([]string{share}, ds); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// matching returns those of some shared subscriptions that match a message.
+func matching(shares []string, m *message.Message) (found []string) {
+	for _, share := range shares {
+		if _, filter, _ := topic.Parse(share); m.Matches(filter) {
+			found = append(found, share)
+		}
+	}
+	return found
+}
+
+func (r *Registry) hasGroups() bool {
+	r.sharing.Lock()
+	defer r.sharing.Unlock()
+	return len(r.groups) > 0
+}
+
+// shareNames returns the shared subscriptions that have members.
+func (r *Registry) shareNames() []string {
+	r.sharing.Lock()
+	defer r.sharing.Unlock()
+	return slices.Collect(maps.Keys(r.groups))
 }
 
 // forward gives messages to members of the shared subscriptions that match them, and returns when they have them. A message

@@ -7,5 +7,5 @@ func (r *Registry) Shares(user, share string) bool {
 	r.sharing.Lock()
 	g := r.groups[share]
 	r.sharing.Unlock()
-	return g != nil && slices.ContainsFunc(g.list(), func(m member) bool { return m.session.Identity().User() == user })
+	return g != nil && slices.ContainsFunc(g.members.list(), func(m member) bool { return m.session.Identity().User() == user })
 }

@@ -211,6 +211,9 @@ func (c *Client) suspend(filter string) {
 	e.suspended[filter] = struct{}{}
 	c.host.suspended.Add(1)
 	c.unbind(filter)
+	if isShared(filter) {
+		c.strands.Store(true)
+	}
 }
 
 // resume ends a suspension; enforcement.mu is held.

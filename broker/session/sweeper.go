@@ -8,6 +8,7 @@ import (
 
 // In a cluster every node times the expiry of every session, so that a change of leader does not begin it anew. But only the leader of a
 // session's shard acts: it ends a session whose time is over, and reports a client that was lost with its node and triggers its will.
+// Also on a single node, it forwards the messages of shared subscriptions that an absent client may no longer read.
 
 const (
 	// maxSweepers is how many sessions of a virtual host are swept at a time. Their records share the fsyncs.
@@ -45,7 +46,7 @@ func (c *Client) followHolder(changed bool) {
 func (c *Client) needsSweep() (needs, ends bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.closed && c.Holder() == 0 && (c.overdue || c.WillPending() || c.lost.Load()) && c.IsLed(), c.overdue
+	return !c.closed && c.Holder() == 0 && (c.overdue || c.WillPending() || c.lost.Load() || c.current == nil && c.strands.Load()) && c.IsLed(), c.overdue
 }
 
 // add sweeps a session soon, if it needs that. It does not block.
@@ -78,7 +79,7 @@ func (w *sweeper) work() {
 	o := &w.registry.o
 	for c := w.next(); c != nil; c = w.next() {
 		if err := c.sweep(); err != nil {
-			o.Logger.Debug("cannot end a session or trigger its will, retrying", "vhost", o.Host.Name(), "client", c.ClientID(), "error", err)
+			o.Logger.Debug("cannot end a session, trigger its will or forward its messages, retrying", "vhost", o.Host.Name(), "client", c.ClientID(), "error", err)
 			select {
 			case <-time.After(sweepInterval):
 			case <-o.Done:
@@ -118,7 +119,10 @@ func (c *Client) sweep() error {
 		case ends:
 			return c.endExpired()
 		}
-		return c.TriggerPendingWill()
+		if c.WillPending() {
+			return c.TriggerPendingWill()
+		}
+		return c.forwardStranded()
 	})
 }
 
