@@ -17,7 +17,7 @@ const (
 	// maxWhole is the largest change that is made as a whole, in objects; see metadata.Store.Weight.
 	maxWhole = 1000
 	// portionSize is the size of the portions of a larger one.
-	portionSize = 250
+	portionSize = 100
 )
 
 // applyInPortions applies a request of any size, and returns the result of each change.
@@ -96,7 +96,7 @@ func (h *Hub) deleteDependents(ctx context.Context, r metadata.Request, c object
 		if len(portion) == 0 {
 			break
 		}
-		results, err := h.submit(ctx, h.clientRequest(portion...), false)
+		results, err := h.submit(ctx, h.clientRequest(portion...))
 		if err != nil {
 			return t, afterPortions(err, done)
 		}

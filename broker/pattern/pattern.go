@@ -64,6 +64,9 @@ func (p *Pattern) Match(name string) bool {
 // Prefix returns a text with which all matching names begin. It may be empty.
 func (p *Pattern) Prefix() string { return p.prefix }
 
+// Part returns a text that all matching names contain. It may be empty.
+func (p *Pattern) Part() string { return p.part }
+
 // Size returns an upper estimate of the pattern's memory, in bytes.
 func (p *Pattern) Size() int64 { return p.size }
 

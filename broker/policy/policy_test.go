@@ -75,8 +75,8 @@ func TestQueue(t *testing.T) {
 
 // TestSetAgainstList compares the index and the effect of changes with a search through all policies.
 func TestSetAgainstList(t *testing.T) {
-	patterns := []string{"", "^a", "^ab", `^ab\.`, "^b", "b$", "^(a|b)b", "^abc$", "c"}
-	names := []string{"", "a", "ab", "abc", "ab.c", "bb", "c"}
+	patterns := []string{"", "^a", "^ab", `^ab\.`, "^b", "b$", "^(a|b)b", "^abc$", "c", "a", "b", "^a.*bc"}
+	names := []string{"", "a", "ab", "abc", "ab.c", "bb", "c", "ca", "aabc"}
 	random := rand.New(rand.NewPCG(1, 2))
 	model := make(map[string]object.PolicySpec)
 	winner := func(name string) (found string) {
@@ -95,7 +95,7 @@ func TestSetAgainstList(t *testing.T) {
 		}
 		var changes []catalog.Change
 		for range 1 + random.IntN(3) {
-			name := fmt.Sprint("p", random.IntN(8))
+			name := fmt.Sprint("p", random.IntN(20))
 			spec := object.PolicySpec{Pattern: patterns[random.IntN(len(patterns))], Priority: random.IntN(3), ApplyTo: object.ApplyToAll}
 			o, _ := object.New(object.KindPolicy, "/", name, spec)
 			if changed[name] = true; random.IntN(2) == 0 {

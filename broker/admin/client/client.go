@@ -24,7 +24,8 @@ import (
 )
 
 // ApplyRequest is the body of POST /v1/apply. Changes may come in any order; the broker sorts them by dependency and
-// commits the possible ones as one change of its metadata. One change that is refused does not hold up the others.
+// commits the possible ones as one change of its metadata, or in portions if they are more than 1,000. One change that is refused
+// does not hold up the others.
 type ApplyRequest struct {
 	Owner   string          `json:"owner"`
 	Changes []object.Change `json:"changes"`
