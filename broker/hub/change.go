@@ -19,14 +19,12 @@ import (
 const (
 	// passwordTimeout is the time that a change has for each user beside liveness.Timeout: passwords are slow to hash.
 	passwordTimeout = time.Second / 2
-	// lockedTimeout is the time in which a conditional deletion must be made: the lock of a queue ends by itself after five seconds.
-	lockedTimeout = 4 * time.Second
 	// noObject is an id that no object has.
 	noObject = math.MaxUint64
 )
 
 // submit applies a request. When it returns, the change is durable and in force on every node that serves clients.
-func (h *Hub) submit(ctx context.Context, r metadata.Request, locked bool) ([]object.Result, error) {
+func (h *Hub) submit(ctx context.Context, r metadata.Request) ([]object.Result, error) {
 	if h.keeper == nil {
 		return h.metadata.Apply(ctx, r)
 	}
@@ -41,12 +39,7 @@ func (h *Hub) submit(ctx context.Context, r metadata.Request, locked bool) ([]ob
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if locked {
-		timeout = lockedTimeout
-	}
-	call, endCall := context.WithTimeout(ctx, timeout)
-	defer endCall()
-	results, revision, err := h.relay.Apply(call, r)
+	results, revision, err := h.relay.Apply(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +62,10 @@ func (h *Hub) applyAsMember(ctx context.Context, r metadata.Request) ([]object.R
 	var results []object.Result
 	err := locks.failure
 	if r.Changes = locks.Kept(); err == nil {
-		results, err = h.submit(ctx, r, len(locks.locked) > 0)
+		results, err = h.submitIf(ctx, r, locks.premises)
+	}
+	if status.CodeOf(err) == status.Precondition { // a second attempt refuses only that deletion
+		err = status.Wrapf(status.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
 	}
 	gone := make(map[object.Key]bool)
 	for i := range results {

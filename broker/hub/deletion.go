@@ -14,22 +14,25 @@ import (
 // the check and the deletion. A queue that must stay empty refuses the messages that are routed to it, so
 // queues are locked only where a condition needs it.
 type deletionLocks struct {
-	hub     *Hub
-	kept    []object.Change              // those that are left to plan, in order
-	refused map[object.Key]object.Result // changes whose condition does not hold
-	losses  map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
-	locked  []*shard.Queue
-	dryRun  bool  // check conditions, but lock nothing
-	silence error // why the leader of a shard gave no answer; no further one is asked
-	failure error // silence, if a condition depends on the answer
+	hub      *Hub
+	kept     []object.Change              // those that are left to plan, in order
+	refused  map[object.Key]object.Result // changes whose condition does not hold
+	losses   map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
+	locked   []*shard.Queue
+	premises []premise // of the kept changes
+	dryRun   bool      // check conditions, but lock nothing
+	silence  error     // why the leader of a shard gave no answer; no further one is asked
+	failure  error     // silence, if a condition depends on the answer
 }
 
 // lockForDeletion checks the conditions of an application's deletions.
 func (h *Hub) lockForDeletion(changes []object.Change, dryRun bool) *deletionLocks {
 	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: dryRun, hub: h}
 	for _, c := range changes {
-		if c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(h, c) {
+		if earlier := f.premises; c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(h, c) {
 			f.kept = append(f.kept, c)
+		} else {
+			f.premises = earlier
 		}
 	}
 	return f
@@ -85,7 +88,9 @@ func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
 		return l.refuse(c, object.ReasonInUse, t, "%v: it has %d consumers", err, t.Consumers)
 	}
 	l.losses[c.Key] = t
-	l.add(q, asked)
+	if c.Delete != object.DeleteAlways && !l.dryRun {
+		l.add(q, on, asked)
+	}
 	return true
 }
 
@@ -106,8 +111,9 @@ func (l *deletionLocks) ask(q *shard.Queue, c shard.Condition, lock bool, messag
 	return shard.LockResult{}, l.failure
 }
 
-// add records a queue to unlock later. A queue that another caller has locked is that caller's to unlock.
-func (l *deletionLocks) add(q *shard.Queue, asked shard.LockResult) {
+// add records a queue that is locked on a condition. A queue that another caller has locked is that caller's to unlock.
+func (l *deletionLocks) add(q *shard.Queue, c shard.Condition, asked shard.LockResult) {
+	l.premises = append(l.premises, premise{q, c})
 	if asked.Mine {
 		l.locked = append(l.locked, q)
 	}
@@ -144,14 +150,17 @@ func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bo
 
 // emptyQueues reports whether no queue of a virtual host has messages; otherwise it refuses the change.
 func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.Toll, lock bool) bool {
+	empty := shard.Condition{Without: shard.AllMessages}
 	for _, q := range v.Queues() {
 		var messages int
-		asked, err := l.ask(q, shard.Condition{Without: shard.AllMessages}, lock, &messages)
+		asked, err := l.ask(q, empty, lock, &messages)
 		if err != nil {
 			t.Messages = max(t.Messages, messages)
 			return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: its queues hold %d messages, %d of them queue '%s'", v.Name(), t.Messages, messages, q.Name())
 		}
-		l.add(q, asked)
+		if lock {
+			l.add(q, empty, asked)
+		}
 	}
 	return true
 }

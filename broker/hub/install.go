@@ -225,13 +225,12 @@ func deletion(kind object.Kind, vhost, name string, d object.Deletion) object.Ch
 	return object.Change{Object: o, Delete: d}
 }
 
-// undeclareQueue deletes the object of a queue, but not a later one of the same name.
-// Conditional means that the deletion relies on the queue's lock.
-func (h *Hub) undeclareQueue(ctx context.Context, q *shard.Queue, conditional bool) error {
-	if conditional {
-		return outcome(h.submit(ctx, h.clientRequest(deletionOfQueue(q)), true))
+// undeclareQueue deletes the object of a queue, but not a later one of the same name. The queue is locked, unless there is no condition.
+func (h *Hub) undeclareQueue(ctx context.Context, q *shard.Queue, c shard.Condition) error {
+	if c == (shard.Condition{}) {
+		return h.applyOne(ctx, deletionOfQueue(q))
 	}
-	return h.applyOne(ctx, deletionOfQueue(q))
+	return outcome(h.submitIf(ctx, h.clientRequest(deletionOfQueue(q)), []premise{{q, c}}))
 }
 
 func deletionOfQueue(q *shard.Queue) object.Change {
@@ -249,7 +248,7 @@ func (h *Hub) applyForClient(ctx context.Context, changes ...object.Change) ([]o
 	if _, err := h.thin(ctx, r); err != nil {
 		return nil, err
 	}
-	return h.submit(ctx, r, false)
+	return h.submit(ctx, r)
 }
 
 func (h *Hub) clientRequest(changes ...object.Change) metadata.Request {

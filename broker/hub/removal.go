@@ -48,11 +48,11 @@ func (v *VirtualHost) lockAndDelete(ctx context.Context, q *shard.Queue, ifUnuse
 		case err != nil:
 			return messages, err
 		case f.Gone && v.hub.keeper != nil && q.Declared(): // the other deletion may not be in force everywhere
-			return 0, v.hub.undeclareQueue(ctx, q, false)
+			return 0, v.hub.undeclareQueue(ctx, q, shard.Condition{})
 		case f.Gone:
 			return 0, nil
 		case f.Mine:
-			if err = v.deleteLockedQueue(ctx, q, ifUnused || ifEmpty); err != nil {
+			if err = v.deleteLockedQueue(ctx, q, c); err != nil {
 				q.UnlockDeletion()
 			}
 			return messages, err
@@ -64,9 +64,9 @@ func (v *VirtualHost) lockAndDelete(ctx context.Context, q *shard.Queue, ifUnuse
 }
 
 // deleteLockedQueue removes a queue that is locked for deletion. After an error it still exists, and is still locked.
-func (v *VirtualHost) deleteLockedQueue(ctx context.Context, q *shard.Queue, conditional bool) error {
+func (v *VirtualHost) deleteLockedQueue(ctx context.Context, q *shard.Queue, c shard.Condition) error {
 	if q.Durable() {
-		if err := v.hub.undeclareQueue(ctx, q, conditional); err != nil {
+		if err := v.hub.undeclareQueue(ctx, q, c); err != nil {
 			return err
 		}
 	}
@@ -141,7 +141,8 @@ func (v *VirtualHost) watchLocked(q *shard.Queue, removed func()) *watcher {
 // RemoveUnused removes an unused queue that is locked for deletion. If that cannot be stored, clients may use the
 // queue until the next attempt.
 func (v *VirtualHost) RemoveUnused(q *shard.Queue) {
-	err := v.deleteLockedQueue(context.Background(), q, true)
+	// No other connection can begin to use an exclusive queue, so its removal needs no claim.
+	err := v.deleteLockedQueue(context.Background(), q, shard.Condition{Unused: !q.Exclusive()})
 	if err == nil || errors.Is(err, status.ErrClosed) {
 		return
 	}

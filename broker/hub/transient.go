@@ -34,7 +34,7 @@ func (v *VirtualHost) makeSharedQueue(ctx context.Context, d QueueDeclaration) (
 		v.owners[d.Origin] = struct{}{}
 		v.mu.Unlock()
 	}
-	results, err := v.hub.submit(ctx, r, false)
+	results, err := v.hub.submit(ctx, r)
 	switch {
 	case err != nil:
 		return nil, err

@@ -20,6 +20,8 @@ type Request struct {
 	// Client means that the changes are those of a client in a cluster, and may concern transient objects.
 	Client bool   `json:"client,omitempty"`
 	Origin uint64 `json:"origin,omitempty"` // the client's connection, if the queue that it declares is exclusive
+	// Lease, unless it is zero, is the only lease of the caller's node under which the request may be made.
+	Lease uint64 `json:"-"`
 }
 
 // Apply brings objects to their wanted state as one change of the metadata, and returns the result of each, in the

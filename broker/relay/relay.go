@@ -98,6 +98,7 @@ var (
 	errMalformed = status.Errorf(status.Unavailable, "a message to or from the leader of the metadata is malformed: run the same version on all members")
 	errBusy      = status.Errorf(status.Unavailable, "%d changes of the metadata wait on this node, and nothing was changed: try again", maxCalls)
 	errBehind    = status.Errorf(status.Unavailable, "this node's copy of the catalogue is behind, and nothing was changed: try again, or use another node")
+	errNewLease  = status.Errorf(status.Unavailable, "this node has lost its lease since it checked the condition, and nothing was changed: try again")
 	errObscured  = status.Errorf(status.Unavailable, "this node fell behind during a change of the leader, and the change may or may not have taken effect: try again")
 )
 
@@ -161,7 +162,11 @@ func (r *Relay) prepare(ctx context.Context, q request) (h header, err error) {
 		}
 		err = r.o.AwaitDropped(ctx, hosts)
 	}
-	return header{lease: r.o.Keeper.Lease(), dropped: revision}, err
+	lease := r.o.Keeper.Lease()
+	if q.Apply.Lease != 0 && lease != 0 && lease != q.Apply.Lease {
+		return h, errNewLease
+	}
+	return header{lease: lease, dropped: revision}, err
 }
 
 // attempt makes one call. After metadata.ErrOutdated it has not taken effect, and never will.

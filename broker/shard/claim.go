@@ -174,6 +174,7 @@ func (s *Shard) awaitRequests(c *Claim) {
 
 func (a *applier) claim(rec *record.Claim) {
 	if !a.shard.watermarks.Fenced(forward.Fence{Member: rec.Member, Lease: rec.Lease}) && a.shard.claims.Claim(rec) {
+		a.shard.followDeletionClaim(rec.Name)
 		a.shard.reportClaim(rec, false)
 	}
 }
@@ -183,6 +184,7 @@ func (a *applier) release(rec *record.Release) {
 		st.options.Events.RaiseVersion(rec.EventVersion)
 	}
 	if a.shard.claims.Release(rec) {
+		a.shard.followDeletionClaim(rec.Name)
 		a.shard.reportClaim(&rec.Claim, false)
 	}
 }
@@ -194,6 +196,7 @@ func (a *applier) fence(rec *record.Fence) {
 	s.countLoss(rec.Fence, freed)
 	s.publishFences()
 	for i := range freed {
+		s.followDeletionClaim(freed[i].Name)
 		s.reportClaim(&freed[i], true)
 	}
 }

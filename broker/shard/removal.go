@@ -252,6 +252,7 @@ func (q *Queue) PostponeRemoval() {
 	q.send(localStep(func(q *Queue, _ int64) {
 		q.removalPostponed = true
 		q.endDeletion()
+		q.lockIfClaimed()
 	}), wait)
 	select {
 	case <-time.After(removalInterval):

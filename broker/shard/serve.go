@@ -60,6 +60,7 @@ func (o *serveOp) Run(s *Shard, now int64) {
 
 // serve publishes the counts of a queue, and starts its expiry and dead-lettering if it is active.
 func (q *Queue) serve(now int64) {
+	q.lockIfClaimed()
 	q.shard.resume(q, now)
 	if q.active() {
 		q.tryDeadLetters(true)
