@@ -44,11 +44,16 @@ func (s *Server) exposeBudget() {
 			}
 		},
 	})
-	s.metrics.Group(metrics.Group{
+	s.metrics.Group(s.byOwner())
+}
+
+// byOwner returns the metrics of the largest users and virtual hosts.
+func (s *Server) byOwner() metrics.Group {
+	return metrics.Group{
 		Labels:  []string{"owner", "name"},
 		Metrics: []metrics.Metric{{Name: "turnstone_memory_largest_bytes", Help: "The memory of the ten users and virtual hosts that hold most; owner is user or vhost."}},
 		Read: func(emit func(metrics.Sample)) {
-			for _, o := range b.Largest(largestOwners) {
+			for _, o := range s.hub.Budget().Largest(largestOwners) {
 				owner := "user"
 				if o.VirtualHost {
 					owner = "vhost"
@@ -56,5 +61,5 @@ func (s *Server) exposeBudget() {
 				emit(metrics.Sample{Value: float64(o.Bytes), Labels: []string{owner, o.Name}})
 			}
 		},
-	})
+	}
 }

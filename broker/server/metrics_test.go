@@ -41,7 +41,9 @@ func TestMetricsAreDocumented(t *testing.T) {
 			documented = append(documented, line)
 		}
 	}
+	rows = append(rows, groupRows(s.byOwner())...)
 	slices.Sort(rows)
+	rows = slices.Compact(rows) // a group is exposed only while it has samples
 	slices.Sort(documented)
 	if !slices.Equal(rows, documented) {
 		t.Errorf("docs/monitoring.md should have\n%s\nand has\n%s", strings.Join(rows, "\n"), strings.Join(documented, "\n"))
