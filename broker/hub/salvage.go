@@ -156,8 +156,8 @@ func (x *examiner) listQueues(h *Hub) {
 		}
 	}
 	if x.groups != nil && x.groups[0].Sound != math.MaxUint64 {
-		x.lose("%d entries of the metadata after revision %d: objects may be missing, outdated, or back after their deletion; review users and permissions",
-			x.groups[0].Lost, x.trusted)
+		x.lose("%s of the metadata after revision %d: objects may be missing, outdated, or back after their deletion; review users and permissions",
+			counted(x.groups[0].Lost, "entry", "entries"), x.trusted)
 	}
 }
 
@@ -184,27 +184,34 @@ func (x *examiner) report(s shard.Examined) {
 		if n := len(names); n > maxNamed {
 			names = append(names[:maxNamed], fmt.Sprintf("%d more queues", n-maxNamed))
 		}
-		x.lose("%d entries of shard %d: messages and sessions may be missing, and acknowledged messages may come again; the shard has %s",
-			x.groups[id].Lost, id-1, strings.Join(append(names, fmt.Sprintf("%d sessions", len(s.Sessions))), ", "))
+		x.lose("%s of shard %d: messages and sessions may be missing, and acknowledged messages may come again; the shard has %s",
+			counted(x.groups[id].Lost, "entry", "entries"), id-1, strings.Join(append(names, counted(len(s.Sessions), "session", "sessions")), ", "))
 	}
 	x.loseQueued(s, s.Dropped.Queued)
 	for _, r := range s.Dropped.Retained {
 		x.lose("the retained message of topic %q in vhost %q", r.Topic, r.VirtualHost)
 	}
 	for _, vhost := range slices.Sorted(maps.Keys(s.Dropped.Delayed)) {
-		x.lose("%d delayed messages in vhost %q", s.Dropped.Delayed[vhost], vhost)
+		x.lose("%s in vhost %q", counted(s.Dropped.Delayed[vhost], "delayed message", "delayed messages"), vhost)
 	}
 	if s.Dropped.Wills > 0 {
-		x.lose("%d wills of sessions", s.Dropped.Wills)
+		x.lose("%s", counted(s.Dropped.Wills, "will of a session", "wills of sessions"))
 	}
 }
 
 func (x *examiner) loseQueued(s shard.Examined, counts map[uint64]int) {
 	for _, id := range slices.Sorted(maps.Keys(counts)) {
 		if name := x.nameOf(s, id); name != "" && counts[id] > 0 {
-			x.lose("%d messages of %s", counts[id], name)
+			x.lose("%s of %s", counted(counts[id], "message", "messages"), name)
 		}
 	}
+}
+
+func counted[N int | uint64](n N, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, several)
 }
 
 func lengthOf(items *queue.Snapshot) (n int) {
@@ -252,7 +259,7 @@ func (x *examiner) saveMetadata(h *Hub, unknown map[uint64]int) (ids map[uint64]
 			name := fmt.Sprintf("queue-%d-%d", h.metadata.Revision(), id) // differs from those of an earlier salvage
 			add(object.KindVirtualHost, "", SalvagedVirtualHost, object.VirtualHostSpec{})
 			keys[id] = add(object.KindQueue, SalvagedVirtualHost, name, object.QueueSpec{Durable: true})
-			x.lose("the name of a queue: its %d messages are in queue %q in vhost %q", unknown[id], name, SalvagedVirtualHost)
+			x.lose("the name of a queue: queue %q in vhost %q has its %s", name, SalvagedVirtualHost, counted(unknown[id], "message", "messages"))
 		}
 	}
 	if err != nil {

@@ -74,11 +74,11 @@ func TestSalvageNamesTheLosses(t *testing.T) {
 		queues            map[string]int
 		unknown           []int // numbers of messages in the queues of the virtual host "salvaged"
 	}{
-		{"a body before the checkpoint", "*.seg", "message 001 of early", []string{`1 messages of queue "early" in vhost "/"`}, map[string]int{"early": 9, "middle": 3, "late": 2}, nil},
-		{"a body after it", "*.seg", "message 001 of middle", []string{"1 entries of shard 0", `queue "middle"`, ".seg, bytes "}, map[string]int{"early": 10, "middle": 2, "late": 2}, nil},
+		{"a body before the checkpoint", "*.seg", "message 001 of early", []string{`1 message of queue "early" in vhost "/"`}, map[string]int{"early": 9, "middle": 3, "late": 2}, nil},
+		{"a body after it", "*.seg", "message 001 of middle", []string{"1 entry of shard 0", `queue "middle"`, ".seg, bytes "}, map[string]int{"early": 10, "middle": 2, "late": 2}, nil},
 		{"the checkpoint of a shard", "1-*.ckpt", "TSNC", nil, map[string]int{"early": 10, "middle": 3, "late": 2}, nil},
 		{"the checkpoint of the metadata", "0-*.ckpt", "early", nil, map[string]int{"early": 10, "middle": 3, "late": 2}, nil},
-		{"a declaration", "*.seg", `"middle"`, []string{"1 entries of the metadata", "its 3 messages are in", "its 2 messages are in"}, map[string]int{"early": 10, "late": 0}, []int{3, 2}},
+		{"a declaration", "*.seg", `"middle"`, []string{"1 entry of the metadata", "has its 3 messages", "has its 2 messages"}, map[string]int{"early": 10, "late": 0}, []int{3, 2}},
 	} {
 		spoiled := s.copyOf(dir)
 		s.flipText(spoiled, c.files, c.text)
