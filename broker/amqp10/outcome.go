@@ -349,7 +349,7 @@ func (s *session) take(first, last uint32) {
 func (s *session) drop(l *outgoing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unsettled.Drop(l)
+	s.unsettled.Drop(l, l.ids)
 }
 
 // settle ends deliveries; the next flush passes them to the hub, in ranges. Without an outcome of the receiver they have

@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/endpoint/unacked"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
@@ -39,6 +40,7 @@ type outgoing struct {
 
 	// Shared with the hub's callbacks.
 	count         uint32       // guarded by session.mu; delivery-count
+	ids unacked.Span // guarded by session.mu; of its deliveries in session.unsettled
 	pendingCredit queue.Credit // guarded by session.mu; waits until all earlier deliveries are sent
 	creditPending bool         // guarded by session.mu; there is a pendingCredit
 	acquires      *acquisition // guarded by session.mu, and set by the reader alone; the acquisition in a transaction; nil for none
@@ -294,6 +296,7 @@ func (s *session) assignID(l *outgoing, d *queue.Delivery) uint64 {
 	case l.browses:
 		tag = uint64(l.count) // the hub has none
 	}
+	l.ids.Add(s.unsettled.Next())
 	return s.unsettled.Add(l, tag, s.conn.endpoint.seconds.Load())
 }
 

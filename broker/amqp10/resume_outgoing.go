@@ -326,7 +326,8 @@ func (s *session) reattach(old, l *outgoing) (unsent []uint64) {
 	held := l.hub.Holdings()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sent := s.unsettled.Move(old, l)
+	l.ids = old.ids
+	sent := s.unsettled.Move(old, l, l.ids)
 	for _, h := range held {
 		if !sent[h.Tag] {
 			unsent = append(unsent, h.Tag)

@@ -233,7 +233,7 @@ func (q *Queue) SortConsumers(joined func(a, b *Consumer) int) {
 		}
 		return joined(a, b)
 	})
-	q.consumers = roster{}
+	q.consumers = consumerTree{}
 	for _, c := range all {
 		q.consumers.add(c)
 	}

@@ -27,7 +27,7 @@ type Queue struct {
 	deaths    deaths
 
 	// The consumers, and the choice among them.
-	consumers roster
+	consumers consumerTree
 	active    int       // consumers that get messages without Get
 	suspended int       // suspended consumers
 	turn      *Consumer // the next one in the round; nil for the first

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/queue"
@@ -81,11 +82,13 @@ func (c *Client) Inspect(queueID uint64, fn func(Sink, Options, queue.ConsumerSt
 		return
 	}
 	r, _ := c.Call(Call{Operation: Standby, Queue: queueID}) // without a leader none is known to stand by
+	standby := slices.Sorted(slices.Values(r.Standby))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range all {
+		_, standsBy := slices.BinarySearch(standby, k.id)
 		s := queue.ConsumerState{
-			NoAck: k.noAck, Standby: slices.Contains(r.Standby, k.id), Credited: k.options.Credited,
+			NoAck: k.noAck, Standby: standsBy, Credited: k.options.Credited,
 			Limit: k.options.Limit, Priority: k.options.Priority, Unsettled: k.held.live,
 		}
 		if s.Credited {
@@ -98,18 +101,24 @@ func (c *Client) Inspect(queueID uint64, fn func(Sink, Options, queue.ConsumerSt
 func (c *Client) activeIn(queueID uint64) []*Consumer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(c.byQueue[queueID]), func(k *Consumer) bool { return !k.active() || k.gone })
+	active := slices.DeleteFunc(slices.Clone(c.byQueue[queueID]), func(k *Consumer) bool { return !k.active() || k.gone })
+	slices.SortFunc(active, func(a, b *Consumer) int { return cmp.Compare(a.id, b.id) })
+	return active
 }
 
 // addConsumer lists a consumer that has joined; mu is held.
 func (c *Client) addConsumer(k *Consumer) {
+	k.listed = len(c.byQueue[k.queue])
 	c.consumers[k.id], c.byQueue[k.queue] = k, append(c.byQueue[k.queue], k)
 }
 
 // removeConsumer is the reverse of addConsumer.
 func (c *Client) removeConsumer(k *Consumer) {
 	delete(c.consumers, k.id)
-	if c.byQueue[k.queue] = slices.DeleteFunc(c.byQueue[k.queue], func(o *Consumer) bool { return o == k }); len(c.byQueue[k.queue]) == 0 {
+	all := c.byQueue[k.queue]
+	last := len(all) - 1
+	all[k.listed], all[last].listed = all[last], k.listed
+	if c.byQueue[k.queue] = slices.Delete(all, last, last+1); last == 0 {
 		delete(c.byQueue, k.queue)
 	}
 }

@@ -131,22 +131,34 @@ func (s *Set[C]) Each(from, to uint64, fn func(c *C, id, tag uint64)) {
 	}
 }
 
-// Drop forgets the deliveries of a consumer.
-func (s *Set[C]) Drop(c *C) {
-	s.runs = slices.DeleteFunc(s.runs, func(r run[C]) bool {
-		if r.consumer == c {
-			s.live -= int(r.live)
-		}
-		return r.consumer == c || r.live == 0
-	})
-	s.head, s.dead = 0, 0
-	s.release()
+// A Span is the ids from the first delivery to a consumer to its last one. It spares Drop and Move the deliveries to other consumers
+// before and after them. The zero value has none.
+type Span struct{ first, end uint64 }
+
+// Add adds the newest id.
+func (p *Span) Add(id uint64) {
+	if p.end == 0 {
+		p.first = id
+	}
+	p.end = id + 1
 }
 
-// Move moves the deliveries of one consumer to another, and returns their tags of the hub.
-func (s *Set[C]) Move(from, to *C) map[uint64]bool {
+// Drop forgets the deliveries of a consumer, which are within a span.
+func (s *Set[C]) Drop(c *C, within Span) {
+	for i := s.search(within.first); i < len(s.runs) && s.runs[i].first < within.end; i++ {
+		if r := &s.runs[i]; r.consumer == c && r.live > 0 {
+			s.live -= int(r.live)
+			s.dead++
+			r.consumer, r.from, r.live, r.settled = nil, r.count, 0, nil
+		}
+	}
+	s.trim()
+}
+
+// Move moves the deliveries of one consumer, which are within a span, to another, and returns their tags of the hub.
+func (s *Set[C]) Move(from, to *C, within Span) map[uint64]bool {
 	tags := make(map[uint64]bool)
-	for i := range s.runs {
+	for i := s.search(within.first); i < len(s.runs) && s.runs[i].first < within.end; i++ {
 		r := &s.runs[i]
 		if r.consumer != from {
 			continue

@@ -23,6 +23,7 @@ func TestUnsettledAgainstModel(t *testing.T) {
 	u := Set[consumer]{next: math.MaxUint32 - 5000} // so that ids wrap
 	model := map[uint32]delivery{}
 	tags := map[*consumer]uint64{}
+	spans := map[*consumer]*Span{links[0]: {}, links[1]: {}, links[2]: {}}
 	visited := 0
 	for step := range 30_000 {
 		if r.IntN(3) > 0 {
@@ -33,6 +34,7 @@ func TestUnsettledAgainstModel(t *testing.T) {
 					continue
 				}
 				tags[l]++
+				spans[l].Add(u.Next())
 				model[uint32(u.Add(l, tags[l], uint32(step/1000)))] = delivery{l, tags[l]}
 			}
 			continue
@@ -41,7 +43,8 @@ func TestUnsettledAgainstModel(t *testing.T) {
 		last := first + uint32(r.IntN(1+r.IntN(2000)))
 		if r.IntN(500) == 0 {
 			l := links[r.IntN(len(links))]
-			u.Drop(l)
+			u.Drop(l, *spans[l])
+			*spans[l] = Span{}
 			for id, d := range model {
 				if d.link == l {
 					delete(model, id)

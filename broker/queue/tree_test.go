@@ -26,9 +26,9 @@ func depth(c *Consumer) int {
 	return 1 + max(depth(c.left), depth(c.right))
 }
 
-func TestRosterChurn(t *testing.T) {
+func TestConsumerTreeChurn(t *testing.T) {
 	churn.Run(t, churn.Options{FixedBytes: 1024, BytesPerKey: 400, Peak: 2000, Replacements: 100_000}, func(*testing.T) churn.Structure {
-		r, byKey := new(roster), make(map[int]*Consumer)
+		r, byKey := new(consumerTree), make(map[int]*Consumer)
 		return churn.Structure{
 			Value: r,
 			Add: func(key int) {

@@ -2,18 +2,18 @@ package queue
 
 import "iter"
 
-// A roster has the consumers of a queue in their order: the highest priority first, and otherwise as they joined. It finds the next
+// A consumerTree has the consumers of a queue in their order: the highest priority first, and otherwise as they joined. It finds the next
 // consumer with a trait without visiting those that lack it, so that no step of a queue takes longer for consumers that have no part in it.
 //
 // It is a treap (Seidel and Aragon, 1996) whose nodes are the consumers, each with the traits of its subtree, and a list through them
 // in the same order. A slice costs a search for every consumer that leaves, and for every message while most consumers are full.
-type roster struct {
+type consumerTree struct {
 	root, first *Consumer
 	joins       uint64 // numbers the consumers
 	len         int
 }
 
-// A place is a consumer's part of the roster.
+// A place is a consumer's part of the tree.
 type place struct {
 	left, right, next *Consumer
 	joined            uint64
@@ -59,7 +59,7 @@ func (c *Consumer) summed() *Consumer {
 }
 
 // add adds a consumer behind those of its priority.
-func (r *roster) add(c *Consumer) {
+func (r *consumerTree) add(c *Consumer) {
 	r.joins++
 	r.len++
 	c.place = place{joined: r.joins, traits: c.traits}
@@ -70,7 +70,7 @@ func (r *roster) add(c *Consumer) {
 }
 
 // remove removes a consumer.
-func (r *roster) remove(c *Consumer) {
+func (r *consumerTree) remove(c *Consumer) {
 	r.len--
 	*r.linkTo(c) = c.next
 	r.root = without(r.root, c)
@@ -78,7 +78,7 @@ func (r *roster) remove(c *Consumer) {
 }
 
 // linkTo returns the link of the list that leads to the place of a consumer.
-func (r *roster) linkTo(c *Consumer) **Consumer {
+func (r *consumerTree) linkTo(c *Consumer) **Consumer {
 	link := &r.first
 	for n := r.root; n != nil; {
 		if n.before(c) {
@@ -132,7 +132,7 @@ func without(n, c *Consumer) *Consumer {
 }
 
 // mark sets the traits of a consumer.
-func (r *roster) mark(c *Consumer, t traits) {
+func (r *consumerTree) mark(c *Consumer, t traits) {
 	c.traits = t
 	sumTo(r.root, c)
 }
@@ -149,7 +149,7 @@ func sumTo(n, c *Consumer) {
 }
 
 // from returns the first consumer with a trait that is not before c; nil if there is none, or if c is nil.
-func (r *roster) from(c *Consumer, t traits) *Consumer {
+func (r *consumerTree) from(c *Consumer, t traits) *Consumer {
 	if c == nil || c.traits&t != 0 {
 		return c
 	}
@@ -172,10 +172,10 @@ func search(n, from *Consumer, t traits) *Consumer {
 }
 
 // firstWith returns the first consumer with a trait; nil if there is none.
-func (r *roster) firstWith(t traits) *Consumer { return r.from(r.first, t) }
+func (r *consumerTree) firstWith(t traits) *Consumer { return r.from(r.first, t) }
 
 // with yields the consumers with a trait. Traits may change meanwhile, but no consumer may leave.
-func (r *roster) with(t traits) iter.Seq[*Consumer] {
+func (r *consumerTree) with(t traits) iter.Seq[*Consumer] {
 	return func(yield func(*Consumer) bool) {
 		for c := r.firstWith(t); c != nil && yield(c); {
 			c = r.from(c.next, t)
@@ -184,7 +184,7 @@ func (r *roster) with(t traits) iter.Seq[*Consumer] {
 }
 
 // all yields the consumers. None may leave meanwhile.
-func (r *roster) all() iter.Seq[*Consumer] {
+func (r *consumerTree) all() iter.Seq[*Consumer] {
 	return func(yield func(*Consumer) bool) {
 		for c := r.first; c != nil && yield(c); {
 			c = c.next
