@@ -40,7 +40,7 @@ type outgoing struct {
 
 	// Shared with the hub's callbacks.
 	count         uint32       // guarded by session.mu; delivery-count
-	ids unacked.Span // guarded by session.mu; of its deliveries in session.unsettled
+	ids           unacked.Span // guarded by session.mu; of its deliveries in session.unsettled
 	pendingCredit queue.Credit // guarded by session.mu; waits until all earlier deliveries are sent
 	creditPending bool         // guarded by session.mu; there is a pendingCredit
 	acquires      *acquisition // guarded by session.mu, and set by the reader alone; the acquisition in a transaction; nil for none

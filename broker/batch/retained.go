@@ -58,9 +58,16 @@ func (b *Batch) RetainAll() error {
 	return nil
 }
 
+// maxUncounted is the size up to which a retained message on its way to the log is bounded by the inbox of its shard alone.
+const maxUncounted = 4 << 10
+
 // submitRetained posts the retained messages of the batch to the shards of their topics. The confirmation of f waits for them.
 func (b *Batch) submitRetained(f *submission) {
 	for _, r := range b.retain {
-		b.host.Retain(b.Claim, b.clone(r.message), r.staging, r.token, f)
+		var reply shard.Reply = f
+		if b.messages[r.message].Size() > maxUncounted {
+			reply = b.newPart(f, []entry{{message: r.message}})
+		}
+		b.host.Retain(b.Claim, b.clone(r.message), r.staging, r.token, reply)
 	}
 }

@@ -105,6 +105,14 @@ func (a *Account) Check(n int64, what string) error {
 	return a.refuse(n, what)
 }
 
+// CheckStored is Check for something that stays. However small it is, it leaves the room of small requests to them.
+func (a *Account) CheckStored(n int64, what string) error {
+	if a.Fits(n) {
+		return nil
+	}
+	return a.refuse(n, what)
+}
+
 // Fits reports whether TryTake would succeed, and FitsUrgent whether TakeUrgent would.
 func (a *Account) Fits(n int64) bool       { return a.fits(n, usual) }
 func (a *Account) FitsUrgent(n int64) bool { return a.fits(n, urgent) }

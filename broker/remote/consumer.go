@@ -29,7 +29,7 @@ type Consumer struct {
 	flow     *queue.Flow
 	limit    int    // as the leader has it
 	order    uint64 // see Registration
-	listed int // its index in Client.byQueue
+	listed   int    // its index in Client.byQueue
 	held     holdings
 	nextTag  uint64
 	progress queue.Progress

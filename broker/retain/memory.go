@@ -46,7 +46,7 @@ func (s *Store) CheckMemory(m *message.Message) error {
 	if len(m.Payload) == 0 || s.account.Fits(need) || s.Has(topic) {
 		return nil
 	}
-	return s.account.Check(need, "a retained topic")
+	return s.account.CheckStored(need, "a retained topic")
 }
 
 // Visible returns the message that Match returns for a topic, with its place; nil if there is none.

@@ -55,7 +55,7 @@ func (h *Host) AdmitDelayed(n int64) error {
 	if n == 0 {
 		return nil
 	}
-	if err := h.delayed.account.Check(n*delayedBytes, "a delayed message"); err != nil {
+	if err := h.delayed.account.CheckStored(n*delayedBytes, "a delayed message"); err != nil {
 		return err
 	}
 	limit := int64(h.store.Limits().DelayedMessages)
