@@ -14,7 +14,7 @@ func (s *Server) expose() {
 	m.Counter("turnstone_messages_dropped_total", "MQTT QoS 0 messages dropped for lack of buffer space or of a connection.", stats.Dropped.Load)
 	m.Counter("turnstone_messages_overflowed_total", "Messages discarded because a queue, or the queue of an MQTT session, was full.", stats.Overflowed.Load)
 	m.Counter("turnstone_messages_dead_lettered_total", "Messages sent to a dead-letter exchange.", stats.DeadLettered.Load)
-	m.Counter("turnstone_retained_refused_total", "Retained messages over limits.retainedMessages.", stats.RetainRefused.Load)
+	m.Counter("turnstone_retained_refused_total", "Messages that were not retained because of limits.retainedMessages or the memory budget.", stats.RetainRefused.Load)
 	m.Gauge("turnstone_retained_messages", "Retained messages that are stored.", s.once(s.hub.RetainedCount))
 	m.Gauge("turnstone_delayed_messages", "Delayed messages that wait for their delivery time.", s.once(func() int { return int(s.hub.DelayedCount()) }))
 	m.Counter("turnstone_sessions_expired_total", "MQTT sessions that expired.", stats.Expired.Load)
