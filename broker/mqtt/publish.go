@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -46,7 +47,13 @@ func (c *connection) handlePublish(frame []byte) error {
 	if err == nil {
 		routed, err = c.route(p, m, wait)
 	}
-	return c.answer(p, routed, err)
+	if err = c.answer(p, routed, err); err != nil {
+		return err
+	}
+	if c.routed += routed; c.routed >= endpoint.MaxRouted {
+		c.flush()
+	}
+	return nil
 }
 
 // incoming is the state for receiving messages; a connection that only subscribes has none. Owned by the reader, except for
@@ -57,6 +64,7 @@ type incoming struct {
 	publish    packet.Publish
 	last       *hub.Route         // the route of publish.Known, the most recent topic
 	topics     [][]byte           // by topic alias
+	routed     int                // pairs of a message and a queue in the batch
 	published  uint64             // PUBLISH packets of the buffer
 	attributes mapping.Attributes // of the current PUBLISH
 	message    message.Message    // likewise
@@ -73,10 +81,11 @@ type incoming struct {
 func (c *connection) startPublishing() {
 	if c.incoming == nil {
 		c.incoming = &incoming{publisher: c.host.NewPublisher(hub.PublisherOptions{
-			Access: c.access, Origin: c.origin, Encoding: message.MQTT, Confirmed: c.confirmed, Ended: c.end.Done(), Blockage: &c.blockage,
+			Access: c.access, Origin: c.origin, Encoding: message.MQTT, Confirmed: c.confirmed, Ended: c.end.Done(), Blockage: &c.blockage, Account: c.account,
 			ReportsUnretained: c.version == packet.V5, // older versions could only be disconnected, and would repeat the message
 			RateLimiter:       c.endpoint.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: c.mayDrop, Blockage: &c.blockage}),
 		})}
+		c.account.Add(incomingBytes)
 		if c.session != nil {
 			c.publisher.SetClaim(c.session.Claim())
 		}
@@ -128,6 +137,12 @@ func (c *connection) applyAlias(p *packet.Publish, alias int) error {
 		c.topics = append(c.topics, nil)
 	}
 	if len(p.Topic) > 0 {
+		if more := len(p.Topic) - cap(c.topics[alias]); more > 0 {
+			if err := c.account.Take(int64(more), "a topic alias"); err != nil {
+				return err
+			}
+			c.topics[alias] = make([]byte, 0, len(p.Topic))
+		}
 		c.topics[alias] = append(c.topics[alias][:0], p.Topic...)
 		return nil
 	}
@@ -256,6 +271,8 @@ func (c *connection) submitPublishes() {
 		c.expected = c.expected[:0]
 	}
 	c.publisher.Submit()
+	c.routed = 0
+	c.forgetPacket()
 }
 
 // confirmed is the publisher's callback: messages up to a token are stored in their queues.
