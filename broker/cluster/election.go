@@ -62,7 +62,7 @@ func (g *Group) tickElection() {
 		e.hurry--
 		g.forget(e.lost) // its last messages may have come late
 	}
-	if e.left--; e.left <= 0 {
+	if e.left--; e.left <= 0 && !g.hold.on {
 		g.campaign()
 	}
 }

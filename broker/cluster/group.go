@@ -80,6 +80,7 @@ type Group struct {
 	writes       writes
 	reads        reads
 	notices      notices
+	hold         hold
 	retention    retention
 	outgoing     []*outgoing // snapshots on their way to peers
 	incoming     *incoming   // nil unless a snapshot is being received
@@ -171,7 +172,9 @@ func (g *Group) handleReady(rd raft.Ready) {
 		case m.GetTo() == raft.LocalAppendThread:
 			g.append(m)
 		case m.GetTo() == raft.LocalApplyThread:
-			g.apply(m)
+			if !g.hold.keep(m) {
+				g.apply(m)
+			}
 		case g.options.LazyCommit && g.notices.skips(m):
 		default:
 			g.sendRaft(m)
@@ -183,7 +186,7 @@ func (g *Group) handleReady(rd raft.Ready) {
 
 // resume continues work that waits until raft has nothing to do, and reports whether there was any.
 func (g *Group) resume() bool {
-	return g.resumeMembership() || g.resumeProposals() || g.requestReads() || g.resumeIncoming() || g.followHint()
+	return g.resumeApplies() || g.resumeMembership() || g.resumeProposals() || g.requestReads() || g.resumeIncoming() || g.followHint()
 }
 
 // apply applies the entries of a MsgStorageApply.

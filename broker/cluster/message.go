@@ -68,6 +68,7 @@ func (g *Group) Step(m Message) {
 	}
 	defer g.endIfUnreadable()
 	switch {
+	case g.hold.waits() && (m.Raft == nil || m.Raft.GetType() == raftpb.MsgSnap): // snapshots, repairs and digests need the machine
 	case m.Raft != nil:
 		g.handleRaft(m)
 	case m.Chunk != nil:

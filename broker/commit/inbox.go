@@ -87,6 +87,20 @@ func (in *inbox[S]) takeExpected() Op[S] {
 	}
 }
 
+// takeAll takes some operations without bytes out of their turn. It does not wait.
+func (in *inbox[S]) takeAll(which func(Op[S]) bool) (taken []Op[S]) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.ops = slices.DeleteFunc(in.ops, func(o Op[S]) bool {
+		takes := which(o)
+		if takes {
+			taken = append(taken, o)
+		}
+		return takes
+	})
+	return taken
+}
+
 // close refuses further operations; those that wait are still taken.
 func (in *inbox[S]) close() {
 	in.mu.Lock()

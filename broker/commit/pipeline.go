@@ -29,6 +29,7 @@ type Pipeline[S State] struct {
 	timer     *time.Timer    // runs while open waits for more records; nil when it does not
 	questions []*question[S] // of the current operations
 	lost      error          // the loss of leadership that a proposal has met, until the group reports it
+	job       func()         // see Suspend
 	keeps     bool           // see KeepEntries
 }
 
@@ -153,7 +154,7 @@ func (p *Pipeline[S]) Probe() {
 func (p *Pipeline[S]) work(now int64) {
 	for {
 		p.finish(now)
-		p.group.Advance() // may apply, and so leave effects again
+		p.advanceGroup() // may apply, and so leave effects again
 		if !p.state.HasEffects() && (p.open == nil || !p.open.ready()) {
 			p.state.Flush()
 			return

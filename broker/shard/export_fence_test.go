@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -12,6 +13,21 @@ func Propose(s *Shard, records ...record.Record) error { return <-s.send(nil, re
 func Rebuild(s *Shard) (err error) {
 	s.Ask(func(s *Shard) { err = s.rebuild() })
 	return err
+}
+
+// WaitsInRebuild is Rebuild that returns for how many bytes of records a call to the group has waited at most, and how many there were.
+func WaitsInRebuild(s *Shard) (longest, total int, err error) {
+	before := applyReplayed
+	defer func() { applyReplayed = before }()
+	applyReplayed = func(r *applier, rec record.Record, data []byte) {
+		posted := total
+		total += len(data)
+		s.PostToGroup(func(*cluster.Group) { longest = max(longest, total-posted) })
+		before(r, rec, data)
+	}
+	err = Rebuild(s)
+	s.Probe()
+	return longest, total, err
 }
 
 // WatermarkOf returns the applied watermark of a process.

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
@@ -120,14 +121,20 @@ func (s *Shard) stepDown() {
 	if s.Group().Err() != nil || control.KeepQueuesWhenDeposed {
 		return
 	}
-	if err := s.rebuild(); err != nil {
-		s.store.Logger().Error("cannot rebuild a shard after the loss of its leadership", "shard", s.number, "error", err) // its group has ended
-	} else if s.check != nil {
-		s.check.compare()
-	}
+	s.Suspend(func() {
+		if err := s.rebuild(); err != nil {
+			s.store.Logger().Error("cannot rebuild a shard after the loss of its leadership", "shard", s.number, "error", err) // its group has ended
+		} else if s.check != nil {
+			s.check.compare()
+		}
+	})
 }
 
-// rebuild replaces the state by that of checkpoint and log. The layers above see only the result.
+// rebuildSlice is how many bytes of the log a rebuild applies before it serves its group again: less than a millisecond of work.
+const rebuildSlice = 64 << 10
+
+// rebuild replaces the state by that of checkpoint and log. The layers above see only the result. The group goes on voting and storing
+// entries: a replica that is silent for a second has its node hand over all its leaderships, each of which needs a rebuild.
 func (s *Shard) rebuild() error {
 	replica := s.newReplica()
 	restore := func(r *cluster.CheckpointReader) error {
@@ -137,10 +144,20 @@ func (s *Shard) rebuild() error {
 		}
 		return replica.restore(c)
 	}
-	if err := s.Group().Reread(restore, replica.applyForeign); err != nil {
+	left := 0
+	apply := func(e cluster.Entry) {
+		replica.applyForeign(e)
+		if left -= len(e.Data) + journal.RecordOverhead; left <= 0 {
+			left = rebuildSlice
+			s.ServeGroup()
+		}
+	}
+	if err := s.Group().Reread(restore, apply); err != nil {
 		return err
 	}
+	state := replica.snapshot()().Pack()
+	s.ServeGroup()
 	s.Group().ResetLive()
-	must(s.replace(replica.snapshot()().Pack()))
+	must(s.replace(state))
 	return nil
 }
