@@ -26,6 +26,7 @@ type Sender[R any] struct {
 	added    uint64       // the newest of all
 
 	sentBytes, bytes int           // of the requests after received: up to sent, and up to added
+	patience         time.Duration // resendTimeout, or more
 	resendAt         time.Duration // while sent is above received
 }
 
@@ -39,8 +40,11 @@ type queued[R any] struct {
 
 // NewSender returns the sender of a process. It sends nothing before it knows a term and a lease.
 func NewSender[R any](o Origin) *Sender[R] {
-	return &Sender[R]{origin: o}
+	return &Sender[R]{origin: o, patience: resendTimeout}
 }
+
+// SetSlowdown sets how many times longer than usual the sender waits for an outcome: repetitions add to the load of a slow leader.
+func (s *Sender[R]) SetSlowdown(times int) { s.patience = resendTimeout * time.Duration(times) }
 
 func (s *Sender[R]) at(number uint64) *queued[R] { return &s.queue[number-s.received-1] }
 
@@ -99,7 +103,7 @@ func (s *Sender[R]) Next(now time.Duration) (h Header, request R, ok bool) {
 		return h, request, false
 	}
 	if s.sent == s.received {
-		s.resendAt = now + resendTimeout
+		s.resendAt = now + s.patience
 	}
 	s.sent++
 	q := s.at(s.sent)
@@ -115,7 +119,7 @@ func (s *Sender[R]) Receive(r Response, now time.Duration, done func(request R, 
 	for rest := after(r.Refusals, s.received); s.received < r.Last; {
 		request := s.pop()
 		later := after(rest, s.received)
-		s.resendAt = now + resendTimeout
+		s.resendAt = now + s.patience
 		done(request, rest[:len(rest)-len(later)])
 		rest = later
 	}

@@ -3,6 +3,7 @@ package hub
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -33,6 +34,9 @@ func (h *Hub) Groups() []cluster.Status {
 	}
 	return all
 }
+
+// NoteDelay is replication.Node.NoteDelay.
+func (h *Hub) NoteDelay(d time.Duration) { h.store.Replication().NoteDelay(d) }
 
 // GroupFor returns the index in Groups of the shard of a name.
 func (h *Hub) GroupFor(vhost, name string) int { return h.store.ShardFor(vhost, name).Number() + 1 }

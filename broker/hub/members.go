@@ -54,3 +54,6 @@ func (h *Hub) SetStuck(is bool) {
 		r.SetStuck(is)
 	}
 }
+
+// Slowdown is replication.Node.Slowdown. It is for members.
+func (h *Hub) Slowdown() int { return h.store.Replication().Slowdown() }

@@ -72,8 +72,8 @@ func (l *loop) endCatchUp(c catchUp) {
 		return
 	}
 	cs.lease = max(cs.lease, c.lease)
-	if now-c.began <= promptCatchUp {
-		cs.promptUntil = now + promptCatchUp
+	if prompt := l.o.Peers.Stretch(promptCatchUp); now-c.began <= prompt {
+		cs.promptUntil = now + prompt
 	}
 }
 

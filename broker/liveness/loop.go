@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
@@ -42,7 +41,7 @@ type goal struct{ lease, revision uint64 }
 func (k *Keeper) Run(stop <-chan struct{}) {
 	l := &loop{Keeper: k, peers: make(map[uint64]*peer), holder: visibility.NewHolder(k.self)}
 	l.catchUps.ended = make(chan catchUp, 1)
-	ticker := time.NewTicker(cluster.TickInterval)
+	ticker := k.o.Peers.NewTicker()
 	defer ticker.Stop()
 	for releasing := k.releasing; ; {
 		progress := k.o.Metadata.Progress()
@@ -59,6 +58,7 @@ func (k *Keeper) Run(stop <-chan struct{}) {
 		case <-k.probes:
 		case <-ticker.C:
 			l.tick()
+			ticker.Follow()
 		case <-releasing:
 			l.released, releasing = true, nil
 		case <-stop:
@@ -72,7 +72,7 @@ func (l *loop) step() {
 	// In this order: the leases are then those of the installed revision or later ones, and the applied revision is that of the term.
 	own := message{kind: report, installed: l.o.Metadata.Installed(), term: l.o.Metadata.Term()}
 	leases := l.o.Metadata.Leases()
-	own.applied = l.o.Metadata.Revision()
+	own.applied, own.number = l.o.Metadata.Revision(), uint64(l.o.Peers.OwnSlowdown())
 
 	changed := !slices.Equal(leases, l.leases)
 	if changed {
@@ -81,9 +81,10 @@ func (l *loop) step() {
 	}
 	l.leases = leases
 	l.followRoster()
+	l.followSlowdown()
 	l.reportLosses()
 	l.followTerm(own.term)
-	news := own.installed != l.own.installed || own.term != l.own.term
+	news := own.installed != l.own.installed || own.term != l.own.term || own.number > l.own.number
 	if l.own = own; news {
 		l.broadcast()
 	}
@@ -166,6 +167,17 @@ func (l *loop) followRoster() {
 	}
 }
 
+// followSlowdown has the node slow down as much as the members that report need.
+func (l *loop) followSlowdown() {
+	var times uint64
+	for member, p := range l.peers {
+		if !l.isSilent(member) {
+			times = max(times, p.report.number)
+		}
+	}
+	l.o.Peers.FollowSlowdown(int(min(times, replication.MaxSlowdown)))
+}
+
 func (l *loop) followTerm(term uint64) {
 	if l.office != nil && l.office.term != term {
 		l.office = nil
@@ -215,7 +227,7 @@ func (l *loop) silent() (members []uint64) {
 
 func (l *loop) isSilent(member uint64) bool {
 	p := l.peers[member]
-	return p == nil || l.now()-p.heard >= visibility.SilenceTimeout
+	return p == nil || l.now()-p.heard >= l.o.Peers.Stretch(visibility.SilenceTimeout)
 }
 
 // publish shows the state to other goroutines.

@@ -18,7 +18,7 @@ type message struct {
 	term               uint64        // report: in which the sender leads the metadata; zero if it does not
 	process            uint64        // grant: the holder
 	sent               time.Duration // request and grant
-	number             uint64        // grant; in a request the lease to renew
+	number             uint64        // grant; in a request the lease to renew; in a report the slowdown that the sender needs, or zero
 	silent             []uint64      // request
 
 	from visibility.Process // not encoded

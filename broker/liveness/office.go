@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -88,12 +89,13 @@ func (o *office) step(leasesChanged bool) {
 	if leasesChanged {
 		o.pollAfter = 0
 		for member, w := range o.waiting {
-			if l.now()-w.since >= visibility.SilenceTimeout || o.offer(w.request) {
+			if l.now()-w.since >= l.o.Peers.Stretch(visibility.SilenceTimeout) || o.offer(w.request) {
 				delete(o.waiting, member)
 			}
 		}
 	}
 	for _, lease := range l.leases {
+		o.grantor.Stretch(lease.Process, o.slowdownFor(lease.Process), l.leases, l.now())
 		earlier := lease.Member == l.self.Member && lease.Process != l.self // its process had the data directory that this one has
 		if earlier || o.released[lease.Member] == lease.ID {
 			o.grantor.Release(lease.Process, l.leases, l.now())
@@ -107,6 +109,15 @@ func (o *office) step(leasesChanged bool) {
 	if o.pollAfter == 0 && l.awaitsFence() {
 		o.pollAfter = time.Millisecond
 	}
+}
+
+// slowdownFor returns how many times longer than usual a process may take to renew its lease.
+func (o *office) slowdownFor(p visibility.Process) int {
+	peers := o.loop.o.Peers
+	if times := peers.Slowdown(); times > 1 && !peers.Ended(replication.Process(p)) {
+		return times
+	}
+	return 1
 }
 
 // tick proposes the refused records again: the grantor returns each only once.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
@@ -166,12 +167,15 @@ func (n *Node) Connect(c replication.Catalogue, owners []replication.Owner, slot
 }
 
 func (n *Node) tick(stop <-chan struct{}) {
-	ticker := time.NewTicker(cluster.TickInterval)
+	ticker := n.replica.NewTicker()
 	defer ticker.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case due := <-ticker.C:
 			n.replica.Tick()
+			runtime.Gosched() // the goroutines that wait for a processor run first
+			n.replica.NoteDelay(time.Since(due))
+			ticker.Follow()
 		case <-stop:
 			return
 		}

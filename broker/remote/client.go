@@ -219,7 +219,14 @@ func (c *Client) Stall() time.Duration {
 // Idle reports whether all requests have their outcomes.
 func (c *Client) Idle() bool { return c.waiting.Load() == 0 }
 
-// Tick must be called about ten times a second.
+// SetSlowdown is forward.Sender.SetSlowdown.
+func (c *Client) SetSlowdown(times int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sender.SetSlowdown(times)
+}
+
+// Tick must be called with every tick of the node.
 func (c *Client) Tick() {
 	c.mu.Lock()
 	now := c.o.Now()

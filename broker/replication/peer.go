@@ -215,7 +215,7 @@ func (n *Node) skewed() bool {
 	for _, p := range n.peers {
 		if p.silent < silentTicks {
 			nodes++
-			if ahead := slices.Max(p.ahead[:]); ahead > maxSkew || ahead < -maxSkew {
+			if ahead := slices.Max(p.ahead[:]); max(ahead, -ahead) > int64(maxSkew*n.Slowdown()) { // a late heartbeat looks like a late clock
 				differ++
 			}
 		}

@@ -67,6 +67,7 @@ type Node struct {
 	routes   atomic.Pointer[map[uint64]route]
 	shown    atomic.Pointer[membership.View] // a copy of view
 	handlers handlers
+	pace     pace
 	verified atomic.Bool
 	draining atomic.Bool
 	unleased atomic.Bool // see SetLeased
@@ -200,7 +201,7 @@ func (n *Node) forgetLeader(member uint64) {
 	}
 }
 
-// Tick must be called every cluster.TickInterval.
+// Tick must be called every TickInterval.
 func (n *Node) Tick() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

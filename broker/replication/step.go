@@ -62,6 +62,7 @@ func (g *group) replica(steadyTicks int) (r membership.Replica) {
 }
 
 // unleasedTicks is for how long a node may be without a lease and still lead: all leases may lapse briefly during an election.
+// In a cluster that has slowed down they lapse often, so there are more of the longer ticks.
 const unleasedTicks = 5
 
 // report returns the state of this node.
@@ -74,7 +75,7 @@ func (n *Node) report(roster membership.Roster) *membership.Report {
 	if !n.unleased.Load() {
 		n.leased = n.ticks
 	}
-	r.Unfit = r.Full || r.Stuck || n.draining.Load() || n.skewed() || n.ticks >= n.leased+unleasedTicks
+	r.Unfit = r.Full || r.Stuck || n.draining.Load() || n.skewed() || n.ticks >= n.leased+uint64(unleasedTicks*n.Slowdown())
 	for i, g := range groups {
 		own := g.replica(n.o.SteadyTicks)
 		r.Replicas[i], r.Unfit = own, r.Unfit || own.Stalled || own.Failed
@@ -128,7 +129,7 @@ func (n *Node) act(own *membership.Report) {
 	for _, t := range v.Handovers(own.Member) {
 		n.transfer(t.Group, t.To)
 	}
-	if n.ticks >= n.balanced+balanceTicks {
+	if n.ticks >= n.balanced+balanceTicks && n.Slowdown() == 1 { // a transfer costs much processor time
 		n.balanced = n.ticks
 		if t, ok := v.Balance(); ok && t.From == own.Member {
 			n.transfer(t.Group, t.To)

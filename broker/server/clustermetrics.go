@@ -28,6 +28,7 @@ func (s *Server) ofCluster() metrics.Group {
 			{Name: "turnstone_cluster_disks_full", Help: "Responding members whose disk is full."},
 			{Name: "turnstone_cluster_leases_lost_total", Help: "Leases that this node has lost, and with them its MQTT connections and exclusive queues.", Counts: true},
 			{Name: "turnstone_cluster_peer_leases_lost_total", Help: "Leases that other members have lost, also by a crash.", Counts: true},
+			{Name: "turnstone_cluster_slowdown", Help: "How many times longer than usual the timeouts between members are, because a member lacks processor time."},
 		},
 		Read: func(emit func(metrics.Sample)) {
 			v := s.hub.Members()
@@ -36,6 +37,7 @@ func (s *Server) ofCluster() metrics.Group {
 			for i, value := range []float64{
 				float64(c.Members), float64(c.Responding), gaugeOf(s.hub.HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
 				float64(v.Groups - own.CaughtUp), float64(own.LagBytes), float64(s.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
+				float64(s.hub.Slowdown()),
 			} {
 				emit(metrics.Sample{Metric: i, Value: value})
 			}

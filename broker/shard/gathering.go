@@ -77,7 +77,7 @@ func (v *service) review(now int64) {
 		}
 	}
 	if g := v.gathering; g != nil {
-		late := time.Since(g.since) >= gatherTimeout
+		late := time.Since(g.since) >= v.shard.store.forwarding.node.Stretch(gatherTimeout)
 		v.skip(now, func(o forward.Origin) bool { return late || slices.Contains(absent, o) })
 		for _, o := range slices.Clone(g.missing) {
 			v.announce(o)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/barrier"
 	"github.com/turnstone-mq/turnstone/broker/claim"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 	"github.com/turnstone-mq/turnstone/broker/replication"
@@ -197,11 +196,13 @@ func (st *Store) reviewHolders(changed bool) {
 }
 
 func (st *Store) tickForwarding() {
-	ticker := time.NewTicker(cluster.TickInterval)
+	n := st.forwarding.node
+	ticker := n.NewTicker()
 	defer ticker.Stop()
 	for ticks := 1; ; ticks++ {
 		select {
 		case <-ticker.C:
+			ticker.Follow()
 		case <-st.forwarding.probes:
 			ticks--
 			continue
@@ -211,6 +212,7 @@ func (st *Store) tickForwarding() {
 		st.reviewHolders(false)
 		st.forwarding.barrier.Tick(time.Now())
 		for _, s := range st.shards {
+			s.client.SetSlowdown(n.Slowdown())
 			s.client.Tick()
 			if ticks%countTicks == 0 && s.hasCounts.Swap(false) {
 				s.Post(localOp(func(s *Shard, _ int64) { s.service.reportCounts() }))
@@ -236,7 +238,7 @@ func (st *Store) Stall() (longest time.Duration, number int) {
 		if s.client == nil {
 			break
 		}
-		if d := s.client.Stall(); d >= minStall && d > longest {
+		if d := s.client.Stall(); d >= st.forwarding.node.Stretch(minStall) && d > longest {
 			longest, number = d, s.number
 		}
 	}

@@ -30,6 +30,7 @@ type Grantor struct {
 type timer struct {
 	Lease // with the newest state that was proposed; without a number until it is listed
 	ends  time.Duration
+	extra time.Duration // see Stretch
 }
 
 // Grant handles a request for a lease, after a ReadIndex of group 0 that began when the request had arrived. That proves that any later leader
@@ -48,11 +49,20 @@ func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, boo
 	return Grant{}, false
 }
 
+// Stretch sets how many times longer than necessary the grantor respects the lease of a process. Its holder does not use the lease for any
+// longer, but can renew it after it has run out.
+func (g *Grantor) Stretch(p Process, times int, leases Leases, now time.Duration) {
+	g.follow(leases, now)
+	if t := g.find(p.Member); t != nil && t.Process == p {
+		t.extra = leaseTimeout * time.Duration(times-1)
+	}
+}
+
 // Release lets the next Tick end the lease of a process that no longer uses it, and asks for no renewal.
 func (g *Grantor) Release(p Process, leases Leases, now time.Duration) {
 	g.follow(leases, now)
 	if t := g.find(p.Member); t != nil && t.Process == p {
-		t.ends = now
+		t.ends, t.extra = now, 0
 	}
 }
 
@@ -64,7 +74,7 @@ func (g *Grantor) Tick(leases Leases, now time.Duration, fenced func(Lease) bool
 		t := &g.timers[i]
 		switch {
 		case t.State == 0:
-		case t.State == Held && t.Number != 0 && now >= t.ends:
+		case t.State == Held && t.Number != 0 && now >= t.ends+t.extra:
 		case t.State == Ended && fenced(t.Lease):
 		default:
 			continue
@@ -83,7 +93,7 @@ func (g *Grantor) follow(leases Leases, now time.Duration) {
 	})
 	for _, l := range leases {
 		if g.find(l.Member) == nil {
-			g.timers = append(g.timers, timer{l, now + leaseTimeout})
+			g.timers = append(g.timers, timer{Lease: l, ends: now + leaseTimeout})
 		}
 	}
 }

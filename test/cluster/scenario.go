@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,14 +17,16 @@ import (
 // previousLevel is the highest feature level of the version before this one.
 const previousLevel = 2
 
-// A scenario is a fixed schedule on three nodes, with the clients and checks of every round.
+// A scenario is a fixed schedule, with the clients and checks of every round.
 type scenario struct {
 	script, judge func(*round) error
+	size          int  // of the cluster; zero for three nodes
 	upgrade       bool // an older version founds the cluster
 }
 
 var scenarios = map[string]scenario{
 	"churn":             {script: (*round).churn},
+	"cpu-quota":         {script: (*round).cpuQuota, size: 5},
 	"last-voter":        {script: (*round).lastVoter},
 	"wrong-disks":       {script: (*round).wrongDisks},
 	"slow-parts":        {script: (*round).slowParts, judge: (*round).judgeWindows},
@@ -38,7 +41,7 @@ func runScenario(ctx context.Context, p plan, name string) error {
 	if !ok {
 		return fmt.Errorf("no scenario is called %q: there are %s", name, names(scenarios))
 	}
-	p.size, p.script, p.judge = 3, s.script, s.judge
+	p.size, p.script, p.judge = cmp.Or(s.size, 3), s.script, s.judge
 	if s.upgrade {
 		p.old = &brokers.Version{Level: previousLevel}
 		if *oldBinary != "" {

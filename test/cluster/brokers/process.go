@@ -110,6 +110,8 @@ func (n *Node) watch(p *process, output io.Reader, log *os.File) {
 	defer log.Close() //nolint:errcheck // no verdict depends on the file
 	const shown = 2000
 	h, last, panicked := n.cluster.options.History, "", false
+	var slow slowdown
+	defer slow.end(h)
 	for lines := bufio.NewReader(output); ; {
 		line, err := lines.ReadString('\n')
 		if err != nil {
@@ -124,7 +126,7 @@ func (n *Node) watch(p *process, output io.Reader, log *os.File) {
 		if strings.Contains(line, `"msg":"the broker is stuck`) {
 			h.Violate(history.Stuck, fmt.Sprintf("%v at %v: %.200s", n, h.Now(), line), h.Waiting(n.Name, history.Never)...)
 		}
-		if p.stranger {
+		if slow.follow(h, line); p.stranger {
 			continue
 		}
 		if err := n.cluster.digests.checkLine(n.Name, line); err != nil {
