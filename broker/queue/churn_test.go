@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
 const itemBytes = int(unsafe.Sizeof(Item{}))
@@ -280,5 +281,37 @@ func BenchmarkLevelAgainstList(b *testing.B) {
 				return churn.Structure{Add: func(key int) { l = append(l, item(key)) }, Remove: func(int) { l[0], l = Item{}, l[1:] }}
 			})
 		})
+	}
+}
+
+// Items that return to a long head in no order wait beside it, and still leave in order.
+func TestLevelTakesScatteredReturnsInFewMoves(t *testing.T) {
+	const n = 8 * maxUnpacked
+	var l level
+	random, moved := seed.Rand(t), 0
+	for _, i := range random.Perm(n) {
+		before := l.head.len()
+		l.insert(Item{ID: uint64(1 + i)})
+		if random.IntN(4) == 0 {
+			l.insert(Item{ID: uint64(1 + i)}) // it replaces itself
+		}
+		if l.head.len() != before {
+			moved++
+		}
+	}
+	if l.len() != n || moved > 2*maxUnpacked {
+		t.Errorf("%d of %d items have changed the head", moved, l.len())
+	}
+	for id := uint64(1); id <= n; id++ {
+		it := l.popFront()
+		if it.ID != id {
+			t.Fatalf("item %d comes in the place of %d", it.ID, id)
+		}
+		if id%100 == 0 {
+			l.insert(it)
+			if got := l.popFront().ID; got != id {
+				t.Fatalf("item %d comes in the place of the returned %d", got, id)
+			}
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 // rings; of a long backlog the middle is packed. IDs rise from the head over the pages to the tail.
 type level struct {
 	head  deque
+	late  *deque // items that belong between those of a long head; nil for none. See insertInHead
 	pages []*page
 	tail  deque
 	n     int
@@ -34,8 +35,13 @@ func (l *level) popFront() Item {
 	return l.head.popFront()
 }
 
-// load moves the next items into the head when it is empty.
+// load makes the first item that of the head.
 func (l *level) load() {
+	if l.late != nil && l.late.front().ID < l.head.front().ID {
+		if l.head.insert(l.late.popFront()); l.late.len() == 0 {
+			l.late = nil
+		}
+	}
 	if l.head.len() > 0 {
 		return
 	}
@@ -79,14 +85,37 @@ func (l *level) insert(it Item) {
 			l.packTail()
 		}
 	case len(l.pages) == 0 && l.tail.len() == 0:
-		l.n -= l.head.insert(it)
+		l.insertInHead(it)
 		if l.head.len() > maxUnpacked {
 			l.packHead()
 		}
 	case len(l.pages) > 0 && it.ID >= l.pages[0].first:
 		l.insertPacked(it)
 	default:
+		l.insertInHead(it)
+	}
+}
+
+// insertInHead puts an item into the head. Items for the middle of a long one are gathered, and then go to their places in one pass:
+// many consumers that leave return theirs in no order, and each would move a large part of the head.
+func (l *level) insertInHead(it Item) {
+	if n := l.head.len(); l.late == nil && n <= maxUnpacked || it.ID > l.head.at(n-1).ID || l.head.has(it.ID) {
 		l.n -= l.head.insert(it)
+		return
+	}
+	if l.late == nil {
+		l.late = new(deque)
+	}
+	if l.n -= l.late.insert(it); l.late.len() >= maxUnpacked {
+		l.merge()
+	}
+}
+
+// merge moves the late items into the head. All but insert, front and popFront begin with it.
+func (l *level) merge() {
+	if l.late != nil {
+		l.late.each(func(it *Item) { l.head.insert(*it) })
+		l.late = nil
 	}
 }
 
@@ -123,6 +152,7 @@ func (l *level) packHead() {
 	if !l.packs && !l.head.at(l.head.len()-1).Durable {
 		return
 	}
+	l.merge()
 	items := make([]Item, pageItems)
 	for i := pageItems - 1; i >= 0; i-- {
 		items[i] = l.head.popBack()
@@ -150,6 +180,7 @@ func (l *level) packed(items []Item) *page {
 
 // removeRange removes the items with IDs from first to last, and calls fn for each.
 func (l *level) removeRange(first, last uint64, fn func(*Item)) {
+	l.merge()
 	l.n -= l.head.removeRange(first, last, fn)
 	for len(l.pages) > 0 && l.pages[0].first <= last && first <= l.pages[0].last && l.head.len() < maxUnpacked {
 		l.open()
@@ -198,7 +229,7 @@ func (l *level) pageOf(id uint64) int {
 
 // has reports whether the level has an item with an ID.
 func (l *level) has(id uint64) bool {
-	if l.head.has(id) || l.tail.has(id) {
+	if l.merge(); l.head.has(id) || l.tail.has(id) {
 		return true
 	}
 	i := l.pageOf(id)
@@ -211,6 +242,7 @@ func (l *level) has(id uint64) bool {
 
 // each calls fn for every item, in order; fn must not change it.
 func (l *level) each(fn func(*Item)) {
+	l.merge()
 	l.head.each(fn)
 	for _, p := range l.pages {
 		items := l.items(p)
@@ -223,6 +255,7 @@ func (l *level) each(fn func(*Item)) {
 
 // eachIn is each for items that may lie in entries from first to last: positions rise with the IDs of packed items.
 func (l *level) eachIn(first, last uint64, fn func(*Item)) {
+	l.merge()
 	l.head.each(fn)
 	for i, p := range l.pages {
 		// Pages with items that only memory has are few, and not in the order of the log.

@@ -322,6 +322,7 @@ const (
 
 // sift examines the items with IDs from first on, in order. Fn must not retain the item.
 func (l *level) sift(first uint64, fn func(*Item) verdict) {
+	l.merge()
 	removed, stopped := l.head.sift(first, fn)
 	l.n -= removed
 	for i := l.pageOf(first); i < len(l.pages) && !stopped; {

@@ -28,6 +28,7 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 				s.levels[i].pages = append(s.levels[i].pages, p)
 			}
 		}
+		l.merge()
 		l.head.each(func(it *Item) { s.levels[i].add(it) })
 		l.tail.each(func(it *Item) { s.levels[i].add(it) })
 		for _, p := range l.pages {
