@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -174,7 +175,9 @@ func handler(h http.Handler) func(http.ResponseWriter, *http.Request) error {
 func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	discardRest := awaitBody(w, r)
 	s.refuse(w, r, s.dispatch(w, r))
+	discardRest()
 }
 
 // refuse responds with an error, unless it is nil.
@@ -200,7 +203,6 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 	// Deadlines are those of the connection: an earlier request may have left one.
 	deadline(w, answerTimeout)
-	awaitBody(w, r)
 	byMethod, ok := s.routes[r.URL.Path]
 	if vhost, of := strings.CutPrefix(r.URL.Path, definitionsOf); !ok && of {
 		if strings.HasSuffix(r.URL.EscapedPath(), "/") { // a trailing slash, and not one of the name
@@ -286,6 +288,7 @@ func answer(w http.ResponseWriter, status int, body any) error {
 		return fmt.Errorf("encode response: %w", err)
 	}
 	setJSON(w)
+	w.Header().Set("Content-Length", strconv.Itoa(len(b)+1))
 	w.WriteHeader(status)
 	w.Write(append(b, '\n')) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil

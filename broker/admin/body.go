@@ -105,11 +105,23 @@ func (l BodyLimit) decode(r *http.Request, into any) error {
 	return nil
 }
 
-// awaitBody bounds the time in which the body of a request arrives, whether it is read or discarded. The HTTP server lifts the
-// deadline at the end of the body.
-func awaitBody(w http.ResponseWriter, r *http.Request) {
+// awaitBody bounds the time in which the body of a request arrives. The HTTP server lifts the deadline at the end of the body.
+//
+// The result sends the response and discards a body that was refused unread. The server would close the connection instead, and a client
+// of HTTP/1 that reads only when it has sent everything would get a reset in place of the reason.
+func awaitBody(w http.ResponseWriter, r *http.Request) (discardRest func()) {
+	const discardedByServer = 256 << 10
+	c := http.NewResponseController(w)
 	if r.ContentLength != 0 {
-		http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) //nolint:errcheck // recorders of tests have none
+		c.SetReadDeadline(time.Now().Add(bodyTimeout)) //nolint:errcheck // recorders of tests have none
+	}
+	if r.ProtoMajor != 1 || r.ContentLength < discardedByServer || r.Header.Get("Expect") != "" || c.EnableFullDuplex() != nil {
+		return func() {}
+	}
+	return func() {
+		if c.Flush() == nil {
+			io.CopyN(io.Discard, r.Body, 2*maxBody) //nolint:errcheck // the response is complete
+		}
 	}
 }
 

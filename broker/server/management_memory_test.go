@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"net/http"
 	"strings"
@@ -13,14 +14,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// announce sends the header of a request with a body of some bytes, and no body. It returns the status of the response.
-func (b *managed) announce(user, request string, bytes int) int {
+// announce sends the header of a request with a body of some length, and no body. It returns the status of the response.
+func (b *managed) announce(user, request string, length int) int {
 	conn := dial(b.t, b.address("http"))
 	defer conn.Close() //nolint:errcheck // a test's
 	r := http.Request{Header: http.Header{}}
 	r.SetBasicAuth(user, "pw")
 	fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: broker\r\nAuthorization: %s\r\nContent-Type: application/json\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n",
-		request, r.Header.Get("Authorization"), bytes)
+		request, r.Header.Get("Authorization"), length)
 	return must(http.ReadResponse(bufio.NewReader(conn), nil)).StatusCode
 }
 
@@ -49,6 +50,16 @@ func TestBodiesAreRefusedUnread(t *testing.T) {
 	equal(t, "queue of another name", b.announce("ann", "PUT /api/queues/%2F/q", 100), http.StatusUnauthorized)
 	equal(t, "long declaration", b.announce("root", "PUT /v1/queue?name=q", 2<<20), http.StatusRequestEntityTooLarge)
 	eventually(t, "requests hold no memory", func() bool { return b.requestMemory() == 0 })
+}
+
+// TestRefusalReachesClientThatSendsFirst: the body is longer than the buffers of a socket.
+func TestRefusalReachesClientThatSendsFirst(t *testing.T) {
+	b := startManaged(t)
+	r := must(http.NewRequestWithContext(t.Context(), http.MethodPost, "http://broker/v1/publish", bytes.NewReader(make([]byte, 16<<20))))
+	r.SetBasicAuth("eye", "pw")
+	conn := dial(t, b.address("http"))
+	check(t, r.Write(conn))
+	equal(t, "status", must(http.ReadResponse(bufio.NewReader(conn), r)).StatusCode, http.StatusForbidden)
 }
 
 func TestRequestsTakeFromTheBudget(t *testing.T) {

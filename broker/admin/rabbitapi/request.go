@@ -96,6 +96,7 @@ func writeJSON(w http.ResponseWriter, code int, value any) error {
 		return fmt.Errorf("encode response: %w", err)
 	}
 	setJSON(w)
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(code)
 	w.Write(body) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil
