@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -11,7 +12,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // announce sends the header of a request with a body of some length, and no body. It returns the status of the response.
@@ -90,4 +93,24 @@ func TestRequestsTakeFromTheBudget(t *testing.T) {
 	equal(t, "messages that a purge finds", must(b.root.Purge(ctx, "", "q")).Messages, 2)
 	equal(t, "list without memory", must(b.root.ListQueues(ctx, client.Query{})).Total, 1)
 	settled()
+}
+
+func TestUserReadsFewListsAtATime(t *testing.T) {
+	service := management.New(management.Options{Hub: startManaged(t).hub})
+	turn := func(ctx context.Context) (done func(), err error) {
+		c, end, err := service.Begin(management.Observer())
+		check(t, err)
+		t.Cleanup(end)
+		return c.AwaitTurn(ctx)
+	}
+	var done func()
+	for range 4 {
+		done = must(turn(t.Context()))
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := turn(ended)
+	equal(t, "fifth list", status.CodeOf(err), status.Unavailable)
+	done()
+	must(turn(t.Context()))
 }

@@ -44,12 +44,8 @@ func (s *Server) joins() bool {
 	return s.options.Config.Cluster.Joins(s.peers.name) || s.expelled != nil
 }
 
-// checkFounding keeps a member that has lost its data directory from founding a second cluster beside its own. A restored
-// member founds one on purpose, and gets its name here.
+// checkFounding keeps a member that has lost its data directory from founding a second cluster beside its own.
 func (s *Server) checkFounding(ctx context.Context) error {
-	if err := s.nameRestored(); err != nil {
-		return err
-	}
 	if s.peers == nil || s.joins() {
 		return nil
 	}

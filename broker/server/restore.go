@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -174,7 +175,7 @@ func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
 
 // nameRestored gives a restored member the name and the address of its first start. A restore reads no flags of serve and no
 // configuration file. The member has never met a peer, so it can still become another one.
-func (s *Server) nameRestored() error {
+func (s *Server) nameRestored(context.Context) error {
 	c := s.options.Config
 	r, err := readRestoreRecord(c.DataDir)
 	if err != nil || !r.Unnamed {

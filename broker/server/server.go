@@ -200,6 +200,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.loadCertificates,
 		s.listenAdmin,
 		s.listenPeers,
+		s.nameRestored,
 		s.checkFounding,
 		s.openHub,
 		s.startScrubber,
