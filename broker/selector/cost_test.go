@@ -235,3 +235,13 @@ func BenchmarkCompile(b *testing.B) {
 		compiled(b, "color = 'red' AND size > 3")
 	}
 }
+
+// A long text, for which a finder has a table, gives the same result as its short end.
+func TestPatternInALongText(t *testing.T) {
+	p, _ := newPattern("%a_éb%", "")
+	for _, end := range []string{"axéb", "aééb", "a\xffébc", "aéb", "axeb", "aaaéb", "axé"} {
+		if long := strings.Repeat("z", minTabled) + end; p.match(long) != p.match(end) {
+			t.Errorf("%q: %v, and %v at the end of a long text", end, p.match(end), p.match(long))
+		}
+	}
+}

@@ -244,22 +244,43 @@ func newFinder(pieces []piece) *finder {
 	return f
 }
 
+// minTabled is the length from which a text is worth a table of the places of its ASCII characters.
+const minTabled = 32
+
 func (f *finder) find(s string) (string, bool) {
+	var table [utf8.RuneSelf]uint64
+	tabled := byte(0) // the characters below it are in the table
+	if len(s) >= minTabled {
+		tabled = utf8.RuneSelf
+		for i := 0; i < len(f.characters) && f.characters[i] < utf8.RuneSelf; i++ {
+			table[f.characters[i]] = f.places[i]
+		}
+	}
 	var state uint64
 	for i := 0; i < len(s); {
-		c, n := utf8.DecodeRuneInString(s[i:])
-		i += n
-		places := f.any
-		if valid := c != utf8.RuneError || n > 1; valid {
-			if at, found := slices.BinarySearch(f.characters, c); found {
-				places = f.places[at]
-			}
+		places, n := f.any, 1
+		if c := s[i]; c < tabled {
+			places |= table[c%utf8.RuneSelf]
+		} else {
+			places, n = f.placesOf(s[i:])
 		}
+		i += n
 		if state = (state<<1 | 1) & places; state&f.end != 0 {
 			return s[i:], true
 		}
 	}
 	return "", false
+}
+
+// placesOf returns the places that take the first character of s, and its length.
+func (f *finder) placesOf(s string) (places uint64, n int) {
+	c, n := utf8.DecodeRuneInString(s)
+	if valid := c != utf8.RuneError || n > 1; valid {
+		if at, found := slices.BinarySearch(f.characters, c); found {
+			return f.places[at], n
+		}
+	}
+	return f.any, n
 }
 
 // text returns a pattern that compiles to p, and its escape, which is empty when none is needed.
