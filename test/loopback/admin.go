@@ -76,6 +76,11 @@ func (n *Node) send(ctx context.Context, method, path string, body []byte) ([]by
 	return body, nil
 }
 
+// Get returns the body of a response of the node's admin API.
+func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
+	return n.send(ctx, http.MethodGet, path, nil)
+}
+
 // CPUProfile returns a profile of the node's next seconds, in the format of pprof.
 func (n *Node) CPUProfile(ctx context.Context, seconds int) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(seconds)*time.Second+awaitTimeout)
