@@ -44,6 +44,29 @@ func TestSubscriptionsAreCountedWhileTheirSessionLasts(t *testing.T) {
 	}
 }
 
+func TestUnfinishedExchangesAreCountedWithoutTheirConnection(t *testing.T) {
+	const exchanges = 5
+	b := newSmallBroker(t)
+	p := b.connected("c", false)
+	want := b.held(budget.Sessions) + exchanges*200
+	for id := range uint16(exchanges) {
+		p.send(&packet.Publish{Topic: []byte("t"), QoS: 2, PacketID: id + 1})
+		p.next()
+	}
+	p.send(&packet.Disconnect{})
+	if _, err := p.read(); err == nil {
+		t.Fatal("the connection goes on")
+	}
+	if got := b.held(budget.Sessions); got < want {
+		t.Errorf("%d bytes are counted, want at least %d", got, want)
+	}
+	b.stop()
+	b.start()
+	if got := b.held(budget.Sessions); got < want {
+		t.Errorf("%d bytes are counted after a restart, want at least %d", got, want)
+	}
+}
+
 func TestPacketBeyondTheShareIsRefused(t *testing.T) {
 	b := newSmallBroker(t)
 	p := b.dial("c")

@@ -49,6 +49,9 @@ func (c *cache) find(b *batch.Batch, done *Route, exchange, key []byte) *Route {
 
 // clear empties the cache, and the targets of its batch, which must be empty.
 func (c *cache) clear(b *batch.Batch) {
+	for _, s := range c.sources {
+		s.routes = nil // a route that an endpoint still has would keep them all
+	}
 	*c = cache{clears: c.clears + 1}
 	b.Forget()
 }

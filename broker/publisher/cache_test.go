@@ -49,3 +49,15 @@ func TestCacheAgainstMap(t *testing.T) {
 		run(1000, 1_000_000)
 	}
 }
+
+func TestClearedRoutesAreNotKeptByAnother(t *testing.T) {
+	var (
+		c cache
+		b batch.Batch
+	)
+	c.find(&b, nil, []byte("x"), []byte("1"))
+	last := c.find(&b, nil, []byte("x"), []byte("2"))
+	if c.clear(&b); len(last.source.routes) > 0 {
+		t.Errorf("the last route keeps %d routes", len(last.source.routes))
+	}
+}

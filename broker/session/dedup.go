@@ -24,8 +24,9 @@ func (s *Session) displace() {
 	s.displaced.Store(true)
 }
 
-// endExchanges is displace for a connection that ends.
+// endExchanges is displace for a connection that ends. It counts the exchanges that stay unfinished.
 func (s *Session) endExchanges() {
+	defer s.state.countMemory()
 	s.exchanging.Lock()
 	defer s.exchanging.Unlock()
 	s.closed = true

@@ -8,15 +8,15 @@ import (
 // Every node counts a session for its user, also while the client is not connected. The node of the client admits what it adds.
 
 const (
-	// exchangeBytes estimates the memory of a message of QoS 2 that waits for PUBREL.
-	exchangeBytes = 128
-	// exchangeStep is how many of them are counted at a time.
+	// exchangeBytes estimates the memory of a message of QoS 2 that waits for PUBREL, in its session and in a shard.
+	exchangeBytes = 224
+	// exchangeStep is how many of them are admitted at a time.
 	exchangeStep = 64
 )
 
 // countMemory brings the account of the session up to date, and returns it; nil for a session that has ended.
 func (c *Client) countMemory() *budget.Account {
-	user, bytes := c.Identity().Name(), int64(c.MemoryBytes())+int64(c.exchangeSteps.Load())*exchangeStep*exchangeBytes
+	user, bytes := c.Identity().Name(), int64(c.MemoryBytes()+c.Dedup().Len()*exchangeBytes)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if gone := c.closed || c.Ended(); gone || c.account != nil && c.account.Owner() != user {
