@@ -47,7 +47,7 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 		m.left = min(m.left, r.Count)
 	}
 	for err = checkGetter(m.source); m.left > 0 && err == nil; {
-		if err = cmp.Or(ctx.Err(), c.Check(), access.Read(r.From), s.checkAlarms()); err == nil {
+		if err = cmp.Or(ctx.Err(), c.Check(), access.Read(r.From), m.sender.checkAlarms()); err == nil {
 			err = m.batch()
 		}
 	}

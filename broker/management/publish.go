@@ -23,7 +23,7 @@ import (
 
 // A sender publishes for one request, one batch at a time, and waits for each confirmation.
 type sender struct {
-	hub       *hub.Hub
+	host      *hub.VirtualHost
 	publisher *hub.Publisher
 	token     uint64             // of the last message
 	pending   bool               // the batch has messages
@@ -32,7 +32,7 @@ type sender struct {
 
 // newSender returns a sender that is slowed down by the user's rate limits until ctx ends.
 func (s *Service) newSender(ctx context.Context, v *hub.VirtualHost, access *auth.Access, e message.Encoding) *sender {
-	p := &sender{hub: s.hub, confirmed: make(chan []hub.Refusal, 1)}
+	p := &sender{host: v, confirmed: make(chan []hub.Refusal, 1)}
 	p.publisher = v.NewPublisher(hub.PublisherOptions{
 		Access: access, Encoding: e, Ended: ctx.Done(), ReportsUnretained: true,
 		Confirmed:   func(c hub.Confirmation) { p.confirmed <- slices.Clone(c.Refused) },
@@ -57,15 +57,15 @@ func (p *sender) flush() []hub.Refusal {
 	p.pending = false
 	p.publisher.Submit()
 	refused := <-p.confirmed // also comes when the broker stops
-	if p.hub.Alarm() == "" { // an alarm refuses the next message instead
+	if p.host.Alarm() == "" { // an alarm refuses the next message instead
 		p.publisher.Wait()
 	}
 	return refused
 }
 
-// checkAlarms refuses messages while publishers are blocked: unlike a connection, a request cannot be left unread.
-func (s *Service) checkAlarms() error {
-	if alarm := s.hub.Alarm(); alarm != "" {
+// checkAlarms refuses messages while the publishers of the virtual host are blocked: unlike a connection, a request cannot be left unread.
+func (p *sender) checkAlarms() error {
+	if alarm := p.host.Alarm(); alarm != "" {
 		return status.Errorf(status.Unavailable, "cannot publish: the broker is %s", alarm)
 	}
 	return nil
@@ -89,7 +89,7 @@ func (s *Service) Publish(ctx context.Context, c *Caller, r client.PublishReques
 	m := &out.message
 	p := s.newSender(ctx, v, access, m.Encoding)
 	route, err := p.publisher.RouteKeys([]byte(m.Exchange), []byte(m.Key), out.extraKeys)
-	if err = cmp.Or(err, s.checkAlarms()); err != nil {
+	if err = cmp.Or(err, p.checkAlarms()); err != nil {
 		return client.Published{}, err
 	}
 	m.Key = route.Key // a topic policy may have renamed it

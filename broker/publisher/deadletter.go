@@ -2,10 +2,13 @@ package publisher
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/turnstone-mq/turnstone/broker/batch"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
@@ -99,7 +102,7 @@ func (d *deadLetter) work() {
 	for {
 		moves := d.queue.MovesDeadLetters()
 		d.mu.Lock()
-		letters := d.letters[:batchLength(d.letters, moves)]
+		letters, bytes := firstBatch(d.letters, moves)
 		d.letters = d.letters[len(letters):]
 		if len(letters) == 0 {
 			d.working, d.letters = false, nil
@@ -107,38 +110,52 @@ func (d *deadLetter) work() {
 			return
 		}
 		d.mu.Unlock()
-		d.send(letters, moves && letters[0].Durable)
+		d.send(letters, bytes, moves && letters[0].Durable)
 	}
 }
 
-// A transaction takes three commits, so it takes more letters than a batch, as long as they fit into an entry of the log.
 const (
-	maxMoved      = 4 * deadletter.MaxBatch
-	maxMovedBytes = 1 << 20
+	// maxMoved is the length of a batch that is a transaction. That takes three commits, so it takes more letters.
+	maxMoved = 4 * deadletter.MaxBatch
+	// maxBatchBytes bounds the messages of a batch, which are read into memory together, and must fit into an entry of the log.
+	maxBatchBytes = 1 << 20
+	// maxSendingBytes bounds the batches of all queues of a virtual host. One message can die in thousands of them at once.
+	maxSendingBytes = 8 * maxBatchBytes
 )
 
-// batchLength returns how many of the letters are sent together. Those of a transaction are all durable.
-func batchLength(letters []deadletter.Letter, moves bool) int {
-	if !moves {
-		return min(len(letters), deadletter.MaxBatch)
+// firstBatch returns the letters that are sent together, and the size of their messages. Those of a transaction are all durable.
+func firstBatch(letters []deadletter.Letter, moves bool) (batch []deadletter.Letter, bytes int64) {
+	most := deadletter.MaxBatch
+	if moves {
+		most = maxMoved
 	}
-	bytes := 0
 	for i := range letters {
-		if bytes += int(letters[i].Size); i == maxMoved || i > 0 && (bytes > maxMovedBytes || letters[i].Durable != letters[0].Durable) {
-			return i
+		size := int64(letters[i].Size)
+		if i == most || i > 0 && (bytes+size > maxBatchBytes || moves && letters[i].Durable != letters[0].Durable) {
+			return letters[:i], bytes
 		}
+		bytes += size
 	}
-	return len(letters)
+	return letters, bytes
+}
+
+// awaitTurn waits until the virtual host may send a batch of dead letters. A batch above maxSendingBytes goes alone.
+func (h *Host) awaitTurn(bytes int64) (done func()) {
+	h.newSending.Do(func() { h.sending = semaphore.NewWeighted(maxSendingBytes) })
+	bytes = min(bytes, maxSendingBytes)
+	h.sending.Acquire(context.Background(), bytes) //nolint:errcheck // the context does not end; other batches do, also when the node stops
+	return func() { h.sending.Release(bytes) }
 }
 
 // send publishes a batch, waits until it is in its queues, and reports the outcome. It does not wait for room in memory or on the disk:
 // consumers of the queue, which free space, may be waiting for expired messages to leave its head.
-func (d *deadLetter) send(letters []deadletter.Letter, moves bool) {
+func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) {
 	if err := d.host.awaitLease(); err != nil {
 		postpone(letters, err)
 		d.report(letters)
 		return
 	}
+	defer d.host.awaitTurn(bytes)()
 	dead, memoryFull := make([]Dead, len(letters)), d.host.State.Memory().Full()
 	for i, m := range d.queue.LoadDead(letters) {
 		switch {

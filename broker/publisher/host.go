@@ -1,7 +1,10 @@
 package publisher
 
 import (
+	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/crash"
@@ -27,6 +30,9 @@ type Host struct {
 	AwaitLease func(ended <-chan struct{}) error
 
 	keepsDots atomic.Bool
+
+	newSending sync.Once
+	sending    *semaphore.Weighted // bytes of dead letters; see awaitTurn
 }
 
 // Name returns the virtual host's name.

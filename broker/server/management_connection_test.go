@@ -134,6 +134,9 @@ func TestManagementShowsBlockedPublishers(t *testing.T) {
 		return b.onlyConnection().Blocked == client.BlockedByMemory && must(b.root.Status(ctx)).MemoryAlarm
 	})
 	equal(t, "publish during the alarm", statusOf(b.root.Publish(ctx, client.PublishRequest{RoutingKey: "q"})), 503)
+	b.put(object.KindVirtualHost, "", "other", object.VirtualHostSpec{})
+	b.put(object.KindPermission, "other", "root", object.PermissionSpec{Write: ".*"})
+	must(b.root.Publish(ctx, client.PublishRequest{VirtualHost: "other", RoutingKey: "q"}))
 	must(b.root.Purge(ctx, "", "q"))
 	eventually(t, "end of the block", func() bool { return b.onlyConnection().Blocked == "" })
 }
