@@ -53,6 +53,9 @@ const (
 
 	// smallRequest is the size up to which a request is urgent.
 	smallRequest = 16 << 10
+
+	// modestFraction is the part of the free memory up to which an owner may use the reserve.
+	modestFraction = 4
 )
 
 func factorOf(n int64) factor {
@@ -127,6 +130,9 @@ func (a *Account) fits(n int64, f factor) bool {
 
 // allows reports whether the account and its owner may hold so many bytes while so many are free.
 func (a *Account) allows(held, heldByOwner, free int64, f factor) bool {
+	if heldByOwner > free/modestFraction && free < a.owner.budget.limit()/(2*int64(f)) {
+		return false
+	}
 	if a.owner.name == Unauthenticated {
 		heldByOwner *= int64(urgent)
 	}

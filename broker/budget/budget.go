@@ -11,6 +11,9 @@
 // Small requests, and deliveries, may go on until the owner holds eight times the free memory. So a user whose publishers have used up
 // its share can still connect, subscribe and consume, which is how that memory comes back.
 //
+// Owners that fill their shares one after another would each leave a ninth of what the one before has left, and soon nothing. So the
+// last eighth of the budget, or for those requests the last sixteenth, is a reserve for owners that hold at most a quarter of what is free.
+//
 // Memory is admitted where a client's request enters the cluster, with Take, Await or Check. What follows from the log is counted
 // with Add, which never refuses: the state must not depend on the memory of the node that applies it.
 package budget

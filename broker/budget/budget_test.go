@@ -77,6 +77,17 @@ func TestOthersAreServedBesideOwnersAtTheirLimit(t *testing.T) {
 	}
 }
 
+func TestOwnersThatComeOneAfterAnotherLeaveRoom(t *testing.T) {
+	b := newBudget()
+	for _, user := range strings.Fields("ann bob cy di ed flo") {
+		for b.Open(Connections, user).Take(smallRequest, "a connection") == nil {
+		}
+	}
+	if err := b.Open(Connections, "gus").Take(400<<10, "a message"); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestUserAtItsLimitCanStillConsume(t *testing.T) {
 	b := newBudget()
 	fillUser(b, "ann")

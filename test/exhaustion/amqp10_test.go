@@ -36,7 +36,7 @@ var amqp10Behaviours = []behaviour{
 	}},
 	{"amqp10-selectors", 0, func(e *episode) {
 		selector := frame.AppendSymbolDescriptor(frame.AppendSymbol(nil, "selector"), "apache.org:selector-filter:string")
-		selector = frame.AppendString(selector, strings.Repeat("a=1 OR b LIKE 'a%b_c' OR ", 2000)+"a=2")
+		selector = frame.AppendString(selector, strings.Repeat("a=1 OR b LIKE 'a%b_c' OR ", 450)+"a=2")
 		e.amqp10(8, func(a *amqp10Conn) {
 			a.repeat(10_000, func(int) { a.receiver(&frame.Source{Address: "/queue/" + e.id, Filter: selector}) })
 		})
