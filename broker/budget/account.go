@@ -17,9 +17,10 @@ var ErrExhausted = errors.New("the memory budget is exhausted")
 //
 // A nil Account counts nothing and refuses nothing.
 type Account struct {
-	owner *owner
-	used  atomic.Int64 // near closed after Close
-	kind  Kind
+	owner  *owner
+	source *owner       // nil except for arrivals
+	used   atomic.Int64 // near closed after Close
+	kind   Kind
 }
 
 // closed replaces the count of a closed account. It is so low that later calls of Add leave it recognisable.
@@ -37,6 +38,9 @@ func (a *Account) Add(n int64) {
 func (a *Account) propagate(n int64) {
 	b := a.owner.budget
 	a.owner.used.Add(n)
+	if a.source != nil {
+		a.source.used.Add(n)
+	}
 	b.byKind[a.kind].Add(n)
 	b.used.Add(n)
 	if n < 0 {
@@ -125,7 +129,7 @@ func (a *Account) fits(n int64, f factor) bool {
 		return true
 	}
 	b := a.owner.budget
-	return a.allows(a.Used()+n, a.owner.used.Load()+n, b.limit()-b.used.Load()-n, f)
+	return a.allows(a.Used()+n, a.owner.used.Load()+n, b.limit()-b.used.Load()-n, f) || a.fitsItsSource(n)
 }
 
 // allows reports whether the account and its owner may hold so many bytes while so many are free.
@@ -186,5 +190,8 @@ func (a *Account) Close() {
 	if held := a.used.Swap(closed); !isClosed(held) {
 		a.propagate(-held)
 		a.owner.budget.forget(a.owner)
+		if a.source != nil {
+			a.owner.budget.forget(a.source)
+		}
 	}
 }

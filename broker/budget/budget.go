@@ -70,8 +70,9 @@ type Budget struct {
 }
 
 type ownerKey struct {
-	name string
-	host bool // a virtual host, not a user
+	name   string
+	host   bool // a virtual host, not a user
+	source bool // an address; see arrival.go
 }
 
 // An owner is a user or a virtual host.
@@ -89,7 +90,11 @@ func New(limit func() int64) *Budget {
 
 // Open returns an empty account of the user or virtual host with a name. The caller closes it.
 func (b *Budget) Open(kind Kind, name string) *Account {
-	key := ownerKey{name, kind.ofHost()}
+	return &Account{owner: b.join(ownerKey{name: name, host: kind.ofHost()}), kind: kind}
+}
+
+// join returns the owner of a new account.
+func (b *Budget) join(key ownerKey) *owner {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	o := b.owners[key]
@@ -98,7 +103,7 @@ func (b *Budget) Open(kind Kind, name string) *Account {
 		b.owners[key] = o
 	}
 	o.accounts++
-	return &Account{owner: o, kind: kind}
+	return o
 }
 
 // forget removes an owner with its last account.
@@ -144,7 +149,7 @@ func (b *Budget) Largest(n int) []OwnerUsage {
 	var all []OwnerUsage
 	b.mu.Lock()
 	for _, o := range b.owners {
-		if used := o.used.Load(); used > 0 && o.name != Unauthenticated {
+		if used := o.used.Load(); used > 0 && o.name != Unauthenticated && !o.source {
 			all = append(all, OwnerUsage{Name: o.name, VirtualHost: o.host, Bytes: used})
 		}
 	}

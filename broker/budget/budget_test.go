@@ -3,6 +3,7 @@ package budget
 import (
 	"errors"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -85,6 +86,28 @@ func TestOwnersThatComeOneAfterAnotherLeaveRoom(t *testing.T) {
 	}
 	if err := b.Open(Connections, "gus").Take(400<<10, "a message"); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOneAddressCannotLockOthersOut(t *testing.T) {
+	b := newBudget()
+	var all []*Account
+	arrive := func(address byte) (n int) {
+		for ; ; n++ {
+			a := b.OpenArrival(&net.TCPAddr{IP: net.IPv4(127, 0, 0, address), Port: n})
+			if all = append(all, a); a.Take(smallRequest, "a connection") != nil {
+				return n
+			}
+		}
+	}
+	if first, second := arrive(1), arrive(2); first != 3200 || second != 25 || len(b.Largest(1)) > 0 {
+		t.Errorf("the first address has %d connections, the second %d, and the largest owner is %v", first, second, b.Largest(1))
+	}
+	for _, a := range all {
+		a.Close()
+	}
+	if b.Used() != 0 || len(b.owners) != 0 {
+		t.Errorf("%d bytes and %d owners are left", b.Used(), len(b.owners))
 	}
 }
 

@@ -28,7 +28,12 @@ const reserveTimeout = 30 * time.Second
 // budget.Unauthenticated first, and one of its user after the login. Size is ParkedBytes or ReaderBytes, plus what the connection
 // keeps of its handshake. After an error the connection still has its former account.
 func OpenAccount(b *budget.Budget, owner string, size int, in *Buffer, out *outbox.Outbox) (*budget.Account, error) {
-	a := b.Open(budget.Connections, owner)
+	var a *budget.Account
+	if owner == budget.Unauthenticated {
+		a = b.OpenArrival(in.conn.RemoteAddr())
+	} else {
+		a = b.Open(budget.Connections, owner)
+	}
 	if err := a.Take(int64(size), "a connection"); err != nil {
 		a.Close()
 		return nil, err

@@ -56,7 +56,7 @@ func (p *sender) flush() []hub.Refusal {
 	}
 	p.pending = false
 	p.publisher.Submit()
-	refused := <-p.confirmed // also comes when the broker stops
+	refused := <-p.confirmed  // also comes when the broker stops
 	if p.host.Alarm() == "" { // an alarm refuses the next message instead
 		p.publisher.Wait()
 	}

@@ -10,7 +10,11 @@ import (
 
 // admitArrival counts the memory of a connection until its endpoint does. It closes a connection for which there is none.
 func (s *Server) admitArrival(conn net.Conn, secure bool) (_ *budget.Account, ok bool) {
-	account := s.hub.Budget().Open(budget.Connections, budget.Unauthenticated)
+	socket := conn
+	if proxied, ok := conn.(interface{ Raw() net.Conn }); ok { // its own address would wait for the header of the PROXY protocol
+		socket = proxied.Raw()
+	}
+	account := s.hub.Budget().OpenArrival(socket.RemoteAddr())
 	if account.Take(connection.ReaderBytes, "a connection") != nil { // the budget counts the refusal
 		account.Close()
 		conn.Close() //nolint:errcheck // refused

@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -54,6 +53,7 @@ func (s *Server) listenAdmin(ctx context.Context) error {
 
 // listenClients opens the other listeners.
 func (s *Server) listenClients(ctx context.Context) error {
+	s.traffic.budget.Store(s.hub.Budget())
 	return s.listen(ctx, func(scheme string) bool { return !answersHealth(scheme) && scheme != config.PeerScheme })
 }
 
@@ -112,7 +112,7 @@ func (s *Server) serve(ctx context.Context, scheme string, l net.Listener) {
 func (s *Server) serveHTTP(scheme string, l net.Listener, h http.Handler, protocols ...string) {
 	server := &http.Server{
 		Handler: containRequests(s.logger, s.trusted.forwarded(h)), ReadHeaderTimeout: admin.HeaderTimeout, MaxHeaderBytes: admin.HeaderBytes, IdleTimeout: 2 * time.Minute,
-		ErrorLog: log.New(quiet{s.logger, scheme}, "", 0),
+		ErrorLog: log.New(quiet{s.logger, scheme}, "", 0), ConnState: followState,
 	}
 	counted := &countedListener{&proxyListener{l, s.trusted, s.options.Config.Limits.ConnectTimeout()}, &s.traffic, scheme}
 	serve := func() error { return server.Serve(counted) }
@@ -259,36 +259,6 @@ func (s *Server) handshake(ctx context.Context, conn net.Conn, c *tls.Config) ne
 		return nil
 	}
 	return t
-}
-
-// countedListener holds HTTP connections to the limit.
-type countedListener struct {
-	net.Listener
-	traffic *traffic
-	scheme  string
-}
-
-func (l *countedListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		if l.traffic.enter(l.scheme) {
-			return &countedConn{Conn: conn, leave: sync.OnceFunc(l.traffic.leave)}, nil
-		}
-		conn.Close() //nolint:errcheck // refused
-	}
-}
-
-type countedConn struct {
-	net.Conn
-	leave func()
-}
-
-func (c *countedConn) Close() error {
-	defer c.leave()
-	return c.Conn.Close()
 }
 
 // switchHandler serves by a handler that can be replaced.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 
@@ -14,6 +15,7 @@ type traffic struct {
 	limit             atomic.Int64              // on open; follows limits.connections and the files that the process may have open
 	logged            atomic.Pointer[time.Time] // when the log last had a line that it is reached; nil for never
 	open              atomic.Int64
+	budget            atomic.Pointer[budget.Budget] // nil until clients are served
 	accepted          metrics.Counter
 	refused           metrics.Counter // over the limit
 	handshakeFailures metrics.Counter

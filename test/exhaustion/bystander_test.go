@@ -101,7 +101,9 @@ func (v *visit) messages(exchange func(body []byte, p persistence) error) {
 	}
 }
 
-func (v *visit) dial(scheme string) (*conn, error) { return dial(v.ctx, v.broker.Address(scheme)) }
+func (v *visit) dial(scheme string) (*conn, error) {
+	return dial(v.ctx, net.IPv4(127, 0, 0, 1), v.broker.Address(scheme))
+}
 
 func (v *visit) mqtt() {
 	var m *mqttConn

@@ -123,7 +123,7 @@ func spawn[C any](e *episode, n int, scheme string, login func(*conn) (C, error)
 			return true
 		}
 		e.logins <- struct{}{}
-		c, err := dial(e.ctx, e.crowd.broker.Address(scheme))
+		c, err := dial(e.ctx, net.IPv4(127, 0, 0, byte(2+e.user)), e.crowd.broker.Address(scheme))
 		if err != nil {
 			<-e.logins
 			return true
@@ -168,8 +168,9 @@ type conn struct {
 	changed chan struct{}
 }
 
-func dial(ctx context.Context, address string) (*conn, error) {
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+// dial connects from an address. Each user has its own, which is all that the broker knows of a client before its login.
+func dial(ctx context.Context, from net.IP, address string) (*conn, error) {
+	socket, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,137 @@
+package server
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/admin"
+	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/config"
+	connection "github.com/turnstone-mq/turnstone/broker/endpoint"
+)
+
+// A connection of HTTP belongs to no user, so the budget counts it as one before its login, with the header of its current request.
+
+const (
+	// httpBytes estimates the memory of a connection with its goroutine and buffers.
+	httpBytes = 16 << 10
+	// headerFactor is how many times its size a header with short fields takes when it is parsed.
+	headerFactor = 12
+)
+
+// countedListener holds HTTP connections to the limit, and to their share of memory.
+type countedListener struct {
+	net.Listener
+	traffic *traffic
+	scheme  string
+}
+
+func (l *countedListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if l.traffic.enter(l.scheme) {
+			return &countedConn{Conn: conn, listener: l}, nil
+		}
+		conn.Close() //nolint:errcheck // refused
+	}
+}
+
+type countedConn struct {
+	net.Conn
+	listener *countedListener
+	parsed   atomic.Bool // the header of the current request is complete, or the connection is a WebSocket
+
+	mu      sync.Mutex
+	account *budget.Account // guarded by mu; opened by the first Read, since the address may have to be read before
+	header  int64           // guarded by mu; bytes in the account
+	closed  bool            // guarded by mu
+}
+
+// Read fails if the budget has no room for the connection or its header.
+func (c *countedConn) Read(p []byte) (int, error) {
+	if c.parsed.Load() {
+		return c.Conn.Read(p)
+	}
+	if err := c.admit(c.RemoteAddr()); err != nil {
+		return 0, c.refuse(err)
+	}
+	n, err := c.Conn.Read(p)
+	if refusal := c.countHeader(n); refusal != nil {
+		return 0, c.refuse(refusal)
+	}
+	return n, err
+}
+
+// refuse closes the socket, since a buffered reader reports an error only once. It returns an error to which net/http does not respond.
+func (c *countedConn) refuse(err error) error {
+	c.Conn.Close() //nolint:errcheck // refused
+	return &net.OpError{Op: "read", Net: "tcp", Err: err}
+}
+
+func (c *countedConn) admit(from net.Addr) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	b := c.listener.traffic.budget.Load()
+	if c.account != nil || c.closed || b == nil {
+		return nil
+	}
+	c.account = b.OpenArrival(from)
+	err := c.account.Take(httpBytes, "a connection")
+	if err == nil && config.Secure(c.listener.scheme) {
+		c.account.Add(connection.WrappedBytes)
+	}
+	return err
+}
+
+func (c *countedConn) countHeader(read int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.account == nil || c.parsed.Load() {
+		return nil
+	}
+	more := min(int64(read)*headerFactor, admin.HeaderBytes*headerFactor-c.header)
+	err := c.account.Take(more, "a header")
+	if err == nil {
+		c.header += more
+	}
+	return err
+}
+
+// followState is http.Server.ConnState.
+func followState(conn net.Conn, state http.ConnState) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	c := conn.(*countedConn)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.parsed.Store(state != http.StateNew && state != http.StateIdle)
+	switch state {
+	case http.StateIdle:
+		c.account.Add(-c.header)
+		c.header = 0
+	case http.StateHijacked: // its endpoint counts it
+		c.account.Close()
+	}
+}
+
+func (c *countedConn) Close() error {
+	defer c.release()
+	return c.Conn.Close()
+}
+
+func (c *countedConn) release() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.closed = true
+		c.account.Close()
+		c.listener.traffic.leave()
+	}
+}
