@@ -39,7 +39,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long image kills-long soak-long cluster-long cluster-random; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long image kills-long soak-long exhaustion cluster-long cluster-random; }
 tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -218,6 +218,9 @@ step_soak() { ## all durable features at once, with kills, for 30 seconds
 }
 step_soak-long() { ## the same for three minutes
   in_test ./soak -args -soak.for=3m
+}
+step_exhaustion() { ## greedy clients of all protocols under a memory limit of 512 MiB, for ten minutes
+  in_test ./exhaustion -args -exhaustion.for=10m
 }
 step_cluster() { ## clusters of processes: the checkers, two scenarios and the injected bugs
   can_make_networks

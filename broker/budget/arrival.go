@@ -8,7 +8,8 @@ import "net"
 const (
 	// sourceFraction is the part of the budget that such a source may hold.
 	sourceFraction = 256
-	// ofAllSources is how many times the free memory all sources may hold then.
+	// All sources may then hold ofAllSources times the free memory, or the budget divided by it. So probes and administrators get
+	// through even when nothing is free.
 	ofAllSources = 2 * int64(urgent)
 )
 
@@ -23,6 +24,10 @@ func (b *Budget) OpenArrival(from net.Addr) *Account {
 
 // fitsItsSource reports whether an arrival may have n more bytes beyond the share of Unauthenticated.
 func (a *Account) fitsItsSource(n int64) bool {
+	if a.source == nil {
+		return false
+	}
 	b := a.owner.budget
-	return a.source != nil && a.source.used.Load()+n <= b.limit()/sourceFraction && a.owner.used.Load()/ofAllSources <= b.limit()-b.used.Load()-n
+	limit, all := b.limit(), a.owner.used.Load()+n
+	return a.source.used.Load()+n <= limit/sourceFraction && (all <= limit/ofAllSources || all/ofAllSources <= limit-b.used.Load()-n)
 }

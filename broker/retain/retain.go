@@ -99,6 +99,21 @@ func (s *Store) Set(topic string, m *message.Message, at Position) (previous Pos
 func (s *Store) Clear(topic string) (previous Position, existed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.clearLocked(topic)
+}
+
+// ClearAll is Clear for many topics, with one turn at the lock: shards that clear theirs at once would hand it over for each topic.
+func (s *Store) ClearAll(topics []string) []Position {
+	previous := make([]Position, len(topics))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, topic := range topics {
+		previous[i], _ = s.clearLocked(topic)
+	}
+	return previous
+}
+
+func (s *Store) clearLocked(topic string) (previous Position, existed bool) {
 	it := s.topics.get(topic)
 	if it == nil {
 		return previous, false

@@ -125,6 +125,7 @@ func (r *Registry) Adopt(states map[string]*shard.Session) {
 // Serve starts the expiry of sessions without a connection.
 func (r *Registry) Serve() {
 	for _, s := range r.list() {
+		s.countMemory() // the shards have given it its exchanges of QoS 2 since Adopt
 		s.followHolder(false)
 	}
 }

@@ -108,8 +108,7 @@ func (s *Shard) dropRetained(h *Host) {
 			topics = append(topics, topic)
 		}
 	})
-	for _, t := range topics {
-		previous, _ := h.retained.Clear(t)
+	for _, previous := range h.retained.ClearAll(topics) {
 		s.unretain(h, previous)
 	}
 	for _, all := range [...]positions{s.misplaced, s.unread} {
