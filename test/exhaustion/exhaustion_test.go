@@ -46,7 +46,7 @@ const (
 
 	// resetInterval is how often a virtual host is deleted and created again. What is stored would otherwise fill the broker's memory
 	// for good, and all later episodes would be refused at once.
-	resetInterval = 40 * time.Second
+	resetInterval = 20 * time.Second
 
 	// ordinaryRun is the length from which all behaviours together must be refused something.
 	ordinaryRun = 30 * time.Second
