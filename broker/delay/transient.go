@@ -36,7 +36,7 @@ type Transient[H Host] struct {
 }
 
 // NewTransient returns an empty Transient that passes due messages to publish.
-func NewTransient[H Host](c *Clock, _ *pressure.Memory, publish func([]Message[H])) *Transient[H] {
+func NewTransient[H Host](c *Clock, publish func([]Message[H])) *Transient[H] {
 	t := new(Transient[H])
 	t.timer = c.NewTimer(func() {
 		for due := t.takeDue(c.now()); len(due) > 0; due = t.takeDue(c.now()) {

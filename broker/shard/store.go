@@ -96,7 +96,7 @@ func NewStore(n *node.Node, o Options) *Store {
 	}
 	s.outlines.Limit = func() int64 { return n.Budget().Limit() / outlineShare }
 	s.unknownHost = newHost(s, "")
-	s.transientDelays = delay.NewTransient(s.clock, n.Pressure().Memory, s.deliverTransient)
+	s.transientDelays = delay.NewTransient(s.clock, s.deliverTransient)
 	return s
 }
 
@@ -155,6 +155,7 @@ func (st *Store) RemoveHost(h *Host) {
 	if st.hosts[h.name] == h {
 		delete(st.hosts, h.name)
 	}
+	h.memory.Close()
 	h.closeAccounts()
 }
 
@@ -167,14 +168,18 @@ func (st *Store) FeatureLevel() feature.Level { return st.options.FeatureLevel()
 // BodyBytes returns how many bytes of durable messages queues hold in memory.
 func (st *Store) BodyBytes() int64 { return st.bodies.Load() }
 
-// keepBody reports whether a durable item keeps its body in memory, and accounts for it.
+// keepBody reports whether a durable item keeps its body in memory, and accounts for it. Items that are delivered at once may
+// have as much again as the cache, since their bodies would have to be read at once.
 func (st *Store) keepBody(q *Queue, size int64) bool {
-	if st.bodies.Load()+size > st.Limits().BodyCacheBytes && !q.state.WouldDeliver() {
+	if total, limit := st.bodies.Load()+size, st.Limits().BodyCache(); total > limit && (total/2 > max(limit, minDeliveryCache) || !q.state.WouldDeliver()) {
 		return false
 	}
 	st.bodies.Add(size)
 	return true
 }
+
+// minDeliveryCache keeps a cache that is configured to be tiny from slowing down consumers that keep up.
+const minDeliveryCache = 8 << 20
 
 // ShardFor returns the shard of a name in a virtual host. It is part of the format of a data directory.
 func (st *Store) ShardFor(vhost, name string) *Shard {
