@@ -799,6 +799,11 @@ spec:
                         maximum: 32767
                         minimum: 1
                         type: integer
+                      memoryBudgetBytes:
+                        description: MemoryBudgetBytes is all memory that clients can cause on a node; unset, half of the memory that resources.limits allows the broker's container. Beyond their share of it, clients are blocked or refused.
+                        format: int64
+                        minimum: 1
+                        type: integer
                       memoryBytes:
                         description: MemoryBytes of transient messages in queues, beyond which publishers wait; unset, 40 % of the memory that resources.limits allows the broker's container, or 512 MiB if that is not limited.
                         format: int64
