@@ -7,7 +7,9 @@ export function Resources({ node }: { node: Schema["Node"] }) {
   return (
     <Card title="Resources">
       <Meter label="Memory" used={node.memory} limit={node.memoryLimit} format={bytes} />
-      {node.budget ? <Meter label="Memory budget" used={node.budgetUsed ?? 0} limit={node.budget} format={bytes} /> : null}
+      {node.budget ? (
+        <Meter label="Memory budget" used={node.budgetUsed ?? 0} limit={node.budget} format={bytes} />
+      ) : null}
       <Meter label="Memory of messages" used={node.messageMemory} limit={node.messageMemoryLimit} format={bytes} />
       <Meter label="Disk" used={node.diskUsed} limit={node.diskSize} format={bytes} />
       <Meter label="Open files" used={node.files} limit={node.fileLimit} format={count} />
