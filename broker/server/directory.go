@@ -119,7 +119,7 @@ const nodeFormat = 1
 // journal without it means that the file was lost.
 func identity(dir string) (string, error) {
 	if r, err := readRestoreRecord(dir); err != nil {
-		return "", fmt.Errorf("%w: if the restore has finished, delete %s; otherwise empty the directory and restore again", err, filepath.Join(dir, restoreFile))
+		return "", err
 	} else if r.Source != "" && !r.Finished {
 		return "", fmt.Errorf("data directory %s has a part of a backup: restore %s again, or empty the directory to begin anew", dir, r.Source)
 	}

@@ -63,7 +63,7 @@ func readRestoreRecord(dir string) (r restoreRecord, err error) {
 		err = json.Unmarshal(b, &r)
 	}
 	if err != nil {
-		return r, fmt.Errorf("read record of the restore: %w", err)
+		return r, fmt.Errorf("read record of the restore: %w: if the restore has finished, delete %s; otherwise empty the directory and restore again", err, filepath.Join(dir, restoreFile))
 	}
 	return r, nil
 }
