@@ -174,7 +174,7 @@ func (g *salvage) copyCheckpoint(record journal.Record) (err error) {
 // laterCheckpoint finds the file of a checkpoint whose record was lost with the end of the journal. It was whole when it got its name,
 // and its checksum cannot be compared.
 func (s *Store) laterCheckpoint(group uint32, after uint64) (c Checkpoint, ok bool) {
-	names, _ := s.fs.List(s.dir) //nolint:errcheck // there is none then
+	names, _ := s.fs.List(s.dir) // there is none then
 	for _, name := range names {
 		var id uint32
 		var index uint64
@@ -225,7 +225,7 @@ func (g *salvage) dataOf(r journal.Record) []byte {
 	case journal.Membership:
 		return nil
 	}
-	pieces, _, _ := splitMoved(r.Data) //nolint:errcheck // there are none then
+	pieces, _, _ := splitMoved(r.Data) // there are none then
 	return slices.Concat(g.Prefix, pieces)
 }
 

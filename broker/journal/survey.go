@@ -100,7 +100,7 @@ func (v *Survey) openFiles(files vfs.FS) (map[uint64]header, error) {
 		var head [headerSize]byte
 		s.readAt(head[:], 0) //nolint:errcheck // there is no header then
 		h, err := decodeHeader(head[:])
-		named, _ := strconv.ParseUint(strings.TrimSuffix(name, segmentSuffix), 16, 32) //nolint:errcheck // it has no number then
+		named, _ := strconv.ParseUint(strings.TrimSuffix(name, segmentSuffix), 16, 32) // it has no number then
 		switch s.sequence = cmp.Or(h.sequence, named); {
 		case !isSegment(name):
 			s.sequence = 0
@@ -112,11 +112,11 @@ func (v *Survey) openFiles(files vfs.FS) (map[uint64]header, error) {
 			v.add(Fault{File: s.name, What: fmt.Sprintf("the header is that of segment %d", h.sequence), segment: named})
 		}
 		if s.sequence == 0 || v.segments[s.sequence] != nil && s.sequence != named {
-			s.file.Close() //nolint:errcheck // it was only read
+			s.file.Close() // it was only read
 			continue
 		}
 		if other := v.segments[s.sequence]; other != nil {
-			other.file.Close() //nolint:errcheck // it was only read
+			other.file.Close() // it was only read
 		}
 		v.segments[s.sequence], headers[s.sequence], v.oldest = s, h, max(v.oldest, h.oldest)
 	}
@@ -240,7 +240,7 @@ func (v *Survey) keep(r *Record, at Position) {
 // findMissing adds the segments that are missing, and removes all findings in those that were released.
 func (v *Survey) findMissing(present []uint64, witnessed uint64) {
 	free, _ := v.State(Free, 0)
-	gaps, _ := decodeFreed(free.Data) //nolint:errcheck // its checksum is right
+	gaps, _ := decodeFreed(free.Data) // its checksum is right
 	released := func(n uint64) bool { return n != 0 && n < v.oldest || gaps[n] }
 	newest := slices.Max(append(present, witnessed, 1))
 	for n := max(v.oldest, 1); n <= newest; n++ {

@@ -59,7 +59,7 @@ func readWitness(files vfs.FS, dir string) witness {
 	}
 	defer f.Close()
 	content := make([]byte, maxWitness)
-	n, _ := f.ReadAt(content, 0) //nolint:errcheck // the file is shorter, and its checksum decides
+	n, _ := f.ReadAt(content, 0) // the file is shorter, and its checksum decides
 	return decodeWitness(content[:n])
 }
 

@@ -150,7 +150,7 @@ func salvage(o CheckOptions, survey *journal.Survey, source hub.Options) (x hub.
 	if err := requireOutside(o.Salvage, o.Dir); err != nil {
 		return x, err
 	}
-	if entries, _ := os.ReadDir(o.Salvage); len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found" { //nolint:errcheck // MkdirAll reports it
+	if entries, _ := os.ReadDir(o.Salvage); len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found" { // MkdirAll reports it
 		return x, errors.New("the directory is not empty: name a new one")
 	}
 	if err := os.MkdirAll(o.Salvage, 0o700); err != nil {

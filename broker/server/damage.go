@@ -134,7 +134,7 @@ func (s *Server) removeSetAside() {
 		return
 	}
 	dir, v := s.options.Config.DataDir, s.hub.Members()
-	entries, _ := os.ReadDir(dir) //nolint:errcheck // the next call tries again
+	entries, _ := os.ReadDir(dir) // the next call tries again
 	for _, e := range entries {
 		info, err := e.Info()
 		if err != nil || !strings.HasPrefix(e.Name(), journalFolder+"-before-member-") {

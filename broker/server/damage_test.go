@@ -112,7 +112,7 @@ func filesIn(dir string) map[string][]byte {
 	all := make(map[string][]byte)
 	fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error { //nolint:errcheck // it never returns an error
 		if err == nil && !e.IsDir() {
-			all[path], _ = os.ReadFile(filepath.Join(dir, path)) //nolint:errcheck // a spare may have been renamed
+			all[path], _ = os.ReadFile(filepath.Join(dir, path)) // a spare may have been renamed
 		}
 		return nil
 	})
