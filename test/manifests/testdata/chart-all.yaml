@@ -771,6 +771,29 @@ spec:
       for: 1m
       labels:
         severity: warning
+    - alert: TurnstoneDataDamaged
+      annotations:
+        description: It cannot replace {{ $value }} files. Its log names them, and
+          the queues whose messages cannot be read.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneDataDamaged.md
+        summary: Pod {{ $labels.pod }} of broker {{ $labels.namespace }}/{{ $labels.broker
+          }} has damaged data
+      expr: max by (namespace, broker, pod) (turnstone_damaged_files) > 0
+      for: 10m
+      labels:
+        severity: critical
+    - alert: TurnstoneReplicasDiffer
+      annotations:
+        description: Their states differ after the same entry of the log. The log
+          of the leader names the members.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneReplicasDiffer.md
+        summary: The replicas of broker {{ $labels.namespace }}/{{ $labels.broker
+          }} differ
+      expr: sum by (namespace, broker) (increase(turnstone_replica_mismatches_total[2h]))
+        > 0
+      for: null
+      labels:
+        severity: critical
     - alert: TurnstoneClockSkew
       annotations:
         description: It differs from all others by {{ $value | humanizeDuration }}
