@@ -34,7 +34,7 @@ func fixed(multiple int, s step) step {
 	}
 }
 
-// growthRows returns the rows of the table. Only one dimension of a row grows, so that a linear cost has a ratio of 10.
+// growthRows returns the rows of the table. The work of a row is proportional to its size, so a linear cost has a ratio of 10.
 func growthRows() []row {
 	return []row{
 		{"vhosts", 200, "virtual hosts, applied", nil, applyEach(newVirtualHost)},
