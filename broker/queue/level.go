@@ -9,13 +9,14 @@ import (
 // level has the ready items of one priority, in the order of their IDs. The first and the newest ones are items in
 // rings; of a long backlog the middle is packed. IDs rise from the head over the pages to the tail.
 type level struct {
-	head  deque
-	late  *deque // items that belong between those of a long head; nil for none. See insertInHead
-	pages []*page
-	tail  deque
-	n     int
-	freed int64 // bytes of bodies that packing dropped, since the owner last took the count
-	packs bool  // items without a copy in the log are packed as well: they may be removed anywhere
+	head   deque
+	late   *deque // items that belong between those of a long head; nil for none. See insertInHead
+	pages  []*page
+	edited *page // one of pages that is unpacked and may change; nil for none. See insertPacked
+	tail   deque
+	n      int
+	freed  int64 // bytes of bodies that packing dropped, since the owner last took the count
+	packs  bool  // items without a copy in the log are packed as well: they may be removed anywhere
 }
 
 // maxUnpacked is the size of a ring from which its newest or, in the tail, its oldest items are packed.
@@ -111,32 +112,49 @@ func (l *level) insertInHead(it Item) {
 	}
 }
 
-// merge moves the late items into the head. All but insert, front and popFront begin with it.
+// merge moves the late items into the head, and packs the edited page. All but insert, front and popFront begin with it.
 func (l *level) merge() {
+	l.endEdit()
 	if l.late != nil {
 		l.late.each(func(it *Item) { l.head.insert(*it) })
 		l.late = nil
 	}
 }
 
-// insertPacked puts an item among packed ones, when a consumer that selected it there returns it.
+// insertPacked puts an item among packed ones, when its consumer returns it. The page stays unpacked for the next item, which mostly
+// belongs there too.
 func (l *level) insertPacked(it Item) {
+	if it.Durable && it.Message != nil {
+		l.freed, it.Message = l.freed+int64(it.Size), nil
+	}
 	i := l.pageOf(it.ID)
-	items := l.items(l.pages[i])
-	at, there := slices.BinarySearchFunc(items, it.ID, func(o Item, id uint64) int { return cmp.Compare(o.ID, id) })
-	together := make([]Item, 0, len(items)+1)
-	together = append(append(together, items[:at]...), it)
-	if there {
-		at++
+	if l.pages[i] != l.edited {
+		l.endEdit()
+		l.edited = &page{items: slices.Clone(l.items(l.pages[i]))}
+		l.pages[i] = l.edited
+	}
+	p := l.edited
+	if at, there := slices.BinarySearchFunc(p.items, it.ID, func(o Item, id uint64) int { return cmp.Compare(o.ID, id) }); there {
+		p.items[at] = it
 		l.n--
+	} else {
+		p.items = slices.Insert(p.items, at, it)
 	}
-	together = append(together, items[at:]...)
-	if len(together) < maxUnpacked {
-		l.pages[i] = l.packed(together)
-		return
+	p.first, p.last, p.index, p.n = p.items[0].ID, p.items[len(p.items)-1].ID, p.items[0].Ref.Index, len(p.items)
+	if p.n >= maxUnpacked {
+		l.pages[i], l.edited = l.packed(p.items[:pageItems]), nil
+		l.pages = slices.Insert(l.pages, i+1, l.packed(p.items[pageItems:]))
 	}
-	l.pages[i] = l.packed(together[:pageItems])
-	l.pages = slices.Insert(l.pages, i+1, l.packed(together[pageItems:]))
+}
+
+// endEdit packs the edited page, unless the head has taken its items.
+func (l *level) endEdit() {
+	if p := l.edited; p != nil {
+		if i := l.pageOf(p.first); i < len(l.pages) && l.pages[i] == p {
+			l.pages[i] = l.packed(p.items)
+		}
+		l.edited = nil
+	}
 }
 
 // afterPages reports whether an ID belongs to the tail.

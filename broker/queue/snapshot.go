@@ -23,12 +23,12 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 	s := &Snapshot{levels: make([]levelSnapshot, int(q.options.MaxPriority)+1), next: q.next}
 	for i := range q.levels {
 		l := &q.levels[i]
+		l.merge()
 		for _, p := range l.pages {
 			if p.items == nil {
 				s.levels[i].pages = append(s.levels[i].pages, p)
 			}
 		}
-		l.merge()
 		l.head.each(func(it *Item) { s.levels[i].add(it) })
 		l.tail.each(func(it *Item) { s.levels[i].add(it) })
 		for _, p := range l.pages {
