@@ -219,7 +219,7 @@ type Rules struct {
 	known       bool
 	partly      bool // see SubscribePartly
 	permission  *permission
-	policies    **policy
+	policies    *policyList
 	certificate Attributes // if the permission asks for them
 	away        bool       // likewise
 }
@@ -229,12 +229,9 @@ func (a *Access) Rules() Rules {
 	if a == nil {
 		return Rules{}
 	}
-	r := Rules{known: true, partly: a.Filters(), permission: a.permission()}
+	r := Rules{known: true, partly: a.Filters(), permission: a.permission(), policies: a.policyList()}
 	if r.permission != nil && r.permission.certified {
 		r.certificate, r.away = a.certified, a.away
-	}
-	if list := a.policies(); len(list) > 0 {
-		r.policies = &list[0]
 	}
 	return r
 }

@@ -11,7 +11,6 @@ package auth
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,8 +43,8 @@ type Authority struct {
 	keepsDots   map[string]bool // virtual hosts with object.MappingRabbitMQ
 	users       map[string]*user
 	permissions map[permissionKey]*permission
-	roles       map[string]*roles    // by virtual host
-	policies    map[string][]*policy // by virtual host, the ones that win first
+	roles       map[string]*roles      // by virtual host
+	policies    map[string]*policyList // by virtual host
 }
 
 type user struct {
@@ -99,7 +98,7 @@ func New(config func() *config.Config) *Authority {
 		users:         make(map[string]*user),
 		permissions:   make(map[permissionKey]*permission),
 		roles:         make(map[string]*roles),
-		policies:      make(map[string][]*policy),
+		policies:      make(map[string]*policyList),
 	}
 	a.secret.Store(newSecret())
 	a.verifier = newVerifier(&a.secret)
@@ -134,9 +133,9 @@ func (a *Authority) Update(c catalog.Change) {
 	case object.KindPermission:
 		set(a.permissions, permissionKey{o.VirtualHost, o.Name}, newPermission(o), c.After != nil)
 	case object.KindRole:
-		a.setRole(o, c.After != nil)
+		a.setRole(o.VirtualHost, c)
 	case object.KindTopicPolicy:
-		a.setPolicy(o, c.After != nil)
+		a.setPolicy(o.VirtualHost, c)
 	default:
 		return
 	}
@@ -152,14 +151,9 @@ func set[K comparable, V any](m map[K]V, k K, v V, there bool) {
 	}
 }
 
-func (a *Authority) setPolicy(o *object.Object, there bool) {
-	list := slices.DeleteFunc(slices.Clone(a.policies[o.VirtualHost]), func(p *policy) bool { return p.name == o.Name })
-	if there {
-		p := newPolicy(o)
-		at, _ := slices.BinarySearchFunc(list, p, (*policy).compare)
-		list = slices.Insert(list, at, p)
-	}
-	set(a.policies, o.VirtualHost, list, len(list) > 0)
+func (a *Authority) setPolicy(host string, c catalog.Change) {
+	list := changed(a.policies[host].list(), c, newPolicy)
+	set(a.policies, host, newPolicyList(list), len(list) > 0)
 }
 
 // newUser returns a user that keeps the rate limiter of before, its former version; nil if it is new.

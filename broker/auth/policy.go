@@ -57,6 +57,8 @@ func (p *policy) compare(o *policy) int {
 	return cmp.Or(cmp.Compare(o.priority, p.priority), cmp.Compare(p.name, o.name))
 }
 
+func (p *policy) is(name string) bool { return p.name == name }
+
 // PublishLimits are a topic policy's limits of messages; the zero value limits nothing.
 type PublishLimits struct {
 	RetainForbidden      bool  // the RETAIN flag is dropped
@@ -92,20 +94,17 @@ func (a *Access) SubscribeLimits(filter string) SubscribeLimits {
 	return l
 }
 
-func (a *Access) policies() []*policy {
+func (a *Access) policyList() *policyList {
 	a.authority.mu.RLock()
 	defer a.authority.mu.RUnlock()
 	return a.authority.policies[a.host]
 }
 
+func (a *Access) policies() []*policy { return a.policyList().list() }
+
 // policyOf returns the policy that decides for a topic; nil if none does.
 func (a *Access) policyOf(topic string) *policy {
-	for _, p := range a.policies() {
-		if p.hasFilter && p.filter.matches(topic, a.placeholders()) {
-			return p
-		}
-	}
-	return nil
+	return a.policyList().winner(topic, a.placeholders())
 }
 
 // policiesOn returns the policies that decide for some topic that a filter matches: those that overlap it, down to the
@@ -128,7 +127,7 @@ func (a *Access) policiesOn(filter string) iter.Seq[*policy] {
 func (a *Authority) QueueArguments(host, queue string) object.Arguments {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	for _, p := range a.policies[host] {
+	for _, p := range a.policies[host].list() {
 		if p.queues(queue) {
 			return p.queueArguments
 		}

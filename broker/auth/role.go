@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -36,6 +37,8 @@ func (r *role) compare(o *role) int {
 	return cmp.Or(cmp.Compare(o.priority, r.priority), cmp.Compare(r.name, o.name))
 }
 
+func (r *role) is(name string) bool { return r.name == name }
+
 // permits reports whether some topic rule allows the action in question.
 func (r *role) permits(q *question) bool {
 	return slices.ContainsFunc(r.rules, func(r roleRule) bool { return !r.deny && q.asks(r.rule) })
@@ -50,17 +53,13 @@ type roles struct {
 	byUser map[string]*permission // guarded by mu; the combined permissions of users that were looked up
 }
 
-func (a *Authority) setRole(o *object.Object, there bool) {
+func (a *Authority) setRole(host string, c catalog.Change) {
 	var list []*role
-	if before := a.roles[o.VirtualHost]; before != nil {
-		list = slices.DeleteFunc(slices.Clone(before.list), func(r *role) bool { return r.name == o.Name })
+	if before := a.roles[host]; before != nil {
+		list = before.list
 	}
-	if there {
-		r := newRole(o)
-		at, _ := slices.BinarySearchFunc(list, r, (*role).compare)
-		list = slices.Insert(list, at, r)
-	}
-	set(a.roles, o.VirtualHost, &roles{list: list, exchange: a.config().MQTT.Exchange, byUser: make(map[string]*permission)}, len(list) > 0)
+	list = changed(list, c, newRole)
+	set(a.roles, host, &roles{list: list, exchange: a.config().MQTT.Exchange, byUser: make(map[string]*permission)}, len(list) > 0)
 }
 
 // grantedLocked returns the combined permission of a user's own one and its roles in a virtual host; nil if it has neither.
