@@ -47,6 +47,13 @@ func (q *Queue) DeliverMore(now int64) bool {
 	return len(q.touched) > 0
 }
 
+// Yield is the alternative to DeliverMore for an owner that has other work: it reports whether more may be delivered, and if so
+// leaves the queue Examining.
+func (q *Queue) Yield() bool {
+	q.examining = q.examining || q.more
+	return q.more
+}
+
 // TakeFreedBytes returns how many bytes of bodies the queue has dropped from memory since the last call: the log has them.
 func (q *Queue) TakeFreedBytes() int64 {
 	n := q.freed

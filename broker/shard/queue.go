@@ -85,11 +85,15 @@ type liveState struct {
 	timeout                       atomic.Int64 // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
 }
 
+// maxRounds is how often the consumers of a durable queue get a batch of deliveries before its shard turns to other work.
+const maxRounds = 4
+
 // effects delivers the messages that the last steps assigned to consumers, and returns the work that remains to be
 // done without the lock. The owner calls it after each step.
 func (q *Queue) effects() afterUnlock {
 	var after afterUnlock
-	for more := true; more; more = q.state.DeliverMore(q.host.store.Now()) {
+	yields := false
+	for round, more := 1, true; more; round, more = round+1, !yields && q.state.DeliverMore(q.host.store.Now()) {
 		gone, dead := q.state.TakeEffects(q.deliver)
 		if q.shard != nil && len(gone) > 0 {
 			q.shard.writeSettled(q, gone, q.state.TakeDeadCount())
@@ -102,8 +106,11 @@ func (q *Queue) effects() afterUnlock {
 		} else if len(dead) > 0 {
 			after.dead, after.to = append(after.dead, q.dead.Add(dead)...), q.deadLetter
 		}
+		yields = round >= maxRounds && q.shard != nil && q.state.Yield()
 	}
-	q.state.ReportCredit(q.reportCredit)
+	if !yields { // a drain is not over yet
+		q.state.ReportCredit(q.reportCredit)
+	}
 	q.arm()
 	q.publishState()
 	after.examine = q.toExamine()
