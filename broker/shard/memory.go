@@ -7,6 +7,9 @@ const backlogUnit = 64
 
 // countMemory brings the counts of the queue up to date; its owner calls it.
 func (q *Queue) countMemory() {
+	if q.closed { // drop has released its counts
+		return
+	}
 	transient, backlog := q.state.MemoryBytes(), q.state.IndexBytes()
 	if pending := q.dead.Pending(); pending != nil {
 		transient += pending.MemoryBytes()
