@@ -59,6 +59,13 @@ func (ch *channel) reserveContent() error {
 	return nil
 }
 
+// submitBeforeWait precedes a message; see hub.Publisher.MustWait.
+func (ch *channel) submitBeforeWait() {
+	if ch.publisher.MustWait() {
+		ch.conn.submit()
+	}
+}
+
 // endContent forgets the message that was arriving. Its memory is released when the batch that may have it is submitted.
 func (ch *channel) endContent() {
 	ch.conn.completed += ch.content.reserved

@@ -143,3 +143,30 @@ func TestBacklogBlocksItsPublishers(t *testing.T) {
 		receive(t, "a message", last)
 	}
 }
+
+// TestAcknowledgementBeforeABlockedMessageCounts: it came with the same read, and frees the memory for which the message waits.
+func TestAcknowledgementBeforeABlockedMessageCounts(t *testing.T) {
+	b := startSmall(t)
+	worker := b.open()
+	_, ch := b.client()
+	const queues = 20
+	for i := range queues {
+		must(ch.QueueDeclare(fmt.Sprint(i), false, false, false, false, nil))
+		check(t, ch.QueueBind(fmt.Sprint(i), "", "amq.fanout", false, nil))
+		worker.send(1, &frame.BasicConsume{Queue: fmt.Sprint(i)})
+		expect[*frame.BasicConsumeOk](worker)
+	}
+	b.hub.Budget().Open(budget.Objects, "/").Add(smallBudget * 78 / 100)
+	check(t, ch.Publish("amq.fanout", "", false, false, amqp.Publishing{Body: make([]byte, 15<<10)}))
+	for bodies := 0; bodies < queues; {
+		if must(worker.next()).Type == frame.TypeBody {
+			bodies++
+		}
+	}
+	worker.write(join(
+		method(1, &frame.BasicAck{Multiple: true}),
+		frame.AppendContent(method(1, &frame.BasicPublish{}), 1, frame.Properties{0, 0}, nil, 4096),
+		method(1, &frame.BasicQos{}),
+	))
+	expect[*frame.BasicQosOk](worker)
+}

@@ -119,6 +119,7 @@ func (ch *channel) contentBody(payload []byte) error {
 
 // complete publishes a complete message; owned means that payload is not in the read buffer.
 func (ch *channel) complete(payload []byte, owned bool) error {
+	ch.submitBeforeWait()
 	properties := ch.content.properties
 	ch.endContent()
 	if err := ch.publishMessage(properties, payload, owned); err != nil {

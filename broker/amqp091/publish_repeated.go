@@ -47,6 +47,7 @@ func (c *connection) publishRepeated(src []byte) (n int, err error) {
 	if n == 0 || int64(len(body)) > c.config.Limits.MessageBytes {
 		return 0, nil
 	}
+	ch.submitBeforeWait()
 	return len(method) + n, ch.publishMessage(p, body, false)
 }
 

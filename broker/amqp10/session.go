@@ -405,6 +405,9 @@ func (s *session) handleTransfer(f *frame.Frame) error {
 	if s.received.left == 0 {
 		return fault.Session(frame.WindowViolation, "transfer beyond the incoming-window")
 	}
+	if s.publishing().MustWait() {
+		s.conn.submit()
+	}
 	s.received.left--
 	s.received.next++
 	s.touch()

@@ -69,6 +69,9 @@ func (b *Batch) Admit() error {
 	return nil
 }
 
+// MustWait reports whether Admit would wait.
+func (b *Batch) MustWait() bool { return b.Empty() && b.host.Memory().Excess() > 0 }
+
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

@@ -21,7 +21,9 @@ import (
 // handlePublish adds a message to the batch. It copies and allocates nothing: the hub copies the messages that it keeps.
 // The PUBACK or PUBREC is written by confirmed, once the message is stored.
 func (c *connection) handlePublish(frame []byte) error {
-	c.startPublishing()
+	if c.startPublishing(); c.publisher.MustWait() {
+		c.submit()
+	}
 	p := &c.publish
 	c.published++
 	if err := p.Decode(frame, c.version); err != nil {

@@ -38,3 +38,7 @@ func (p *Publisher) Close() {
 	p.batch.Rollback()
 	p.forget()
 }
+
+// MustWait reports whether the next Publish waits for memory. A reader first submits the settlements that it has collected, which may
+// be what frees that memory.
+func (p *Publisher) MustWait() bool { return p.batch.MustWait() }

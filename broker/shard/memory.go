@@ -1,5 +1,12 @@
 package shard
 
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/broker/queue"
+)
+
 // A queue counts its memory in that of its virtual host after each step.
 
 // backlogUnit is the unit of Queue.backlog, in bytes.
@@ -35,4 +42,31 @@ const manyUnsettled = 4096
 // consumer than in the backlog.
 func (q *Queue) holdsTooMany() bool {
 	return q.shard != nil && q.state.Unacked() >= manyUnsettled && q.host.memory.Excess() > 0
+}
+
+// throttleInterval is how often a queue checks whether its consumers must still be throttled. They may settle nothing meanwhile.
+const throttleInterval = time.Second
+
+// throttle follows a delivery to a consumer.
+func (q *Queue) throttle(c *queue.Consumer) {
+	on := q.holdsTooMany()
+	if c.Throttle(on); on && !q.throttles {
+		q.reviewThrottlesLater()
+	}
+}
+
+func (q *Queue) reviewThrottlesLater() {
+	q.throttles = true
+	crash.AfterFunc(throttleInterval, func() { q.send(localStep((*Queue).reviewThrottles), noWait) })
+}
+
+func (q *Queue) reviewThrottles(now int64) {
+	if q.throttles = false; q.holdsTooMany() {
+		q.reviewThrottlesLater()
+		return
+	}
+	q.state.EachConsumer(func(c *queue.Consumer) { c.Throttle(false) })
+	if q.active() {
+		q.state.Pump(now)
+	}
 }

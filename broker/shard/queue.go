@@ -61,6 +61,7 @@ type Queue struct {
 	// The owner's: scheduled work, consumers and removal.
 	marked            bool // the shard will run its effects
 	examining         bool // a goroutine will call Examine
+	throttles         bool // a timer will call reviewThrottles
 	exclusiveConsumer bool // the consumer is exclusive
 	hadConsumer       bool // a consumer joined once: an auto-delete queue may be removed
 	used              bool // hadConsumer as the log has it; see record.InUse
@@ -179,7 +180,7 @@ func (q *Queue) deliver(c *queue.Consumer, ds []queue.Delivery) {
 	if !consumer.sink.Deliver(consumer, ds) {
 		c.Pause(true)
 	}
-	c.Throttle(q.holdsTooMany())
+	q.throttle(c)
 }
 
 // permitted returns the deliveries that the user of a consumer may have, and counts them.
