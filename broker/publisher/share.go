@@ -10,8 +10,8 @@ import (
 )
 
 // Forward publishes messages to members of shared subscriptions, each to a member of the group that group returns,
-// and returns those that no member took.
-func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *shard.Queue) (refused []queue.Delivery) {
+// and returns those that a member has refused, and those for which there was no member.
+func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *shard.Queue) (refused, unplaced []queue.Delivery) {
 	for _, e := range message.Encodings {
 		done := make(chan []batch.Refusal, 1)
 		p := h.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: func(c batch.Confirmation) { done <- slices.Clone(c.Refused) }})
@@ -19,8 +19,8 @@ func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *shar
 			if d.Message == nil || d.Message.Encoding != e {
 				continue
 			}
-			if g := group(d.Message); g != nil {
-				p.forward(d.Message, g, uint64(i+1))
+			if g := group(d.Message); g == nil || !p.forward(d.Message, g, uint64(i+1)) {
+				unplaced = append(unplaced, d)
 			}
 		}
 		if p.batch.HasToken() {
@@ -30,11 +30,11 @@ func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *shar
 			}
 		}
 	}
-	return refused
+	return refused, unplaced
 }
 
-// forward adds a message for one member of the shared subscription whose queue is share.
-func (p *Publisher) forward(m *message.Message, share *shard.Queue, token uint64) {
+// forward adds a message for one member of the shared subscription whose queue is share, and reports whether there is one.
+func (p *Publisher) forward(m *message.Message, share *shard.Queue, token uint64) bool {
 	p.batch.SetToken(token)
-	p.add(p.batch.Add(m), &destination{Target: batch.Target{Queue: share}}, token)
+	return p.add(p.batch.Add(m), &destination{Target: batch.Target{Queue: share}}, token) > 0
 }

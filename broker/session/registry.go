@@ -59,8 +59,8 @@ type Options struct {
 	OnLost      func(clientID, user string)
 	ReportsLost func() bool
 	// Forward publishes deliveries to members of the shared subscriptions that group returns, nil for none, and
-	// returns those that no member took.
-	Forward func(left []queue.Delivery, group func(*message.Message) *shard.Queue) (refused []queue.Delivery)
+	// returns those that a member has refused, and those for which there was no member.
+	Forward func(left []queue.Delivery, group func(*message.Message) *shard.Queue) (refused, unplaced []queue.Delivery)
 }
 
 // New returns an empty registry for a virtual host.

@@ -85,10 +85,12 @@ func (c *Client) forwardStranded() error {
 		return to == nil || to.session == c
 	})
 	slices.SortFunc(left, compareIDs)
-	if err := c.forward(shares, left); err != nil {
+	unplaced, err := c.tryForward(shares, left)
+	if err != nil {
 		c.strands.Store(true)
 		return err
 	}
+	left = slices.DeleteFunc(left, func(d queue.Delivery) bool { return unplaced[d.ID] }) // their member has left meanwhile
 	c.host.o.Stats.Withheld.Add(uint64(len(left)))
 	c.Queue().SettleForwarded(left)
 	return nil

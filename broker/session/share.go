@@ -233,20 +233,32 @@ func (r *Registry) shareNames() []string {
 
 // forward gives messages to members of the shared subscriptions that match them, and returns when they have them. A message
 // that a member refuses, since it has just left or the disk is full, is tried again, with the next member or later.
+// Messages without a member are dropped.
 func (c *Client) forward(shares []string, left []queue.Delivery) error {
-	r := c.host
-	to := func(m *message.Message) *shard.Queue { return r.groupFor(shares, m) }
-	for left = r.o.Forward(left, to); len(left) > 0 && !r.o.Host.Deleted(); left = r.o.Forward(left, to) {
+	_, err := c.tryForward(shares, left)
+	return err
+}
+
+// tryForward is forward, and returns the IDs of the messages without a member.
+func (c *Client) tryForward(shares []string, left []queue.Delivery) (unplaced map[uint64]bool, err error) {
+	r, unplaced := c.host, make(map[uint64]bool)
+	for {
+		refused, without := r.o.Forward(left, func(m *message.Message) *shard.Queue { return r.groupFor(shares, m) })
+		for i := range without {
+			unplaced[without[i].ID] = true
+		}
+		if left = refused; len(left) == 0 || r.o.Host.Deleted() {
+			return unplaced, nil
+		}
 		if err := c.Claim().Err(); err != nil {
-			return err
+			return nil, err
 		}
 		select {
 		case <-time.After(retryForwarding):
 		case <-r.o.Done:
-			return status.ErrClosed // they are still in the log at the next start
+			return nil, status.ErrClosed // they are still in the log at the next start
 		}
 	}
-	return nil
 }
 
 // retryForwarding is the time before messages that no member took are forwarded again.
