@@ -38,7 +38,19 @@ func Arrange(changes []object.Change) Arrangement {
 	return a
 }
 
-// Portions cuts Order into one or more portions of about a weight, which have the same effect when they are planned one after the other.
+// DeleteLast moves the deletions of virtual hosts and their topology behind the wanted objects, for an order that is cut into portions.
+// An exchange whose bindings are replaced would otherwise drop messages in between, or be deleted with its last binding.
+func (a Arrangement) DeleteLast() {
+	rank := func(i int) int {
+		if c := &a.Changes[i]; c.Delete != "" && (IsTopology(c.Kind) || c.Kind == object.KindVirtualHost) {
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(a.Order, func(i, j int) int { return rank(i) - rank(j) })
+}
+
+// Portions cuts Order into one or more portions of about a weight, which are planned one after the other.
 // Users, permissions and policies stay in one portion: a part of them could give rights or drop messages that the whole does not.
 func (a Arrangement) Portions(weight int, weigh func(...object.Change) int) (portions [][]int) {
 	begin, sum := 0, 0

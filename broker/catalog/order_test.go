@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -32,5 +33,19 @@ func TestDeletionTakesWhatItsDraftHasCreated(t *testing.T) {
 	command, _ := d.Command()
 	if _, err := r.state.Apply(command); err != nil || len(r.state.objects) != 1 {
 		t.Errorf("%v remain: %v", r.state.List("", ""), err)
+	}
+}
+
+func TestDeleteLast(t *testing.T) {
+	key := func(kind object.Kind, name string) object.Object {
+		return object.Object{Key: object.Key{Kind: kind, VirtualHost: "/", Name: name}, Spec: []byte("{}")}
+	}
+	a := Arrange([]object.Change{
+		{Object: key(object.KindQueue, "old"), Delete: object.DeleteAlways},
+		{Object: key(object.KindBinding, "old"), Delete: object.DeleteAlways},
+		{Object: key(object.KindQueue, "new")},
+	})
+	if a.DeleteLast(); !slices.Equal(a.Order, []int{2, 1, 0}) {
+		t.Errorf("the order is %v, want the new queue, the binding and the old queue", a.Order)
 	}
 }

@@ -19,6 +19,9 @@ import (
 const (
 	// passwordTimeout is the time that a change has for each user beside liveness.Timeout: passwords are slow to hash.
 	passwordTimeout = time.Second / 2
+	// lockedTimeout is the time in which a conditional deletion must be made. A shard's leader of an earlier version ignores its claim,
+	// and ends the lock of the queue after five seconds.
+	lockedTimeout = 4 * time.Second
 	// noObject is an id that no object has.
 	noObject = math.MaxUint64
 )
@@ -39,7 +42,12 @@ func (h *Hub) submit(ctx context.Context, r metadata.Request) ([]object.Result, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	results, revision, err := h.relay.Apply(ctx, r)
+	if r.Lease != 0 {
+		timeout = lockedTimeout
+	}
+	call, endCall := context.WithTimeout(ctx, timeout)
+	defer endCall()
+	results, revision, err := h.relay.Apply(call, r)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ func (h *Hub) applyInPortions(ctx context.Context, r metadata.Request) ([]object
 	a := catalog.Arrange(r.Changes)
 	portions := [][]int{a.Order}
 	if h.metadata.Weight(a.Changes...) > maxWhole && !r.DryRun { // a later portion of a dry run would miss the objects of the earlier ones
+		a.DeleteLast()
 		portions = a.Portions(portionSize, h.metadata.Weight)
 	}
 	done := 0
