@@ -166,6 +166,7 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 			dead[i] = d.message(m, &letters[i].Dead)
 		}
 	}
+	letters, dead = byEncoding(letters, dead)
 	for len(letters) > 0 {
 		n, encoding := sameEncoding(dead)
 		if !moves || !d.move(letters[:n], dead[:n], encoding) {
@@ -173,6 +174,22 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 		}
 		letters, dead = letters[n:], dead[n:]
 	}
+}
+
+// byEncoding puts dead letters of one encoding together, so that they share a commit. Those of one publisher keep their order.
+func byEncoding(letters []deadletter.Letter, dead []Dead) ([]deadletter.Letter, []Dead) {
+	if n, _ := sameEncoding(dead); n == len(dead) {
+		return letters, dead
+	}
+	sortedLetters, sortedDead := make([]deadletter.Letter, 0, len(letters)), make([]Dead, 0, len(dead))
+	for _, e := range message.Encodings {
+		for i := range dead {
+			if m := dead[i].Message; m == nil && e == message.AMQP091 || m != nil && m.Encoding == e {
+				sortedLetters, sortedDead = append(sortedLetters, letters[i]), append(sortedDead, dead[i])
+			}
+		}
+	}
+	return sortedLetters, sortedDead
 }
 
 // sameEncoding returns how many of the first dead letters one publisher can take, and its encoding. Some may have no message.
