@@ -202,6 +202,9 @@ func (r *Retain) code(c *codec) {
 	if c.message(r.Message); c.reads {
 		r.Message = c.last.Clone()
 	}
+	if r.Reports || c.reads && len(c.data) > 0 { // it ends its envelope, and earlier versions ignore what follows
+		c.flags(&r.Reports)
+	}
 }
 
 func (r *Part) code(c *codec) {

@@ -69,6 +69,7 @@ type Delay struct {
 type Retain struct {
 	Host    Host
 	Message *message.Message
+	Reports bool // the sender wants a refusal if the limit of retained messages is reached; earlier versions omit it
 }
 
 // A Part is the part of a transaction in one shard; see shard.Part.

@@ -43,10 +43,16 @@ func (s *Store) keeps(m *message.Message) bool {
 func (s *Store) CheckMemory(m *message.Message) error {
 	topic := m.Topic()
 	need := topicBytes(topic) + alwaysKept
-	if len(m.Payload) == 0 || s.account.Fits(need) || s.Has(topic) {
+	if len(m.Payload) == 0 || s.account.Fits(need) || s.hasOrStages(topic) {
 		return nil
 	}
 	return s.account.CheckStored(need, "a retained topic")
+}
+
+func (s *Store) hasOrStages(topic string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.topics.get(topic) != nil || s.versions[topic] != nil
 }
 
 // Visible returns the message that Match returns for a topic, with its place; nil if there is none.

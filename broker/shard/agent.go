@@ -91,7 +91,7 @@ func (a *agent) retain(now int64, r *remote.Retain) {
 		return // it was deleted
 	}
 	o := h.newRetainOp(m, Staging{version: h.retained.Stage(m.Topic(), m)}, wholeRequest, noReply{})
-	if o.Run(s, now); o.overLimit {
+	if o.Run(s, now); o.overLimit && r.Reports {
 		a.refuse(wholeRequest, reasonUnretained)
 	}
 }

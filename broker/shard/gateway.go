@@ -166,11 +166,8 @@ func uncountDelays(items []Enqueue) {
 }
 
 func (s *Shard) forwardRetain(c *Claim, h *Host, m *message.Message, staging Staging, token uint64, reply Reply) {
-	s.client.Publish(s.under(c, &remote.Retain{Host: h.reference(), Message: m}), func(refusals []forward.Refusal, err error) {
-		switch {
-		case len(refusals) == 0 || refusals[0].Reason != reasonUnretained:
-			err = s.outcome(refusals, err)
-		case staging.reports:
+	s.client.Publish(s.under(c, &remote.Retain{Host: h.reference(), Message: m, Reports: staging.reports}), func(refusals []forward.Refusal, err error) {
+		if err = s.outcome(refusals, err); len(refusals) > 0 && refusals[0].Reason == reasonUnretained {
 			err = errTooManyRetained(h)
 		}
 		if err != nil {

@@ -75,25 +75,27 @@ func (h *Host) LoadRetained(page []*message.Message) []*message.Message {
 	if !slices.ContainsFunc(page, retain.IsStub) {
 		return page
 	}
-	read := make([]retain.Position, len(page))
-	for i, m := range page {
-		if retain.IsStub(m) {
-			s := h.store.ShardFor(h.name, m.Topic())
-			s.AskGroup(func(*cluster.Group) { read[i] = s.loadRetained(h, &page[i]) })
+	read, tried := make([]retain.Position, len(page)), make([]bool, len(page))
+	for { // a staged message can become a stub while others are read
+		loaded, again := make([]*message.Message, 0, len(page)), false
+		for i, m := range page {
+			switch current, at := h.retained.Visible(m.Topic()); {
+			case current == nil:
+			case !retain.IsStub(current):
+				loaded = append(loaded, current)
+			case !tried[i]:
+				tried[i], again = true, true
+				s := h.store.ShardFor(h.name, m.Topic())
+				s.AskGroup(func(*cluster.Group) { read[i] = s.loadRetained(h, &page[i]) })
+			case at == read[i]: // otherwise it was published just now, and subscribers get it as such
+				m.Origin = current.Origin
+				loaded = append(loaded, m)
+			}
+		}
+		if !again {
+			return loaded
 		}
 	}
-	loaded := page[:0]
-	for i, m := range page {
-		switch current, at := h.retained.Visible(m.Topic()); {
-		case current == nil:
-		case !retain.IsStub(current):
-			loaded = append(loaded, current)
-		case at == read[i]: // otherwise it was published just now, and subscribers get it as such
-			m.Origin = current.Origin
-			loaded = append(loaded, m)
-		}
-	}
-	return loaded
 }
 
 // loadRetained replaces a stub by the present message of its topic, and returns the position of that; zero if it has read none.
