@@ -347,7 +347,7 @@ func (j *Journal) commit(requests []request) int {
 		return 1
 	}
 	if err := j.admit(&requests[0]); err != nil {
-		if errors.Is(err, ErrFull) && !j.closing() {
+		if errors.Is(err, ErrFull) && !j.closing() && requests[0].seal == 0 { // the caller of Seal is the one that frees space
 			return 0
 		}
 		j.backlog.Add(-int64(requests[0].bytes))
