@@ -18,7 +18,7 @@ func (n *failoverNode) confirmsTo(queue string) bool {
 }
 
 // TestConditionalDeletionOutlastsItsLock: the request to the catalogue is delayed while the queue's shard changes its leader, or until
-// the leader's own lock has ended.
+// the leader's own lock has ended. The caller has given up by then.
 func TestConditionalDeletionOutlastsItsLock(t *testing.T) {
 	for name, meanwhile := range map[string]func(*failover){
 		"another leader": func(f *failover) { f.lead(f.nodes[1]) },
@@ -26,20 +26,20 @@ func TestConditionalDeletionOutlastsItsLock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMembers(t, 3, func(f *failover) {
-				n := f.nodes[2]
+				n, givesUp := f.nodes[2], name == "a long time"
 				n.queue("amqp", object.QueueSpec{Durable: true})
 				n.queue("applied", object.QueueSpec{Durable: true})
 				f.loseCalls(func(uint64) bool { return true })
 				var deletions sync.WaitGroup
 				deletions.Go(func() {
-					if _, err := n.host.DeleteQueue(f.Context(), n.access, "amqp", 1, false, true); err != nil {
+					if _, err := n.host.DeleteQueue(f.Context(), n.access, "amqp", 1, false, true); (err != nil) != givesUp {
 						t.Error(err)
 					}
 				})
 				deletions.Go(func() {
 					c := wish(object.KindQueue, "/", "applied", "{}")
 					c.Delete = object.DeleteIfEmpty
-					if _, err := n.change(c); err != nil {
+					if _, err := n.change(c); (err != nil) != givesUp {
 						t.Error(err)
 					}
 				})
@@ -50,8 +50,8 @@ func TestConditionalDeletionOutlastsItsLock(t *testing.T) {
 				}
 				f.loseCalls(func(uint64) bool { return false })
 				deletions.Wait()
-				f.expectQueue("amqp", false, f.nodes...)
-				f.expectQueue("applied", false, f.nodes...)
+				f.expectQueue("amqp", givesUp, f.nodes...)
+				f.expectQueue("applied", givesUp, f.nodes...)
 			})
 		})
 	}

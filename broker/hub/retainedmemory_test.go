@@ -71,7 +71,7 @@ func TestLargeRetainedMessagesStayOnDisk(t *testing.T) {
 		p.send("amq.topic", fmt.Sprintf("t/%02d", i), retained(1, payload))
 	}
 	p.settle()
-	if page = b.host.LoadRetained(page); len(page) != 2 || string(page[0].Payload) != "small" || string(page[1].Payload) != want[7] {
+	if page = b.host.LoadRetained(page); len(page) != 3 || string(page[0].Payload) != "small" || string(page[1].Payload) != want[5] || string(page[2].Payload) != want[7] {
 		t.Errorf("a page that was loaded after a change has %d messages, or old ones", len(page))
 	}
 }

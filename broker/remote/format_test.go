@@ -166,12 +166,21 @@ func decodeEvent(data []byte, ahead int64) (*Event, error) {
 	return e, c.err
 }
 
+// endsWithOption reports whether a request without its last byte is that of an earlier version.
+func endsWithOption(r Request) bool {
+	if leased, ok := r.(*Leased); ok {
+		r = leased.Request
+	}
+	retain, ok := r.(*Retain)
+	return ok && retain.Reports
+}
+
 func TestEnvelopesSurviveTheWire(t *testing.T) {
 	eachEnvelope(func(e *Envelope) {
 		data := e.Encode(300)
 		for n := range data {
-			if new(Envelope).Decode(data[:n], 0) == nil {
-				t.Fatalf("%T: %d of %d bytes are taken for all", e.Request, n, len(data))
+			if whole := new(Envelope).Decode(data[:n], 0) == nil; whole != (n == len(data)-1 && endsWithOption(e.Request)) {
+				t.Fatalf("%T: %d of %d bytes are taken for all: %v", e.Request, n, len(data), whole)
 			}
 		}
 		var got Envelope
