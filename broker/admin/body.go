@@ -35,7 +35,7 @@ var (
 	definitionsBody = BodyLimit{maxBody, "import one virtual host at a time"}
 )
 
-// ReadJSON returns the body of an admitted request, when the caller has reserved its memory and that of its decoded form. Check
+// ReadJSON returns the body of an admitted request, when the caller has reserved memory for the body and its decoded form. Check
 // the caller's permissions first.
 func (l BodyLimit) ReadJSON(r *http.Request) ([]byte, error) {
 	body, err := l.read(r)

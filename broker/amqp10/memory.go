@@ -15,7 +15,7 @@ import (
 // Estimates of memory, in bytes.
 const (
 	sessionBytes     = 2 << 10 // with its publisher
-	transactionBytes = 2 << 10 // likewise
+	transactionBytes = 2 << 10 // with its publisher
 	handleBytes      = 512     // a link, attached or refused
 	terminusBytes    = 1 << 10 // with its consumer
 	unsettledBytes   = 200     // a delivery that is remembered until its sender settles it

@@ -62,7 +62,7 @@ type encoded struct {
 // maxHashes is how many hashes of the usual cost the process computes at a time. More would speed up only a storm of different users.
 const maxHashes = 4
 
-// hashing bounds the memory of all hashes of the process, those of new passwords too. A hash takes a unit for each costMemory
+// hashing bounds the memory of all hashes of the process, also for new passwords. A hash takes a unit for each costMemory
 // that it needs, or else all units.
 var hashing = struct {
 	taking chan struct{} // a lock: two hashes that each held some of their units would wait for ever

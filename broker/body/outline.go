@@ -18,7 +18,7 @@ type Allowance struct {
 // guaranteed is the fraction of the limit that a reader keeps, whatever the others have.
 const guaranteed = 64
 
-// outlines are those of one reader.
+// outlines holds one reader's outlines.
 type outlines struct {
 	shared  *Allowance
 	byIndex map[uint64]*cluster.Outline // nil while there are none

@@ -1,6 +1,6 @@
 package budget
 
-// A Loan is memory that comes back without a client's help, such as that of messages on their way to the log. It is never
+// A Loan is memory that comes back without a client's help, such as the memory of messages on their way to the log. It is never
 // refused. So that a borrower makes progress whatever others hold, one loan of the whole budget may exceed its share.
 type Loan struct {
 	account   *Account

@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// remove plans a deletion. The object's children are deleted with it, even those of other owners.
+// remove plans a deletion. The object's children are deleted with it, even if they have other owners.
 func (d *draft) remove(c object.Change) object.Result {
 	if r, ends := d.spare(c); ends {
 		return r

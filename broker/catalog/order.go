@@ -9,7 +9,7 @@ import (
 
 // An Arrangement is a list of changes as far as it can be planned without the state.
 type Arrangement struct {
-	Changes []object.Change // those of the list, with the names of bindings
+	Changes []object.Change // the list's changes, with the names of bindings
 	Results []object.Result // one for each change; set for those that are refused
 	Order   []int           // the other changes, in the order in which they are planned
 }
@@ -64,7 +64,7 @@ func (a Arrangement) Portions(weight int, weigh func(...object.Change) int) (por
 	return append(portions, a.Order[begin:])
 }
 
-// IsTopology reports whether a kind is that of exchanges, queues or bindings.
+// IsTopology reports whether objects of a kind are exchanges, queues or bindings.
 func IsTopology(k object.Kind) bool {
 	return k == object.KindExchange || k == object.KindQueue || k == object.KindBinding
 }

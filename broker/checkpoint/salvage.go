@@ -9,7 +9,7 @@ import (
 
 // Dropped counts the messages that were removed from a state.
 type Dropped struct {
-	Queued   map[uint64]int // by queue id, with pending dead letters and those of open transactions
+	Queued   map[uint64]int // by queue id, with pending dead letters and the messages of open transactions
 	Retained []Retained
 	Delayed  map[string]int // by virtual host
 	Wills    int

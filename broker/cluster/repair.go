@@ -43,7 +43,7 @@ func (g *Group) unansweredTicks(index uint64) int {
 	return 0
 }
 
-// givesUp reports whether a snapshot goes without an entry that cannot be read. That of a sole voter does: no other copy can turn
+// givesUp reports whether a snapshot goes without an entry that cannot be read. A sole voter's snapshot does: no other copy can turn
 // up, and the group could never grow. The new replicas then set its messages aside as this one does.
 func (g *Group) givesUp(index uint64, cause error) bool {
 	if !g.soleVoter() || !errors.Is(asDamage(cause), ErrDamaged) || g.unansweredTicks(index) <= hopelessTicks {

@@ -217,7 +217,7 @@ func (g *salvage) choose(records []journal.Surveyed) map[uint64]journal.Surveyed
 	return chosen
 }
 
-// dataOf returns the data of a record as those of an ordinary entry.
+// dataOf returns a record's data in the form of an ordinary entry.
 func (g *salvage) dataOf(r journal.Record) []byte {
 	switch r.Type {
 	case journal.Entry:

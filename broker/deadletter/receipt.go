@@ -29,7 +29,7 @@ func (b *Backlog) RestoreReceipt(r Receipt) bool {
 	return true
 }
 
-// TakeReceipts removes those of the pending dead letters that are in no attempt, before the letters are dropped.
+// TakeReceipts removes the receipts of the pending dead letters that are in no attempt, before the letters are dropped.
 func (b *Backlog) TakeReceipts() (all []Receipt) {
 	for item, p := range b.partly {
 		all = appendReceipts(all, item, p.has)

@@ -176,8 +176,8 @@ func TLSState(conn net.Conn) *tls.ConnectionState {
 	return nil
 }
 
-// Peer returns the client's address. A client on a Unix socket is on this machine; the zero address is that of a transport
-// which has none, and that of a web page from elsewhere in a browser on this machine.
+// Peer returns the client's address. A client on a Unix socket is on this machine; the zero address stands for a transport
+// which has none, and for a web page from elsewhere in a browser on this machine.
 func Peer(conn net.Conn) netip.Addr {
 	a := ipOf(conn.RemoteAddr())
 	if page, ok := conn.(interface{ Foreign() bool }); ok && page.Foreign() && a.IsLoopback() {

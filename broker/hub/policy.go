@@ -5,7 +5,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// pendingPolicies are changes of policies that are not in force yet. Those of one entry take effect together: each queue is
+// pendingPolicies are changes of policies that are not in force yet. One entry's changes take effect together: each queue is
 // configured once, and never by a part of them.
 type pendingPolicies map[*VirtualHost][]catalog.Change
 

@@ -33,7 +33,7 @@ func (h *Hub) applyInPortions(ctx context.Context, r metadata.Request) ([]object
 		r.Changes = make([]object.Change, len(portion))
 		for i, at := range portion {
 			r.Changes[i] = a.Changes[at]
-			r.Changes[i].ID = 0 // that of an object which the caller has listed means nothing
+			r.Changes[i].ID = 0 // the id of an object which the caller has listed means nothing
 		}
 		results, err := h.applyPortion(ctx, r)
 		if err != nil {

@@ -36,7 +36,7 @@ func Examine(o Options) (Examination, error) {
 	return x.Examination, err
 }
 
-// Salvage copies what is left of a surveyed journal into a new one at o.Dir, which a broker can open. That of a member needs
+// Salvage copies what is left of a surveyed journal into a new one at o.Dir, which a broker can open. A member's journal needs
 // ForceNewCluster afterwards.
 func Salvage(from *journal.Survey, source, o Options) (Examination, error) {
 	o.Config.Storage.SegmentBytes = cmp.Or(from.SegmentBytes, o.Config.Storage.SegmentBytes)
@@ -256,7 +256,7 @@ func (x *examiner) saveMetadata(h *Hub, unknown map[uint64]int) (ids map[uint64]
 	keys := make(map[uint64]object.Key)
 	for _, id := range slices.Sorted(maps.Keys(unknown)) {
 		if unknown[id] > 0 {
-			name := fmt.Sprintf("queue-%d-%d", h.metadata.Revision(), id) // differs from those of an earlier salvage
+			name := fmt.Sprintf("queue-%d-%d", h.metadata.Revision(), id) // differs from the names of an earlier salvage
 			add(object.KindVirtualHost, "", SalvagedVirtualHost, object.VirtualHostSpec{})
 			keys[id] = add(object.KindQueue, SalvagedVirtualHost, name, object.QueueSpec{Durable: true})
 			x.lose("the name of a queue: queue %q in vhost %q has its %s", name, SalvagedVirtualHost, counted(unknown[id], "message", "messages"))

@@ -308,7 +308,7 @@ func TestDamageStopsTheStartAndDeletesNothing(t *testing.T) {
 			if err := os.Rename(filepath.Join(dir, third), filepath.Join(dir, "0000000000000007.seg")); err != nil {
 				t.Fatal(err)
 			}
-		}, "the header is that of segment 3"},
+		}, "the header belongs to segment 3"},
 		"an odd name": {func(t *testing.T, dir string, _ []journal.Position) {
 			if err := os.WriteFile(filepath.Join(dir, "1.seg"), nil, 0o600); err != nil {
 				t.Fatal(err)

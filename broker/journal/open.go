@@ -288,7 +288,7 @@ func (s *segment) shortened() error {
 func (s *segment) checkHeader(data []byte) (header, error) {
 	h, err := decodeHeader(data)
 	if err == nil && h.sequence != s.sequence {
-		err = fmt.Errorf("the header is that of segment %d", h.sequence)
+		err = fmt.Errorf("the header belongs to segment %d", h.sequence)
 	}
 	if err != nil {
 		return h, damageAt(s.name, 0, err)

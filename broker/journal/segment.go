@@ -70,7 +70,7 @@ func decodeHeader(src []byte) (h header, err error) {
 	h.sequence = binary.LittleEndian.Uint64(src[8:])
 	h.oldest = binary.LittleEndian.Uint64(src[16:])
 	h.previousEnd = binary.LittleEndian.Uint32(src[24:])
-	fits := bytes.Equal(h.append(nil)[8:], src[8:headerSize]) // the checksum is that of the present version
+	fits := bytes.Equal(h.append(nil)[8:], src[8:headerSize]) // the checksum fits the present version
 	switch v := binary.LittleEndian.Uint32(src[4:]); {
 	case v == version && fits:
 		return h, nil

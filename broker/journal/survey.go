@@ -109,7 +109,7 @@ func (v *Survey) openFiles(files vfs.FS) (map[uint64]header, error) {
 		case err != nil:
 			v.add(Fault{File: s.name, What: err.Error(), segment: s.sequence})
 		case s.name != segmentName(v.dir, h.sequence):
-			v.add(Fault{File: s.name, What: fmt.Sprintf("the header is that of segment %d", h.sequence), segment: named})
+			v.add(Fault{File: s.name, What: fmt.Sprintf("the header belongs to segment %d", h.sequence), segment: named})
 		}
 		if s.sequence == 0 || v.segments[s.sequence] != nil && s.sequence != named {
 			s.file.Close() // it was only read

@@ -38,7 +38,7 @@ func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 	return t.list(c, c.queuesOf(hosts, q.Sessions), q)
 }
 
-// queuesOf returns the queues of some virtual hosts, and on request those of the sessions that the caller may see.
+// queuesOf returns the queues of some virtual hosts, and on request the queues of the sessions that the caller may see.
 func (c *Caller) queuesOf(hosts []*hub.VirtualHost, sessions bool) (all []*hub.Queue) {
 	owns := c.owns()
 	for _, v := range hosts {

@@ -37,7 +37,7 @@ func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) boo
 	return err
 }
 
-// whileLeading is Exclusively with the error of the function, or that of a node that does not lead.
+// whileLeading is Exclusively with the error of the function, or the error of a node that does not lead.
 func (s *Store) whileLeading(fn func() error) error {
 	s.change.Lock()
 	defer s.change.Unlock()

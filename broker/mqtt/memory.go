@@ -44,7 +44,7 @@ func (in *incoming) forgetPacket() {
 	in.publish, in.message, in.attributes = packet.Publish{Known: known}, message.Message{}, mapping.Attributes{}
 }
 
-// hasMemoryFor reports whether the outbox may have deliveries. Those of QoS 0 are dropped otherwise, which spares the connection.
+// hasMemoryFor reports whether the outbox may have deliveries. If not, deliveries of QoS 0 are dropped, to spare the connection.
 func (c *connection) hasMemoryFor(ds []queue.Delivery) bool {
 	n := 0
 	for i := range ds {

@@ -1,4 +1,4 @@
-// Package pattern compiles the regular expressions that clients supply: those of policies, permissions and filters of lists. No
+// Package pattern compiles the regular expressions that clients supply in policies, permissions and filters of lists. No
 // other package does. A short expression can stand for a huge program, so its size is computed from its syntax before it is
 // compiled. The package is internal to the broker.
 package pattern

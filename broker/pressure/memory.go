@@ -18,7 +18,7 @@ type Memory struct {
 	alarm     atomic.Bool  // low, or publishers wait
 }
 
-// fewFraction is the part of the limit of transient messages up to which a virtual host does not wait for those of others.
+// fewFraction is the part of the limit of transient messages up to which a virtual host does not wait for other hosts' messages.
 const fewFraction = 16
 
 // NewMemory takes the limit of transient messages in bytes, which may change.

@@ -67,7 +67,7 @@ func TestMemory(t *testing.T) {
 			t.Error("not low over the limit")
 		}
 		if other.Full() || other.Low() {
-			t.Error("a virtual host with few messages waits for those of another")
+			t.Error("a virtual host with few messages waits for another host's messages")
 		}
 		a, b := waits(func() { h.Wait(nil, nil) }), waits(func() { h.Wait(nil, nil) })
 		if !a() || !b() {

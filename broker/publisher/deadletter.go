@@ -123,7 +123,7 @@ const (
 	maxSendingBytes = 8 * maxBatchBytes
 )
 
-// firstBatch returns the letters that are sent together, and the size of their messages. Those of a transaction are all durable.
+// firstBatch returns the letters that are sent together, and the size of their messages. A transaction's letters are all durable.
 func firstBatch(letters []deadletter.Letter, moves bool) (batch []deadletter.Letter, bytes int64) {
 	most := deadletter.MaxBatch
 	if moves {
@@ -176,7 +176,7 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	}
 }
 
-// byEncoding puts dead letters of one encoding together, so that they share a commit. Those of one publisher keep their order.
+// byEncoding puts dead letters of one encoding together, so that they share a commit. One publisher's letters keep their order.
 func byEncoding(letters []deadletter.Letter, dead []Dead) ([]deadletter.Letter, []Dead) {
 	if n, _ := sameEncoding(dead); n == len(dead) {
 		return letters, dead

@@ -52,7 +52,7 @@ type Options struct {
 	RateLimiter *throttle.Limiter
 	// Blockage gets the alarm for which the publisher waits; it may be nil.
 	Blockage *stats.Blockage
-	// ReportsUnretained is that of batch.Batch.
+	// ReportsUnretained sets batch.Batch.ReportsUnretained.
 	ReportsUnretained bool
 	// Account counts the publisher's routes and transaction until Close; it may be nil.
 	Account *budget.Account

@@ -24,7 +24,7 @@ type Item struct {
 	// Key identifies the item's group, or its last value; zero is none. See Options.
 	Key      uint64
 	Priority uint8
-	QoS      uint8 // of the delivery: that of the publish, lowered to that of the subscription
+	QoS      uint8 // of the delivery: the publish's QoS, lowered to the subscription's QoS
 	Retained bool  // a retained message for a new subscription, not one just published
 	Shared   bool  // it came by a shared subscription: another member may have it instead
 	Durable  bool  // the journal has it

@@ -10,7 +10,7 @@ import (
 // rings; of a long backlog the middle is packed. IDs rise from the head over the pages to the tail.
 type level struct {
 	head   deque
-	late   *deque // items that belong between those of a long head; nil for none. See insertInHead
+	late   *deque // items that belong between the items of a long head; nil for none. See insertInHead
 	pages  []*page
 	edited *page // one of pages that is unpacked and may change; nil for none. See insertPacked
 	tail   deque
@@ -36,7 +36,7 @@ func (l *level) popFront() Item {
 	return l.head.popFront()
 }
 
-// load makes the first item that of the head.
+// load brings the level's first item to the front of the head.
 func (l *level) load() {
 	if l.late != nil && l.late.front().ID < l.head.front().ID {
 		if l.head.insert(l.late.popFront()); l.late.len() == 0 {

@@ -38,8 +38,8 @@ func (c *Consumer) ask(it *Item) verdict {
 	return c.takes(it)
 }
 
-// pick returns the consumer that gets an item: of those of the highest priority that want it, each in turn. There is none while the
-// filter of one that comes before must wait.
+// pick returns the consumer that gets an item. The consumers with the highest priority that want it take turns. There is none
+// while the filter of one that comes before must wait.
 func (q *Queue) pick(it *Item) *Consumer {
 	if q.options.SingleActive {
 		if c := q.sole(); c != nil && c.ask(it) == take {

@@ -17,7 +17,7 @@ type consumerTree struct {
 type place struct {
 	left, right, next *Consumer
 	joined            uint64
-	traits, below     traits // its own; those of its subtree, with its own
+	traits, below     traits // its own traits; its subtree's traits, including its own
 }
 
 // traits are the sets of consumers that a queue searches.
@@ -58,7 +58,7 @@ func (c *Consumer) summed() *Consumer {
 	return c
 }
 
-// add adds a consumer behind those of its priority.
+// add adds a consumer behind the other consumers of its priority.
 func (r *consumerTree) add(c *Consumer) {
 	r.joins++
 	r.len++

@@ -166,7 +166,7 @@ func decodeEvent(data []byte, ahead int64) (*Event, error) {
 	return e, c.err
 }
 
-// endsWithOption reports whether a request without its last byte is that of an earlier version.
+// endsWithOption reports whether a request without its last byte is a request of an earlier version.
 func endsWithOption(r Request) bool {
 	if leased, ok := r.(*Leased); ok {
 		r = leased.Request

@@ -23,7 +23,7 @@ type Store struct {
 
 	hidesStaged bool            // see NewReplica
 	account     *budget.Account // see CountIn
-	maxCached   func() int64    // likewise
+	maxCached   func() int64    // see CountIn
 
 	// Of messages on their way to the log, see staged.go.
 	staged   ordered            // guarded by mu; the newest of each topic

@@ -25,7 +25,7 @@ func ExchangeSize(name string, args object.Arguments) int64 {
 	return exchangeBytes + int64(len(name)) + args.Size()
 }
 
-// BindingSize returns an estimate of the memory of a binding, in bytes. It takes any key for that of a topic exchange.
+// BindingSize returns an estimate of the memory of a binding, in bytes. It counts every key as a topic exchange's key.
 func BindingSize(key string, args object.Arguments) int64 {
 	size := bindingBytes + int64(len(key)+(1+strings.Count(key, "."))*levelBytes)
 	if len(args) > 0 {

@@ -42,7 +42,7 @@ func requireJournal(dir string) error {
 		"or empty the data directory to begin as another broker (a member of a cluster needs only --join)", dir, errNoJournal, filepath.Join(dir, journalFolder))
 }
 
-// requireOwner returns an error if the journal is that of another data directory.
+// requireOwner returns an error if the journal belongs to another data directory.
 func requireOwner(dir, id string) error {
 	if owner := journal.Owner(vfs.OS, filepath.Join(dir, journalFolder)); owner != "" && owner != id {
 		return fmt.Errorf("data directory %s has the id %s in %s, and files of directory %s in its journal: put back the files that belong together", dir, id, identityFile, owner)

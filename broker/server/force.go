@@ -31,7 +31,7 @@ func ForceNewCluster(c config.Config) (f Forced, err error) {
 }
 
 // force is ForceNewCluster in a directory that the caller has locked. The member takes the name and the peer address of the
-// configuration, as far as it has them; with an address and no name, that of the host.
+// configuration, as far as it has them; with an address and no name, it takes the host's name.
 func force(o hub.Options) (f Forced, err error) {
 	seat := membership.Seat{Name: o.Config.Cluster.Name}
 	if seat.Address = o.Config.Cluster.Address; seat.Address != "" {

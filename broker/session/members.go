@@ -16,7 +16,7 @@ type member struct {
 
 func (m member) compare(o member) int { return cmp.Compare(m.session.ClientID(), o.session.ClientID()) }
 
-// members are those of a Group. Publishers read a sorted list without a lock. The first one after any number of changes makes it
+// members holds a Group's members. Publishers read a sorted list without a lock. The first one after any number of changes makes it
 // anew, so that a join or a departure costs no copy of the list. It is safe for concurrent use.
 type members struct {
 	current atomic.Pointer[[]member] // sorted, or nil after a change

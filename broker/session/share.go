@@ -208,7 +208,7 @@ func (c *Client) forwardForgotten(shares []string, left []queue.Delivery) error 
 	return nil
 }
 
-// matching returns those of some shared subscriptions that match a message.
+// matching returns the shared subscriptions among shares that match a message.
 func matching(shares []string, m *message.Message) (found []string) {
 	for _, share := range shares {
 		if _, filter, _ := topic.Parse(share); m.Matches(filter) {

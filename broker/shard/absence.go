@@ -18,7 +18,7 @@ type absence struct {
 	forward.Origin // the process is zero if it is not known
 	since          time.Time
 
-	queues map[*Queue]bool // those of the consumers that this leader has given up
+	queues map[*Queue]bool // the queues of the consumers that this leader has given up
 	upTo   uint64          // of a node that has not registered with this leader: the id of the newest queue that it may use
 }
 
@@ -65,7 +65,7 @@ func (v *service) endAbsences(which func(*absence) bool) {
 	s.gathers.Store(v.gathering != nil || len(v.absences) > 0)
 }
 
-// absences returns those of the queue's leader. An exclusive queue has none: it ends with the lease of its node.
+// absences returns the absences that the queue's leader keeps. An exclusive queue has none: it ends with the lease of its node.
 func (q *Queue) absences() []*absence {
 	if q.shard == nil || q.shard.service == nil || q.Exclusive() {
 		return nil

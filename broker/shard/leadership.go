@@ -133,7 +133,7 @@ func (s *Shard) stepDown() {
 // rebuildSlice is how many bytes of the log a rebuild applies before it serves its group again: less than a millisecond of work.
 const rebuildSlice = 64 << 10
 
-// rebuild replaces the state by that of checkpoint and log. The layers above see only the result. The group goes on voting and storing
+// rebuild builds the state anew from checkpoint and log. The layers above see only the result. The group goes on voting and storing
 // entries: a replica that is silent for a second has its node hand over all its leaderships, each of which needs a rebuild.
 func (s *Shard) rebuild() error {
 	replica := s.newReplica()

@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
-// A queue counts its memory in that of its virtual host after each step.
+// A queue counts its memory in its virtual host's account after each step.
 
 // backlogUnit is the unit of Queue.backlog, in bytes.
 const backlogUnit = 64

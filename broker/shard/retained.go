@@ -80,7 +80,7 @@ type retainOp struct {
 	reports bool   // see Host.Stage
 
 	late      bool // the topic already has a newer message: nothing is written
-	overLimit bool // the virtual host has too many: likewise
+	overLimit bool // the virtual host has too many: nothing is written
 }
 
 func (o *retainOp) Size() int64 { return int64(o.record.Message.Size()) + 64 }

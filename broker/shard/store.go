@@ -28,7 +28,7 @@ type Store struct {
 	options                Options
 	shards                 []*Shard
 	forwarding             *forwarding  // nil on a single node
-	subscribers            *subscribers // likewise
+	subscribers            *subscribers // nil on a single node
 	slots                  *slot.Layout
 	compactor              *compaction.Compactor
 	clock                  *delay.Clock

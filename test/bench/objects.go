@@ -177,7 +177,7 @@ func expect(what string, got, want int, err error) error {
 }
 
 // await waits until a count is the wanted one. It asks only while the broker is idle, because the cost of asking often
-// could grow faster than that of the work.
+// could grow faster than the cost of the work.
 func (t *trial) await(what string, want int, count func() (int, error)) error {
 	for {
 		if err := t.settle(); err != nil {

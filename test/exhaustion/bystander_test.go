@@ -20,7 +20,7 @@ const (
 	messagePause  = 50 * time.Millisecond
 )
 
-// messageSizes are those of the messages of one connection.
+// messageSizes are the sizes of one connection's messages.
 var messageSizes = []int{16, kib, kib, 16, 100 * kib, kib, 16, kib, kib, 16}
 
 // A bystander is an ordinary application with a user and a virtual host of its own. It must never get an error, or wait long.

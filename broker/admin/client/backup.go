@@ -23,7 +23,7 @@ const (
 // Backup is an archive as it comes from the broker. A read fails when the broker breaks it off: only after io.EOF it is whole.
 type Backup struct {
 	Bytes int64 // of the files in it, uncompressed
-	// Incarnation is that of the broker's data; empty if the broker is too old to send it.
+	// Incarnation is the incarnation of the broker's data; empty if the broker is too old to send it.
 	Incarnation string
 	// Behind is why the archive may lack what other members of the cluster had confirmed; empty if it lacks nothing.
 	Behind string

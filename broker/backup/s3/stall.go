@@ -51,7 +51,7 @@ func (t *watchedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.Transport.RoundTrip(r)
 	if err == nil {
 		t.stalls.Store(0)
-	} else if t.stalls.Load() >= maxStalls { // the error may be that of a write to the connection that a stalled read has closed
+	} else if t.stalls.Load() >= maxStalls { // the error may come from a write to the connection that a stalled read has closed
 		err = errStalled
 	}
 	return response, err

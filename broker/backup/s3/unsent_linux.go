@@ -15,7 +15,7 @@ func limitUnsent(conn net.Conn) {
 	}
 	if raw, err := tcp.SyscallConn(); err == nil {
 		raw.Control(func(fd uintptr) { //nolint:errcheck // without the option only the slowest links fail
-			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent) //nolint:errcheck // likewise
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent) //nolint:errcheck // only the slowest links need it
 		})
 	}
 }
