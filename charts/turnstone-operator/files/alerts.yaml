@@ -17,6 +17,13 @@ groups:
     annotations:
       summary: Transient messages fill the memory of broker {{ $labels.namespace }}/{{ $labels.broker }}
       description: Publishers are blocked until consumers have removed messages.
+  - alert: TurnstoneMemoryRefusals
+    expr: sum by (namespace, broker, kind) (rate(turnstone_memory_refusals_total[5m])) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: Broker {{ $labels.namespace }}/{{ $labels.broker }} refuses requests for lack of memory
+      description: "{{ $value | humanize }} per second, of the kind {{ $labels.kind }}. turnstone_memory_largest_bytes says who holds the memory."
   - alert: TurnstoneDiskSlow
     expr: histogram_quantile(0.99, sum by (namespace, broker, pod, le) (rate(turnstone_journal_sync_seconds_bucket[5m]))) > 0.5
     for: 10m
@@ -131,6 +138,21 @@ groups:
     annotations:
       summary: The disk of a member of broker {{ $labels.namespace }}/{{ $labels.broker }} is full
       description: The other members still store messages, and their disks may be next. Raise spec.storage.size.
+  - alert: TurnstoneLeaseLost
+    # A pod's own count leaves out crashes, which have other alerts.
+    expr: sum by (namespace, broker, pod) (increase(turnstone_cluster_leases_lost_total[10m])) > 0
+    for: 0s
+    labels: {severity: warning}
+    annotations:
+      summary: Pod {{ $labels.pod }} of broker {{ $labels.namespace }}/{{ $labels.broker }} has lost its lease
+      description: Its MQTT clients were disconnected, and its exclusive queues deleted. Check its CPU, its node and the network.
+  - alert: TurnstoneClusterSlowedDown
+    expr: max by (namespace, broker) (turnstone_cluster_slowdown) > 1
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: A member of broker {{ $labels.namespace }}/{{ $labels.broker }} lacks processor time
+      description: The cluster takes {{ $value }} times as long to notice a lost member. Give the pods more CPU.
   - alert: TurnstoneDataDamaged
     expr: max by (namespace, broker, pod) (turnstone_damaged_files) > 0
     for: 10m
@@ -140,6 +162,7 @@ groups:
       description: It cannot replace {{ $value }} files. Its log names them, and the queues whose messages cannot be read.
   - alert: TurnstoneReplicasDiffer
     expr: sum by (namespace, broker) (increase(turnstone_replica_mismatches_total[2h])) > 0
+    for: 0s
     labels: {severity: critical}
     annotations:
       summary: The replicas of broker {{ $labels.namespace }}/{{ $labels.broker }} differ

@@ -32,6 +32,21 @@ tests:
       exp_annotations:
         summary: 'Transient messages fill the memory of broker n/b'
         description: 'Publishers are blocked until consumers have removed messages.'
+- name: TurnstoneMemoryRefusals
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_memory_refusals_total{namespace="n",broker="b",pod="b-0",kind="sessions"}', values: '0+60x30'}
+  - {series: 'turnstone_memory_refusals_total{namespace="n",broker="b",pod="b-1",kind="sessions"}', values: '0+60x30'}
+  - {series: 'turnstone_memory_refusals_total{namespace="n",broker="b",pod="b-0",kind="requests"}', values: '0 500x29'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: TurnstoneMemoryRefusals, exp_alerts: []}
+  - eval_time: 12m
+    alertname: TurnstoneMemoryRefusals
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, kind: sessions, severity: warning}
+      exp_annotations:
+        summary: 'Broker n/b refuses requests for lack of memory'
+        description: '2 per second, of the kind sessions. turnstone_memory_largest_bytes says who holds the memory.'
 - name: TurnstoneDiskSlow
   interval: 1m
   input_series:
@@ -276,6 +291,36 @@ tests:
       exp_annotations:
         summary: 'The disk of a member of broker n/b is full'
         description: 'The other members still store messages, and their disks may be next. Raise spec.storage.size.'
+- name: TurnstoneLeaseLost
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_cluster_leases_lost_total{namespace="n",broker="b",pod="b-0"}', values: '0x5 1x20'}
+  - {series: 'turnstone_cluster_leases_lost_total{namespace="n",broker="b",pod="b-1"}', values: '3x5 0x20'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: TurnstoneLeaseLost, exp_alerts: []}
+  - eval_time: 7m
+    alertname: TurnstoneLeaseLost
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, pod: b-0, severity: warning}
+      exp_annotations:
+        summary: 'Pod b-0 of broker n/b has lost its lease'
+        description: 'Its MQTT clients were disconnected, and its exclusive queues deleted. Check its CPU, its node and the network.'
+  - {eval_time: 20m, alertname: TurnstoneLeaseLost, exp_alerts: []}
+- name: TurnstoneClusterSlowedDown
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_cluster_slowdown{namespace="n",broker="b",pod="b-0"}', values: '1 4x15'}
+  - {series: 'turnstone_cluster_slowdown{namespace="n",broker="b",pod="b-1"}', values: '1 3x15'}
+  - {series: 'turnstone_cluster_slowdown{namespace="n",broker="brief",pod="brief-0"}', values: '1 8x3 1x11'}
+  alert_rule_test:
+  - {eval_time: 3m, alertname: TurnstoneClusterSlowedDown, exp_alerts: []}
+  - eval_time: 13m
+    alertname: TurnstoneClusterSlowedDown
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, severity: warning}
+      exp_annotations:
+        summary: 'A member of broker n/b lacks processor time'
+        description: 'The cluster takes 4 times as long to notice a lost member. Give the pods more CPU.'
 - name: TurnstoneDataDamaged
   interval: 1m
   input_series:
