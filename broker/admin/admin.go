@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -175,6 +176,7 @@ func handler(h http.Handler) func(http.ResponseWriter, *http.Request) error {
 func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	runtime.Gosched() // a client with many requests in its socket never waits for the next; see package turn
 	discardRest := awaitBody(w, r)
 	s.refuse(w, r, s.dispatch(w, r))
 	discardRest()

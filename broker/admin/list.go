@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/turn"
 )
 
 // parameters reads the parameters of a request, and keeps the first error.
@@ -100,7 +101,10 @@ func answerItems[T any](w http.ResponseWriter, empty any, items iter.Seq[T]) err
 	out, end := bufio.NewWriterSize(w, bufferSize), bytes.LastIndexByte(frame, ']') // out keeps its first error, which Encode returns
 	fmt.Fprintf(out, "%s", frame[:end])
 	encoder, separator := json.NewEncoder(out), ""
+	var work turn.Turn
+	work.Resume()
 	for item := range items {
+		work.Yield()
 		fmt.Fprint(out, separator)
 		if encoder.Encode(item) != nil {
 			return nil // the peer is gone

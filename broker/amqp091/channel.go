@@ -107,6 +107,7 @@ func (ch *channel) handleMethod(m frame.Method) error {
 		return ch.reject(m)
 	}
 	ch.conn.flush()
+	defer ch.conn.in.Yield()
 	switch m := m.(type) {
 	case *frame.ChannelClose:
 		ch.end(&frame.ChannelCloseOk{})

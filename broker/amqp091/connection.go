@@ -248,6 +248,7 @@ func (c *connection) handleRead() {
 	for c.state < discarding {
 		if c.routed >= endpoint.MaxRouted {
 			c.flush()
+			c.in.Yield()
 		}
 		if n, err := c.publishRepeated(c.in.Unread()); n > 0 {
 			c.in.Take(n)

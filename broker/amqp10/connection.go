@@ -333,6 +333,7 @@ func (c *connection) handleRead() {
 		}
 		if c.routed >= endpoint.MaxRouted {
 			c.flush()
+			c.in.Yield()
 		}
 		f, n, err := frame.Read(c.in.Unread(), c.maxReceived())
 		if err != nil {

@@ -150,6 +150,7 @@ func (s *session) dispatch(d frame.Descriptor, f *frame.Frame) error {
 		return s.handleFlow(f)
 	}
 	s.conn.flush() // so that earlier frames take effect first
+	defer s.conn.in.Yield()
 	defer s.countConsumers()
 	switch d {
 	case frame.CodeAttach:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/socket"
+	"github.com/turnstone-mq/turnstone/broker/turn"
 )
 
 // bufferSize is the most that one read returns: some hundred small messages.
@@ -35,14 +36,19 @@ type Buffer struct {
 
 	raw    syscall.RawConn // nil when the connection cannot wait without a buffer
 	ready  func(fd uintptr) bool
-	failed error // of ready
-	n      int32 // bytes of the last read
-	asked  bool  // for raw
-	once   bool  // ready does not ask to be called again
+	failed error     // of ready
+	n      int32     // bytes of the last read
+	asked  bool      // for raw
+	once   bool      // ready does not ask to be called again
+	turn   turn.Turn // paused during a read
 }
 
 // NewBuffer returns the buffer of a connection, without memory.
-func NewBuffer(conn net.Conn) Buffer { return Buffer{conn: conn} }
+func NewBuffer(conn net.Conn) Buffer {
+	b := Buffer{conn: conn}
+	b.turn.Resume()
+	return b
+}
 
 // Unread returns the bytes that have arrived and were not taken yet. They are valid until the buffer is moved or released.
 func (b *Buffer) Unread() []byte { return b.buf[b.start:b.end] }
@@ -50,7 +56,7 @@ func (b *Buffer) Unread() []byte { return b.buf[b.start:b.end] }
 // Take counts the first n bytes of Unread as handled.
 func (b *Buffer) Take(n int) { b.start += n }
 
-// Socket returns that of a connection that can wait without a buffer; nil for any other.
+// Socket returns the socket of a connection that can wait without a buffer; nil for any other.
 func (b *Buffer) Socket() syscall.RawConn { return b.raw }
 
 // Size returns how many bytes of memory the buffer has.
@@ -64,6 +70,14 @@ func (b *Buffer) LastRead() int { return int(b.n) }
 
 // BytesRead returns how many bytes all reads brought. Any goroutine may call it.
 func (b *Buffer) BytesRead() uint64 { return b.read.Load() }
+
+// Yield lets other goroutines run if the reader has worked for long and has more to handle. Each read does so too. A reader calls it
+// after a request that may have been expensive.
+func (b *Buffer) Yield() {
+	if b.start < b.end {
+		b.turn.Yield()
+	}
+}
 
 // Compact moves the unread bytes to the front.
 func (b *Buffer) Compact() {
@@ -159,7 +173,9 @@ func (b *Buffer) Receive() error {
 		b.Borrow()
 	}
 	b.count()
+	b.turn.Pause()
 	n, err := b.conn.Read(b.buf[b.end:])
+	b.turn.Resume()
 	if b.n, b.end = int32(n), b.end+n; n > 0 {
 		b.read.Add(uint64(n))
 		return nil
@@ -181,7 +197,10 @@ func (b *Buffer) TryReceive() (ready bool, err error) {
 
 func (b *Buffer) fillWhenReady() error {
 	b.n, b.failed = 0, nil
-	if err := b.raw.Read(b.ready); err != nil {
+	b.turn.Pause()
+	err := b.raw.Read(b.ready)
+	b.turn.Resume()
+	if err != nil {
 		return err
 	}
 	b.end += int(b.n)

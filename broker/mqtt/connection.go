@@ -318,9 +318,13 @@ func (c *connection) handle(frame []byte) error {
 	case packet.TypePubcomp:
 		return c.handlePubcomp(frame)
 	case packet.TypeSubscribe:
-		return c.handleSubscribe(frame)
+		err := c.handleSubscribe(frame)
+		c.in.Yield()
+		return err
 	case packet.TypeUnsubscribe:
-		return c.handleUnsubscribe(frame)
+		err := c.handleUnsubscribe(frame)
+		c.in.Yield()
+		return err
 	case packet.TypePingreq:
 		return c.handlePingreq(frame)
 	case packet.TypeDisconnect:

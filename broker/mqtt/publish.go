@@ -54,6 +54,7 @@ func (c *connection) handlePublish(frame []byte) error {
 	}
 	if c.routed += routed; c.routed >= endpoint.MaxRouted {
 		c.flush()
+		c.in.Yield()
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,13 +29,15 @@ type bystander struct {
 	broker *broker
 
 	mu      sync.Mutex
-	steps   int           // guarded by mu
-	longest time.Duration // guarded by mu
-	slowest string        // guarded by mu; the step that took longest
+	waits   []time.Duration // guarded by mu; one for each step
+	longest time.Duration   // guarded by mu
+	slowest string          // guarded by mu; the step that took longest
 }
 
 func (by *bystander) String() string {
-	return fmt.Sprintf("%d steps, the longest %v (%s)", by.steps, by.longest.Round(time.Millisecond), by.slowest)
+	sorted := slices.Sorted(slices.Values(by.waits))
+	percentile := func(p int) time.Duration { return sorted[(len(sorted)-1)*p/100].Round(time.Millisecond) }
+	return fmt.Sprintf("%d steps, median %v, p99 %v, the longest %v (%s)", len(sorted), percentile(50), percentile(99), percentile(100), by.slowest)
 }
 
 // A visit is one connection of the bystander. After a step has failed, it skips the others.
@@ -77,6 +80,7 @@ func (v *visit) step(name string, f func() error) {
 	name = v.protocol + ": " + name
 	began, late := time.Now(), time.AfterFunc(*patience, v.cancel)
 	err := f()
+	took := time.Since(began)
 	if !late.Stop() {
 		err = fmt.Errorf("no response within %v", *patience)
 	}
@@ -85,8 +89,8 @@ func (v *visit) step(name string, f func() error) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.steps++
-	if took := time.Since(began); took > v.longest {
+	v.waits = append(v.waits, took)
+	if took > v.longest {
 		v.longest, v.slowest = took, name
 	}
 }

@@ -1,0 +1,48 @@
+// Package turn keeps the goroutines of busy clients from delaying all others. The readers of all protocols and the admin API use it.
+//
+// The runtime lets a goroutine run for 10 ms before the next one, and a goroutine that calls a shard and gets its reply at once does not
+// even lose its place. With a hundred such clients on two processors, each step of another client's request would wait half a second.
+package turn
+
+import (
+	"runtime"
+	"time"
+)
+
+// length is how long a goroutine works before the others have their turn. A yield costs some microseconds.
+const length = 400 * time.Microsecond
+
+// A Turn measures the work of one goroutine since it last yielded. The goroutine calls Resume and Pause in alternation. The zero value is
+// paused.
+//
+// Every connection has one, so it is small: it counts ticks, and wraps around after a second, which at worst skips one yield.
+type Turn struct {
+	ticks uint16 // while paused, the work so far; otherwise, the time of the clock minus the work so far
+}
+
+const tick = 16 * time.Microsecond
+
+var epoch = time.Now()
+
+func now() uint16 { return uint16(time.Since(epoch) / tick) } //nolint:gosec // it wraps around
+
+// Resume records that the goroutine begins to work.
+func (t *Turn) Resume() { t.ticks = now() - t.ticks }
+
+// Pause records that the goroutine may wait for its client from now on. If its turn is over, it yields, and reports that.
+func (t *Turn) Pause() (yielded bool) {
+	if t.ticks = now() - t.ticks; t.ticks < uint16(length/tick) {
+		return false
+	}
+	t.ticks = 0
+	runtime.Gosched()
+	return true
+}
+
+// Yield lets the other goroutines run if the turn is over, and reports whether it was. It reads the clock, so call it for a request or a
+// batch, not for each message.
+func (t *Turn) Yield() (yielded bool) {
+	yielded = t.Pause()
+	t.Resume()
+	return yielded
+}
