@@ -2,15 +2,18 @@ package hub_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 func TestQueuesSendLargeDeadLettersInTurn(t *testing.T) {
@@ -34,5 +37,32 @@ func TestQueuesSendLargeDeadLettersInTurn(t *testing.T) {
 		if synctest.Wait(); begun.Load() != queues {
 			t.Errorf("%d of %d dead letters were sent", begun.Load(), queues)
 		}
+	})
+}
+
+// TestDeadLettersOfOneEncodingAreSentTogether: each change of encoding costs a commit. Every publisher's messages keep their order.
+func TestDeadLettersOfOneEncodingAreSentTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rounds = 10
+		b := openLettered(t, vfs.NewMemory(), func() {})
+		b.queue("dead", object.QueueSpec{Durable: true})
+		b.bind("amq.direct", "dead", "q")
+		b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.direct"}})
+		var want []string
+		for i := range rounds {
+			for e, encoding := range message.Encodings {
+				p, body := b.publisher(encoding), fmt.Sprint(e, i)
+				p.send("", "q", durable(body))
+				p.settle()
+				want = append(want, body)
+			}
+		}
+		dead := newSink()
+		b.consume("dead", dead, hub.ConsumerOptions{NoAck: true})
+		c := b.consume("q", newSink(), hub.ConsumerOptions{})
+		synctest.Wait()
+		c.Settle(queue.Reject, hub.Range{From: 1, To: uint64(len(want))})
+		slices.Sort(want)
+		dead.expect(t, want...)
 	})
 }

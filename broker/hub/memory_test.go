@@ -2,8 +2,11 @@ package hub_test
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -28,4 +31,33 @@ func TestDeletedQueueReleasesItsMemory(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestThrottleEndsWhenMemoryIsFree: the consumer settles nothing, so only the queue's timer can end its throttle.
+func TestThrottleEndsWhenMemoryIsFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 8000
+		b := open(t, vfs.NewMemory(), small())
+		q := b.queue("q", object.QueueSpec{Durable: true})
+		p := b.publisher(message.AMQP091)
+		for i := range n {
+			if p.send("", "q", durable("x")); i%1000 == 999 {
+				p.settle()
+			}
+		}
+		ballast := b.hub.Budget().Open(budget.Objects, "/")
+		ballast.Add(b.hub.Budget().Limit())
+		c := b.consume("q", newSink(), hub.ConsumerOptions{Limit: 4000})
+		synctest.Wait() // deliveries are counted after the queue's step
+		c.SetLimit(n)
+		time.Sleep(5 * time.Second)
+		if held := q.Stats().Unacked; held <= 4000 || held == n {
+			t.Errorf("while memory is short, the consumer has %d of %d messages", held, n)
+		}
+		ballast.Close()
+		time.Sleep(2 * time.Second)
+		if held := q.Stats().Unacked; held != n {
+			t.Errorf("when memory is free, the consumer has %d of %d messages", held, n)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/budget"
@@ -158,4 +159,20 @@ func TestDelayedMessagesCountWithoutTheirBodies(t *testing.T) {
 		}
 		b = b.reopen(disk)
 	}
+}
+
+func TestDeletedVirtualHostReleasesItsRetainedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		b.tenant("")
+		b.inhabit()
+		v, err := b.hub.VirtualHost("tenant")
+		check(t, err)
+		b.tenant(object.DeleteAlways)
+		synctest.Wait()
+		if n, bytes := v.Retained().Len(), b.bytesOfKind(budget.Retained); n != 0 || bytes != 0 {
+			t.Errorf("%d messages and %d bytes are left", n, bytes)
+		}
+		check(t, b.hub.Audit())
+	})
 }

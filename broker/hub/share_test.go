@@ -3,12 +3,14 @@ package hub_test
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // members connects four members of a shared subscription to one sink. Odd ones have clean sessions if mixed is set.
@@ -89,5 +91,48 @@ func TestSentWithoutPubrec(t *testing.T) {
 		got = newSink()
 		b.session("s", false, got)
 		got.expect(t, "sent", "newest")
+	})
+}
+
+// TestStrandedMessageStaysIfItsNewMemberLeaves: messages are forwarded one encoding after the other, and the only other member leaves
+// while the first message waits for the disk.
+func TestStrandedMessageStaysIfItsNewMemberLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var watched atomic.Pointer[bench]
+		disk, proceed := vfs.NewCrash(), make(chan struct{})
+		disk.Before = func(op vfs.Op, _ string) {
+			if b := watched.Load(); b != nil && op == vfs.OpSync && b.hub.SuspendedSubscriptions() > 0 {
+				<-proceed
+			}
+		}
+		b := open(t, disk, small())
+		b.user("ann", object.UserLimits{})
+		b.access = b.login("ann", "", "/")
+		absent, _ := b.connects("ann", "absent", newSink())
+		b.subscribes(absent, "$share/g/t", 1)
+		check(t, absent.Close(t.Context()))
+		for i, body := range []string{"forwarded", "stranded"} {
+			p := b.publisher(message.Encodings[i])
+			p.send("amq.topic", "t", durable(body))
+			p.settle()
+		}
+		other, _ := b.connects("ann", "t", newSink())
+		b.subscribes(other, "$share/g/t", 1)
+		check(t, other.SetExpiry(t.Context(), 0))
+
+		watched.Store(b)
+		b.permit("ann", "%c") // only the client "t" may still have the topic
+		synctest.Wait()
+		left := make(chan error, 1)
+		go func() { left <- other.Close(t.Context()) }() // ends when the disk goes on
+		synctest.Wait()
+		close(proceed)
+		check(t, <-left)
+		synctest.Wait()
+
+		b.permit("ann", "#")
+		got := newSink()
+		b.connects("ann", "absent", got)
+		got.expect(t, "stranded")
 	})
 }

@@ -6,7 +6,9 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
@@ -95,4 +97,28 @@ func TestVerify(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// TestSealFailsOnAFullDisk: Seal must not wait for space, since only its caller can free some. CheckSpace does not foresee this fault.
+func TestSealFailsOnAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaulty(vfs.NewMemory())
+		j := open(t, disk, "log", 4096)
+		add(t, j, 1, "before")
+		synctest.Wait() // the spares are made
+		disk.Inject(vfs.Fault{Op: vfs.OpRename, Err: syscall.ENOSPC})
+		sealed := make(chan error, 1)
+		go func() { sealed <- j.Seal(1) }() // ends at the latest when the disk has room
+		if synctest.Wait(); len(sealed) == 0 {
+			t.Error("Seal waits for space")
+		}
+		disk.Clear()
+		if err := <-sealed; !errors.Is(err, journal.ErrFull) {
+			t.Errorf("Seal on a full disk: %v", err)
+		}
+		add(t, j, 2, "after")
+		if err := j.Seal(1); err != nil || j.Newest() != 2 {
+			t.Errorf("with room, the newest segment is %d: %v", j.Newest(), err)
+		}
+	})
 }

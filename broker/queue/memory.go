@@ -22,12 +22,8 @@ func (q *Queue) IndexBytes() int64 {
 
 // Throttle sets whether the consumer gets further deliveries only as it settles others.
 func (c *Consumer) Throttle(on bool) {
-	was := c.throttle
 	if c.throttle = 0; on {
 		c.throttle = int32(c.held.live)
-	}
-	if was != 0 {
-		c.review()
 	}
 	c.review()
 }
