@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/message"
 )
@@ -82,3 +83,6 @@ func (ch *channel) detachContent() {
 
 // forgetMessage drops the references of the channel to its last message, and so to the buffer in which that came.
 func (ch *channel) forgetMessage() { ch.message, ch.attributes = message.Message{}, attributes{} }
+
+// Account returns the account in which deliveries are counted.
+func (s *consumer) Account() *budget.Account { return s.channel.conn.account }

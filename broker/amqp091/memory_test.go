@@ -170,3 +170,31 @@ func TestAcknowledgementBeforeABlockedMessageCounts(t *testing.T) {
 	))
 	expect[*frame.BasicQosOk](worker)
 }
+
+func TestLargeDeliveriesWaitForMemory(t *testing.T) {
+	for _, durable := range []bool{false, true} {
+		b := startSmall(t)
+		_, ch := b.client()
+		check(t, ch.Confirm(false))
+		must(ch.QueueDeclare("q", durable, false, false, false, nil))
+		sizes := []int{10 << 10, 10 << 10, 10 << 10, 1 << 20, 1}
+		for _, size := range sizes {
+			must(ch.PublishWithDeferredConfirm("", "q", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, size)})).Wait()
+		}
+		memory := b.hub.Budget()
+		ballast := memory.Open(budget.Objects, "other")
+		ballast.Add(memory.Limit() - memory.Used() - 300<<10)
+		deliveries := must(ch.Consume("q", "", !durable, false, false, false, nil))
+		for _, size := range sizes {
+			if size == 1<<20 {
+				if q := must(ch.QueueDeclarePassive("q", durable, false, false, false, nil)); q.Messages != 2 {
+					t.Fatalf("durable %v: %d messages wait, want the large one and the next", durable, q.Messages)
+				}
+				ballast.Close()
+			}
+			if got := len(receive(t, "a delivery", deliveries).Body); got != size {
+				t.Fatalf("durable %v: got %d bytes, want %d", durable, got, size)
+			}
+		}
+	}
+}

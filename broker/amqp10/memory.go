@@ -102,3 +102,6 @@ func (l *incoming) releaseBody() {
 
 // size returns the memory that a delivery holds while it waits for the peer's window.
 func (w *undelivered) size() int64 { return int64(w.delivery.Message.Size()) + message.Overhead }
+
+// Account returns the account in which deliveries are counted.
+func (l *outgoing) Account() *budget.Account { return l.session.conn.account }

@@ -311,7 +311,7 @@ func (b *Batch) enqueueTransient(now int64, to *shard.Queue, items []entry) (lat
 			b.Refuse(it.token, to, q.Refuse(b.clone(it.message), it.delivery()))
 			continue
 		}
-		if q.WouldKeep(it.share != nil) || m.Owned {
+		if q.WouldKeep(m, it.share != nil) || m.Owned {
 			m = b.clone(it.message) // the batch's buffer is used again
 		}
 		q.Enqueue(now, m, it.delivery())

@@ -17,10 +17,11 @@ var ErrExhausted = errors.New("the memory budget is exhausted")
 //
 // A nil Account counts nothing and refuses nothing.
 type Account struct {
-	owner  *owner
-	source *owner       // nil except for arrivals
-	used   atomic.Int64 // near closed after Close
-	kind   Kind
+	owner    *owner
+	source   *owner       // nil except for arrivals
+	used     atomic.Int64 // near closed after Close
+	promised atomic.Int32 // the part of used that Promise has counted
+	kind     Kind
 }
 
 // closed replaces the count of a closed account. It is so low that later calls of Add leave it recognisable.

@@ -81,6 +81,7 @@ type owner struct {
 	budget   *Budget
 	used     atomic.Int64
 	accounts int // guarded by Budget.mu
+	line     line
 }
 
 // New returns a budget. The limit is in bytes, and may change.

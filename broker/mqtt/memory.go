@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -52,3 +53,9 @@ func (c *connection) hasMemoryFor(ds []queue.Delivery) bool {
 	}
 	return n <= smallDeliveries || c.account.Fits(int64(n+n/4)) // a buffer grows by a quarter
 }
+
+// Account returns the account in which deliveries are counted.
+func (c *connection) Account() *budget.Account { return c.account }
+
+// Account returns the account of the consumer's connection.
+func (q *queueConsumer) Account() *budget.Account { return q.connection.account }

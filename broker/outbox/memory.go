@@ -7,8 +7,8 @@ import (
 )
 
 // A box whose peer keeps up writes at once and counts nothing. Otherwise it counts its buffers. When the share of its connection is
-// used up, the box is full with its first byte, so its producers hand over one batch at a time. If even that does not fit, the
-// batch is dropped and the connection ends; deliveries that need an acknowledgement return to their queues.
+// used up, the box is full with its first byte, so its producers hand over one batch at a time. Queues ask before they do; see
+// budget.Account.MayDeliver. Another batch that does not fit is dropped, and the connection ends.
 
 // alwaysFits is how many waiting bytes are never refused: the responses to a client's requests.
 const alwaysFits = 16 << 10
@@ -80,7 +80,7 @@ func (b *Outbox) admit(before int) error {
 		return nil
 	}
 	more := b.uncounted()
-	if err := b.memory.account.TakeUrgent(int64(more), "unsent data"); err != nil {
+	if err := b.memory.account.TakeUnsent(int64(more)); err != nil {
 		b.buf = bytes.Clone(b.buf[:before])
 		b.refused.Store(true)
 		return err

@@ -19,6 +19,7 @@ type Consumer struct {
 	priority int
 	limit    int  // maximum of unacknowledged deliveries; zero is no limit
 	paused   bool // its connection has no room
+	starved  bool // see starves
 	gone     bool
 	throttle int32   // see Throttle; zero for none
 	flow     *Flow   // nil for a consumer without one
@@ -139,12 +140,15 @@ func (c *Consumer) wants() bool { return c.hasRoom() && c.flow.Open(c.noAck) }
 
 // hasRoom is wants without the flow, which other queues change. A change that can make it true is followed by review.
 func (c *Consumer) hasRoom() bool {
-	return !c.passive && !c.paused && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0) &&
+	return !c.passive && !c.paused && !c.starved && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0) &&
 		(c.noAck || c.limit == 0 || c.held.live < c.limit) && !c.throttled()
 }
 
 func (c *Consumer) offer(it *Item, tag uint64) {
 	c.credit.used()
+	if r, bytes := c.roomNeeded(it.Size); r != nil {
+		r.Add(bytes)
+	}
 	if len(c.pending) == 0 {
 		c.queue.touched = append(c.queue.touched, c)
 	}

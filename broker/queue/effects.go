@@ -13,8 +13,7 @@ func (q *Queue) TakeEffects(deliver func(*Consumer, []Delivery)) (gone []Item, d
 		deliver(c, c.pending)
 	}
 	for i, c := range q.touched {
-		clear(c.pending)
-		c.pending, c.offered = c.pending[:0], 0
+		c.clearPending()
 		c.review()
 		q.touched[i] = nil
 	}

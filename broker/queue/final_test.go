@@ -12,7 +12,7 @@ func TestFinalConsumer(t *testing.T) {
 	c := q.AddConsumer(ConsumerOptions{Final: true, Limit: 2})
 	buffer := make([]byte, 1)
 	publish := func(body byte, shared, wantKept bool) (delivered string) {
-		if kept := q.WouldKeep(shared); kept != wantKept {
+		if kept := q.WouldKeep(1, shared); kept != wantKept {
 			t.Errorf("WouldKeep is %t for %c", kept, body)
 		}
 		buffer[0] = body

@@ -26,8 +26,7 @@ func (q *Queue) OnHold() bool { return q.onHold }
 func (q *Queue) Rewind(c *Consumer, tag uint64) (undone bool) {
 	defer c.review()
 	if len(c.pending) > 0 {
-		clear(c.pending)
-		c.pending, c.offered = c.pending[:0], 0
+		c.clearPending()
 		q.touched = slices.DeleteFunc(q.touched, func(o *Consumer) bool { return o == c })
 	}
 	h := &c.held

@@ -100,12 +100,12 @@ func (q *Queue) sole() *Consumer {
 
 // chosen is pick, and also takes room in the consumer's flow. Only deliveries need that room. [MQTT5-3.3.4-10],
 // [MQTT5-4.9.0-2], [MQTT5-4.9.0-3]
-func (q *Queue) chosen(it *Item) *Consumer {
+func (q *Queue) chosen(it *Item, size uint32) *Consumer {
 	for {
 		c := q.pick(it)
-		if c == nil || c.noAck || c.flow.Take() {
+		if c == nil || !c.starves(size) && (c.noAck || c.flow.Take()) {
 			return c
 		}
-		// A consumer of another queue took the room: pick skips this one now.
+		// It has no memory, or a consumer of another queue took the room: pick skips this one now.
 	}
 }

@@ -98,10 +98,13 @@ func (q *Queue) WouldDeliver() bool {
 	return q.ready == 0 && q.hasTaker(func(*Consumer) bool { return true })
 }
 
-// WouldKeep reports whether the message of an item, shared or not, would stay if it came now: to wait, or because it may return.
+// WouldKeep reports whether the message of an item of a size, shared or not, would stay if it came now: to wait, or because it may return.
 // A queue may still keep it after false, but seldom does.
-func (q *Queue) WouldKeep(shared bool) bool {
-	return q.ready > 0 || !q.hasTaker(func(c *Consumer) bool { return c.noAck || c.forgets(shared) })
+func (q *Queue) WouldKeep(size uint32, shared bool) bool {
+	return q.ready > 0 || !q.hasTaker(func(c *Consumer) bool {
+		r, bytes := c.roomNeeded(size)
+		return (c.noAck || c.forgets(shared)) && (r == nil || r.Fits(bytes))
+	})
 }
 
 // maxAsked is how many consumers hasTaker looks at.
@@ -187,10 +190,10 @@ func (q *Queue) Enqueue(now int64, it *Item) {
 func (q *Queue) taker(it *Item) *Consumer {
 	switch {
 	case q.cursors == 0:
-		return q.chosen(nil)
+		return q.chosen(nil, it.Size)
 	case q.groups != nil:
 		q.groups.arriving = *it // filters get a pointer to it, for which every item would have to be allocated
-		c := q.chosen(&q.groups.arriving)
+		c := q.chosen(&q.groups.arriving, it.Size)
 		q.groups.arriving = Item{}
 		return c
 	}
@@ -344,7 +347,7 @@ func (q *Queue) serve(now int64) {
 			q.die(q.take(d), Expired)
 			continue
 		}
-		c := q.chosen(d.front())
+		c := q.chosen(d.front(), d.front().Size)
 		if c == nil {
 			return
 		}

@@ -290,6 +290,8 @@ func (q *Queue) show(now int64, c *Consumer, it *Item) verdict {
 		q.left(it)
 		q.leave(it)
 		return take
+	case c.starves(it.Size):
+		return stop
 	case l.browse:
 		c.offer(it, 0)
 		return leave

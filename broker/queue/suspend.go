@@ -25,7 +25,7 @@ func (q *Queue) Reattach(c *Consumer) {
 		return
 	}
 	q.wake(c)
-	c.passive, c.paused = false, true
+	c.passive, c.paused, c.starved = false, true, false
 	c.credit = credit{counted: c.credit.counted}
 	q.active++
 	q.adapt(c)

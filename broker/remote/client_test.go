@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -23,6 +24,7 @@ var origin = forward.Origin{Member: 1, Process: 7}
 
 // A stage is a client whose leader the test plays, and the sink of its consumers.
 type stage struct {
+	account *budget.Account
 	*Client
 	t     *testing.T
 	stamp Stamp      // of the leader's last events
@@ -66,8 +68,9 @@ func (s *stage) Deliver(ds []queue.Delivery) bool {
 	return !s.full
 }
 
-func (s *stage) Credit(queue.Credit) { s.got = append(s.got, "credit") }
-func (s *stage) Cancelled()          { s.got = append(s.got, "cancelled") }
+func (s *stage) Credit(queue.Credit)      { s.got = append(s.got, "credit") }
+func (s *stage) Account() *budget.Account { return s.account }
+func (s *stage) Cancelled()               { s.got = append(s.got, "cancelled") }
 
 func parcel(s Stamp, events ...*Event) []byte {
 	var c codec

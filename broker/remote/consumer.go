@@ -3,7 +3,9 @@ package remote
 import (
 	"math"
 	"slices"
+	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
@@ -14,6 +16,8 @@ type Sink interface {
 	Deliver(ds []queue.Delivery) bool
 	Credit(queue.Credit)
 	Cancelled()
+	// Account returns the account in which deliveries are counted; nil for none.
+	Account() *budget.Account
 }
 
 // A Consumer stands for a consumer of the leader. It has all that another leader needs to continue it, and keeps to the
@@ -21,6 +25,7 @@ type Sink interface {
 type Consumer struct {
 	client    *Client
 	id, queue uint64
+	promise   atomic.Pointer[promise] // see awaitMemory
 
 	// Guarded by client.mu.
 	sink     Sink

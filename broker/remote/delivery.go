@@ -27,11 +27,13 @@ func (k *Consumer) handle(e *Event) {
 // active reports whether the consumer gets messages without Get.
 func (k *Consumer) active() bool { return !k.options.Passive && !k.stopped }
 
-// deliver passes deliveries to the sink, as far as the flow has room. The others go back to the queue.
+// deliver passes deliveries to the sink, as far as its memory and the flow have room. The others go back to the queue.
 func (k *Consumer) deliver(ds []queue.Delivery) {
 	var u Update
+	fitting, promised := k.fitting(ds)
+	defer promised.end()
 	n := 0
-	for ; n < len(ds) && k.takeRoom(&ds[n]); n++ {
+	for ; n < fitting && k.takeRoom(&ds[n]); n++ {
 		k.received += Weight(&ds[n])
 		k.progress.Given++
 		k.take(&ds[n], &u)
@@ -40,7 +42,11 @@ func (k *Consumer) deliver(ds []queue.Delivery) {
 		k.open = false
 	}
 	if n < len(ds) {
+		starved := k.open && n == fitting
 		k.rewind(&u)
+		if k.open = starved && n > 0; starved && n == 0 { // the rest of a batch is asked for again at once
+			k.awaitMemory(&ds[0])
+		}
 	}
 	k.widen(&u)
 	k.send(&u)

@@ -24,7 +24,7 @@ func (q *Queue) Consumers() (all []ConsumerInfo) {
 	}
 	q.do(func(q *Queue, _ int64) {
 		q.state.Inspect(func(state *queue.Consumer, s queue.ConsumerState) {
-			c := state.Owner.(*Consumer)
+			c := ownerOf(state)
 			info := ConsumerInfo{ConsumerState: s, Tag: c.Tag, Exclusive: q.exclusiveConsumer}
 			if l, ok := c.sink.(Located); ok {
 				info.Origin, info.Channel = l.Location()

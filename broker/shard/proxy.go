@@ -3,6 +3,7 @@ package shard
 import (
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/remote"
@@ -34,8 +35,9 @@ func (p proxySink) Deliver(ds []queue.Delivery) bool {
 	return len(ds) == 0 || p.sink.Deliver(p.consumer, ds)
 }
 
-func (p proxySink) Credit(s queue.Credit) { p.sink.(CreditSink).Credit(p.consumer, s) }
-func (p proxySink) Cancelled()            { p.sink.Cancelled(p.consumer) }
+func (p proxySink) Account() *budget.Account { return accountOf(p.sink) }
+func (p proxySink) Credit(s queue.Credit)    { p.sink.(CreditSink).Credit(p.consumer, s) }
+func (p proxySink) Cancelled()               { p.sink.Cancelled(p.consumer) }
 
 // joinRemotely is Join for a queue that forwards.
 func (q *Queue) joinRemotely(c *Consumer, o ConsumerOptions) (there bool, err error) {

@@ -170,7 +170,7 @@ func (q *Queue) deliver(c *queue.Consumer, ds []queue.Delivery) {
 	if q.shard != nil {
 		ds = q.readable(c, ds)
 	}
-	consumer := c.Owner.(*Consumer)
+	consumer := ownerOf(c)
 	if _, forwarded := consumer.sink.(*agentSink); !forwarded { // otherwise the node of its client does this
 		ds = q.permitted(consumer, ds)
 	}
@@ -195,7 +195,7 @@ func (q *Queue) permitted(c *Consumer, ds []queue.Delivery) []queue.Delivery {
 }
 
 func (q *Queue) reportCredit(c *queue.Consumer, s queue.Credit) {
-	consumer := c.Owner.(*Consumer)
+	consumer := ownerOf(c)
 	consumer.sink.(CreditSink).Credit(consumer, s)
 }
 

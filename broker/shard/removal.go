@@ -136,7 +136,7 @@ func (q *Queue) drop() {
 
 func (q *Queue) cancelConsumers() {
 	q.state.EachConsumer(func(c *queue.Consumer) {
-		if consumer := c.Owner.(*Consumer); c.Active() && q.session == nil {
+		if consumer := ownerOf(c); c.Active() && q.session == nil {
 			consumer.sink.Cancelled(consumer)
 		}
 	})

@@ -43,7 +43,7 @@ func (r *addConsumer) handle(q *Queue, _ int64) {
 	}
 	c.state = q.state.AddConsumer(queue.ConsumerOptions{
 		NoAck: o.NoAck, Passive: o.Passive, Limit: o.Limit, Priority: o.Priority, Flow: o.Flow, Credited: o.Credited,
-		Filter: q.filter(o.Select), Discard: o.Discard, Browse: o.Browse, Owner: c,
+		Filter: q.filter(o.Select), Discard: o.Discard, Browse: o.Browse, Owner: (*room)(c),
 	})
 	c.state.Pause(true)
 }
@@ -77,7 +77,7 @@ func (r *attachSession) handle(q *Queue, now int64) {
 	if r.needsRecheck() {
 		q.markForRecheck()
 	}
-	r.consumer.state = q.state.AddConsumer(queue.ConsumerOptions{Limit: r.limit, Final: q.shard == nil, Owner: r.consumer})
+	r.consumer.state = q.state.AddConsumer(queue.ConsumerOptions{Limit: r.limit, Final: q.shard == nil, Owner: (*room)(r.consumer)})
 	r.consumer.state.Pause(true)
 	r.received = q.awaitReceived(now)
 }

@@ -20,7 +20,7 @@ type agentSink struct {
 
 // sinkOf returns the sink of a consumer at the leader. One that was added before the node forwarded has an empty one.
 func sinkOf(c *queue.Consumer) *agentSink {
-	if sink, ok := c.Owner.(*Consumer).sink.(*agentSink); ok {
+	if sink, ok := ownerOf(c).sink.(*agentSink); ok {
 		return sink
 	}
 	return new(agentSink)

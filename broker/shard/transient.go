@@ -35,7 +35,9 @@ func (l LockedQueue) Refuse(m *message.Message, delivery uint8) error {
 }
 
 // WouldKeep reports whether the next message, which is shared or not, must stay valid after Unlock.
-func (l LockedQueue) WouldKeep(shared bool) bool { return l.queue.state.WouldKeep(shared) }
+func (l LockedQueue) WouldKeep(m *message.Message, shared bool) bool {
+	return l.queue.state.WouldKeep(uint32(m.Size()), shared)
+}
 
 // Enqueue adds a message.
 func (l LockedQueue) Enqueue(now int64, m *message.Message, delivery uint8) {

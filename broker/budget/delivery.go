@@ -1,0 +1,102 @@
+package budget
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/crash"
+)
+
+// Deliveries wait in their queues while their connection has no memory for them. The waiting ones of a user form a line: if all of them
+// tried again whenever memory is released, a message to a thousand consumers would cost a million attempts.
+
+// SmallDelivery is how many bytes a connection may be given at a time without asking MayDeliver.
+const SmallDelivery = smallRequest
+
+// spareFraction is the part of the budget that deliveries leave to the logins and small requests of their user.
+const spareFraction = 128
+
+// waitingBytes is the memory of a place in a line, with the consumer that it keeps alive.
+const waitingBytes = 1 << 10
+
+// MayDeliver reports whether a connection may be given n bytes to send. It also says yes if they could never fit: waiting would be in
+// vain, and the connection's refusal tells the client why.
+func (a *Account) MayDeliver(n int64) bool {
+	if a == nil {
+		return true
+	}
+	limit := a.owner.budget.limit()
+	n += n/4 + limit/spareFraction // a buffer grows by a quarter
+	return a.fits(n, urgent) || !a.allows(n, n, limit-n, urgent) || isClosed(a.used.Load())
+}
+
+// Promise counts the bytes of deliveries from MayDeliver until they are copied, which takes long enough for others to use up the
+// room. A negative n ends the promise.
+func (a *Account) Promise(n int64) {
+	if a != nil {
+		a.promised.Add(int32(n)) //nolint:gosec // a message has at most 512 MiB
+		a.Add(n)
+	}
+}
+
+// TakeUnsent is TakeUrgent for a buffer with data for the client. It does not refuse the copy of promised deliveries.
+func (a *Account) TakeUnsent(n int64) error {
+	if a != nil && n <= 2*int64(a.promised.Load()) { // a buffer may be half empty
+		a.Add(n)
+		return nil
+	}
+	return a.TakeUrgent(n, "unsent data")
+}
+
+// WhenMayDeliver counts a refusal, and calls resume on another goroutine when MayDeliver(n) is true, after the earlier calls for
+// the same owner have returned. If the account is closed first, resume may never be called.
+func (a *Account) WhenMayDeliver(n int64, resume func()) {
+	a.owner.budget.refused[a.kind].Add(1)
+	a.Add(waitingBytes)
+	l := &a.owner.line
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.waiting) == cap(l.waiting) {
+		l.waiting = slices.DeleteFunc(l.waiting, func(d waitingDelivery) bool { return isClosed(d.account.used.Load()) })
+		l.waiting = slices.Grow(l.waiting, len(l.waiting))
+	}
+	l.waiting = append(l.waiting, waitingDelivery{a, n, resume})
+	if !l.served {
+		l.served = true
+		crash.Go(l.serve) // ends when none waits, so at the latest when the owner's accounts are closed
+	}
+}
+
+// A line has the waiting deliveries of an owner, the oldest first.
+type line struct {
+	mu      sync.Mutex
+	waiting []waitingDelivery // guarded by mu
+	served  bool              // guarded by mu; a goroutine runs serve
+}
+
+type waitingDelivery struct {
+	account *Account
+	bytes   int64
+	resume  func()
+}
+
+func (l *line) serve() {
+	for d, ok := l.next(); ok; d, ok = l.next() {
+		d.account.owner.budget.Wait(func() bool { return d.account.MayDeliver(d.bytes) }, nil, nil)
+		d.account.Add(-waitingBytes)
+		d.resume()
+	}
+}
+
+// next removes the oldest delivery. If there is none, the line is served no longer.
+func (l *line) next() (d waitingDelivery, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.served = len(l.waiting) > 0; !l.served {
+		l.waiting = nil
+		return d, false
+	}
+	d, l.waiting[0] = l.waiting[0], d
+	l.waiting = l.waiting[1:]
+	return d, true
+}
