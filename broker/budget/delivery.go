@@ -34,7 +34,7 @@ func (a *Account) MayDeliver(n int64) bool {
 // room. A negative n ends the promise.
 func (a *Account) Promise(n int64) {
 	if a != nil {
-		a.promised.Add(int32(n)) //nolint:gosec // a message has at most 512 MiB
+		a.promised.Add(int32(n))
 		a.Add(n)
 	}
 }

@@ -12,28 +12,28 @@ type Consumer struct {
 	// Revoked is a flag of the queue's owner, which other goroutines may read. Here it takes no room.
 	Revoked atomic.Bool
 
-	noAck    bool
-	passive  bool // takes only by Get
-	final    bool // see ConsumerOptions
+	throttle int32 // see Throttle; zero for none
 	queue    *Queue
 	priority int
-	limit    int  // maximum of unacknowledged deliveries; zero is no limit
-	paused   bool // its connection has no room
-	starved  bool // see starves
-	gone     bool
-	throttle int32   // see Throttle; zero for none
-	flow     *Flow   // nil for a consumer without one
-	cursor   *cursor // nil for a consumer that always takes the first item
+	limit    int      // maximum of unacknowledged deliveries; zero is no limit
+	flow     *Flow    // nil for a consumer without one
+	cursor   *cursor  // nil for a consumer that always takes the first item
+	again    []uint64 // tags to redeliver, before anything else
 	credit   credit
-	groups   int  // how many groups it has
-	refuses  bool // the queue has, or had until the last Pump, items that it refused
+	groups   int32 // how many groups it has
 
-	suspended bool     // see Suspend
-	again     []uint64 // tags to redeliver, before anything else
-	onlyAgain bool     // it gets only redeliveries, though it is stopped
+	noAck     bool
+	passive   bool // takes only by Get
+	final     bool // see ConsumerOptions
+	paused    bool // its connection has no room
+	starved   bool // see starves
+	gone      bool
+	refuses   bool // the queue has, or had until the last Pump, items that it refused
+	suspended bool // see Suspend
+	onlyAgain bool // it gets only redeliveries, though it is stopped
 
+	offered int32      // bytes of pending
 	pending []Delivery // deliveries for TakeEffects
-	offered int        // bytes of pending
 	held    holding
 	place
 }
@@ -155,7 +155,7 @@ func (c *Consumer) offer(it *Item, tag uint64) {
 	n := len(c.pending)
 	c.pending = slices.Grow(c.pending, 1)[:n+1]
 	c.queue.setDelivery(&c.pending[n], it, tag)
-	if c.offered += int(it.Size) + deliveryBytes; c.offered >= maxOffered {
+	if c.offered += int32(it.Size) + deliveryBytes; c.offered >= maxOffered {
 		c.queue.more = true
 	}
 }

@@ -6,9 +6,9 @@ import "slices"
 // beside its limit, which concerns unsettled ones. Both peers count deliveries from zero, and a grant names the
 // count up to which the consumer accepts them, so that a grant and deliveries may cross on their way.
 type credit struct {
-	counted bool   // the consumer gets only deliveries that it granted
 	given   uint32 // deliveries so far, including those given up by draining
 	left    uint32
+	counted bool // the consumer gets only deliveries that it granted
 	drain   bool // credit that cannot be used at once is given up
 	asked   bool // ReportCredit must report the state, after the possible deliveries
 }

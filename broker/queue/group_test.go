@@ -205,7 +205,7 @@ func (s *grouper) check() {
 		groups[o.consumer]++
 	}
 	for _, m := range s.consumers {
-		if n := groups[m.state]; n != m.state.groups {
+		if n := groups[m.state]; n != int(m.state.groups) {
 			s.Errorf("a consumer has %d groups and counts %d", n, m.state.groups)
 		}
 	}

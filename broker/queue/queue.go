@@ -53,7 +53,6 @@ type Queue struct {
 
 	// Effects and counts that the owner takes.
 	touched                       []*Consumer // consumers with deliveries to take
-	more                          bool        // one of them got as much as TakeEffects passes on at a time
 	asking                        []*Consumer // consumers for which ReportCredit must report the credit
 	gone                          []Item      // durable items that left for good
 	returned                      []Return    // durable items that came back, for the log
@@ -63,6 +62,7 @@ type Queue struct {
 	lost                          int64 // see TakeDroppedCount
 	published, delivered, settled uint64
 	accepted                      uint32 // see TakeAcceptedCount
+	more                          bool   // a touched consumer got as much as TakeEffects passes on at a time
 }
 
 // New makes an empty queue.

@@ -14,16 +14,16 @@ type Room interface {
 const roomStep = 16 << 10
 
 // roomFor returns how many bytes of its Room a consumer holds for so many offered bytes.
-func roomFor(offered int) int {
+func roomFor(offered int32) int {
 	if offered < roomStep {
 		return 0
 	}
-	return (offered/roomStep + 1) * roomStep
+	return int(offered/roomStep+1) * roomStep
 }
 
 // roomNeeded returns how many more bytes of its Room the consumer needs for an item of a size; none for most items.
 func (c *Consumer) roomNeeded(size uint32) (r Room, bytes int) {
-	after := c.offered + int(size) + deliveryBytes
+	after := c.offered + int32(size) + deliveryBytes
 	if c.offered^after < roomStep { // they are in the same step
 		return nil, 0
 	}

@@ -24,7 +24,7 @@ const tick = 16 * time.Microsecond
 
 var epoch = time.Now()
 
-func now() uint16 { return uint16(time.Since(epoch) / tick) } //nolint:gosec // it wraps around
+func now() uint16 { return uint16(time.Since(epoch) / tick) }
 
 // Resume records that the goroutine begins to work.
 func (t *Turn) Resume() { t.ticks = now() - t.ticks }
