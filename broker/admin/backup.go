@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 )
 
@@ -61,7 +62,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	t := &transfer{server: s, request: r, response: http.NewResponseController(w)}
-	t.run(func() error { return t.write(w, m, files, image.Each) })
+	t.run(func() error { return t.write(w, m, files, image) })
 	return nil
 }
 
@@ -100,7 +101,7 @@ func (t *transfer) run(write func() error) {
 	log.Info("backup was sent")
 }
 
-func (t *transfer) write(w io.Writer, m backup.Manifest, files map[string]string, each func(func(string, int64, io.Reader) error) error) error {
+func (t *transfer) write(w io.Writer, m backup.Manifest, files map[string]string, image *cluster.Image) error {
 	archive, err := backup.NewWriter(w, m)
 	if err != nil {
 		return err
@@ -110,13 +111,22 @@ func (t *transfer) write(w io.Writer, m backup.Manifest, files map[string]string
 			return err
 		}
 	}
-	err = each(func(name string, size int64, content io.Reader) error {
+	err = image.Each(func(name string, size int64, content io.Reader) error {
 		return archive.Add(backup.JournalFolder+"/"+name, size, &counted{content, &t.read})
 	})
 	if err != nil {
 		return err
 	}
-	return archive.Close()
+	damage := image.Damage()
+	if err := archive.Close(); err != nil || len(damage) == 0 {
+		return err
+	}
+	note := damage[0].Error()
+	if len(damage) > 1 {
+		note = fmt.Sprintf("%d files, the first: %s", len(damage), note)
+	}
+	t.server.Logger.Error("backup has damaged data", "error", note)
+	return archive.NoteDamage(note)
 }
 
 // watch returns why the transfer cannot continue, after it has broken it off, or nil when it is done.

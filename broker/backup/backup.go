@@ -44,11 +44,14 @@ type Manifest struct {
 	HasPeers bool `json:"hasPeers,omitempty"`
 	// Behind is why the node could not catch up with its cluster, and so may lack what other members had confirmed; empty if it could.
 	Behind string `json:"behind,omitempty"`
+	// Damage is the note of Writer.NoteDamage; Extract sets it.
+	Damage string `json:"-"`
 }
 
 // Writer writes an archive. It has no goroutine: one that is not closed can be dropped.
 type Writer struct {
 	time       time.Time
+	below      io.Writer
 	compressor *zstd.Encoder
 	tar        *tar.Writer
 	checksums  bytes.Buffer
@@ -69,7 +72,7 @@ func NewWriter(w io.Writer, m Manifest) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Writer{time: m.Time, compressor: compressor, tar: tar.NewWriter(compressor)}
+	out := &Writer{time: m.Time, below: w, compressor: compressor, tar: tar.NewWriter(compressor)}
 	b = append(b, '\n')
 	return out, out.put(manifestName, int64(len(b)), bytes.NewReader(b))
 }

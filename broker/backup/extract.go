@@ -38,7 +38,8 @@ const (
 // Extract writes the files of an archive into a directory and makes them durable. It returns without error only when
 // the archive is complete. Progress, if it is not nil, is called now and then with the number of bytes written.
 func Extract(r io.Reader, fs vfs.FS, dir string, progress func(m Manifest, written int64)) (Manifest, error) {
-	from := &source{Reader: r}
+	note := NewNoteReader(r)
+	from := &source{Reader: note}
 	expanded, err := zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
 		return Manifest{}, err
@@ -69,6 +70,7 @@ func Extract(r io.Reader, fs vfs.FS, dir string, progress func(m Manifest, writt
 	if _, err := io.Copy(io.Discard, expanded); err != nil { // the checksum of the compressed stream is at its end
 		return x.manifest, x.because(err)
 	}
+	x.manifest.Damage = note.Damage()
 	return x.manifest, errors.Join(fs.SyncDir(filepath.Join(dir, JournalFolder)), fs.SyncDir(dir))
 }
 

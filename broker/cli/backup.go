@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/backup/s3"
+	"github.com/turnstone-mq/turnstone/broker/cli/manage"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
@@ -96,6 +97,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup DESTINATION", Short: "Back up the data of a running broker", Args: cobra.ExactArgs(1),
 		Long: "Back up the data of a running broker. Everything that was confirmed before is in the backup, or a warning says why not.\n" +
+			"A backup of damaged data is saved too, but replaces and deletes no other one, and the exit code is 4.\n" +
 			"DESTINATION is a file, - for standard output, or s3://BUCKET/PREFIX. In a bucket the backup gets a name with its time.\n" + s3Help,
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := signalled()
@@ -174,7 +176,7 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 		return done, fmt.Errorf("backup: %w", err)
 	}
 	done.Warning = mayLack(from.Behind)
-	archive := watchReader(ctx, "the broker", from)
+	archive := backup.NewNoteReader(watchReader(ctx, "the broker", from))
 	switch {
 	case place != nil:
 		if from.Incarnation == "" {
@@ -184,12 +186,16 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 			}
 			from.Incarnation = data.Incarnation
 		}
-		return o.upload(ctx, place, done, from, archive)
+		done, err = o.upload(ctx, place, done, from, archive)
 	case destination == "-":
 		done.Name = "standard output"
 		done.Bytes, err = io.Copy(watchedWriter{ctx, stdout}, archive)
 	default:
-		done.Bytes, err = saveBackup(ctx, destination, archive)
+		done.Name, done.Bytes, err = saveBackup(ctx, destination, archive)
+	}
+	if err == nil && archive.Damage() != "" {
+		err = &manage.ExitError{Code: exitDamaged, Err: fmt.Errorf("%s has a backup of damaged data, and no earlier backup was deleted or replaced: %s; "+
+			"the broker tries to repair its files: back up again in a minute; if the damage stays, the broker's log says what to do", done.Name, archive.Damage())}
 	}
 	return done, err
 }
@@ -227,13 +233,13 @@ func temporary(err error) bool {
 }
 
 // upload stores a backup in a bucket, and then deletes those of the same data that are too many.
-func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archived, b *client.Backup, archive io.Reader) (archived, error) {
+func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archived, b *client.Backup, archive *backup.NoteReader) (archived, error) {
 	stored, err := place.Put(ctx, backup.NameAt(done.Time, b.Incarnation), archive, backup.MaxSize(b.Bytes))
 	if err != nil {
 		return done, err
 	}
 	done.Name, done.Bytes = stored.Name, stored.Bytes
-	if o.keep == 0 {
+	if o.keep == 0 || archive.Damage() != "" {
 		return done, nil
 	}
 	if b.Behind != "" { // an earlier backup of another member may have more
@@ -251,8 +257,8 @@ func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archiv
 }
 
 // saveBackup writes a file, which has its name only when it is whole and durable. Anything but a regular file is written in
-// place.
-func saveBackup(ctx context.Context, name string, from io.Reader) (int64, error) {
+// place. A backup of damaged data gets another name, so that it replaces no good one.
+func saveBackup(ctx context.Context, name string, from *backup.NoteReader) (saved string, n int64, err error) {
 	part, flags := name+".part", os.O_WRONLY|os.O_CREATE|os.O_TRUNC
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		part, flags = name, os.O_WRONLY
@@ -260,11 +266,14 @@ func saveBackup(ctx context.Context, name string, from io.Reader) (int64, error)
 	const private = 0o600 // password hashes are in it
 	f, err := os.OpenFile(part, flags, private)
 	if err != nil {
-		return 0, err
+		return name, 0, err
 	}
-	n, err := io.Copy(watchedWriter{ctx, f}, from)
+	n, err = io.Copy(watchedWriter{ctx, f}, from)
 	if part == name {
-		return n, errors.Join(err, f.Close())
+		return name, n, errors.Join(err, f.Close())
+	}
+	if from.Damage() != "" {
+		name += ".damaged"
 	}
 	if err == nil {
 		err = f.Sync()
@@ -273,7 +282,7 @@ func saveBackup(ctx context.Context, name string, from io.Reader) (int64, error)
 		err = os.Rename(part, name)
 	}
 	if err != nil {
-		return n, errors.Join(err, os.Remove(part))
+		return name, n, errors.Join(err, os.Remove(part))
 	}
-	return n, vfs.OS.SyncDir(filepath.Dir(name))
+	return name, n, vfs.OS.SyncDir(filepath.Dir(name))
 }

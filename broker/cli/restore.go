@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/backup/s3"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/console"
 	"github.com/turnstone-mq/turnstone/broker/server"
 )
 
@@ -79,10 +80,17 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 	} else {
 		r, err = server.Restore(to)
 	}
+	if r.Damage != "" && (err != nil || o.verify) {
+		err = errors.Join(err, fmt.Errorf("%s; restore an earlier backup, or unpack this one with tar --zstd -xf and run turnstone check-data --salvage", wasDamaged(r.Damage)))
+	}
 	if err != nil {
 		return done, "", fmt.Errorf("restore %s: %w", source, err)
 	}
 	done = archived{Name: cmp.Or(from.object, source), Bytes: from.read, Time: r.Time, Warning: mayLack(r.Behind)}
+	if r.Damage != "" {
+		warning := fmt.Sprintf("%s; turnstone check-data %s lists what is lost", wasDamaged(r.Damage), o.dir)
+		done.Warning = strings.TrimPrefix(done.Warning+"; "+warning, "; ")
+	}
 	switch taken := r.Time.Format(time.RFC3339); {
 	case o.verify:
 		said = fmt.Sprintf("%s is intact; backup of %s; %s", done.Name, taken, contents)
@@ -94,6 +102,11 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 		said = fmt.Sprintf("%s has the backup of %s", o.dir, taken)
 	}
 	return done, said, nil
+}
+
+// wasDamaged returns the sentence for the note of damage in an archive.
+func wasDamaged(note string) string {
+	return "the data was damaged when the backup was made: " + console.Visible(note)
 }
 
 // archiveSource is where an archive comes from.

@@ -77,6 +77,7 @@ type Store struct {
 	full     atomic.Pointer[[]uint64] // see SetFull
 	replaced replaced
 	gauges   sync.Map // *gauge by group ID
+	suspects sync.Map // has the groups of TakeSuspect as its keys
 }
 
 // found is a record of a group that Open found.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
@@ -17,11 +18,12 @@ type Image struct {
 	checkpoints []checkpointFile
 	kept        bool // the store keeps replaced checkpoints for this image
 	bytes       int64
+	damage      []error // of checkpoints
 }
 
 type checkpointFile struct {
-	name string
-	size int64
+	Checkpoint
+	group uint32
 }
 
 // replaced are checkpoints that newer ones have replaced while images need them.
@@ -47,7 +49,7 @@ func (s *Store) Image() (*Image, error) {
 			return nil, err
 		}
 		if c.Size > 0 {
-			image.checkpoints = append(image.checkpoints, checkpointFile{s.checkpointName(r.Group, c.Checkpoint), c.Size})
+			image.checkpoints = append(image.checkpoints, checkpointFile{c.Checkpoint, r.Group})
 			image.bytes += c.Size
 		}
 	}
@@ -92,7 +94,8 @@ func (s *Image) Bytes() int64 { return s.bytes }
 // Files returns how many files there are.
 func (s *Image) Files() int { return s.journal.Files() + len(s.checkpoints) }
 
-// Each calls fn once for every file with its name in the journal's directory, and then releases the file.
+// Each calls fn once for every file with its name in the journal's directory, and then releases the file. A damaged file is
+// passed on too; see Damage.
 func (s *Image) Each(fn func(name string, size int64, content io.Reader) error) error {
 	for _, c := range s.checkpoints {
 		if err := s.read(c, fn); err != nil {
@@ -104,12 +107,20 @@ func (s *Image) Each(fn func(name string, size int64, content io.Reader) error) 
 }
 
 func (s *Image) read(c checkpointFile, fn func(name string, size int64, content io.Reader) error) error {
-	f, err := s.store.fs.Open(c.name)
+	if damage := s.store.VerifyCheckpoint(c.group, c.Checkpoint, unpaced); damage != nil {
+		s.store.suspects.Store(c.group, nil)
+		s.damage = append(s.damage, damage)
+	}
+	name := s.store.checkpointName(c.group, c.Checkpoint)
+	f, err := s.store.fs.Open(name)
 	if err != nil {
 		return err
 	}
-	return errors.Join(fn(filepath.Base(c.name), c.size, io.NewSectionReader(f, 0, c.size)), f.Close())
+	return errors.Join(fn(filepath.Base(name), c.Size, io.NewSectionReader(f, 0, c.Size)), f.Close())
 }
+
+// Damage returns the first damage in each file that Each has passed on.
+func (s *Image) Damage() []error { return slices.Concat(s.damage, s.journal.Damage()) }
 
 func (s *Image) letReplacedGo() {
 	if s.kept {

@@ -34,6 +34,12 @@ func (s *Store) VerifyCheckpoint(group uint32, c Checkpoint, pace func(bytes int
 	return nil
 }
 
+// TakeSuspect reports whether an image has found damage in a checkpoint of a group since the previous call.
+func (s *Store) TakeSuspect(group uint32) bool {
+	_, suspect := s.suspects.LoadAndDelete(group)
+	return suspect
+}
+
 // RewriteCheckpoint asks for a new checkpoint in place of one whose file is damaged, even if nothing was applied since. It returns
 // false if that one has been replaced already.
 func (g *Group) RewriteCheckpoint(damaged Checkpoint) bool {

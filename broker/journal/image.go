@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -15,6 +16,7 @@ type Image struct {
 	journal  *Journal
 	segments []heldSegment // the oldest first
 	bytes    int64
+	damage   []error
 }
 
 // heldSegment is a segment that an image keeps from being used again.
@@ -71,15 +73,15 @@ func (s *Image) Bytes() int64 { return s.bytes }
 func (s *Image) Files() int { return len(s.segments) }
 
 // Each calls fn for every segment, the oldest first, with the name of its file, and then releases the segment. The
-// remains of an earlier use of the file read as zeros.
+// remains of an earlier use of the file read as zeros. A damaged segment is passed on too; see Damage.
 func (s *Image) Each(fn func(name string, size int64, content io.Reader) error) error {
 	for len(s.segments) > 0 {
 		h := s.segments[0]
-		content, err := h.content()
-		if err == nil {
-			err = fn(filepath.Base(segmentName("", h.sequence)), h.size, content)
+		content, damage := h.content()
+		if s.journal.suspect(h.segment, damage) != nil {
+			s.damage = append(s.damage, damage)
 		}
-		if err != nil {
+		if err := fn(filepath.Base(segmentName("", h.sequence)), h.size, content); err != nil {
 			return err
 		}
 		s.segments = s.segments[1:]
@@ -87,6 +89,9 @@ func (s *Image) Each(fn func(name string, size int64, content io.Reader) error) 
 	}
 	return nil
 }
+
+// Damage returns the first damage in each segment that Each has passed on.
+func (s *Image) Damage() []error { return s.damage }
 
 // Close releases the segments that were not read. It is idempotent.
 func (s *Image) Close() {
@@ -96,17 +101,21 @@ func (s *Image) Close() {
 	s.segments = nil
 }
 
-// content reads the header, the records and, of a sealed segment, the footer and the trailer.
-func (h heldSegment) content() (io.Reader, error) {
+// content reads the header, the records and, of a sealed segment, the footer and the trailer. It verifies the records first, which
+// brings them into the cache of the operating system. The content is usable despite damage.
+func (h heldSegment) content() (content io.Reader, damage error) {
+	verify := func(end int64) error {
+		return h.verify(bufio.NewReaderSize(io.NewSectionReader(h.file, 0, end), int(min(verifyBytes, end))), end)
+	}
 	if h.end > 0 {
-		return io.MultiReader(io.NewSectionReader(h.file, 0, h.end), zeros(h.size-h.end)), nil
+		return io.MultiReader(io.NewSectionReader(h.file, 0, h.end), zeros(h.size-h.end)), verify(h.end)
 	}
 	t, footer, err := h.readFooter()
-	if err != nil {
-		return nil, err
+	if err != nil { // the end of the records is unknown
+		return io.NewSectionReader(h.file, 0, h.size), err
 	}
 	end, trailer := int64(t.offset)+recordHeader+int64(len(footer)), h.size-trailerSize
-	return io.MultiReader(io.NewSectionReader(h.file, 0, end), zeros(trailer-end), io.NewSectionReader(h.file, trailer, trailerSize)), nil
+	return io.MultiReader(io.NewSectionReader(h.file, 0, end), zeros(trailer-end), io.NewSectionReader(h.file, trailer, trailerSize)), verify(int64(t.offset))
 }
 
 func zeros(n int64) io.Reader { return io.LimitReader(zeroReader{}, n) }

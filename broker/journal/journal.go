@@ -101,6 +101,7 @@ type Journal struct {
 	left     atomic.Int64  // bytes left in the current segment
 	backlog  atomic.Int64  // bytes of appends that are not done
 	durable  atomic.Uint64 // see End: segment << 32 | offset
+	suspects sync.Map      // has the segments of TakeSuspects as its keys
 
 	witnessing sync.Mutex // held by RecordEnd
 	witnessed  Position   // guarded by witnessing

@@ -17,7 +17,8 @@ func (j *Journal) Read(p Position, buf []byte) (Record, error) {
 		return Record{}, err
 	}
 	defer j.letGo(s)
-	return s.read(p.Offset, buf)
+	r, err := s.read(p.Offset, buf)
+	return r, j.suspect(s, err)
 }
 
 func (s *segment) read(offset uint32, buf []byte) (Record, error) {

@@ -98,7 +98,7 @@ func (a *ReadAhead) fill(p Position, size int64) error {
 		return nil
 	}
 	if err := s.readAt((*a.window)[:n], int64(p.Offset)); err != nil {
-		return err
+		return a.journal.suspect(s, err)
 	}
 	a.to += uint32(n)
 	return nil
@@ -121,5 +121,5 @@ func (j *Journal) ReadPart(p Position, offset uint32, buf []byte) error {
 		return err
 	}
 	defer j.letGo(s)
-	return s.readAt(buf, int64(p.Offset)+recordHeader+int64(offset))
+	return j.suspect(s, s.readAt(buf, int64(p.Offset)+recordHeader+int64(offset)))
 }

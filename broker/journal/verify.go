@@ -40,6 +40,23 @@ func (j *Journal) Verify(sequence uint64, pace func(bytes int) bool) error {
 	return nil
 }
 
+// suspect passes on the result of a read, and remembers the segment if the read has failed.
+func (j *Journal) suspect(s *segment, err error) error {
+	if err != nil {
+		j.suspects.Store(s.sequence, nil)
+	}
+	return err
+}
+
+// TakeSuspects returns the segments in which a read has failed since the previous call. Verify tells whether they are damaged.
+func (j *Journal) TakeSuspects() (segments []uint64) {
+	for key := range j.suspects.Range {
+		j.suspects.Delete(key)
+		segments = append(segments, key.(uint64))
+	}
+	return segments
+}
+
 // verify checks the header and the checksums of the records up to an end.
 func (s *segment) verify(r *bufio.Reader, end int64) error {
 	var head [recordHeader]byte

@@ -30,7 +30,7 @@ const (
 	// RepairTimeout is how long a repair may take before the damage is reported as lasting.
 	RepairTimeout = 5 * time.Minute
 
-	stepInterval = 5 * time.Second // of comparisons and of the review of damaged files
+	stepInterval = 5 * time.Second // of comparisons, and of the checks of suspect and damaged files
 )
 
 // Options of New.
@@ -84,7 +84,7 @@ func New(o Options) *Scrubber {
 	return &Scrubber{Totals: o.Totals, o: o, damaged: make(map[file]*finding)}
 }
 
-// Run checks from after a delay until stop is closed.
+// Run checks until stop is closed. Passes and comparisons begin after a delay.
 func (s *Scrubber) Run(delay time.Duration, stop <-chan struct{}) {
 	var passes crash.Group
 	defer passes.Wait()
@@ -98,6 +98,7 @@ func (s *Scrubber) Run(delay time.Duration, stop <-chan struct{}) {
 		comparisons[i].due = time.Now().Add(delay + time.Duration(i)*stepInterval)
 	}
 	for sleep(stepInterval, stop) {
+		s.checkSuspects(stop)
 		s.review()
 		for i := range comparisons {
 			s.compare(i, &comparisons[i])
@@ -125,27 +126,59 @@ func (s *Scrubber) pass(stop <-chan struct{}) {
 		stopped = stopped || !sleep(time.Duration(bytes)*time.Second/Rate, stop)
 		return !stopped
 	}
-	for id, own := range s.o.Groups {
-		var c cluster.Checkpoint
-		own(func(g *cluster.Group) { c = g.Checkpoint() })
-		if err := twice(func() error { return s.o.Log.VerifyCheckpoint(uint32(id), c, pace) }); errors.Is(err, cluster.ErrDamaged) {
-			current := false
-			if own(func(g *cluster.Group) { current = g.RewriteCheckpoint(c) }); current {
-				s.found(file{group: id}, err)
-			}
-		}
+	for id := range s.o.Groups {
+		s.checkCheckpoint(id, pace)
 	}
 	for _, segment := range s.o.Journal.Segments() {
 		if stopped {
 			return
 		}
-		if err := twice(func() error { return s.o.Journal.Verify(segment.Sequence, pace) }); err != nil {
-			s.found(file{segment: segment.Sequence}, err)
-			s.o.Compactor.Evacuate(segment.Sequence)
-		}
+		s.checkSegment(segment.Sequence, pace)
 	}
 	if !stopped {
 		s.Passes.Add(1)
+	}
+}
+
+// checkSuspects reads, at full speed, the files in which a delivery, the compactor or a backup has met an error.
+func (s *Scrubber) checkSuspects(stop <-chan struct{}) {
+	pace := func(bytes int) bool {
+		s.Bytes.Add(uint64(bytes))
+		return sleep(0, stop)
+	}
+	for id := range s.o.Groups {
+		if s.o.Log.TakeSuspect(uint32(id)) {
+			s.checkCheckpoint(id, pace)
+		}
+	}
+	for _, sequence := range s.o.Journal.TakeSuspects() {
+		s.mu.Lock()
+		known := s.damaged[file{segment: sequence}] != nil
+		s.mu.Unlock()
+		if !known {
+			s.checkSegment(sequence, pace)
+		}
+	}
+}
+
+// checkCheckpoint reads the checkpoint of a group, and has it written again if it is damaged.
+func (s *Scrubber) checkCheckpoint(id int, pace func(bytes int) bool) {
+	own := s.o.Groups[id]
+	var c cluster.Checkpoint
+	own(func(g *cluster.Group) { c = g.Checkpoint() })
+	if err := twice(func() error { return s.o.Log.VerifyCheckpoint(uint32(id), c, pace) }); errors.Is(err, cluster.ErrDamaged) {
+		current := false
+		if own(func(g *cluster.Group) { current = g.RewriteCheckpoint(c) }); current {
+			s.found(file{group: id}, err)
+		}
+	}
+}
+
+// checkSegment reads a segment, and has it evacuated if it is damaged.
+func (s *Scrubber) checkSegment(sequence uint64, pace func(bytes int) bool) {
+	if err := twice(func() error { return s.o.Journal.Verify(sequence, pace) }); err != nil {
+		s.found(file{segment: sequence}, err)
+		s.o.Compactor.Evacuate(sequence)
 	}
 }
 
