@@ -408,7 +408,7 @@ func TestRestore(t *testing.T) {
 	}
 	dir := t.TempDir()
 	restoreTo(dir, "has the backup of "+done.Time.Format("2006-01-02"))
-	restoreTo(dir, "has been restored from "+file+" before: nothing to do")
+	restoreTo(dir, "has been restored from "+file+" before: nothing to do; to restore again, use an empty directory")
 	serveSmall(t, dir).stop()
 	restoreTo(dir, "nothing to do")
 

@@ -95,7 +95,7 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 	case o.verify:
 		said = fmt.Sprintf("%s is intact; backup of %s; %s", done.Name, taken, contents)
 	case r.Before:
-		said = fmt.Sprintf("%s has been restored from %s before: nothing to do", o.dir, source)
+		said = fmt.Sprintf("%s has been restored from %s before: nothing to do; to restore again, use an empty directory", o.dir, source)
 	case r.HasPeers:
 		said = fmt.Sprintf("%s has the backup of %s, and is the only member of a new cluster", o.dir, taken)
 	default:
