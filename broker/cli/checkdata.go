@@ -60,10 +60,15 @@ func checkedText(o server.CheckOptions, c server.Checked) string {
 		fmt.Fprintf(&text, "salvaged %s: start the broker with --data %s\n", counts, o.Salvage)
 	case len(c.Damage) == 0:
 		fmt.Fprintf(&text, "%s is intact: %s\n", o.Dir, counts)
+	case c.NoJournal:
+		fmt.Fprintf(&text, "%s is damaged, and has nothing to salvage: mount the volume of its journal, or restore a backup\n", o.Dir)
 	case c.Recovers:
 		fmt.Fprintf(&text, "%s is damaged; %s can be read: restore a backup, or copy them with --salvage NEWDIR\n", o.Dir, counts)
 	default:
 		fmt.Fprintf(&text, "%s is damaged, and a broker cannot start with it: restore a backup, or add --salvage NEWDIR, which copies the rest and lists all that is lost\n", o.Dir)
+	}
+	if len(c.Damage) > 0 && o.Salvage == "" {
+		fmt.Fprintln(&text, server.JoinAdvice)
 	}
 	return text.String()
 }

@@ -30,6 +30,8 @@ type CheckOptions struct {
 type Checked struct {
 	Damage []string // one line for each finding; none if the directory is intact
 	Lost   []string // one line for each loss
+	// NoJournal means that the journal's folder is missing, so that nothing can be salvaged.
+	NoJournal bool
 	// Recovers means that the journal can be recovered as it is. Otherwise only a salvage counts and names all losses.
 	Recovers                    bool
 	Objects, Messages, Retained int // that can be read, or were salvaged
@@ -42,9 +44,13 @@ func CheckData(o CheckOptions) (c Checked, err error) {
 		o.Progress = func(string) {}
 	}
 	if _, err := os.Stat(filepath.Join(o.Dir, journalFolder)); errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Join(o.Dir, identityFile)); err != nil || o.Salvage != "" {
+		if _, err := os.Stat(filepath.Join(o.Dir, identityFile)); err != nil {
 			return c, fmt.Errorf("%s has no folder %s: name the directory that the broker has as --data", o.Dir, journalFolder)
 		}
+		if o.Salvage != "" {
+			return c, fmt.Errorf("%s has no folder %s, so it has nothing to salvage: mount its volume, or restore a backup; %s", o.Dir, journalFolder, JoinAdvice)
+		}
+		c.NoJournal = true
 		return c, c.note(requireJournal(o.Dir))
 	}
 	release, err := share(o.Dir)

@@ -45,7 +45,8 @@ func requireJournal(dir string) error {
 // requireOwner returns an error if the journal belongs to another data directory.
 func requireOwner(dir, id string) error {
 	if owner := journal.Owner(vfs.OS, filepath.Join(dir, journalFolder)); owner != "" && owner != id {
-		return fmt.Errorf("data directory %s has the id %s in %s, and files of directory %s in its journal: put back the files that belong together", dir, id, identityFile, owner)
+		return fmt.Errorf("data directory %s has the id %s in %s, and files of directory %s in its journal: put back the files that belong together; %s",
+			dir, id, identityFile, owner, JoinAdvice)
 	}
 	return nil
 }

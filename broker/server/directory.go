@@ -146,8 +146,11 @@ func readNode(dir string) (n node, err error) {
 }
 
 func salvageAdvice(dir string) string {
-	return fmt.Sprintf("run turnstone check-data %s --salvage NEWDIR, which copies the data into a directory with a new identity", dir)
+	return fmt.Sprintf("run turnstone check-data %s --salvage NEWDIR, which copies the data into a directory with a new identity; %s", dir, JoinAdvice)
 }
+
+// JoinAdvice is the remedy for any damage to the data directory of a member.
+const JoinAdvice = "for a member of a cluster whose other members work, start the node with an empty directory and --join instead, which loses nothing"
 
 func (n node) write(dir string) error {
 	b, err := json.Marshal(n)
