@@ -25,6 +25,7 @@ func (c *connection) handleSubscribe(frame []byte) error {
 	ack := packet.Suback{PacketID: p.PacketID, Reasons: make([]packet.ReasonCode, len(p.Subscriptions))} // [MQTT-2.3.1-7], [MQTT-3.8.4-2], [MQTT-3.8.4-5]
 	id := p.Properties.Number(packet.SubscriptionID, 0)
 	granted := make([]grantedSubscription, 0, len(p.Subscriptions))
+	logged := false
 	for i, s := range p.Subscriptions {
 		filter, refused := c.renamed(s.Filter)
 		if s.Filter = filter; refused == nil {
@@ -37,7 +38,10 @@ func (c *connection) handleSubscribe(frame []byte) error {
 		}
 		if refused != nil {
 			ack.Reasons[i], ack.Properties = c.subackReason(refused), c.fitting(c.reasonText(refused, false), len(ack.Reasons))
-			c.log(slog.LevelInfo, "subscription was refused", refused)
+			if !logged { // a packet may have thousands of filters
+				c.log(slog.LevelInfo, "subscription was refused", refused)
+			}
+			logged = true
 			continue
 		}
 		w := c.grant(s, id)

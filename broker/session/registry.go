@@ -32,6 +32,8 @@ type Registry struct {
 
 	suspended atomic.Int64 // how many subscriptions are suspended, see subscription.go
 
+	routing sync.Mutex // see routes.go
+
 	sharing sync.Mutex
 	groups  map[string]*Group // guarded by sharing; shared subscriptions, by $share/NAME/FILTER
 	// exclusive has the sessions with exclusive subscriptions, by their filters; guarded by sharing. A filter has several while this node's

@@ -389,7 +389,7 @@ func (r *Registry) remove(s *Client) {
 	}
 	r.mu.Unlock()
 	s.countMemory()
-	r.o.Router.RemoveTarget(s.Queue())
+	r.unrouteAll(s.Queue())
 	r.o.Unbound()
 }
 

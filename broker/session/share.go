@@ -39,7 +39,7 @@ func (r *Registry) share(exchange, share string, s *Client, o router.Options) er
 		_, filter, _ := topic.Parse(share)
 		g = &Group{host: r, share: share}
 		g.queue = r.o.Host.NewPlaceholder(share, g)
-		if err := r.o.Router.Subscribe(exchange, filter, g.queue, router.Options{QoS: router.MaxQoS}); err != nil {
+		if err := r.route(exchange, filter, g.queue, router.Options{QoS: router.MaxQoS}); err != nil {
 			return err
 		}
 		r.groups[share] = g
@@ -60,7 +60,7 @@ func (r *Registry) unshare(share string, s *Client) {
 	g.sticky.CompareAndSwap(s, nil)
 	if left == 0 {
 		delete(r.groups, share)
-		r.o.Router.RemoveTarget(g.queue)
+		r.unrouteAll(g.queue)
 		r.o.Unbound()
 	}
 }

@@ -265,9 +265,9 @@ func (c *Client) bind(filter string, o router.Options) error {
 	case topic.OfQueue:
 		return nil
 	case topic.Exclusive:
-		return c.host.o.Router.Subscribe(exchange, rest, c.Queue(), o)
+		return c.host.route(exchange, rest, c.Queue(), o)
 	default:
-		return c.host.o.Router.Subscribe(exchange, filter, c.Queue(), o)
+		return c.host.route(exchange, filter, c.Queue(), o)
 	}
 }
 
@@ -284,10 +284,10 @@ func (c *Client) unbind(filter string) {
 	case topic.Exclusive:
 		filter = rest
 	}
-	if o, ok := c.counterpart(kind, filter); ok && c.host.o.Router.Subscribe(exchange, filter, c.Queue(), o) == nil {
+	if o, ok := c.counterpart(kind, filter); ok && c.host.route(exchange, filter, c.Queue(), o) == nil {
 		return
 	}
-	c.host.o.Router.Unsubscribe(exchange, filter, c.Queue())
+	c.host.unroute(exchange, filter, c.Queue())
 	c.host.o.Unbound()
 }
 

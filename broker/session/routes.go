@@ -1,0 +1,27 @@
+package session
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/shard"
+)
+
+// Sessions change the router one at a time, so only one of them waits for its lock. A declaration in this virtual host needs that
+// lock too, and meanwhile holds up the declarations of all others: it must not stand in line behind thousands of subscribers.
+
+func (r *Registry) route(exchange, filter string, to *shard.Queue, o router.Options) error {
+	r.routing.Lock()
+	defer r.routing.Unlock()
+	return r.o.Router.Subscribe(exchange, filter, to, o)
+}
+
+func (r *Registry) unroute(exchange, filter string, to *shard.Queue) {
+	r.routing.Lock()
+	defer r.routing.Unlock()
+	r.o.Router.Unsubscribe(exchange, filter, to)
+}
+
+func (r *Registry) unrouteAll(to *shard.Queue) {
+	r.routing.Lock()
+	defer r.routing.Unlock()
+	r.o.Router.RemoveTarget(to)
+}
