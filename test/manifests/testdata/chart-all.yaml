@@ -599,6 +599,18 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: TurnstoneMemoryRefusals
+      annotations:
+        description: '{{ $value | humanize }} per second, of the kind {{ $labels.kind
+          }}. turnstone_memory_largest_bytes says who holds the memory.'
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneMemoryRefusals.md
+        summary: Broker {{ $labels.namespace }}/{{ $labels.broker }} refuses requests
+          for lack of memory
+      expr: sum by (namespace, broker, kind) (rate(turnstone_memory_refusals_total[5m]))
+        > 0
+      for: 10m
+      labels:
+        severity: warning
     - alert: TurnstoneDiskSlow
       annotations:
         description: One write in a hundred takes {{ $value | humanizeDuration }}
@@ -771,6 +783,29 @@ spec:
       for: 1m
       labels:
         severity: warning
+    - alert: TurnstoneLeaseLost
+      annotations:
+        description: Its MQTT clients were disconnected, and its exclusive queues
+          deleted. Check its CPU, its node and the network.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneLeaseLost.md
+        summary: Pod {{ $labels.pod }} of broker {{ $labels.namespace }}/{{ $labels.broker
+          }} has lost its lease
+      expr: sum by (namespace, broker, pod) (increase(turnstone_cluster_leases_lost_total[10m]))
+        > 0
+      for: 0s
+      labels:
+        severity: warning
+    - alert: TurnstoneClusterSlowedDown
+      annotations:
+        description: The cluster takes {{ $value }} times as long to notice a lost
+          member. Give the pods more CPU.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneClusterSlowedDown.md
+        summary: A member of broker {{ $labels.namespace }}/{{ $labels.broker }} lacks
+          processor time
+      expr: max by (namespace, broker) (turnstone_cluster_slowdown) > 1
+      for: 10m
+      labels:
+        severity: warning
     - alert: TurnstoneDataDamaged
       annotations:
         description: It cannot replace {{ $value }} files. Its log names them, and
@@ -791,7 +826,7 @@ spec:
           }} differ
       expr: sum by (namespace, broker) (increase(turnstone_replica_mismatches_total[2h]))
         > 0
-      for: null
+      for: 0s
       labels:
         severity: critical
     - alert: TurnstoneClockSkew
