@@ -42,6 +42,7 @@ type Authority struct {
 	hosts       map[string]struct{}
 	keepsDots   map[string]bool // virtual hosts with object.MappingRabbitMQ
 	users       map[string]*user
+	expected    int // changes that write a user, between Expect and Update
 	permissions map[permissionKey]*permission
 	roles       map[string]*roles      // by virtual host
 	policies    map[string]*policyList // by virtual host
@@ -114,6 +115,24 @@ func (a *Authority) Probe() {
 	defer a.mu.RUnlock()
 }
 
+// Expect announces changes that Update gets next. If they replace all users, the moment without any admits no guest.
+func (a *Authority) Expect(changes []catalog.Change) {
+	n := 0
+	for _, c := range changes {
+		if c.After != nil && c.After.Kind == object.KindUser {
+			n++
+		}
+	}
+	if n > 0 {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.expected += n
+	}
+}
+
+// hasNoUsersLocked reports whether there is no user, and none is expected.
+func (a *Authority) hasNoUsersLocked() bool { return len(a.users) == 0 && a.expected == 0 }
+
 // Update applies a change of the catalogue. Changes come in the order of their revisions.
 func (a *Authority) Update(c catalog.Change) {
 	o := c.After
@@ -127,6 +146,9 @@ func (a *Authority) Update(c catalog.Change) {
 		set(a.hosts, o.Name, struct{}{}, c.After != nil)
 	case object.KindUser:
 		set(a.users, o.Name, newUser(o, a.users[o.Name]), c.After != nil)
+		if c.After != nil && a.expected > 0 {
+			a.expected--
+		}
 		for _, r := range a.roles {
 			r.forget(o.Name)
 		}

@@ -177,7 +177,7 @@ func (a *Authority) OverridesPassword(c *x509.Certificate) bool {
 func (a *Authority) find(name string) (u *user, none bool) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	return a.users[name], len(a.users) == 0
+	return a.users[name], a.hasNoUsersLocked()
 }
 
 // CertificateUser returns the name of the user that a certificate stands for; empty if it names none.
@@ -251,13 +251,13 @@ func (a *Authority) standingLocked(w principal) bool {
 	case bearer:
 		return a.admitsBearers() && a.users[w.name] == nil && catalog.CheckName(w.name) == nil
 	case theGuest:
-		return len(a.users) == 0 && (w.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways)
+		return a.hasNoUsersLocked() && (w.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways)
 	case anonymous:
 		switch a.config().Auth.Anonymous {
 		case "always":
 			return true
 		case "loopback":
-			return w.loopback && len(a.users) == 0
+			return w.loopback && a.hasNoUsersLocked()
 		}
 	}
 	return false

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -69,6 +70,16 @@ func (h *Hub) found() error {
 		return nil
 	}
 	return h.store.Replication().StoreIdentity()
+}
+
+// AwaitCatalogue returns when the node may judge logins. A node that has started with a catalogue may do so at once, also without a
+// quorum. One that joins has no users, so that it would refuse every password and admit guest: it waits until all that its cluster has
+// committed is in force. The roster is no sign of that, since it changes before the objects of the same snapshot are installed.
+func (h *Hub) AwaitCatalogue(ctx context.Context) error {
+	if h.joins && !h.metadata.CatchUpUntil(ctx.Done()) {
+		return cmp.Or[error](ctx.Err(), status.ErrClosed)
+	}
+	return nil
 }
 
 // Outage returns for how long a member of a cluster has been unable to serve clients, and why; zero and nil while it serves.

@@ -134,6 +134,7 @@ type Hub struct {
 	relay   *relay.Relay     // likewise
 	usage   *usage.Tracker   // likewise
 	scatter *scatter.Node    // likewise
+	joins   bool             // the member has started without the catalogue of its cluster; see AwaitCatalogue
 
 	metadata *metadata.Store
 	reserved []reservation           // while a change is made; see names.go
@@ -180,6 +181,8 @@ func open(o Options) (*Hub, error) {
 		h.closed = true
 		return nil, errors.Join(err, h.store.Journal().Close())
 	}
+	_, listed := h.metadata.Roster().Member(h.Member())
+	h.joins = !listed && !h.store.Founds()
 	h.running.Go(h.publishEvents) // ends when events is closed
 	if err := h.start(); err != nil {
 		return nil, errors.Join(err, h.Close(context.Background()))

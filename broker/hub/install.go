@@ -22,6 +22,7 @@ func hostOf(q *shard.Queue) *VirtualHost { return q.Hooks().(*VirtualHost) }
 
 // install applies changes of the catalogue to the running broker.
 func (h *Hub) install(changes []catalog.Change) {
+	h.authority.Expect(changes)
 	policies := make(pendingPolicies)
 	for _, c := range changes {
 		if c.After != nil && catalog.IsTopology(c.After.Kind) {

@@ -93,8 +93,8 @@ func (s *Server) announceWait() {
 	s.logger.Info("waiting to join a cluster", append([]any{"reason", why}, s.addresses()...)...)
 }
 
-// awaitRoster waits until the node finds itself in the roster. Before that a new member has an incomplete catalogue, in which
-// guest could log in for lack of users.
+// awaitRoster waits until the node has the catalogue of its cluster, and finds itself in the roster. Until then no listener for clients
+// is open, and the admin API answers that the node is unavailable.
 func (s *Server) awaitRoster(ctx context.Context) error {
 	if s.peers == nil {
 		return nil
@@ -105,6 +105,9 @@ func (s *Server) awaitRoster(ctx context.Context) error {
 	}
 	s.peers.setCluster(id)
 	s.api.Set(admin.NotReady(s.options.Version, "node is starting: it waits for the metadata of its cluster"))
+	if err := s.hub.AwaitCatalogue(ctx); err != nil {
+		return err
+	}
 	if err := await(ctx, func() bool { _, listed := s.hub.Members().Roster.Member(s.hub.Member()); return listed }); err != nil {
 		return err
 	}
