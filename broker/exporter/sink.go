@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 
 // A label is a name with a value in valid UTF-8.
@@ -38,7 +40,7 @@ func (c *collector) add(labels []label, value float64) {
 	for _, l := range labels {
 		constant[l.name] = l.value
 	}
-	c.to <- prometheus.MustNewConstMetric(prometheus.NewDesc(c.name, c.help, nil, constant), valueTypes[c.kind], value)
+	c.to <- metrics.Series(prometheus.NewDesc(c.name, c.help, nil, constant), valueTypes[c.kind], value)
 }
 
 // A text is a sink that streams Prometheus' text format. After an error of the connection it discards the rest.

@@ -71,10 +71,7 @@ func (h *Hub) NodeName() string {
 // node has none.
 func (h *Hub) MemberNodes() (all, online []string) {
 	v := h.Members()
-	for _, p := range v.Progress() {
-		if p.Member == 0 {
-			continue
-		}
+	for _, p := range v.ProgressByName() {
 		if all = append(all, NodeName(p.Name)); p.Responds {
 			online = append(online, NodeName(p.Name))
 		}
@@ -85,7 +82,7 @@ func (h *Hub) MemberNodes() (all, online []string) {
 // FullNodes returns the node names of the members whose disk is full.
 func (h *Hub) FullNodes() (names []string) {
 	v := h.Members()
-	for _, p := range v.Progress() {
+	for _, p := range v.ProgressByName() {
 		if p.Full {
 			names = append(names, NodeName(p.Name))
 		}

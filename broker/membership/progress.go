@@ -49,6 +49,17 @@ func (v *View) Progress() []Progress {
 	return all
 }
 
+// ProgressByName returns that of one member for each name. During a replacement two members have the same name: the wanted one
+// stands for it as soon as it has a number.
+func (v *View) ProgressByName() (all []Progress) {
+	for _, p := range v.Progress() {
+		if p.State != Waiting && !slices.ContainsFunc(all, func(q Progress) bool { return q.Name == p.Name }) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
 // ProgressOf returns that of a member; the zero value if the roster lacks it.
 func (v *View) ProgressOf(member uint64) Progress {
 	for _, p := range v.Progress() {

@@ -24,6 +24,19 @@ func TestProgress(t *testing.T) {
 	}
 }
 
+func TestReplacedMemberHasNoName(t *testing.T) {
+	v := newView(4, voters(1, 2, 3), 1, 2, 4)
+	v.Roster.Members[2].Name = seat(4).Name
+	v.Roster.Wanted = append(v.Roster.Wanted, seat(5))
+	var got []uint64
+	for _, p := range v.ProgressByName() {
+		got = append(got, p.Member)
+	}
+	if fmt.Sprint(got) != "[1 2 4]" {
+		t.Errorf("the members are %v, want 1, 2 and 4", got)
+	}
+}
+
 func TestWishNeedsAQuorum(t *testing.T) {
 	v := newView(5, voters(1, 2, 3, 4, 5), 1, 2, 3, 4, 5)
 	v.silence(4, 5)

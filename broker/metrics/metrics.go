@@ -154,16 +154,25 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		for i, name := range s.Labels {
 			values[i] = strings.ToValidUTF8(name, "\uFFFD") // a client may name a transient queue with any bytes
 		}
-		out <- prometheus.MustNewConstMetric(c.descriptions[s.Metric], kind, s.Value, values...)
+		out <- Series(c.descriptions[s.Metric], kind, s.Value, values...)
 	})
+}
+
+// Series returns one series for a collector. If it is invalid, the scrape leaves it out.
+func Series(d *prometheus.Desc, kind prometheus.ValueType, value float64, labels ...string) prometheus.Metric {
+	m, err := prometheus.NewConstMetric(d, kind, value, labels...)
+	if err != nil {
+		return prometheus.NewInvalidMetric(d, err)
+	}
+	return m
 }
 
 // Collector exposes metrics that are named by the rules of another product.
 func (r *Registry) Collector(c prometheus.Collector) { r.prometheus.MustRegister(c) }
 
-// Handler serves the registry.
+// Handler serves the registry. A scrape leaves out invalid and repeated series, which promhttp_metric_handler_errors_total shows.
 func (r *Registry) Handler() http.Handler {
-	return promhttp.HandlerFor(r.prometheus, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
+	return promhttp.HandlerFor(r.prometheus, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError, Registry: r.prometheus})
 }
 
 // GroupHandler serves one group by itself: one that is too large to be scraped by default.

@@ -69,3 +69,24 @@ func TestNoNameBreaksAScrape(t *testing.T) {
 		}
 	}
 }
+
+func TestBadSeriesIsLeftOut(t *testing.T) {
+	r := New("1.2.3", "abc")
+	r.Group(Group{
+		Metrics: []Metric{{Name: "turnstone_a", Help: "A."}},
+		Labels:  []string{"member"},
+		Read: func(emit func(Sample)) {
+			for _, labels := range [][]string{{"twice"}, {"twice"}, {"too", "many"}, {"last"}} {
+				emit(Sample{Value: 1, Labels: labels})
+			}
+		},
+	})
+	h := r.Handler()
+	scrape(t, h)
+	got := scrape(t, h)
+	for _, want := range []string{`{member="twice"}`, `{member="last"}`, `promhttp_metric_handler_errors_total{cause="gathering"} 1`} {
+		if strings.Count(got, want) != 1 {
+			t.Errorf("no single series %s in\n%s", want, got)
+		}
+	}
+}

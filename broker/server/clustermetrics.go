@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 
@@ -63,8 +62,8 @@ func (s *Server) byPeer() metrics.Group {
 		Labels: []string{"member"},
 		Read: func(emit func(metrics.Sample)) {
 			v := s.hub.Members()
-			for _, p := range v.Progress() {
-				if p.State == membership.Waiting || p.Member == s.hub.Member() {
+			for _, p := range v.ProgressByName() {
+				if p.Member == s.hub.Member() {
 					continue
 				}
 				emit(metrics.Sample{Metric: responds, Value: gaugeOf(p.Responds), Labels: []string{p.Name}})
