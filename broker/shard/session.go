@@ -408,7 +408,8 @@ func (s *Shard) dropSession(old *Session) {
 func (a *applier) endClient(id uint64) {
 	if sess := a.shard.sessionWith(id); sess != nil {
 		a.shard.dropSession(sess)
-		if o := a.observersOf(sess.host); o != nil {
+		// In a cluster only the observer removes a session, also if this node has proposed the end.
+		if o := sess.host.observers.Load(); o != nil && !a.shard.recovering() && (!a.proposed || sess.host.Clustered()) {
 			o.SessionEnded(sess)
 		}
 	}
