@@ -94,6 +94,9 @@ func (h *Hub) newHost(name string) *VirtualHost {
 // Name returns the virtual host's name.
 func (v *VirtualHost) Name() string { return v.state.Name() }
 
+// Deleted reports whether the virtual host has been deleted.
+func (v *VirtualHost) Deleted() bool { return v.state.Deleted() }
+
 // mapping returns how topics and routing keys are converted.
 func (v *VirtualHost) mapping() topic.Mapping { return v.publishers.Mapping() }
 

@@ -134,7 +134,14 @@ func (c *connection) triggerWill() {
 		err = errors.Join(err, c.session.DiscardWill())
 	}
 	if err != nil && (!c.host.Clustered() || status.CodeOf(err) != status.Unavailable) { // otherwise the leader triggers it
-		c.log(slog.LevelWarn, "cannot publish will", errors.Join(fmt.Errorf("topic %q", w.Topic), err))
+		c.logLostWill("cannot publish will", w, err)
+	}
+}
+
+// logLostWill warns of a will that has failed, unless it has gone with its virtual host.
+func (c *connection) logLostWill(text string, w *will, err error) {
+	if !c.host.Deleted() {
+		c.log(slog.LevelWarn, text, errors.Join(fmt.Errorf("topic %q", w.Topic), err))
 	}
 }
 
@@ -169,14 +176,14 @@ func (c *connection) publishWill(w *will) {
 		_, err = c.publisher.Publish(route, m, nil, 0)
 	}
 	if err != nil {
-		c.log(slog.LevelWarn, "cannot publish will", errors.Join(fmt.Errorf("topic %q", w.Topic), err))
+		c.logLostWill("cannot publish will", w, err)
 		return
 	}
 	if c.kept != nil && c.publisher.Retain() != nil { // the disk is full
 		err = c.kept.Publish()
 	}
 	if err != nil {
-		c.log(slog.LevelWarn, "cannot retain will", errors.Join(fmt.Errorf("topic %q", w.Topic), err))
+		c.logLostWill("cannot retain will", w, err)
 	}
 	c.publisher.Confirm(1)
 	c.publisher.Submit()

@@ -33,8 +33,8 @@ type Peers struct {
 	Cancel <-chan struct{}
 	// MaxLagBytes is cluster.Options.MaxLagBytes.
 	MaxLagBytes int64
-	// OnWait is called when Open begins to wait for an invitation; nil is allowed.
-	OnWait func()
+	// OnWait is called when Open begins to wait for an invitation, with Rejoin as it is then; nil is allowed.
+	OnWait func(rejoins bool)
 	// OnExpelled is called when the node must be closed, and opened again with Rejoin. It must not block.
 	OnExpelled func(error)
 }
@@ -91,7 +91,7 @@ func openJournal(o journal.Options, incarnation string, p *Peers) (*journal.Jour
 // join waits for an invitation, and makes the journal of the new member.
 func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, error) {
 	if p.OnWait != nil {
-		p.OnWait()
+		p.OnWait(p.Rejoin)
 	}
 	applicant, invited := replication.Applicant{Endpoint: p.endpoint(), Cluster: p.Cluster}, make(chan replication.Identity, 1)
 	stop := p.Transport.Listen(func(m replication.Message) {

@@ -76,16 +76,20 @@ func (s *Server) peerOptions(ctx context.Context) *hub.Peers {
 }
 
 // announceWait tells the log and health checks that the node waits to be added. For the service manager it has started: the wait has no limit.
-func (s *Server) announceWait() {
+func (s *Server) announceWait(rejoins bool) {
 	add := fmt.Sprintf("turnstone members add %s=%s", s.peers.name, s.peers.address)
-	why := "node waits until a cluster adds it: on a member, run " + add + " with all other new nodes"
+	why := "node waits until a cluster adds it: if it replaces a member at the same address, that happens by itself; otherwise, on a member, run " +
+		add + " with all other new nodes"
+	const byItself = "it sets them aside and joins again by itself when the other members have a quorum"
 	handler := admin.Waiting
 	switch e := s.expelled; {
+	case e == nil && rejoins: // the start has found damage, and logged it
+		why = "node cannot use its data; " + byItself
 	case e == nil:
 	case e.removed():
 		why, handler = "node was removed from its cluster: stop it, or add it again with "+add, admin.Removed
 	default:
-		why = fmt.Sprintf("node cannot use its data (%v); it sets them aside and joins again by itself when the other members have a quorum", e)
+		why = fmt.Sprintf("node cannot use its data (%v); %s", e, byItself)
 	}
 	s.api.Set(handler(s.options.Version, why))
 	s.metricsOnly.Set(admin.NotReady(s.options.Version, why))
