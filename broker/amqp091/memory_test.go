@@ -47,6 +47,22 @@ func TestIncompleteBodiesAreCounted(t *testing.T) {
 	t.Error("six bodies of 1 MiB are taken in a budget of 8 MiB")
 }
 
+func TestLargeTransactionNamesItsLimit(t *testing.T) {
+	_, ch := startSmall(t).client()
+	must(ch.QueueDeclare("q", true, false, false, false, nil))
+	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
+	check(t, ch.Tx())
+	for range 2 {
+		check(t, ch.Publish("", "q", false, false, amqp.Publishing{Body: make([]byte, 600<<10)}))
+	}
+	if err := ch.TxCommit(); err == nil {
+		t.Fatal("the transaction was committed")
+	}
+	if refusal := <-closed; !strings.Contains(refusal.Reason, "raise limits.messageBytes") {
+		t.Error(refusal)
+	}
+}
+
 func TestTransactionsShareTheMemoryOfTheirConnection(t *testing.T) {
 	b := startSmall(t)
 	conn, first := b.client()

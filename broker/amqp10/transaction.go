@@ -118,7 +118,7 @@ func (t *transaction) grow(n int64) {
 	t.held += n
 	s.held += n
 	if limit := s.conn.config.Limits.MessageBytes; s.held > limit {
-		t.fail(rollbackError("the transactions of the session hold more than %d bytes", limit))
+		t.fail(rollbackError("the transactions of the session hold more than %d bytes: commit more often, or raise limits.messageBytes", limit))
 	}
 }
 

@@ -55,7 +55,7 @@ func (b *Batch) Hold() error {
 	b.reset()
 	if limit := b.host.Store().Limits().MessageBytes; h.bytes > limit {
 		b.Rollback()
-		return status.Errorf(status.Precondition, "transaction of more than %d bytes", limit)
+		return status.Errorf(status.Precondition, "transaction of more than %d bytes: commit more often, or raise limits.messageBytes", limit)
 	}
 	if err := b.Account.Take(memory, "a transaction"); err != nil {
 		b.Rollback()
