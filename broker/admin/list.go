@@ -101,8 +101,7 @@ func answerItems[T any](w http.ResponseWriter, empty any, items iter.Seq[T]) err
 	out, end := bufio.NewWriterSize(w, bufferSize), bytes.LastIndexByte(frame, ']') // out keeps its first error, which Encode returns
 	fmt.Fprintf(out, "%s", frame[:end])
 	encoder, separator := json.NewEncoder(out), ""
-	var work turn.Turn
-	work.Resume()
+	work := turn.Begin()
 	for item := range items {
 		work.Yield()
 		fmt.Fprint(out, separator)

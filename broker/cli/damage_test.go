@@ -17,7 +17,7 @@ func damageFirstSegment(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer segment.Close()
+	defer segment.Close() //nolint:errcheck // the write has reported its error
 	if _, err := segment.WriteAt([]byte("damage"), 100); err != nil {
 		t.Fatal(err)
 	}

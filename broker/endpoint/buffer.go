@@ -44,11 +44,7 @@ type Buffer struct {
 }
 
 // NewBuffer returns the buffer of a connection, without memory.
-func NewBuffer(conn net.Conn) Buffer {
-	b := Buffer{conn: conn}
-	b.turn.Resume()
-	return b
-}
+func NewBuffer(conn net.Conn) Buffer { return Buffer{conn: conn, turn: turn.Begin()} }
 
 // Unread returns the bytes that have arrived and were not taken yet. They are valid until the buffer is moved or released.
 func (b *Buffer) Unread() []byte { return b.buf[b.start:b.end] }

@@ -26,6 +26,9 @@ var epoch = time.Now()
 
 func now() uint16 { return uint16(time.Since(epoch) / tick) }
 
+// Begin returns the Turn of a goroutine that begins to work.
+func Begin() Turn { return Turn{ticks: now()} }
+
 // Resume records that the goroutine begins to work.
 func (t *Turn) Resume() { t.ticks = now() - t.ticks }
 
