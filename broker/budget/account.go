@@ -61,6 +61,11 @@ const (
 
 	// modestFraction is the part of the free memory up to which an owner may use the reserve.
 	modestFraction = 4
+
+	// An owner with at most a tinyFraction of the budget is served until that is overdrawn by an overdraftFraction. A Loan, and all else
+	// that is counted without asking, may use up the reserve.
+	tinyFraction      = 256
+	overdraftFraction = 8
 )
 
 func factorOf(n int64) factor {
@@ -135,7 +140,11 @@ func (a *Account) fits(n int64, f factor) bool {
 
 // allows reports whether the account and its owner may hold so many bytes while so many are free.
 func (a *Account) allows(held, heldByOwner, free int64, f factor) bool {
-	if heldByOwner > free/modestFraction && free < a.owner.budget.limit()/(2*int64(f)) {
+	limit := a.owner.budget.limit()
+	if heldByOwner <= limit/tinyFraction && free > -limit/overdraftFraction && a.owner.name != Unauthenticated {
+		return true
+	}
+	if heldByOwner > free/modestFraction && free < limit/(2*int64(f)) {
 		return false
 	}
 	if a.owner.name == Unauthenticated {

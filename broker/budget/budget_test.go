@@ -204,3 +204,17 @@ func TestExcessOfAStockIsNotCharged(t *testing.T) {
 		t.Errorf("%d bytes and %d owners are left", b.Used(), len(b.owners))
 	}
 }
+
+func TestLoanDoesNotShutOutSmallOwners(t *testing.T) {
+	b := newBudget()
+	fillUser(b, "greedy")
+	writes := b.Open(Writes, "host")
+	defer writes.Borrow(b.Limit()-b.Used()+mebibyte, nil, nil).Repay()
+	a := b.Open(Connections, "bystander")
+	if err := a.Take(100<<10, "a message"); err != nil {
+		t.Errorf("while a loan overdraws the budget: %v", err)
+	}
+	if err := a.Take(mebibyte, "a message"); err == nil {
+		t.Error("a large message is taken too")
+	}
+}

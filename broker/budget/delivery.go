@@ -31,18 +31,32 @@ func (a *Account) MayDeliver(n int64) bool {
 }
 
 // Promise counts the bytes of deliveries from MayDeliver until they are copied, which takes long enough for others to use up the
-// room. A negative n ends the promise.
+// room. A negative n ends what is left of the promise.
 func (a *Account) Promise(n int64) {
-	if a != nil {
+	switch {
+	case a == nil:
+	case n < 0:
+		a.Add(-a.redeem(-n))
+	default:
 		a.promised.Add(int32(n))
 		a.Add(n)
 	}
 }
 
-// TakeUnsent is TakeUrgent for a buffer with data for the client. It does not refuse the copy of promised deliveries.
+// redeem ends the promise of up to n bytes, which stay counted, and returns how many they are.
+func (a *Account) redeem(n int64) int64 {
+	for {
+		promised := a.promised.Load()
+		if n := min(n, int64(promised)); n == 0 || a.promised.CompareAndSwap(promised, promised-int32(n)) {
+			return n
+		}
+	}
+}
+
+// TakeUnsent is TakeUrgent for a buffer with data for the client. The copy of promised deliveries takes their place, and is not refused.
 func (a *Account) TakeUnsent(n int64) error {
-	if a != nil && n <= 2*int64(a.promised.Load()) { // a buffer may be half empty
-		a.Add(n)
+	if a != nil && n > 0 && n <= 2*int64(a.promised.Load()) { // a buffer may be half empty
+		a.Add(n - a.redeem(n))
 		return nil
 	}
 	return a.TakeUrgent(n, "unsent data")

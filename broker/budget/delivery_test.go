@@ -70,8 +70,8 @@ func TestPromisedDeliveryIsNotRefused(t *testing.T) {
 	a := b.Open(Connections, "user")
 	a.Promise(mebibyte)
 	b.Open(Objects, "host").Add(b.Limit())
-	if err := a.TakeUnsent(mebibyte); err != nil {
-		t.Errorf("with a promise: %v", err)
+	if err := a.TakeUnsent(mebibyte); err != nil || a.Used() != mebibyte {
+		t.Errorf("with a promise: %v, and %d bytes are used", err, a.Used())
 	}
 	a.Promise(-mebibyte)
 	if err := a.TakeUnsent(mebibyte); err == nil || a.Used() != mebibyte {

@@ -49,7 +49,7 @@ func (v *View) Progress() []Progress {
 	return all
 }
 
-// ProgressByName returns that of one member for each name. During a replacement two members have the same name: the wanted one
+// ProgressByName returns the progress of one member for each name. During a replacement two members have the same name: the wanted one
 // stands for it as soon as it has a number.
 func (v *View) ProgressByName() (all []Progress) {
 	for _, p := range v.Progress() {
