@@ -87,8 +87,8 @@ func (v *verifier) known(u *user, password string) bool {
 	return p != nil && fits(p.verified.Load(), p.hash)
 }
 
-// verify reports whether the credentials have the password of a user, who may be nil. It waits for its turn until ctx ends.
-// Attempts that are late, since many failed before, take turns with one another, and so leave room for others.
+// verify reports whether the credentials have the user's password; the user may be nil. It waits for a free hashing slot until ctx
+// ends. Late attempts, which follow many failures, run one at a time, and so leave room for others.
 func (v *verifier) verify(ctx context.Context, c Credentials, u *user, late bool) (bool, error) {
 	key := attemptKey{u, v.proofOf(c.User, "", c.Password)}
 	shared := v.join(key)
