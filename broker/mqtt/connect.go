@@ -60,7 +60,6 @@ func (c *connection) accept() error {
 		return endpoint.ErrRevoked
 	}
 	c.in.trusted = true
-	c.active = c.endpoint.keepAlives.now.Load()
 	c.endpoint.keepAlives.add(c)
 	c.autoSubscribe() // in force before the client reads CONNACK
 	c.session.Resume()

@@ -59,7 +59,7 @@ type connection struct {
 	done         []uint64          // tags of deliveries that were acknowledged since the last flush
 	returned     []queueDelivery   // deliveries of queues, likewise
 	released     []release         // PUBRECs since the last flush
-	active       int64             // the second of keepAlives in which the last whole packet came
+	silent       int64             // seconds that the reader has waited for the peer since the last whole packet
 	waits        idle.Waits
 
 	// Shared with other goroutines.
@@ -67,7 +67,7 @@ type connection struct {
 	sends    atomic.Bool // the client has published
 	parking  idle.State  // see park.go
 	inFlight int32       // deliveries that may wait for their acknowledgement; set by CONNECT
-	// heard has the value of active while the reader waits for the peer, and zero while it does not.
+	// heard is the second of keepAlives from which the peer counts as silent while the reader waits for it, and zero while it does not.
 	heard atomic.Int64
 
 	queues queueConsumers
@@ -223,7 +223,7 @@ func (c *connection) handleBuffered() error {
 		if err != nil || frame == nil {
 			return err
 		}
-		c.active = c.endpoint.keepAlives.now.Load()
+		c.silent = 0
 		err = c.handle(frame)
 		var acks []byte
 		if err == nil && len(frame) == plainAckBytes {
@@ -284,9 +284,7 @@ func (c *connection) waitWritable() error {
 // read waits for bytes, or parks the connection until there are some. The keep alive runs only while it waits: a slow
 // broker is not the client's silence, and a partial packet does not reset it.
 func (c *connection) read() (parked bool, err error) {
-	if c.maxSilence > 0 {
-		c.heard.Store(c.active)
-	}
+	c.beginSilence()
 	ready := false
 	if c.waits.Quiet() {
 		if socket := c.in.idleSocket(); socket != nil {
@@ -299,9 +297,7 @@ func (c *connection) read() (parked bool, err error) {
 		err = c.in.fill(&c.end)
 	}
 	c.waits.Add(uint32(c.endpoint.keepAlives.now.Load()))
-	if c.maxSilence > 0 {
-		c.heard.Store(0)
-	}
+	c.pauseSilence()
 	return false, err
 }
 

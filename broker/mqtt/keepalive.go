@@ -61,7 +61,7 @@ func (k *keepAlives) advance() (overdue []*connection) {
 		first := &k.deadlines[0]
 		c := first.connection
 		switch heard, silence := c.heard.Load(), int64(c.maxSilence); {
-		case heard == 0: // the reader is busy with received packets; afterwards, heard is the second in which they came
+		case heard == 0: // the reader is busy with received packets, or waits for a limit
 			first.second = now + 1
 		case now-heard > silence:
 			heap.Pop(&k.deadlines)
@@ -73,6 +73,20 @@ func (k *keepAlives) advance() (overdue []*connection) {
 		heap.Fix(&k.deadlines, 0)
 	}
 	return overdue
+}
+
+// beginSilence records that the reader waits for the peer. The time since its last wait does not count.
+func (c *connection) beginSilence() {
+	if c.maxSilence > 0 {
+		c.heard.Store(c.endpoint.keepAlives.now.Load() - c.silent)
+	}
+}
+
+// pauseSilence records that the reader no longer waits for the peer.
+func (c *connection) pauseSilence() {
+	if c.maxSilence > 0 {
+		c.silent = c.endpoint.keepAlives.now.Load() - c.heard.Swap(0)
+	}
 }
 
 // A deadline is the second in which a connection is checked next.

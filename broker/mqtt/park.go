@@ -29,7 +29,7 @@ func (c *connection) Wake() {
 
 func (c *connection) resume() {
 	defer crash.Contain(c)
-	c.heard.Store(0)
+	c.pauseSilence()
 	c.finishUnlessParked(c.run())
 }
 

@@ -1,6 +1,7 @@
 package mqtt_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,5 +38,15 @@ func TestSlowDownIsNotSilence(t *testing.T) {
 		if took := time.Since(began); took < 10*time.Second || took > 11*time.Second {
 			t.Errorf("read again after %v, want 10 seconds", took)
 		}
+
+		p.write(all)
+		for id := range 11 {
+			p.expect(fmt.Sprint("puback ", id+1))
+		}
+		ping := (&packet.Pingreq{}).Append(nil, packet.V311)
+		p.write(ping[:1])
+		time.Sleep(2 * time.Second) // only now the client is silent, and within its keep alive
+		p.write(ping[1:])
+		p.expect("pingresp")
 	})
 }
