@@ -125,11 +125,21 @@ func (v *VirtualHost) BindingsTo(exchange string) (all []Binding) {
 
 // unbound handles the end of bindings: declared exchanges that have lost their last one are deleted from the catalogue. Only the
 // leader of the metadata does so.
-func (v *VirtualHost) unbound() {
-	if !v.hub.metadata.IsLeader() || !v.router.HasAutoDeleted() && len(v.router.Abandoned()) == 0 || v.hub.stopping() {
+func (v *VirtualHost) unbound() { v.unboundIn(v.router) }
+
+// unboundIn is unbound for a posted change of the router.
+func (v *VirtualHost) unboundIn(r *routerTable) {
+	if !v.autoDeletes.Load() || !v.hub.metadata.IsLeader() || !r.HasAutoDeleted() && len(r.Abandoned()) == 0 || v.hub.stopping() {
 		return
 	}
 	v.hub.running.Go(v.awaitUnbound) // ends when the catalogue has the change; its own changes lead here, so it cannot be waited for
+}
+
+// expectExchange precedes the declaration of an exchange in the router.
+func (v *VirtualHost) expectExchange(spec object.ExchangeSpec) {
+	if spec.AutoDelete {
+		v.autoDeletes.Store(true)
+	}
 }
 
 // awaitUnbound is the work of unbound.
@@ -140,6 +150,9 @@ func (v *VirtualHost) awaitUnbound() {
 // deleteUnbound is unbound for a function of metadata.Store.Exclusively. Every change of the metadata begins and
 // ends with it, so that a declaration never finds a deleted exchange in the catalogue.
 func (v *VirtualHost) deleteUnbound() error {
+	if !v.autoDeletes.Load() {
+		return nil // without a wait for the router
+	}
 	if names := v.router.TakeAutoDeleted(); len(names) > 0 {
 		if err := v.undeclareExchanges(names); err != nil {
 			v.router.ReturnAutoDeleted(names)

@@ -75,7 +75,7 @@ func release(claims []*shard.DeletionClaim) {
 func (h *Hub) releaseAfterOutcome(claims []*shard.DeletionClaim) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if h.closed {
+	if h.closed.Load() {
 		return
 	}
 	h.running.Go(func() { // ends when the leader of the metadata answers, or the broker stops

@@ -35,12 +35,13 @@ type VirtualHost struct {
 	sessions   *session.Registry // MQTT
 	producers  *producer.Registry
 	publishers *publisher.Host
-	router     *router.Table[*shard.Queue]
+	router     *routerTable
 	policies   policy.Set
 	objects    *budget.Account // see size.go
 
 	policyChanges atomic.Uint64 // see catchUpPolicies
 	connections   atomic.Int64  // counted by Connect
+	autoDeletes   atomic.Bool   // an auto-delete exchange was declared since the start
 
 	enabledEvents atomic.Uint32 // the kinds of events that are published, see events.Mask
 	announcer     *Announcer    // of events; only publishEvents uses it
@@ -55,6 +56,8 @@ type VirtualHost struct {
 	owners    map[uint64]struct{}                    // in a cluster: the open connections that have declared an exclusive queue
 	replies   int                                    // number of queues for direct replies
 }
+
+type routerTable = router.Table[*shard.Queue]
 
 var _ shard.Hooks = (*VirtualHost)(nil)
 
@@ -154,6 +157,7 @@ func (v *VirtualHost) DeclareExchange(ctx context.Context, access *auth.Access, 
 	if err := catalog.CheckExchange(d.Spec, v.hub.strictness()); err != nil {
 		return &status.Error{Code: status.Precondition, Text: err.Error()}
 	}
+	v.expectExchange(d.Spec)
 	var err error
 	v.claimName(object.KindExchange, d.Name, func() { err = v.router.Declare(d.Name, d.Spec) })
 	if err != nil {

@@ -144,7 +144,7 @@ type Hub struct {
 
 	mu     sync.RWMutex
 	hosts  map[string]*VirtualHost // guarded by mu
-	closed bool                    // guarded by mu
+	closed atomic.Bool             // set under mu
 }
 
 // Open recovers the state from the journal in o.Dir and starts to serve it:
@@ -178,7 +178,7 @@ func open(o Options) (*Hub, error) {
 		return nil, err
 	}
 	if err := h.recover(); err != nil {
-		h.closed = true
+		h.closed.Store(true)
 		return nil, errors.Join(err, h.store.Journal().Close())
 	}
 	_, listed := h.metadata.Roster().Member(h.Member())
@@ -366,11 +366,11 @@ func (h *Hub) ensureDefaults() error {
 // Connections should have been closed before. It is idempotent.
 func (h *Hub) Close(context.Context) error {
 	h.mu.Lock()
-	if h.closed {
+	if h.closed.Load() {
 		h.mu.Unlock()
 		return nil
 	}
-	h.closed = true
+	h.closed.Store(true)
 	hosts := slices.Collect(maps.Values(h.hosts))
 	h.mu.Unlock()
 	close(h.closing)
@@ -394,11 +394,7 @@ func (h *Hub) Reconfigure(c config.Config) {
 	h.permissionsChanged() // of anonymous clients
 }
 
-func (h *Hub) stopping() bool {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return h.closed
-}
+func (h *Hub) stopping() bool { return h.closed.Load() }
 
 // Authority returns the authority, which authenticates and authorizes clients.
 func (h *Hub) Authority() *auth.Authority { return h.authority }
@@ -414,7 +410,7 @@ func (h *Hub) NewOrigin() uint64 { return h.origins.Add(1) }
 func (h *Hub) VirtualHost(name string) (*VirtualHost, error) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if h.closed {
+	if h.closed.Load() {
 		return nil, status.ErrClosed
 	}
 	v := h.hosts[name]

@@ -28,14 +28,19 @@ func (h *Hub) install(changes []catalog.Change) {
 		if c.After != nil && catalog.IsTopology(c.After.Kind) {
 			policies.follow() // a new queue or exchange begins with their settings
 		}
-		if err := h.installChange(c, policies); err != nil && !h.stopping() {
-			// The catalogue checked the change: the remaining errors are races with transient objects of the same name.
-			h.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
-		}
+		h.reportInstallation(c, h.installChange(c, policies))
 		h.authority.Update(c)
 		h.metadata.CountChangeStep()
 	}
 	policies.follow()
+}
+
+// reportInstallation logs an error. The catalogue checked the change: the remaining errors are races with transient objects of the
+// same name.
+func (h *Hub) reportInstallation(c catalog.Change, err error) {
+	if err != nil && !h.stopping() {
+		h.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
+	}
 }
 
 func (h *Hub) installChange(c catalog.Change, policies pendingPolicies) error {
@@ -121,20 +126,26 @@ func (v *VirtualHost) installExchange(c catalog.Change, o *object.Object) error 
 	if err != nil {
 		return err
 	}
-	if c.After == nil {
-		if now, there := v.router.Exchange(o.Name); !there || !now.Durable && v.hub.keeper == nil && c.Lifetime == nil {
-			return nil // it was deleted with its last binding
-		}
-		return v.router.Delete(o.Name, false)
+	switch {
+	case c.After == nil:
+		v.postChange(c, func(r *routerTable) error {
+			if now, there := r.Exchange(o.Name); !there || !now.Durable && v.hub.keeper == nil && c.Lifetime == nil {
+				return nil // it was deleted with its last binding
+			}
+			return r.Delete(o.Name, false)
+		})
+	case c.Before == nil:
+		v.expectExchange(spec)
+		v.postChange(c, func(r *routerTable) error { return r.Declare(o.Name, spec) })
+		v.followExchange(o.Name, spec)
 	}
-	if c.Before != nil {
-		return nil
-	}
-	if err := v.router.Declare(o.Name, spec); err != nil {
-		return err
-	}
-	v.followExchange(o.Name, spec)
 	return nil
+}
+
+// postChange changes the router for a change of the catalogue. The changes of all other virtual hosts wait meanwhile, so it does
+// not wait for the router.
+func (v *VirtualHost) postChange(c catalog.Change, change func(*routerTable) error) {
+	v.router.Post(func(r *routerTable) { v.hub.reportInstallation(c, change(r)) })
 }
 
 func (v *VirtualHost) installQueue(c catalog.Change, o *object.Object) error {
@@ -173,7 +184,7 @@ func (v *VirtualHost) addDeclared(o *object.Object, spec object.QueueSpec, life 
 	v.mu.Lock()
 	v.addLocked(q)
 	v.mu.Unlock()
-	v.router.AddQueue(o.Name, q)
+	v.router.Post(func(r *routerTable) { r.AddQueue(o.Name, q) })
 	q.BeginLease() // or VirtualHost.serve does
 	return q
 }
@@ -184,12 +195,15 @@ func (v *VirtualHost) installBinding(c catalog.Change, o *object.Object) error {
 		return err
 	}
 	if b.DestinationType == object.DestinationExchange {
-		if c.After == nil {
-			v.router.UnbindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
-			return nil
-		}
-		_, err := v.router.BindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
-		return err
+		v.postChange(c, func(r *routerTable) error {
+			if c.After == nil {
+				r.UnbindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
+				return nil
+			}
+			_, err := r.BindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
+			return err
+		})
+		return nil
 	}
 	v.mu.RLock()
 	q := v.queues[b.Destination]
@@ -199,12 +213,16 @@ func (v *VirtualHost) installBinding(c catalog.Change, o *object.Object) error {
 		return nil // it was removed with its queue
 	case q == nil:
 		return fmt.Errorf("binding of missing queue %q", b.Destination)
-	case c.After == nil:
-		v.router.Unbind(b.Source, q, b.RoutingKey, b.Arguments)
-		return nil
 	}
-	_, err = v.router.Bind(b.Source, q, b.RoutingKey, b.Arguments)
-	return err
+	v.postChange(c, func(r *routerTable) error {
+		if c.After == nil {
+			r.Unbind(b.Source, q, b.RoutingKey, b.Arguments)
+			return nil
+		}
+		_, err := r.Bind(b.Source, q, b.RoutingKey, b.Arguments)
+		return err
+	})
+	return nil
 }
 
 // declare applies one declaration of a client; the object then has no owner.

@@ -49,5 +49,5 @@ func (v *VirtualHost) followExchange(name string, spec object.ExchangeSpec) {
 	}
 	v.hub.unknown.warn(v.hub.logger, catalog.UnknownExchangeArguments(spec.Arguments), "vhost", v.Name(), "exchange", name)
 	alternate, _, _ := v.policies.Exchange(name, spec.Arguments).Arguments.Text(object.AlternateExchange)
-	v.router.SetAlternate(name, alternate)
+	v.router.Post(func(r *routerTable) { r.SetAlternate(name, alternate) })
 }

@@ -99,8 +99,10 @@ func (v *VirtualHost) remove(q *shard.Queue) {
 	watchers := v.watchers[q]
 	delete(v.watchers, q)
 	v.mu.Unlock()
-	v.router.RemoveTarget(q)
-	v.unbound()
+	v.router.Post(func(r *routerTable) {
+		r.RemoveTarget(q)
+		v.unboundIn(r)
+	})
 	q.End()
 	for w := range watchers {
 		w.removed()

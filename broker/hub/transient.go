@@ -81,7 +81,7 @@ func (h *Hub) discard(queues ...*shard.Queue) <-chan struct{} {
 	done := make(chan struct{})
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if h.closed { // the end of the lease deletes exclusive queues
+	if h.closed.Load() { // the end of the lease deletes exclusive queues
 		close(done)
 		return done
 	}

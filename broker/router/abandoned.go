@@ -9,8 +9,8 @@ func (t *Table[T]) KeepAbandoned() { t.abandoned = make(map[*exchange[T]]struct{
 
 // Abandoned returns the sorted names of the exchanges that only KeepAbandoned has kept.
 func (t *Table[T]) Abandoned() (names []string) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	for x := range t.abandoned {
 		if x.out == 0 { // otherwise it was bound again
 			names = append(names, x.name)

@@ -259,8 +259,8 @@ func (t *Table[T]) find(e *endpoint[T], source, key string, args object.Argument
 
 // Has reports whether a binding exists that is no subscription.
 func (t *Table[T]) Has(b Binding[T]) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	e := t.targets[b.Target]
 	if x := t.exchanges[b.Exchange]; b.ToExchange && x != nil {
 		e = &x.endpoint
@@ -282,8 +282,8 @@ type Binding[T comparable] struct {
 
 // BindingsOf lists the bindings of a target, with that of the default exchange.
 func (t *Table[T]) BindingsOf(target T) []Binding[T] {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	if e := t.targets[target]; e != nil {
 		return describe(e.links.all())
 	}
@@ -292,8 +292,8 @@ func (t *Table[T]) BindingsOf(target T) []Binding[T] {
 
 // BindingsFrom lists the bindings that begin at an exchange.
 func (t *Table[T]) BindingsFrom(exchange string) []Binding[T] {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	if x := t.exchanges[exchange]; x != nil {
 		return describe(x.bindings())
 	}
@@ -302,8 +302,8 @@ func (t *Table[T]) BindingsFrom(exchange string) []Binding[T] {
 
 // BindingsTo lists the bindings that end at an exchange.
 func (t *Table[T]) BindingsTo(exchange string) []Binding[T] {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	if x := t.exchanges[exchange]; x != nil {
 		return describe(x.links.all())
 	}

@@ -70,8 +70,8 @@ type Exchange struct {
 
 // Exchange returns the exchange of a name. Its arguments are not to be changed.
 func (t *Table[T]) Exchange(name string) (spec object.ExchangeSpec, ok bool) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	if x := t.exchanges[name]; x != nil {
 		return x.spec, true
 	}
@@ -80,12 +80,12 @@ func (t *Table[T]) Exchange(name string) (spec object.ExchangeSpec, ok bool) {
 
 // Exchanges lists all exchanges, sorted by name.
 func (t *Table[T]) Exchanges() []Exchange {
-	t.mu.RLock()
+	t.rlock()
 	out := make([]Exchange, 0, len(t.exchanges))
 	for _, x := range t.exchanges {
 		out = append(out, Exchange{Name: x.name, Spec: x.spec})
 	}
-	t.mu.RUnlock()
+	t.runlock()
 	slices.SortFunc(out, func(a, b Exchange) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
@@ -106,8 +106,8 @@ func (t *Table[T]) Declare(name string, spec object.ExchangeSpec) error {
 	if err != nil {
 		return errorf(BadArgument, name, "exchange '%s': %v", name, err)
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	if x := t.exchanges[name]; x != nil {
 		return x.equivalent(spec)
 	}
@@ -146,8 +146,8 @@ func (x *exchange[T]) equivalent(spec object.ExchangeSpec) error {
 // Delete removes an exchange, the bindings at both its ends, and auto-delete exchanges whose last binding went to it.
 // With ifUnused it must have no binding that begins there.
 func (t *Table[T]) Delete(name string, ifUnused bool) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	x := t.exchanges[name]
 	_, builtIn := predeclared[name]
 	switch {
@@ -165,8 +165,8 @@ func (t *Table[T]) Delete(name string, ifUnused bool) error {
 // TakeAutoDeleted returns the durable exchanges that were removed with their last binding since the last call. They are still to be
 // deleted where they are stored.
 func (t *Table[T]) TakeAutoDeleted() []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	names := t.deleted
 	t.deleted = nil
 	return names
@@ -174,23 +174,23 @@ func (t *Table[T]) TakeAutoDeleted() []string {
 
 // HasAutoDeleted reports whether TakeAutoDeleted would return any.
 func (t *Table[T]) HasAutoDeleted() bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	return len(t.deleted) > 0
 }
 
 // ReturnAutoDeleted lets the next TakeAutoDeleted return exchanges again.
 func (t *Table[T]) ReturnAutoDeleted(names []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	t.deleted = append(names, t.deleted...)
 }
 
 // SetAlternate changes the exchange that gets messages for which an exchange has no binding; empty is none. An exchange
 // that does not exist is ignored.
 func (t *Table[T]) SetAlternate(name, alternate string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	if x := t.exchanges[name]; x != nil && x.alternate != alternate {
 		x.alternate = alternate
 		t.generation.Add(1)
@@ -199,8 +199,8 @@ func (t *Table[T]) SetAlternate(name, alternate string) {
 
 // InUse reports whether bindings begin at an exchange.
 func (t *Table[T]) InUse(name string) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	x := t.exchanges[name]
 	return x != nil && x.out > 0
 }

@@ -2,8 +2,8 @@ package router
 
 // Probe waits until nothing holds the table's lock, not even a reader. Meanwhile it holds up new readers, as a change does.
 func (t *Table[T]) Probe() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 }
 
 // TryProbe reports whether nothing holds the table's lock now.
@@ -11,6 +11,7 @@ func (t *Table[T]) TryProbe() bool {
 	if !t.mu.TryLock() {
 		return false
 	}
-	t.mu.Unlock()
+	t.applyPosted()
+	t.unlock()
 	return true
 }

@@ -10,8 +10,8 @@ type Match[T comparable] struct {
 // message is not changed. An exchange none of whose bindings match hands the message to its alternate
 // exchange, if it has one that exists. It is an error, of code NotFound, only if the first exchange does not exist.
 func (t *Table[T]) Route(exchange string, m *Message, dst []Match[T]) ([]Match[T], error) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	x := t.exchanges[exchange]
 	if x == nil {
 		return dst, noExchange(exchange)
@@ -103,8 +103,8 @@ func (r *routing[T]) reach(e *endpoint[T]) (match int, first bool) {
 // Cacheable reports whether exchange and key alone decide where messages to an exchange go: no exchange can be reached from
 // it that looks at a message's attributes or chooses at random.
 func (t *Table[T]) Cacheable(name string) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	x := t.exchanges[name]
 	if x == nil {
 		return true

@@ -79,6 +79,12 @@ type Attributes interface {
 // Table is the exchanges and bindings of one virtual host, with targets of type T. Its methods are safe for concurrent
 // use; those that only read run side by side.
 type Table[T comparable] struct {
+	*state[T]
+	locked bool // this is the view that a posted change gets, whose caller holds mu
+}
+
+// state is what a table shares with its locked view.
+type state[T comparable] struct {
 	generation atomic.Uint64
 	account    *budget.Account // see CountIn
 
@@ -89,6 +95,7 @@ type Table[T comparable] struct {
 	deleted   []string                  // guarded by mu; see TakeAutoDeleted
 	abandoned map[*exchange[T]]struct{} // guarded by mu; nil without KeepAbandoned
 
+	posted  posted[T]
 	scratch sync.Pool // of *routing[T]
 }
 
@@ -104,7 +111,8 @@ var predeclared = map[string]string{
 
 // New returns a table with the predeclared exchanges.
 func New[T comparable]() *Table[T] {
-	t := &Table[T]{exchanges: make(map[string]*exchange[T]), targets: make(map[T]*endpoint[T])}
+	t := &Table[T]{state: &state[T]{exchanges: make(map[string]*exchange[T]), targets: make(map[T]*endpoint[T])}}
+	t.posted.view = Table[T]{state: t.state, locked: true}
 	t.scratch.New = func() any { return newRouting[T]() }
 	for name, kind := range predeclared {
 		t.add(name, object.ExchangeSpec{Type: kind, Durable: true}, "")
@@ -121,8 +129,8 @@ func (t *Table[T]) Refresh() { t.generation.Add(1) }
 
 // AddQueue makes the default exchange route to a target by name. If another target had the name, it loses it.
 func (t *Table[T]) AddQueue(name string, target T) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	x := t.exchanges[""]
 	for _, b := range slices.Clone(x.index.(direct[T])[name]) {
 		if b.to.target == target {
@@ -142,8 +150,8 @@ func (t *Table[T]) AddQueue(name string, target T) {
 // RemoveTarget removes a target's bindings, and returns the names of the auto-delete exchanges that are gone because it had
 // their last binding.
 func (t *Table[T]) RemoveTarget(target T) (gone []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	e := t.targets[target]
 	if e == nil {
 		return nil
@@ -153,8 +161,8 @@ func (t *Table[T]) RemoveTarget(target T) (gone []string) {
 
 // Bind binds a target to an exchange. It returns false if that binding exists already.
 func (t *Table[T]) Bind(source string, target T, key string, args object.Arguments) (added bool, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	b, err := t.newBinding(source, key, args)
 	if err != nil {
 		return false, err
@@ -170,8 +178,8 @@ func (t *Table[T]) Bind(source string, target T, key string, args object.Argumen
 // Unbind ends a binding, and returns the names of the auto-delete exchanges that are gone because it was their last. One
 // that does not exist is ignored.
 func (t *Table[T]) Unbind(source string, target T, key string, args object.Arguments) (removed bool, gone []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	if e := t.targets[target]; e != nil {
 		return t.unbindFrom(e, source, key, args)
 	}
@@ -180,8 +188,8 @@ func (t *Table[T]) Unbind(source string, target T, key string, args object.Argum
 
 // BindExchange feeds an exchange from another one. Cycles are allowed: a message visits each exchange once.
 func (t *Table[T]) BindExchange(source, destination, key string, args object.Arguments) (added bool, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	b, err := t.newBinding(source, key, args)
 	if err != nil {
 		return false, err
@@ -202,8 +210,8 @@ func (t *Table[T]) BindExchange(source, destination, key string, args object.Arg
 
 // UnbindExchange ends a binding between exchanges; see Unbind.
 func (t *Table[T]) UnbindExchange(source, destination, key string, args object.Arguments) (removed bool, gone []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	if to := t.exchanges[destination]; to != nil {
 		return t.unbindFrom(&to.endpoint, source, key, args)
 	}
@@ -215,8 +223,8 @@ func (t *Table[T]) Subscribe(exchange, filter string, target T, o Options) error
 	if err := topic.CheckFilter(filter, 0); err != nil {
 		return errorf(BadArgument, exchange, "%v", err)
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	x := t.exchanges[exchange]
 	switch {
 	case x == nil:
@@ -239,8 +247,8 @@ func (t *Table[T]) Subscribe(exchange, filter string, target T, o Options) error
 
 // Unsubscribe ends a subscription, and returns the same as Unbind.
 func (t *Table[T]) Unsubscribe(exchange, filter string, target T) (removed bool, gone []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.lock()
+	defer t.unlock()
 	e := t.targets[target]
 	if e == nil {
 		return false, nil

@@ -8,8 +8,8 @@ type Step[T comparable] struct {
 
 // Trace returns the steps by which Route finds the targets of a message, exchange by exchange.
 func (t *Table[T]) Trace(name string, m *Message) (steps []Step[T], err error) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	first := t.exchanges[name]
 	if first == nil {
 		return nil, noExchange(name)
@@ -43,15 +43,15 @@ func (t *Table[T]) Trace(name string, m *Message) (steps []Step[T], err error) {
 
 // ExchangeCount returns how many exchanges there are.
 func (t *Table[T]) ExchangeCount() int {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	return len(t.exchanges)
 }
 
 // BindingCount returns how many bindings and subscriptions begin at an exchange.
 func (t *Table[T]) BindingCount(name string) int {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
+	t.rlock()
+	defer t.runlock()
 	if x := t.exchanges[name]; x != nil {
 		return x.out
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
-// Sessions change the router one at a time, so only one of them waits for its lock. A declaration in this virtual host needs that
-// lock too, and meanwhile holds up the declarations of all others: it must not stand in line behind thousands of subscribers.
+// Sessions change the router one at a time, so only one of them waits for its lock. The plan of an exchange in this virtual host
+// needs that lock too, and meanwhile holds up the declarations of all others: it must not stand in line behind thousands of subscribers.
 
 func (r *Registry) route(exchange, filter string, to *shard.Queue, o router.Options) error {
 	r.routing.Lock()
