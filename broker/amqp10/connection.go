@@ -69,9 +69,9 @@ type connection struct {
 	// Owned by the reader.
 	state        state
 	opened       bool // our open was sent
+	waits        idle.Waits
 	in           endpoint.Input
 	pacer        endpoint.Pacer
-	waits        idle.Waits
 	login        *sasl.Server                   // while SASL is in progress
 	sessions     smallmap.Map[uint16, *session] // written with sessionsMu held, so that others may read with it
 	links        links                          // of all sessions
@@ -81,10 +81,10 @@ type connection struct {
 	flushed      []*session                     // and may have to wait
 	rateLimiter  *hub.RateLimiter               // of all sessions
 	presence     endpoint.Presence
-	routed       int   // pairs of a message and a queue since the last flush
-	completed    int64 // bytes in the account for messages that have arrived whole since then
+	routed       int32 // pairs of a message and a queue since the last flush
 	teardown     hub.Teardown
-	*scratch     // nil while no frame is handled
+	completed    int64 // bytes in the account for messages that have arrived whole since then
+	*scratch           // nil while no frame is handled
 
 	// Shared with other goroutines.
 	parking      idle.State  // see park.go

@@ -17,21 +17,21 @@ import (
 // incoming is a link on which the peer sends. The reader owns it.
 type incoming struct {
 	link
-	node      node.Node
-	to        destination
-	second    bool // the receiver, that is the broker, settles second
-	count     uint32
-	credit    uint32
-	crediting bool // in session.crediting
-	rejects   bool // the source of a coordinator link takes the outcome rejected
-	delivery  delivery
-	bodyBytes int // that are counted for its body
+	node        node.Node
+	to          destination
+	count       uint32
+	credit      uint32
+	crediting   bool // in session.crediting
+	rejects     bool // the source of a coordinator link takes the outcome rejected
+	second      bool // the receiver, that is the broker, settles second
+	onlyResumes bool // no new delivery may come before the link is attached again
+	delivery    delivery
+	bodyBytes   int // that are counted for its body
 
 	unwatch func() // ends watchQueue; nil where no queue is watched
 
-	dedup       *dedup.Set    // of deliveries that the sender has not settled; nil where none is kept
-	part        terminus.Part // of a delivery that may be resumed
-	onlyResumes bool          // no new delivery may come before the link is attached again
+	dedup *dedup.Set    // of deliveries that the sender has not settled; nil where none is kept
+	part  terminus.Part // of a delivery that may be resumed
 }
 
 // linkCredit is how many deliveries a peer may send ahead on one link.
@@ -366,7 +366,7 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 		token = s.published
 	}
 	routed, err := l.publish(s.publishing(), payload, owned, token, nil)
-	s.conn.routed += routed
+	s.conn.routed += int32(routed)
 	switch {
 	case status.CodeOf(err) == status.TooFast && settled:
 		return nil // dropped, and counted
@@ -400,7 +400,7 @@ func (l *incoming) publishOnce(r *dedup.Entry, id uint32, payload []byte, owned 
 	s.published++
 	s.pending.Add(s, r, id)
 	routed, err := l.publish(s.publishing(), payload, owned, s.published, r)
-	s.conn.routed += routed
+	s.conn.routed += int32(routed)
 	outcome := frame.Released
 	var ends error
 	switch {

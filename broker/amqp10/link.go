@@ -15,13 +15,13 @@ import (
 type link struct {
 	session  *session
 	handle   uint32
+	detached bool // our detach was sent: everything but the peer's is ignored; owned by the reader
+	creator  bool // the joined node was made for the link
 	name     string
-	detached bool     // our detach was sent: everything but the peer's is ignored; owned by the reader
 	owned    string   // a queue that is deleted with the link: that of a dynamic node; empty for none
 	terminus *linkEnd // nil for a link that was refused
 
-	joined  *terminus.DynamicNode // that the link is attached to, until its terminus takes it over; nil for none
-	creator bool                  // the node was made for the link
+	joined *terminus.DynamicNode // that the link is attached to, until its terminus takes it over; nil for none
 }
 
 // links are those of a connection by name, one of a name in each direction. 2 §2.6.1 The reader owns them.

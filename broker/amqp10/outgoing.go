@@ -22,9 +22,9 @@ type outgoing struct {
 	// Set while the link is attached; immutable afterwards.
 	hub            *hub.Consumer // set before its first delivery, immutable; nil for a link that was refused
 	settled        bool          // deliveries are settled as they are sent
+	answering      bool          // it sends the answers of the management node
 	defaultOutcome queue.Outcome // of deliveries that are settled without a state
 	maxMessageSize uint64        // bytes of a message that the peer takes; zero is any
-	answering      bool          // it sends the answers of the management node
 	shared         string        // the queue of a durable subscription that links share, which ends when the last one of them is closed; empty for none
 	durable        string        // the queue of a durable subscription, which ends with the link's being closed; empty for none
 
@@ -42,10 +42,10 @@ type outgoing struct {
 	count         uint32       // guarded by session.mu; delivery-count
 	ids           unacked.Span // guarded by session.mu; of its deliveries in session.unsettled
 	pendingCredit queue.Credit // guarded by session.mu; waits until all earlier deliveries are sent
-	creditPending bool         // guarded by session.mu; there is a pendingCredit
 	acquires      *acquisition // guarded by session.mu, and set by the reader alone; the acquisition in a transaction; nil for none
 	attached      bool         // guarded by session.mu; the client knows of it
 	gone          bool         // guarded by session.mu; it gets nothing any more
+	creditPending bool         // guarded by session.mu; there is a pendingCredit
 
 	resuming map[uint64]restart // guarded by session.mu; deliveries to resume, by their tags of the hub; nil for none
 }

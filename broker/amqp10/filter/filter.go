@@ -64,6 +64,9 @@ func filterCode(descriptor frame.Value) uint64 {
 // Compile returns the filters of a source that are in force, as a map and compiled; nil when there is none. Unknown
 // filters are missing in the answer, by which the client notices that. 3 §3.5.8
 func Compile(filters frame.Map) (inForce frame.Map, fs *Set, err error) {
+	if len(filters) == 0 {
+		return nil, nil, nil
+	}
 	var all Set
 	for name, v := range filters.All() {
 		known, err := all.add(filterCode(v.Descriptor()), v.Plain())

@@ -31,9 +31,9 @@ type Terminus[C, L any] struct {
 	claim  *hub.Claim // see claim.go; nil for none
 
 	Queue   string       // deleted with the terminus; empty for none
-	Bound   bool         // the queue is the connection's own, and deleted with that
 	node    *DynamicNode // that the terminus is a link of; nil for none
 	creator bool         // its link is the one for which the node was made
+	Bound   bool         // Queue is the connection's own, and deleted with that
 
 	// Of a source.
 	Source  *frame.Source // as it was answered last
