@@ -366,7 +366,7 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 		token = s.published
 	}
 	routed, err := l.publish(s.publishing(), payload, owned, token, nil)
-	s.conn.routed += int32(routed)
+	s.conn.routed += int32(s.publisher.TakeLoad())
 	switch {
 	case status.CodeOf(err) == status.TooFast && settled:
 		return nil // dropped, and counted
@@ -400,7 +400,7 @@ func (l *incoming) publishOnce(r *dedup.Entry, id uint32, payload []byte, owned 
 	s.published++
 	s.pending.Add(s, r, id)
 	routed, err := l.publish(s.publishing(), payload, owned, s.published, r)
-	s.conn.routed += int32(routed)
+	s.conn.routed += int32(s.publisher.TakeLoad())
 	outcome := frame.Released
 	var ends error
 	switch {

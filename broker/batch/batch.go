@@ -4,6 +4,7 @@ package batch
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -47,6 +48,7 @@ type Batch struct {
 	local  []*localEntries // those that have entries
 	shard  []*shardEntries // likewise
 	room   int             // capacity of the entries of all targets
+	load   int             // see TakeLoad; in parts of which an entry has entryLoad
 
 	retain          []retaining
 	retainsOnce     bool                   // one of them is published only once
@@ -91,6 +93,7 @@ type entry struct {
 	queue   *shard.Queue // nil: the entry only records the message for deduplication
 	share   *shard.Queue // queue of the shared subscription by which the message comes; nil for none
 	qos     uint8
+	more    uint16         // following messages of the batch that go the same way; only of QoS 0 for a session
 	dedup   *dedup.Message // nil: the message needs no deduplication
 	token   uint64
 
@@ -104,6 +107,9 @@ func (e *entry) delivery() uint8 {
 	}
 	return e.qos
 }
+
+// messages returns the indexes of the entry's messages: first is included, and end is not.
+func (e *entry) messages() (first, end int32) { return e.message, e.message + 1 + int32(e.more) }
 
 // A Target is a queue with its part of the batch. It is valid until Forget.
 type Target struct {
@@ -191,10 +197,26 @@ func (b *Batch) Enqueue(i int32, t Target, share *shard.Queue, qos uint8, token 
 		it = b.addLocal(t.local)
 	case b.IsRepeated():
 		return // it was delivered the first time
+	case qos == 0 && share == nil && t.Queue.IsSession() && t.local.extend(i):
+		b.load++
+		return
 	default:
 		it = b.addLocal(t.local)
 	}
 	it.message, it.shareID, it.queue, it.share, it.qos, it.dedup, it.token = i, id, t.Queue, share, qos, b.once.tag, token
+}
+
+// extend adds message i of QoS 0 to the last entry, if that ends just before it. A wide fan-out then needs no memory for each delivery.
+func (l *localEntries) extend(i int32) bool {
+	if len(l.items) == 0 {
+		return false
+	}
+	last := &l.items[len(l.items)-1]
+	if _, end := last.messages(); end != i || last.qos != 0 || last.share != nil || last.more == math.MaxUint16 {
+		return false
+	}
+	last.more++
+	return true
 }
 
 // addLocal and addTo add an empty entry, for the caller to fill in place.
@@ -340,8 +362,10 @@ func (b *Batch) deliverNow(s shard.Subscriber, items []entry) (rest []entry) {
 			rest = append(rest, *it)
 			continue
 		}
-		*ds = append(*ds, queue.Delivery{})
-		record.InitItem(&(*ds)[len(*ds)-1].Item, &b.messages[it.message], it.delivery())
+		for m, end := it.messages(); m < end; m++ {
+			*ds = append(*ds, queue.Delivery{})
+			record.InitItem(&(*ds)[len(*ds)-1].Item, &b.messages[m], it.delivery())
+		}
 	}
 	s.DeliverNow(*ds)
 	clear(*ds)

@@ -27,7 +27,9 @@ func (b *Batch) submitDirect(carrier *direct.Carrier) {
 		}
 		out.Begin(member, l.queue.Identity())
 		for i := range l.items {
-			out.Add(l.items[i].message, l.items[i].share != nil)
+			for m, end := l.items[i].messages(); m < end; m++ {
+				out.Add(m, l.items[i].share != nil)
+			}
 		}
 		l.items = l.items[:0]
 	}
@@ -52,9 +54,10 @@ func (b *Batch) holdDirect() {
 			continue
 		}
 		for _, it := range l.items {
-			i := int32(first) + it.message
-			h.messages[i] = b.clone(it.message)
-			h.entries = append(h.entries, entry{message: i, queue: l.queue, share: it.share})
+			for m, end := it.messages(); m < end; m++ {
+				h.messages[first+int(m)] = b.clone(m)
+				h.entries = append(h.entries, entry{message: int32(first) + m, queue: l.queue, share: it.share})
+			}
 		}
 		l.items = l.items[:0]
 	}

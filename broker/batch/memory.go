@@ -92,7 +92,18 @@ func (b *Batch) grow(entries []entry) []entry {
 	before := cap(entries)
 	entries = append(entries, entry{})
 	b.room += cap(entries) - before
+	b.load += entryLoad
 	return entries
+}
+
+// entryLoad is how many messages that extend an entry weigh as much as a new one.
+const entryLoad = 16
+
+// TakeLoad returns the work that the batch has gained since the last call, in pairs of a message and a queue. Messages of QoS 0 that
+// follow each other to a session count as a fraction.
+func (b *Batch) TakeLoad() (pairs int) {
+	pairs, b.load = b.load/entryLoad, b.load%entryLoad
+	return pairs
 }
 
 // KeptBytes estimates the memory that an empty batch keeps for the next one.

@@ -27,7 +27,9 @@ func (b *Batch) Hold() error {
 	}
 	for _, l := range b.local {
 		for _, it := range l.items {
-			h.local = append(h.local, shard.Enqueue{Message: b.clone(it.message), Queue: l.queue, QoS: it.delivery()})
+			for m, end := it.messages(); m < end; m++ {
+				h.local = append(h.local, shard.Enqueue{Message: b.clone(m), Queue: l.queue, QoS: it.delivery()})
+			}
 		}
 		l.items = l.items[:0]
 	}
@@ -71,7 +73,9 @@ func (b *Batch) heldCost() (n int64) {
 		n += int64(b.messages[i].Size()) + message.Overhead
 	}
 	for _, l := range b.local {
-		n += int64(len(l.items)) * itemBytes
+		for i := range l.items {
+			n += (1 + int64(l.items[i].more)) * itemBytes
+		}
 	}
 	for _, s := range b.shard {
 		n += b.cost(s.items) * (copies - 1) / copies // the messages themselves are counted above

@@ -52,7 +52,7 @@ func (c *connection) handlePublish(frame []byte) error {
 	if err = c.answer(p, routed, err); err != nil {
 		return err
 	}
-	if c.routed += routed; c.routed >= endpoint.MaxRouted {
+	if c.routed += c.publisher.TakeLoad(); c.routed >= endpoint.MaxRouted {
 		c.flush()
 		c.in.Yield()
 	}

@@ -39,6 +39,9 @@ func (p *Publisher) Close() {
 	p.forget()
 }
 
+// TakeLoad is batch.Batch.TakeLoad. A reader submits its publishers when their loads add up to a limit.
+func (p *Publisher) TakeLoad() int { return p.batch.TakeLoad() }
+
 // MustWait reports whether the next Publish waits for memory. A reader first submits the settlements that it has collected, which may
 // be what frees that memory.
 func (p *Publisher) MustWait() bool { return p.batch.MustWait() }
