@@ -21,6 +21,8 @@ type Reader struct {
 	cache    cache
 	outlines outlines
 	names    names // of the message that was read last
+	// usedUp has the indexes of recent entries of which most was wanted, each at its index modulo the length.
+	usedUp [256]uint64
 }
 
 // NewReader returns a reader for a group, which need not exist yet.
@@ -60,9 +62,17 @@ const (
 	maxWaste = 3
 )
 
-// retire keeps the outline of an entry that leaves the cache, if little of it was wanted.
+// retire keeps the outline of an entry that leaves the cache, if little of it was wanted. It makes an exception for the read that
+// follows a thorough one: a selector examines all messages, then the few that match are delivered, and the entry is not needed again.
 func (r *Reader) retire(e cachedEntry) {
-	if size := e.body.Size() + journal.RecordOverhead; size >= minOutlined && size > maxWaste*e.wanted {
+	switch size, recent := e.body.Size()+journal.RecordOverhead, &r.usedUp[e.index%uint64(len(r.usedUp))]; {
+	case size < minOutlined:
+	case e.wanted >= size-size/4:
+		*recent = e.index
+	case size <= maxWaste*e.wanted:
+	case *recent == e.index:
+		*recent = 0
+	default:
 		r.outlines.add(e.index, e.body.Outline(boundaries))
 	}
 }
