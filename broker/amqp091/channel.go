@@ -40,6 +40,7 @@ type channel struct {
 	taken       []settledRange // scratch of settle
 	counted     int64          // bytes in the connection's account, beside channelBytes and the content
 	touched     bool           // in conn.touched
+	batching    bool           // it has published since the last flush
 	ending      bool           // channel.close was sent: everything but its answer is ignored
 
 	confirmed uint64 // guarded by the order of the publisher's confirmations
@@ -231,7 +232,7 @@ func (ch *channel) touch() {
 
 // flush submits settled deliveries and published messages to the hub.
 func (ch *channel) flush() {
-	ch.touched = false
+	ch.touched, ch.batching = false, false
 	ch.forgetMessage()
 	ch.flushSettled()
 	if ch.transaction != nil {

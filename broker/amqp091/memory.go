@@ -62,7 +62,7 @@ func (ch *channel) reserveContent() error {
 
 // submitBeforeWait precedes a message; see hub.Publisher.MustWait.
 func (ch *channel) submitBeforeWait() {
-	if ch.publisher.MustWait() {
+	if !ch.batching && ch.publisher.MustWait() {
 		ch.conn.submit()
 	}
 }

@@ -124,6 +124,21 @@ func (d *deque) has(id uint64) bool {
 }
 
 func (d *deque) popFront() Item {
+	it := d.takeFront()
+	d.shrink()
+	return it
+}
+
+// refill gives an empty deque n items in order, which fill appends to the slice that it gets.
+func (d *deque) refill(n int, fill func(room []Item) []Item) {
+	if size := max(smallestRing, 1<<bits.Len(uint(n-1))); len(d.ring) != size {
+		d.ring = make([]Item, size)
+	}
+	d.head, d.gap, d.n = 0, 0, len(fill(d.ring[:0]))
+}
+
+// takeFront is popFront, but keeps the ring's size.
+func (d *deque) takeFront() Item {
 	it := *d.front()
 	*d.front() = Item{}
 	d.head = (d.head + 1) & (len(d.ring) - 1)
@@ -132,7 +147,6 @@ func (d *deque) popFront() Item {
 		d.gapAt--
 		d.dropOuterGap()
 	}
-	d.shrink()
 	return it
 }
 

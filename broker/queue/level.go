@@ -33,6 +33,9 @@ func (l *level) front() *Item {
 func (l *level) popFront() Item {
 	l.load()
 	l.n--
+	if len(l.pages) > 0 {
+		return l.head.takeFront() // the next page needs the room
+	}
 	return l.head.popFront()
 }
 
@@ -55,8 +58,12 @@ func (l *level) load() {
 
 // open unpacks the first page behind the head.
 func (l *level) open() {
-	for _, it := range l.items(l.pages[0]) {
-		l.head.insert(it)
+	if p := l.pages[0]; l.head.len() == 0 {
+		l.head.refill(p.n, func(room []Item) []Item { return l.appendItems(room, p) })
+	} else {
+		for _, it := range l.items(p) {
+			l.head.insert(it)
+		}
 	}
 	l.pages[0] = nil
 	if l.pages = l.pages[1:]; len(l.pages) == 0 {
@@ -69,7 +76,14 @@ func (l *level) items(p *page) []Item {
 	if p.items != nil {
 		return p.items
 	}
-	items, err := unpack(make([]Item, 0, p.n), p.data)
+	return l.appendItems(make([]Item, 0, p.n), p)
+}
+
+func (l *level) appendItems(dst []Item, p *page) []Item {
+	if p.items != nil {
+		return append(dst, p.items...)
+	}
+	items, err := unpack(dst, p.data)
 	if err != nil {
 		panic("queue: " + err.Error())
 	}

@@ -48,6 +48,10 @@ func (q *Queue) pick(it *Item) *Consumer {
 		return nil
 	}
 	all := &q.consumers
+	if c := all.only(); c != nil && !c.selects() && c.wants() {
+		q.turn = nil
+		return c
+	}
 	for first := all.firstWith(awake); first != nil; {
 		start := first
 		if t := q.turn; t != nil && t.priority == first.priority && first.before(t) {

@@ -101,10 +101,14 @@ func (q *Queue) WouldDeliver() bool {
 // WouldKeep reports whether the message of an item of a size, shared or not, would stay if it came now: to wait, or because it may return.
 // A queue may still keep it after false, but seldom does.
 func (q *Queue) WouldKeep(size uint32, shared bool) bool {
-	return q.ready > 0 || !q.hasTaker(func(c *Consumer) bool {
+	passesOn := func(c *Consumer) bool {
 		r, bytes := c.roomNeeded(size)
 		return (c.noAck || c.forgets(shared)) && (r == nil || r.Fits(bytes))
-	})
+	}
+	if c := q.consumers.only(); c != nil {
+		return q.ready > 0 || !passesOn(c) || c.selects() || !c.wants()
+	}
+	return q.ready > 0 || !q.hasTaker(passesOn)
 }
 
 // maxAsked is how many consumers hasTaker looks at.

@@ -171,6 +171,14 @@ func search(n, from *Consumer, t traits) *Consumer {
 	return nil
 }
 
+// only returns the consumer of a queue that has exactly one, as most have; otherwise nil. It needs no search.
+func (r *consumerTree) only() *Consumer {
+	if r.len != 1 {
+		return nil
+	}
+	return r.first
+}
+
 // firstWith returns the first consumer with a trait; nil if there is none.
 func (r *consumerTree) firstWith(t traits) *Consumer { return r.from(r.first, t) }
 
