@@ -218,8 +218,11 @@ func (b *Buffer) readNow(fd uintptr) bool {
 	}
 	n, err := socket.Read(fd, b.buf[b.end:])
 	b.n, b.failed = int32(n), err
-	if idle && b.failed == syscall.EAGAIN {
-		b.Release()
+	if b.failed == syscall.EAGAIN {
+		b.turn = turn.Turn{} // the others run while this goroutine waits
+		if idle {
+			b.Release()
+		}
 	}
 	b.count()
 	return b.failed != syscall.EAGAIN || b.once
