@@ -129,11 +129,14 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestMany: of many sleepers each is woken.
+// TestMany: of many sleepers each is woken, also if their events were there before the poller looked.
 func TestMany(t *testing.T) {
 	const count = 500
 	w := watch(t)
-	s := make(sleeper, count)
+	first, s := make(sleeper), make(sleeper, count)
+	a, b := pair(t)
+	control(t, a, func(fd uintptr) error { return w.Add(fd, first) })
+	b.Write([]byte("x")) //nolint:errcheck // it holds up the poller until first is awaited
 	var far []*net.TCPConn
 	for range count {
 		a, b := pair(t)
@@ -143,6 +146,7 @@ func TestMany(t *testing.T) {
 	for _, c := range far {
 		c.Write([]byte("x")) //nolint:errcheck // a failure shows as a missing wake
 	}
+	first.await(t)
 	for range count {
 		s.await(t)
 	}

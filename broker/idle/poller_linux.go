@@ -1,6 +1,7 @@
 package idle
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 type Poller struct {
 	file *os.File        // an epoll instance, which Go's poller can wait for like for a pipe
 	raw  syscall.RawConn // of file
+	bell int             // an eventfd in the instance; Run closes it
 
 	mu     sync.Mutex
 	parked []Waker // guarded by mu; by descriptor, nil for those that are awake
@@ -32,7 +34,22 @@ func NewPoller() (*Poller, error) {
 	if w.raw, err = w.file.SyscallConn(); err != nil {
 		return nil, errors.Join(fmt.Errorf("make a poller: %w", err), w.file.Close())
 	}
+	if w.bell, err = newBell(fd); err != nil {
+		return nil, errors.Join(fmt.Errorf("make a poller: %w", err), w.file.Close())
+	}
 	return w, nil
+}
+
+// newBell returns a descriptor that has an event in an epoll instance after each write.
+func newBell(epoll int) (int, error) {
+	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
+	if err != nil {
+		return 0, err
+	}
+	if err := unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: int32(fd)}); err != nil {
+		return 0, errors.Join(err, unix.Close(fd))
+	}
+	return fd, nil
 }
 
 // Add calls s.Wake once when the socket has something to read, which may be before Add returns. The caller sees to it
@@ -73,22 +90,24 @@ func (w *Poller) take(fd int) (s Waker) {
 func (w *Poller) Remove(fd uintptr) { w.take(int(fd)) }
 
 // Run wakes connections until Close.
+//
+// When thousands wake at once, it continues after each batch only when Go's poller has got to the bell. That poller serves sockets in the
+// order of their events, and mostly when no goroutine is runnable. So the connections that are not parked wait for one batch, not for all.
 func (w *Poller) Run() {
-	events := make([]unix.EpollEvent, 128)
-	for {
-		n := 0
-		if err := w.raw.Read(func(epoll uintptr) bool {
-			n, _ = unix.EpollWait(int(epoll), events, 0)
-			return n > 0 // else wait until there is something, or the signal that interrupted it is over
-		}); err != nil {
-			return
-		}
-		for _, e := range events[:n] {
+	defer unix.Close(w.bell) //nolint:errcheck // it holds no data
+	events, ring := make([]unix.EpollEvent, 128), binary.NativeEndian.AppendUint64(nil, 1)
+	w.raw.Read(func(epoll uintptr) (done bool) { //nolint:errcheck // it ends only with the error of Close
+		n, err := unix.EpollWait(int(epoll), events, 0)
+		for _, e := range events[:max(n, 0)] {
 			if s := w.take(int(e.Fd)); s != nil {
 				s.Wake()
 			}
 		}
-	}
+		if n == len(events) || err != nil { // more events may be left
+			unix.Write(w.bell, ring) //nolint:errcheck // it fails only when its counter of 64 bits is full
+		}
+		return false
+	})
 }
 
 // Close ends Run. It wakes no connection.
