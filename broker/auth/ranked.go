@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
@@ -17,9 +16,10 @@ type ranked[T any] interface {
 // changed returns a sorted list after a change of one of its objects. Holders of the old list do not see the change. An apply adds objects
 // in the order of their names, so most go to the end, which needs no copy. The old list must not be changed a second time.
 func changed[T ranked[T]](list []T, c catalog.Change, compile func(*object.Object) T) []T {
-	name := cmp.Or(c.After, c.Before).Name
-	if i := slices.IndexFunc(list, func(x T) bool { return x.is(name) }); i >= 0 {
-		list = slices.Concat(list[:i], list[i+1:])
+	if c.Before != nil { // a new object needs no search, which would make a large apply quadratic
+		if i := slices.IndexFunc(list, func(x T) bool { return x.is(c.Before.Name) }); i >= 0 {
+			list = slices.Concat(list[:i], list[i+1:])
+		}
 	}
 	if c.After == nil {
 		return list

@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -51,17 +52,51 @@ func (a Arrangement) DeleteLast() {
 }
 
 // Portions cuts Order into one or more portions of about a weight, which are planned one after the other.
-// Users, permissions and policies stay in one portion: a part of them could give rights or drop messages that the whole does not.
+// All that decides the rights of one user stays in one portion, and so do all policies: a part of them could give rights or drop
+// messages that the whole does not.
 func (a Arrangement) Portions(weight int, weigh func(...object.Change) int) (portions [][]int) {
+	byUser := a.groupByUser()
+	separable := func(x, y *object.Change) bool {
+		return IsTopology(x.Kind) || IsTopology(y.Kind) || byUser && isOfUser(y) && !(isOfUser(x) && x.Name == y.Name)
+	}
 	begin, sum := 0, 0
 	for i, at := range a.Order {
 		own := weigh(a.Changes[at])
-		if i > begin && sum+own > weight && (IsTopology(a.Changes[a.Order[i-1]].Kind) || IsTopology(a.Changes[at].Kind)) {
+		if i > begin && sum+own > weight && separable(&a.Changes[a.Order[i-1]], &a.Changes[at]) {
 			portions, begin, sum = append(portions, a.Order[begin:i]), i, 0
 		}
 		sum += own
 	}
 	return append(portions, a.Order[begin:])
+}
+
+// isOfUser reports whether a change concerns only the user of its name.
+func isOfUser(c *object.Change) bool {
+	return c.Kind == object.KindUser || c.Kind == object.KindPermission
+}
+
+// groupByUser puts the changes of each user and its permissions side by side. It returns false, and changes nothing, if other changes
+// affect their rights: those of roles or topic policies, or deletions beside wanted objects.
+func (a Arrangement) groupByUser() bool {
+	first, count, deletes, wants := 0, 0, false, false
+	for i, at := range a.Order {
+		switch c := &a.Changes[at]; {
+		case c.Kind == object.KindRole, c.Kind == object.KindTopicPolicy:
+			return false
+		case c.Delete != "" && !IsTopology(c.Kind) && !isOfUser(c):
+			return false // a deleted policy must stay in one portion with the one that replaces it
+		case isOfUser(c):
+			if count++; count == 1 {
+				first = i
+			}
+			deletes, wants = deletes || c.Delete != "", wants || c.Delete == ""
+		}
+	}
+	if deletes && wants {
+		return false
+	}
+	slices.SortStableFunc(a.Order[first:first+count], func(i, j int) int { return strings.Compare(a.Changes[i].Name, a.Changes[j].Name) })
+	return true
 }
 
 // IsTopology reports whether objects of a kind are exchanges, queues or bindings.

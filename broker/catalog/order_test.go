@@ -18,6 +18,23 @@ func TestPortionsKeepPoliciesTogether(t *testing.T) {
 	}
 }
 
+func TestPortionsKeepEachUserTogether(t *testing.T) {
+	r := &scenario{t: t}
+	users := []string{"want Permission / b", "want User b", "want User a", "want Permission other a", "want Permission / a"}
+	for _, c := range []struct{ more, want string }{
+		{"want Queue / q", "[[2 4 3] [1 0] [5]]"},
+		{"want Policy / p", "[[2 4 3] [1 0 5]]"},
+		{"want Role / r", "[[2 1 4 0 3 5]]"},
+		{"want TopicPolicy / t", "[[2 1 4 0 3 5]]"},
+		{"delete Always Permission other b", "[[5 2 1 4 0 3]]"},
+	} {
+		a := Arrange(r.changes(append(slices.Clip(users), c.more)))
+		if got := fmt.Sprint(a.Portions(1, func(...object.Change) int { return 1 })); got != c.want {
+			t.Errorf("with %q the portions are %s, want %s", c.more, got, c.want)
+		}
+	}
+}
+
 func TestDeletionTakesWhatItsDraftHasCreated(t *testing.T) {
 	r := &scenario{t: t, state: New(), replica: New()}
 	r.apply("", []string{"want VirtualHost /", `want Queue / old {"durable":true}`})
