@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -28,15 +27,6 @@ func keepHeadroom() {
 	}
 	adjust(normalPercent)
 	crash.Go(collectWhenQuiet) // as long as the process lives
-}
-
-// stayWithin has the collector run more often before the process needs so much memory; 0 is any. It leaves a GOMEMLIMIT of the user's
-// alone.
-func stayWithin(bytes int64) {
-	const ask = -1
-	if bytes > 0 && debug.SetMemoryLimit(ask) == math.MaxInt64 {
-		debug.SetMemoryLimit(bytes)
-	}
 }
 
 // adjust sets the percentage that gives the headroom for the present live heap, and runs again after the next collection.

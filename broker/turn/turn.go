@@ -6,6 +6,7 @@ package turn
 
 import (
 	"runtime"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,6 +27,19 @@ var epoch = time.Now()
 
 func now() uint16 { return uint16(time.Since(epoch) / tick) }
 
+// halted is not nil during Halt, whose end closes it.
+var halted atomic.Pointer[chan struct{}]
+
+// Halt calls a function while the goroutines of busy clients stand still: each waits at the end of its turn. Those that do little
+// go on. Only one goroutine may call it.
+func Halt(f func()) {
+	done := make(chan struct{})
+	halted.Store(&done)
+	defer close(done)
+	defer halted.Store(nil)
+	f()
+}
+
 // Begin returns the Turn of a goroutine that begins to work.
 func Begin() Turn { return Turn{ticks: now()} }
 
@@ -38,7 +52,11 @@ func (t *Turn) Pause() (yielded bool) {
 		return false
 	}
 	t.ticks = 0
-	runtime.Gosched()
+	if done := halted.Load(); done != nil {
+		<-*done
+	} else {
+		runtime.Gosched()
+	}
 	return true
 }
 

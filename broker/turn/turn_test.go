@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,31 @@ func TestOnlyWorkEndsATurn(t *testing.T) {
 			if got, want := turn.Yield(), i%5 == 0; got != want {
 				t.Fatalf("pipelined request %d: yielded is %v, want %v", i, got, want)
 			}
+		}
+	})
+}
+
+func TestHaltStopsOnlyBusyGoroutines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer func(real time.Time) { epoch = real }(epoch)
+		epoch = time.Now()
+		var light, busy atomic.Bool
+		work := func(d time.Duration, done *atomic.Bool) {
+			turn := Begin()
+			time.Sleep(d)
+			turn.Yield()
+			done.Store(true)
+		}
+		Halt(func() {
+			go work(length/2, &light)
+			go work(length, &busy)
+			time.Sleep(time.Second)
+			if !light.Load() || busy.Load() {
+				t.Errorf("during the halt, light work is done: %v; busy work: %v", light.Load(), busy.Load())
+			}
+		})
+		if synctest.Wait(); !busy.Load() {
+			t.Error("the busy goroutine has not gone on")
 		}
 	})
 }
