@@ -14,7 +14,7 @@ import (
 
 // Estimates of memory, in bytes.
 const (
-	sessionBytes     = 2 << 10 // with its publisher
+	sessionBytes     = 3 << 10 // with its publisher and a route
 	transactionBytes = 2 << 10 // with its publisher
 	handleBytes      = 512     // a link, attached or refused
 	terminusBytes    = 1 << 10 // with its consumer

@@ -1,7 +1,9 @@
-// Package capacity releases the memory of slices that were long once. The broker's lists and queues call it after a removal.
+// Package capacity releases the memory of slices and maps that were large once. The broker's lists and queues call it after a removal.
 //
 // The package is internal to the broker.
 package capacity
+
+import "maps"
 
 // Trim returns s, or a copy with less capacity if s uses under a quarter of its own. A capacity up to keep always stays, so
 // that a short slice which fills and empties does not allocate.
@@ -18,4 +20,16 @@ func TrimQueue[S ~[]E, E any](s S, head, keep int) (S, int) {
 		return s, head
 	}
 	return append(make(S, 0, 2*n), s[head:]...), 0
+}
+
+// TrimMap is Trim for a map from which up to a number of keys were just removed. A map does not tell its capacity, so the caller keeps
+// its peak length, which begins at zero.
+func TrimMap[M ~map[K]V, K comparable, V any](m M, peak *int, removed, keep int) M {
+	if *peak = max(*peak, len(m)+removed); *peak <= keep || len(m) >= *peak/4 {
+		return m
+	}
+	*peak = len(m)
+	smaller := make(M, len(m)) // a clone would keep the capacity
+	maps.Copy(smaller, m)
+	return smaller
 }

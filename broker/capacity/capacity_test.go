@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -31,4 +32,28 @@ func TestTrimQueueChurn(t *testing.T) {
 			},
 		}
 	})
+}
+
+// A map that empties keeps its keys, is replaced whenever three quarters of them are gone, and stays once it is small.
+func TestTrimMap(t *testing.T) {
+	const size, keep = 4000, 100
+	m, peak := make(map[int]int), 0
+	for key := range size {
+		m[key] = -key
+	}
+	var replacedAt []int
+	for key := range size - 1 {
+		delete(m, key)
+		before := m
+		m = TrimMap(m, &peak, 1, keep)
+		if m[size-1] != 1-size || len(m) != len(before) {
+			t.Fatalf("%d of %d keys are left", len(m), len(before))
+		}
+		if reflect.ValueOf(m).Pointer() != reflect.ValueOf(before).Pointer() {
+			replacedAt = append(replacedAt, len(m))
+		}
+	}
+	if want := []int{999, 248, 61}; !slices.Equal(replacedAt, want) {
+		t.Errorf("the map was replaced at the lengths %v, want %v", replacedAt, want)
+	}
 }

@@ -108,7 +108,7 @@ func (a *applier) apply(rec record.Record) {
 	case *record.DedupShare:
 		s.dedup.AddShare(rec)
 	case *record.Complete:
-		s.dedup.Complete(rec)
+		s.completeDedup(rec)
 	case *record.Producer:
 		a.producer(rec)
 	case *record.EndProducer:

@@ -3,6 +3,7 @@ package shard
 import (
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -85,6 +86,15 @@ func (a *enqueueAction) refuseRepeated(s *Shard) {
 			a.reply.Refuse(nil, r.token, status.Errorf(status.Unavailable, "message could not be stored"))
 		}
 	}
+}
+
+// keptDedup is for how many deduplication entries a shard keeps room, however few it has.
+const keptDedup = 1 << 13
+
+// completeDedup removes deduplication entries. The budget no longer counts them, so the table must not keep their room.
+func (s *Shard) completeDedup(rec *record.Complete) {
+	s.dedup.Complete(rec)
+	s.dedup = capacity.TrimMap(s.dedup, &s.dedupPeak, len(rec.Messages), keptDedup)
 }
 
 // restoreDedup gives the deduplication entries of the log to their publishers. Those of publishers that ended are

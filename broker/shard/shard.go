@@ -71,6 +71,7 @@ type Shard struct {
 	scheduledWills map[delayed]*Session // sessions whose wills wait among the delayed messages
 	producers      map[uint64]*Producer
 	dedup          dedup.Table
+	dedupPeak      int // see capacity.TrimMap
 	retainedCounts retainedCounts
 	misplaced      positions                              // retained messages of topics that belong to another shard
 	unread         positions                              // retained messages whose bodies the shard lacks
