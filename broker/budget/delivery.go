@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/crash"
 )
 
@@ -18,6 +19,9 @@ const spareFraction = 128
 
 // waitingBytes is the memory of a place in a line, with the consumer that it keeps alive.
 const waitingBytes = 1 << 10
+
+// keptWaiting is for how many deliveries a line keeps room while any wait.
+const keptWaiting = 16
 
 // MayDeliver reports whether a connection may be given n bytes to send. It also says yes if they could never fit: waiting would be in
 // vain, and the connection's refusal tells the client why.
@@ -67,16 +71,7 @@ func (a *Account) TakeUnsent(n int64) error {
 func (a *Account) WhenMayDeliver(n int64, resume func()) {
 	a.owner.budget.refused[a.kind].Add(1)
 	a.Add(waitingBytes)
-	l := &a.owner.line
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.waiting) == cap(l.waiting) {
-		l.waiting = slices.DeleteFunc(l.waiting, func(d waitingDelivery) bool { return isClosed(d.account.used.Load()) })
-		l.waiting = slices.Grow(l.waiting, len(l.waiting))
-	}
-	l.waiting = append(l.waiting, waitingDelivery{a, n, resume})
-	if !l.served {
-		l.served = true
+	if l := &a.owner.line; l.add(waitingDelivery{a, n, resume}) {
 		crash.Go(l.serve) // ends when none waits, so at the latest when the owner's accounts are closed
 	}
 }
@@ -92,6 +87,19 @@ type waitingDelivery struct {
 	account *Account
 	bytes   int64
 	resume  func()
+}
+
+// add adds a delivery, and reports whether the caller must have the line served.
+func (l *line) add(d waitingDelivery) (first bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.waiting) == cap(l.waiting) {
+		l.waiting = slices.DeleteFunc(l.waiting, func(d waitingDelivery) bool { return isClosed(d.account.used.Load()) })
+		l.waiting = slices.Grow(l.waiting, len(l.waiting))
+	}
+	l.waiting = append(l.waiting, d)
+	first, l.served = !l.served, true
+	return first
 }
 
 func (l *line) serve() {
@@ -111,6 +119,6 @@ func (l *line) next() (d waitingDelivery, ok bool) {
 		return d, false
 	}
 	d, l.waiting[0] = l.waiting[0], d
-	l.waiting = l.waiting[1:]
+	l.waiting = capacity.Trim(l.waiting[1:], keptWaiting)
 	return d, true
 }
