@@ -40,7 +40,7 @@ type channel struct {
 	taken       []settledRange // scratch of settle
 	counted     int64          // bytes in the connection's account, beside channelBytes and the content
 	touched     bool           // in conn.touched
-	batching    bool           // it has published since the last flush
+	batching    bool           // its publisher's batch surely has a message, so the next one does not wait
 	ending      bool           // channel.close was sent: everything but its answer is ignored
 
 	confirmed uint64 // guarded by the order of the publisher's confirmations

@@ -181,7 +181,7 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 	ch.touch()
 	routed, err := ch.publisher.Publish(r, m, &ch.attributes, token)
 	ch.conn.routed += ch.publisher.TakeLoad()
-	ch.batching = routed > 0
+	ch.batching = routed > 0 && !r.Delays
 	if status.CodeOf(err) == status.TooFast { // dropped, and counted
 		if ch.confirming {
 			ch.publisher.Refuse(token, err)
