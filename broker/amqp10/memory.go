@@ -54,8 +54,10 @@ func (c *connection) admitTerminus(t *linkEnd, a *frame.Attach) error {
 	if n <= t.Counted {
 		return nil
 	}
-	err := t.Account.Take(n-t.Counted, "a link")
+	// It leaves room for the handle of the next link, which can then be refused without closing the connection.
+	err := t.Account.Take(n-t.Counted+handleBytes, "a link")
 	if err == nil {
+		t.Account.Add(-handleBytes)
 		t.Counted = n
 	}
 	return err
