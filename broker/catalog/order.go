@@ -76,7 +76,7 @@ func isOfUser(c *object.Change) bool {
 }
 
 // groupByUser puts the changes of each user and its permissions side by side. It returns false, and changes nothing, if other changes
-// affect their rights: those of roles or topic policies, or deletions beside wanted objects.
+// affect their rights: changes of roles or topic policies, or deletions beside wanted objects.
 func (a Arrangement) groupByUser() bool {
 	first, count, deletes, wants := 0, 0, false, false
 	for i, at := range a.Order {

@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A change of the catalogue holds up those of all other virtual hosts, so it must not wait for the clients of its own.
+// A change of the catalogue holds up the changes of all other virtual hosts, so it must not wait for its own clients.
 func TestChangesDoNotWaitForABusyRouter(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	bound := func(queue string) []object.Change {
