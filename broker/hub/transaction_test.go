@@ -12,6 +12,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/record"
+	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/seed"
 )
@@ -181,6 +183,19 @@ func TestRefusedTransactionKeepsTransientMessages(t *testing.T) {
 	if err := b.hub.Audit(); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestDeletedQueueReleasesPreparedMessages(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	b.queue("q", object.QueueSpec{Durable: true})
+	q, err := b.host.Queue("q", 1)
+	check(t, err)
+	m := durable("prepared")
+	m.Encoding, m.Owned = message.AMQP091, true
+	part := shard.Part{Shard: q.Shard(), Items: []shard.Enqueue{{Message: &m, Queue: q}}}
+	check(t, <-part.Prepare(record.TransactionID{1}, part.Shard))
+	b.apply(deletion(object.KindQueue, "/", "q", object.DeleteAlways), false)
+	check(t, b.hub.Audit())
 }
 
 // TestKeep: while Keep is on, the deliveries of a NoAck consumer stay unacked until they are settled or the consumer closes.

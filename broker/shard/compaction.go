@@ -71,21 +71,25 @@ func (s *Shard) eachLive(first, last uint64, fn func(queue.Ref)) {
 			fn(ref)
 		}
 	}
-	s.eachPrepared(func(_ *Queue, ref queue.Ref) { within(ref) })
+	s.eachPrepared(func(q *Queue, ref queue.Ref) {
+		if !q.closed {
+			within(ref)
+		}
+	})
 	s.eachRetained(func(_ *Host, _ string, ref queue.Ref) { within(ref) })
 	s.eachDelayed(func(d delayed) { within(d.ref) })
 }
 
-// eachPrepared calls fn for the references of unresolved transactions to messages of queues that still exist.
+// eachPrepared calls fn for the references of unresolved transactions to messages, also in queues that are gone.
 func (s *Shard) eachPrepared(fn func(*Queue, queue.Ref)) {
 	for _, p := range s.prepared {
 		for i := range p.enqueues {
-			if f := &p.enqueues[i]; f.item.Durable && !f.queue.closed {
+			if f := &p.enqueues[i]; f.item.Durable {
 				fn(f.queue, f.item.Ref)
 			}
 		}
 		for _, g := range p.settled {
-			if g.item.Durable && !g.queue.closed {
+			if g.item.Durable {
 				fn(g.queue, g.item.Ref)
 			}
 		}
