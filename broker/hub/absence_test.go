@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -64,6 +66,27 @@ func TestLostNodeCountsAsNoDelivery(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestLateAcceptanceIsNotConfirmed: the message has gone to another consumer, who may still return it.
+func TestLateAcceptanceIsNotConfirmed(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		newTraffic(f).declare("q", false, nil)
+		c, first := f.nodes[2].holding("q")
+		second := newSink()
+		f.nodes[1].consume("q", second, hub.ConsumerOptions{})
+		done := make(chan error, 1)
+		f.silence(f.nodes[2], func() {
+			second.expect(f.T, "m")
+			tag := first.got[0].Tag
+			c.SettleDurably(queue.Accept, func(err error) { done <- err }, hub.Range{From: tag, To: tag})
+		})
+		if err := <-done; status.CodeOf(err) != status.Unavailable || errors.Is(err, cluster.ErrUnknownOutcome) {
+			f.Errorf("the late acceptance: %v", err)
+		}
+		c.SettleDurably(queue.Accept, func(err error) { done <- err })
+		check(f.T, <-done)
+	})
 }
 
 func TestQueuesOutlastASilentNode(t *testing.T) {

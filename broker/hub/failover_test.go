@@ -281,6 +281,15 @@ func (f *failover) leaderOf(group int) *failoverNode {
 	return leader
 }
 
+// reign returns the term in which a node leads a group; zero if it does not, or if any node knows of a later term.
+func (f *failover) reign(n *failoverNode, group int) uint64 {
+	s := n.hub.Groups()[group]
+	if !s.Leads || slices.ContainsFunc(f.nodes, func(o *failoverNode) bool { return o.hub.Groups()[group].Term > s.Term }) {
+		return 0
+	}
+	return s.Term
+}
+
 // nodeFor returns a node that serves: the leader of the shard of a name, or another one.
 func (f *failover) nodeFor(name string) (n *failoverNode) {
 	for tries := 0; n == nil || !n.serves(); tries++ {

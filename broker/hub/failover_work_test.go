@@ -156,6 +156,8 @@ func (f *failover) publishOn(n *failoverNode, name string) {
 func (f *failover) consume() {
 	name := f.one(failoverQueues)
 	n := f.nodeFor(name)
+	group := n.hub.GroupFor("/", name)
+	term := f.reign(n, group)
 	c, err := n.host.Consume(n.access, name, hub.ConsumerOptions{Passive: true, Sink: newSink(), Origin: 1})
 	if f.refusal(err) {
 		return
@@ -165,7 +167,7 @@ func (f *failover) consume() {
 		if !ok {
 			break
 		}
-		got, tag := f.delivered(n, n == f.leaderOf(n.hub.GroupFor("/", name)), name, &d), hub.Range{From: d.Tag, To: d.Tag}
+		got, tag := f.delivered(n, term != 0 && term == f.reign(n, group), name, &d), hub.Range{From: d.Tag, To: d.Tag}
 		switch f.rng.IntN(4) {
 		case 0:
 			defer c.SettleAnnotated(queue.Fail, tag, []byte("x"))

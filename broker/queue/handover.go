@@ -148,9 +148,10 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 	return n, func() { q.RemoveConsumer(standIn, Release) }
 }
 
-// SettleRun settles the deliveries of a run wherever Locate finds them; annotate may be nil. A leader delivers a returned item before
-// the log has the return, so its successor may learn of the later delivery first. The return then counts once, and keeps its annotations.
-func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) {
+// SettleRun settles the deliveries of a run wherever Locate finds them, and reports whether it has found all; annotate may be nil.
+// A leader delivers a returned item before the log has the return, so its successor may learn of the later delivery first. The return
+// then counts once, and keeps its annotations.
+func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) (all bool) {
 	settle := func(holder *Consumer, from, to uint64, o Outcome) {
 		if annotate == nil {
 			q.Settle(holder, from, to, o)
@@ -161,7 +162,7 @@ func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) 
 	if annotate != nil && q.onHold && o != Accept {
 		q.annotateAdopted(c, r, annotate)
 	}
-	_, done := q.Locate(c, r, func(holder *Consumer, tags Range) {
+	n, done := q.Locate(c, r, func(holder *Consumer, tags Range) {
 		if holder != c {
 			holder.held.visit(tags.From, tags.To, func(it *Item) {
 				if it.Count > r.Count && q.counts(o) {
@@ -172,6 +173,7 @@ func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) 
 		settle(holder, tags.From, tags.To, o)
 	})
 	done()
+	return n == int(r.Length)
 }
 
 // counts reports whether an outcome raises the count of an item.

@@ -72,6 +72,7 @@ type pending struct {
 	request Request
 	done    func(refusals []forward.Refusal, err error) // nil for none
 	expires bool                                        // done gets an error after Timeout, though the request may still take effect
+	of      *Consumer                                   // whose update it is; nil for other requests
 }
 
 // NewClient returns a client. It sends nothing before SetLease.
@@ -104,13 +105,16 @@ func (c *Client) Publish(r Request, done func([]forward.Refusal, error)) {
 // Send sends a request without blocking. Done, which may be nil, gets the outcome, or after Timeout an error that is
 // cluster.ErrUnknownOutcome.
 func (c *Client) Send(r Request, done func([]forward.Refusal, error)) {
+	c.send(&pending{request: r, done: done, expires: true})
+}
+
+func (c *Client) send(p *pending) {
 	c.mu.Lock()
-	p := &pending{request: r, done: done, expires: true}
-	err := c.failure
+	done, err := p.done, c.failure
 	if err != nil {
 		p.done = nil
 	}
-	if err == nil || !Stores(r) { // settlements and decisions must still take effect
+	if err == nil || !Stores(p.request) { // settlements and decisions must still take effect
 		c.add(p)
 	}
 	c.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Sink is the connection's side of a consumer. It is called under the client's lock, and must not call the client.
@@ -39,6 +40,7 @@ type Consumer struct {
 	nextTag  uint64
 	progress queue.Progress
 	asks     uint64
+	refusals []forward.Refusal // see carry
 
 	round    uint64 // rises when the deliveries on their way are void
 	received uint64 // bytes, in this round
@@ -133,7 +135,7 @@ func (k *Consumer) send(u *Update) {
 	if u.Round != 0 || len(u.Runs) > 0 || u.Window != 0 || u.Change != nil || u.Uses {
 		sent := *u
 		sent.Queue, sent.Consumer = k.queue, k.id
-		k.client.add(&pending{request: &sent})
+		k.client.add(&pending{request: &sent, of: k})
 	}
 }
 
@@ -216,9 +218,29 @@ func (k *Consumer) Settle(o queue.Outcome, annotations []byte, ranges ...queue.R
 	k.update(func(u *Update) { u.Outcome, u.Annotations, u.Runs = o, annotations, k.held.take(ranges...) })
 }
 
-// AwaitSettled calls done when the log has the settlements so far.
+var errTooLate = status.Errorf(status.Unavailable, "a message has gone to another consumer while this node was cut off: it may be delivered again")
+
+// AwaitSettled calls done when the log has the settlements so far. It fails if the leader has refused one since the last call.
 func (k *Consumer) AwaitSettled(done func(error)) {
-	k.client.Send(&Update{Settlement: k.settlement(nil), Waits: true}, func(_ []forward.Refusal, err error) { done(err) })
+	settled := func(refusals []forward.Refusal, err error) {
+		if len(refusals) > 0 {
+			err = errTooLate
+		}
+		done(err)
+	}
+	k.client.send(&pending{request: &Update{Settlement: k.settlement(nil), Waits: true}, done: settled, expires: true, of: k})
+}
+
+// carry keeps the refusals of an update for which nobody waits, and returns them for the next one that has a caller. The client's
+// lock is held.
+func (k *Consumer) carry(refusals []forward.Refusal, awaited bool) []forward.Refusal {
+	if len(refusals) > 0 {
+		k.refusals = slices.Clone(refusals)
+	}
+	if awaited {
+		refusals, k.refusals = k.refusals, nil
+	}
+	return refusals
 }
 
 // Receive calls done when the log has that the client of a session has received deliveries.

@@ -110,6 +110,9 @@ func (r *reception) finish(p *pending, refusals []forward.Refusal) {
 	if r.progress = true; p == r.client.register {
 		r.client.register = nil
 	}
+	if p.of != nil {
+		refusals = p.of.carry(refusals, p.done != nil)
+	}
 	if p.done != nil {
 		r.outcomes = append(r.outcomes, outcome{p.done, slices.Clone(refusals)})
 	}

@@ -234,14 +234,19 @@ func (a *agent) receive(now int64, q *Queue, u *remote.Update) {
 	q.writeReceived(now, func(error) {})
 }
 
+// settle refuses an update that ends deliveries for good if one of them has gone to another consumer since, or is settled.
+// The others take effect.
 func (a *agent) settle(q *Queue, u *remote.Update) {
 	var annotate queue.AnnotateFunc
 	if u.Annotations != nil {
 		annotate = func(old []byte) []byte { return q.host.store.options.Annotate(old, u.Annotations) }
 	}
-	holder := a.holder(q, u.Consumer)
+	holder, all := a.holder(q, u.Consumer), true
 	for _, run := range u.Runs {
-		q.state.SettleRun(holder, run, u.Outcome, annotate)
+		all = q.state.SettleRun(holder, run, u.Outcome, annotate) && all
+	}
+	if !all && (u.Outcome == queue.Accept || u.Outcome == queue.Reject) {
+		a.refuse(wholeRequest, reasonRevoked)
 	}
 }
 
