@@ -314,13 +314,9 @@ func (c *connection) handle(frame []byte) error {
 	case packet.TypePubcomp:
 		return c.handlePubcomp(frame)
 	case packet.TypeSubscribe:
-		err := c.handleSubscribe(frame)
-		c.in.Yield()
-		return err
+		return c.changeSubscriptions(frame, c.handleSubscribe)
 	case packet.TypeUnsubscribe:
-		err := c.handleUnsubscribe(frame)
-		c.in.Yield()
-		return err
+		return c.changeSubscriptions(frame, c.handleUnsubscribe)
 	case packet.TypePingreq:
 		return c.handlePingreq(frame)
 	case packet.TypeDisconnect:

@@ -16,6 +16,7 @@ const smallSize = endpoint.SmallBuffer
 type input struct {
 	endpoint.Buffer
 	trusted bool // the peer is authenticated
+	inRun   bool // the last packet changed subscriptions, and so does the next; see changeSubscriptions
 	wanted  int  // the size of the partly received packet; zero when it is not known
 }
 
@@ -32,6 +33,12 @@ func (in *input) next(limit int) ([]byte, error) {
 	in.Take(size)
 	in.wanted = 0
 	return unread[:size:size], nil
+}
+
+// nextChangesSubscriptions reports whether the unread bytes begin with SUBSCRIBE or UNSUBSCRIBE.
+func (in *input) nextChangesSubscriptions() bool {
+	unread := in.Unread()
+	return len(unread) > 0 && (packet.TypeOf(unread) == packet.TypeSubscribe || packet.TypeOf(unread) == packet.TypeUnsubscribe)
 }
 
 // fill reads once, one byte at least.

@@ -16,12 +16,27 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
+// changeSubscriptions calls the handler of SUBSCRIBE or UNSUBSCRIBE, which corks the outbox before it responds. The responses to a run
+// of such packets share their writes.
+func (c *connection) changeSubscriptions(frame []byte, handle func(frame []byte) error) error {
+	if !c.in.inRun {
+		c.flush() // earlier packets take effect first
+	}
+	err := handle(frame)
+	if c.in.inRun = c.in.nextChangesSubscriptions(); c.in.inRun {
+		c.out.UncorkLazily() // work uncorks at the latest
+	} else {
+		c.out.Uncork()
+	}
+	c.in.Yield()
+	return err
+}
+
 func (c *connection) handleSubscribe(frame []byte) error {
 	p := packet.Subscribe{Most: c.limits.Subscriptions}
 	if err := p.Decode(frame, c.version); err != nil {
 		return err
 	}
-	c.flush()                                                                                            // earlier packets take effect first
 	ack := packet.Suback{PacketID: p.PacketID, Reasons: make([]packet.ReasonCode, len(p.Subscriptions))} // [MQTT-2.3.1-7], [MQTT-3.8.4-2], [MQTT-3.8.4-5]
 	id := p.Properties.Number(packet.SubscriptionID, 0)
 	granted := make([]grantedSubscription, 0, len(p.Subscriptions))
@@ -68,7 +83,6 @@ func (c *connection) handleSubscribe(frame []byte) error {
 	c.send(&ack) // [MQTT-3.8.4-1], [MQTT-3.8.4-4]
 	c.resumeQueues()
 	c.startReplay(replayed)
-	c.out.Uncork()
 	return nil
 }
 
@@ -223,7 +237,6 @@ func (c *connection) handleUnsubscribe(frame []byte) error {
 	if err := p.Decode(frame, c.version); err != nil {
 		return err
 	}
-	c.flush()
 	p.Filters = c.renamedAll(p.Filters)
 	existed, err := c.session.Unsubscribe(context.Background(), p.Filters) // [MQTT-3.10.4-1], [MQTT-3.10.4-2]
 	if err != nil {
@@ -247,6 +260,7 @@ func (c *connection) handleUnsubscribe(frame []byte) error {
 			ack.Reasons = append(ack.Reasons, reason) // [MQTT5-3.11.3-1]
 		}
 	}
+	c.out.Cork()
 	c.send(&ack) // [MQTT-3.10.4-4], [MQTT-3.10.4-5], [MQTT-3.10.4-6]
 	return nil
 }

@@ -185,7 +185,20 @@ func (b *Outbox) Uncork() {
 	}
 }
 
+// UncorkLazily ends Cork, but leaves a few small frames for the next write, so that the responses to a run of requests share one
+// without holding up the frames of other goroutines. The caller must call Uncork before it waits for the peer.
+func (b *Outbox) UncorkLazily() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.held = false
+	if (len(b.buf) > maxLazy || b.wasFull.Load()) && len(b.buf) > 0 && b.err == nil {
+		b.begin()
+	}
+}
+
 const (
+	// maxLazy bounds the bytes that UncorkLazily leaves.
+	maxLazy = 256
 	// quiet is the time without a write after which the appending goroutine writes: with less, collecting is better.
 	quiet = 100 * time.Microsecond
 	// maxDirect bounds the bytes that an appending goroutine writes.
