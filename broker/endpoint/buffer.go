@@ -38,7 +38,7 @@ type Buffer struct {
 	ready  func(fd uintptr) bool
 	failed error     // of ready
 	n      int32     // bytes of the last read
-	asked  bool      // for raw
+	waited bool      // the last read found nothing at first
 	once   bool      // ready does not ask to be called again
 	turn   turn.Turn // paused during a read
 }
@@ -150,8 +150,7 @@ func (b *Buffer) free() {
 
 // CanWait reports whether the connection can wait for something to read without a buffer to read into.
 func (b *Buffer) CanWait() bool {
-	if !b.asked {
-		b.asked = true
+	if b.ready == nil {
 		if s, ok := b.conn.(syscall.Conn); ok {
 			b.raw, _ = s.SyscallConn()
 			b.ready = b.readNow
@@ -192,8 +191,12 @@ func (b *Buffer) TryReceive() (ready bool, err error) {
 }
 
 func (b *Buffer) fillWhenReady() error {
-	b.n, b.failed = 0, nil
-	b.turn.Pause()
+	if b.waited { // as a client does that awaits each response, however long that took
+		b.turn.PauseInPlace()
+	} else {
+		b.turn.Pause()
+	}
+	b.n, b.failed, b.waited = 0, nil, false
 	err := b.raw.Read(b.ready)
 	b.turn.Resume()
 	if err != nil {
@@ -219,7 +222,7 @@ func (b *Buffer) readNow(fd uintptr) bool {
 	n, err := socket.Read(fd, b.buf[b.end:])
 	b.n, b.failed = int32(n), err
 	if b.failed == syscall.EAGAIN {
-		b.turn = turn.Turn{} // the others run while this goroutine waits
+		b.turn, b.waited = turn.Turn{}, true // the others run while this goroutine waits
 		if idle {
 			b.Release()
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/socket"
+	"github.com/turnstone-mq/turnstone/broker/turn"
 )
 
 const (
@@ -117,6 +118,7 @@ func (p *Pacer) Fill(in *Input) error {
 		if err := gather(in.raw); err != nil {
 			return err
 		}
+		in.turn = turn.Begin() // the others have run meanwhile
 	}
 	err := in.Fill()
 	p.add(in.LastRead(), clock())

@@ -60,6 +60,16 @@ func (t *Turn) Pause() (yielded bool) {
 	return true
 }
 
+// PauseInPlace is Pause for a goroutine that will probably wait, so that the others run anyway. It yields only during Halt. A turn that
+// is over stays over.
+func (t *Turn) PauseInPlace() {
+	if halted.Load() != nil {
+		t.Pause()
+		return
+	}
+	t.ticks = now() - t.ticks
+}
+
 // Yield lets the other goroutines run if the turn is over, and reports whether it was. It reads the clock, so call it for a request or a
 // batch, not for each message.
 func (t *Turn) Yield() (yielded bool) {

@@ -55,3 +55,27 @@ func TestHaltStopsOnlyBusyGoroutines(t *testing.T) {
 		}
 	})
 }
+
+func TestPauseInPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer func(real time.Time) { epoch = real }(epoch)
+		epoch = time.Now()
+		turn := Begin()
+		time.Sleep(length)
+		turn.PauseInPlace()
+		if turn.Resume(); !turn.Yield() {
+			t.Error("the turn is not over after the pause")
+		}
+		var done atomic.Bool
+		Halt(func() {
+			go func() { // ends after the halt
+				time.Sleep(length)
+				turn.PauseInPlace()
+				done.Store(true)
+			}()
+			if time.Sleep(time.Second); done.Load() {
+				t.Error("a busy goroutine has gone on during the halt")
+			}
+		})
+	})
+}
