@@ -25,20 +25,21 @@ import (
 
 // A Node is one broker process with its data directory. Its methods are safe for concurrent use.
 type Node struct {
-	config   atomic.Pointer[config.Config]
-	logger   *slog.Logger
-	now      func() int64
-	journal  *journal.Journal
-	groups   *cluster.Store
-	budget   *budget.Budget
-	pressure *pressure.Monitor
-	fatal    func(error)
-	failed   chan error    // why the journal cannot continue
-	stop     chan struct{} // closed when the broker stops
-	running  crash.Group
-	closed   chan struct{} // closed after the journal
-	watching crash.Group   // the goroutine that outlasts running
-	stats    stats.Totals
+	config      atomic.Pointer[config.Config]
+	budgetBytes atomic.Int64 // follows from config; every read of a socket needs it
+	logger      *slog.Logger
+	now         func() int64
+	journal     *journal.Journal
+	groups      *cluster.Store
+	budget      *budget.Budget
+	pressure    *pressure.Monitor
+	fatal       func(error)
+	failed      chan error    // why the journal cannot continue
+	stop        chan struct{} // closed when the broker stops
+	running     crash.Group
+	closed      chan struct{} // closed after the journal
+	watching    crash.Group   // the goroutine that outlasts running
+	stats       stats.Totals
 
 	identity   replication.Identity
 	peers      *Peers              // nil for a node that cannot have any
@@ -66,7 +67,7 @@ func Open(o Options) (*Node, error) {
 		logger: o.Logger, now: o.Now, peers: o.Peers, stop: make(chan struct{}), closed: make(chan struct{}),
 		failed: make(chan error, 3), // the journal may both fail and hang, and end the replicas
 	}
-	n.config.Store(&o.Config)
+	n.configure(&o.Config)
 	n.fatal = func(err error) {
 		n.failed <- err
 		if o.Fatal != nil {
@@ -97,7 +98,7 @@ func Open(o Options) (*Node, error) {
 			Endpoint: p.endpoint(), Identity: n.identity, Journal: n.journal, Store: n.groups, Now: n.now, Logger: n.logger, OnExpelled: p.OnExpelled, OnFatal: n.fatal,
 		})
 	}
-	n.budget = budget.New(func() int64 { return n.Limits().MemoryBudget() })
+	n.budget = budget.New(n.budgetBytes.Load)
 	n.pressure = pressure.NewMonitor(n.journal, n.groups.CheckSpace, n.budget, func() int64 { return n.Limits().MemoryBytes }, n.logger)
 	return n, nil
 }
@@ -145,7 +146,12 @@ func (n *Node) Config() config.Config { return *n.config.Load() }
 // Reconfigure applies the live keys of a configuration.
 func (n *Node) Reconfigure(c config.Config) {
 	merged := config.Merge(n.Config(), c)
-	n.config.Store(&merged)
+	n.configure(&merged)
+}
+
+func (n *Node) configure(c *config.Config) {
+	n.config.Store(c)
+	n.budgetBytes.Store(c.Limits.MemoryBudget())
 }
 
 // Configuration returns the current configuration without a copy. It is shared, and must not be changed.
