@@ -290,9 +290,26 @@ func New(kind Kind, vhost, name string, spec any) (Object, error) {
 	return Object{Key: Key{Kind: kind, VirtualHost: vhost, Name: name}, Spec: raw}, nil
 }
 
+// plainQueues are the specs of queues without arguments, by their stored form. Most queues have such a spec, and a declaration decodes
+// it several times.
+var plainQueues = map[string]QueueSpec{
+	`{"durable":false}`:                   {},
+	`{"durable":true}`:                    {Durable: true},
+	`{"durable":false,"autoDelete":true}`: {AutoDelete: true},
+	`{"durable":true,"autoDelete":true}`:  {Durable: true, AutoDelete: true},
+}
+
 // Decode reads the object's spec into the spec type T of its kind and refuses fields that T does not have.
 func Decode[T any](o Object) (T, error) {
 	var spec T
+	if string(o.Spec) == "{}" {
+		return spec, nil
+	}
+	if queue, is := any(&spec).(*QueueSpec); is {
+		if *queue, is = plainQueues[string(o.Spec)]; is {
+			return spec, nil
+		}
+	}
 	d := json.NewDecoder(bytes.NewReader(o.Spec))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&spec); err != nil {

@@ -96,3 +96,11 @@ func TestKeysSortByDependency(t *testing.T) {
 		t.Errorf("order %v", keys)
 	}
 }
+
+func TestPlainQueuesAreTheStoredForms(t *testing.T) {
+	for stored, spec := range plainQueues {
+		if encoded, err := json.Marshal(spec); err != nil || string(encoded) != stored {
+			t.Errorf("%s stands for a spec that is encoded as %s, %v", stored, encoded, err)
+		}
+	}
+}
