@@ -105,7 +105,6 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "turnstone",
 		Short:         "A message broker that speaks MQTT and AMQP",
-		Version:       b.Version, // for --version
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          noCommand,
@@ -113,10 +112,15 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	// Cobra's own flag needs a template for this text, and with templates the linker keeps every exported method of the program.
+	version := root.Flags().BoolP("version", "v", false, "version for turnstone")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *version {
+			_, err := io.WriteString(stdout, b.line())
+			return err
+		}
 		return usageError{fmt.Errorf("name a command, such as serve, status or queues (see %s --help)", cmd.CommandPath())}
 	}
-	root.SetVersionTemplate(b.line())
 	root.AddCommand(serve(b, stderr), checkConfig(stdout), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
 		checkDataCommand(stdout, stderr), peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
 	root.AddGroup(&cobra.Group{ID: "broker", Title: "Run and maintain a broker:"}, &cobra.Group{ID: "manage", Title: "Manage a running broker:"})
