@@ -30,6 +30,7 @@ type traffic struct {
 	got         received
 	settled     map[string]bool            // bodies whose acknowledgement is certain
 	returned    []string                   // settled ones that came again
+	history     map[string][]string        // by body: its deliveries and its settlement
 	waits       map[string][]time.Duration // by pod: from when each message was due until its confirm
 	disconnects map[string]int             // by the pod on which the client began
 }
@@ -46,7 +47,8 @@ var allProtocols = map[string]func(listener, account) (publisher, error){"AMQP":
 func startTraffic(name, queue string, service listener, pods map[string]string, credentials account) *traffic {
 	t := &traffic{
 		ledger: newLedger(), name: name, queue: queue, credentials: credentials, service: service,
-		got: received{}, settled: map[string]bool{}, waits: map[string][]time.Duration{}, disconnects: map[string]int{},
+		got: received{}, settled: map[string]bool{}, history: map[string][]string{},
+		waits: map[string][]time.Duration{}, disconnects: map[string]int{},
 	}
 	var publishers, consumers sync.WaitGroup
 	publishing, stopPublishers := context.WithCancel(context.Background())
@@ -141,8 +143,8 @@ func (t *traffic) consume(ctx context.Context, to listener) error {
 		if err := d.Ack(false); err != nil {
 			return err
 		}
-		if acknowledged = t.receive(d, acknowledged); len(acknowledged) == confirmEvery {
-			if err := t.settle(ctx, ch, acknowledged); err != nil {
+		if acknowledged = t.receive(to, d, acknowledged); len(acknowledged) == confirmEvery {
+			if err := t.settle(ctx, to, ch, acknowledged); err != nil {
 				return err
 			}
 			acknowledged = nil
@@ -152,7 +154,7 @@ func (t *traffic) consume(ctx context.Context, to listener) error {
 }
 
 // receive records a delivery, and adds it to those that a consumer has acknowledged.
-func (t *traffic) receive(d amqp.Delivery, acknowledged []string) []string {
+func (t *traffic) receive(from listener, d amqp.Delivery, acknowledged []string) []string {
 	body := string(d.Body)
 	if !strings.HasPrefix(body, t.name) {
 		return acknowledged
@@ -160,14 +162,15 @@ func (t *traffic) receive(d amqp.Delivery, acknowledged []string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.got[body]++
+	t.note(body, from, fmt.Sprint("delivered, redelivered=", d.Redelivered))
 	if t.settled[body] {
-		t.returned = append(t.returned, body)
+		t.returned = append(t.returned, fmt.Sprintf("%s: %q", body, t.history[body]))
 	}
 	return append(acknowledged, body)
 }
 
 // settle makes acknowledgements certain.
-func (t *traffic) settle(ctx context.Context, ch *amqp.Channel, bodies []string) error {
+func (t *traffic) settle(ctx context.Context, to listener, ch *amqp.Channel, bodies []string) error {
 	confirm, err := ch.PublishWithDeferredConfirmWithContext(ctx, "", t.queue, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent})
 	if err != nil {
 		return err
@@ -179,8 +182,14 @@ func (t *traffic) settle(ctx context.Context, ch *amqp.Channel, bodies []string)
 	defer t.mu.Unlock()
 	for _, body := range bodies {
 		t.settled[body] = true
+		t.note(body, to, "settled")
 	}
 	return nil
+}
+
+// note adds to the history of a message; mu is held.
+func (t *traffic) note(body string, at listener, what string) {
+	t.history[body] = append(t.history[body], fmt.Sprint(time.Now().Format(time.StampMilli), " ", at.ip, " ", what))
 }
 
 // goOn waits until each publisher had some more messages confirmed.
