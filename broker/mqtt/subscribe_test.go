@@ -44,6 +44,7 @@ func TestRunOfSubscriptions(t *testing.T) {
 		}
 		run = (&packet.Unsubscribe{PacketID: 30, Filters: []string{"t/1"}}).Append(run, packet.V311)
 		last := subscribe(nil, 31)
+		synctest.Wait() // the writer of CONNACK would take the first responses with it
 		writes.Store(0)
 		p.write(append(run, last[:3]...))
 		for id := range count {
