@@ -205,7 +205,9 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery) []byte {
 	m := d.Message
 	key, p := ch.envelope(d)
-	deliver := frame.BasicDeliver{ConsumerTag: s.tag, DeliveryTag: ch.nextTag(s, d), Redelivered: d.Returned, Exchange: m.Exchange, RoutingKey: key}
+	var deliver frame.BasicDeliver // field by field: a literal would be built on the stack and copied
+	deliver.ConsumerTag, deliver.DeliveryTag, deliver.Redelivered = s.tag, ch.nextTag(s, d), d.Returned
+	deliver.Exchange, deliver.RoutingKey = m.Exchange, key
 	dst = frame.AppendDeliver(dst, ch.number, &deliver)
 	return frame.AppendContent(dst, ch.number, p, mapping.Payload(m), ch.conn.frameMax)
 }

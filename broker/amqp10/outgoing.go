@@ -176,7 +176,8 @@ func (s *session) wait(w undelivered) {
 
 // appendDelivery writes a delivery, or as much of it as fits into the peer's window: the rest waits. The lock is held.
 func (s *session) appendDelivery(dst []byte, l *outgoing, d *queue.Delivery) []byte {
-	w := undelivered{link: l, delivery: *d}
+	var w undelivered // field by field: a literal would be built on the stack and copied
+	w.link, w.delivery = l, *d
 	dst, done := s.appendTransfers(dst, &w)
 	if !done {
 		s.wait(w)

@@ -326,11 +326,15 @@ func (b *Batch) enqueueTransient(now int64, to *shard.Queue, items []entry) (lat
 	if !ok {
 		return slices.DeleteFunc(slices.Clone(items), func(it entry) bool { return it.share == nil })
 	}
+	passing := true // once a message has not passed, the following ones seldom do
 	for i := range items {
 		it := &items[i]
 		m := &b.messages[it.message]
 		if q.Full(m) {
 			b.Refuse(it.token, to, q.Refuse(b.clone(it.message), it.delivery()))
+			continue
+		}
+		if passing = passing && !m.Owned && q.PassOn(now, m, it.delivery()); passing {
 			continue
 		}
 		if q.WouldKeep(m, it.share != nil) || m.Owned {

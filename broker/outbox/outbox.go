@@ -136,7 +136,7 @@ func (b *Outbox) borrow() {
 func (b *Outbox) releaseBuffer() {
 	for _, buf := range [...][]byte{b.buf, b.spare} {
 		if cap(buf) > 0 && cap(buf) <= biggestKept {
-			buffers.Put(&buf)
+			buffers.Put(new(buf)) // &buf would allocate for buffers that are not kept, too
 		}
 	}
 	b.buf, b.spare = nil, nil

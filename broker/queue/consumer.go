@@ -84,7 +84,7 @@ func (q *Queue) RemoveConsumer(c *Consumer, o Outcome) {
 	}
 	q.consumers.remove(c)
 	c.gone = true
-	c.held.drain(func(it Item) { q.back(c, it, o, nil) })
+	c.held.drain(func(it Item) { q.back(c, &it, o, nil) })
 }
 
 // Stop ends new deliveries to a consumer; it keeps the unsettled ones until they are settled or it leaves.
@@ -215,7 +215,7 @@ func (q *Queue) Settle(c *Consumer, from, to uint64, o Outcome) int {
 	n := 0
 	c.held.each(from, to, func(it Item) {
 		n++
-		q.back(c, it, o, nil)
+		q.back(c, &it, o, nil)
 	})
 	c.review()
 	return n
@@ -230,17 +230,17 @@ func (q *Queue) SettleAnnotated(c *Consumer, from, to uint64, o Outcome, r Annot
 		if o != Accept {
 			left = annotate(&it)
 		}
-		q.back(c, it, o, left)
+		q.back(c, &it, o, left)
 	})
 	c.review()
 	return n
 }
 
 // back returns an item from a consumer to the queue; left are its new annotations, nil if they have not changed.
-func (q *Queue) back(c *Consumer, it Item, o Outcome, left []byte) {
+func (q *Queue) back(c *Consumer, it *Item, o Outcome, left []byte) {
 	q.unacked--
 	if o == Undeliverable || o == FailUndeliverable {
-		o = q.refuse(c, &it, o)
+		o = q.refuse(c, it, o)
 	}
 	if q.groups != nil && it.Key != 0 {
 		defer q.groups.settled(q, it.Key)
@@ -248,11 +248,11 @@ func (q *Queue) back(c *Consumer, it Item, o Outcome, left []byte) {
 	switch {
 	case o == Accept:
 		q.accepted++
-		q.leave(&it)
+		q.leave(it)
 	case c.forgets(it.Shared):
-		q.leave(&it)
+		q.leave(it)
 	case o == Reject:
-		q.die(it, Rejected)
+		q.die(*it, Rejected)
 	default:
 		counts := q.counts(o)
 		if counts {
@@ -261,12 +261,12 @@ func (q *Queue) back(c *Consumer, it Item, o Outcome, left []byte) {
 		if it.Durable && (counts || left != nil || !it.Returned) {
 			q.returned = append(q.returned, Return{ID: it.ID, Count: it.Count, Annotations: left})
 		}
-		q.markReturned(&it)
+		q.markReturned(it)
 		if counts && q.options.HasDeliveryLimit && it.Count > q.options.DeliveryLimit {
-			q.die(it, DeliveryLimit)
+			q.die(*it, DeliveryLimit)
 			return
 		}
-		q.put(it)
+		q.put(*it)
 	}
 }
 

@@ -107,9 +107,12 @@ func (q *Queue) sole() *Consumer {
 func (q *Queue) chosen(it *Item, size uint32) *Consumer {
 	for {
 		c := q.pick(it)
-		if c == nil || !c.starves(size) && (c.noAck || c.flow.Take()) {
+		if c == nil || c.takeRoom(size) {
 			return c
 		}
 		// It has no memory, or a consumer of another queue took the room: pick skips this one now.
 	}
 }
+
+// takeRoom reports whether the consumer has memory for a delivery of a size, and takes room for it in the consumer's flow.
+func (c *Consumer) takeRoom(size uint32) bool { return !c.starves(size) && (c.noAck || c.flow.Take()) }

@@ -101,14 +101,25 @@ func (q *Queue) WouldDeliver() bool {
 // WouldKeep reports whether the message of an item of a size, shared or not, would stay if it came now: to wait, or because it may return.
 // A queue may still keep it after false, but seldom does.
 func (q *Queue) WouldKeep(size uint32, shared bool) bool {
-	passesOn := func(c *Consumer) bool {
+	return q.ready > 0 || !q.hasTaker(func(c *Consumer) bool {
 		r, bytes := c.roomNeeded(size)
 		return (c.noAck || c.forgets(shared)) && (r == nil || r.Fits(bytes))
+	})
+}
+
+// PassOn is a short way through Enqueue for the commonest case: the queue's only consumer takes the item now, and cannot return it.
+// It reports whether it took the item. The message is not kept, so it must stay valid only until TakeEffects.
+func (q *Queue) PassOn(it *Item) bool {
+	c := q.consumers.only()
+	if c == nil || q.ready > 0 || q.onHold || q.options.SingleActive || q.last != nil {
+		return false
 	}
-	if c := q.consumers.only(); c != nil {
-		return q.ready > 0 || !passesOn(c) || c.selects() || !c.wants()
+	if !c.noAck && !c.forgets(it.Shared) || c.selects() || !c.wants() || !c.takeRoom(it.Size) {
+		return false
 	}
-	return q.ready > 0 || !q.hasTaker(passesOn)
+	q.arrive(it)
+	q.give(c, it)
+	return true
 }
 
 // maxAsked is how many consumers hasTaker looks at.
@@ -162,12 +173,7 @@ func (q *Queue) DeadLetterOnReject() bool { return q.options.Overflow == RejectP
 // is put in its place. An item that a consumer takes at once, without having to acknowledge it, is never copied;
 // otherwise the queue keeps a clone of its message.
 func (q *Queue) Enqueue(now int64, it *Item) {
-	if it.ID == 0 {
-		it.ID = q.next
-	}
-	q.published++
-	q.deaths.grant(q.options.NoDeadLetter)
-	q.admit(it)
+	q.arrive(it)
 	if q.onHold {
 		q.put(*it)
 		return
@@ -188,6 +194,16 @@ func (q *Queue) Enqueue(now int64, it *Item) {
 	q.put(*it)
 	q.Pump(now)
 	q.dropOverLimit()
+}
+
+// arrive numbers and counts a new item.
+func (q *Queue) arrive(it *Item) {
+	if it.ID == 0 {
+		it.ID = q.next
+	}
+	q.published++
+	q.deaths.grant(q.options.NoDeadLetter)
+	q.admit(it)
 }
 
 // taker returns the consumer that gets a new item at once, while none waits.

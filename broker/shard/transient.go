@@ -39,6 +39,14 @@ func (l LockedQueue) WouldKeep(m *message.Message, shared bool) bool {
 	return l.queue.state.WouldKeep(uint32(m.Size()), shared)
 }
 
+// PassOn gives a message to the queue's only consumer if the queue need not keep it, and reports whether it did. The message must
+// stay valid until Unlock returns.
+func (l LockedQueue) PassOn(now int64, m *message.Message, delivery uint8) bool {
+	var it queue.Item
+	l.queue.initItem(&it, now, m, delivery)
+	return l.queue.state.PassOn(&it)
+}
+
 // Enqueue adds a message.
 func (l LockedQueue) Enqueue(now int64, m *message.Message, delivery uint8) {
 	var it queue.Item

@@ -1,0 +1,69 @@
+package queue
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/internal/seed"
+)
+
+// A queue that is offered each item by PassOn first behaves like a queue that gets all items by Enqueue.
+func TestPassOnAgreesWithEnqueue(t *testing.T) {
+	seed, passed := seed.Logged(t), 0
+	for round := range uint64(2000) {
+		want := playArrivals(rand.New(rand.NewPCG(seed, round)), func(q *Queue, it *Item) { q.Enqueue(0, it) })
+		got := playArrivals(rand.New(rand.NewPCG(seed, round)), func(q *Queue, it *Item) {
+			if q.PassOn(it) {
+				passed++
+			} else {
+				q.Enqueue(0, it)
+			}
+		})
+		if got != want {
+			t.Fatalf("round %d, with PassOn:\n%s\nwithout:\n%s", round, got, want)
+		}
+	}
+	if passed < 1000 {
+		t.Errorf("only %d items were passed on", passed)
+	}
+}
+
+// playArrivals lets items and consumers come and go, and returns all that can be observed.
+func playArrivals(r *rand.Rand, enqueue func(*Queue, *Item)) string {
+	rarely := func() bool { return r.IntN(5) == 0 }
+	q := New(Options{NoDeadLetter: true, SingleActive: rarely(), LastValue: rarely(), MaxPriority: uint8(r.IntN(3))})
+	var consumers []*Consumer
+	var out strings.Builder
+	for step := range 40 {
+		buffer := []byte{byte(step)}
+		switch n := r.IntN(12); {
+		case len(consumers) == 0 || n == 0:
+			o := ConsumerOptions{Owner: step, NoAck: rarely(), Final: !rarely(), Limit: r.IntN(4), Credited: rarely(), Passive: rarely()}
+			consumers = append(consumers, q.AddConsumer(o))
+		case n == 1:
+			q.RemoveConsumer(consumers[0], Release)
+			consumers = consumers[1:]
+		case n == 2:
+			q.Hold(rarely())
+		case n < 6:
+			q.Settle(consumers[0], 1, 40, Outcome(r.IntN(4)))
+		default:
+			enqueue(q, &Item{Message: &message.Message{Payload: buffer}, Size: 1, Key: r.Uint64N(3), Shared: rarely()})
+		}
+		if !rarely() {
+			q.Pump(0)
+		}
+		q.TakeEffects(func(c *Consumer, deliveries []Delivery) {
+			for _, d := range deliveries {
+				fmt.Fprintln(&out, "consumer", c.Owner, "gets", d.ID, d.Tag, d.Message.Payload)
+			}
+		})
+		buffer[0] = 0xff
+		published, delivered, settled := q.Counters()
+		fmt.Fprintln(&out, q.Ready(), q.Unacked(), q.MemoryBytes(), published, delivered, settled)
+	}
+	return out.String()
+}
