@@ -115,4 +115,9 @@ func (q *Queue) chosen(it *Item, size uint32) *Consumer {
 }
 
 // takeRoom reports whether the consumer has memory for a delivery of a size, and takes room for it in the consumer's flow.
-func (c *Consumer) takeRoom(size uint32) bool { return !c.starves(size) && (c.noAck || c.flow.Take()) }
+func (c *Consumer) takeRoom(size uint32) bool {
+	if c.needsRoom(size) && c.starves(size) {
+		return false
+	}
+	return c.noAck || c.flow.Take()
+}

@@ -238,12 +238,16 @@ func (q *Queue) RestoreMaybeDelivered(first uint64) { q.unsure = first }
 // admit records an item's ID, and its size if it is in memory only.
 func (q *Queue) admit(it *Item) {
 	if q.next = max(q.next, it.ID+1); q.cursors > 0 {
-		for c := range q.consumers.with(selecting) {
-			c.review()
-		}
+		q.reviewSelecting()
 	}
 	if !it.Durable {
 		q.held += it.held()
+	}
+}
+
+func (q *Queue) reviewSelecting() {
+	for c := range q.consumers.with(selecting) {
+		c.review()
 	}
 }
 

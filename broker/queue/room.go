@@ -23,12 +23,16 @@ func roomFor(offered int32) int {
 
 // roomNeeded returns how many more bytes of its Room the consumer needs for an item of a size; none for most items.
 func (c *Consumer) roomNeeded(size uint32) (r Room, bytes int) {
-	after := c.offered + int32(size) + deliveryBytes
-	if c.offered^after < roomStep { // they are in the same step
+	if !c.needsRoom(size) {
 		return nil, 0
 	}
 	r, _ = c.Owner.(Room)
-	return r, roomFor(after) - roomFor(c.offered)
+	return r, roomFor(c.offered+int32(size)+deliveryBytes) - roomFor(c.offered)
+}
+
+// needsRoom reports whether an item of a size takes the consumer's offered bytes into another step.
+func (c *Consumer) needsRoom(size uint32) bool {
+	return c.offered^(c.offered+int32(size)+deliveryBytes) >= roomStep
 }
 
 // starves reports whether the consumer has no memory for an item. It then gets nothing until its pending deliveries are passed on or,
