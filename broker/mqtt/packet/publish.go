@@ -32,6 +32,9 @@ const (
 
 // Decode reads the packet.
 func (p *Publish) Decode(src []byte, v Version) error {
+	if p.decodeKnown(src, v) {
+		return nil
+	}
 	c, flags := open(src, TypePublish, v)
 	p.Dup, p.QoS, p.Retain = flags&flagDup != 0, flags&flagQoS>>qosShift, flags&flagRetain != 0
 	switch {
@@ -56,6 +59,41 @@ func (p *Publish) Decode(src []byte, v Version) error {
 	p.Payload = c.src
 	c.src = nil
 	return c.end()
+}
+
+// decodeKnown is a short way through Decode for the commonest packet: a valid one of less than 16 KiB for the Known topic, without DUP
+// and properties. It returns false for all others.
+func (p *Publish) decodeKnown(src []byte, v Version) bool {
+	if len(p.Known) == 0 || len(src) < 4 || src[0]&^(flagQoS|flagRetain) != byte(TypePublish)<<4 {
+		return false
+	}
+	length, rest := int(src[1]), src[2:]
+	if length >= more && src[2]-1 < more-1 { // a second byte, which is needed and the last one
+		length, rest = length-more+int(src[2])<<7, src[3:]
+	} else if length >= more {
+		return false
+	}
+	qos, end := src[0]&flagQoS>>qosShift, 2+len(p.Known)
+	if length != len(rest) || qos == 3 || len(rest) < end || int(binary.BigEndian.Uint16(rest)) != len(p.Known) {
+		return false
+	}
+	topic, rest := rest[2:end:end], rest[end:]
+	var id uint16
+	if qos > 0 {
+		if len(rest) < 2 || rest[0]|rest[1] == 0 {
+			return false
+		}
+		id, rest = binary.BigEndian.Uint16(rest), rest[2:]
+	}
+	if v == V5 {
+		if len(rest) == 0 || rest[0] != 0 {
+			return false
+		}
+		rest = rest[1:]
+	}
+	p.Dup, p.QoS, p.Retain, p.PacketID = false, qos, src[0]&flagRetain != 0, id
+	p.Topic, p.Properties, p.Payload = topic, nil, rest
+	return bytes.Equal(topic, p.Known)
 }
 
 // checkTopic fails on bytes that are not a topic name. [MQTT-3.3.2-1], [MQTT-4.7.3-1]
