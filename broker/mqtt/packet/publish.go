@@ -61,20 +61,18 @@ func (p *Publish) Decode(src []byte, v Version) error {
 	return c.end()
 }
 
-// decodeKnown is a short way through Decode for the commonest packet: a valid one of less than 16 KiB for the Known topic, without DUP
-// and properties. It returns false for all others.
+// decodeKnown is a short way through Decode for the commonest packet: a valid one for the Known topic, without DUP and
+// properties. It returns false for all others.
 func (p *Publish) decodeKnown(src []byte, v Version) bool {
 	if len(p.Known) == 0 || len(src) < 4 || src[0]&^(flagQoS|flagRetain) != byte(TypePublish)<<4 {
 		return false
 	}
-	length, rest := int(src[1]), src[2:]
-	if length >= more && src[2]-1 < more-1 { // a second byte, which is needed and the last one
-		length, rest = length-more+int(src[2])<<7, src[3:]
-	} else if length >= more {
+	length, n := varint(src[1:])
+	if n < 0 || n != varintLen(length) || 1+n+length != len(src) {
 		return false
 	}
-	qos, end := src[0]&flagQoS>>qosShift, 2+len(p.Known)
-	if length != len(rest) || qos == 3 || len(rest) < end || int(binary.BigEndian.Uint16(rest)) != len(p.Known) {
+	qos, rest, end := src[0]&flagQoS>>qosShift, src[1+n:], 2+len(p.Known)
+	if qos == 3 || len(rest) < end || int(binary.BigEndian.Uint16(rest)) != len(p.Known) || !bytes.Equal(rest[2:end], p.Known) {
 		return false
 	}
 	topic, rest := rest[2:end:end], rest[end:]
@@ -93,7 +91,7 @@ func (p *Publish) decodeKnown(src []byte, v Version) bool {
 	}
 	p.Dup, p.QoS, p.Retain, p.PacketID = false, qos, src[0]&flagRetain != 0, id
 	p.Topic, p.Properties, p.Payload = topic, nil, rest
-	return bytes.Equal(topic, p.Known)
+	return true
 }
 
 // checkTopic fails on bytes that are not a topic name. [MQTT-3.3.2-1], [MQTT-4.7.3-1]

@@ -14,14 +14,14 @@ func TestKnownTopicChangesNothing(t *testing.T) {
 		if err := p.Decode(src, v); err != nil {
 			return err.Error()
 		}
-		return fmt.Sprint(p.Dup, p.QoS, p.Retain, p.PacketID, p.Topic, p.Properties, len(p.Payload))
+		return fmt.Sprint(p.Dup, p.QoS, p.Retain, p.PacketID, string(p.Topic), p.Properties, len(p.Payload))
 	}
 	for _, v := range []Version{V31, V311, V5} {
 		for qos := range uint8(3) {
 			for _, size := range []int{0, 1, 123, 200, 1 << 14} {
 				valid := AppendPublish(nil, v, PublishFlags{QoS: qos}, topic, 1, nil, make([]byte, size))
-				if short := (&Publish{Known: []byte(topic)}).decodeKnown(valid, v); short != (size < 1<<14) {
-					t.Errorf("version %d, QoS %d, %d bytes: decodeKnown is %t", v, qos, size, short)
+				if !(&Publish{Known: []byte(topic)}).decodeKnown(valid, v) {
+					t.Errorf("version %d, QoS %d, %d bytes: decodeKnown refuses the packet", v, qos, size)
 				}
 				for at := range min(len(valid), 12) {
 					src := bytes.Clone(valid)
