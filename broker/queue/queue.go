@@ -101,10 +101,14 @@ func (q *Queue) WouldDeliver() bool {
 // WouldKeep reports whether the message of an item of a size, shared or not, would stay if it came now: to wait, or because it may return.
 // A queue may still keep it after false, but seldom does.
 func (q *Queue) WouldKeep(size uint32, shared bool) bool {
-	return q.ready > 0 || !q.hasTaker(func(c *Consumer) bool {
+	passesOn := func(c *Consumer) bool {
 		r, bytes := c.roomNeeded(size)
 		return (c.noAck || c.forgets(shared)) && (r == nil || r.Fits(bytes))
-	})
+	}
+	if c := q.consumers.only(); c != nil {
+		return q.ready > 0 || !passesOn(c) || c.selects() || !c.wants()
+	}
+	return q.ready > 0 || !q.hasTaker(passesOn)
 }
 
 // PassOn is a short way through Enqueue for the commonest case: the queue's only consumer takes the item now, and cannot return it.
@@ -238,16 +242,12 @@ func (q *Queue) RestoreMaybeDelivered(first uint64) { q.unsure = first }
 // admit records an item's ID, and its size if it is in memory only.
 func (q *Queue) admit(it *Item) {
 	if q.next = max(q.next, it.ID+1); q.cursors > 0 {
-		q.reviewSelecting()
+		for c := range q.consumers.with(selecting) {
+			c.review()
+		}
 	}
 	if !it.Durable {
 		q.held += it.held()
-	}
-}
-
-func (q *Queue) reviewSelecting() {
-	for c := range q.consumers.with(selecting) {
-		c.review()
 	}
 }
 
