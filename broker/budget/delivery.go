@@ -76,6 +76,22 @@ func (a *Account) WhenMayDeliver(n int64, resume func()) {
 	}
 }
 
+// AwaitPromise waits in the line of WhenMayDeliver, and promises n bytes. It returns false if stop is closed first; the caller must then
+// close the account.
+func (a *Account) AwaitPromise(n int64, stop <-chan struct{}) bool {
+	promised := make(chan struct{})
+	a.WhenMayDeliver(n, func() {
+		a.Promise(n) // here, so that the next in line sees it
+		close(promised)
+	})
+	select {
+	case <-promised:
+		return true
+	case <-stop:
+		return false
+	}
+}
+
 // A line has the waiting deliveries of an owner, the oldest first.
 type line struct {
 	mu      sync.Mutex

@@ -80,6 +80,23 @@ func TestPacketBeyondTheShareIsRefused(t *testing.T) {
 	}
 }
 
+func TestRetainedMessageWaitsForMemory(t *testing.T) {
+	const size = 200 << 10
+	b := newSmallBroker(t)
+	p := b.connected("p", true)
+	p.send(&packet.Publish{Topic: []byte("t"), QoS: 1, Retain: true, PacketID: 1, Payload: make([]byte, size)})
+	p.expect("puback 1")
+	s, memory := b.connected("s", true), b.hub.Budget()
+	other := memory.Open(budget.Connections, "other")
+	other.Add(memory.Limit() - memory.Used() - size/2)
+	s.subscribe("t", 0)
+	s.settle()
+	other.Close()
+	if q, err := s.read(); err != nil || len(q.(*packet.Publish).Payload) != size {
+		t.Errorf("got %T, %v", q, err)
+	}
+}
+
 func TestLargePacketIsNotKept(t *testing.T) {
 	b := newSmallBroker(t)
 	p := b.connected("c", true)

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/message"
@@ -27,7 +28,8 @@ type replay struct {
 type replaying struct {
 	qos    uint8 // that was granted
 	at     retain.Cursor
-	queued bool // messages went to the session's queue
+	queued bool  // messages went to the session's queue
+	lacks  int64 // bytes of the next page, if there was no memory for them
 }
 
 const (
@@ -81,14 +83,26 @@ func (c *connection) replayLater(filter string, p replaying) {
 	r.pending[filter] = p
 }
 
-// replayPage sends the next page, and reports whether there is another.
+// replayPage sends the next page, and reports whether there is another. A page is read and copied only if there is memory for it. The
+// bytes that it lacked at the previous call must have been promised since.
 func (c *connection) replayPage(filter string, p *replaying) (more bool) {
+	promised := p.lacks
+	p.lacks = 0
+	defer func() { c.account.Promise(-promised) }()
 	if order := c.replay.order; order != nil {
 		order.paging.Lock()
 		defer order.paging.Unlock()
 	}
-	var page []*message.Message
-	page, p.at, more = c.session.Retained(filter, p.at, replayPage)
+	page, next, more := c.session.Retained(filter, p.at, replayPage)
+	if size := c.session.RetainedBytes(page); size > max(promised, budget.SmallDelivery) {
+		if !c.account.MayDeliver(size - promised) {
+			p.lacks = size
+			return true
+		}
+		c.account.Promise(size - promised)
+		promised = size
+	}
+	p.at = next
 	queued := c.sendRetained(c.session.LoadRetained(page), p.qos)
 	if p.queued = queued > 0; queued >= heavyPage {
 		c.session.AwaitReplay()
@@ -125,7 +139,7 @@ func (c *connection) runReplay() {
 			return
 		}
 		for more := true; more; {
-			if !c.awaitReplay() {
+			if !c.awaitReplay() || p.lacks > 0 && !c.account.AwaitPromise(p.lacks, c.end.Done()) {
 				return
 			}
 			more = c.replayPage(filter, &p)

@@ -22,6 +22,21 @@ func topicBytes(topic string) int64 { return int64(len(topic)) + 96 }
 // IsStub reports whether a message from a Store lacks its payload, properties, exchange and publisher, which only the log has.
 func IsStub(m *message.Message) bool { return len(m.Payload) == 0 }
 
+// LoadedBytes returns the size of a page from Match with what its stubs lack.
+func (s *Store) LoadedBytes(page []*message.Message) (n int64) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, m := range page {
+		if n += int64(m.Size()); !IsStub(m) {
+			continue
+		}
+		if it := s.topics.get(m.Topic()); it != nil {
+			n += int64(it.record.omitted())
+		}
+	}
+	return n
+}
+
 // CountIn has an empty store count its memory in an account. While that holds more than maxCached, new messages become stubs.
 func (s *Store) CountIn(account *budget.Account, maxCached func() int64) {
 	s.account, s.maxCached = account, maxCached

@@ -23,6 +23,11 @@ func (s *Session) MayHaveRetained(filter string) bool {
 	return more || len(page) > 0
 }
 
+// RetainedBytes returns the size of a page of Retained after LoadRetained.
+func (s *Session) RetainedBytes(page []*message.Message) int64 {
+	return s.state.host.o.Host.Retained().LoadedBytes(page)
+}
+
 // LoadRetained replaces the stubs in a page of Retained by their messages; see shard.Host.LoadRetained.
 func (s *Session) LoadRetained(page []*message.Message) []*message.Message {
 	return s.state.host.o.Host.LoadRetained(page)
