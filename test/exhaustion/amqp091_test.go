@@ -93,6 +93,13 @@ var amqp091Behaviours = []behaviour{
 			a.flood(func(int) { a.publish("amq.direct", e.id, durable, 8*kib) })
 		})
 	}},
+	{"amqp091-deaf-getters", 128 * mib, func(e *episode) {
+		e.backlog(1, durable, large)
+		e.deafAMQP091(100, func(a *amqp091Conn) {
+			queue := a.declare(e.id, durable, nil)
+			a.flood(func(int) { a.send(&frame.BasicGet{Queue: queue}) })
+		})
+	}},
 	{"amqp091-deaf-publishers", 0, func(e *episode) {
 		e.deafAMQP091(150, func(a *amqp091Conn) {
 			a.flood(func(int) {
