@@ -181,7 +181,7 @@ step_fuzz() { ## every fuzz target, for ten seconds
 
 step_clients() { ## real clients, tools and the web page on one node, without the slowest tests
   client_libraries
-  in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted}
+  in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm|QuorumRetries)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted}
 }
 step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
   client_libraries

@@ -31,6 +31,7 @@ type death struct {
 // death first, and it does not expire again. A message that came over MQTT becomes one of AMQP. Cycle reports whether the
 // message would enter a queue for the second time without a rejection by a consumer in between: such a message is not put
 // there again, since nothing would ever end that. The keys of CC go with it unless the queue has a dead-letter routing key.
+// Deaths from before a client published the message are replaced.
 func DeadLetter(m *message.Message, d hub.Death) hub.Dead {
 	key, properties, _ := mapping.AMQP091(m, nil, maxProperties)
 	var b frame.Basic
@@ -38,14 +39,19 @@ func DeadLetter(m *message.Message, d hub.Death) hub.Dead {
 		panic("properties of a stored message: " + err.Error()) // they were checked when it was published
 	}
 	also, _, _ := extraKeys(b.Headers) // it was checked when it was published; a message of an MQTT client has none
-	deaths := addDeath(readDeaths(b.Headers), b.Expiration, d, also)
-	b.Headers = withDeaths(b.Headers, deaths, d)
+	var deaths []death
+	if m.Dead {
+		deaths = readDeaths(b.Headers)
+	}
+	first := len(deaths) == 0
+	deaths = addDeath(deaths, b.Expiration, d, also)
+	b.Headers = withDeaths(b.Headers, deaths, d, first)
 	if d.Rekeyed {
 		also, b.Headers = nil, b.Headers.Without(headerCC)
 	}
 	b.Expiration = nil
 	c := *m
-	c.Encoding, c.Key, c.Properties, c.Retain = message.AMQP091, key, b.Append(nil), false
+	c.Encoding, c.Key, c.Properties, c.Retain, c.Dead = message.AMQP091, key, b.Append(nil), false, true
 	seen := &attributes{frame.Summary{Headers: b.Headers, CorrelationID: b.CorrelationID, MessageID: b.MessageID, Timestamp: b.Timestamp}}
 	return hub.Dead{Message: &c, ExtraKeys: also, Attributes: seen, Cycle: func(queue string) bool { return isCycle(deaths, queue) }}
 }
@@ -71,7 +77,7 @@ func addDeath(deaths []death, expiration []byte, d hub.Death, also []string) []d
 	return append([]death{{queue: d.Queue, reason: d.Reason, count: 1, fields: fields}}, deaths...)
 }
 
-// readDeaths reads x-death. A client may have sent anything under that name: invalid entries are left out.
+// readDeaths reads x-death. Older versions stored whatever a client sent under that name: invalid entries are left out.
 func readDeaths(headers frame.Table) (all []death) {
 	v, _ := headers.Lookup(headerDeath)
 	for _, w := range v.Elements() {
@@ -99,13 +105,15 @@ func readDeaths(headers frame.Table) (all []death) {
 }
 
 // withDeaths returns the headers with x-death, and with the first and the last death in headers of their own.
-func withDeaths(headers frame.Table, deaths []death, d hub.Death) (all frame.Table) {
+func withDeaths(headers frame.Table, deaths []death, d hub.Death, first bool) (all frame.Table) {
 	list := make([]any, len(deaths))
 	for i, x := range deaths {
 		list[i] = frame.Table(nil).With("count", x.count).Join(x.fields)
 	}
-	_, died := headers.Lookup(headerFirstDeath + "reason")
-	ours := map[string]bool{headerDeath: true, headerLastDeath + "reason": true, headerLastDeath + "queue": true, headerLastDeath + "exchange": true}
+	ours := map[string]bool{headerDeath: true}
+	for _, field := range [...]string{"reason", "queue", "exchange"} {
+		ours[headerFirstDeath+field], ours[headerLastDeath+field] = first, true
+	}
 	for name, v := range headers.All() {
 		if !ours[string(name)] {
 			all = all.With(string(name), v)
@@ -115,7 +123,7 @@ func withDeaths(headers frame.Table, deaths []death, d hub.Death) (all frame.Tab
 	headersOf := func(prefix string) {
 		all = all.With(prefix+"reason", d.Reason).With(prefix+"queue", d.Queue).With(prefix+"exchange", d.Exchange)
 	}
-	if !died {
+	if first {
 		headersOf(headerFirstDeath)
 	}
 	headersOf(headerLastDeath)

@@ -66,7 +66,7 @@ func (d *digester) ref(r queue.Ref) {
 
 func (d *digester) item(it *queue.Item) {
 	flags := uint64(0)
-	for i, is := range [...]bool{it.Retained, it.Shared, it.Returned, it.Received, it.Closes} {
+	for i, is := range [...]bool{it.Has(queue.Retained), it.Has(queue.Shared), it.Returned, it.Received, it.Has(queue.Closes)} {
 		if is {
 			flags |= 1 << i
 		}

@@ -109,7 +109,7 @@ func (b *Backlog) Sent(letters []Letter) bool {
 	return !slices.ContainsFunc(letters, func(l Letter) bool { return l.epoch != b.epoch })
 }
 
-// Waiting returns how many dead letters are pending, including those of the current attempt, and their size in bytes.
+// Waiting returns how many dead letters are pending, including those of the current attempt, and the size of their bodies.
 func (b *Backlog) Waiting() (n int, bytes int64) {
 	if b.pending == nil {
 		return 0, 0
@@ -182,7 +182,7 @@ func (b *Backlog) Finish(batch []Letter) (r Result) {
 		delete(b.sent, l.ID)
 		if l.again {
 			b.trying--
-			b.size -= int64(l.Size)
+			b.size -= int64(l.BodySize())
 			r.Progress = r.Progress || l.Err == nil
 		}
 		switch {
@@ -258,7 +258,7 @@ func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 			list[i].Annotations = source.Annotations(it.ID)
 		}
 		b.send(it, true)
-		b.size += int64(it.Size)
+		b.size += int64(it.BodySize())
 	}
 	return list
 }

@@ -144,7 +144,7 @@ func TestEachMemberGetsItsMessagesOnce(t *testing.T) {
 		want := messages[1]
 		want.Expiry += 1000
 		for id, shared := range map[uint64]bool{7: false, 9: true} {
-			if ds := b.received(id); len(ds) != 1 || !reflect.DeepEqual(*ds[0].Message, want) || ds[0].Shared != shared || ds[0].QoS != 0 || ds[0].Retained {
+			if ds := b.received(id); len(ds) != 1 || !reflect.DeepEqual(*ds[0].Message, want) || ds[0].Has(queue.Shared) != shared || ds[0].QoS != 0 || ds[0].Has(queue.Retained) {
 				t.Errorf("session %d got %+v", id, ds)
 			}
 		}
@@ -270,7 +270,7 @@ func TestExampleOfTheFormatPage(t *testing.T) {
 func describe(body []byte, add func(queueID uint64, d queue.Delivery)) (all []string, err error) {
 	err = new(decoder).decode(body, 0, func(queueID uint64, ds []queue.Delivery) {
 		for _, d := range ds {
-			all = append(all, fmt.Sprint(queueID, d.Shared, *d.Message))
+			all = append(all, fmt.Sprint(queueID, d.Has(queue.Shared), *d.Message))
 			add(queueID, d)
 		}
 	})
@@ -288,7 +288,7 @@ func FuzzDecode(f *testing.F) {
 		b, size := c.NewBatch(), 0
 		first, _ := describe(body, func(queueID uint64, d queue.Delivery) {
 			b.Begin(2, queueID)
-			b.Add(int32(len(messages)), d.Shared)
+			b.Add(int32(len(messages)), d.Has(queue.Shared))
 			messages, size = append(messages, *d.Message), size+messageBytes(d.Message)+referenceBytes
 		})
 		if len(messages) == 0 || len(messages) > maxMessages || size > parcelBytes {

@@ -57,7 +57,7 @@ func TestQoS0ReachesEveryNode(t *testing.T) {
 		p.Flush()
 		for i := range f.nodes {
 			plain[i].expect(f.T, want...)
-			if got := shared[i].all(); len(got) != len(want)/3 || slices.ContainsFunc(shared[i].got, func(d queue.Delivery) bool { return !d.Shared }) {
+			if got := shared[i].all(); len(got) != len(want)/3 || slices.ContainsFunc(shared[i].got, func(d queue.Delivery) bool { return !d.Has(queue.Shared) }) {
 				f.Errorf("the member of the group on node %d got %q", i, got)
 			}
 		}

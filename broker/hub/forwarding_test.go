@@ -241,7 +241,7 @@ func TestEveryNodeShowsTheCounts(t *testing.T) {
 		c, p := f.nodes[1].consume("q", newSink(), hub.ConsumerOptions{Limit: 2}), f.nodes[2].publisher(message.AMQP091)
 		repeat(5, func() { p.send("", "q", durable("m")) })
 		p.settle()
-		const size = int64(len("q") + len("m"))
+		const size = int64(len("m"))
 		expect := func(want hub.QueueStats) {
 			f.Helper()
 			time.Sleep(time.Second)

@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
@@ -50,6 +51,9 @@ type Message struct {
 	Mapping topic.Mapping
 	// Owned means that Key, Properties and Payload belong to the message alone and need no copy to be kept.
 	Owned bool
+	// Dead means that the broker dead-lettered it, so that the deaths in its properties are no client's claim. It is also true for
+	// all AMQP messages that older versions stored.
+	Dead bool
 	// Expiry is when the message is no longer wanted, in milliseconds since 1970; zero is never.
 	Expiry int64
 	// Origin is the connection that published it, for no-local; it does not survive a restart.
@@ -66,6 +70,9 @@ const Overhead = 256
 
 // Size returns how many bytes of the message count against limits.
 func (m *Message) Size() int { return len(m.Payload) + len(m.Properties) + len(m.Key) }
+
+// HeadSize returns how much of Size the key and the properties are. What they have beyond 65,535 bytes counts as body.
+func (m *Message) HeadSize() uint16 { return uint16(min(len(m.Properties)+len(m.Key), math.MaxUint16)) }
 
 // Clone returns a message that owns its bytes: m itself if it does already, else a copy with one allocation for all bytes.
 // Exchange and Publisher are taken as they are: endpoints intern them.
@@ -136,6 +143,7 @@ const (
 	flagExpiry
 	flagPriority
 	flagKeepDots
+	flagPublished // an AMQP message is not Dead. Older versions ignore and drop this flag
 )
 
 // Append writes the message in the form of the journal, which Decode reads:
@@ -159,6 +167,9 @@ func (m *Message) Append(dst []byte) []byte {
 	}
 	if m.Mapping == topic.KeepDots {
 		flags |= flagKeepDots
+	}
+	if m.Encoding != MQTT && !m.Dead {
+		flags |= flagPublished
 	}
 	dst = append(dst, byte(m.Encoding), m.QoS, flags)
 	if m.Priority != 0 {
@@ -203,6 +214,7 @@ func (m *Message) Decode(src []byte) (rest []byte, err error) {
 		return nil, fmt.Errorf("message encoding %d is unknown", m.Encoding)
 	}
 	m.Durable, m.Retain = flags&flagDurable != 0, flags&flagRetain != 0
+	m.Dead = m.Encoding != MQTT && flags&flagPublished == 0
 	if flags&flagKeepDots != 0 {
 		m.Mapping = topic.KeepDots
 	}

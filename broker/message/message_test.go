@@ -18,6 +18,7 @@ func TestAppendDecode(t *testing.T) {
 			m.Encoding = MQTT
 		}
 		m.Owned, m.Origin, m.Mapping = false, 0, m.Mapping&topic.KeepDots
+		m.Dead = m.Dead && m.Encoding != MQTT
 		got, rest, err := Decode(m.Append(nil)[:len(m.Append(nil)):len(m.Append(nil))])
 		if err != nil || len(rest) != 0 {
 			t.Logf("decode: %v, %d bytes left", err, len(rest))

@@ -96,7 +96,7 @@ func (c *connection) appendDelivery(dst []byte, d *queue.Delivery) []byte {
 		o.unsent = append(o.unsent, d.Tag)
 		return dst
 	}
-	f := packet.PublishFlags{Retain: d.Retained} // [MQTT-3.3.1-8], [MQTT-3.3.1-9]
+	f := packet.PublishFlags{Retain: d.Has(queue.Retained)} // [MQTT-3.3.1-8], [MQTT-3.3.1-9]
 	var id uint16
 	if d.Tag != 0 {
 		state := awaitsPuback
@@ -107,7 +107,7 @@ func (c *connection) appendDelivery(dst []byte, d *queue.Delivery) []byte {
 		id = o.inflight.add(d.ID, d.Tag, state)
 	}
 	at := len(dst)
-	dst = c.appendMessage(dst, f, id, d.Message, d.Shared)
+	dst = c.appendMessage(dst, f, id, d.Message, d.Has(queue.Shared))
 	if len(dst) == at && id != 0 {
 		o.unsent = append(o.unsent, o.inflight.take(id))
 	}

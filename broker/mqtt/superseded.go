@@ -74,10 +74,10 @@ func (o *replayOrder) skips(d *queue.Delivery) bool {
 	if d.Tag == 0 {
 		id = 0
 	}
-	if d.Retained {
+	if d.Has(queue.Retained) {
 		return o.superseded.Replayed(d.Message.Topic(), id)
 	}
-	if d.Message.Retain && !d.Shared {
+	if d.Message.Retain && !d.Has(queue.Shared) {
 		o.superseded.Live(d.Message.Topic(), id)
 	}
 	return false

@@ -249,7 +249,7 @@ func (q *Queue) back(c *Consumer, it *Item, o Outcome, left []byte) {
 	case o == Accept:
 		q.accepted++
 		q.leave(it)
-	case c.forgets(it.Shared):
+	case c.forgets(it.Has(Shared)):
 		q.leave(it)
 	case o == Reject:
 		q.die(*it, Rejected)
@@ -297,7 +297,7 @@ func (c *Consumer) forgets(shared bool) bool { return c.final && !shared }
 
 // hold adds an item to the consumer's unacknowledged ones, and returns its tag.
 func (c *Consumer) hold(it *Item) uint64 {
-	if c.forgets(it.Shared) {
+	if c.forgets(it.Has(Shared)) {
 		tag, kept := c.held.add(it)
 		kept.Message = nil
 		return tag

@@ -16,7 +16,7 @@ func TestFinalConsumer(t *testing.T) {
 			t.Errorf("WouldKeep is %t for %c", kept, body)
 		}
 		buffer[0] = body
-		q.Enqueue(0, &Item{Message: &message.Message{Payload: buffer}, Size: 1, Shared: shared})
+		q.Enqueue(0, &Item{Message: &message.Message{Payload: buffer}, Size: 1, Flags: flagged(Shared, shared)})
 		q.TakeEffects(func(_ *Consumer, ds []Delivery) { delivered = string(ds[0].Message.Payload) })
 		buffer[0] = '?'
 		return delivered

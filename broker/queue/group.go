@@ -94,7 +94,7 @@ func (g *groups) given(q *Queue, c *Consumer, it *Item) {
 	if !c.noAck {
 		o.held++
 	}
-	if it.Closes {
+	if it.Has(Closes) {
 		g.end(q, g.bucket(it.Key), o)
 	}
 }

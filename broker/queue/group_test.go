@@ -96,7 +96,7 @@ func (s *grouper) publish(n int) {
 		it := Item{Message: &message.Message{Owned: true}, Size: 1, Durable: s.rand.IntN(2) == 0, Priority: uint8(s.rand.IntN(3))}
 		if s.rand.IntN(10) > 0 {
 			it.Key = 1 + s.rand.Uint64N(30)
-			it.Closes = s.closes && s.rand.IntN(30) == 0
+			it.SetFlag(Closes, s.closes && s.rand.IntN(30) == 0)
 		}
 		it.ID = s.queue.NextID()
 		s.wait(it)

@@ -22,18 +22,41 @@ type Item struct {
 	Size   uint32
 	Count  uint32 // how often the item came back
 	// Key identifies the item's group, or its last value; zero is none. See Options.
-	Key      uint64
+	Key uint64
+	// Head is how much of Size does not belong to the body; see message.Message.HeadSize. It is zero in items from older checkpoints.
+	Head     uint16
 	Priority uint8
 	QoS      uint8 // of the delivery: the publish's QoS, lowered to the subscription's QoS
-	Retained bool  // a retained message for a new subscription, not one just published
-	Shared   bool  // it came by a shared subscription: another member may have it instead
-	Durable  bool  // the journal has it
-	Returned bool  // was delivered before
+	Flags    Flags
+	Durable  bool // the journal has it
+	Returned bool // was delivered before
 	// Received: its consumer has received it and must not get it again; only the end of the exchange is missing (QoS
 	// 2 of MQTT, between PUBREC and PUBCOMP). It does not expire, and is not dropped for lack of room.
 	Received bool
-	Closes   bool // it is the last one of its group, which may then change its consumer
 }
+
+// Flags are the properties of an item that never change. They share a byte so that an Item fits into a cache line. The values are on disk.
+type Flags uint8
+
+// The flags.
+const (
+	Retained Flags = 0x80 // a retained message for a new subscription, not one just published
+	Shared   Flags = 0x20 // it came by a shared subscription: another member may have it instead
+	Closes   Flags = 0x08 // it is the last one of its group, which may then change its consumer
+)
+
+// Has reports whether the item has a flag.
+func (it *Item) Has(f Flags) bool { return it.Flags&f != 0 }
+
+// SetFlag adds a flag or removes it.
+func (it *Item) SetFlag(f Flags, has bool) {
+	if it.Flags &^= f; has {
+		it.Flags |= f
+	}
+}
+
+// BodySize returns how many bytes the item counts in Queue.Bytes and against Options.MaxBytes.
+func (it *Item) BodySize() uint32 { return it.Size - uint32(it.Head) }
 
 // held returns how many bytes an item counts against the memory of messages that are in memory only.
 func (it *Item) held() int64 { return int64(it.Size) + message.Overhead }

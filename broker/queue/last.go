@@ -52,7 +52,7 @@ func (q *Queue) supersede(it *Item) bool {
 	case newest != 0 && newest != it.ID:
 		q.drop(newest)
 	}
-	q.setLast(it.Key, value{id: it.ID, size: it.Size, waits: true})
+	q.setLast(it.Key, value{id: it.ID, size: it.BodySize(), waits: true})
 	return true
 }
 
@@ -81,7 +81,7 @@ func (q *Queue) index() {
 				old = append(old, min(newest, it.ID))
 			}
 			if it.ID > newest {
-				q.setLast(it.Key, value{id: it.ID, size: it.Size, waits: true})
+				q.setLast(it.Key, value{id: it.ID, size: it.BodySize(), waits: true})
 			}
 		})
 	}

@@ -20,13 +20,15 @@ func randomItem(r *rand.Rand, id uint64) Item {
 	case 2:
 		it.Ref.Share /= 2
 	case 3:
-		it.QoS, it.Retained = 2, true
+		it.QoS, it.Flags = 2, Retained
 	case 4:
 		it.Message = &message.Message{Owned: true}
 	case 5:
-		it.Key, it.Closes = r.Uint64(), r.IntN(2) == 0
+		it.Key, it.Flags = r.Uint64(), Closes*Flags(r.IntN(2))
 	case 6:
-		it.Received, it.Shared = true, r.IntN(2) == 0
+		it.Received, it.Flags = true, Shared*Flags(r.IntN(2))
+	case 7:
+		it.Head = uint16(r.Uint32N(min(it.Size, 1000) + 1))
 	}
 	return it
 }

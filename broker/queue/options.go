@@ -13,13 +13,14 @@ const (
 // Options are the limits and rules from a queue's arguments. The zero value means no limit.
 type Options struct {
 	MaxLength     int64  // with HasMaxLength: how many messages may wait
-	MaxBytes      int64  // with HasMaxBytes: how many bytes of messages may wait
+	MaxBytes      int64  // with HasMaxBytes: how many bytes of bodies may wait
 	TTL           int64  // with HasTTL: milliseconds a message may wait; zero expires messages that cannot be delivered at once
 	DeliveryLimit uint32 // with HasDeliveryLimit: how often an item may come back
 	GroupBuckets  uint32 // items with a Key belong to groups, each of which goes to one consumer; zero is no groups
 
 	HasMaxLength     bool
 	HasMaxBytes      bool
+	CountHeads       bool // whole messages count as their bodies; it never changes
 	Overflow         Overflow
 	HasTTL           bool
 	HasDeliveryLimit bool

@@ -10,7 +10,7 @@ import (
 // A page has some items of one level of a backlog, packed: bodies that are in the log are not in the page. It is immutable,
 // so a checkpoint shares it. Its data are, for each item in the order of IDs (docs/development/formats/checkpoint.md):
 //
-//	flags u8 | ID since the one before | index since the one before | at | size | share | expiry since the one before
+//	flags u8 | ID since the one before | index since the one before | at | sizes | share | expiry since the one before
 //	| QoS u8 | priority u8 | count | as the flags say
 //
 // Numbers are LEB128, the expiry's signed. An item that follows another in the same entry takes three bytes or four.
@@ -29,7 +29,7 @@ const pageItems = 512
 const (
 	pagedGap      = 1 << iota // the ID is not the next one: its difference less two follows
 	pagedEntry                // another entry than the item before: the difference of indexes follows, and at is absolute
-	pagedSize                 // another size than the item before
+	pagedSize                 // other sizes than the item before
 	pagedShare                // the share is not the size
 	pagedExpiry               // there is an expiry
 	pagedExtra                // QoS, priority and count follow
@@ -37,13 +37,11 @@ const (
 	pagedReturned             // with pagedExtra
 )
 
-// Flags that are added to the QoS: the item was received, it came by a shared subscription, its key follows as eight
-// bytes, it closes its group.
+// Flags that are added to the QoS: the item was received, its key follows as eight bytes, and two of its Flags.
 const (
 	pagedReceived = 0x40
-	pagedShared   = 0x20
 	pagedKey      = 0x10
-	pagedCloses   = 0x08
+	pagedFlags    = Shared | Closes
 )
 
 // packer has the fields of the previous item.
@@ -51,12 +49,15 @@ type packer struct {
 	id     uint64
 	index  uint64
 	at     uint32
-	size   uint32
+	sizes  uint64
 	expiry int64
 }
 
+// headShift puts the Head of an item above its Size, in one number. Versions without Head read only the lower bits.
+const headShift = 32
+
 func (p *packer) append(dst []byte, it *Item) []byte {
-	flags := byte(0)
+	flags, sizes := byte(0), uint64(it.Head)<<headShift|uint64(it.Size)
 	set := func(flag byte, when bool) {
 		if when {
 			flags |= flag
@@ -64,12 +65,11 @@ func (p *packer) append(dst []byte, it *Item) []byte {
 	}
 	set(pagedGap, it.ID != p.id+1)
 	set(pagedEntry, it.Ref.Index != p.index)
-	set(pagedSize, it.Size != p.size)
+	set(pagedSize, sizes != p.sizes)
 	set(pagedShare, it.Ref.Share != it.Size)
 	set(pagedExpiry, it.Expiry != 0)
-	set(pagedExtra, it.QoS != 0 || it.Priority != 0 || it.Count != 0 || it.Key != 0 ||
-		it.Retained || it.Returned || it.Received || it.Shared || it.Closes)
-	set(pagedRetained, it.Retained)
+	set(pagedExtra, it.QoS != 0 || it.Priority != 0 || it.Count != 0 || it.Key != 0 || it.Flags != 0 || it.Returned || it.Received)
+	set(pagedRetained, it.Has(Retained))
 	set(pagedReturned, it.Returned)
 	dst = append(dst, flags)
 	if flags&pagedGap != 0 {
@@ -81,7 +81,7 @@ func (p *packer) append(dst []byte, it *Item) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(it.Ref.At-p.at))
 	if flags&pagedSize != 0 {
-		dst = binary.AppendUvarint(dst, uint64(it.Size))
+		dst = binary.AppendUvarint(dst, sizes)
 	}
 	if flags&pagedShare != 0 {
 		dst = binary.AppendUvarint(dst, uint64(it.Ref.Share))
@@ -91,18 +91,12 @@ func (p *packer) append(dst []byte, it *Item) []byte {
 		p.expiry = it.Expiry
 	}
 	if flags&pagedExtra != 0 {
-		qos := it.QoS
+		qos := it.QoS | uint8(it.Flags&pagedFlags)
 		if it.Received {
 			qos |= pagedReceived
 		}
-		if it.Shared {
-			qos |= pagedShared
-		}
 		if it.Key != 0 {
 			qos |= pagedKey
-		}
-		if it.Closes {
-			qos |= pagedCloses
 		}
 		dst = append(dst, qos, it.Priority)
 		dst = binary.AppendUvarint(dst, uint64(it.Count))
@@ -110,7 +104,7 @@ func (p *packer) append(dst []byte, it *Item) []byte {
 			dst = binary.LittleEndian.AppendUint64(dst, it.Key)
 		}
 	}
-	p.id, p.index, p.at, p.size = it.ID, it.Ref.Index, it.Ref.At, it.Size
+	p.id, p.index, p.at, p.sizes = it.ID, it.Ref.Index, it.Ref.At, sizes
 	return dst
 }
 
@@ -176,9 +170,10 @@ func unpack(dst []Item, data []byte) ([]Item, error) {
 			p.at = 0
 		}
 		it.Ref.At = p.at + uint32(c.uvarint())
-		if it.Size = p.size; flags&pagedSize != 0 {
-			it.Size = uint32(c.uvarint())
+		if flags&pagedSize != 0 {
+			p.sizes = c.uvarint()
 		}
+		it.Size, it.Head = uint32(p.sizes), uint16(p.sizes>>headShift)
 		if it.Ref.Share = it.Size; flags&pagedShare != 0 {
 			it.Ref.Share = uint32(c.uvarint())
 		}
@@ -189,18 +184,19 @@ func unpack(dst []Item, data []byte) ([]Item, error) {
 		if flags&pagedExtra != 0 {
 			it.QoS, it.Priority = c.byte(), c.byte()
 			kind := it.QoS
-			it.Received, it.Shared, it.Closes = kind&pagedReceived != 0, kind&pagedShared != 0, kind&pagedCloses != 0
-			it.QoS &^= pagedReceived | pagedShared | pagedKey | pagedCloses
+			it.Received, it.Flags = kind&pagedReceived != 0, Flags(kind)&pagedFlags
+			it.QoS &^= pagedReceived | pagedKey | uint8(pagedFlags)
 			it.Count = uint32(c.uvarint())
 			if kind&pagedKey != 0 {
 				it.Key = c.eight()
 			}
-			it.Retained, it.Returned = flags&pagedRetained != 0, flags&pagedReturned != 0
+			it.SetFlag(Retained, flags&pagedRetained != 0)
+			it.Returned = flags&pagedReturned != 0
 		}
-		if c.bad || it.ID <= p.id {
+		if c.bad || it.ID <= p.id || uint32(it.Head) > it.Size {
 			return dst[:start], errPage
 		}
-		p.id, p.index, p.at, p.size = it.ID, it.Ref.Index, it.Ref.At, it.Size
+		p.id, p.index, p.at = it.ID, it.Ref.Index, it.Ref.At
 		dst = append(dst, it)
 	}
 	return dst, nil

@@ -67,7 +67,7 @@ func playArrivals(r *rand.Rand, enqueue func(*Queue, *Item)) string {
 		case n < 6:
 			q.Settle(consumers[0], 1, 40, Outcome(r.IntN(4)))
 		default:
-			enqueue(q, &Item{Message: &message.Message{Payload: buffer}, Size: 1 + r.Uint32N(3)*roomStep/2, Key: r.Uint64N(3), Shared: rarely()})
+			enqueue(q, &Item{Message: &message.Message{Payload: buffer}, Size: 1 + r.Uint32N(3)*roomStep/2, Key: r.Uint64N(3), Flags: flagged(Shared, rarely())})
 		}
 		if !rarely() {
 			q.Pump(0)

@@ -118,7 +118,7 @@ func (q *Queue) PassOn(it *Item) bool {
 	if c == nil || q.ready > 0 || q.onHold || q.options.SingleActive || q.last != nil {
 		return false
 	}
-	if !c.noAck && !c.forgets(it.Shared) || c.selects() || !c.wants() || !c.takeRoom(it.Size) {
+	if !c.noAck && !c.forgets(it.Has(Shared)) || c.selects() || !c.wants() || !c.takeRoom(it.Size) {
 		return false
 	}
 	q.arrive(it)
@@ -185,7 +185,7 @@ func (q *Queue) Enqueue(now int64, it *Item) {
 	if q.ready == 0 {
 		if c := q.taker(it); c != nil {
 			if q.last != nil && it.Key != 0 {
-				q.setLast(it.Key, value{id: it.ID, size: it.Size})
+				q.setLast(it.Key, value{id: it.ID, size: it.BodySize()})
 			}
 			q.give(c, it)
 			return
@@ -254,6 +254,9 @@ func (q *Queue) admit(it *Item) {
 // put adds an item to the ready ones, in the place of its ID: their order is that of the publishes, also of returned
 // ones. [MQTT-4.6.0-5], [MQTT-4.6.0-6]
 func (q *Queue) put(it Item) {
+	if q.options.CountHeads {
+		it.Head = 0
+	}
 	if q.last != nil && it.Key != 0 && !q.supersede(&it) {
 		return
 	}
@@ -262,7 +265,7 @@ func (q *Queue) put(it Item) {
 	n := l.len()
 	l.insert(it)
 	q.ready += l.len() - n
-	q.bytes += int64(it.Size)
+	q.bytes += int64(it.BodySize())
 	q.freed += l.freed
 	l.freed = 0
 	q.came(q.options.level(it.Priority), it.ID, it.Returned)
@@ -459,7 +462,7 @@ func (q *Queue) Remove(first, last uint64, fn func(*Item)) {
 	for i := range q.levels {
 		q.levels[i].removeRange(first, last, func(it *Item) {
 			q.ready--
-			q.bytes -= int64(it.Size)
+			q.bytes -= int64(it.BodySize())
 			q.forget(it)
 			if !it.Durable {
 				q.held -= it.held()

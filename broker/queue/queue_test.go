@@ -98,7 +98,7 @@ func (s *stage) run(words []string) {
 			}
 			m := &message.Message{Payload: []byte(body), Owned: true}
 			s.queue.Enqueue(s.now, &Item{
-				Key: uint64(number("key")), Closes: slices.Contains(words, "closes"),
+				Key: uint64(number("key")), Flags: flagged(Closes, slices.Contains(words, "closes")),
 				Message: m, Size: uint32(len(body)), Expiry: s.queue.Expiry(s.now, number("expiry")), Priority: uint8(number("priority")), QoS: uint8(number("qos")), Durable: true})
 		}
 	case "join":
@@ -292,4 +292,12 @@ func BenchmarkEnqueueDeliverSettle(b *testing.B) {
 			q.Settle(c, 1, last, Accept)
 		}
 	}
+}
+
+// flagged returns a flag, or none.
+func flagged(f Flags, has bool) Flags {
+	if has {
+		return f
+	}
+	return 0
 }

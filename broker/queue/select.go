@@ -309,7 +309,7 @@ func (q *Queue) show(now int64, c *Consumer, it *Item) verdict {
 // left accounts for an item that no longer waits.
 func (q *Queue) left(it *Item) {
 	q.ready--
-	q.bytes -= int64(it.Size)
+	q.bytes -= int64(it.BodySize())
 	q.noLongerWaits(it)
 }
 

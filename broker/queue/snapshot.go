@@ -135,7 +135,7 @@ func (q *Queue) RestoreBlock(block []byte, fn func(*Item)) error {
 		q.next = max(q.next, it.ID+1)
 		if whole {
 			q.ready++
-			q.bytes += int64(it.Size)
+			q.bytes += int64(it.BodySize())
 		} else {
 			q.put(*it)
 		}

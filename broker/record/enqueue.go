@@ -24,11 +24,11 @@ type Enqueued struct {
 
 // The flags beside the QoS of an item are written to the journal. A delivery has the first two of them.
 const (
-	FlagRetained = 0x80 // it replays a retained message
-	FlagShared   = 0x20 // it came by a shared subscription
+	FlagRetained = uint8(queue.Retained)
+	FlagShared   = uint8(queue.Shared)
 
 	flagKey    = 0x10 // the item has a key, which follows
-	flagCloses = 0x08 // it is the last one of its group
+	flagCloses = uint8(queue.Closes)
 	flagExpiry = 0x04 // the item expires at another time than the message, which follows
 
 	deliveryFlags = FlagRetained | FlagShared
@@ -44,7 +44,7 @@ func NewItem(m *message.Message, delivery uint8) (it queue.Item) {
 // InitItem is NewItem in the place of a zero item, for paths that every message takes.
 func InitItem(it *queue.Item, m *message.Message, delivery uint8) {
 	it.Message, it.Size, it.Expiry, it.Priority = m, uint32(m.Size()), m.Expiry, m.Priority
-	it.QoS, it.Retained, it.Shared = delivery&^itemFlags, delivery&FlagRetained != 0, delivery&FlagShared != 0
+	it.Head, it.QoS, it.Flags = m.HeadSize(), delivery&^itemFlags, queue.Flags(delivery&deliveryFlags)
 }
 
 // Share returns how many bytes of a shared message each of its queues keeps alive.
@@ -59,21 +59,12 @@ func BeginEnqueue(dst []byte, items int) []byte {
 func AppendItem(dst []byte, q uint64, it *queue.Item, m *message.Message) []byte {
 	dst = binary.AppendUvarint(dst, q)
 	dst = binary.AppendUvarint(dst, it.ID)
-	qos := it.QoS
-	if it.Retained {
-		qos |= FlagRetained
-	}
-	if it.Shared {
-		qos |= FlagShared
-	}
+	qos := it.QoS | uint8(it.Flags)
 	if it.Expiry != m.Expiry {
 		qos |= flagExpiry
 	}
 	if it.Key != 0 {
 		qos |= flagKey
-	}
-	if it.Closes {
-		qos |= flagCloses
 	}
 	dst = append(dst, qos)
 	if qos&flagExpiry != 0 {
@@ -113,7 +104,7 @@ func (d *decoder) enqueue(e *Enqueue, m *message.Message, at uint32, undecided b
 		if h.qos&flagExpiry != 0 {
 			it.Expiry = h.expiry
 		}
-		it.Key, it.Closes = h.key, h.qos&flagCloses != 0
+		it.Key, it.Flags = h.key, it.Flags|queue.Flags(h.qos&flagCloses)
 		e.Items = append(e.Items, Enqueued{Queue: h.queue, Item: it})
 	}
 	return e

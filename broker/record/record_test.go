@@ -122,7 +122,7 @@ func (v *transcript) enqueue(r *Enqueue) {
 	for i := range r.Items {
 		it := &r.Items[i].Item
 		fmt.Fprintf(&v.text, "enqueue %d %d qos %d", r.Items[i].Queue, it.ID, it.QoS)
-		for text, is := range []bool{it.Retained, it.Shared, it.Closes, r.Undecided} {
+		for text, is := range []bool{it.Has(queue.Retained), it.Has(queue.Shared), it.Has(queue.Closes), r.Undecided} {
 			if is {
 				fmt.Fprint(&v.text, " ", []string{"retained", "shared", "closes", "undecided"}[text])
 			}
@@ -159,8 +159,8 @@ func (v *transcript) read(entry []byte) error {
 // exampleEnqueue appends an Enqueue for two queues.
 func exampleEnqueue(dst []byte, m *message.Message) []byte {
 	dst = BeginEnqueue(dst, 2)
-	dst = AppendItem(dst, 7, &queue.Item{ID: 3, QoS: 1, Expiry: 1_700_000_005_000, Key: 0xabc, Closes: true}, m)
-	dst = AppendItem(dst, sessionQueue, &queue.Item{ID: 901, QoS: 2, Retained: true, Shared: true}, m)
+	dst = AppendItem(dst, 7, &queue.Item{ID: 3, QoS: 1, Expiry: 1_700_000_005_000, Key: 0xabc, Flags: queue.Closes}, m)
+	dst = AppendItem(dst, sessionQueue, &queue.Item{ID: 901, QoS: 2, Flags: queue.Retained | queue.Shared}, m)
 	return m.Append(dst)
 }
 

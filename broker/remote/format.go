@@ -433,7 +433,12 @@ func codeDelivery(c *codec, d *queue.Delivery) {
 	numbers(c, &d.Count, &d.Size)
 	numbers(c, &d.Priority, &d.QoS)
 	c.time(&d.Expiry)
-	c.flags(&d.Returned, &d.Durable, &d.Retained, &d.Shared, &d.Received)
+	retained, shared := d.Has(queue.Retained), d.Has(queue.Shared)
+	c.flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received)
+	if c.reads {
+		d.SetFlag(queue.Retained, retained)
+		d.SetFlag(queue.Shared, shared)
+	}
 	c.bytes(&d.Annotations)
 	c.message(d.Message)
 }

@@ -21,7 +21,7 @@ var unsent = []string{
 	"Message.Owned",          // concerns the reader's memory
 	"RemoveConsumer.Outcome", // that of the update counts
 
-	"Item.Ref", "Item.Key", "Item.Closes", // only the leader needs them
+	"Item.Ref", "Item.Key", "Item.Head", // only the leader needs them
 }
 
 // A filler gives every field a value, so that a field which is added and not encoded fails a round trip.
@@ -41,6 +41,8 @@ func (f *filler) fill(v reflect.Value) {
 	case reflect.Uint8:
 		if v.SetUint(1 + f.numbers%2); v.Type() == reflect.TypeOf(message.Message{}.Mapping) {
 			v.SetUint(1)
+		} else if v.Type() == reflect.TypeFor[queue.Flags]() { // only the leader needs Closes
+			v.SetUint(uint64([...]queue.Flags{queue.Retained, queue.Shared}[f.unset%2]))
 		}
 	case reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		v.SetUint(f.numbers)
@@ -61,6 +63,9 @@ func (f *filler) fill(v reflect.Value) {
 			if !slices.Contains(unsent, v.Type().Name()+"."+v.Type().Field(i).Name) {
 				f.fill(v.Field(i))
 			}
+		}
+		if m, ok := v.Addr().Interface().(*message.Message); ok && m.Encoding == message.MQTT {
+			m.Dead = false // a dead letter is of AMQP
 		}
 	case reflect.Interface: // the caller has chosen its type, or nil
 		if !v.IsNil() {

@@ -117,7 +117,7 @@ func (r *Registry) Withhold(q *shard.Queue, c *shard.Consumer, ds []queue.Delive
 			allowed = append(allowed, d)
 		default:
 			tags = append(tags, shard.Range{From: d.Tag, To: d.Tag})
-			if d.Shared {
+			if d.Has(queue.Shared) {
 				shared = append(shared, d)
 			}
 		}

@@ -152,12 +152,12 @@ func beginEnqueue(items []proposedItem, now int64, e *Enqueue) []proposedItem {
 	q.initItem(it, now, e.Message, e.QoS)
 	q.lastID = max(q.lastID, q.state.NextID()-1) + 1
 	it.ID = q.lastID
-	q.addInFlight(it.Key, it.Size)
+	q.addInFlight(it.Key, it.BodySize())
 	return items
 }
 
 // endEnqueue is the reverse of beginEnqueue, whether the item was committed or not.
-func (q *Queue) endEnqueue(it *queue.Item) { q.removeInFlight(it.Key, it.Size) }
+func (q *Queue) endEnqueue(it *queue.Item) { q.removeInFlight(it.Key, it.BodySize()) }
 
 // writeEnqueue writes a message with the queues that it goes to.
 func (s *Shard) writeEnqueue(now int64, d journal.Durability, m *message.Message, to []proposedItem) {
@@ -280,8 +280,15 @@ func (q *Queue) initItem(it *queue.Item, now int64, m *message.Message, delivery
 	record.InitItem(it, m, delivery)
 	it.Expiry = q.state.Expiry(now, m.Expiry)
 	if q.keySource != (arguments.KeySource{}) {
-		it.Key, it.Closes = q.host.store.key(q.keySource, m)
+		q.host.store.setKey(it, q.keySource, m)
 	}
+}
+
+// setKey gives an item the key of its message.
+func (st *Store) setKey(it *queue.Item, source arguments.KeySource, m *message.Message) {
+	key, closes := st.key(source, m)
+	it.Key = key
+	it.SetFlag(queue.Closes, closes)
 }
 
 // key returns the key that a message has in the items of a queue; zero for none.

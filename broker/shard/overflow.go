@@ -73,10 +73,10 @@ func (q *Queue) removeInFlight(key uint64, size uint32) {
 
 // addInFlight counts a message before it is proposed; removeInFlight is the reverse.
 func (e Enqueue) addInFlight() {
-	e.Queue.addInFlight(e.Queue.valueKey(e.Message), uint32(e.Message.Size()))
+	e.Queue.addInFlight(e.Queue.valueKey(e.Message), uint32(e.Message.Size()-int(e.Message.HeadSize())))
 }
 func (e Enqueue) removeInFlight() {
-	e.Queue.removeInFlight(e.Queue.valueKey(e.Message), uint32(e.Message.Size()))
+	e.Queue.removeInFlight(e.Queue.valueKey(e.Message), uint32(e.Message.Size()-int(e.Message.HeadSize())))
 }
 
 // errFull returns the error of a transaction that publishes to a full queue, or to one that is sealed.

@@ -136,7 +136,7 @@ type listShared struct {
 
 // isTransferable reports whether an item came by a shared subscription, and can go to another client. One of QoS 2 that was delivered cannot.
 func isTransferable(it *queue.Item) bool {
-	return it.Shared && (it.QoS < 2 || !it.Returned && !it.Received)
+	return it.Has(queue.Shared) && (it.QoS < 2 || !it.Returned && !it.Received)
 }
 
 func (r *listShared) follow(q *Queue, now int64, _ error) { r.handle(q, now) }

@@ -218,7 +218,7 @@ const sessionQueueBit = 1 << 63
 // sessionQueue makes the queue of a session: it is bounded and drops its oldest message when full.
 func (h *Host) sessionQueue(s *Session) *Queue {
 	q := &Queue{host: h, session: s, name: "mqtt-subscription-" + s.clientID}
-	o := queue.Options{NoDeadLetter: true, KeepSent: true}
+	o := queue.Options{NoDeadLetter: true, KeepSent: true, CountHeads: true}
 	if !h.store.detached() { // only a leader applies limits and writes
 		limits := h.store.Limits()
 		o.MaxLength, o.HasMaxLength = int64(limits.SessionQueueMessages), true

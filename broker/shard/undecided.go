@@ -25,7 +25,7 @@ func (a *applier) decideItem(q *Queue, it *queue.Item, m *message.Message) {
 	}
 	rules := st.options.SettingsAt(a.shard.Group(), a.index, q)
 	it.Expiry = rules.Expiry(a.now, it.Expiry)
-	it.Key, it.Closes = st.key(rules.KeySource, m)
+	st.setKey(it, rules.KeySource, m)
 	a.shard.hasDecided = true
 }
 

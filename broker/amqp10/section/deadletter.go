@@ -28,15 +28,20 @@ const maxDeaths = 64
 // DeadLetter returns the message that goes to a dead-letter exchange: its annotation x-opt-deaths lists where it died, the
 // newest death first, and it does not expire again. Nothing else of it changes. Cycle reports whether the message would
 // enter a queue for the second time without a rejection by a consumer in between. The keys of x-cc go with it unless the
-// queue has a dead-letter routing key.
+// queue has a dead-letter routing key. Deaths from before a client published the message are replaced.
 func DeadLetter(m *message.Message, d hub.Death) hub.Dead {
 	annotations, rest := frame.CutAnnotations(m.Properties)
 	annotations = mapping.Annotated(annotations, withoutRouting(d.Annotations))
 	also, _ := ExtraKeys(annotations) // it was checked when it was published
-	deaths := addDeath(readDeaths(annotations), d, also)
+	var deaths []death
+	if m.Dead {
+		deaths = readDeaths(annotations)
+	}
+	first := len(deaths) == 0
+	deaths = addDeath(deaths, d, also)
 	c := *m
-	c.Owned = true
-	c.Properties = append(appendDeaths(nil, annotations, deaths, d), rest...)
+	c.Owned, c.Dead = true, true
+	c.Properties = append(appendDeaths(nil, annotations, deaths, d, first), rest...)
 	if d.Rekeyed {
 		also = nil
 	}
@@ -57,7 +62,7 @@ func addDeath(deaths []death, d hub.Death, also []string) []death {
 	return all[:min(len(all), maxDeaths)]
 }
 
-// readDeaths reads x-opt-deaths. A client may have sent anything under that name: invalid entries are left out.
+// readDeaths reads x-opt-deaths. Older versions stored whatever a client sent under that name: invalid entries are left out.
 func readDeaths(annotations frame.Map) (all []death) {
 	v, _ := annotations.Lookup(annotationDeaths)
 	for e := range v.Elements() {
@@ -103,13 +108,13 @@ func (d *death) append(dst []byte) []byte {
 }
 
 // appendDeaths writes the annotations with the deaths, and with the first and the last one in annotations of their own.
-func appendDeaths(dst []byte, annotations frame.Map, deaths []death, d hub.Death) []byte {
+func appendDeaths(dst []byte, annotations frame.Map, deaths []death, d hub.Death, first bool) []byte {
 	var list frame.List
 	for i := range deaths {
 		list = deaths[i].append(list)
 	}
 	texts := []string{annotationLastDeath + "reason", d.Reason, annotationLastDeath + "queue", mapping.Text(d.Queue), annotationLastDeath + "exchange", mapping.Text(d.Exchange)}
-	if _, died := annotations.Lookup(annotationFirstDeath + "reason"); !died {
+	if first {
 		texts = append(texts, annotationFirstDeath+"reason", d.Reason, annotationFirstDeath+"queue", mapping.Text(d.Queue), annotationFirstDeath+"exchange", mapping.Text(d.Exchange))
 	}
 	var kept frame.Map

@@ -3,20 +3,24 @@ package section
 import (
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/message"
 )
 
-func TestConsumerDoesNotRouteDeadLetters(t *testing.T) {
-	added := frame.AppendList(frame.AppendSymbol(nil, "x-cc"), frame.AppendString(nil, "prod.valve"))
-	added = frame.AppendString(frame.AppendSymbol(added, "x-opt-why"), "broken")
-	dead := DeadLetter(&message.Message{}, hub.Death{Queue: "q", Reason: "rejected", Annotations: added})
-	annotations, _ := frame.CutAnnotations(dead.Message.Properties)
-	if _, has := annotations.Lookup("x-cc"); has || len(dead.ExtraKeys) > 0 {
-		t.Errorf("the dead letter has x-cc: %v, and the keys %q", has, dead.ExtraKeys)
+func TestOnlyDeathsSinceThePublishMakeACycle(t *testing.T) {
+	die := func(m *message.Message, queue string) hub.Dead {
+		stored, _, err := message.Decode(m.Append(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return DeadLetter(&stored, hub.Death{Queue: queue, Reason: "expired"})
 	}
-	if _, has := annotations.Lookup("x-opt-why"); !has {
-		t.Error("the consumer's other annotation is missing")
+	m := die(&message.Message{Encoding: message.AMQP10}, "first").Message
+	if !die(m, "second").Cycle("first") {
+		t.Error("a dead letter may return to its queue")
+	}
+	m.Dead = false
+	if d := die(m, "second"); d.Cycle("first") || !d.Cycle("second") {
+		t.Error("the deaths that a publisher sent count")
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
 // deaths reads x-death.
@@ -118,4 +120,68 @@ func TestDeliveryCount(t *testing.T) {
 		}
 		check(t, d.Nack(false, true))
 	}
+}
+
+// A message that a client publishes again begins a new history, also if the broker restarts before it dies.
+func TestPublishedDeathsMakeNoCycle(t *testing.T) {
+	p := start(t)
+	_, ch := p.channel()
+	declare(t, ch, "work", true, nil)
+	declare(t, ch, "second", true, amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "work", "x-message-ttl": 1})
+	declare(t, ch, "first", true, amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "second", "x-max-length": 1})
+	check(t, ch.Confirm(false))
+	publish := func(headers amqp.Table) {
+		confirmation, err := ch.PublishWithDeferredConfirm("", "first", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: headers})
+		check(t, err)
+		broker.Must(confirmation.WaitContext(p.Soon()))
+	}
+	publish(nil)
+	publish(nil)
+	d := await(t, ch, "work")
+	check(t, d.Ack(false))
+	_, err := ch.QueuePurge("first", false)
+	check(t, err)
+	d.Headers["x-first-death-queue"], d.Headers["again"] = "elsewhere", true
+	publish(d.Headers)
+	p.restart()
+	_, ch = p.channel()
+	check(t, ch.Confirm(false))
+	publish(nil)
+	for d = await(t, ch, "work"); d.Headers["again"] == nil; { // the first message, if its acknowledgement was lost
+		d = await(t, ch, "work")
+	}
+	if all := deaths(t, d); len(all) != 2 || all[0]["count"] != int64(1) || all[1]["count"] != int64(1) || d.Headers["x-first-death-queue"] != "first" {
+		t.Errorf("the headers are %v", d.Headers)
+	}
+}
+
+// The limit of bytes counts bodies only, also for messages from a checkpoint.
+func TestLengthInBytesCountsBodies(t *testing.T) {
+	p := start(t)
+	_, ch := p.channel()
+	declare(t, ch, "transient", false, amqp.Table{"x-max-length-bytes": 10_000})
+	declare(t, ch, "dropping", true, amqp.Table{"x-max-length-bytes": 10_000})
+	declare(t, ch, "refusing", true, amqp.Table{"x-max-length-bytes": 10_000, "x-overflow": "reject-publish"})
+	fill := func(n, want int, queues ...string) {
+		check(t, ch.Confirm(false))
+		for _, q := range queues {
+			var last *amqp.DeferredConfirmation
+			for i := range n {
+				var err error
+				m := amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: amqp.Table{"padding": make([]byte, 100+i)}, Body: make([]byte, 10)}
+				last, err = ch.PublishWithDeferredConfirm("", q, false, false, m)
+				check(t, err)
+			}
+			broker.Must(last.WaitContext(p.Soon()))
+			if got := count(t, ch, q); got != want {
+				t.Errorf("queue %s has %d messages, want %d", q, got, want)
+			}
+		}
+	}
+	fill(1100, 1000, "transient")
+	fill(900, 900, "dropping", "refusing")
+	p.Stop()
+	p.Begin()
+	_, ch = p.channel()
+	fill(200, 1000, "dropping", "refusing")
 }

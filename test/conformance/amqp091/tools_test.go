@@ -99,6 +99,16 @@ func TestCelery(t *testing.T) {
 	p.scenarios(5, python, "testdata/celery_scenarios.py", p.port(), t.TempDir())
 }
 
+// TestQuorumRetries: Celery publishes a task again with the header x-death that it came with.
+func TestQuorumRetries(t *testing.T) {
+	install := exec.CommandContext(t.Context(), "../../../hack/conda", "celery", "5.5.3")
+	install.Stderr = t.Output()
+	folder, err := install.Output()
+	check(t, err)
+	p := start(t)
+	p.scenarios(1, strings.TrimSpace(string(folder))+"/python", "testdata/celery_quorum.py", p.port(), t.TempDir())
+}
+
 // TestLibraries: libraries of other languages read messages published over MQTT, and declare queues in their own ways.
 func TestLibraries(t *testing.T) {
 	for _, x := range []struct {
