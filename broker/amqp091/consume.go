@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint/unacked"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/ignored"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
@@ -90,6 +91,7 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	}
 	ch.consumers[s.tag] = s
 	ch.view.consumers.Add(1)
+	s.hub.Queue().NoteIgnored(ignored.InConsumerArguments(arguments))
 	s.hub.Resume()
 	return nil
 }

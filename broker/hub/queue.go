@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/ignored"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/policy"
 	"github.com/turnstone-mq/turnstone/broker/shard"
@@ -14,7 +15,9 @@ import (
 func (v *VirtualHost) newQueue(name string, spec object.QueueSpec, i shard.Identity) *shard.Queue {
 	v.hub.unknown.warn(v.hub.logger, catalog.UnknownQueueArguments(spec.Arguments), "vhost", v.Name(), "queue", name)
 	v.hub.Stats().Churn.QueuesCreated.Add(1)
-	return v.state.NewQueue(name, spec, i)
+	q := v.state.NewQueue(name, spec, i)
+	q.NoteIgnored(ignored.InQueueArguments(spec.Arguments))
+	return q
 }
 
 // settings returns the current settings of a queue.

@@ -115,12 +115,33 @@ func propertiesOf(m *message.Message) client.Properties {
 	if len(encoded) == 0 || b.Decode(encoded) != nil {
 		return client.Properties{}
 	}
+	headers := b.Headers.Map()
+	encodeBinary(headers)
 	return client.Properties{
-		ContentType: string(b.ContentType), ContentEncoding: string(b.ContentEncoding), Headers: b.Headers.Map(),
+		ContentType: string(b.ContentType), ContentEncoding: string(b.ContentEncoding), Headers: headers,
 		DeliveryMode: b.DeliveryMode, Priority: b.Priority, CorrelationID: string(b.CorrelationID), ReplyTo: string(b.ReplyTo),
 		Expiration: string(b.Expiration), MessageID: string(b.MessageID), Timestamp: b.Timestamp, Type: string(b.Type),
 		UserID: string(b.UserID), AppID: string(b.AppID), ClusterID: string(b.ClusterID),
 	}
+}
+
+// encodeBinary returns a header's value without the bytes that JSON would lose. It changes tables and arrays in place.
+func encodeBinary(value any) any {
+	switch v := value.(type) {
+	case string:
+		if !utf8.ValidString(v) {
+			return "Not UTF-8, base64 is: " + base64.StdEncoding.EncodeToString([]byte(v)) // scripts for RabbitMQ know this prefix
+		}
+	case []any:
+		for i := range v {
+			v[i] = encodeBinary(v[i])
+		}
+	case map[string]any:
+		for name := range v {
+			v[name] = encodeBinary(v[name])
+		}
+	}
+	return value
 }
 
 // mqttPropertiesOf returns the properties of a message of MQTT; nil for other messages, and for one without any.

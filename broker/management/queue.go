@@ -139,7 +139,7 @@ func (s *Service) Queue(c *Caller, vhost, name string) (out client.QueueDetails,
 	if err != nil {
 		return out, err
 	}
-	out.Queue = s.describeQueue(v, q, true)
+	out.Queue, out.Permitted, out.Warnings = s.describeQueue(v, q, true), c.permitted(v, q), warningsOf(q)
 	if out.Consumers, err = collect(c, consumers); err != nil {
 		return out, err
 	}

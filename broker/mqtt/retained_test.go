@@ -65,3 +65,15 @@ func TestLimitOfRetainedMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestRetainedMessageIsNotUnroutable(t *testing.T) {
+	b := newBroker(t)
+	p := b.connected("p", true)
+	for _, retain := range []bool{true, true, false} {
+		p.send(&packet.Publish{Topic: []byte("t"), Retain: retain, Payload: []byte("x")})
+	}
+	p.settle()
+	if n := b.hub.Stats().Messages.Unroutable.Load(); n != 1 {
+		t.Errorf("%d messages are unroutable, want 1", n)
+	}
+}

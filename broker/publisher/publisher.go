@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/batch"
 	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/ignored"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/session"
@@ -135,7 +136,14 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	for k := range r.to { // [MQTT-4.5.0-1]
 		routed += p.add(i, &r.to[k], token)
 	}
-	p.counts.add(routed)
+	if ignored.MayBeInProperties(m.Properties) && a != nil {
+		noteIgnored(r, a)
+	}
+	if m.Retain && m.Encoding == message.MQTT {
+		p.counts.add(max(routed, 1)) // it waits for subscribers
+	} else {
+		p.counts.add(routed)
+	}
 	return routed, nil
 }
 

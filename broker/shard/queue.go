@@ -83,7 +83,8 @@ type liveState struct {
 	dead                          atomic.Int64 // pending dead letters
 	bytes                         atomic.Int64
 	published, delivered, settled atomic.Uint64
-	timeout                       atomic.Int64 // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+	ignored                       atomic.Uint32 // an ignored.Set
+	timeout                       atomic.Int64  // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
 }
 
 // maxRounds is how often the consumers of a durable queue get a batch of deliveries before its shard turns to other work.

@@ -47,7 +47,7 @@ var levels = [][]string{
 	{"broker/object", "broker/watchdog", "broker/stats", "broker/lease", "broker/keylock", "broker/rate", "broker/outbox", "broker/topic", "broker/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/cgroup", "broker/textfile"},
 	{"broker/budget", "broker/pattern"},
 	{"broker/socket", "broker/crash", "broker/status", "broker/admin/page", "broker/internal/control", "broker/internal/notify", "broker/feature", "broker/slot", "broker/forward", "broker/scatter", "broker/visibility", "broker/turn"},
-	{"broker/capacity"},
+	{"broker/capacity", "broker/ignored"},
 }
 
 // sideways are the imports inside a level, each with its reason.

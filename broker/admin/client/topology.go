@@ -53,6 +53,10 @@ type QueueDetails struct {
 	Queue     Queue      `json:"queue"`
 	Consumers []Consumer `json:"consumers"`
 	Bindings  []Binding  `json:"bindings"`
+	// Permitted is what the caller may do with the queue: read (get and purge), publish, bind and delete.
+	Permitted []string `json:"permitted,omitempty"`
+	// Warnings name the arguments of the queue that have no effect, and such headers and arguments of consumers that this node has seen.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // An Exchange is a live exchange: declared, transient or built in.
