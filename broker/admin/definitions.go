@@ -71,6 +71,7 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	present, _ := s.Hub.Objects("", "")
 	imported.Keep(present, s.unused)
 	usersBefore, _ := s.Hub.Users()
+	options.KeepGuest = true
 	report, err := definitions.Apply(imported, options.DryRun, func(changes []object.Change) ([]object.Result, error) {
 		return s.Hub.Apply(r.Context(), catalog.Anyone, changes, options)
 	})

@@ -58,6 +58,7 @@ type user struct {
 	scram []string
 	// isDefault reports whether hash is that of a default password.
 	isDefault func() bool
+	keptGuest bool // see KeptGuest
 	// previous is the former password, as long as it is valid; nil if there is none.
 	previous *previous
 	clients  clientPatterns
@@ -182,7 +183,7 @@ func (a *Authority) setPolicy(host string, c catalog.Change) {
 func newUser(o *object.Object, before *user) *user {
 	s := decode[object.UserSpec](o)
 	u := &user{name: o.Name, id: o.ID, identity: newIdentity(o.ID, o.Name), tags: s.Tags, hash: s.PasswordHash, scram: s.Scram, limits: s.Limits, clients: newClientPatterns(s.ClientIDs, o.Name)}
-	u.isDefault = isDefaultHash(o.Name, s.PasswordHash)
+	u.isDefault, u.keptGuest = isDefaultHash(o.Name, s.PasswordHash), isKeptGuest(o.Name, s.PasswordHash)
 	if p := s.Previous; p != nil {
 		u.previous = &previous{hash: p.Hash, scram: p.Scram, until: time.Unix(p.Until, 0), isDefault: isDefaultHash(o.Name, p.Hash)}
 	}

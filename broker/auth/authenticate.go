@@ -80,6 +80,7 @@ func (a *Authority) admit(w principal, c Credentials) (*Access, error) {
 
 // identify returns the user of the credentials.
 func (a *Authority) identify(ctx context.Context, c Credentials) (principal, error) {
+	c.Anonymous = c.Anonymous || a.isStranger(c)
 	switch {
 	case c.Password != "" && !c.Anonymous:
 		return a.byPassword(ctx, c)
@@ -93,6 +94,15 @@ func (a *Authority) identify(ctx context.Context, c Credentials) (principal, err
 		return w, nil
 	}
 	return a.byPassword(ctx, c)
+}
+
+// isStranger reports whether a client with a name counts as one without, since there is no such user.
+func (a *Authority) isStranger(c Credentials) bool {
+	if a.config().Auth.UnknownUsers != config.UnknownUsersAnonymous || c.VirtualHost == "" || c.Certificate != nil {
+		return false
+	}
+	u, alone := a.find(c.User)
+	return u == nil && !(alone && c.User == GuestName) && a.AllowsAnonymous(c.Peer)
 }
 
 // AllowsAnonymous reports whether a peer may come in without a name now.
@@ -251,7 +261,7 @@ func (a *Authority) standingLocked(w principal) bool {
 	case bearer:
 		return a.admitsBearers() && a.users[w.name] == nil && catalog.CheckName(w.name) == nil
 	case theGuest:
-		return a.hasNoUsersLocked() && (w.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways)
+		return (a.hasNoUsersLocked() || a.keepsGuestLocked()) && (w.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways)
 	case anonymous:
 		switch a.config().Auth.Anonymous {
 		case "always":
@@ -283,6 +293,10 @@ func (a *Authority) permissionLocked(w principal, host string) *permission {
 	switch w.kind {
 	case named, bearer:
 		return a.grantedLocked(host, w.name)
+	case theGuest:
+		if a.keepsGuestLocked() {
+			return a.grantedLocked(host, GuestName)
+		}
 	case anonymous:
 		if a.users[anonymousName] != nil {
 			return a.grantedLocked(host, anonymousName)

@@ -82,9 +82,6 @@ func (u *userToAdd) add(ctx context.Context, c *client.Client, stdout io.Writer)
 	if err != nil {
 		return err
 	}
-	if len(users.Objects) == 0 && !u.administrator {
-		return usageError{errors.New("the first user disables guest and must be able to manage the broker: add --administrator")}
-	}
 	var spec object.UserSpec
 	there := slices.IndexFunc(users.Objects, func(o object.Object) bool { return o.Name == u.name })
 	if there >= 0 {

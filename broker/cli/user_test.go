@@ -16,7 +16,8 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%v: %s, %v; want %q", args, out, err, want)
 		}
 	}
-	run("guest:guest", "", "turnstone: the first user disables guest", "add", "bob:one")
+	run("guest:guest", "", `User "ann": created`, "add", "ann:one")
+	run("guest:guest", "", `User "ann": deleted`, "delete", "ann")
 	run("guest:guest", "", `User "root": created`, "add", "root:pw", "--administrator")
 	run("guest:guest", "", "turnstone: admin API: user name or password is wrong", "list")
 	run("root:pw", "one\n", `Permission "bob" in vhost "/": created`, "add", "bob")

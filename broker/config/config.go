@@ -105,6 +105,9 @@ type Auth struct {
 	// Anonymous is whether clients may connect without a user: "loopback" (from this machine, until the first user is created),
 	// "always" or "never".
 	Anonymous string `json:"anonymous,omitempty" live:"true"`
+	// UnknownUsers is how a client is treated that sends the name of no user: "refuse" (the default), or "anonymous", like
+	// a client without a name.
+	UnknownUsers string `json:"unknownUsers,omitempty" live:"true"`
 	// DefaultPasswords is from where well-known passwords, such as guest of the user guest, are accepted: "loopback" (from this
 	// machine; the default) or "always".
 	// "bootstrap" is "always" for the bootstrap users and "loopback" for all others.
@@ -122,6 +125,12 @@ type Auth struct {
 	// anonymous access. Administrators among them get the new password when their file changes.
 	BootstrapUsers []BootstrapUser `json:"bootstrapUsers,omitempty"`
 }
+
+// The values of Auth.UnknownUsers.
+const (
+	UnknownUsersRefuse    = "refuse"
+	UnknownUsersAnonymous = "anonymous"
+)
 
 // From where default passwords are accepted.
 const (
@@ -180,8 +189,8 @@ type MQTT struct {
 	// Subscribe is how a subscription is answered that matches topics which the client may not read: "refuse" (the default), or
 	// "filter", which grants it and delivers the topics that the client may read.
 	Subscribe string `json:"subscribe,omitempty" live:"true"`
-	// Publish is how a message is answered that its client may not publish, before MQTT 5, which has reason codes: "refuse" (the default),
-	// which closes the connection, or "drop", which acknowledges the message and drops it.
+	// Publish is how a message is answered that its client may not publish, or whose payload is too large, before MQTT 5, which has reason
+	// codes: "refuse" (the default), which closes the connection, or "drop", which acknowledges the message and drops it.
 	Publish string `json:"publish,omitempty" live:"true"`
 	// ServerReference is the server that MQTT 5 clients are sent to when the broker stops, such as "other.example:1883". Several are
 	// separated by spaces.

@@ -89,6 +89,7 @@ func (c Config) Validate() error {
 	oneOf("auth.anonymous", c.Auth.Anonymous, "loopback", "always", "never")
 	oneOf("auth.defaultPasswords", c.Auth.DefaultPasswords, "", DefaultPasswordsLoopback, DefaultPasswordsAlways, DefaultPasswordsBootstrap)
 	oneOf("auth.certificateName", c.Auth.CertificateName, "", CertificateCommonName, CertificateDNSName, CertificateEmail, CertificateURI, CertificateNone)
+	oneOf("auth.unknownUsers", c.Auth.UnknownUsers, "", UnknownUsersRefuse, UnknownUsersAnonymous)
 	oneOf("auth.certificateUsers", c.Auth.CertificateUsers, "", CertificateUsersKnown, CertificateUsersAny)
 	if n := c.Auth.ScramIterations; n != NoScram && (n < object.MinScramIterations || n > object.MaxScramIterations) {
 		wrong("auth.scramIterations: %d is neither within %d and %d nor -1, which makes no keys for SCRAM", n, object.MinScramIterations, object.MaxScramIterations)

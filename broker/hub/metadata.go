@@ -2,6 +2,7 @@ package hub
 
 import (
 	"context"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/feature"
@@ -12,6 +13,8 @@ import (
 // ApplyOptions of Apply.
 type ApplyOptions struct {
 	DryRun bool // plan, and change nothing
+	// KeepGuest keeps guest if the changes create the first users, and no administrator.
+	KeepGuest bool
 }
 
 // ErrCompacted is returned for a revision whose following changes are no longer kept.
@@ -20,7 +23,11 @@ var ErrCompacted = metadata.ErrCompacted
 // Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
 // durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
-	return h.applyInPortions(ctx, metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun})
+	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun}
+	if !o.DryRun && slices.ContainsFunc(changes, isUser) {
+		return h.applyToUsers(ctx, r, o.KeepGuest)
+	}
+	return h.applyInPortions(ctx, r)
 }
 
 // Objects returns objects of the catalogue with the revision of the list; an empty owner or kind means all.

@@ -115,6 +115,7 @@ func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []
 	if err := s.mayApply(c, owner, changes); err != nil {
 		return nil, err
 	}
+	o.KeepGuest = true
 	return s.hub.Apply(ctx, owner, changes, o)
 }
 

@@ -21,7 +21,7 @@ import (
 // so that an owner that applies them later takes them over. One of several members creates none: their founder has.
 func (s *Server) bootstrap(ctx context.Context) error {
 	wanted := s.options.Config.Auth.BootstrapUsers
-	users, administrators := s.hub.Users()
+	users, _ := s.hub.Users()
 	if !s.hub.Alone() {
 		if users == 0 && len(wanted) > 0 {
 			s.logger.Warn("the first users are not created: this node is one of several members", "remedy", "turnstone user add")
@@ -31,13 +31,13 @@ func (s *Server) bootstrap(ctx context.Context) error {
 	if users > 0 {
 		wanted = slices.DeleteFunc(slices.Clone(wanted), func(u config.BootstrapUser) bool { return !slices.Contains(u.Tags, catalog.TagAdministrator) })
 	}
-	if administrators > 0 {
+	if s.administrators() > 0 {
 		for _, u := range wanted {
 			if u.Password != "" {
 				s.logger.Info("the first user was not created: an administrator exists", "user", u.Name)
 			}
 		}
-		return nil
+		return s.hub.EndKeptGuest(ctx) // in case that the broker stopped just before
 	}
 	if len(wanted) == 0 {
 		return nil
@@ -45,11 +45,20 @@ func (s *Server) bootstrap(ctx context.Context) error {
 	return s.createUsers(ctx, wanted)
 }
 
+// administrators returns their number without the kept guest, which only stands in for the first one.
+func (s *Server) administrators() int {
+	_, n := s.hub.Users()
+	if s.hub.Authority().KeepsGuest() {
+		n--
+	}
+	return n
+}
+
 // generateUser makes the administrator whose password the broker chooses. The log has the password before the user exists: a start that
 // fails in between chooses another one.
 func (s *Server) generateUser(ctx context.Context) error {
 	u := s.options.GeneratedUser
-	if _, administrators := s.hub.Users(); u.Name == "" || administrators > 0 || !s.hub.Alone() {
+	if u.Name == "" || s.administrators() > 0 || !s.hub.Alone() {
 		return nil
 	}
 	u.Password = rand.Text()

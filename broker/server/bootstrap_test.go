@@ -1,8 +1,11 @@
 package server
 
 import (
+	"net/netip"
+	"strings"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -32,6 +35,70 @@ func TestFirstUsersKeepVirtualHosts(t *testing.T) {
 			if spec, err := object.Decode[object.VirtualHostSpec](o); err != nil || spec.NoConnections != (o.Name == "locked") {
 				t.Errorf("owner %q: virtual host %q has %+v, %v", owner, o.Name, spec, err)
 			}
+		}
+	}
+}
+
+// guest stays after it has created an ordinary user, until there is another administrator or it gets another password.
+func TestGuestIsKept(t *testing.T) {
+	ordinary, administrator := object.UserSpec{Password: "secret"}, object.UserSpec{Password: "secret", Tags: []string{"administrator"}}
+	type broker struct {
+		*Server
+		add func(name string, spec object.UserSpec, byGuest bool)
+	}
+	for name, c := range map[string]struct {
+		steps func(broker)
+		users string
+		stays bool
+	}{
+		"ordinary user":     {func(b broker) { b.add("app", ordinary, true) }, "app guest", true},
+		"refused user":      {func(b broker) { b.add("", ordinary, true) }, "", true},
+		"file at the start": {func(b broker) { b.add("app", ordinary, false); b.add("more", ordinary, true) }, "app more", false},
+		"administrator":     {func(b broker) { b.add("root", administrator, true) }, "root", false},
+		"later one":         {func(b broker) { b.add("app", ordinary, true); b.add("root", administrator, true) }, "app root", false},
+		"new password": {func(b broker) {
+			b.add("app", ordinary, true)
+			b.add("guest", administrator, true)
+			b.add("root", administrator, true)
+		}, "app guest root", false},
+		"first user of the next start": {func(b broker) {
+			b.add("app", ordinary, true)
+			b.options.Config.Auth.BootstrapUsers = []config.BootstrapUser{{Name: "root", Password: "secret", Tags: administrator.Tags}}
+			if err := b.bootstrap(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}, "app root", false},
+	} {
+		s, _ := withHub(t, 1)
+		logIn := func(from string) (*auth.Access, error) {
+			return s.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "guest", Password: "guest", VirtualHost: "/", Peer: netip.MustParseAddr(from)})
+		}
+		open, err := logIn("127.0.0.1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.steps(broker{s, func(user string, spec object.UserSpec, byGuest bool) {
+			o, err := object.New(object.KindUser, "", user, spec)
+			if err == nil {
+				_, err = s.hub.Apply(t.Context(), "*", []object.Change{{Object: o}}, hub.ApplyOptions{KeepGuest: byGuest})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}})
+		var names []string
+		users, _ := s.hub.Objects("", object.KindUser)
+		for _, u := range users {
+			names = append(names, u.Name)
+		}
+		if got := strings.Join(names, " "); got != c.users {
+			t.Errorf("%s: the users are %q, want %q", name, got, c.users)
+		}
+		if _, err := logIn("127.0.0.1"); (err == nil) != c.stays || (open.Configure("q") == nil) != c.stays {
+			t.Errorf("%s: a login gets %v, and an open connection %v", name, err, open.Configure("q"))
+		}
+		if _, err := logIn("192.0.2.1"); err == nil {
+			t.Errorf("%s: guest logs in from another machine", name)
 		}
 	}
 }

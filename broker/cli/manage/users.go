@@ -132,7 +132,7 @@ func addUser() verb {
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
-			first, err := c.checkNewUser(ctx, args[0], spec.Tags)
+			first, err := c.checkNewUser(ctx, args[0])
 			if err != nil {
 				return err
 			}
@@ -150,7 +150,7 @@ func addUser() verb {
 				}
 				changes = append(changes, access)
 			}
-			if err = e.apply(ctx, c, changes...); err == nil && first && !e.dryRun {
+			if err = e.apply(ctx, c, changes...); err == nil && first && !e.dryRun && slices.Contains(spec.Tags, tagAdministrator) {
 				c.remark("guest is now disabled: log in with --user, or save the login with \"turnstone context set\"")
 			}
 			return err
@@ -158,8 +158,8 @@ func addUser() verb {
 	}
 }
 
-// checkNewUser refuses a user that exists, and a first user that could not manage the broker.
-func (c *call) checkNewUser(ctx context.Context, name string, tags []string) (first bool, err error) {
+// checkNewUser refuses a user that exists, and reports whether the user would be the first.
+func (c *call) checkNewUser(ctx context.Context, name string) (first bool, err error) {
 	_, found, err := lookup[object.UserSpec](ctx, c, userKey(name))
 	if err != nil {
 		return false, err
@@ -168,10 +168,7 @@ func (c *call) checkNewUser(ctx context.Context, name string, tags []string) (fi
 		return false, fmt.Errorf("user %q exists already: change it with \"turnstone users passwd\" or \"turnstone users set\"", name)
 	}
 	page, err := c.Client.ListObjects(ctx, client.Query{Kind: object.KindUser, PageSize: 1})
-	if first = err == nil && page.Total == 0; first && !slices.Contains(tags, tagAdministrator) {
-		err = usagef("the first user disables guest and must be able to manage the broker: add --tags administrator")
-	}
-	return first, err
+	return err == nil && page.Total == 0, err
 }
 
 func changePassword() verb {
