@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"crypto/tls"
 	"maps"
 	"net"
@@ -34,15 +33,13 @@ func (s *Server) webSocket(scheme string) http.Handler {
 			s.logger.Debug("WebSocket handshake failed", "scheme", scheme, "peer", r.RemoteAddr, "error", err)
 			return // Accept has answered
 		}
-		defer ws.CloseNow() //nolint:errcheck // it is closed already, unless the endpoint panicked
 		protocol := webSocketProtocols[ws.Subprotocol()]
 		if protocol == "" { // [MQTT-6.0.0-3]
 			ws.Close(websocket.StatusPolicyViolation, "subprotocol must be mqtt, mqttv3.1 or amqp") //nolint:errcheck // refused
 			return
 		}
-		// A message is no packet: a packet may come in parts, and one message may bring many [MQTT-6.0.0-2]. It has no limit of its
-		// own, since it is read as a stream.
-		conn := websocket.NetConn(context.Background(), ws, websocket.MessageBinary)        // [MQTT-6.0.0-1]
+		conn := newWebSocketStream(ws)
+		defer conn.Close()                                                                  //nolint:errcheck // it is closed already, unless the endpoint panicked
 		s.endpoints[protocol].Serve(newWebSocketConn(conn, r, settings.Origins), func() {}) // which cannot be parked: it returns with the end
 	})
 }
