@@ -103,7 +103,10 @@ func (i *importer) admitAnonymous() {
 	}
 	i.out.Config.Auth.Anonymous = "always"
 	if len(i.passwordFiles) == 0 {
-		i.skip("allow_anonymous", "it admits clients without a user name; those that send one are refused unless there is such a user, where Mosquitto without a password_file accepts any")
+		i.out.Config.Auth.UnknownUsers = config.UnknownUsersAnonymous
+		if len(i.accessFiles) > 0 {
+			i.translate("allow_anonymous", "without a password_file, a client with the name of no user has the rights of one without a name, and %%u does not stand for its name")
+		}
 	}
 	if i.restrictsTopics() || len(i.clientIDPrefixes) > 0 {
 		i.userOf(anonymousUser, "").rules = append(i.userOf(anonymousUser, "").rules, i.anonymousRules...)
@@ -208,10 +211,11 @@ func topicsOf(rules []rule) (out []object.RoleRule) {
 
 // topicPolicy limits all topics where the configuration limits a listener or the broker.
 func (i *importer) topicPolicy() {
-	if !i.retain && i.maxQoS == nil {
+	maxQoS := i.maxQoS()
+	if !i.retain && maxQoS == nil {
 		return
 	}
-	spec := object.TopicPolicySpec{Filter: "#", MaxQoS: i.maxQoS}
+	spec := object.TopicPolicySpec{Filter: "#", MaxQoS: maxQoS}
 	if i.retain {
 		spec.RetainAllowed = new(false)
 	}

@@ -35,6 +35,7 @@ type listener struct {
 	ownAnonymous   *bool // listener_allow_anonymous, which overrides allow_anonymous; nil unless it is set
 	identity       bool  // use_identity_as_username
 	maxConnections int
+	maxQoS         *uint8 // nil unless it is set
 }
 
 // listenerOption reads an option of the present listener; false for other options.
@@ -217,6 +218,23 @@ func (i *importer) limitConnections() {
 			i.translate("max_connections", "it is %d for all listeners together", sum)
 		}
 	}
+}
+
+// maxQoS returns the highest QoS of any listener, since there is one for all of them here; nil if that is 2.
+func (i *importer) maxQoS() *uint8 {
+	lowest, highest := uint8(2), uint8(0)
+	for _, l := range i.listeners {
+		qos := *cmp.Or(l.maxQoS, new(uint8(2)))
+		lowest, highest = min(lowest, qos), max(highest, qos)
+	}
+	if lowest < highest {
+		i.skip("max_qos", "it is the same for all listeners: %d, the highest among them", highest)
+	}
+	if highest == 2 {
+		return nil
+	}
+	i.translate("max_qos", "a message with a higher QoS is delivered with %d, where Mosquitto disconnects its publisher", highest)
+	return &highest
 }
 
 // useTLS takes the files of a listener, for all of its scheme or for all.

@@ -67,7 +67,6 @@ type importer struct {
 	perListener                  bool   // per_listener_settings
 	nameIsClientID               bool   // use_username_as_clientid
 	retain                       bool   // is not available
-	maxQoS                       *uint8
 	users                        map[string]*user
 	anonymousRules, patternRules []rule
 }

@@ -122,7 +122,7 @@ func TestValues(t *testing.T) {
 	for name, test := range map[string]importCase{
 		"truth with a comment":  {secure + "require_certificate true # devices", "", "requireClientCert: true", "not imported"},
 		"truth as a digit":      {secure + "require_certificate 1\nretain_available 0", "", "requireClientCert: true", "not imported"},
-		"number with a comment": {"max_qos 2 # all", "", `"maxQoS":2`, "want a"},
+		"number with a comment": {"max_qos 1 # some", "", `"maxQoS":1`, "want a"},
 		"protocol":              {"listener 9001\nprotocol websockets # browsers", "", "ws://:9001", "mqtt://"},
 		"version of TLS":        {secure + "tls_version tlsv1.3 # only", "", `minVersion: "1.3"`, "not imported"},
 		"duration":              {"persistent_client_expiration 1h # then gone", "", "maxSessionExpirySeconds: 3600", "want a"},

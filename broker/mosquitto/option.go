@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
 // without has the consequence of an option without counterpart, by its name or how that begins. An empty text is for
@@ -75,15 +77,17 @@ func (i *importer) limit(d directive) bool {
 		c.Limits.InFlight = limit(math.MaxInt16)
 	case "max_queued_messages":
 		c.Limits.SessionQueueMessages = limit(math.MaxInt32)
+		i.noteOverflow(d, "")
 	case "max_queued_bytes":
 		c.Limits.SessionQueueBytes = int64(limit(math.MaxInt))
+		i.noteOverflow(d, "; topics and properties count too")
 	case "max_packet_size":
 		const minimum, maximum = 1024, 268_435_460
-		c.Limits.PacketBytes = max(limit(maximum), minimum)
+		c.Limits.PacketBytes = i.atLeast(d, limit(maximum), minimum)
 	case "message_size_limit":
 		i.messageSize(d)
 	case "max_topic_alias":
-		c.Limits.TopicAliases = max(i.number(d, 0, math.MaxUint16), 1)
+		c.Limits.TopicAliases = i.atLeast(d, i.number(d, 0, math.MaxUint16), 1)
 	case "max_keepalive":
 		c.MQTT.MaxKeepAliveSeconds = i.number(d, 0, math.MaxUint16)
 	case "sys_interval":
@@ -98,6 +102,21 @@ func (i *importer) limit(d directive) bool {
 	return true
 }
 
+// noteOverflow reports how a limit of queues differs, unless the option removes the limit.
+func (i *importer) noteOverflow(d directive, more string) {
+	if d.word() != "0" {
+		i.translate(d.String(), "a full queue drops its oldest message, and Mosquitto the newest%s", more)
+	}
+}
+
+// atLeast returns the value of an option, or the lowest that the broker takes, which it then reports.
+func (i *importer) atLeast(d directive, n, minimum int) int {
+	if n < minimum {
+		i.translate(d.String(), "it is %d, the lowest possible value", minimum)
+	}
+	return max(n, minimum)
+}
+
 // messageSize takes over the largest payload, which has to fit into the log and into a packet.
 func (i *importer) messageSize(d directive) {
 	const maximum, present, rest = 32 << 20, 16 << 20, 64 << 10 // bytes: of a message, of packets by default, and of a packet beside its payload
@@ -106,7 +125,9 @@ func (i *importer) messageSize(d directive) {
 		i.skip(d.String(), "the maximum is %d bytes", maximum)
 		n = maximum
 	}
-	i.out.Config.Limits.MessageBytes = int64(n)
+	if i.out.Config.Limits.MessageBytes = int64(n); n > 0 {
+		i.out.Config.MQTT.Publish = config.PublishDrop // Mosquitto keeps the publisher of a larger one connected
+	}
 	if n+rest > present && i.out.Config.Limits.PacketBytes == 0 {
 		i.out.Config.Limits.PacketBytes = n + rest
 	}
@@ -137,6 +158,9 @@ func (i *importer) other(d directive) bool {
 	case "password_file":
 		i.passwordFiles = append(i.passwordFiles, d)
 	case "acl_file":
+		if len(i.accessFiles) > 0 && i.accessFiles[0].value != d.value {
+			i.skip(d.String(), "the ACL files of all listeners are joined: on each listener a user has the rights that it has on any")
+		}
 		i.accessFiles = append(i.accessFiles, d)
 	case "clientid_prefixes":
 		i.clientIDPrefixes = append(i.clientIDPrefixes, d)
@@ -164,9 +188,11 @@ func (i *importer) other(d directive) bool {
 			i.skip(d.String(), "a message never gets a higher QoS than it was published with")
 		}
 	case "retain_available":
-		i.retain = !i.truth(d)
+		if i.retain = !i.truth(d); i.retain {
+			i.translate(d.String(), "a message with the retain flag is delivered and not retained, where Mosquitto disconnects its publisher")
+		}
 	case "max_qos":
-		i.maxQoS = new(uint8(i.number(d, 0, 2)))
+		i.listeners[len(i.listeners)-1].maxQoS = new(uint8(i.number(d, 0, 2)))
 	case "log_type":
 		i.logType(d)
 	case "log_dest":

@@ -67,7 +67,7 @@ func TestPendingAcksChurn(t *testing.T) {
 		return churn.Structure{
 			Value: a,
 			Add: func(key int) {
-				head, waiting := a.head, a.waiting()
+				head, waiting := a.head, len(a.acks)-a.head
 				a.expect([]ack{{id: uint16(key), kind: packet.TypePuback}})
 				if added++; a.head < head {
 					moved += waiting
@@ -80,7 +80,7 @@ func TestPendingAcksChurn(t *testing.T) {
 				}
 			},
 			Keys: func() (keys []int) {
-				for token := a.token + 1; token <= a.token+uint64(a.waiting()); token++ {
+				for token := a.token + 1; token <= a.token+uint64(len(a.acks)-a.head); token++ {
 					if a.of(token).id == uint16(token) {
 						keys = append(keys, int(token))
 					}

@@ -16,12 +16,12 @@ type ack struct {
 
 // pendingAcks is the publishes that wait for PUBACK or PUBREC, in the order of their tokens.
 type pendingAcks struct {
-	mu     sync.Mutex
-	acks   []ack  // guarded by mu; acks[head:] wait
-	head   int    // guarded by mu
-	token  uint64 // guarded by mu; that of the last one acknowledged
-	ended  bool   // guarded by mu; one was refused: nothing is acknowledged any more
-	unsure int    // guarded by mu; messages of QoS 2 between PUBREC and PUBCOMP
+	mu    sync.Mutex
+	acks  []ack  // guarded by mu; acks[head:] wait
+	head  int    // guarded by mu
+	token uint64 // guarded by mu; that of the last one acknowledged
+	ended bool   // guarded by mu; one was refused: nothing is acknowledged any more
+	open  int    // guarded by mu; exchanges of QoS 2 that are not complete or refused
 }
 
 // keptAcks is for how many acknowledgements there stays room, however few wait.
@@ -33,7 +33,7 @@ func (a *pendingAcks) expect(acks []ack) {
 		a.acks = a.acks[:copy(a.acks, a.acks[a.head:])]
 		a.head = 0
 	}
-	a.acks = append(a.acks, acks...)
+	a.acks, a.open = append(a.acks, acks...), a.open+exchangesIn(acks)
 	a.mu.Unlock()
 }
 
@@ -44,18 +44,28 @@ func (a *pendingAcks) of(token uint64) ack {
 	return a.acks[a.head+int(token-a.token-1)]
 }
 
-// waiting returns how many messages are in flight from the client.
-func (a *pendingAcks) waiting() int {
+// exchangesIn returns how many exchanges of QoS 2 some acknowledgements belong to.
+func exchangesIn(acks []ack) (n int) {
+	for _, a := range acks {
+		if a.kind == packet.TypePubrec {
+			n++
+		}
+	}
+	return n
+}
+
+// exchanges returns how many messages of QoS 2 are in flight from the client.
+func (a *pendingAcks) exchanges() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.acks) - a.head + a.unsure
+	return a.open
 }
 
 // completed records that PUBCOMP is due for n messages. Those of earlier connections were never counted.
 func (a *pendingAcks) completed(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.unsure = max(a.unsure-n, 0)
+	a.open = max(a.open-n, 0)
 }
 
 // append writes the acknowledgement of every publish up to a token, in their order; refused, unless it is nil, writes those
@@ -74,11 +84,10 @@ func (a *pendingAcks) append(dst []byte, upTo uint64, last bool, refused func([]
 		switch {
 		case refused == nil:
 			dst = appendAck(dst, e.kind, e.id, e.reason) // [MQTT-2.3.1-6], [MQTT-4.3.2-2], [MQTT5-4.3.3-8]
-			if e.kind == packet.TypePubrec {
-				a.unsure++
-			}
 		default:
-			dst = refused(dst, e)
+			if dst = refused(dst, e); e.kind == packet.TypePubrec {
+				a.open = max(a.open-1, 0)
+			}
 		}
 	}
 	if a.head == len(a.acks) {

@@ -73,7 +73,7 @@ type incoming struct {
 	message    message.Message    // likewise
 	token      uint64             // of the last PUBLISH with QoS 1 or 2
 	expected   []ack              // for the publishes of the batch; they move to acks before it is submitted
-	unanswered int                // an upper bound of those and the waiting acks, up to the receive maximum
+	exchanges  int                // an upper bound of the open exchanges of QoS 2, up to the receive maximum
 	completed  []ack              // PUBCOMPs that PUBRELs since the last flush ask for
 
 	acks      pendingAcks
@@ -122,12 +122,13 @@ func (c *connection) extend(p *packet.Publish, m *message.Message) error {
 	return err
 }
 
-// atReceiveMaximum reports whether the client may send no further message of QoS 1 or 2.
+// atReceiveMaximum reports whether the client may send no further message of QoS 1 or 2. Messages of QoS 1 do not count: they
+// wait only for the broker, which slows their publisher down. Many clients send bursts beyond the maximum, and Mosquitto takes them.
 func (c *connection) atReceiveMaximum() bool {
-	if c.unanswered >= c.limits.InFlight {
-		c.unanswered = c.acks.waiting() + len(c.expected)
+	if c.exchanges >= c.limits.InFlight {
+		c.exchanges = c.acks.exchanges() + exchangesIn(c.expected)
 	}
-	return c.unanswered >= c.limits.InFlight
+	return c.exchanges >= c.limits.InFlight
 }
 
 // applyAlias applies a topic alias: with a topic it sets the alias, without one it is replaced by the topic.
@@ -217,10 +218,13 @@ func (c *connection) find(topic []byte) (r *hub.Route, err error) {
 // version 5 has a reason code for it.
 func (c *connection) mayDrop(m *message.Message) bool { return m.QoS == 0 || c.version == packet.V5 }
 
-// drops reports whether a message that may not be published is acknowledged all the same, since the client's version has no
-// reason codes. [MQTT-3.3.5-2]
-func (c *connection) drops(err error) bool {
-	return c.version != packet.V5 && reasonOf(err) == packet.NotAuthorized && c.endpoint.hub.Config().MQTT.Publish == config.PublishDrop
+// drops reports whether a message that may not be published, or is too large, is acknowledged all the same, since the client's
+// version has no reason codes. [MQTT-3.3.5-2]
+func (c *connection) drops(p *packet.Publish, err error) bool {
+	if c.version == packet.V5 || c.endpoint.hub.Config().MQTT.Publish != config.PublishDrop {
+		return false
+	}
+	return reasonOf(err) == packet.NotAuthorized || int64(len(p.Payload)) > c.limits.MessageBytes
 }
 
 // answer reserves the PUBACK or PUBREC of a message; confirmed writes it later. A refused message ends a connection before
@@ -231,7 +235,7 @@ func (c *connection) answer(p *packet.Publish, routed int, err error) error {
 		switch code := status.CodeOf(err); {
 		case code == status.TooFast && p.QoS == 0:
 			return nil // dropped, and counted
-		case c.drops(err):
+		case c.drops(p, err):
 			dropped = true
 		case errors.Is(err, hub.ErrClaimLost):
 			return errClaimLost
@@ -247,7 +251,7 @@ func (c *connection) answer(p *packet.Publish, routed int, err error) error {
 	}
 	a := ack{id: p.PacketID, kind: packet.TypePuback}
 	if p.QoS == 2 {
-		a.kind = packet.TypePubrec
+		a.kind, c.exchanges = packet.TypePubrec, min(c.exchanges+1, c.limits.InFlight)
 	}
 	switch {
 	case dropped:
@@ -260,7 +264,6 @@ func (c *connection) answer(p *packet.Publish, routed int, err error) error {
 		a.reason = c.reason(packet.NoMatchingSubscribers)
 	}
 	c.expected = append(c.expected, a)
-	c.unanswered = min(c.unanswered+1, c.limits.InFlight)
 	return nil
 }
 

@@ -17,8 +17,7 @@ type mosquitto struct {
 	socket  string
 }
 
-// startMosquitto starts one with a bridge to the broker, whose settings come after its address.
-func startMosquitto(t *testing.T, b *broker, settings ...string) *mosquitto {
+func mosquittoProgram(t *testing.T) string {
 	t.Helper()
 	path, err := exec.LookPath("mosquitto")
 	if err != nil {
@@ -27,6 +26,13 @@ func startMosquitto(t *testing.T, b *broker, settings ...string) *mosquitto {
 			t.Skip("mosquitto is not installed: it is in Debian's package mosquitto, which hack/test installs")
 		}
 	}
+	return path
+}
+
+// startMosquitto starts one with a bridge to the broker, whose settings come after its address.
+func startMosquitto(t *testing.T, b *broker, settings ...string) *mosquitto {
+	t.Helper()
+	path := mosquittoProgram(t)
 	dir, err := os.MkdirTemp("", "bridge") // the path of a socket is short
 	if err != nil {
 		t.Fatal(err)

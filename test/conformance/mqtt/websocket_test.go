@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
 func (b *broker) webSocket(t *testing.T) *websocket.Conn {
@@ -52,5 +54,34 @@ func TestWebSocketFrames(t *testing.T) {
 	}
 	if _, _, err := text.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusUnsupportedData {
 		t.Errorf("after a frame of text: %v", err)
+	}
+}
+
+// Every reason for the end of a connection reaches its client, and then a close frame does.
+func TestWebSocketLearnsWhyItEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		keepAlive uint16
+		end       func(*broker, *observer)
+		want      string
+	}{
+		"takeover": {0, func(b *broker, _ *observer) {
+			site{b.t, "tcp", b.Address("mqtt")}.client(packet.V5, "c")
+		}, "DISCONNECT 0x8e"},
+		"silence":        {1, func(*broker, *observer) {}, "DISCONNECT 0x8d"},
+		"protocol error": {0, func(_ *broker, o *observer) { o.send(&packet.Connect{Version: packet.V5}) }, "DISCONNECT 0x82"},
+		"shutdown":       {0, func(b *broker, _ *observer) { b.stop() }, "DISCONNECT 0x8b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := start(t)
+			conn := websocket.NetConn(t.Context(), b.webSocket(t), websocket.MessageBinary)
+			o := observe(t, conn, packet.Connect{Version: packet.V5, ClientID: "c", CleanStart: true, KeepAlive: c.keepAlive})
+			c.end(b, o)
+			if got := o.next(); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+			if _, err := o.in.ReadByte(); err != io.EOF { // which stands for a normal closure
+				t.Errorf("got %v instead of a close frame", err)
+			}
+		})
 	}
 }
