@@ -27,7 +27,8 @@ import (
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		status().command(), queues(), exchanges(), bindings(), connections(), channels(), consumers(), sessions(), retained(),
-		vhosts(), users(), permissions(), policies(), members(), pub().command(), sub().command(), watch().command(), contexts(),
+		vhosts(), users(), permissions(), roles(), policies(), topicPolicies(), members(),
+		pub().command(), sub().command(), watch().command(), contexts(),
 	}
 }
 

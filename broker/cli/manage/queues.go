@@ -43,14 +43,20 @@ func showQueue() verb {
 			if err != nil {
 				return err
 			}
-			q := d.Queue
+			q, pending := d.Queue, ""
+			if q.DeadLetters > 0 {
+				pending = fmt.Sprint(q.DeadLetters, " pending")
+			}
 			if err := c.describe(d,
 				field{"Name", q.Name}, field{"Virtual host", q.VirtualHost}, field{"Type", q.Type}, field{"Features", queueFeatures(q)},
 				field{"Owner", q.Owner}, field{"Leader", q.Leader}, field{"Arguments", q.Spec.Arguments}, field{"Policy", q.Policy}, field{"Operator policy", q.OperatorPolicy},
-				field{"In force", q.Effective}, field{"Ready", q.Ready}, field{"Unacknowledged", q.Unacked}, field{"Bytes", size(q.Bytes)},
-				field{"Published", q.Published}, field{"Delivered", q.Delivered}, field{"Settled", q.Settled},
+				field{"In force", q.Effective}, field{"Ready", q.Ready}, field{"Unacknowledged", q.Unacked}, field{"Dead letters", pending},
+				field{"Bytes", size(q.Bytes)}, field{"Published", q.Published}, field{"Delivered", q.Delivered}, field{"Settled", q.Settled},
 			); err != nil {
 				return err
+			}
+			for _, warning := range d.Warnings {
+				c.remark("warning: %s", warning)
 			}
 			if err := consumerTable.section(c.printer, "Consumers", d.Consumers); err != nil {
 				return err

@@ -1,4 +1,4 @@
-// Objects of the catalogue: users, permissions, policies and virtual hosts.
+// Objects of the catalogue: users, permissions, roles, policies and virtual hosts.
 
 import { api, type Schema } from "./client";
 import type { ListQuery, Page } from "./page";
@@ -6,6 +6,8 @@ import type { ListQuery, Page } from "./page";
 interface Specs {
   User: Schema["UserSpec"];
   Permission: Schema["PermissionSpec"];
+  Role: Schema["RoleSpec"];
+  TopicPolicy: Schema["TopicPolicySpec"];
   Policy: Schema["PolicySpec"];
   OperatorPolicy: Schema["PolicySpec"];
   VirtualHost: Schema["VirtualHostSpec"];

@@ -1,5 +1,6 @@
 import type { FunctionComponent } from "preact";
 import { AccessCheck } from "../views/access/AccessCheck";
+import { Roles } from "../views/access/Roles";
 import { User } from "../views/access/User";
 import { Users } from "../views/access/Users";
 import { Definitions } from "../views/broker/Definitions";
@@ -16,6 +17,7 @@ import { Session } from "../views/mqtt/Session";
 import { Sessions } from "../views/mqtt/Sessions";
 import { Overview } from "../views/overview/Overview";
 import { Policies } from "../views/policies/Policies";
+import { TopicPolicies } from "../views/policies/TopicPolicies";
 import { Queue } from "../views/queues/Queue";
 import { Queues } from "../views/queues/Queues";
 import type { Tag } from "./context";
@@ -47,6 +49,7 @@ export const views: View[] = [
   { id: "live", title: "Live view", component: Live, group: "MQTT" },
   { id: "users", title: "Users", component: Users, group: "Administration" },
   { id: "user", title: "User", component: User, parent: "users" },
+  { id: "roles", title: "Roles", component: Roles, group: "Administration", tags: ["monitoring"] },
   { id: "access", title: "Access check", component: AccessCheck, group: "Administration", tags: ["monitoring"] },
   {
     id: "policies",
@@ -54,6 +57,13 @@ export const views: View[] = [
     component: Policies,
     group: "Administration",
     tags: ["policymaker", "monitoring"],
+  },
+  {
+    id: "topic-policies",
+    title: "Topic policies",
+    component: TopicPolicies,
+    group: "Administration",
+    tags: ["monitoring"],
   },
   { id: "vhosts", title: "Virtual hosts", component: VirtualHosts, group: "Administration" },
   { id: "definitions", title: "Definitions", component: Definitions, group: "Administration", tags: ["administrator"] },

@@ -32,6 +32,21 @@ export function Stats({ of }: { of: Record<string, string> }) {
   );
 }
 
+const maxShown = 200;
+
+/** Value shows the beginning of a long text, and opens to all of it. */
+function Value({ text }: { text: string }) {
+  if (text.length <= maxShown) return <Text value={text} />;
+  return (
+    <details class="value">
+      <summary>
+        <Text value={`${[...text.slice(0, 80)].slice(0, 40).join("")}…`} />
+      </summary>
+      <Text value={text} kind="payload" />
+    </details>
+  );
+}
+
 /** Pairs shows arguments, headers or properties. Values are JSON, so that 5 and "5" differ. */
 export function Pairs({ of = {} }: { of?: object }) {
   const pairs = Object.entries(of);
@@ -43,7 +58,7 @@ export function Pairs({ of = {} }: { of?: object }) {
           <span class="muted">
             <Text value={name} />:
           </span>{" "}
-          {isTable(value) ? <Pairs of={value} /> : <Text value={JSON.stringify(value)} />}
+          {isTable(value) ? <Pairs of={value} /> : <Value text={JSON.stringify(value)} />}
         </li>
       ))}
     </ul>

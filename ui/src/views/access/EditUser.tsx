@@ -1,4 +1,4 @@
-import { createObject, listObjects, saveObject, type Stored } from "../../api/objects";
+import { createObject, saveObject, type Stored } from "../../api/objects";
 import { tags, type Tag } from "../../app/context";
 import { Action } from "../../components/Action";
 import { Flags } from "../../components/Badge";
@@ -30,11 +30,6 @@ export function EditUser({ user }: { user?: Stored<"User"> }) {
       tags: [...tags.filter((tag) => values.flag(tag)), ...otherTags],
       limits: values.object("limits"),
     };
-    if (!user && !values.flag("administrator") && (await listObjects("User", {})).items.length === 0) {
-      throw new Error(
-        "The first user disables guest and must be able to manage the broker. Select the tag administrator.",
-      );
-    }
     await (user ? saveObject : createObject)({ kind: "User", name }, spec);
     navigate("user", { name });
     return `Saved user “${name}”.`;

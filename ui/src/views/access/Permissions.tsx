@@ -5,8 +5,8 @@ import { Card } from "../../components/Card";
 import { DeleteObject, Owned } from "../../components/Consequences";
 import { JsonField, NameField, VhostField } from "../../components/fields";
 import { Table } from "../../components/Table";
-import { Code, None } from "../../components/Text";
 import type { Values } from "../../lib/values";
+import { Patterns, TopicRules } from "./rules";
 
 type Permission = Stored<"Permission">;
 
@@ -41,40 +41,6 @@ export function Permissions({ user, permissions }: { user: string; permissions: 
         ]}
       />
     </Card>
-  );
-}
-
-function Patterns({ configure, write, read }: Permission["spec"]) {
-  return (
-    <ul class="pairs">
-      {Object.entries({ configure, write, read }).map(([action, pattern]) => (
-        <li key={action}>
-          <span class="muted">{action}:</span> <Code value={pattern} />
-        </li>
-      ))}
-    </ul>
-  );
-}
-
-function TopicRules({ topics = [], topicPermissions = [] }: Permission["spec"]) {
-  if (topics.length + topicPermissions.length === 0) return <None />;
-  return (
-    <ul class="pairs">
-      {topics.map((rule) => (
-        <li>
-          <Code value={rule.filter} />{" "}
-          <span class="muted">
-            {[rule.publish && "publish", rule.subscribe && "subscribe"].filter(Boolean).join(", ")}
-          </span>
-        </li>
-      ))}
-      {topicPermissions.map((rule) => (
-        <li>
-          <Code value={rule.exchange} /> <span class="muted">write</span> <Code value={rule.write} />{" "}
-          <span class="muted">read</span> <Code value={rule.read} />
-        </li>
-      ))}
-    </ul>
   );
 }
 

@@ -6,9 +6,11 @@ import { Facts, Pairs, Stats } from "../../components/Facts";
 import { Heading } from "../../components/Heading";
 import { ConnectionLink } from "../../components/links";
 import { Loaded } from "../../components/Loaded";
+import { Notice } from "../../components/Notice";
 import { Text } from "../../components/Text";
 import { bytes, count, rate } from "../../lib/format";
 import { usePoll } from "../../lib/poll";
+import { sentence } from "../../lib/text";
 import { Consumers } from "../connections/Consumers";
 import { Bind, Bindings } from "../exchanges/Bindings";
 import { PublishAmqp } from "../messages/Publish";
@@ -29,23 +31,21 @@ export function Queue() {
           </>
         }
       >
-        {details.data && (
-          <>
-            <GetMessages queue={details.data.queue} />
-            <PublishAmqp vhost={vhost} exchange="" queue={name} />
-            <MoveMessages queue={details.data.queue} />
-            <Purge queue={details.data.queue} />
-            <DeleteQueue {...details.data} />
-          </>
-        )}
+        {details.data && <Actions {...details.data} />}
       </Heading>
       <Loaded from={details}>
-        {({ queue, consumers, bindings }) => (
+        {({ queue, consumers, bindings, permitted = [], warnings = [] }) => (
           <>
+            {warnings.map((warning) => (
+              <Notice key={warning} tone="warn">
+                <Text value={`${sentence(warning)}.`} kind="payload" />
+              </Notice>
+            ))}
             <Stats
               of={{
                 Ready: count(queue.ready),
                 Unacknowledged: count(queue.unacked),
+                ...(queue.deadLetters ? { "Pending dead letters": count(queue.deadLetters) } : {}),
                 Size: bytes(queue.bytes),
                 Consumers: count(queue.consumers),
                 In: rate(queue.rates.publish),
@@ -55,7 +55,7 @@ export function Queue() {
             <Charts queue={queue} />
             <div class="columns">
               <Settings queue={queue} />
-              <Card title="Bindings" actions={<Bind vhost={vhost} queue={name} />}>
+              <Card title="Bindings" actions={permitted.includes("bind") && <Bind vhost={vhost} queue={name} />}>
                 <Bindings bindings={bindings} show="source" />
               </Card>
             </div>
@@ -65,6 +65,20 @@ export function Queue() {
           </>
         )}
       </Loaded>
+    </>
+  );
+}
+
+function Actions(details: Schema["QueueDetails"]) {
+  const { queue, permitted = [] } = details;
+  const reads = permitted.includes("read");
+  return (
+    <>
+      {reads && <GetMessages queue={queue} />}
+      {permitted.includes("publish") && <PublishAmqp vhost={queue.vhost} exchange="" queue={queue.name} />}
+      {reads && permitted.includes("publish") && <MoveMessages queue={queue} />}
+      {reads && <Purge queue={queue} />}
+      {permitted.includes("delete") && <DeleteQueue {...details} />}
     </>
   );
 }
@@ -119,7 +133,6 @@ function Settings({ queue }: { queue: Schema["Queue"] }) {
           "Operator policy": queue.operatorPolicy,
           "Set by policies": queue.definition && <Pairs of={queue.definition} />,
           "In effect": queue.effective && <Pairs of={queue.effective} />,
-          "Waiting dead letters": queue.deadLetters ? count(queue.deadLetters) : undefined,
           "Exclusive to": queue.connection ? (
             <ConnectionLink id={queue.connection} label={`Connection ${queue.connection}`} />
           ) : undefined,

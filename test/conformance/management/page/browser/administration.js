@@ -27,19 +27,24 @@ scenario("a user: create, permit, check, edit and delete", async (tab) => {
   assert.equal(await object("User", name), undefined);
 });
 
-scenario("the first user must be an administrator", async (tab) => {
-  const isUserList = (url) => url.pathname.endsWith("/list/objects") && url.searchParams.get("kind") === "User";
-  await tab.page.route(isUserList, (route) => route.fulfill({ json: { items: [], total: 0 } }));
-  await tab.go("users");
-  await tab.begin("New user", { Name: "first", Password: "another secret", "management:": true });
-  await tab.submit();
-  await tab.see("The first user disables guest", tab.dialog);
-  assert.equal(await object("User", "first"), undefined);
+scenario("a role: create, edit and delete", async (tab) => {
+  await tab.go("roles");
+  const topics = [{ filter: "plant/secret", subscribe: true, deny: true }];
+  await tab.act("New role", { Name: "pumps", Users: '["pump-*"]', "Topic rules": JSON.stringify(topics) });
+  await tab.see("deny subscribe");
+  await tab.act("Edit", { Read: "^jobs$" }, tab.row("pump-*"));
+  assert.deepEqual((await object("Role", "pumps")).spec, { users: ["pump-*"], read: "^jobs$", topics });
+  await tab.act("Delete", {}, tab.row("pump-*"));
+  assert.equal(await object("Role", "pumps"), undefined);
+});
 
-  await tab.fill({ "administrator:": true }, tab.dialog);
-  await tab.confirm();
-  await tab.page.unroute(isUserList);
-  await tab.act("Delete", {}, tab.main.locator(".heading"));
+scenario("a topic policy: create, edit and delete", async (tab) => {
+  await tab.go("topic-policies");
+  await tab.act("New topic policy", { Name: "small", Filter: "lab/#", Settings: '{"maxPayloadBytes": 64}' });
+  await tab.act("Edit", { Priority: "3" }, tab.row("lab/#"));
+  assert.deepEqual((await object("TopicPolicy", "small")).spec, { priority: 3, filter: "lab/#", maxPayloadBytes: 64 });
+  await tab.act("Delete", {}, tab.row("lab/#"));
+  assert.equal(await object("TopicPolicy", "small"), undefined);
 });
 
 scenario("a policy: dry run, save, edit and delete", async (tab) => {

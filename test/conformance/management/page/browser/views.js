@@ -1,7 +1,7 @@
 // Every view in light and dark: accessibility, width on a phone, and optionally screenshots.
 import assert from "node:assert/strict";
 import axe from "axe-core";
-import { list } from "./broker.js";
+import { apply, list } from "./broker.js";
 import { scenario, Tab } from "./tab.js";
 
 const folder = process.env.SCREENSHOTS;
@@ -49,6 +49,8 @@ const views = {
     await tab.button("Check").click();
     await tab.see("Allowed.");
   },
+  roles: (tab) => tab.go("roles"),
+  "topic-policies": (tab) => tab.go("topic-policies"),
   policies: (tab) => tab.go("policies"),
   vhosts: (tab) => tab.go("vhosts"),
   definitions: (tab) => tab.go("definitions"),
@@ -99,5 +101,29 @@ scenario("every view is accessible", async () => {
     await show(tab);
     findings.push(...(await inspect(tab, name)));
   }
+  assert.deepEqual(findings, []);
+});
+
+scenario("long names keep their rows flat, and a queue shows its warnings", async (tab) => {
+  const name = `long.${"a name with many words.".repeat(9)}`;
+  const objects = [
+    { kind: "Queue", spec: { durable: true, arguments: { "x-delayed-retry-min": 1000, note: "n".repeat(3000) } } },
+    { kind: "Role", spec: { users: [name], topics: [{ filter: `${name}/#`, publish: true }] } },
+    { kind: "TopicPolicy", spec: { filter: `${name}/#`, maxQoS: 1 } },
+  ].map((o) => ({ ...o, vhost: "/", name }));
+  await apply(objects);
+  const findings = [];
+  for (const [view, highest] of Object.entries({ queues: 40, roles: 80, "topic-policies": 40 })) {
+    await tab.go(view);
+    const { height } = await tab.row("long.").boundingBox();
+    assert.ok(height <= highest, `a row of ${view} is ${height} pixels high`);
+    const hidden = await tab.main.locator(".scroll").evaluate((table) => table.scrollWidth - table.clientWidth);
+    assert.equal(hidden, 0, `the table of ${view} is too wide`);
+    if (!process.env.SHORT) findings.push(...(await inspect(tab, `long-${view}`)));
+  }
+  await tab.go("queue", { vhost: "/", name });
+  await tab.see("x-delayed-retry-min has no effect");
+  if (!process.env.SHORT) findings.push(...(await inspect(tab, "long-queue")));
+  await apply(objects.map((o) => ({ ...o, delete: "Always" })));
   assert.deepEqual(findings, []);
 });

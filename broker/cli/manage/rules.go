@@ -1,0 +1,99 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Roles and topic policies have nested rules, so their commands take a whole spec as JSON.
+
+func roles() *cobra.Command {
+	return rules[object.RoleSpec]{
+		kind: object.KindRole, noun: "role", plural: "roles", example: `pumps '{"users": ["pump-*"], "topics": [{"filter": "plant/%u/#", "publish": true}]}'`,
+		table: layout[entry[object.RoleSpec]]{
+			columns: "VHOST NAME USERS PRIORITY CONFIGURE WRITE READ TOPIC-RULES", key: "NAME",
+			row: func(r entry[object.RoleSpec]) []any {
+				s := r.Spec
+				return []any{r.VirtualHost, r.Name, strings.Join(s.Users, ","), s.Priority, s.Configure, s.Write, s.Read, len(s.Topics)}
+			},
+		},
+	}.command()
+}
+
+func topicPolicies() *cobra.Command {
+	return rules[object.TopicPolicySpec]{
+		kind: object.KindTopicPolicy, noun: "topic policy", plural: "topic policies", example: `small '{"filter": "plant/#", "maxPayloadBytes": 4096}'`,
+		table: layout[entry[object.TopicPolicySpec]]{
+			columns: "VHOST NAME FILTER PRIORITY", key: "NAME",
+			row: func(p entry[object.TopicPolicySpec]) []any {
+				return []any{p.VirtualHost, p.Name, p.Spec.Filter, p.Spec.Priority}
+			},
+		},
+	}.command()
+}
+
+// rules are the commands for a kind of object whose spec is an S.
+type rules[S any] struct {
+	kind                  object.Kind
+	noun, plural, example string
+	table                 layout[entry[S]]
+}
+
+func (r rules[S]) name() string { return strings.ReplaceAll(r.plural, " ", "-") }
+
+func (r rules[S]) key(c *call, name string) object.Key {
+	return object.Key{Kind: r.kind, VirtualHost: c.vhost(), Name: name}
+}
+
+func (r rules[S]) command() *cobra.Command {
+	return subject(r.name(), "List, set and delete "+r.plural, r.table.list(r.plural, entries[S](r.kind), nil), r.show(), r.set(), r.delete())
+}
+
+func (r rules[S]) show() verb {
+	return verb{
+		use: "show NAME", short: "Print the spec of a " + r.noun + " as JSON, for set", complete: []completer{objectNames(r.kind)},
+		run: func(ctx context.Context, c *call, args []string) error {
+			spec, found, err := lookup[S](ctx, c, r.key(c, args[0]))
+			if err != nil || !found {
+				return cmp.Or(err, missing(r.key(c, args[0])))
+			}
+			return c.json(spec)
+		},
+	}
+}
+
+func (r rules[S]) set() verb {
+	var e edit
+	return verb{
+		use: "set NAME SPEC", short: "Create or replace a " + r.noun, aliases: []string{"declare", "add"}, flags: e.addFlags,
+		long: "SPEC is a JSON object, as in the admin API.", example: "  turnstone " + r.name() + " set " + r.example,
+		run: func(ctx context.Context, c *call, args []string) error {
+			var spec S
+			d := json.NewDecoder(strings.NewReader(args[1]))
+			d.DisallowUnknownFields()
+			if err := d.Decode(&spec); err != nil {
+				return usagef("SPEC: %w", err)
+			}
+			if d.More() {
+				return usagef("SPEC: there is text after the object")
+			}
+			return e.put(ctx, c, r.key(c, args[0]), spec)
+		},
+	}
+}
+
+func (r rules[S]) delete() verb {
+	var e edit
+	return verb{
+		use: "delete NAME", short: "Delete a " + r.noun, aliases: []string{"rm"}, complete: []completer{objectNames(r.kind)},
+		flags: func(set *pflag.FlagSet) { e.addDeleteFlags(set, r.kind) },
+		run:   func(ctx context.Context, c *call, args []string) error { return e.delete(ctx, c, r.key(c, args[0])) },
+	}
+}
