@@ -123,37 +123,40 @@ func (p *plugin) translate(paths []string, recursive bool, vhost string, t manif
 	if f := p.flags.Namespace; f != nil {
 		t.Namespace = *f
 	}
+	var resources []manifest.Document // of all files, since a User and its Secret may be in different ones
 	for _, path := range paths {
-		if info, err := os.Stat(path); path != "-" && err == nil && info.IsDir() {
-			docs, err := manifest.Read([]string{path}, recursive, p.In)
-			if err != nil {
-				return nil, nil, err
-			}
-			r := rabbitmq.Resources(docs, t)
-			out, skipped = append(out, r.Objects...), append(skipped, r.Skipped...)
+		docs, definitions, err := p.readImport(path, recursive)
+		if err != nil {
+			return nil, nil, err
+		}
+		if resources = append(resources, docs...); definitions == nil {
 			continue
 		}
-		r, err := p.translateFile(path, vhost, t)
+		r, err := translateDefinitions(path, definitions, vhost, t)
 		if err != nil {
 			return nil, nil, err
 		}
 		out, skipped = append(out, r.Objects...), append(skipped, r.Skipped...)
 	}
-	return out, skipped, nil
+	r := rabbitmq.Resources(resources, t)
+	return append(out, r.Objects...), append(skipped, r.Skipped...), nil
 }
 
-func (p *plugin) translateFile(path, vhost string, t manifest.Target) (rabbitmq.Result, error) {
+// readImport returns the documents of a file or a directory, or else the file's definitions.
+func (p *plugin) readImport(path string, recursive bool) (docs []manifest.Document, definitions []byte, err error) {
+	if info, err := os.Stat(path); path != "-" && err == nil && info.IsDir() {
+		docs, err = manifest.Read([]string{path}, recursive, p.In)
+		return docs, nil, err
+	}
 	file, err := manifest.ReadBytes(path, p.In)
-	if err != nil {
-		return rabbitmq.Result{}, err
+	if err != nil || rabbitmq.IsDefinitions(file) {
+		return nil, file, err
 	}
-	if !rabbitmq.IsDefinitions(file) {
-		docs, err := manifest.ReadStream(path, file)
-		if err != nil {
-			return rabbitmq.Result{}, err
-		}
-		return rabbitmq.Resources(docs, t), nil
-	}
+	docs, err = manifest.ReadStream(path, file)
+	return docs, nil, err
+}
+
+func translateDefinitions(path string, file []byte, vhost string, t manifest.Target) (rabbitmq.Result, error) {
 	if t.Broker == "" {
 		return rabbitmq.Result{}, fmt.Errorf("%s: definitions do not name a broker: choose one with --broker", path)
 	}

@@ -404,7 +404,7 @@ func (e *entry) withPassword() (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec.Password, spec.PasswordHash = e.secret.password, e.secret.hash
+	spec.Password, spec.PasswordHash = e.secret.password, namedHash(e.secret.hash)
 	if o := e.object.(*v1alpha1.User).Spec.RotationOverlap; o != nil {
 		spec.OverlapSeconds = int64(o.Duration / time.Second)
 	}

@@ -127,8 +127,7 @@ func (t *translation) user(s userSpec) (v1alpha1.Topology, reference, error) {
 		}
 	}
 	if c := s.ImportCredentials; c != nil {
-		o.Spec.PasswordSecretRef = &v1alpha1.PasswordReference{Name: c.Name, Key: "password"}
-		t.skip("spec.importCredentialsSecret", "the password is taken from Secret %s, key password; the user is called %q: if its key username says otherwise, put that into spec.name", c.Name, t.meta.Name)
+		t.credentials(&o.Spec, c.Name)
 	} else {
 		t.skip("name", "RabbitMQ's operator gave the user a random name and password; this one is called %q, with credentials in Secret %s", t.meta.Name, t.meta.Name+"-user-credentials")
 	}

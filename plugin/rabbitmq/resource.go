@@ -136,8 +136,13 @@ var untranslated = map[string]string{
 // namespaces stay. Without a broker in the target, the MessageBroker gets the name of the RabbitmqCluster.
 func Resources(docs []manifest.Document, t manifest.Target) Result {
 	var r Result
+	secrets := slices.DeleteFunc(slices.Clone(docs), func(d manifest.Document) bool { return !isSecret(d) })
 	for _, d := range docs {
 		at := placeOf(d)
+		if isSecret(d) {
+			r.skip(at, "Secrets are not copied: Users refer to them, so keep this one in the namespace of its Users")
+			continue
+		}
 		if !IsResource(d) {
 			r.skip(at, "%s is not an API of RabbitMQ", d.APIVersion)
 			continue
@@ -145,7 +150,7 @@ func Resources(docs []manifest.Document, t manifest.Target) Result {
 		if d.Kind == topicPermissionKind {
 			continue // restrict has them
 		}
-		o, err := (&translation{at: at, target: t, result: &r}).translate(d)
+		o, err := (&translation{at: at, target: t, result: &r, secrets: secrets}).translate(d)
 		if err == nil && o != nil {
 			_, err = topology.Translate(o, map[string]*v1alpha1.User{userRefOf(o): {}})
 		}
@@ -173,10 +178,11 @@ func userRefOf(o v1alpha1.Topology) string {
 
 // translation is that of one resource.
 type translation struct {
-	at     string
-	target manifest.Target
-	result *Result
-	meta   metadata
+	at      string
+	target  manifest.Target
+	result  *Result
+	meta    metadata
+	secrets []manifest.Document // of the input
 }
 
 func (t *translation) skip(field, format string, args ...any) {

@@ -186,7 +186,6 @@ spec:
 # testdata/resources.yaml[3] Queue log: streams do not exist
 # testdata/resources.yaml[7] User app tag "impersonator": there is no such tag; there are [administrator monitoring management policymaker]
 # testdata/resources.yaml[7] User app spec.limits.channels: users have no channel limit: limits.channels in the configuration applies to every connection
-# testdata/resources.yaml[7] User app spec.importCredentialsSecret: the password is taken from Secret app-credentials, key password; the user is called "app": if its key username says otherwise, put that into spec.name
 # testdata/resources.yaml[8] User other name: RabbitMQ's operator gave the user a random name and password; this one is called "other", with credentials in Secret other-user-credentials
 # testdata/resources.yaml[10] Policy lim spec.definition.federation-upstream-set: the key is not known here; there are [alternate-exchange consumer-timeout dead-letter-exchange dead-letter-routing-key dead-letter-strategy delivery-limit durability expires group-buckets group-rebalance last-value-key max-in-memory-bytes max-in-memory-length max-length max-length-bytes message-ttl overflow queue-leader-locator queue-master-locator queue-mode queue-version]
 # testdata/resources.yaml[14] User locked name: RabbitMQ's operator gave the user a random name and password; this one is called "locked", with credentials in Secret locked-user-credentials
@@ -194,5 +193,5 @@ spec:
 # testdata/resources.yaml[17] Federation near: there is no federation here
 # testdata/resources.yaml[18] SuperStream wide: streams do not exist
 # testdata/resources.yaml[19] RabbitmqCluster rabbit: a cluster of RabbitMQ is not translated: write a MessageBroker (config/samples/broker.yaml), and give its name with --broker
-# testdata/resources.yaml[20] Secret app-credentials: v1 is not an API of RabbitMQ
+# testdata/resources.yaml[20] Secret app-credentials: Secrets are not copied: Users refer to them, so keep this one in the namespace of its Users
 # testdata/resources.yaml[13] TopicPermission lost: there is no Permission of user "lost" in vhost "tenants/a" that it restricts: add it to spec.topicPermissions of such a Permission

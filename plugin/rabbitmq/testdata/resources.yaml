@@ -114,3 +114,4 @@ spec: {replicas: 3}
 apiVersion: v1
 kind: Secret
 metadata: {name: app-credentials}
+stringData: {username: app, password: secret}
