@@ -67,6 +67,9 @@ func (s *Server) begin(w http.ResponseWriter, r *http.Request, c *management.Cal
 
 // identify returns the user of a request: by its cookie, or else by its password or its certificate.
 func (s *Server) identify(r *http.Request) (*management.Caller, error) {
+	if hasLocalPeer(r.Context()) {
+		return management.Local(), nil
+	}
 	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
 		if c, err := s.Management.Resume(cookie.Value); err == nil || r.Header.Get("Authorization") == "" {
 			return c, err

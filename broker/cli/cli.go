@@ -71,7 +71,7 @@ func (e usageError) Unwrap() error { return e.error }
 
 // Main runs the program's command line and ends the process.
 func Main(b Build) {
-	os.Exit(run(b, os.Args[1:], os.Stdout, os.Stderr))
+	os.Exit(runAs(b, os.Args[0], os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
 func run(b Build, args []string, stdout, stderr io.Writer) int {
@@ -202,7 +202,9 @@ type flags struct {
 	name, peerAddress, peerCerts string
 	join                         bool
 
-	first firstUser // of the environment
+	first      firstUser // of the environment
+	asRabbitMQ bool      // the program was started as rabbitmq-server
+	foreign    foreign
 }
 
 func serve(b Build, stderr io.Writer) *cobra.Command {
@@ -212,7 +214,9 @@ func serve(b Build, stderr io.Writer) *cobra.Command {
 		Long: "Run the broker. Without flags it keeps its data in ./data and listens on loopback only: MQTT on port 1883, AMQP on 5672,\n" +
 			"the admin API on 15672. As long as no user was created, guest may log in with the password guest, from loopback only.\n\n" +
 			"Each flag has a variable, such as TURNSTONE_LOG_LEVEL, which applies if neither the flag nor the configuration file sets a value.\n" +
-			"TURNSTONE_DEFAULT_USER, _PASS, _PASS_FILE and _VHOST, or RABBITMQ_DEFAULT_…, name the first user.",
+			"TURNSTONE_DEFAULT_USER, _PASS, _PASS_FILE and _VHOST, or RABBITMQ_DEFAULT_…, name the first user.\n\n" +
+			"Without --config it reads the files of RabbitMQ that RABBITMQ_CONFIG_FILE and its kin name, or that are in " + variableRabbitMQ + ",\n" +
+			"or else the mosquitto.conf that " + variableMosquitto + " names.",
 		RunE: func(*cobra.Command, []string) error { return f.serve(b, stderr) },
 	}
 	cmd.Flags().StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE`; it is read again when it changes and on SIGHUP")
@@ -249,11 +253,18 @@ func (f *flags) serve(b Build, stderr io.Writer) error {
 	defer signal.Stop(reload)
 	keepHeadroom()
 	stayWithin(config.ProcessMemory())
-	return server.Run(ctx, server.Options{
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	o := server.Options{
 		Config: c, ConfigFile: f.config, Override: f.override, Reload: reload, GeneratedUser: f.generatedUser(c),
 		Version: b.Version, Commit: b.Commit, LogTo: stderr,
 		Notify: tellSystemd, Fatal: func() { os.Exit(exitFailed) }, Crashed: func() { os.Exit(exitCrash) },
-	})
+		Declared: f.foreign.declared, ControlSocket: os.Getenv(variableControl), Stop: cancel, OnStart: f.foreign.report,
+	}
+	if f.asRabbitMQ {
+		o.OnReady = announceAsRabbitMQ
+	}
+	return server.Run(ctx, o)
 }
 
 // tellSystemd notifies the service manager behind $NOTIFY_SOCKET, if there is one, that the broker is ready or stops.
@@ -305,13 +316,19 @@ func (f *flags) load() (config.Config, error) {
 	if f.first, err = firstUserOf(os.Getenv); err != nil {
 		return c, err
 	}
+	if c, err = f.loadForeign(c); err != nil {
+		return c, err
+	}
 	if f.config != "" {
 		if c, err = config.LoadWith(f.config, f.override); err != nil {
 			return c, err
 		}
 	}
 	c = f.override(c)
-	return c, c.Validate()
+	if err = c.Validate(); err != nil && len(f.foreign.files) > 0 {
+		err = fmt.Errorf("the configuration that follows from %s is refused: %w", strings.Join(f.foreign.files, ", "), err)
+	}
+	return c, err
 }
 
 // generatedUser returns the user of the environment whose password the broker generates, unless the configuration names users.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
@@ -31,32 +32,38 @@ func (u firstUser) generated() bool { return u.Name != "" && u.Password == "" &&
 // public reports whether the variables themselves set a well-known password, such as guest of guest.
 func (u firstUser) public() bool { return auth.IsDefaultPassword(u.Name, u.Password) }
 
-// firstUserOf reads the variables by getenv.
-func firstUserOf(getenv func(string) string) (u firstUser, err error) {
-	set := false
+// namedUserOf returns the fields of the first user that variables set.
+func namedUserOf(getenv func(string) string) (u config.BootstrapUser) {
 	value := func(variable string) string {
 		for _, prefix := range firstUserPrefixes {
 			if v := getenv(prefix + variable); v != "" {
-				set = true
 				return v
 			}
 		}
 		return ""
 	}
-	u.Tags, u.VirtualHosts = []string{catalog.TagAdministrator}, []string{"/"}
 	u.Name, u.Password, u.PasswordFile = value(variableUser), value(variablePassword), value(variablePasswordFile)
+	if host := value(variableVirtualHost); host != "" {
+		u.VirtualHosts = slices.Compact([]string{"/", host})
+	}
+	return u
+}
+
+// firstUserOf reads the variables by getenv.
+func firstUserOf(getenv func(string) string) (u firstUser, err error) {
+	u.BootstrapUser = namedUserOf(getenv)
 	if u.Password != "" && u.PasswordFile != "" {
 		return u, fmt.Errorf("variables %[1]s%[2]s and %[1]s%[3]s are mutually exclusive: set one of them", firstUserPrefixes[0], variablePassword, variablePasswordFile)
 	}
-	if host := value(variableVirtualHost); host != "" && host != "/" {
-		u.VirtualHosts = append(u.VirtualHosts, host)
-	}
 	switch {
 	case u.Name != "":
-	case set:
+	case u.Password != "" || u.PasswordFile != "" || u.VirtualHosts != nil:
 		u.Name = auth.GuestName // as in RabbitMQ
 	default:
 		u.Name = getenv(variableGenerated)
+	}
+	if u.Tags = []string{catalog.TagAdministrator}; u.VirtualHosts == nil {
+		u.VirtualHosts = []string{"/"}
 	}
 	return u, nil
 }

@@ -23,9 +23,7 @@ func importCommand(b Build, stdout io.Writer) *cobra.Command {
 			return usageError{fmt.Errorf("name a broker: mosquitto or rabbitmq (see %s --help)", cmd.CommandPath())}
 		},
 	}
-	rabbitmq := importDefinitions(stdout)
-	rabbitmq.Use, rabbitmq.Short = "rabbitmq FILE", "Import RabbitMQ's definitions.json into a running broker (same as definitions import)"
-	cmd.AddCommand(importMosquitto(b, stdout), rabbitmq)
+	cmd.AddCommand(importMosquitto(b, stdout), importRabbitMQ(stdout))
 	return cmd
 }
 

@@ -49,7 +49,7 @@ var ofTests = Build{Version: "1.2.3", Commit: "abc"}
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asBroker) != "" {
-		os.Exit(run(ofTests, os.Args[1:], os.Stdout, &stderr{text: os.Getenv(panicAt)}))
+		os.Exit(runAs(ofTests, os.Args[0], os.Args[1:], os.Stdin, os.Stdout, &stderr{text: os.Getenv(panicAt)}))
 	}
 	os.Setenv("TURNSTONE_CONTEXT_FILE", os.DevNull) //nolint:errcheck // the name is valid; the developer's contexts stay out of the tests
 	os.Exit(m.Run())

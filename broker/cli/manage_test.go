@@ -25,7 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-var update = flag.Bool("update", false, "rewrite the scenarios in testdata/manage with the actual output")
+var update = flag.Bool("update", false, "rewrite the scenarios in testdata with the actual output")
 
 // turnstone runs a command line in the test's process.
 func turnstone(stdin string, stdout, stderr io.Writer, args ...string) int {

@@ -43,7 +43,7 @@ type Config struct {
 	Storage       Storage       `json:"storage,omitzero"`
 	Cluster       Cluster       `json:"cluster,omitzero"`
 	Health        Health        `json:"health,omitzero" live:"true"`
-	// Definitions is a file in the format of RabbitMQ's definitions.json that is imported at every start.
+	// Definitions is a file in the format of RabbitMQ's definitions.json, or a directory of such files, that is imported at every start.
 	Definitions string `json:"definitions,omitempty"`
 	// DrainSeconds is how long a stop waits for clients to disconnect.
 	DrainSeconds int `json:"drainSeconds,omitempty" live:"true"`

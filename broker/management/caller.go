@@ -40,6 +40,7 @@ type Caller struct {
 	password func() bool
 	login    *login   // nil for a caller that showed credentials
 	request  *request // nil unless the caller is from Begin
+	local    bool     // see Local
 }
 
 // Observer returns a caller with the tag Monitoring and no user, for metrics that need no login. Its requests do not start
@@ -72,6 +73,9 @@ func (c *Caller) User() string {
 
 // Tags returns the user's tags.
 func (c *Caller) Tags() []string {
+	if c.local {
+		return []string{string(Administrator)}
+	}
 	if c.access == nil {
 		return []string{string(Monitoring)}
 	}

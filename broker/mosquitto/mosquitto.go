@@ -25,6 +25,8 @@ type Imported struct {
 	// Skipped are the options that were not imported, Translated those with another form of the same meaning; both with the
 	// line.
 	Skipped, Translated []client.Skipped
+	// Unapplied are the options among the skipped ones that restrict access, with a remedy. No broker starts from such a file.
+	Unapplied []client.Skipped
 }
 
 // Import reads a configuration and the files that it names. An error is that of a file that cannot be read, or of an invalid ACL file.
@@ -45,6 +47,7 @@ func Import(path string) (*Imported, error) {
 	if err := i.access(); err != nil {
 		return nil, err
 	}
+	i.out.Unapplied = i.unapplied()
 	return &i.out, i.check()
 }
 

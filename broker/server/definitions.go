@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -16,41 +17,70 @@ import (
 // maxDefinitions bounds a file that is read as a whole.
 const maxDefinitions = 256 << 20
 
-// loadDefinitions imports the configured file. Items that cannot be imported are logged, and the broker starts. One of several
+// loadDefinitions imports the configured files. Items that cannot be imported are logged, and the broker starts. One of several
 // members starts first and imports when it can serve, since the others may need it for their quorum.
 func (s *Server) loadDefinitions(ctx context.Context) error {
-	name := s.options.Config.Definitions
-	if name == "" {
+	if s.options.Config.Definitions == "" {
 		return nil
 	}
-	if info, err := os.Stat(name); err == nil && info.Size() > maxDefinitions {
-		return fmt.Errorf("definitions: %s is longer than %d bytes: import it in parts by the admin API", name, maxDefinitions)
-	}
-	file, err := os.ReadFile(name)
+	names, err := config.DefinitionFiles(s.options.Config.Definitions)
 	if err != nil {
 		return fmt.Errorf("definitions: %w", err)
 	}
-	imported, err := definitions.Import(file, "")
-	if err != nil {
-		return fmt.Errorf("definitions: %s: %w", name, err)
+	var imports []func() error
+	for _, name := range names {
+		load, err := s.readDefinitions(ctx, name)
+		if err != nil {
+			return err
+		}
+		imports = append(imports, load)
+	}
+	all := func() error {
+		for _, load := range imports {
+			if err := load(); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	if s.hub.Alone() {
-		return s.importDefinitions(ctx, name, imported)
+		return all()
 	}
-	s.running.Go(func() { s.importWithQuorum(ctx, name, file) }) // ends with ctx at the latest
+	s.running.Go(func() { s.importWithQuorum(ctx, all) }) // ends with ctx at the latest
 	return nil
+}
+
+// readDefinitions checks a file, and returns the function that imports it. That function can be called again after a failure.
+func (s *Server) readDefinitions(ctx context.Context, name string) (load func() error, err error) {
+	if info, err := os.Stat(name); err == nil && info.Size() > maxDefinitions {
+		return nil, fmt.Errorf("definitions: %s is longer than %d bytes: import it in parts by the admin API", name, maxDefinitions)
+	}
+	file, err := os.ReadFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("definitions: %w", err)
+	}
+	imported, err := definitions.Import(file, "")
+	if err != nil {
+		return nil, fmt.Errorf("definitions: %s: %w", name, err)
+	}
+	return func() (err error) {
+		if imported == nil { // an attempt changes it
+			if imported, err = definitions.Import(file, ""); err != nil {
+				return err
+			}
+		}
+		defer func() { imported = nil }()
+		return s.importDefinitions(ctx, name, imported)
+	}, nil
 }
 
 // importRetry is the pause before a member tries again to import definitions.
 const importRetry = time.Second
 
-// importWithQuorum imports a file that can be parsed, and tries again while the cluster is unavailable.
-func (s *Server) importWithQuorum(ctx context.Context, name string, file []byte) {
+// importWithQuorum runs an import, and tries again while the cluster is unavailable.
+func (s *Server) importWithQuorum(ctx context.Context, load func() error) {
 	for await(ctx, s.available) == nil {
-		imported, err := definitions.Import(file, "")
-		if err == nil {
-			err = s.importDefinitions(ctx, name, imported)
-		}
+		err := load()
 		if err == nil || ctx.Err() != nil {
 			return
 		}

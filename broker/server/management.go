@@ -51,11 +51,16 @@ func (s *Server) node() client.Node {
 		n.FileLimit = int64(min(limit.Cur, math.MaxInt32))
 	}
 	if s.phase.Load() != starting { // until then the goroutine of Run adds listeners
-		for _, b := range s.bound {
-			n.Listeners = append(n.Listeners, client.Listener{Scheme: b.scheme, Address: b.address})
-		}
+		n.Listeners = s.listeners()
 	}
 	return n
+}
+
+func (s *Server) listeners() (out []client.Listener) {
+	for _, b := range s.bound {
+		out = append(out, client.Listener{Scheme: b.scheme, Address: b.address})
+	}
+	return out
 }
 
 // openFiles returns how many file descriptors are open. Where they cannot be counted quickly, it returns the sockets.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin"
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/section"
@@ -49,6 +50,15 @@ type Options struct {
 	LogTo         io.Writer
 	// Notify is called with true when every listener accepts or the node waits to join a cluster, and with false when the stop begins; nil is allowed.
 	Notify func(ready bool)
+	// Declared objects are brought into force at every start.
+	Declared Declared
+	// ControlSocket is the path of a socket on which the broker's own user needs no login; empty for none. A request there calls Stop,
+	// which ends the context of Run.
+	ControlSocket string
+	Stop          func()
+	// OnStart is called before the start, and OnReady when every listener accepts; nil is allowed. Their log ignores log.level.
+	OnStart func(*slog.Logger)
+	OnReady func(*slog.Logger, []client.Listener)
 	// Fatal ends the process at once: the journal cannot continue, or the broker is stuck and must stop.
 	Fatal func()
 	// Crashed ends the process at once after a panic in the state that connections share. Without it the panic continues.
@@ -113,6 +123,9 @@ func Run(ctx context.Context, o Options) error {
 	if o.Crashed != nil {
 		defer crash.EndProcess()
 	}
+	if o.OnStart != nil {
+		o.OnStart(o.unfilteredLogger())
+	}
 	var expelled *expulsion
 	for {
 		s := newServer(o)
@@ -137,6 +150,9 @@ func (s *Server) run(ctx context.Context) (expelled *expulsion, err error) {
 	if err = s.start(ctx); err == nil {
 		s.logPage()
 		s.logger.Info("ready", s.addresses()...)
+		if s.options.OnReady != nil {
+			s.options.OnReady(s.options.unfilteredLogger(), s.listeners())
+		}
 		s.notify(true)
 		<-ctx.Done()
 	}
@@ -185,6 +201,10 @@ func newLogger(w io.Writer, c config.Log, level *slog.LevelVar) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, options))
 }
 
+func (o Options) unfilteredLogger() *slog.Logger {
+	return newLogger(o.LogTo, config.Log{Format: o.Config.Log.Format, Level: "info"}, new(slog.LevelVar))
+}
+
 func levelOf(name string) slog.Level {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(name)); err != nil {
@@ -198,6 +218,7 @@ func (s *Server) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		s.takeDirectory,
 		s.loadCertificates,
+		s.listenControl,
 		s.listenAdmin,
 		s.listenPeers,
 		s.nameRestored,
@@ -208,6 +229,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.bootstrap,
 		s.openPasswordFiles,
 		s.loadDefinitions,
+		s.loadDeclared,
 		s.generateUser,
 		s.makeEndpoints,
 		s.watchOutages,

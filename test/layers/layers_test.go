@@ -24,10 +24,10 @@ const module = "github.com/turnstone-mq/turnstone"
 var levels = [][]string{
 	{"broker"},
 	{"broker/cli"},
-	{"broker/cli/manage"},
+	{"broker/cli/manage", "broker/cli/rabbitctl"},
 	{"broker/cli/remote", "broker/console/top"},
 	{"broker/console"},
-	{"broker/server"},
+	{"broker/server", "broker/rabbitmq"},
 	{"broker/admin/rabbitapi"},
 	{"broker/mqtt", "broker/amqp091", "broker/amqp10", "broker/admin"},
 	{"broker/management", "broker/exporter", "broker/amqp10/filter", "broker/amqp10/management", "broker/amqp10/subscription", "broker/amqp10/terminus"},

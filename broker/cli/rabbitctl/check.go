@@ -1,0 +1,203 @@
+package rabbitctl
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+)
+
+var checkCommands = map[string]command{
+	"check_running":           {run: checkRunning("Checking if RabbitMQ is running on node %s ...")},
+	"is_running":              {run: checkRunning("Asking node %s for its status ...")},
+	"check_local_alarms":      {run: checkAlarms("no local alarms")},
+	"check_alarms":            {run: checkAlarms("no alarms, local or clusterwide")},
+	"check_virtual_hosts":     {run: checkVirtualHosts},
+	"check_port_connectivity": {usage: "[--address ADDRESS]", run: checkPorts, flags: func(set *pflag.FlagSet) { set.String("address", "", "`ADDRESS` to connect to") }},
+	"check_port_listener":     {usage: "PORT", min: 1, max: 1, run: checkPortListener},
+	"check_protocol_listener": {usage: "PROTOCOL", min: 1, max: 1, run: checkProtocolListener},
+	"listeners":               {run: showListeners},
+}
+
+// serving returns the status of a broker that is ready.
+func (c *call) serving(ctx context.Context) (client.Status, error) {
+	if _, err := c.api.Ready(ctx); err != nil {
+		return client.Status{}, err
+	}
+	return c.api.Status(ctx)
+}
+
+func checkRunning(announcement string) func(context.Context, *call, []string) error {
+	return func(ctx context.Context, c *call, _ []string) error {
+		c.announce(announcement, c.node)
+		if _, err := c.api.Ready(ctx); err != nil {
+			return err
+		}
+		return c.conclude("RabbitMQ on node %s is fully booted and running", c.node)
+	}
+}
+
+func alarmsOf(s client.Status) []string {
+	alarms := []string{}
+	if s.MemoryAlarm {
+		alarms = append(alarms, "Memory alarm")
+	}
+	if s.DiskAlarm {
+		alarms = append(alarms, "Free disk space alarm")
+	}
+	return alarms
+}
+
+// requireNoAlarm returns an error unless the broker is ready and takes messages.
+func (c *call) requireNoAlarm(ctx context.Context) error {
+	s, err := c.serving(ctx)
+	if alarms := alarmsOf(s); len(alarms) > 0 {
+		return failf(exitUnavailable, "Node %s reported alarms: %s", c.node, strings.Join(alarms, ", "))
+	}
+	return err
+}
+
+func checkAlarms(result string) func(context.Context, *call, []string) error {
+	return func(ctx context.Context, c *call, _ []string) error {
+		c.announce("Asking node %s to report any local resource alarms ...", c.node)
+		if err := c.requireNoAlarm(ctx); err != nil {
+			return err
+		}
+		return c.conclude("Node %s reported %s", c.node, result)
+	}
+}
+
+// checkVirtualHosts passes for a broker that is ready: virtual hosts do not fail by themselves.
+func checkVirtualHosts(ctx context.Context, c *call, _ []string) error {
+	c.announce("Checking if all vhosts are running on node %s ...", c.node)
+	if _, err := c.api.Ready(ctx); err != nil {
+		return err
+	}
+	return c.conclude("Node %s reported all vhosts as running", c.node)
+}
+
+// A listener is a TCP listener in RabbitMQ's terms.
+type listener struct {
+	Interface string `json:"interface"`
+	Port      int    `json:"port"`
+	Protocol  string `json:"protocol"`
+	Purpose   string `json:"purpose"`
+}
+
+func (l listener) String() string {
+	host := l.Interface
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return fmt.Sprintf("Interface: %s, port: %d, protocol: %s, purpose: %s", host, l.Port, l.Protocol, l.Purpose)
+}
+
+// protocols are RabbitMQ's names and purposes by scheme.
+var protocols = map[string]listener{
+	"amqp": {Protocol: "amqp", Purpose: "AMQP 0-9-1 and AMQP 1.0"}, "amqps": {Protocol: "amqp/ssl", Purpose: "AMQP 0-9-1 and AMQP 1.0 over TLS"},
+	"mqtt": {Protocol: "mqtt", Purpose: "MQTT"}, "mqtts": {Protocol: "mqtt/ssl", Purpose: "MQTT over TLS"},
+	"ws": {Protocol: "http/web-mqtt", Purpose: "MQTT over WebSockets"}, "wss": {Protocol: "https/web-mqtt", Purpose: "MQTT over WebSockets and TLS"},
+	"http": {Protocol: "http", Purpose: "HTTP API"}, "https": {Protocol: "https", Purpose: "HTTP API over TLS"},
+	"metrics": {Protocol: "http/prometheus", Purpose: "Prometheus metrics"}, "peer": {Protocol: "clustering", Purpose: "inter-node communication"},
+}
+
+func listenersOf(s client.Status) []listener {
+	all := []listener{}
+	for _, bound := range s.Node.Listeners {
+		host, port, err := net.SplitHostPort(bound.Address)
+		if err != nil { // a Unix socket
+			continue
+		}
+		l := cmp.Or(protocols[bound.Scheme], listener{Protocol: bound.Scheme, Purpose: "MQTT and AMQP"})
+		l.Interface = host
+		l.Port, _ = strconv.Atoi(port) // of an open socket
+		all = append(all, l)
+	}
+	return all
+}
+
+func (c *call) listeners(ctx context.Context) ([]listener, error) {
+	s, err := c.serving(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return listenersOf(s), nil
+}
+
+func showListeners(ctx context.Context, c *call, _ []string) error {
+	c.announce("Asking node %s to report its protocol listeners ...", c.node)
+	all, err := c.listeners(ctx)
+	if err == nil && c.formatter == "json" {
+		return c.printJSON(map[string]any{"result": "ok", "node": c.node, "listeners": all})
+	}
+	for _, l := range all {
+		fmt.Fprintln(c.Out, l)
+	}
+	return err
+}
+
+func checkPorts(ctx context.Context, c *call, _ []string) error {
+	c.announce("Testing TCP connections to all active listeners on node %s ...", c.node)
+	all, err := c.listeners(ctx)
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(all, func(a, b listener) int { return a.Port - b.Port })
+	var ports []string
+	for _, l := range all {
+		host, port := l.Interface, strconv.Itoa(l.Port)
+		if net.ParseIP(host).IsUnspecified() {
+			host = "127.0.0.1"
+		}
+		address := net.JoinHostPort(cmp.Or(c.option("address"), host), port)
+		c.announce("Will connect to %s", address)
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return failf(exitUnavailable, "Connection to a port of node %s failed: %v", c.node, err)
+		}
+		conn.Close() //nolint:errcheck // nothing was sent
+		ports = append(ports, port)
+	}
+	return c.conclude("Successfully connected to ports %s on node %s", strings.Join(ports, ", "), c.node)
+}
+
+func checkPortListener(ctx context.Context, c *call, args []string) error {
+	c.announce("Asking node %s if there's an active listener on port %s ...", c.node, args[0])
+	return c.findListener(ctx, "port", args[0], func(l listener) string { return strconv.Itoa(l.Port) })
+}
+
+// protocolAliases are other names that check_protocol_listener takes.
+var protocolAliases = map[string]string{
+	"amqp091": "amqp", "amqp0-9-1": "amqp", "amqp10": "amqp", "amqp1.0": "amqp", "amqps": "amqp/ssl", "mqtts": "mqtt/ssl",
+	"management": "http", "web-mqtt": "http/web-mqtt", "prometheus": "http/prometheus",
+}
+
+func checkProtocolListener(ctx context.Context, c *call, args []string) error {
+	name := strings.ToLower(args[0])
+	name = cmp.Or(protocolAliases[name], name)
+	c.announce("Asking node %s if there's an active listener for protocol %s ...", c.node, name)
+	return c.findListener(ctx, "protocol", name, func(l listener) string { return l.Protocol })
+}
+
+// findListener succeeds if a listener has a value of a property.
+func (c *call) findListener(ctx context.Context, property, want string, of func(listener) string) error {
+	all, err := c.listeners(ctx)
+	if err != nil {
+		return err
+	}
+	var found []string
+	for _, l := range all {
+		found = append(found, of(l))
+	}
+	if !slices.Contains(found, want) {
+		return failf(exitUnavailable, "No listener for %s %s is active on node %s. There are: %s", property, want, c.node, strings.Join(found, ", "))
+	}
+	return c.conclude("A listener for %s %s is running on node %s.", property, want, c.node)
+}

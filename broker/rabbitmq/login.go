@@ -1,0 +1,136 @@
+package rabbitmq
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+)
+
+// logins applies the settings about how clients log in.
+func (i *importer) logins() {
+	i.backends("auth_backends")
+	i.backends("http_dispatch.auth_backends")
+	i.certificateLogin(i.mechanisms())
+	i.anonymousLogin()
+	for _, r := range switches {
+		if s := i.settings.take(r.name); i.truth(s, false) {
+			i.refuse(s, "%s", r.text)
+		}
+	}
+	if s := i.settings.take("credential_validator.validation_backend"); s != nil && !strings.HasSuffix(s.value, "accept_everything") {
+		i.refuse(s, "there are no rules for passwords: remove the setting")
+	}
+	if s := i.settings.take("mqtt.disconnect_on_unauthorized"); !i.truth(s, true) {
+		i.out.set("mqtt.publish", config.PublishDrop)
+	}
+}
+
+const nameProxies = "the broker takes the header only from load balancers that it knows: name them as proxyProtocol.trustedNetworks in a configuration of the broker's own"
+
+// switches are the settings that restrict access when they are true, with the remedy.
+var switches = []rule{
+	{"proxy_protocol", nameProxies},
+	{"mqtt.proxy_protocol", nameProxies},
+	{"web_mqtt.proxy_protocol", nameProxies},
+	{"management.disable_basic_auth", "the admin API takes passwords, and no tokens: remove the setting, or the plug-in rabbitmq_management"},
+	{"management.restrictions.operator_policy_changes.disabled", "every administrator can change operator policies: remove the setting"},
+	{"management.require_auth_for_api_reference", "the description of the admin API needs no login: remove the setting"},
+}
+
+// backends accepts a chain in which the broker's own users have their own permissions. Other members only admit more users.
+func (i *importer) backends(name string) {
+	found := i.settings.takeAll(name)
+	internal := func(s *setting) bool {
+		return s != nil && strings.TrimPrefix(s.value, "rabbit_auth_backend_") == "internal"
+	}
+	sufficient := slices.ContainsFunc(found, func(s *setting) bool {
+		member, split := strings.CutSuffix(s.key, ".authn")
+		if authz := found.find(member + ".authz"); split && authz != nil {
+			return internal(s) && internal(authz)
+		}
+		return internal(s) && !strings.HasSuffix(s.key, ".authz")
+	})
+	for _, s := range found {
+		switch {
+		case internal(s) && sufficient:
+		case sufficient:
+			i.skip(s, "the broker knows only its own users: the users of this backend cannot log in")
+		case !internal(s) || len(found) == 1:
+			i.refuse(s, "the broker knows only its own users and permissions: put them into definitions, and use the backend internal")
+		}
+	}
+}
+
+// mechanisms checks that passwords are allowed, and returns the setting that allows certificates in their place, if any.
+func (i *importer) mechanisms() (external *setting) {
+	found := i.settings.takeAll("auth_mechanisms")
+	passwords := false
+	for _, s := range found {
+		switch s.value {
+		case "PLAIN", "AMQPLAIN":
+			passwords = true
+		case "EXTERNAL":
+			external = s
+		case "ANONYMOUS":
+			i.skip(s, noAnonymous)
+		default:
+			i.skip(s, "the broker does not have this mechanism")
+		}
+	}
+	if len(found) > 0 && !passwords {
+		i.refuse(found[0], "the broker accepts the password of every user that has one: add the mechanism PLAIN, and give the users no passwords")
+	}
+	return external
+}
+
+// certificateLogin lets a certificate replace the password only if the configuration asks for it.
+func (i *importer) certificateLogin(asked *setting) {
+	const key = "auth.certificateName"
+	if s := i.settings.take("mqtt.ssl_cert_login"); i.truth(s, false) && asked == nil {
+		asked = s
+	}
+	if !i.verifies {
+		if asked != nil {
+			i.skip(asked, "no listener asks clients for certificates")
+		}
+		return
+	}
+	i.out.set(key, config.CertificateNone)
+	if asked == nil {
+		return
+	}
+	name := ""
+	switch i.settings.take("ssl_cert_login_from").text() {
+	case "common_name":
+		name = config.CertificateCommonName
+	case "subject_alternative_name", "subject_alt_name":
+		kinds := map[string]string{"": config.CertificateDNSName, "dns": config.CertificateDNSName, "email": config.CertificateEmail, "uri": config.CertificateURI}
+		if index := i.settings.take("ssl_cert_login_san_index"); index == nil || index.value == "0" {
+			name = kinds[i.settings.take("ssl_cert_login_san_type").text()]
+		}
+	}
+	if name == "" {
+		i.skip(asked, "certificates replace no password: the user can be a certificate's common name, or its first DNS name, address of mail or URI; set ssl_cert_login_from")
+		return
+	}
+	i.out.set(key, name)
+	i.translate(asked, "a certificate replaces its user's password on every listener with TLS")
+}
+
+const noAnonymous = "clients need a user name: to admit others, set auth.anonymous in a configuration of the broker's own"
+
+// anonymousLogin never admits clients without a name: they would have all permissions here, and those of one user in RabbitMQ.
+func (i *importer) anonymousLogin() {
+	user, mqtt := i.settings.take("anonymous_login_user"), i.settings.take("mqtt.allow_anonymous")
+	allowed := i.truth(mqtt, true)
+	if !allowed || user.text() == none {
+		i.out.set("auth.anonymous", "never")
+	}
+	if user != nil && user.value != none {
+		i.skip(user, noAnonymous)
+	}
+	if mqtt != nil && allowed {
+		i.skip(mqtt, noAnonymous)
+	}
+}

@@ -1,0 +1,81 @@
+package rabbitmq
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A rule has a text for the settings of a name.
+type rule struct{ name, text string }
+
+// always are the settings, with their values, that hold here in any case.
+var always = map[string]string{
+	"log.console": "true", "log.file": "false", "mqtt.vhost": "/", "default_queue_type": "classic", "ssl_options": none,
+	"definitions.skip_if_unchanged": "false", "reverse_dns_lookups": "false",
+}
+
+const (
+	ownUsers     = "the broker knows only its own users"
+	noProtocol   = "the broker does not speak this protocol"
+	ownClusters  = "the broker forms clusters in its own way, and this node runs alone: see turnstone members"
+	inDefinition = "put it into the definitions"
+)
+
+// harmless has the consequences of settings that cannot be applied and admit no one more, by how their keys begin.
+var harmless = []rule{
+	{"log", "the log goes to standard error, with one level"},
+	{"cluster_name", "the node has the name of its host, or TURNSTONE_NAME"},
+	{"cluster_formation.", ownClusters}, {"cluster_partition_handling", ownClusters}, {"cluster_nodes", ownClusters},
+	{"distribution.", ownClusters}, {"kernel.", "there is no Erlang machine"},
+	{"vm_memory_", "clients may cause half of the memory of the container or machine: set a limit there, or vm_memory_high_watermark.absolute"},
+	{"disk_free_limit", "publishers wait when the disk is nearly full, with a reserve that the broker chooses"},
+	{"default_queue_type", "each virtual host has its default type: " + inDefinition},
+	{"default_limits.", "virtual hosts have no limits by default: " + inDefinition},
+	{"default_policies.", "virtual hosts have no policies by default: " + inDefinition},
+	{"default_users.", "the user is not created: " + inDefinition},
+	{"definitions.", "local definitions are imported at every start"},
+	{"password_hashing_module", "new passwords are hashed with Argon2id, and imported hashes stay valid"},
+	{"credential_validator.", "there are no rules for passwords"},
+	{"auth_ldap.", ownUsers}, {"auth_http.", ownUsers}, {"auth_oauth2.", ownUsers}, {"auth_cache.", ownUsers},
+	{"auth_backend_", ownUsers}, {"management.oauth_", ownUsers}, {"trust_store.", "the plug-in is not enabled"},
+	{"anonymous_login_pass", noAnonymous}, {"mqtt.default_", noAnonymous}, {"amqp1_0.", "AMQP 1.0 is built in, without this setting"},
+	{"ssl_cert_login_", "certificates replace no password"},
+	{"stomp.", noProtocol}, {"web_stomp.", noProtocol}, {"stream.", noProtocol},
+	{"shovel.", "there are no shovels"}, {"federation.", "there is no federation"},
+	{"mqtt.vhost", "MQTT clients are in the virtual host /, unless their user name is VHOST:USER"},
+	{"management.path_prefix", "the admin API and the web page have no prefix"},
+	{"management.cors", "web pages of other origins cannot call the admin API"},
+	{"management.restrictions.quorum_queue_replica_operations", "the admin API has no such operations"},
+	{"prometheus.ssl.", "the port of the metrics has no TLS, so this one is closed: /metrics of the admin API serves them"},
+}
+
+var (
+	// tuning matches the keys of listeners and of TLS that do not decide who is admitted.
+	tuning = regexp.MustCompile(`(^|[._])(timeout|backlog|compress|max_keepalive|num_acceptors|tcp_listen_options|cowboy_opts|ciphers|dh|dhfile|honor_\w+|` +
+		`reuse_sessions|\w+_renegotiat\w+|log_alert|log_level|bypass_pem_cache|crl_sources|ssl_allow_poodle_attack)($|\.)`)
+	// restricting matches the other keys that may do so.
+	restricting = regexp.MustCompile(`(^|[._])(auth[a-z]*|ssl|tls|cert[a-z]*|verify|loopback|listeners?|restrictions|permissions|anonymous|ip|whitelist|allowlist)($|[._])`)
+)
+
+// rest reports the settings that no step has taken. One that is not known and may restrict access is an error.
+func (i *importer) rest() {
+	sections := map[string]string{"management": pluginManagement, "mqtt": pluginMQTT, "web_mqtt": pluginWebMQTT, "prometheus": pluginPrometheus}
+	for _, s := range i.settings {
+		section, _, _ := strings.Cut(s.key, ".")
+		known := slices.IndexFunc(harmless, func(r rule) bool { return strings.HasPrefix(s.key, r.name) })
+		switch {
+		case s.taken || always[s.key] == s.value && s.value != "":
+		case sections[section] != "" && !i.enabled(sections[section]):
+			i.skip(s, "%s lacks the plug-in %s", i.listed, sections[section])
+		case known >= 0:
+			i.skip(s, "%s", harmless[known].text)
+		case strings.HasSuffix(s.key, ".depth"):
+			i.skip(s, "the chain of a client's certificate may have any length that its authorities allow")
+		case restricting.MatchString(s.key) && !tuning.MatchString(s.key):
+			i.refuse(s, "the broker does not know the setting: correct its name, or remove it")
+		default:
+			i.skip(s, "the setting has no counterpart")
+		}
+	}
+}

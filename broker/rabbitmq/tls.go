@@ -1,0 +1,115 @@
+package rabbitmq
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+)
+
+const verifyPeer = "verify_peer"
+
+// A securedListener is a scheme with TLS, and the name below which its options are.
+type securedListener struct{ scheme, options string }
+
+// tlsOptions are all names below which the options of listeners can be.
+var tlsOptions = []string{"ssl_options", "management.ssl", "management.listener.ssl_opts", "web_mqtt.ssl", "ssl.versions"}
+
+// secure sets the keys of TLS. Each scheme has its certificate here, and all have the same rules for clients: the strictest.
+func (i *importer) secure(listeners []securedListener) {
+	var t config.TLS
+	var lenient []securedListener // that admit clients without a certificate
+	for _, l := range listeners {
+		i.useCertificate(l, &t)
+		i.useVersions(l.options+".versions", &t)
+		i.useVersions("ssl.versions", &t)
+		if !i.verifyClients(l, &t) {
+			lenient = append(lenient, l)
+		}
+		if s := i.settings.take(l.options + ".crl_check"); s != nil && s.value != "false" {
+			i.refuse(s, "revocation lists are not fetched: remove the setting, or name a list as tls.crlFile in a configuration of the broker's own")
+		}
+		if s := i.settings.take(l.options + ".password"); s != nil {
+			i.fail(s, "keys with a password cannot be read: decrypt the key, as with openssl pkey, and remove the setting")
+		}
+	}
+	for _, l := range lenient {
+		switch {
+		case !t.RequireClientCert:
+		case l.scheme == "https" && !slices.ContainsFunc(listeners, func(o securedListener) bool { return o.scheme == "https" && !slices.Contains(lenient, o) }):
+			t.AdminWithoutCert = true
+		default:
+			i.translate(l.options, "another listener requires certificates of clients, so the listener %s does too", l.scheme)
+		}
+	}
+	for _, name := range tlsOptions {
+		if !slices.ContainsFunc(listeners, func(l securedListener) bool { return l.options == name || name == "ssl.versions" }) {
+			for _, s := range i.settings.takeAll(name) {
+				i.skip(s, "no listener uses it")
+			}
+		}
+	}
+	if i.verifies = t.ClientCAFile != ""; len(listeners) > 0 {
+		i.out.set("tls", t)
+	}
+}
+
+// useCertificate sets the certificate that the listeners of a scheme show.
+func (i *importer) useCertificate(l securedListener, t *config.TLS) {
+	own := config.ListenerCertificate{
+		Listener: l.scheme, CertFile: i.settings.take(l.options + ".certfile").text(), KeyFile: i.settings.take(l.options + ".keyfile").text(),
+	}
+	if own.KeyFile == "" { // the certificate's file has the key too
+		own.KeyFile = own.CertFile
+	}
+	switch {
+	case own.CertFile == "":
+		i.fail(l.options+".certfile", "the listener %s needs this setting", l.scheme)
+	case t.CertFile == "":
+		t.CertFile, t.KeyFile = own.CertFile, own.KeyFile
+	case t.CertFile != own.CertFile:
+		t.Certificates = append(t.Certificates, own)
+	}
+}
+
+// useVersions applies a list of versions.
+func (i *importer) useVersions(name string, t *config.TLS) {
+	if versions := i.settings.takeAll(name); len(versions) > 0 {
+		has := func(version string) bool {
+			return slices.ContainsFunc(versions, func(s *setting) bool { return strings.Trim(s.value, `'"`) == version })
+		}
+		switch {
+		case has("tlsv1.3") && !has("tlsv1.2"):
+			t.MinVersion = "1.3"
+		case !has("tlsv1.3") || has("tlsv1.1") || has("tlsv1"):
+			i.translate(versions[0], "the broker speaks TLS 1.2 and 1.3")
+		}
+	}
+}
+
+// verifyClients applies a listener's rules for certificates of clients, and reports whether it requires one.
+func (i *importer) verifyClients(l securedListener, t *config.TLS) (required bool) {
+	verify, authorities := i.settings.take(l.options+".verify"), i.settings.take(l.options+".cacertfile")
+	needs := i.settings.take(l.options + ".fail_if_no_peer_cert")
+	switch {
+	case verify == nil || verify.value == "verify_none":
+		if i.truth(needs, false) {
+			i.refuse(needs, "set %s.verify = %s, without which no client is asked for a certificate", l.options, verifyPeer)
+		}
+		if authorities != nil {
+			i.skip(authorities, "clients are not asked for certificates, and the broker sends only the chain in certfile: append intermediate authorities to that file")
+		}
+		return false
+	case verify.value != verifyPeer:
+		i.fail(verify, "want verify_peer or verify_none")
+	case authorities == nil:
+		i.refuse(verify, "name the authorities of the clients' certificates in %s.cacertfile", l.options)
+	case t.ClientCAFile != "" && t.ClientCAFile != authorities.value:
+		i.refuse(authorities, "all listeners trust the same authorities: name the same file for each")
+	default:
+		t.ClientCAFile = authorities.value
+	}
+	required = i.truth(needs, true)
+	t.RequireClientCert = t.RequireClientCert || required
+	return required
+}
