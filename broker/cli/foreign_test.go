@@ -130,7 +130,7 @@ func TestImportPrintsRabbitMQsConfiguration(t *testing.T) {
 	dir := t.TempDir()
 	writeFiles(t, dir, map[string]string{
 		"rabbitmq.conf": "default_user = app\ndefault_pass = hidden\nload_definitions = /elsewhere/d.json\nhipe_compile = true", "conf.d/a.conf": "heartbeat = 0",
-		"d.conf": `{"queues": []}`,
+		"d.conf": `{"queues": []}`, "UPPER.CONF": "heartbeat = 1",
 	})
 	var stdout, stderr bytes.Buffer
 	code := run(ofTests, []string{"import", "rabbitmq", filepath.Join(dir, "rabbitmq.conf")}, &stdout, &stderr)
@@ -141,7 +141,7 @@ func TestImportPrintsRabbitMQsConfiguration(t *testing.T) {
 	if !strings.Contains(stderr.String(), "rabbitmq.conf:4 hipe_compile") || strings.Contains(stdout.String()+stderr.String(), "hidden") {
 		t.Errorf("%s%s", &stdout, &stderr)
 	}
-	if isRabbitConfiguration(filepath.Join(dir, "d.conf")) {
-		t.Error("definitions are taken for a configuration")
+	if isRabbitConfiguration(filepath.Join(dir, "d.conf")) || !isRabbitConfiguration(filepath.Join(dir, "UPPER.CONF")) {
+		t.Error("definitions and configurations are mistaken for each other")
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -49,7 +48,7 @@ func importRabbitMQ(stdout io.Writer) *cobra.Command {
 
 // isRabbitConfiguration reports whether a file has the name of a configuration, and no definitions.
 func isRabbitConfiguration(path string) bool {
-	if extension := filepath.Ext(path); extension != ".conf" && extension != ".config" {
+	if !rabbitmq.HasExtension(path) {
 		return false
 	}
 	file, err := os.ReadFile(path)
@@ -61,12 +60,14 @@ func isRabbitConfiguration(path string) bool {
 }
 
 func printRabbitConfiguration(path string, stdout, stderr io.Writer) error {
-	imported, err := rabbitmq.Import(rabbitmq.File(path))
+	source := rabbitmq.File(path, rabbitSource().Variables)
+	source.First = namedUserOf(os.Getenv)
+	imported, err := rabbitmq.Import(source)
 	if err != nil {
 		return err
 	}
 	report := client.ImportReport{Skipped: imported.Skipped, Translated: imported.Translated}
-	if first := &imported.First; first.Name != "" {
+	if first := &imported.First; first.Name != "" && first.PasswordFile == "" {
 		first.PasswordFile = firstPasswordFile
 		report.Translated = append(report.Translated, client.Skipped{
 			What: "default_pass", Why: fmt.Sprintf("a configuration has no passwords: write the password of %q into the file %s", first.Name, firstPasswordFile),

@@ -29,12 +29,17 @@ var defaultFiles = map[string]string{
 
 const prefix = "RABBITMQ_"
 
+// HasExtension reports whether a file is named as a configuration is.
+func HasExtension(path string) bool {
+	return slices.Contains([]string{".conf", ".config"}, strings.ToLower(filepath.Ext(path)))
+}
+
 // File returns the source of a main file that was copied, with the other files of its directory.
-func File(path string) Source {
-	return Source{
-		Dir: filepath.Dir(path), Variables: map[string]string{variableFile: path}, Copied: true,
-		Listeners: []string{"amqp://:5672", "http://:15672"},
-	}
+func File(path string, variables map[string]string) Source {
+	s := Source{Dir: filepath.Dir(path), Variables: make(map[string]string), Copied: true, Listeners: []string{"amqp://:5672", "http://:15672"}}
+	maps.Copy(s.Variables, variables)
+	s.Variables[variableFile] = path
+	return s
 }
 
 // Exists reports whether a variable names a file, or the directory has one.
@@ -69,7 +74,7 @@ func (s Source) paths(variable string) []string {
 		return nil
 	case variable == variableFiles:
 		return additional(path)
-	case variable == variableFile && filepath.Ext(path) != ".conf" && filepath.Ext(path) != ".config":
+	case variable == variableFile && !HasExtension(path):
 		for _, extension := range []string{".config", ".conf"} { // RabbitMQ prefers the old format
 			if present(path + extension) {
 				return []string{path + extension}
