@@ -1,4 +1,5 @@
-# Both images from one file: docker build --target operator . (or broker). They hold one static binary and nothing else.
+# All images from one file: docker build --target operator . (or broker). These two hold one static binary and nothing else.
+# The target rabbitmq is the broker with a shell and RabbitMQ's commands, for Compose files and tests that expect RabbitMQ's image.
 #
 # BINARIES says where the binaries come from: "source" compiles them here, "prebuilt" takes bin/ of the build context,
 # which is how hack/images builds them without a network. (buildah 1.28 wants the default spelled out, too:
@@ -20,6 +21,12 @@ ARG VERSION=unknown
 ARG COMMIT=unknown
 RUN hack/build / turnstone-operator
 
+FROM source AS source-rabbitmq
+RUN apt-get update && apt-get install -y --no-install-recommends busybox-static bash-static && hack/rabbitmq-root /rabbitmq-root
+
+FROM scratch AS prebuilt-rabbitmq
+COPY rabbitmq-root /rabbitmq-root
+
 FROM scratch AS prebuilt-broker
 COPY bin/turnstone /
 COPY volume /volume
@@ -29,11 +36,27 @@ COPY bin/turnstone-operator /
 
 FROM ${BINARIES}-broker AS broker-files
 FROM ${BINARIES}-operator AS operator-files
+FROM ${BINARIES}-rabbitmq AS rabbitmq-files
 
 FROM scratch AS operator
 COPY --from=operator-files /turnstone-operator /turnstone-operator
 USER 65532:65532
 ENTRYPOINT ["/turnstone-operator"]
+
+# Its commands run as root, as in RabbitMQ's image; rabbitmq-server runs the broker as user 999. The control socket is in /dev/shm,
+# which can be written also where the root file system cannot.
+FROM scratch AS rabbitmq
+COPY --from=rabbitmq-files /rabbitmq-root /
+COPY --from=broker-files /turnstone /turnstone
+ENV PATH=/opt/rabbitmq/sbin:/usr/local/bin:/usr/bin:/bin \
+    TURNSTONE_DATA=/var/lib/rabbitmq/turnstone \
+    TURNSTONE_LISTEN="amqp://:5672 mqtt://:1883 ws://:15675 http://:15672 metrics://:15692" \
+    TURNSTONE_RABBITMQ_DIR=/etc/rabbitmq \
+    TURNSTONE_CONTROL_SOCKET=/dev/shm/turnstone/control
+EXPOSE 1883 8883 5672 5671 15672 15671 15675 15692
+VOLUME /var/lib/rabbitmq
+ENTRYPOINT ["docker-entrypoint.sh"]
+CMD ["rabbitmq-server"]
 
 # COPY --chmod applies to the content of a directory, so the volume's directory is copied as that of its parent.
 FROM scratch AS broker-volume
@@ -47,7 +70,9 @@ COPY --from=broker-volume --chown=65532:0 --chmod=775 /parent /var/lib
 # Defaults: a configuration file and flags count before them.
 ENV TURNSTONE_DATA=/var/lib/turnstone/data \
     TURNSTONE_LISTEN="mqtt://:1883 amqp://:5672 http://:15672" \
-    TURNSTONE_GENERATED_USER=admin
+    TURNSTONE_GENERATED_USER=admin \
+    TURNSTONE_RABBITMQ_DIR=/etc/rabbitmq \
+    TURNSTONE_MOSQUITTO_CONFIG=/mosquitto/config/mosquitto.conf:/etc/mosquitto/mosquitto.conf
 USER 65532:65532
 EXPOSE 1883 8883 5672 5671 15672 15671
 VOLUME /var/lib/turnstone

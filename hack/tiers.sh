@@ -204,7 +204,7 @@ step_health() { ## endless loops fail the health checks; a hung disk and a stopp
   in_test ./health
 }
 step_image() { ## the broker's image in a container
-  packages buildah=buildah runc=runc ip=iproute2
+  packages buildah=buildah runc=runc ip=iproute2 /usr/share/doc/busybox-static=busybox-static bash-static=bash-static
   in_test ./image
 }
 step_kills() { ## seven kills under load for each protocol

@@ -2,11 +2,14 @@
 package image
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -17,6 +20,8 @@ type Config struct {
 	Entrypoint []string
 	Cmd        []string
 	Volumes    map[string]struct{}
+	// Writable lets containers change the root file system.
+	Writable bool `json:"-"`
 }
 
 // Unpack unpacks the only image of an OCI archive into a root file system.
@@ -76,25 +81,32 @@ func untar(archive, dir string) error {
 	return nil
 }
 
-// Bundle writes the config.json of a container of the image into a directory beside its root file system, which the container cannot
-// write. Its volumes are directories of the host; it has the network of the process that runs runc.
+// Bundle writes the config.json of a container of the image into a directory beside its root file system. Its volumes are
+// directories or files of the host, with :ro behind those that it cannot write; it has the network of the process that runs runc.
 func (c Config) Bundle(dir, root string, volumes map[string]string, env ...string) error {
 	var uid, gid int
-	if _, err := fmt.Sscanf(c.User, "%d:%d", &uid, &gid); err != nil {
+	if _, err := fmt.Sscanf(cmp.Or(c.User, "0:0"), "%d:%d", &uid, &gid); err != nil {
 		return fmt.Errorf("user %q of the image: %w", c.User, err)
 	}
 	type object = map[string]any
-	mounts := []object{{"destination": "/proc", "type": "proc", "source": "proc"}}
-	for path, source := range volumes {
-		mounts = append(mounts, object{"destination": path, "type": "bind", "source": source, "options": []string{"bind", "rw"}})
+	mounts := []object{{"destination": "/proc", "type": "proc", "source": "proc"}, {"destination": "/dev", "type": "tmpfs", "source": "tmpfs", "options": []string{"mode=755"}},
+		{"destination": "/dev/shm", "type": "tmpfs", "source": "shm", "options": []string{"mode=1777"}}}
+	for _, path := range slices.Sorted(maps.Keys(volumes)) {
+		source, readOnly := strings.CutSuffix(volumes[path], ":ro")
+		mounts = append(mounts, object{"destination": path, "type": "bind", "source": source, "options": []string{"bind", map[bool]string{true: "ro", false: "rw"}[readOnly]}})
+	}
+	var capabilities []string // some that Docker gives to root
+	if uid == 0 {
+		capabilities = []string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_KILL", "CAP_SETGID", "CAP_SETUID"}
 	}
 	spec := object{
 		"ociVersion": "1.0.2",
 		"process": object{
 			"user": object{"uid": uid, "gid": gid}, "args": append(append([]string{}, c.Entrypoint...), c.Cmd...),
 			"env": append(append([]string{}, c.Env...), env...), "cwd": "/", "noNewPrivileges": true,
+			"capabilities": object{"bounding": capabilities, "effective": capabilities, "permitted": capabilities},
 		},
-		"root":   object{"path": root, "readonly": true},
+		"root":   object{"path": root, "readonly": !c.Writable},
 		"mounts": mounts,
 		"linux":  object{"namespaces": []object{{"type": "pid"}, {"type": "ipc"}, {"type": "uts"}, {"type": "mount"}}},
 	}

@@ -2,6 +2,7 @@ package image_test
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -28,8 +29,9 @@ const (
 )
 
 const (
-	waitTimeout = 30 * time.Second
-	dataVolume  = "/var/lib/turnstone"
+	waitTimeout  = 30 * time.Second
+	dataVolume   = "/var/lib/turnstone"
+	rabbitVolume = "/var/lib/rabbitmq"
 )
 
 func TestMain(m *testing.M) {
@@ -72,11 +74,12 @@ func run(t *testing.T, dir, program string, args ...string) {
 // brokerImage is the broker's image, unpacked.
 type brokerImage struct {
 	image.Config
-	root string
+	root    string
+	awaited string // the line of the log for which start waits, if that is not "ready"
 }
 
-// build builds the image with the project's own Dockerfile.
-func build(t *testing.T) brokerImage {
+// build builds an image with the project's own Dockerfile.
+func build(t *testing.T, target string) brokerImage {
 	t.Helper()
 	if prerequisite := missing(); prerequisite != "" {
 		t.Skip("needs " + prerequisite)
@@ -98,13 +101,16 @@ func build(t *testing.T) brokerImage {
 	if err := os.WriteFile(filepath.Join(context, "bin/turnstone-operator"), nil, 0o755); err != nil { //nolint:gosec // the other image's program
 		t.Fatal(err)
 	}
+	if target == "rabbitmq" {
+		run(t, repository, "hack/rabbitmq-root", filepath.Join(context, "rabbitmq-root"))
+	}
 	run(t, repository, "hack/image", context, "localhost/turnstone-broker:test", archive,
-		"-f", filepath.Join(repository, "Dockerfile"), "--target", "broker", "--build-arg", "BINARIES=prebuilt")
+		"-f", filepath.Join(repository, "Dockerfile"), "--target", target, "--build-arg", "BINARIES=prebuilt")
 	config, err := image.Unpack(archive, root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return brokerImage{config, root}
+	return brokerImage{Config: config, root: root}
 }
 
 // volumes makes a new volume for each that the image declares, with the owner and mode that the image's directory has, as Docker does.
@@ -129,11 +135,12 @@ func (i brokerImage) volumes(t *testing.T) map[string]string {
 
 // container is a container that runs; log is its output until it was ready.
 type container struct {
-	t    *testing.T
-	cmd  *exec.Cmd
-	id   string
-	log  []map[string]any
-	rest chan struct{} // closed when its log ends
+	t     *testing.T
+	cmd   *exec.Cmd
+	id    string
+	state string // runc's directory
+	log   []map[string]any
+	rest  chan struct{} // closed when its log ends
 }
 
 // start is docker run -e VARIABLE... with volumes. It checks the digests of the broker's state against earlier runs on them.
@@ -144,7 +151,8 @@ func (i brokerImage) start(t *testing.T, volumes map[string]string, variables ..
 		t.Fatal(err)
 	}
 	c := &container{t: t, id: fmt.Sprintf("turnstone-test-%d-%s", os.Getpid(), filepath.Base(bundle)+filepath.Base(filepath.Dir(bundle))), rest: make(chan struct{})}
-	c.cmd = exec.Command("runc", "--root", filepath.Join(bundle, "state"), "run", "--bundle", bundle, c.id)
+	c.state = filepath.Join(bundle, "state")
+	c.cmd = exec.Command("runc", "--root", c.state, "run", "--bundle", bundle, c.id)
 	log, err := c.cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +164,7 @@ func (i brokerImage) start(t *testing.T, volumes map[string]string, variables ..
 	timer := time.AfterFunc(waitTimeout, func() { c.cmd.Process.Signal(syscall.SIGTERM) }) //nolint:errcheck // then its log ends
 	defer timer.Stop()
 	lines := bufio.NewScanner(log)
-	states := digests.Of(t, volumes[dataVolume])
+	states := digests.Of(t, cmp.Or(volumes[dataVolume], volumes[rabbitVolume]))
 	check := func() {
 		if err := states.CheckLine(lines.Bytes()); err != nil {
 			t.Error(err)
@@ -169,7 +177,7 @@ func (i brokerImage) start(t *testing.T, volumes map[string]string, variables ..
 			line["msg"] = lines.Text()
 		}
 		c.log = append(c.log, line)
-		if line["msg"] == "ready" {
+		if line["msg"] == cmp.Or(i.awaited, "ready") {
 			go func() { // ends with the container
 				for lines.Scan() {
 					check()
@@ -216,7 +224,7 @@ func logIn(user, password string) error {
 }
 
 func TestImageServes(t *testing.T) {
-	i := build(t)
+	i := build(t, "broker")
 	if len(i.Volumes) != 1 {
 		t.Fatalf("the image declares %v, wanted one volume", i.Volumes)
 	}
@@ -259,7 +267,7 @@ func TestImageServes(t *testing.T) {
 
 // OpenShift runs a container as a user id of its choice, in group 0.
 func TestImageServesAsAnyUser(t *testing.T) {
-	i := build(t)
+	i := build(t, "broker")
 	i.User = "1000680000:0"
 	volumes := i.volumes(t)
 	c := i.start(t, volumes)
