@@ -142,32 +142,34 @@ func (i *importer) readShell() error {
 	i.unread = make(map[string]string)
 	maps.Copy(i.unread, i.Variables)
 	i.Variables = maps.Clone(i.unread)
-	for _, path := range i.found(variableShell) {
-		text, err := readText(path)
-		if err != nil {
-			return err
-		}
-		i.out.Files = append(i.out.Files, path)
-		environment := maps.Clone(i.Variables)
-		return eachLine(path, text, func(at, line string) error {
-			m := shellAssignment.FindStringSubmatch(line)
-			switch {
-			case m != nil:
-				name := prefix + strings.TrimPrefix(m[1], prefix)
-				if strings.HasPrefix(name, prefix+"DEFAULT_") {
-					return errors.New("the first user is not read from this file: set the variable in the environment")
-				}
-				i.Variables[name] = cmp.Or(environment[name], m[2]+m[3]+m[4])
-				i.unread[name] = i.Variables[name]
-			case restrictingVariable.MatchString(line):
-				return errors.New("the line needs a shell, and may restrict access: write NAME=VALUE with a plain value")
-			default:
-				i.skip(at, "the line needs a shell")
-			}
-			return nil
-		})
+	paths := i.found(variableShell)
+	if len(paths) == 0 {
+		return nil
 	}
-	return nil
+	path := paths[0]
+	text, err := readText(path)
+	if err != nil {
+		return err
+	}
+	i.out.Files = append(i.out.Files, path)
+	environment := maps.Clone(i.Variables)
+	return eachLine(path, text, func(at, line string) error {
+		m := shellAssignment.FindStringSubmatch(line)
+		switch {
+		case m != nil:
+			name := prefix + strings.TrimPrefix(m[1], prefix)
+			if strings.HasPrefix(name, prefix+"DEFAULT_") {
+				return errors.New("the first user is not read from this file: set the variable in the environment")
+			}
+			i.Variables[name] = cmp.Or(environment[name], m[2]+m[3]+m[4])
+			i.unread[name] = i.Variables[name]
+		case restrictingVariable.MatchString(line):
+			return errors.New("the line needs a shell, and may restrict access: write NAME=VALUE with a plain value")
+		default:
+			i.skip(at, "the line needs a shell")
+		}
+		return nil
+	})
 }
 
 var restrictingVariable = regexp.MustCompile(`NODE_IP_ADDRESS|NODE_PORT|_FILES?=|_ARGS|^(\.|source)\s`)
