@@ -155,7 +155,7 @@ func TestPublishedDeathsMakeNoCycle(t *testing.T) {
 	}
 }
 
-// The limit of bytes counts bodies only, also for messages from a checkpoint.
+// The limit of bytes counts bodies only, also after a restart.
 func TestLengthInBytesCountsBodies(t *testing.T) {
 	p := start(t)
 	_, ch := p.channel()
