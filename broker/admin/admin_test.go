@@ -202,9 +202,9 @@ func TestWrongRequests(t *testing.T) {
 		{"POST", "/v1/apply", js, `{} {}`, 400, `{"error":"body: unexpected data after the request"}`},
 		{"POST", "/v1/apply", js, `{"changes":[` + strings.Repeat("{},", maxChanges) + `{}]}`, 413, `{"error":"20001 changes are more than 20000: send fewer at a time"}`},
 		{"POST", "/v1/apply", js, `{"owner":"` + strings.Repeat("x", maxBody) + `"}`, 413, `{"error":"body is longer than 67108864 bytes: send fewer changes at a time"}`},
-		{"GET", "/v1/objects?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding]"}`},
+		{"GET", "/v1/objects?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding GlobalParameter]"}`},
 		{"GET", "/v1/watch?since=x", "", "", 400, `{"error":"since: \"x\" is not a revision"}`},
-		{"GET", "/v1/digest?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding]"}`},
+		{"GET", "/v1/digest?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding GlobalParameter]"}`},
 		{"GET", "/v1/objects?buckets=3", "", "", 400, `{"error":"buckets requires a kind, such as kind=Queue"}`},
 		{"GET", "/v1/objects?kind=Queue&buckets=3,256", "", "", 400, `{"error":"buckets: \"256\" is not a number from 0 to 255"}`},
 		{"GET", "/v1/objects?revision=x", "", "", 400, `{"error":"revision: \"x\" is not a revision"}`},
@@ -253,7 +253,7 @@ func TestApplyAndRead(t *testing.T) {
 	}
 	digests, err := c.Digest(ctx, "op")
 	want, _ := object.Digest(list.Objects)
-	if err != nil || digests.Kinds[object.KindQueue] != (client.Digest{Count: 1, Digest: want}) || len(digests.Kinds) != len(object.Kinds) {
+	if err != nil || digests.Kinds[object.KindQueue] != (client.Digest{Count: 1, Digest: want}) || len(digests.Kinds) != len(object.AllKinds) {
 		t.Errorf("digests: %+v %v, wanted %s", digests, err, want)
 	}
 	bucket := list.Objects[0].Bucket()

@@ -95,8 +95,8 @@ func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
 // kindOf reads the parameter kind, which may be missing.
 func kindOf(r *http.Request) (object.Kind, error) {
 	kind := object.Kind(r.URL.Query().Get("kind"))
-	if kind != "" && kind.Rank() == len(object.Kinds) {
-		return "", failf(http.StatusBadRequest, "kind %q does not exist; there are %v", kind, object.Kinds)
+	if kind != "" && kind.Rank() == len(object.AllKinds) {
+		return "", failf(http.StatusBadRequest, "kind %q does not exist; there are %v", kind, object.AllKinds)
 	}
 	return kind, nil
 }

@@ -153,7 +153,8 @@ func (a *Authority) Update(c catalog.Change) {
 			r.forget(o.Name)
 		}
 	case object.KindPermission:
-		set(a.permissions, permissionKey{o.VirtualHost, o.Name}, newPermission(o), c.After != nil)
+		p := newPermission(o)
+		set(a.permissions, permissionKey{o.VirtualHost, o.Name}, p, c.After != nil && !p.spec.NoAccess)
 	case object.KindRole:
 		a.setRole(o.VirtualHost, c)
 	case object.KindTopicPolicy:

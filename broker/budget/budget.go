@@ -150,7 +150,7 @@ func (b *Budget) Largest(n int) []OwnerUsage {
 	var all []OwnerUsage
 	b.mu.Lock()
 	for _, o := range b.owners {
-		if used := o.used.Load(); used > 0 && o.name != Unauthenticated && !o.source {
+		if used := o.used.Load(); used > 0 && o.name != Unauthenticated && !o.source && !(o.host && o.name == "") {
 			all = append(all, OwnerUsage{Name: o.name, VirtualHost: o.host, Bytes: used})
 		}
 	}

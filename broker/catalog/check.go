@@ -29,15 +29,16 @@ const (
 	longestName      = 255 // bytes; AMQP 0-9-1 short strings hold no more
 	longestUserEntry = 1024
 	longestRef       = 1024
+	maxTags          = 32
 	generatedQueue   = "amq.gen-"
 )
 
 // checkKey checks the name of an object.
 func checkKey(k object.Key, owner string) (object.Reason, error) {
-	if !slices.Contains(object.Kinds, k.Kind) {
-		return object.ReasonInvalid, fmt.Errorf("kind %q does not exist; there are %v", k.Kind, object.Kinds)
+	if !slices.Contains(object.AllKinds, k.Kind) {
+		return object.ReasonInvalid, fmt.Errorf("kind %q does not exist; there are %v", k.Kind, object.AllKinds)
 	}
-	inHost := k.Kind != object.KindVirtualHost && k.Kind != object.KindUser
+	inHost := k.Kind.InVirtualHost()
 	switch {
 	case inHost && k.VirtualHost == "":
 		return object.ReasonInvalid, fmt.Errorf("%s needs a vhost; the default one is \"/\"", k)
@@ -97,6 +98,8 @@ func check(o object.Object, strict Strictness) (object.Object, error) {
 		err = checked(&o, func(s *object.QueueSpec) error { return checkQueue(s, strict) })
 	case object.KindBinding:
 		err = checked(&o, checkBinding)
+	case object.KindGlobalParameter:
+		err = checked(&o, func(s *object.GlobalParameterSpec) error { return checkGlobalParameter(o.Name, s) })
 	}
 	return o, err
 }
@@ -138,6 +141,20 @@ func checkVirtualHost(s *object.VirtualHostSpec) error {
 	if s.TopicMapping != "" && !slices.Contains(object.TopicMappings, s.TopicMapping) {
 		return fmt.Errorf("topicMapping %q does not exist; there are %v", s.TopicMapping, object.TopicMappings)
 	}
+	return checkTags(&s.Tags)
+}
+
+// checkTags checks the tags of a user or a virtual host, and leaves them sorted, each once.
+func checkTags(tags *[]string) error {
+	slices.Sort(*tags)
+	if *tags = slices.Compact(*tags); len(*tags) > maxTags {
+		return fmt.Errorf("tags: there are %d, the maximum is %d", len(*tags), maxTags)
+	}
+	for _, t := range *tags {
+		if err := CheckName(t); err != nil {
+			return fmt.Errorf("tags: a tag %w", err)
+		}
+	}
 	return nil
 }
 
@@ -162,13 +179,9 @@ func checkUser(s *object.UserSpec) error {
 	}
 	slices.Sort(s.ClientIDs)
 	s.ClientIDs = slices.Compact(s.ClientIDs)
-	for _, t := range s.Tags {
-		if !slices.Contains(object.Tags, t) {
-			return fmt.Errorf("tag %q does not exist; there are %v", t, object.Tags)
-		}
+	if err := checkTags(&s.Tags); err != nil {
+		return err
 	}
-	slices.Sort(s.Tags)
-	s.Tags = slices.Compact(s.Tags)
 	if err := s.Limits.Check(); err != nil {
 		return fmt.Errorf("limits.%w", err)
 	}
@@ -192,6 +205,9 @@ func checkScram(s *object.UserSpec) error {
 }
 
 func checkPermission(s *object.PermissionSpec) error {
+	if s.Configure != "" || s.Write != "" || s.Read != "" || len(s.Topics) > 0 {
+		s.NoAccess = false // a program that edits the expressions may not know the field
+	}
 	for _, e := range []struct{ field, expression string }{{"configure", s.Configure}, {"write", s.Write}, {"read", s.Read}} {
 		if err := checkExpression(e.field, e.expression); err != nil {
 			return err

@@ -95,8 +95,11 @@ func (d *draft) cascade(k object.Key) {
 	if o.Kind == object.KindQueue && life == nil {
 		d.queues[o.VirtualHost]--
 	}
-	if o.Kind == object.KindUser {
+	switch o.Kind {
+	case object.KindUser:
 		delete(d.admins, o.Name)
+	case object.KindGlobalParameter:
+		d.globals--
 	}
 }
 

@@ -139,8 +139,8 @@ func (s *State) Sums(owner string) func() (Sums, error) {
 
 // Digests returns the digests by kind, every kind included.
 func (s Sums) Digests() map[object.Kind]Digest {
-	out := make(map[object.Kind]Digest, len(object.Kinds))
-	for _, k := range object.Kinds {
+	out := make(map[object.Kind]Digest, len(object.AllKinds))
+	for _, k := range object.AllKinds {
 		var all sum
 		if s[k] != nil {
 			for _, b := range s[k] {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -36,6 +37,9 @@ type draft struct {
 	created   map[object.Key][]object.Key   // the children among changed that are new, by parent
 	queues    map[string]int                // count by virtual host
 	admins    map[string]struct{}
+	globals   int           // count of global parameters
+	allowed   feature.Level // see Allow
+	needed    feature.Level // see Level
 	steps     []step
 	revision  uint64
 	explain   bool // results have the differences, field by field
@@ -70,6 +74,8 @@ func (s *State) Draft(with Passwords) *Draft {
 		admit:     func(_, _ *object.Object) error { return nil },
 		queues:    maps.Clone(s.queues),
 		admins:    maps.Clone(s.admins),
+		globals:   s.Count(object.KindGlobalParameter),
+		allowed:   feature.Supported,
 		revision:  s.revision,
 	}}
 }
@@ -174,6 +180,9 @@ func (d *draft) want(c object.Change) (object.Result, error) {
 	if err := d.checkWeight(&wanted); err != nil {
 		return refused(o.Key, object.ReasonInvalid, "%v", err), nil
 	}
+	if err := d.checkLevel(&wanted); err != nil {
+		return refused(o.Key, object.ReasonUnavailable, "%v", err), nil
+	}
 	before := d.get(o.Key)
 	if before == nil || d.hidden(o.Key) {
 		return d.create(wanted, up)
@@ -222,8 +231,11 @@ func (d *draft) create(o object.Object, up []object.Key) (object.Result, error) 
 	return object.Result{Key: o.Key, Outcome: object.Created, Revision: d.revision, Differences: d.explained(nil, o)}, nil
 }
 
-// room reports whether a virtual host may have one more queue.
+// room reports whether a virtual host may have one more queue, or the broker one more global parameter.
 func (d *draft) room(k object.Key) (object.Result, bool) {
+	if k.Kind == object.KindGlobalParameter && d.globals >= maxGlobalParameters {
+		return refused(k, object.ReasonInvalid, "the broker has %d global parameters, which is the maximum: delete one", maxGlobalParameters), false
+	}
 	if k.Kind != object.KindQueue {
 		return object.Result{}, true
 	}
@@ -363,6 +375,11 @@ func (d *draft) put(o object.Object, life *Lifetime) {
 	if d.get(o.Key) == nil && o.Kind == object.KindQueue && life == nil {
 		d.queues[o.VirtualHost]++
 	}
+	if o.Kind == object.KindGlobalParameter && d.get(o.Key) == nil {
+		d.globals++
+	}
+	level, _ := LevelOf(&o)
+	d.needed = max(d.needed, level)
 	if d.changed[o.Key] = &o; life != nil {
 		d.lifetimes[o.Key] = life
 	} else {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -19,7 +20,7 @@ func appliesTo(operator bool) []object.ApplyTo {
 	return append(all, object.ApplyToExchanges)
 }
 
-// checkPolicy checks a policy, or an operator policy, which may only limit.
+// checkPolicy checks a policy or an operator policy.
 func checkPolicy(s *object.PolicySpec, operator bool) error {
 	if err := checkExpression("pattern", s.Pattern); err != nil {
 		return err
@@ -48,9 +49,31 @@ func checkPolicy(s *object.PolicySpec, operator bool) error {
 // CheckPolicyValue returns the rule that the value of one of object.PolicyKeys breaks. Keys are independent of each other: a
 // queue's own arguments may complete them, and those for another kind of object have no effect.
 func CheckPolicyValue(definition object.Arguments, key string) error {
+	if check := replicaKeys[key]; check != nil {
+		return check(definition, key)
+	}
 	name, _ := object.PolicyArgument(key)
 	if name == "" {
 		return text(definition, key)
 	}
 	return queueArguments[name](definition, key)
+}
+
+// replicaKeys are the keys by which RabbitMQ chooses replicas, each with a check of its value.
+var replicaKeys = map[string]func(a object.Arguments, name string) error{
+	"ha-mode":                oneOf("all", "exactly", "nodes"),
+	"ha-params":              countOrNames,
+	"ha-sync-mode":           oneOf("manual", "automatic"),
+	"ha-sync-batch-size":     whole(1, math.MaxInt64),
+	"ha-promote-on-shutdown": oneOf("always", "when-synced"),
+	"ha-promote-on-failure":  oneOf("always", "when-synced"),
+	"initial-cluster-size":   whole(1, math.MaxInt64),
+	"target-group-size":      whole(1, math.MaxInt64),
+}
+
+func countOrNames(a object.Arguments, name string) error {
+	if _, isList := a[name].([]any); isList {
+		return nil
+	}
+	return whole(1, math.MaxInt64)(a, name)
 }

@@ -67,7 +67,7 @@ func (r *scenario) run(input string) string {
 			r.t.Fatal(err)
 		}
 		var b strings.Builder
-		for _, k := range object.Kinds {
+		for _, k := range object.AllKinds {
 			if d[k].Count > 0 {
 				fmt.Fprintf(&b, "%s %d\n", k, d[k].Count)
 			}

@@ -36,7 +36,7 @@ func Apply(i *Imported, dryRun bool, apply func([]object.Change) ([]object.Resul
 }
 
 // Locked is the report's item when an import left users without an administrator: guest and its access have ended.
-var Locked = client.Skipped{What: "users", Why: "none is an administrator, so the admin API cannot be used: start the broker with --user NAME:PASSWORD, which creates one"}
+var Locked = client.Skipped{What: "users", Why: "none is an administrator, so the admin API cannot be used: start the broker with --user NAME:PASSWORD, which creates one", Advisory: true}
 
 // FirstUsers is the report's item when an import creates the first users of a broker.
 var FirstUsers = client.Skipped{What: "users", Why: "they are the first of this broker, which disables default access: guest, unless it is among them, and clients " +

@@ -76,6 +76,9 @@ func Beyond(file []byte) ([]client.Skipped, error) {
 
 // beyond reports the keys of a policy that RabbitMQ does not have.
 func (p *policy) beyond(say func(subject, format string, args ...any)) {
+	if mirroring := slices.DeleteFunc(keysOf(p.Definition), func(key string) bool { return !strings.HasPrefix(key, "ha-") }); len(mirroring) > 0 {
+		say(fmt.Sprintf("policy %q in %q: %s", p.Name, p.VirtualHost, strings.Join(mirroring, ", ")), "version 4 has no mirrored queues, and may refuse the file: remove the keys")
+	}
 	subject := fmt.Sprintf("policy %q in %q: %s", p.Name, p.VirtualHost, strings.Join(keysOf(p.Own), ", "))
 	switch {
 	case len(p.Own) == 0:

@@ -30,11 +30,11 @@ type unknownField struct {
 func (u unknownField) skipped() client.Skipped {
 	switch {
 	case u.section == "":
-		return client.Skipped{What: u.name, Why: "the section is not known"}
+		return client.Skipped{What: u.name, Why: "the section is not known", Advisory: true}
 	case u.items == 1:
-		return client.Skipped{What: u.first + " " + u.name, Why: "the field is not known"}
+		return client.Skipped{What: u.first + " " + u.name, Why: "the field is not known", Advisory: true}
 	}
-	return client.Skipped{What: u.first + " " + u.name, Why: fmt.Sprintf("the field is not known; %d items have it", u.items)}
+	return client.Skipped{What: u.first + " " + u.name, Why: fmt.Sprintf("the field is not known; %d items have it", u.items), Advisory: true}
 }
 
 // read reads a file.

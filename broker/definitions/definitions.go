@@ -32,16 +32,16 @@ type document struct {
 	OriginalHost string          `json:"original_vhost_name,omitempty"`
 	hostMetadata                 // the fields of the virtual host, if the file has only one
 	Metadata     *nestedMetadata `json:"metadata,omitempty"`
-	Limits       pairs           `json:"limits,omitempty"`
+	Limits       pairs           `json:"limits,omitzero"`
 
 	// The definitions.
 
 	Users            []user            `json:"users,omitzero"`
 	VirtualHosts     []virtualHost     `json:"vhosts,omitzero"`
 	Permissions      []permission      `json:"permissions,omitzero"`
-	TopicPermissions []topicPermission `json:"topic_permissions,omitempty"`
+	TopicPermissions []topicPermission `json:"topic_permissions,omitzero"`
 	Parameters       []parameter       `json:"parameters,omitzero"`
-	GlobalParameters []parameter       `json:"global_parameters,omitempty"`
+	GlobalParameters []parameter       `json:"global_parameters,omitzero"`
 	Policies         []policy          `json:"policies,omitzero"`
 	// Roles are this broker's own, as are TopicPolicies.
 	Roles []roleEntry `json:"turnstone_roles,omitempty"`
@@ -67,7 +67,7 @@ type user struct {
 	ClientIDs []string           `json:"turnstone_client_ids,omitempty"`
 	OwnLimits *object.UserLimits `json:"turnstone_limits,omitempty"`
 	Tags      tags               `json:"tags"`
-	Limits    pairs              `json:"limits,omitempty"`
+	Limits    pairs              `json:"limits,omitzero"`
 }
 
 type virtualHost struct {
@@ -84,7 +84,7 @@ type virtualHost struct {
 // hostMetadata describe a virtual host. Most versions write them as an object of their own, some beside the name.
 type hostMetadata struct {
 	Description      string `json:"description,omitempty"`
-	Tags             tags   `json:"tags,omitempty"`
+	Tags             tags   `json:"tags,omitzero"`
 	DefaultQueueType string `json:"default_queue_type,omitempty"`
 	Protected        bool   `json:"protected_from_deletion,omitempty"`
 }
@@ -200,7 +200,7 @@ type tags []string
 func (t *tags) UnmarshalJSON(b []byte) error {
 	var list []string
 	if json.Unmarshal(b, &list) == nil {
-		*t = list
+		*t = slices.DeleteFunc(list, func(tag string) bool { return tag == "" })
 		return nil
 	}
 	var text string

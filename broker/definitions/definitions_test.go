@@ -62,19 +62,17 @@ func TestImport(t *testing.T) {
 		`bindings[1] of "later" to "plain" in "tenants": Exchange "later" in vhost "tenants" was not imported`,
 		`bindings[2] of "dlx" to "events" in "tenants": Queue "events" in vhost "tenants" was not imported`,
 		`exchanges[1] "later" in "tenants": exchanges of type x-recent-history do not exist; there are [direct fanout headers topic x-consistent-hash x-delayed-message x-local-random x-random]`,
-		`global_parameters[1] "mqtt_default_vhosts": certificates do not choose a virtual host: clients name it in their user name, as VHOST:USER`,
+		`global_parameters[1] "mqtt_default_vhosts": neither ports nor certificates choose a virtual host: clients name it in their user name, as VHOST:USER`,
 		`parameters[2] shovel "away" in "tenants": there are no shovels: the messages stay in the queue that they came from`,
 		`queues[1] "events" in "tenants": streams do not exist`,
 		`shards: the section is not known`,
-		`topic_permissions[1] of "old" in "/": the file has no permission of the user there, which it would restrict`,
 		`users[0] "alice" limits: users have no channel limit: limits.channels in the configuration applies to every connection`,
-		`users[1] "old" tag "impersonator": there is no such tag; there are [administrator monitoring management policymaker]`,
 		`users[2] "older" password: the hash is damaged: it is not base64: the user has no password until you set one`,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("skipped\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if report.Created != 12 {
+	if report.Created != 14 {
 		t.Errorf("%d objects were created", report.Created)
 	}
 	var specs []string
@@ -85,7 +83,9 @@ func TestImport(t *testing.T) {
 		`VirtualHost "tenants" {"maxConnections":100,"maxQueues":50,"topicMapping":"rabbitmq"}`,
 		`VirtualHost "/" {"description":"Default virtual host","topicMapping":"rabbitmq"}`,
 		`User "alice" {"passwordHash":"$rabbit-sha256$H7dLR0wsOEEbzZXWLUS9iL2RjnFo/Zreoix7P7Q4tAWv53Dx","tags":["management","policymaker"],"limits":{"maxConnections":5}}`,
-		`User "old" {"tags":["administrator"]}`,
+		`User "old" {"tags":["administrator","impersonator"]}`,
+		`Permission "old" in vhost "/" {"configure":"","write":"","read":"","topicPermissions":[{"exchange":"amq.topic","write":"^a","read":"^b"}],"noAccess":true}`,
+		`GlobalParameter "cluster_name" {"value":"rabbit@host"}`,
 		`Permission "alice" in vhost "tenants" {"configure":"^alice","write":".*","read":".*","topicPermissions":[{"exchange":"amq.topic","write":"^a","read":"^b"}]}`,
 		`Policy "lim" in vhost "tenants" {"pattern":"^orders","applyTo":"queues","priority":3,"definition":{"dead-letter-exchange":"dlx","max-length":1000}}`,
 		`OperatorPolicy "cap" in vhost "tenants" {"pattern":".*","applyTo":"queues","definition":{"max-length":100000}}`,

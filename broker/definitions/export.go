@@ -22,6 +22,7 @@ func Export(objects []object.Object, vhost, version string) ([]byte, error) {
 	d.Parameters, d.Policies, d.Queues, d.Exchanges, d.Bindings = []parameter{}, []policy{}, []queue{}, []exchange{}, []binding{}
 	if vhost == "" {
 		d.Users, d.VirtualHosts, d.Permissions = []user{}, []virtualHost{}, []permission{}
+		d.TopicPermissions, d.GlobalParameters, d.Format = []topicPermission{}, []parameter{}, "cluster"
 	}
 	for _, o := range objects {
 		if vhost != "" && o.Kind == object.KindVirtualHost && o.Name == vhost {
@@ -65,10 +66,16 @@ func (d *document) put(o object.Object, one bool) error {
 			return nil
 		}
 		return put(o, func(s object.PermissionSpec) {
-			d.Permissions = append(d.Permissions, permission{User: o.Name, VirtualHost: in, Configure: s.Configure, Write: s.Write, Read: s.Read, Topics: s.Topics})
+			if !s.NoAccess {
+				d.Permissions = append(d.Permissions, permission{User: o.Name, VirtualHost: in, Configure: s.Configure, Write: s.Write, Read: s.Read, Topics: s.Topics})
+			}
 			for _, t := range s.TopicPermissions {
 				d.TopicPermissions = append(d.TopicPermissions, topicPermission{User: o.Name, VirtualHost: in, Exchange: t.Exchange, Write: t.Write, Read: t.Read})
 			}
+		})
+	case object.KindGlobalParameter:
+		return put(o, func(s object.GlobalParameterSpec) {
+			d.GlobalParameters = append(d.GlobalParameters, parameter{Name: o.Name, Value: s.Value})
 		})
 	case object.KindRole:
 		d.Roles = append(d.Roles, roleEntry{VirtualHost: in, Name: o.Name, Spec: o.Spec})
@@ -117,7 +124,8 @@ func there(a object.Arguments) pairs {
 }
 
 func (d *document) putVirtualHost(name string, s object.VirtualHostSpec) {
-	v := virtualHost{Name: name, hostMetadata: hostMetadata{Description: s.Description}, Events: s.Events, Mapping: s.TopicMapping}
+	v := virtualHost{Name: name, hostMetadata: hostMetadata{Description: s.Description}, Tracing: s.Tracing, Events: s.Events, Mapping: s.TopicMapping}
+	v.Tags = append(tags{}, s.Tags...)
 	v.Metadata = metadataOf(s) // RabbitMQ reads the queue type and the protection there alone
 	d.VirtualHosts = append(d.VirtualHosts, v)
 	if limits := limitsOf(s); len(limits) > 0 {
@@ -130,10 +138,13 @@ func (d *document) describe(name string, s object.VirtualHostSpec) {
 	d.Format, d.OriginalHost = singleHost, name
 	d.Metadata = metadataOf(s)
 	d.Limits, d.Events, d.Mapping = limitsOf(s), s.Events, s.TopicMapping
+	if len(d.Limits) > 0 {
+		d.putParameter(vhostLimits, "", "limits", d.Limits) // RabbitMQ's import reads them there alone
+	}
 }
 
 func metadataOf(s object.VirtualHostSpec) *nestedMetadata {
-	return &nestedMetadata{hostMetadata: hostMetadata{Description: s.Description, DefaultQueueType: s.DefaultQueueType, Protected: s.ProtectedFromDeletion}}
+	return &nestedMetadata{hostMetadata: hostMetadata{Description: s.Description, Tags: append(tags{}, s.Tags...), DefaultQueueType: s.DefaultQueueType, Protected: s.ProtectedFromDeletion}}
 }
 
 // limitsOf returns the limits of a virtual host that it has.
@@ -165,7 +176,7 @@ func (d *document) putParameter(component, vhost, name string, value any) {
 }
 
 func userOf(name string, s object.UserSpec) user {
-	u := user{Name: name, Tags: tags(s.Tags), Scram: s.Scram, ClientIDs: s.ClientIDs}
+	u := user{Name: name, Tags: tags(s.Tags), Scram: s.Scram, ClientIDs: s.ClientIDs, Limits: pairs{}}
 	if u.Tags == nil {
 		u.Tags = tags{}
 	}

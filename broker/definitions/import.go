@@ -22,7 +22,7 @@ type Imported struct {
 	Translated []client.Skipped
 	into       string // the virtual host into which the definitions go; empty for those of a whole broker
 	foreign    bool   // the file is not of this broker, and lacks the settings that only this one has
-	// restrictions are those of objects that the file lacks. They count as skipped unless Keep finds the object.
+	// restrictions are those of objects that the file lacks. Keep applies them to present objects.
 	restrictions []restriction
 	untyped      map[object.Key]bool // queues for which the file names no type
 }
@@ -74,6 +74,11 @@ func (i *importer) skip(subject, format string, args ...any) {
 	i.out.Skipped = append(i.out.Skipped, client.Skipped{What: subject, Why: fmt.Sprintf(format, args...)})
 }
 
+// advise reports an item for which the import lacks nothing.
+func (i *importer) advise(subject, format string, args ...any) {
+	i.out.Skipped = append(i.out.Skipped, client.Skipped{What: subject, Why: fmt.Sprintf(format, args...), Advisory: true})
+}
+
 func (i *importer) translate(subject, format string, args ...any) {
 	i.out.Translated = append(i.out.Translated, client.Skipped{What: subject, Why: fmt.Sprintf(format, args...)})
 }
@@ -107,13 +112,15 @@ func (i *importer) document(d *document) {
 		i.permissions(d)
 	}
 	if i.vhost != "" && len(d.Users)+len(d.Permissions)+len(d.TopicPermissions) > 0 {
-		i.skip("users, permissions", "only what is in %q was asked for: to have them too, import without a virtual host", i.vhost)
+		i.advise("users, permissions", "only what is in %q was asked for: to have them too, import without a virtual host", i.vhost)
 	}
 	for n, p := range d.Parameters {
 		i.parameter(fmt.Sprintf("parameters[%d] %s %q in %q", n, p.Component, p.Name, i.in(p.VirtualHost)), p)
 	}
 	for n, p := range d.GlobalParameters {
-		i.globalParameter(fmt.Sprintf("global_parameters[%d] %q", n, p.Name), p)
+		if i.vhost == "" {
+			i.globalParameter(fmt.Sprintf("global_parameters[%d] %q", n, p.Name), p)
+		}
 	}
 	for n, p := range d.Policies {
 		i.policy(fmt.Sprintf("policies[%d] %q in %q", n, p.Name, i.in(p.VirtualHost)), object.KindPolicy, p)
@@ -140,6 +147,7 @@ func (i *importer) document(d *document) {
 func (i *importer) permissions(d *document) {
 	topics := make(map[object.Key][]object.TopicPermission)
 	has := make(map[object.Key]bool)
+	alone := make(map[object.Key]string) // the place of the first topic permission whose permission the file lacks
 	for _, p := range d.Permissions {
 		has[object.Key{VirtualHost: p.VirtualHost, Name: p.User}] = true
 	}
@@ -155,11 +163,17 @@ func (i *importer) permissions(d *document) {
 			topics[k] = withTopicPermissions(topics[k], t)
 			continue
 		}
-		i.skip(at, "the file has no permission of the user there, which it would restrict")
 		k.Kind = object.KindPermission
 		restrict(i, at, k, func(spec *object.PermissionSpec) {
 			spec.TopicPermissions = withTopicPermissions(spec.TopicPermissions, t)
 		})
+		if _, seen := alone[k]; !seen {
+			alone[k] = at
+		}
+		topics[k] = withTopicPermissions(topics[k], t)
+	}
+	for k, at := range alone { // Keep replaces those that the broker has a permission for
+		i.add(at, k.Kind, k.VirtualHost, k.Name, object.PermissionSpec{NoAccess: true, TopicPermissions: topics[k]})
 	}
 	for n, p := range d.Permissions {
 		at := fmt.Sprintf("permissions[%d] of %q in %q", n, p.User, p.VirtualHost)
@@ -216,6 +230,7 @@ func (i *importer) virtualHosts(d *document) {
 		at := fmt.Sprintf("vhosts[%d] %q", n, v.Name)
 		about := v.about(v.Metadata)
 		spec := object.VirtualHostSpec{Description: about.Description, Events: v.Events, TopicMapping: v.Mapping, ProtectedFromDeletion: about.Protected}
+		spec.Tags, spec.Tracing = about.Tags, v.Tracing
 		if i.out.foreign {
 			spec.TopicMapping = object.MappingRabbitMQ
 		}
@@ -223,7 +238,7 @@ func (i *importer) virtualHosts(d *document) {
 		i.labels(at, v)
 		i.checkLimits(at, limits[v.Name], maxConnections, maxQueues)
 		if v.Tracing {
-			i.skip(at+" tracing", "there is no tracing of messages: publishes and deliveries are not copied to amq.rabbitmq.trace")
+			i.translate(at+" tracing", "it is stored without effect: publishes and deliveries are not copied to amq.rabbitmq.trace")
 		}
 		spec.MaxConnections, spec.NoConnections = limits[v.Name].limit(maxConnections)
 		spec.MaxQueues, spec.NoQueues = limits[v.Name].limit(maxQueues)
@@ -264,14 +279,13 @@ const (
 	maxChannels    = "max-channels"
 )
 
+// impersonator is the tag with which RabbitMQ lets a user publish in the name of others.
+const impersonator = "impersonator"
+
 func (i *importer) user(at string, u user) {
 	spec := object.UserSpec{Password: u.Password, ClientIDs: u.ClientIDs, PasswordHash: u.OwnHash, NoPassword: u.Password == "" && u.Hash == "" && u.OwnHash == ""}
-	for _, t := range u.Tags {
-		if slices.Contains(object.Tags, t) {
-			spec.Tags = append(spec.Tags, t)
-		} else {
-			i.skip(at+" tag "+fmt.Sprintf("%q", t), "there is no such tag; there are %v", object.Tags)
-		}
+	if spec.Tags = u.Tags; slices.Contains(u.Tags, impersonator) {
+		i.translate(at+" tag "+impersonator, "it is stored without effect: the user-id of a message must be the user's own")
 	}
 	if u.Hash != "" && u.Password == "" && u.OwnHash == "" {
 		var err error
@@ -378,7 +392,7 @@ func (i *importer) sorted() *Imported {
 	last := make(map[object.Key]int, len(i.out.Objects))
 	for n, o := range i.out.Objects {
 		if before, ok := last[o.Key]; ok && !bytes.Equal(i.out.Objects[before].Spec, o.Spec) {
-			i.skip(i.out.At[before], "the file has it again with other settings: %s counts", i.out.At[n])
+			i.advise(i.out.At[before], "the file has it again with other settings: %s counts", i.out.At[n])
 		}
 		last[o.Key] = n
 	}

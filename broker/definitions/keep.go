@@ -3,7 +3,6 @@ package definitions
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -14,7 +13,7 @@ import (
 // client ids, rates, events, and how topics become routing keys. Virtual hosts that the file creates have RabbitMQ's
 // mapping of topics, on which its bindings rely; so has the default one while unused reports that nothing is in it.
 //
-// A virtual host into which definitions go stays as it is, if it is present.
+// A virtual host into which definitions go takes only their limits, if it is present.
 func (i *Imported) Keep(present []object.Object, unused func(vhost string) bool) {
 	i.keepHost(present)
 	i.restrictPresent(present)
@@ -34,7 +33,7 @@ func (i *Imported) Keep(present []object.Object, unused func(vhost string) bool)
 		o := &i.Objects[n]
 		switch p.Kind {
 		case object.KindVirtualHost:
-			fresh := p.Name == object.DefaultVirtualHost && unused(p.Name)
+			fresh := p.Name == object.DefaultVirtualHost && p.Name != i.into && unused(p.Name)
 			keep(o, p, func(spec, was *object.VirtualHostSpec) {
 				spec.Events = was.Events
 				spec.ProtectedFromDeletion = spec.ProtectedFromDeletion || was.ProtectedFromDeletion
@@ -72,21 +71,36 @@ func keep[T any](o *object.Object, present object.Object, take func(spec, was *T
 	}
 }
 
-// keepHost leaves the virtual host into which definitions go.
+// keepHost leaves the virtual host into which definitions go, except for the limits that they have.
 func (i *Imported) keepHost(present []object.Object) {
 	host := object.Key{Kind: object.KindVirtualHost, Name: i.into}
 	n := slices.IndexFunc(i.Objects, func(o object.Object) bool { return o.Key == host })
 	if i.into == "" || n < 0 {
 		return
 	}
-	if !slices.ContainsFunc(present, func(o object.Object) bool { return o.Key == host }) {
+	at := slices.IndexFunc(present, func(o object.Object) bool { return o.Key == host })
+	if at < 0 {
 		i.Translated = append(i.Translated, client.Skipped{What: fmt.Sprintf("virtual host %q", i.into), Why: "it does not exist yet and is created"})
 		return
 	}
-	spec, err := object.Decode[object.VirtualHostSpec](i.Objects[n])
-	spec.TopicMapping = ""
-	if err == nil && !reflect.DeepEqual(spec, object.VirtualHostSpec{}) {
-		i.Skipped = append(i.Skipped, client.Skipped{What: "limits, metadata", Why: fmt.Sprintf("virtual host %q already exists, and keeps its own", i.into)})
+	limited := false
+	keep(&i.Objects[n], present[at], func(spec, was *object.VirtualHostSpec) {
+		if describesOtherwise(spec, was) {
+			i.Skipped = append(i.Skipped, client.Skipped{What: "metadata", Why: fmt.Sprintf("virtual host %q already exists, and keeps its own", i.into), Advisory: true})
+		}
+		limited = len(limitsOf(*spec)) > 0
+		was.MaxConnections, was.NoConnections, was.MaxQueues, was.NoQueues = spec.MaxConnections, spec.NoConnections, spec.MaxQueues, spec.NoQueues
+		*spec = *was
+	})
+	if !limited {
+		i.Objects, i.At = slices.Delete(i.Objects, n, n+1), slices.Delete(i.At, n, n+1)
 	}
-	i.Objects, i.At = slices.Delete(i.Objects, n, n+1), slices.Delete(i.At, n, n+1)
+}
+
+// describesOtherwise reports whether a file sets something beside limits that the present virtual host does not have.
+func describesOtherwise(spec, was *object.VirtualHostSpec) bool {
+	lacks := func(tag string) bool { return !slices.Contains(was.Tags, tag) }
+	return spec.Description != "" && spec.Description != was.Description || spec.DefaultQueueType != "" && spec.DefaultQueueType != was.DefaultQueueType ||
+		spec.ProtectedFromDeletion && !was.ProtectedFromDeletion || spec.Tracing && !was.Tracing || slices.ContainsFunc(spec.Tags, lacks) ||
+		len(spec.Events) > 0 && !slices.Equal(spec.Events, was.Events)
 }

@@ -77,7 +77,7 @@ func TestHostOfDefinitions(t *testing.T) {
 	state := catalog.New()
 	for _, test := range []struct{ description, want, skipped string }{
 		{"", `{"description":"Shop","maxConnections":10,"defaultQueueType":"quorum","topicMapping":"rabbitmq"}`, ""},
-		{"mine", `{"description":"mine"}`, `limits, metadata: virtual host "new" already exists, and keeps its own`},
+		{"mine", `{"description":"mine","maxConnections":10}`, `metadata: virtual host "new" already exists, and keeps its own`},
 	} {
 		if test.description != "" {
 			host, err := object.New(object.KindVirtualHost, "", "new", object.VirtualHostSpec{Description: test.description})

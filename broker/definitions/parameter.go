@@ -19,13 +19,8 @@ import (
 var without = []struct{ begin, consequence string }{
 	{"shovel", "there are no shovels: the messages stay in the queue that they came from"},
 	{"federation", "there is no federation: nothing comes from other brokers"},
-	{"ha-", "queues are not mirrored: a confirmed message is on the disk of the broker"},
 	{"stream-", "streams do not exist"},
 	{"max-age", "streams do not exist"},
-	{"initial-cluster-size", "a queue has one replica"},
-	{"target-group-size", "a queue has one replica"},
-	{"mqtt_default_vhosts", "certificates do not choose a virtual host: clients name it in their user name, as VHOST:USER"},
-	{"mqtt_port_to_vhost_mapping", "ports do not choose a virtual host: clients name it in their user name, as VHOST:USER"},
 }
 
 // consequence returns the consequence of a missing counterpart.
@@ -38,12 +33,15 @@ func consequence(name string) string {
 	return "it has no meaning here"
 }
 
-// ofCluster are global parameters that describe the cluster that they came from.
-var ofCluster = []string{"cluster_name", "cluster_tags"}
+// ofInstallation are the global parameters in which RabbitMQ keeps its own state. They mean nothing in another cluster.
+var ofInstallation = []string{"internal_cluster_id", "imported_definition_hash_value"}
 
 func (i *importer) globalParameter(at string, p parameter) {
-	if !slices.Contains(ofCluster, p.Name) && !strings.HasPrefix(p.Name, "internal") {
-		i.skip(at, "%s", consequence(p.Name))
+	spec := object.GlobalParameterSpec{Value: p.Value}
+	if err := catalog.CheckGlobalParameter(p.Name, spec); err != nil {
+		i.skip(at, "%v", err)
+	} else if !i.out.foreign || !slices.Contains(ofInstallation, p.Name) {
+		i.add(at, object.KindGlobalParameter, "", p.Name, spec)
 	}
 }
 
@@ -84,7 +82,7 @@ func (i *importer) policy(at string, kind object.Kind, p policy) {
 	if kind == object.KindOperatorPolicy && spec.ApplyTo == object.ApplyToAll {
 		spec.ApplyTo = object.ApplyToQueues // an operator can limit nothing else
 	}
-	// Keys that limit must not go with keys that have no effect here, such as mirroring.
+	// Keys that limit must not go with keys that have no effect here, such as federation.
 	known := object.PolicyKeys(kind == object.KindOperatorPolicy)
 	for _, key := range slices.Sorted(maps.Keys(spec.Definition)) {
 		if slices.Contains(known, key) {
@@ -96,7 +94,7 @@ func (i *importer) policy(at string, kind object.Kind, p policy) {
 		}
 		why := consequence(key)
 		if kind == object.KindOperatorPolicy && slices.Contains(object.PolicyKeys(false), key) {
-			why = "operator policies have limits alone: set it in a policy"
+			why = "operator policies have no such key: set it in a policy"
 		}
 		i.skip(at+" "+key, "%s", why)
 		delete(spec.Definition, key)
@@ -104,6 +102,9 @@ func (i *importer) policy(at string, kind object.Kind, p policy) {
 	if len(spec.Definition) == 0 && len(p.Definition)+len(p.Own) > 0 {
 		i.skip(at, "nothing is left of it, so that a policy of lower priority may apply to the same names")
 		return
+	}
+	if i.out.foreign && spec.Definition["ha-mode"] != nil {
+		i.translate(at+" ha-mode", "it is stored without effect: every member of a cluster has a replica of every queue")
 	}
 	if i.out.foreign && limitsClassicDeliveries(spec) {
 		i.translate(at+" delivery-limit", "it limits classic queues too, unlike in RabbitMQ, and they dead-letter or drop messages beyond it: "+
@@ -158,11 +159,8 @@ func (i *importer) defaultQueueType(at string, m hostMetadata) string {
 func (i *importer) labels(at string, v virtualHost) {
 	if v.Metadata != nil {
 		for _, name := range v.Metadata.unknown {
-			i.skip(at+" metadata "+name, "the field is not known")
+			i.advise(at+" metadata "+name, "the field is not known")
 		}
-	}
-	if m := v.about(v.Metadata); len(m.Tags) > 0 {
-		i.skip(at+" tags", "virtual hosts have no tags: %s", strings.Join(m.Tags, ", "))
 	}
 }
 
@@ -221,7 +219,7 @@ func (i *importer) narrow(d *document) {
 	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameter) bool { return other(p.VirtualHost) })
 	d.Roles = slices.DeleteFunc(d.Roles, func(r roleEntry) bool { return other(r.VirtualHost) })
 	d.TopicPolicies = slices.DeleteFunc(d.TopicPolicies, func(p topicPolicy) bool { return other(p.VirtualHost) })
-	i.skip("definitions", "only what is in %q was asked for, which is %d objects; the file has others in %s", i.vhost, left, strings.Join(quoted(slices.Sorted(maps.Keys(in))), ", "))
+	i.advise("definitions", "only what is in %q was asked for, which is %d objects; the file has others in %s", i.vhost, left, strings.Join(quoted(slices.Sorted(maps.Keys(in))), ", "))
 }
 
 func quoted(names []string) []string {

@@ -27,7 +27,12 @@ func (i *Imported) restrictPresent(present []object.Object) {
 	for _, r := range i.restrictions {
 		byKey[r.key] = append(byKey[r.key], r)
 	}
-	applied := make(map[string]bool)
+	applied, found := make(map[string]bool), make(map[object.Key]int)
+	for n, o := range i.Objects {
+		if byKey[o.Key] != nil {
+			found[o.Key] = n
+		}
+	}
 	for _, p := range present {
 		all := byKey[p.Key]
 		if len(all) == 0 {
@@ -38,7 +43,11 @@ func (i *Imported) restrictPresent(present []object.Object) {
 			r.apply(&o)
 			applied[r.at] = true
 		}
-		i.Objects, i.At = append(i.Objects, o), append(i.At, all[0].at)
+		if n, ok := found[o.Key]; ok { // topic permissions that would have been stored alone
+			i.Objects[n] = o
+		} else {
+			i.Objects, i.At = append(i.Objects, o), append(i.At, all[0].at)
+		}
 	}
 	i.Skipped = slices.DeleteFunc(i.Skipped, func(s client.Skipped) bool { return applied[s.What] })
 	i.restrictions = nil

@@ -36,11 +36,11 @@ func TestRestrictions(t *testing.T) {
 			{"component": "vhost-limits", "vhost": "closed", "name": "limits", "value": {"max-connections": 0, "max-queues": 0}},
 			{"component": "vhost-limits", "vhost": "full", "name": "limits", "value": {"max-queues": 0}},
 			{"component": "vhost-limits", "vhost": "broken", "name": "limits", "value": "none"},
-			{"component": "operator_policy", "vhost": "/", "name": "op", "value": {"pattern": ".*", "apply-to": "queues", "definition": {"max-length-bytes": 1000, "overflow": "reject-publish"}}}],
+			{"component": "operator_policy", "vhost": "/", "name": "op", "value": {"pattern": ".*", "apply-to": "queues", "definition": {"max-length-bytes": 1000, "dead-letter-exchange": "x"}}}],
 		"queues": [{"name": "q", "vhost": "full", "durable": true, "auto_delete": false, "arguments": {}}],
 		"policies": [
-			{"vhost": "/", "name": "ha", "pattern": ".*", "apply-to": "queues", "definition": {"ha-mode": "all", "max-length": 3}},
-			{"vhost": "/", "name": "mirror", "pattern": ".*", "apply-to": "queues", "definition": {"ha-mode": "all"}}]}`), "")
+			{"vhost": "/", "name": "ha", "pattern": ".*", "apply-to": "queues", "definition": {"federation-upstream": "a", "ha-mode": "all", "max-length": 3}},
+			{"vhost": "/", "name": "far", "pattern": ".*", "apply-to": "queues", "definition": {"federation-upstream": "a"}}]}`), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestRestrictions(t *testing.T) {
 		`User "md5"`:           `{"passwordHash":"$rabbit-md5$AQIDBAAAAAAAAAAAAAAAAAAAAAA="}`,
 		`User "old-md5"`:       `{"passwordHash":"$rabbit-md5$AQIDBAAAAAAAAAAAAAAAAAAAAAA="}`,
 
-		`Policy "ha" in vhost "/"`:         `{"pattern":".*","applyTo":"queues","definition":{"max-length":3}}`,
+		`Policy "ha" in vhost "/"`:         `{"pattern":".*","applyTo":"queues","definition":{"ha-mode":"all","max-length":3}}`,
 		`OperatorPolicy "op" in vhost "/"`: `{"pattern":".*","applyTo":"queues","definition":{"max-length-bytes":1000}}`,
 	} {
 		if got[key] != want {
@@ -81,10 +81,10 @@ func TestRestrictions(t *testing.T) {
 	slices.Sort(named)
 	want := []string{
 		`parameters[2] vhost-limits of "broken": want an object: without limits that can be read, the virtual host takes neither connections nor new queues`,
-		`parameters[3] operator_policy "op" in "/" overflow: operator policies have limits alone: set it in a policy`,
-		`policies[0] "ha" in "/" ha-mode: queues are not mirrored: a confirmed message is on the disk of the broker`,
-		`policies[1] "mirror" in "/" ha-mode: queues are not mirrored: a confirmed message is on the disk of the broker`,
-		`policies[1] "mirror" in "/": nothing is left of it, so that a policy of lower priority may apply to the same names`,
+		`parameters[3] operator_policy "op" in "/" dead-letter-exchange: operator policies have no such key: set it in a policy`,
+		`policies[0] "ha" in "/" federation-upstream: there is no federation: nothing comes from other brokers`,
+		`policies[1] "far" in "/" federation-upstream: there is no federation: nothing comes from other brokers`,
+		`policies[1] "far" in "/": nothing is left of it, so that a policy of lower priority may apply to the same names`,
 		`users[1] "mute" limits: users have no channel limit: since it allows none, the user may not connect`,
 		`users[3] "odd" limits max-connections: want a whole number, not many: the limit allows nothing until you correct it`,
 		`vhosts[2] "full" max-queues: it allows 0 queues, and the file has 1: these are imported, and no more are allowed`,

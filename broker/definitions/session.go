@@ -32,7 +32,7 @@ func (i *importer) addSession(vhost, name string) {
 func (i *importer) reportSessions() {
 	for _, vhost := range slices.Sorted(maps.Keys(i.sessions)) {
 		s := i.sessions[vhost]
-		i.skip("queues of MQTT sessions in "+quoted([]string{vhost})[0], "sessions are not imported with their queues and bindings, of which there are %d, such as %q: clients subscribe"+
+		i.advise("queues of MQTT sessions in "+quoted([]string{vhost})[0], "sessions are not imported with their queues and bindings, of which there are %d, such as %q: clients subscribe"+
 			" again when they connect, and get the messages published from then on", len(s.names), s.first)
 	}
 }

@@ -20,9 +20,11 @@ const (
 	Forwarding Level = 2
 	// Claims adds the claims by which any node serves MQTT sessions and producers.
 	Claims Level = 3
+	// Parameters adds global parameters, and the fields of other objects that catalog.LevelOf lists.
+	Parameters Level = 4
 
 	// Supported is the highest level that this program reads.
-	Supported = Claims
+	Supported = Parameters
 )
 
 // Readable is the highest level that this process opens and reports to its peers. Only a build with the tag faults lowers it,

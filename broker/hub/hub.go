@@ -125,8 +125,9 @@ type Hub struct {
 	deadLetter     func(*message.Message, Death) Dead
 	attributes     func(*message.Message) router.Attributes
 	authority      *auth.Authority
-	permissions    chan struct{} // has room for one: permissions have changed
-	closing        chan struct{} // closed by Close
+	parameters     *budget.Account // of global parameters; it belongs to no virtual host
+	permissions    chan struct{}   // has room for one: permissions have changed
+	closing        chan struct{}   // closed by Close
 	origins        atomic.Uint64
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
 
@@ -247,6 +248,7 @@ func newHub(o Options) (*Hub, error) {
 	})
 	h.running = h.store.Running()
 	h.authority = auth.New(h.Configuration)
+	h.parameters = h.Budget().Open(budget.Objects, "")
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()
 		h.prepareMember()

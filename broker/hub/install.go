@@ -50,6 +50,9 @@ func (h *Hub) installChange(c catalog.Change, policies pendingPolicies) error {
 		return h.installHost(c)
 	case object.KindUser:
 		return nil // package auth reads it
+	case object.KindGlobalParameter:
+		h.parameters.Add(storedSize(c.After) - storedSize(c.Before))
+		return nil
 	}
 	v, err := h.VirtualHost(o.VirtualHost)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 )
 
 // The memory of declared objects is counted in VirtualHost.objects, by those who hold it: an object of the catalogue when it is
-// installed, a queue while it has its name, and exchanges and bindings by the router. Users, and virtual hosts themselves, are not
-// counted: only administrators make them.
+// installed, a queue while it has its name, and exchanges and bindings by the router. Global parameters are in Hub.parameters.
+// Users, and virtual hosts themselves, are not counted: only administrators make them.
 
 // The memory of the parts of objects, in bytes. TestObjectsCountAsMuchAsTheyHold compares them with the heap.
 const (
@@ -35,6 +35,8 @@ func storedSize(o *object.Object) int64 {
 	switch o.Kind {
 	case object.KindExchange, object.KindQueue:
 		return size + parentBytes
+	case object.KindGlobalParameter:
+		return size
 	case object.KindBinding:
 		return size + objectBytes/2 // it has two more parents
 	case object.KindPolicy, object.KindOperatorPolicy:
@@ -141,7 +143,7 @@ func (v *VirtualHost) admitBinding(b Binding, q *Queue) error {
 func (r runtime) Admission() catalog.Admission {
 	var planned int64
 	return func(before, wanted *object.Object) error {
-		if wanted.VirtualHost == "" {
+		if wanted.Kind == object.KindUser || wanted.Kind == object.KindVirtualHost {
 			return nil
 		}
 		growth := totalSize(wanted) - totalSize(before)
@@ -149,7 +151,9 @@ func (r runtime) Admission() catalog.Admission {
 			return nil
 		}
 		var objects *budget.Account
-		if v, err := r.VirtualHost(wanted.VirtualHost); err == nil {
+		if wanted.Kind == object.KindGlobalParameter {
+			objects = r.parameters
+		} else if v, err := r.VirtualHost(wanted.VirtualHost); err == nil {
 			objects = v.objects
 		} else { // the draft creates it, too
 			objects = r.Budget().Open(budget.Objects, wanted.VirtualHost)

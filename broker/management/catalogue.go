@@ -32,6 +32,8 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 			return k.Name == c.User()
 		case object.KindExchange, object.KindQueue, object.KindBinding:
 			return c.sees(k.VirtualHost)
+		case object.KindGlobalParameter:
+			return policymaker
 		case object.KindPolicy, object.KindOperatorPolicy:
 			return policymaker && c.sees(k.VirtualHost)
 		}
@@ -60,13 +62,13 @@ func WithoutPasswords(o object.Object) object.Object {
 }
 
 // Objects lists the objects of the catalogue, or those of Query.Kind. A caller without the tag Monitoring sees its own
-// user and permissions, the topology of its virtual hosts, and as a policymaker their policies.
+// user and permissions, the topology of its virtual hosts, and as a policymaker their policies and the global parameters.
 func (s *Service) Objects(c *Caller, q Query) (List[object.Object], error) {
 	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
 		return List[object.Object]{}, err
 	}
-	if q.Kind != "" && !slices.Contains(object.Kinds, q.Kind) {
-		return List[object.Object]{}, status.Errorf(status.Invalid, "kind %q does not exist; there are %v", q.Kind, object.Kinds)
+	if q.Kind != "" && !slices.Contains(object.AllKinds, q.Kind) {
+		return List[object.Object]{}, status.Errorf(status.Invalid, "kind %q does not exist; there are %v", q.Kind, object.AllKinds)
 	}
 	type row = *object.Object
 	var rows []row

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
@@ -160,10 +161,10 @@ func (s *Store) applyTogether(all []*applyRequest) {
 		locks[i] = s.runtime.Lock(a.Changes, a.DryRun)
 		kept[i] = locks[i].Kept()
 	}
-	results, command, err := s.planTogether(all, kept)
+	p, err := s.planTogether(all, kept)
 	var applied []catalog.Change
-	if err == nil && command != nil && !all[0].DryRun {
-		applied, err = s.commitCommand(all[0].ctx, entryFor(all, results, command), command)
+	if err == nil && p.command != nil && !all[0].DryRun {
+		applied, err = s.commitCommand(all[0].ctx, s.entryFor(all, p), p.command)
 	}
 	s.runtime.EndReservations()
 	for _, l := range locks {
@@ -175,7 +176,7 @@ func (s *Store) applyTogether(all []*applyRequest) {
 		return
 	}
 	for i, a := range all {
-		a.end(locks[i].Answer(a.Changes, results[i]), nil)
+		a.end(locks[i].Answer(a.Changes, p.results[i]), nil)
 	}
 }
 
@@ -208,15 +209,22 @@ func hostsOf(all []*applyRequest) (hosts []string) {
 // ApplyHeld deletes objects of any owner, also transient ones, for Runtime.DeleteUnbound, or for a function of Exclusively.
 func (s *Store) ApplyHeld(changes []object.Change) error {
 	a := &applyRequest{Request: Request{Owner: catalog.Anyone, Changes: changes, Client: true}}
-	_, command, err := s.planTogether([]*applyRequest{a}, [][]object.Change{changes})
-	if err == nil && command != nil {
-		_, err = s.commitCommand(context.Background(), commandEntry(command), command)
+	p, err := s.planTogether([]*applyRequest{a}, [][]object.Change{changes})
+	if err == nil && p.command != nil {
+		_, err = s.commitCommand(context.Background(), commandEntry(p.command), p.command)
 	}
 	return err
 }
 
+// A plan is the outcome of applications that share an entry.
+type plan struct {
+	results [][]object.Result // by application
+	command []byte            // nil if nothing changes
+	level   feature.Level     // that its objects need
+}
+
 // planTogether plans applications on top of one another; kept are the remaining changes of each.
-func (s *Store) planTogether(all []*applyRequest, kept [][]object.Change) (results [][]object.Result, command []byte, err error) {
+func (s *Store) planTogether(all []*applyRequest, kept [][]object.Change) (p plan, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var own *passwords // of the current application
@@ -242,12 +250,14 @@ func (s *Store) planTogether(all []*applyRequest, kept [][]object.Change) (resul
 	for i, a := range all {
 		own = a.passwords
 		d.For(s.clientOf(a))
+		d.Allow(s.allowedLevel(a))
 		r, err := d.Plan(a.Owner, kept[i])
 		if err != nil {
-			return nil, nil, err
+			return plan{}, err
 		}
-		results = append(results, r)
+		p.results = append(p.results, r)
 	}
-	command, err = d.Command()
-	return results, command, err
+	p.level = d.Level()
+	p.command, err = d.Command()
+	return p, err
 }

@@ -96,21 +96,24 @@ func (s *Store) clientOf(a *applyRequest) *catalog.Client {
 }
 
 // entryFor returns the entry with a command and the receipts of its callers.
-func entryFor(all []*applyRequest, results [][]object.Result, command []byte) []byte {
+func (s *Store) entryFor(all []*applyRequest, p plan) []byte {
+	if p.level > s.FeatureLevel() { // only a single node allows that, and it has no callers
+		return markedEntry(p.level, p.command)
+	}
 	var receipts []Receipt
 	for i, a := range all {
 		if a.caller != nil {
-			receipts = append(receipts, Receipt{a.caller.ID, a.caller.Call, results[i]})
+			receipts = append(receipts, Receipt{a.caller.ID, a.caller.Call, p.results[i]})
 		}
 	}
 	if len(receipts) == 0 {
-		return commandEntry(command)
+		return commandEntry(p.command)
 	}
 	encoded, err := json.Marshal(receipts)
 	if err != nil {
-		panic(fmt.Sprintf("results %+v are not plain data: %v", results, err))
+		panic(fmt.Sprintf("results %+v are not plain data: %v", p.results, err))
 	}
-	return slices.Concat(binary.AppendUvarint([]byte{kindCalls}, uint64(len(encoded))), encoded, command)
+	return slices.Concat(binary.AppendUvarint([]byte{kindCalls}, uint64(len(encoded))), encoded, p.command)
 }
 
 // applyCalls applies an entry with receipts.

@@ -10,8 +10,8 @@ import (
 )
 
 // A checkpoint is a block with the catalogue, followed by a block for each further section of the state. A section has the
-// form of the entry that sets it: its kind, then its data. At feature.Base there are no sections; otherwise the feature
-// level is the first one.
+// form of the entry that sets it: its kind, then its data. Above feature.Base the feature level is the first one. The
+// mark of a single node is the last.
 
 // sections returns the state beside the catalogue; mu is held.
 func (m machine) sections() (all [][]byte) {
@@ -34,11 +34,14 @@ func (m machine) sections() (all [][]byte) {
 func (m machine) Capture() func(*cluster.CheckpointWriter) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	objects, sections := m.state.View(""), m.sections()
+	objects, sections, level := m.state.View(""), m.sections(), m.FeatureLevel()
 	return func(w *cluster.CheckpointWriter) error {
 		w.Block(objects.Snapshot())
 		for _, section := range sections {
 			w.Block(section)
+		}
+		if needed := objects.Level(); needed > level {
+			w.Block(markedEntry(needed, nil))
 		}
 		return nil
 	}

@@ -39,14 +39,36 @@ func featureLevelEntry(level feature.Level) []byte {
 	return binary.AppendUvarint([]byte{kindFeatureLevel}, uint64(level))
 }
 
-func (s *Store) applyFeatureLevel(data []byte) error {
+// cutLevel returns the feature level with which data begin, and the rest.
+func cutLevel(data []byte) (_ feature.Level, rest []byte, err error) {
 	stored, n := binary.Uvarint(data)
 	if n <= 0 {
-		return errors.New("feature level is cut short")
+		return 0, nil, errors.New("feature level is cut short")
 	}
 	level, err := feature.Parse(stored)
+	return level, data[n:], err
+}
+
+func (s *Store) applyFeatureLevel(data []byte) error {
+	level, _, err := cutLevel(data)
 	if err == nil && level > s.FeatureLevel() {
 		s.level.Store(uint32(level))
 	}
 	return err
+}
+
+// A single node does not raise its feature level for an object that needs a higher one: the levels in between would have its shards
+// work as in a cluster, and log transient messages. It marks the command with the level instead, and each checkpoint while such an
+// object exists. Older versions refuse the mark as written by a newer one.
+
+// allowedLevel returns the highest feature level that the objects of a request may need.
+func (s *Store) allowedLevel(a *applyRequest) feature.Level {
+	if a.caller == nil {
+		return feature.Readable
+	}
+	return s.FeatureLevel()
+}
+
+func markedEntry(level feature.Level, command []byte) []byte {
+	return append(binary.AppendUvarint([]byte{kindMarked}, uint64(level)), command...)
 }

@@ -18,6 +18,7 @@ const (
 	kindLease        byte = 6 // the record of a visibility.Lease
 	kindLeases       byte = 7 // all visibility.Leases; only a section of checkpoints
 	kindCalls        byte = 8 // length uvarint, a JSON list of Receipt, a command
+	kindMarked       byte = 9 // level uvarint, a command; as a section of checkpoints only the level. See feature.go
 )
 
 // levels has the feature level that introduced each kind of entry.
@@ -28,6 +29,7 @@ var levels = map[byte]feature.Level{
 	kindSlots:        feature.Replication,
 	kindCalls:        feature.Forwarding,
 	kindLease:        feature.Forwarding,
+	kindMarked:       feature.Base, // it stands in for the level
 }
 
 func commandEntry(command []byte) []byte { return append([]byte{kindCommand}, command...) }
@@ -73,6 +75,12 @@ func (m machine) apply(index uint64, kind byte, data []byte) ([]catalog.Change, 
 			return nil, err
 		}
 		return m.applyCommand(command), nil
+	case kindMarked:
+		_, command, err := cutLevel(data)
+		if err != nil || len(command) == 0 {
+			return nil, err
+		}
+		return m.apply(index, kindCommand, command)
 	case kindCalls:
 		return m.applyCalls(data)
 	case kindRoster:

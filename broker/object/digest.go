@@ -31,8 +31,10 @@ func (o Object) Canonical() ([]byte, error) {
 		return canonical[QueueSpec](o, nil)
 	case KindBinding:
 		return canonical[BindingSpec](o, nil)
+	case KindGlobalParameter:
+		return canonical[GlobalParameterSpec](o, nil)
 	}
-	return nil, fmt.Errorf("%s: kind %q does not exist; there are %v", o.Key, o.Kind, Kinds)
+	return nil, fmt.Errorf("%s: kind %q does not exist; there are %v", o.Key, o.Kind, AllKinds)
 }
 
 func canonical[T any](o Object, strip func(*T)) ([]byte, error) {

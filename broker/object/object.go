@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/pattern"
@@ -28,22 +29,32 @@ const (
 	KindExchange       Kind = "Exchange"
 	KindQueue          Kind = "Queue"
 	KindBinding        Kind = "Binding"
+
+	KindGlobalParameter Kind = "GlobalParameter"
 )
 
-// Kinds lists every kind in dependency order.
+// Kinds lists the kinds that Kubernetes has too, in dependency order.
 var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding}
+
+// AllKinds lists every kind in dependency order.
+var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter})
+
+// InVirtualHost reports whether the objects of a kind belong to a virtual host.
+func (k Kind) InVirtualHost() bool {
+	return k != KindVirtualHost && k != KindUser && k != KindGlobalParameter
+}
 
 // Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
 func (k Kind) Rank() int {
-	for i, o := range Kinds {
+	for i, o := range AllKinds {
 		if o == k {
 			return i
 		}
 	}
-	return len(Kinds)
+	return len(AllKinds)
 }
 
-// Key identifies an object inside one broker. VirtualHost is empty for kinds that do not live in one (VirtualHost, User).
+// Key identifies an object inside one broker. VirtualHost is empty for kinds that do not live in one (see Kind.InVirtualHost).
 // The name of a Permission is its user; the name of a Binding is BindingSpec.Name.
 type Key struct {
 	Kind        Kind   `json:"kind"`
@@ -105,6 +116,9 @@ type VirtualHostSpec struct {
 	TopicMapping TopicMapping `json:"topicMapping,omitempty"`
 	// ProtectedFromDeletion refuses the deletion of the virtual host; objects in it can be deleted.
 	ProtectedFromDeletion bool `json:"protectedFromDeletion,omitempty"`
+	// Tags and Tracing are stored for RabbitMQ's tools, and have no effect.
+	Tags    []string `json:"tags,omitempty"`
+	Tracing bool     `json:"tracing,omitempty"`
 }
 
 // The types of queues.
@@ -206,7 +220,7 @@ type UserSpec struct {
 	OverlapSeconds int64 `json:"overlapSeconds,omitempty"`
 	// Previous is the stored form of the former password while it is valid. The broker alone writes it.
 	Previous *PreviousPassword `json:"previous,omitempty"`
-	Tags     []string          `json:"tags,omitempty"` // administrator, monitoring, management, policymaker
+	Tags     []string          `json:"tags,omitempty"` // only the four in the variable Tags grant something
 	// Limits of the user's connections and of the messages that come over them.
 	Limits UserLimits `json:"limits,omitzero"`
 	// ClientIDs are patterns of the MQTT client ids that the user may have; none is any.
@@ -231,6 +245,9 @@ type PermissionSpec struct {
 	Topics []TopicRule `json:"topics,omitempty"`
 	// TopicPermissions restrict single topic exchanges beside that; those that none of them names are not restricted by them.
 	TopicPermissions []TopicPermission `json:"topicPermissions,omitempty"`
+	// NoAccess means that the object only keeps TopicPermissions for a later permission: it does not let the user connect. A spec with
+	// an expression or a topic rule is stored without it.
+	NoAccess bool `json:"noAccess,omitempty"`
 }
 
 // TopicPermission restricts the routing keys of one topic exchange by regular expressions, as in RabbitMQ: Write those that are

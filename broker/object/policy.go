@@ -18,7 +18,7 @@ const (
 )
 
 // PolicySpec gives arguments to queues and exchanges by name, also to those that are there already, as RabbitMQ's
-// policies do. It is the spec of the kinds Policy and OperatorPolicy; the latter may only limit.
+// policies do. It is the spec of the kinds Policy and OperatorPolicy; the latter has fewer keys.
 type PolicySpec struct {
 	// Pattern is a regular expression over names (RE2 syntax, anchored only if it has anchors).
 	Pattern string `json:"pattern"`
@@ -70,7 +70,14 @@ var policyKeys = map[string]policyKey{
 	"queue-leader-locator":    {"x-queue-leader-locator", false},
 	"queue-master-locator":    {"x-queue-master-locator", false},
 	AlternateExchange:         {},
+
+	// RabbitMQ's choice of replicas. Every member has a replica of every queue, so they are only stored.
+	"ha-mode": {}, "ha-params": {}, "ha-sync-mode": {}, "ha-sync-batch-size": {}, "ha-promote-on-shutdown": {}, "ha-promote-on-failure": {},
+	"initial-cluster-size": {}, "target-group-size": {},
 }
+
+// operatorKeys are the keys of operator policies beside the limits.
+var operatorKeys = []string{"overflow", "queue-version", "ha-mode", "ha-params", "ha-sync-mode", "target-group-size"}
 
 // PolicyArgument returns the argument of queues that a key of a policy's definition stands for, empty for none, and whether it
 // is a limit, of which the lowest counts.
@@ -89,11 +96,11 @@ func ChangesInPlace(argument string) bool {
 	return false
 }
 
-// PolicyKeys returns the keys that a policy's definition can have, sorted; for an operator policy, those that limit.
+// PolicyKeys returns the keys that a policy's definition can have, sorted; an operator policy has fewer.
 func PolicyKeys(operator bool) []string {
 	keys := slices.Sorted(maps.Keys(policyKeys))
 	if operator {
-		keys = slices.DeleteFunc(keys, func(k string) bool { return !policyKeys[k].limit })
+		keys = slices.DeleteFunc(keys, func(k string) bool { return !policyKeys[k].limit && !slices.Contains(operatorKeys, k) })
 	}
 	return keys
 }

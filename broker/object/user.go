@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Tags are the tags that users can have; administrator and monitoring open the admin API.
+// Tags are the tags that open the admin API to a user. Other tags are stored, and grant nothing.
 var Tags = []string{"administrator", "monitoring", "management", "policymaker"}
 
 // How the stored forms of passwords begin. The broker makes those of argon2id; RabbitMQ's come with its definitions: the

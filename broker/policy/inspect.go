@@ -22,8 +22,11 @@ func (s *Set) Definition(a Applied) object.Arguments {
 	}
 	merged := make(object.Arguments)
 	maps.Copy(merged, definitionOf(r.users, a.Policy))
-	for key, limit := range definitionOf(r.operators, a.Operator) {
-		merged[key] = lower(merged[key], limit)
+	for key, value := range definitionOf(r.operators, a.Operator) {
+		if _, limit := object.PolicyArgument(key); limit {
+			value = lower(merged[key], value)
+		}
+		merged[key] = value
 	}
 	return merged
 }

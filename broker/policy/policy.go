@@ -64,7 +64,7 @@ type Applied struct {
 
 // Queue returns the policies that apply to a queue with arguments of its own, and with defaults. Of a number that limits,
 // the lowest of the queue's own, its policy's and its operator policy's counts; of everything else the queue's own, or else
-// its policy's. A default is for arguments that neither of the two sets.
+// its operator policy's, or else its policy's. A default is for arguments that neither the queue nor its policy sets.
 func (s *Set) Queue(name string, own, defaults object.Arguments) Applied {
 	r, kinds := s.load(), queueKinds(own)
 	user, operator := r.users.find(name, kinds), r.operators.find(name, kinds)
@@ -75,7 +75,7 @@ func (s *Set) Queue(name string, own, defaults object.Arguments) Applied {
 	maps.Copy(a.Arguments, own)
 	if user != nil {
 		a.Policy = user.name
-		user.apply(a.Arguments)
+		user.apply(a.Arguments, own)
 	}
 	for k, v := range defaults {
 		if _, said := a.Arguments[k]; !said {
@@ -84,24 +84,24 @@ func (s *Set) Queue(name string, own, defaults object.Arguments) Applied {
 	}
 	if operator != nil {
 		a.Operator = operator.name
-		operator.apply(a.Arguments)
+		operator.apply(a.Arguments, own)
 	}
 	return a
 }
 
-// apply adds the policy's settings of queues to the earlier ones.
-func (p *policy) apply(to object.Arguments) {
+// apply adds the policy's settings of queues to the earlier ones. It replaces those that are neither limits nor the queue's own.
+func (p *policy) apply(to, own object.Arguments) {
 	for key, v := range p.definition {
 		name, limit := object.PolicyArgument(key)
 		if name == "" {
 			continue // it is no setting of queues
 		}
 		before, said := to[name]
-		switch {
-		case !said:
-			to[name] = v
-		case limit:
+		switch _, owned := own[name]; {
+		case said && limit:
 			to[name] = lower(before, v)
+		case !owned:
+			to[name] = v
 		}
 	}
 }

@@ -73,6 +73,19 @@ func TestQueue(t *testing.T) {
 	}
 }
 
+func TestOverflowOfAnOperator(t *testing.T) {
+	var s Set
+	put(t, &s, object.KindPolicy, "p", object.PolicySpec{ApplyTo: object.ApplyToAll, Definition: object.Arguments{"overflow": "drop-head", "queue-version": int64(1)}})
+	put(t, &s, object.KindOperatorPolicy, "o", object.PolicySpec{ApplyTo: object.ApplyToQueues, Definition: object.Arguments{"overflow": "reject-publish", "queue-version": int64(2)}})
+	applied := s.Queue("q", nil, nil)
+	if got := fmt.Sprint(applied.Arguments, s.Definition(applied)); got != "map[x-overflow:reject-publish x-queue-version:2] map[overflow:reject-publish queue-version:2]" {
+		t.Errorf("beside a policy: %s", got)
+	}
+	if got := s.Queue("q", object.Arguments{"x-overflow": "reject-publish-dlx"}, nil).Arguments["x-overflow"]; got != "reject-publish-dlx" {
+		t.Errorf("beside the queue's own: %v", got)
+	}
+}
+
 // TestSetAgainstList compares the index and the effect of changes with a search through all policies.
 func TestSetAgainstList(t *testing.T) {
 	patterns := []string{"", "^a", "^ab", `^ab\.`, "^b", "b$", "^(a|b)b", "^abc$", "c", "a", "b", "^a.*bc"}

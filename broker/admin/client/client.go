@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -118,6 +119,13 @@ type ImportReport struct {
 type Skipped struct {
 	What string `json:"what"`
 	Why  string `json:"why"`
+	// Advisory means that the import lacks nothing for it, as with an unknown field, which RabbitMQ ignores as well.
+	Advisory bool `json:"advisory,omitempty"`
+}
+
+// Failures returns the skipped items that are not advisory. With any, the import is incomplete.
+func (r ImportReport) Failures() []Skipped {
+	return slices.DeleteFunc(slices.Clone(r.Skipped), func(s Skipped) bool { return s.Advisory })
 }
 
 // Health is the answer to GET /healthz and /readyz.

@@ -1,0 +1,54 @@
+package catalog
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// LevelOf returns the lowest feature level at which a version applies an object as this one does, and the part of the object that needs
+// the level. Versions check only the objects that they plan, so values that they would refuse but can ignore need none: other tags of
+// users, and keys of policies without effect.
+func LevelOf(o *object.Object) (_ feature.Level, part string) {
+	switch o.Kind {
+	case object.KindGlobalParameter:
+		return feature.Parameters, "a global parameter"
+	case object.KindVirtualHost:
+		if s := stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
+			return feature.Parameters, "tags or tracing of a virtual host"
+		}
+	case object.KindPermission:
+		if bytes.Contains(o.Spec, []byte(`"noAccess"`)) && stored[object.PermissionSpec](o).NoAccess { // a checkpoint need not decode them all
+			return feature.Parameters, "a topic permission without a permission"
+		}
+	case object.KindOperatorPolicy:
+		if stored[object.PolicySpec](o).Definition["overflow"] != nil {
+			return feature.Parameters, "overflow in an operator policy"
+		}
+	}
+	return feature.Base, ""
+}
+
+// Allow sets the highest feature level that wanted objects may need; without it, that is feature.Supported.
+func (d *Draft) Allow(level feature.Level) { d.allowed = level }
+
+// Level returns the highest feature level that the objects in the draft's command need.
+func (d *Draft) Level() feature.Level { return d.needed }
+
+func (d *draft) checkLevel(o *object.Object) error {
+	if level, part := LevelOf(o); level > d.allowed {
+		return fmt.Errorf("%s: storing %s needs feature level %d, and the cluster has level %d: upgrade all members first", o.Key, part, level, d.allowed)
+	}
+	return nil
+}
+
+// Level returns the highest feature level that the objects need.
+func (v View) Level() (highest feature.Level) {
+	for _, st := range v.steps {
+		level, _ := LevelOf(st.Put)
+		highest = max(highest, level)
+	}
+	return highest
+}
