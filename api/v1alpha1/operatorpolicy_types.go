@@ -40,7 +40,7 @@ type OperatorPolicySpec struct {
 	// +optional
 	Priority int32 `json:"priority,omitempty"`
 	// Definition is the settings, by RabbitMQ's names: max-length, max-length-bytes, message-ttl, expires, delivery-limit,
-	// consumer-timeout.
+	// consumer-timeout, overflow.
 	// +kubebuilder:validation:MinProperties=1
 	// +kubebuilder:validation:MaxProperties=64
 	Definition map[string]apiextensionsv1.JSON `json:"definition"`

@@ -90,7 +90,7 @@ var _ = DescribeTable("an object that breaks a rule is refused with the rule's s
 	Entry(nil, "Policy", "nothing", "{brokerRef: {name: b}, pattern: a, definition: {}}", "should have at least 1 properties"),
 	Entry(nil, "Policy", "streams", "{brokerRef: {name: b}, pattern: a, applyTo: streams, definition: {max-length: 1}}", `supported values: "all", "exchanges", "queues", "classic_queues", "quorum_queues"`),
 	Entry(nil, "OperatorPolicy", "exchanges", "{brokerRef: {name: b}, pattern: a, applyTo: exchanges, definition: {max-length: 1}}", `supported values: "queues", "classic_queues", "quorum_queues"`),
-	Entry(nil, "User", "tag", "{brokerRef: {name: b}, tags: [root]}", `supported values: "administrator", "monitoring", "management", "policymaker"`),
+	Entry(nil, "User", "tag", "{brokerRef: {name: b}, tags: ['']}", "should be at least 1 chars long"),
 	Entry(nil, "Permission", "nobody", "{brokerRef: {name: b}}", "exactly one of user and userRef must be set"),
 	Entry(nil, "Permission", "both", "{brokerRef: {name: b}, user: a, userRef: {name: a}}", "exactly one of user and userRef must be set"),
 	Entry(nil, "Permission", "idle", "{brokerRef: {name: b}, user: a, topics: [{filter: a}]}", "a topic rule must allow something: set publish or subscribe"),

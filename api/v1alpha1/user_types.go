@@ -48,9 +48,11 @@ type UserSpec struct {
 	// +optional
 	ClientIDs []string `json:"clientIDs,omitempty"`
 	// Tags: administrator grants write access to the admin API, monitoring read access. In the virtual hosts where the
-	// user has a permission, management grants read access, and policymaker also write access to policies.
-	// +kubebuilder:validation:MaxItems=4
-	// +kubebuilder:validation:items:Enum=administrator;monitoring;management;policymaker
+	// user has a permission, management grants read access, and policymaker also write access to policies. Other tags are stored,
+	// and grant nothing.
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=255
 	// +listType=set
 	// +optional
 	Tags []string `json:"tags,omitempty"`

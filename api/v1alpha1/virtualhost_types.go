@@ -21,6 +21,16 @@ type VirtualHostSpec struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Description string `json:"description,omitempty"`
+	// Tags are labels for RabbitMQ's tools. They have no effect.
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=255
+	// +listType=set
+	// +optional
+	Tags []string `json:"tags,omitempty"`
+	// Tracing is stored for RabbitMQ's tools. It has no effect: no message is copied.
+	// +optional
+	Tracing bool `json:"tracing,omitempty"`
 	// MaxConnections that may be open; 0 is no limit.
 	// +kubebuilder:validation:Minimum=0
 	// +optional

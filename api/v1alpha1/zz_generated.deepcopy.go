@@ -2754,6 +2754,11 @@ func (in *VirtualHostSpec) DeepCopyInto(out *VirtualHostSpec) {
 	*out = *in
 	in.BrokerRef.DeepCopyInto(&out.BrokerRef)
 	out.Management = in.Management
+	if in.Tags != nil {
+		in, out := &in.Tags, &out.Tags
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Events != nil {
 		in, out := &in.Events, &out.Events
 		*out = make([]string, len(*in))

@@ -285,15 +285,13 @@ spec:
               tags:
                 description: |-
                   Tags: administrator grants write access to the admin API, monitoring read access. In the virtual hosts where the
-                  user has a permission, management grants read access, and policymaker also write access to policies.
+                  user has a permission, management grants read access, and policymaker also write access to policies. Other tags are stored,
+                  and grant nothing.
                 items:
-                  enum:
-                  - administrator
-                  - monitoring
-                  - management
-                  - policymaker
+                  maxLength: 255
+                  minLength: 1
                   type: string
-                maxItems: 4
+                maxItems: 32
                 type: array
                 x-kubernetes-list-type: set
             required:

@@ -44,7 +44,7 @@ var kinds = []kind{
 func virtualHost(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1alpha1.VirtualHost).Spec
 	spec := object.VirtualHostSpec{Description: s.Description, MaxConnections: int(s.MaxConnections), MaxQueues: int(s.MaxQueues), NoConnections: s.NoConnections, NoQueues: s.NoQueues,
-		DefaultQueueType: s.DefaultQueueType, TopicMapping: object.TopicMapping(s.TopicMapping)}
+		DefaultQueueType: s.DefaultQueueType, TopicMapping: object.TopicMapping(s.TopicMapping), Tags: slices.Sorted(slices.Values(s.Tags)), Tracing: s.Tracing}
 	for _, e := range slices.Sorted(slices.Values(s.Events)) {
 		spec.Events = append(spec.Events, object.EventKind(e))
 	}
@@ -53,7 +53,7 @@ func virtualHost(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 
 func user(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1alpha1.User).Spec
-	spec := object.UserSpec{Tags: s.Tags, ClientIDs: slices.Sorted(slices.Values(s.ClientIDs))}
+	spec := object.UserSpec{Tags: slices.Sorted(slices.Values(s.Tags)), ClientIDs: slices.Sorted(slices.Values(s.ClientIDs))}
 	if l := s.Limits; l != nil {
 		spec.Limits = object.UserLimits{
 			MaxConnections: int(l.MaxConnections), NoConnections: l.NoConnections, Client: rateOf(l.Client), User: rateOf(l.User), OnExcess: object.OnExcess(l.OnExcess),

@@ -52,7 +52,7 @@ func make1[S any](o object.Object, f func(object.Object, S) (v1alpha1.Topology, 
 
 func virtualHost(_ object.Object, s object.VirtualHostSpec) (v1alpha1.Topology, error) {
 	out := &v1alpha1.VirtualHost{Spec: v1alpha1.VirtualHostSpec{Description: s.Description, MaxConnections: int32(s.MaxConnections), MaxQueues: int32(s.MaxQueues), NoConnections: s.NoConnections, NoQueues: s.NoQueues,
-		DefaultQueueType: s.DefaultQueueType, TopicMapping: string(s.TopicMapping)}}
+		DefaultQueueType: s.DefaultQueueType, TopicMapping: string(s.TopicMapping), Tags: s.Tags, Tracing: s.Tracing}}
 	if s.MaxConnections > math.MaxInt32 || s.MaxQueues > math.MaxInt32 {
 		return nil, fmt.Errorf("a limit is over %d", math.MaxInt32)
 	}
@@ -119,6 +119,9 @@ func whole(f float64) (*int64, error) {
 }
 
 func permission(o object.Object, s object.PermissionSpec) (v1alpha1.Topology, error) {
+	if s.NoAccess {
+		return nil, fmt.Errorf("user %q has only topic permissions there, and a Permission would let it connect", o.Name)
+	}
 	out := &v1alpha1.Permission{Spec: v1alpha1.PermissionSpec{VHost: o.VirtualHost, User: o.Name, Configure: s.Configure, Write: s.Write, Read: s.Read}}
 	for _, t := range s.Topics {
 		out.Spec.Topics = append(out.Spec.Topics, v1alpha1.TopicRule{Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe})

@@ -80,11 +80,9 @@ func (t *translation) virtualHost(s vhostSpec) (v1alpha1.Topology, reference, er
 		o.Spec.MaxConnections, o.Spec.NoConnections = limit(l.Connections)
 		o.Spec.MaxQueues, o.Spec.NoQueues = limit(l.Queues)
 	}
+	o.Spec.Tags, o.Spec.Tracing = slices.Compact(slices.Sorted(slices.Values(s.Tags))), s.Tracing
 	if s.Tracing {
-		t.skip("spec.tracing", "there is no tracing of messages here")
-	}
-	if len(s.Tags) > 0 {
-		t.skip("spec.tags", "virtual hosts have no tags here")
+		t.skip("spec.tracing", "it is stored without effect: there is no tracing of messages here")
 	}
 	switch s.DefaultQueueType {
 	case "", object.QueueClassic, object.QueueQuorum:
@@ -105,14 +103,7 @@ func limit(n *int32) (maximum int32, nothing bool) {
 }
 
 func (t *translation) user(s userSpec) (v1alpha1.Topology, reference, error) {
-	o := &v1alpha1.User{}
-	for _, tag := range s.Tags {
-		if slices.Contains(object.Tags, tag) {
-			o.Spec.Tags = append(o.Spec.Tags, tag)
-		} else {
-			t.skip(fmt.Sprintf("tag %q", tag), "there is no such tag; there are %v", object.Tags)
-		}
-	}
+	o := &v1alpha1.User{Spec: v1alpha1.UserSpec{Tags: s.Tags}}
 	if l := s.Limits; l != nil {
 		maximum, nothing := limit(l.Connections)
 		switch n, mute := limit(l.Channels); {

@@ -131,7 +131,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 description: |-
                   Definition is the settings, by RabbitMQ's names: max-length, max-length-bytes, message-ttl, expires, delivery-limit,
-                  consumer-timeout.
+                  consumer-timeout, overflow.
                 maxProperties: 64
                 minProperties: 1
                 type: object

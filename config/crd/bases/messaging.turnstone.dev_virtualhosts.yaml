@@ -192,12 +192,25 @@ spec:
                 - Exclusive
                 - Shared
                 type: string
+              tags:
+                description: Tags are labels for RabbitMQ's tools. They have no effect.
+                items:
+                  maxLength: 255
+                  minLength: 1
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: set
               topicMapping:
                 description: TopicMapping between MQTT topics and AMQP keys.
                 enum:
                 - swap
                 - rabbitmq
                 type: string
+              tracing:
+                description: 'Tracing is stored for RabbitMQ''s tools. It has no effect:
+                  no message is copied.'
+                type: boolean
             required:
             - brokerRef
             type: object
