@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -85,15 +86,28 @@ func (c *Caller) Has(t Tag) bool {
 	})
 }
 
-// Require returns an error of code status.Refused unless the user has a tag.
+// Require returns a *TagError unless the user has a tag.
 func (c *Caller) Require(t Tag) error {
-	switch {
-	case c.Has(t):
+	if c.Has(t) {
 		return nil
-	case t == Policymaker:
-		return status.Errorf(status.Refused, "user %q needs the tag %s for this, or %s for policies", c.User(), Administrator, t)
 	}
-	return status.Errorf(status.Refused, "user %q needs the tag %s for this", c.User(), t)
+	return &TagError{User: c.User(), Needed: t}
+}
+
+// A TagError is the refusal of a user who lacks a tag.
+type TagError struct {
+	User   string
+	Needed Tag
+}
+
+// StatusCode returns status.Refused.
+func (e *TagError) StatusCode() status.Code { return status.Refused }
+
+func (e *TagError) Error() string {
+	if e.Needed == Policymaker {
+		return fmt.Sprintf("user %q needs the tag %s for this, or %s for policies", e.User, Administrator, e.Needed)
+	}
+	return fmt.Sprintf("user %q needs the tag %s for this", e.User, e.Needed)
 }
 
 // MayAnything returns an error of code status.Refused if the user has a right for no name in any virtual host. It refuses a

@@ -30,7 +30,7 @@ type censuses struct {
 // census returns the current totals; a large broker's totals may be as old as maxAge. A stuck broker has only the last totals: a
 // census would wait for its locks, and keep the status from showing the problem.
 func (s *Service) census(maxAge time.Duration) *census {
-	if s.options.Stuck != nil && s.options.Stuck() {
+	if s.stuck() {
 		return cmp.Or(s.censuses.latest.Load(), new(census))
 	}
 	s.censuses.mu.Lock()
@@ -40,6 +40,8 @@ func (s *Service) census(maxAge time.Duration) *census {
 	}
 	return s.censuses.latest.Load()
 }
+
+func (s *Service) stuck() bool { return s.options.Stuck != nil && s.options.Stuck() }
 
 // takeCensusLocked takes a census, and shows its queues and connections to the caller.
 func (s *Service) takeCensusLocked(onQueue func(*hub.Queue, *hub.QueueMetrics), onConnection func(endpoint.Summary)) {

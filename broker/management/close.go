@@ -95,15 +95,3 @@ func (s *Service) closeHere(r closeRequest) (closed client.Closed) {
 	}
 	return closed
 }
-
-// ServePeers closes the connections that the administrators of other nodes ask for, until ctx ends. A single node returns at once.
-func (s *Service) ServePeers(ctx context.Context) {
-	s.hub.ServePeers(ctx, func(request []byte) []byte {
-		var r closeRequest
-		if json.Unmarshal(request, &r) != nil {
-			return nil
-		}
-		response, _ := json.Marshal(s.closeHere(r))
-		return response
-	})
-}

@@ -101,13 +101,17 @@ func BenchmarkQueues(b *testing.B) {
 	}
 	runtime.GC()
 	now := time.Now()
-	b.Run("sample", func(b *testing.B) {
-		defer reportCPU(b, processorTime())
-		for b.Loop() {
-			now = now.Add(SampleInterval)
-			f.sampleObjects(now)
+	sampleWith := func(sample func(time.Time)) func(*testing.B) {
+		return func(b *testing.B) {
+			defer reportCPU(b, processorTime())
+			for b.Loop() {
+				now = now.Add(SampleInterval)
+				sample(now)
+			}
 		}
-	})
+	}
+	b.Run("idle sample", sampleWith(f.sampleQueues))
+	b.Run("sample", sampleWith(f.sampleAll))
 	b.Run("status", func(b *testing.B) {
 		for b.Loop() {
 			must(f.Status(f.root))

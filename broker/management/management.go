@@ -37,6 +37,8 @@ type Options struct {
 	ForceNewCluster func()
 	// Stuck reports whether a component of the broker is stuck; nil is never.
 	Stuck func() bool
+	// Draining reports whether the node refuses clients; nil is never.
+	Draining func() bool
 }
 
 // A Service manages one broker. Its methods are safe for concurrent use. Rates and history need a call of Run.
@@ -52,6 +54,7 @@ type Service struct {
 	counters counters
 	series   series
 	tracks   tracks
+	reports  reports
 	logins   logins
 	shares   shares
 	views    chan struct{} // a slot for each live view
@@ -67,6 +70,9 @@ func New(o Options) *Service {
 	}
 	if o.Memory == nil {
 		o.Memory = func() int64 { return 0 }
+	}
+	if o.Draining == nil {
+		o.Draining = func() bool { return false }
 	}
 	return &Service{options: o, hub: o.Hub, started: time.Now(), wake: make(chan struct{}, 1), views: make(chan struct{}, maxLiveViews)}
 }

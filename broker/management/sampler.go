@@ -9,9 +9,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
-// The sampler turns counters into rates. It always samples the broker's counters, which costs nothing that grows with the
-// broker. It reads single queues and connections only while management is in use; otherwise the depths of a large broker
-// are counted once in idleCensusInterval.
+// The sampler turns counters into rates. It always samples the broker's counters and the declared queues, so that the first request
+// finds their rates. A large broker's connections and MQTT sessions, which may be millions, are read only while management is in use;
+// otherwise its depths are counted once in idleCensusInterval.
 const (
 	// SampleInterval is the time between two samples.
 	SampleInterval = 5 * time.Second
@@ -39,12 +39,16 @@ func (s *Service) Run(ctx context.Context) {
 	tick := time.NewTicker(SampleInterval)
 	defer tick.Stop()
 	s.series.counters, s.series.at = s.Counters(), time.Now()
+	s.census(0)                 // its size decides what is sampled
+	s.sampleObjects(time.Now()) // the baseline
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-			s.sampleObjects(time.Now()) // the baseline, so that the next tick has rates
+			if !s.tracks.isComplete() {
+				s.sampleObjects(time.Now()) // the baseline of connections and sessions, so that the next tick has their rates
+			}
 		case <-tick.C:
 			s.sample(time.Now())
 			s.logins.sweep()
@@ -53,12 +57,19 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func (s *Service) sample(now time.Time) {
-	if inUse(s.lastUse.Load(), now) {
-		s.sampleObjects(now)
-	} else {
-		s.tracks.reset()
-	}
+	s.sampleObjects(now)
 	s.sampleTotals(now)
+}
+
+// sampleObjects samples all objects, or the declared queues of a large broker that no one looks at.
+func (s *Service) sampleObjects(now time.Time) {
+	switch latest := s.censuses.latest.Load(); {
+	case s.stuck():
+	case inUse(s.lastUse.Load(), now) || latest != nil && latest.size <= maxExactCensus:
+		s.sampleAll(now)
+	default:
+		s.sampleQueues(now)
+	}
 }
 
 // markUse records a request.

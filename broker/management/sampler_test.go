@@ -3,6 +3,7 @@ package management
 import (
 	"reflect"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,7 +31,7 @@ func TestRatesAndHistory(t *testing.T) {
 		pass(SampleInterval)
 
 		busy := must(f.Queue(f.root, "", "busy")).Queue
-		if want := (client.QueueRates{Publish: 2, Deliver: 1, Settle: 1}); busy.Rates != want || !slices.Equal(busy.History.Ready[maxPoints-2:], []float32{0, 5}) {
+		if want := (client.QueueRates{Publish: 2, Deliver: 1, Settle: 1, Ready: 1}); busy.Rates != want || !slices.Equal(busy.History.Ready[maxPoints-2:], []float32{0, 5}) {
 			t.Errorf("busy queue has %+v and %+v, want %+v", busy.Rates, busy.History, want)
 		}
 		if h := must(f.Queue(f.root, "", "still")).Queue.History; h != nil || len(f.tracks.queues) != 2 {
@@ -55,27 +56,34 @@ func TestRatesAndHistory(t *testing.T) {
 	})
 }
 
-func TestObjectsAreSampledOnlyInUse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		go f.Run(t.Context()) // ends with the test
-		f.declare("q")
-		f.publish("q", 10)
-		pass(time.Hour + time.Minute)
-		must(f.Queues(Observer(), Query{}))
-		if pass(SampleInterval); f.tracks.pass != 0 || f.tracks.queues != nil {
-			t.Errorf("%d passes while only metrics are read", f.tracks.pass)
-		}
-		if samples := must(f.History(f.root, 0)).Samples; len(samples) != maxSamples || samples[0].Ready != 10 {
-			t.Errorf("%d samples, the first is %+v", len(samples), samples[0])
-		}
-		synctest.Wait()
-		f.publish("q", 5)
-		pass(SampleInterval)
-		if r := must(f.Queue(f.root, "", "q")).Queue.Rates; r.Publish != 1 {
-			t.Errorf("first rates are %+v, want only the messages since the first request", r)
-		}
-	})
+func TestFirstLookHasTheRate(t *testing.T) {
+	for _, queues := range []int{1, maxExactCensus + 1} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t)
+			for i := range queues {
+				f.declare(strconv.Itoa(i))
+			}
+			go f.Run(t.Context()) // ends with the test
+			f.publish("0", 10)
+			pass(time.Hour + time.Minute)
+			f.publish("0", 5)
+			f.lastUse.Store(0) // as if a client had published
+			pass(SampleInterval)
+
+			if large := queues > maxExactCensus; len(f.tracks.queues) != 1 || large && (f.tracks.complete || f.tracks.queues[0].history != nil) {
+				t.Errorf("%d queues have the tracks %+v while no one looks", queues, f.tracks.queues)
+			}
+			if r := must(f.Queue(f.root, "", "0")).Queue.Rates; r.Publish != 1 {
+				t.Errorf("first rates of one of %d queues are %+v", queues, r)
+			}
+			if r := slices.Collect(must(f.VirtualHosts(f.root, Query{})).Items)[0].Rates; r.Publish != 1 {
+				t.Errorf("first rates of a virtual host with %d queues are %+v", queues, r)
+			}
+			if samples := must(f.History(f.root, 0)).Samples; len(samples) != maxSamples || samples[0].Ready != 10 {
+				t.Errorf("%d samples, the first is %+v", len(samples), samples[0])
+			}
+		})
+	}
 }
 
 func TestEveryCounterHasRate(t *testing.T) {

@@ -18,8 +18,8 @@ func TestQueueTracksChurn(t *testing.T) {
 			Value: all,
 			Add: func(key int) {
 				var m hub.QueueMetrics
-				queues[key], m.Published = new(hub.Queue), uint64(key)
-				all.addQueueLocked(queues[key], &m, time.Second)
+				queues[key], m.Published, m.Ready = new(hub.Queue), uint64(key), 1
+				all.addQueueLocked(&sweep{elapsed: time.Second, complete: true}, queues[key], &m)
 			},
 			Remove: func(key int) {
 				all.findLocked(queues[key]).pass--

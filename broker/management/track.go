@@ -23,9 +23,11 @@ const (
 // while its numbers change.
 type tracks struct {
 	mu          sync.RWMutex // guards all fields
-	pass        int          // samples since management came into use; the first is a baseline without rates
+	pass        int          // samples since the start; the first is a baseline without rates
+	complete    bool         // the latest one has read connections and sessions as well
 	at          time.Time    // of the latest
 	queues      []queueTrack // by Queue.Slot: with 100,000 queues, the cache misses of a map would double the time of a pass
+	listed      []*hub.Queue // a buffer of sampleQueues
 	hosts       map[string]*track
 	connections map[uint64]*traffic
 }
@@ -44,8 +46,22 @@ func (p point) rates() client.QueueRates {
 // A track is the latest points of an object.
 type track struct {
 	now     point
+	growth  [2]float32        // of ready and unacked in a second, since the point before
 	quiet   int32             // samples since the last change
 	history *[maxPoints]point // ends with now; nil while all points would equal now
+}
+
+// rates returns the rates of the latest point.
+func (t *track) rates() client.QueueRates {
+	r := t.now.rates()
+	r.Ready, r.Unacked = round(float64(t.growth[0])), round(float64(t.growth[1]))
+	return r
+}
+
+// growthTo returns the growth up to a point that follows after some time.
+func (t *track) growthTo(p point, elapsed time.Duration) [2]float32 {
+	seconds := float32(elapsed.Seconds())
+	return [2]float32{(p.ready - t.now.ready) / seconds, (p.unacked - t.now.unacked) / seconds}
 }
 
 // add adds the point of a pass.
@@ -85,40 +101,83 @@ type traffic struct {
 	pass                  int
 }
 
-// sampleObjects samples every queue, virtual host and connection, and takes a census on the way.
-func (s *Service) sampleObjects(now time.Time) {
+// sampleAll samples every queue, virtual host and connection, and takes a census on the way.
+func (s *Service) sampleAll(now time.Time) {
 	s.censuses.mu.Lock()
 	defer s.censuses.mu.Unlock()
 	t := &s.tracks
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.pass == 0 {
-		t.hosts, t.connections = make(map[string]*track), make(map[uint64]*traffic)
-	} else if now.Sub(t.at) < minSampleInterval {
+	p, due := t.beginLocked(now, true)
+	if !due {
 		return
 	}
-	elapsed := now.Sub(t.at)
+	s.takeCensusLocked(func(q *hub.Queue, m *hub.QueueMetrics) { t.addQueueLocked(p, q, m) }, func(c endpoint.Summary) { t.addConnectionLocked(p, c) })
+	t.endLocked(p, s.censuses.latest.Load())
+}
+
+// sampleQueues samples the declared queues, without histories, and frees all other tracks.
+func (s *Service) sampleQueues(now time.Time) {
+	depths := s.census(idleCensusInterval)
+	t := &s.tracks
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p, due := t.beginLocked(now, false)
+	if !due {
+		return
+	}
+	for _, v := range s.hub.VirtualHosts() {
+		t.listed = v.AppendQueues(t.listed[:0])
+		for _, q := range t.listed {
+			m := q.Metrics()
+			t.addQueueLocked(p, q, &m)
+		}
+		clear(t.listed) // it must not keep deleted queues
+	}
+	t.endLocked(p, depths)
+}
+
+// A sweep is one pass over the objects.
+type sweep struct {
+	elapsed             time.Duration         // since the one before
+	complete            bool                  // see tracks.complete
+	rates               map[string]point      // the sums of the queues, by virtual host
+	growth              map[string][2]float32 // likewise
+	queues, connections int                   // that have a track
+}
+
+// beginLocked begins a pass, unless the last one is too recent.
+func (t *tracks) beginLocked(now time.Time, complete bool) (_ *sweep, due bool) {
+	if t.pass > 0 && now.Sub(t.at) < minSampleInterval {
+		return nil, false
+	}
+	if t.hosts == nil {
+		t.hosts = make(map[string]*track)
+	}
+	if t.connections == nil || t.complete && !complete {
+		t.connections = make(map[uint64]*traffic) // an emptied map would keep its memory
+	}
+	p := &sweep{elapsed: now.Sub(t.at), complete: complete, rates: make(map[string]point), growth: make(map[string][2]float32)}
 	t.pass, t.at = t.pass+1, now
-	sums, queues, connections := make(map[string]point), 0, 0
-	s.takeCensusLocked(func(q *hub.Queue, m *hub.QueueMetrics) {
-		if *m == (hub.QueueMetrics{QueueStats: hub.QueueStats{Consumers: m.Consumers}}) {
-			return
-		}
-		queues++
-		if p := t.addQueueLocked(q, m, elapsed); p.publish+p.deliver+p.settle > 0 {
-			sums[q.VirtualHost()] = sums[q.VirtualHost()].plus(p)
-		}
-	}, func(c endpoint.Summary) {
-		connections++
-		t.addConnectionLocked(c, elapsed)
-	})
-	t.addHostsLocked(s.censuses.latest.Load(), sums)
-	if len(t.queues) > queues {
+	return p, true
+}
+
+// endLocked ends a pass, and drops the tracks of the objects that it has not seen.
+func (t *tracks) endLocked(p *sweep, depths *census) {
+	t.addHostsLocked(p, depths)
+	if len(t.queues) > p.queues {
 		t.dropQueuesLocked()
 	}
-	if len(t.connections) > connections {
+	if len(t.connections) > p.connections {
 		maps.DeleteFunc(t.connections, func(_ uint64, k *traffic) bool { return k.pass != t.pass })
 	}
+	t.complete = p.complete
+}
+
+func (t *tracks) isComplete() bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.complete
 }
 
 // dropQueuesLocked drops the tracks of the queues that the latest pass did not see.
@@ -138,8 +197,12 @@ func (t *tracks) findLocked(q *hub.Queue) *queueTrack {
 	return nil
 }
 
-// addQueueLocked returns the new point of a queue. One without a track had only zeros at the pass before.
-func (t *tracks) addQueueLocked(q *hub.Queue, m *hub.QueueMetrics, elapsed time.Duration) point {
+// addQueueLocked adds a point to a queue. One without a track had only zeros at the pass before, if that has read it.
+func (t *tracks) addQueueLocked(s *sweep, q *hub.Queue, m *hub.QueueMetrics) {
+	if *m == (hub.QueueMetrics{QueueStats: hub.QueueStats{Consumers: m.Consumers}}) {
+		return
+	}
+	s.queues++
 	k := t.findLocked(q)
 	if k == nil {
 		q.SetSlot(len(t.queues))
@@ -147,46 +210,53 @@ func (t *tracks) addQueueLocked(q *hub.Queue, m *hub.QueueMetrics, elapsed time.
 		k = t.findLocked(q)
 	}
 	p := point{ready: float32(m.Ready), unacked: float32(m.Unacked)}
-	if t.pass > 1 && (m.Published != k.published || m.Delivered != k.delivered || m.Settled != k.settled) {
-		p.publish = float32(rateOf(k.published, m.Published, elapsed))
-		p.deliver = float32(rateOf(k.delivered, m.Delivered, elapsed))
-		p.settle = float32(rateOf(k.settled, m.Settled, elapsed))
+	hasBaseline := t.pass > 1 && (t.complete || !q.IsSession())
+	if hasBaseline && (m.Published != k.published || m.Delivered != k.delivered || m.Settled != k.settled) {
+		p.publish = float32(rateOf(k.published, m.Published, s.elapsed))
+		p.deliver = float32(rateOf(k.delivered, m.Delivered, s.elapsed))
+		p.settle = float32(rateOf(k.settled, m.Settled, s.elapsed))
+		s.rates[q.VirtualHost()] = s.rates[q.VirtualHost()].plus(p)
 	}
 	k.published, k.delivered, k.settled, k.pass = m.Published, m.Delivered, m.Settled, t.pass
-	k.add(p, t.pass)
-	return p
+	if hasBaseline {
+		k.growth = k.growthTo(p, s.elapsed)
+	}
+	if s.complete && hasBaseline {
+		k.add(p, t.pass)
+	} else {
+		k.now, k.history = p, nil
+	}
+	if k.growth != [2]float32{} {
+		sum := s.growth[q.VirtualHost()]
+		s.growth[q.VirtualHost()] = [2]float32{sum[0] + k.growth[0], sum[1] + k.growth[1]}
+	}
 }
 
-func (t *tracks) addConnectionLocked(c endpoint.Summary, elapsed time.Duration) {
+func (t *tracks) addConnectionLocked(s *sweep, c endpoint.Summary) {
+	s.connections++
 	k := t.connections[c.ID]
 	if k == nil {
 		k = new(traffic)
 		t.connections[c.ID] = k
 	}
-	if t.pass > 1 {
-		k.receiveRate, k.sendRate = rateOf(k.received, c.Received, elapsed), rateOf(k.sent, c.Sent, elapsed)
+	if t.complete {
+		k.receiveRate, k.sendRate = rateOf(k.received, c.Received, s.elapsed), rateOf(k.sent, c.Sent, s.elapsed)
 	}
 	k.received, k.sent, k.pass = c.Received, c.Sent, t.pass
 }
 
 // addHostsLocked adds a point to each virtual host: the depths of a census, and the sums of its queues' rates.
-func (t *tracks) addHostsLocked(c *census, rates map[string]point) {
+func (t *tracks) addHostsLocked(s *sweep, c *census) {
 	maps.DeleteFunc(t.hosts, func(name string, _ *track) bool { return c.hosts[name] == nil })
 	for name, totals := range c.hosts {
 		if t.hosts[name] == nil {
 			t.hosts[name] = new(track)
 		}
-		p := rates[name]
+		p := s.rates[name]
+		t.hosts[name].growth = s.growth[name]
 		p.ready, p.unacked = float32(totals.Ready), float32(totals.Unacked)
 		t.hosts[name].add(p, t.pass)
 	}
-}
-
-// reset frees all tracks.
-func (t *tracks) reset() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.pass, t.queues, t.hosts, t.connections = 0, nil, nil, nil
 }
 
 // ofQueue returns the rates of a queue, and its history if that is wanted.
@@ -211,14 +281,14 @@ func (t *tracks) ofHost(name string, history bool) (client.QueueRates, *client.Q
 
 func (t *tracks) describeLocked(k *track, history bool) (client.QueueRates, *client.QueueHistory) {
 	if !history || k.history == nil {
-		return k.now.rates(), nil
+		return k.rates(), nil
 	}
 	h := new(client.QueueHistory)
 	for _, p := range k.history[maxPoints-min(t.pass, maxPoints):] {
 		h.Ready, h.Unacked = append(h.Ready, p.ready), append(h.Unacked, p.unacked)
 		h.Publish, h.Deliver, h.Settle = append(h.Publish, p.publish), append(h.Deliver, p.deliver), append(h.Settle, p.settle)
 	}
-	return k.now.rates(), h
+	return k.rates(), h
 }
 
 // ofConnection returns the bytes per second of a connection.

@@ -22,6 +22,7 @@ func (s *Server) startManagement(ctx context.Context) error {
 	s.management = management.New(management.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.amqp10.Node(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
 		Connections: s.live, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
+		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})
 	ctx, cancel := context.WithCancel(ctx)
 	s.running.Go(func() { s.management.Run(ctx) })        // ends when ctx does

@@ -37,6 +37,9 @@ type QueueRates struct {
 	Publish float64 `json:"publish"`
 	Deliver float64 `json:"deliver"`
 	Settle  float64 `json:"settle"`
+	// Ready and Unacked are the growth of those depths, which may be negative.
+	Ready   float64 `json:"ready,omitempty"`
+	Unacked float64 `json:"unacked,omitempty"`
 }
 
 // QueueHistory has up to two minutes of samples, five seconds apart, the oldest first. It is absent while nothing changes.

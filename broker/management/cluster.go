@@ -1,0 +1,183 @@
+package management
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Every member has a replica of every queue, so its depths and objects are those of the cluster. Connections, counters and resources
+// are its own: for the whole cluster it asks its peers, and requests share their reports for a moment.
+const (
+	maxReportAge  = time.Second
+	reportTimeout = time.Second // a lost node must not hold up a monitor
+)
+
+// A ClusterStatus is the status of this node, with the totals, counters and rates of all nodes together.
+type ClusterStatus struct {
+	client.Status
+	// Nodes has the own status of each node that has responded, without totals; this node's is the first. It needs the tag Monitoring.
+	Nodes []NodeStatus
+}
+
+// A NodeStatus is the status of one node.
+type NodeStatus struct {
+	client.Status
+	Draining bool `json:"draining,omitempty"`
+}
+
+// A report is the response of a peer to peerRequest.Report, as JSON.
+type report struct {
+	NodeStatus
+	Clients map[string]clients `json:"clients"` // by virtual host, of those that have any
+}
+
+type clients struct {
+	Connections int64 `json:"connections"`
+	Channels    int64 `json:"channels"`
+}
+
+// reports has the reports of the peers.
+type reports struct {
+	mu     sync.Mutex // held while they are asked; guards all fields
+	at     time.Time
+	latest []report
+	// counted has the last counters of each member by name, also while it is silent: the sums would otherwise fall, and rise again.
+	counted map[string]client.Counters
+}
+
+// ClusterName returns the global parameter with the name of the cluster. Without one, the cluster is named after its first node.
+func (s *Service) ClusterName() string {
+	if o, ok := s.hub.Object(object.Key{Kind: object.KindGlobalParameter, Name: object.ClusterName}); ok {
+		var name string
+		if spec, err := object.Decode[object.GlobalParameterSpec](o); err == nil && json.Unmarshal(spec.Value, &name) == nil {
+			return name
+		}
+	}
+	if all, _ := s.hub.MemberNodes(); len(all) > 0 {
+		return slices.Min(all)
+	}
+	return s.options.Name
+}
+
+// ClusterStatus is Status for all nodes. It needs no quorum, and omits the clients of a node that does not respond.
+func (s *Service) ClusterStatus(ctx context.Context, c *Caller) (ClusterStatus, error) {
+	own, err := s.Status(c)
+	if err != nil {
+		return ClusterStatus{}, err
+	}
+	hosts, err := s.visibleHosts(c, "")
+	if err != nil {
+		return ClusterStatus{}, err
+	}
+	out := ClusterStatus{Status: own}
+	peers, counted := s.peerReports(ctx)
+	for i := range peers {
+		peers[i].addClientsTo(&out.Totals, hosts)
+	}
+	if own.Counters == nil {
+		return out, nil
+	}
+	out.Counters, out.Nodes = new(*own.Counters), []NodeStatus{{own, s.options.Draining()}}
+	for i := range peers {
+		out.Nodes = append(out.Nodes, peers[i].NodeStatus)
+		addCounts(&out.Rates, peers[i].Rates)
+	}
+	for _, counters := range counted {
+		addCounts(out.Counters, counters)
+	}
+	for _, rate := range fieldsOf(&out.Rates) {
+		*rate = round(*rate)
+	}
+	return out, nil
+}
+
+func (r *report) addClientsTo(t *client.Totals, hosts []*hub.VirtualHost) {
+	for _, v := range hosts {
+		t.Connections += r.Clients[v.Name()].Connections
+		t.Channels += r.Clients[v.Name()].Channels
+	}
+}
+
+// addCounts adds the counts of a peer, except those that every member counts for its own replica.
+func addCounts[N uint64 | float64](sum *client.Counts[N], peer client.Counts[N]) {
+	peer.QueuesCreated, peer.QueuesDeleted = 0, 0
+	more := fieldsOf(&peer)
+	for i, n := range fieldsOf(sum) {
+		*n += *more[i]
+	}
+}
+
+// peerReports returns the reports of the peers that respond, and the last counters of all.
+func (s *Service) peerReports(ctx context.Context) ([]report, []client.Counters) {
+	if s.hub.Member() == 0 {
+		return nil, nil
+	}
+	r := &s.reports
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.at) >= maxReportAge {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout) // other requests use the result
+		defer cancel()
+		request, _ := json.Marshal(peerRequest{Report: true})
+		responses, _ := s.hub.AskPeers(ctx, request) // a silent member is only missing
+		members, _ := s.hub.MemberNodes()
+		r.takeLocked(responses, members)
+	}
+	return r.latest, slices.Collect(maps.Values(r.counted))
+}
+
+// takeLocked replaces the reports. An older version responds with something else, and counts as silent.
+func (r *reports) takeLocked(responses [][]byte, members []string) {
+	if r.at, r.latest = time.Now(), nil; r.counted == nil {
+		r.counted = make(map[string]client.Counters)
+	}
+	for _, response := range responses {
+		var peer report
+		if json.Unmarshal(response, &peer) == nil && peer.Counters != nil && peer.Node != nil {
+			r.latest, r.counted[peer.Name] = append(r.latest, peer), *peer.Counters
+		}
+	}
+	maps.DeleteFunc(r.counted, func(name string, _ client.Counters) bool { return !slices.Contains(members, name) })
+}
+
+// report returns this node's report.
+func (s *Service) report() report {
+	status, _ := s.Status(Observer()) // it has the tag
+	status.Totals = client.Totals{}
+	r := report{NodeStatus: NodeStatus{status, s.options.Draining()}, Clients: make(map[string]clients)}
+	for name, t := range s.census(maxCensusAge).hosts {
+		if t.Connections > 0 {
+			r.Clients[name] = clients{t.Connections, t.Channels}
+		}
+	}
+	return r
+}
+
+// A peerRequest is a request to the other nodes, as JSON: for their reports, or else to close connections.
+type peerRequest struct {
+	closeRequest
+	Report bool `json:"report,omitempty"`
+}
+
+// ServePeers responds to the management services of the other nodes, until ctx ends. A single node returns at once.
+func (s *Service) ServePeers(ctx context.Context) {
+	s.hub.ServePeers(ctx, func(request []byte) (response []byte) {
+		var r peerRequest
+		switch {
+		case json.Unmarshal(request, &r) != nil:
+		case r.Report:
+			response, _ = json.Marshal(s.report())
+		default:
+			response, _ = json.Marshal(s.closeHere(r.closeRequest))
+		}
+		return response
+	})
+}
