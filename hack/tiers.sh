@@ -76,7 +76,8 @@ client_libraries() {
   packages amqp-publish=amqp-tools mosquitto_rr=mosquitto-clients /usr/sbin/mosquitto=mosquitto \
     $python/pika=python3-pika $python/proton=python3-qpid-proton $python/paho=python3-paho-mqtt $python/celery=python3-celery $python/kombu=python3-kombu \
     /usr/share/doc/ruby-bunny=ruby-bunny php=php-cli /usr/share/php/PhpAmqpLib=php-amqplib \
-    javac=default-jdk-headless /usr/share/java/amqp-client.jar=librabbitmq-client-java chromium=chromium ip=iproute2
+    javac=default-jdk-headless /usr/share/java/amqp-client.jar=librabbitmq-client-java chromium=chromium ip=iproute2 \
+    check_rabbitmq_overview=nagios-plugins-rabbitmq
   node_modules test/conformance/amqp091/amqplib
   node_modules test/conformance/amqp10/rhea
   node_modules test/conformance/mqtt/mqttjs
@@ -183,7 +184,7 @@ step_clients() { ## real clients, tools and the web page on one node, without th
   client_libraries
   in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted}
 }
-step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions, and clients that reconnect while leaders are killed
+step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, and clients that reconnect while leaders are killed
   client_libraries
   # Debian's package starts a server, except where nothing may be started, as in containers.
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server

@@ -9,6 +9,7 @@ package admin
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -144,7 +145,7 @@ func (s *Server) table() []route {
 		{http.MethodGet, "/v1/queues", monitoring, []string{"vhost"}, s.queues},
 		{http.MethodGet, "/v1/connections", monitoring, nil, s.connections},
 		{http.MethodGet, "/v1/definitions", administrator, []string{"vhost"}, s.exportDefinitions},
-		{http.MethodPost, "/v1/definitions", administrator, []string{"vhost", "dryRun"}, s.importDefinitions},
+		{http.MethodPost, "/v1/definitions", administrator, []string{"vhost", "dryRun", "strict"}, s.importDefinitions},
 		{http.MethodGet, "/api/definitions", administrator, nil, s.exportDefinitions},
 		{http.MethodPost, "/api/definitions", administrator, nil, s.importDefinitions},
 		{http.MethodGet, definitionsOf + "{vhost}", administrator, nil, s.exportDefinitions},
@@ -182,24 +183,26 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	discardRest()
 }
 
+var errInternal = errors.New("internal error; see the broker's log")
+
 // refuse responds with an error, unless it is nil.
 func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if err == nil {
 		return
 	}
-	code, text := StatusOf(err), err.Error()
+	code := StatusOf(err)
 	switch code {
 	case http.StatusInternalServerError:
 		s.Logger.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "error", err)
-		text = "internal error; see the broker's log"
+		err = errInternal
 	case http.StatusUnauthorized:
 		s.challenge(w, r)
 	}
 	if s.API != nil && below(r.URL.Path, "/api") {
-		s.API.Refuse(w, r, code, text)
+		s.API.Refuse(w, r, code, err)
 		return
 	}
-	answer(w, code, client.Error{Message: text}) //nolint:errcheck // the peer is gone
+	answer(w, code, client.Error{Message: err.Error()}) //nolint:errcheck // the peer is gone
 }
 
 func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {

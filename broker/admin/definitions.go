@@ -83,6 +83,13 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	if users, administrators := s.Hub.Users(); users > 0 && administrators == 0 {
 		report.Skipped = append(report.Skipped, definitions.Locked)
 	}
+	switch {
+	case s.API != nil && below(r.URL.Path, "/api"):
+		s.API.Imported(w, report)
+		return nil
+	case r.URL.Query().Get("strict") == "true" && len(report.Failures()) > 0:
+		return answer(w, http.StatusUnprocessableEntity, report)
+	}
 	return answer(w, http.StatusOK, report)
 }
 

@@ -102,6 +102,10 @@ func (s *Server) challenge(w http.ResponseWriter, r *http.Request) {
 	if noCookie == nil || script || r.URL.Path == loginPath || r.Header.Get("X-Requested-With") != "" || isUpgrade(r) {
 		return
 	}
+	if below(r.URL.Path, "/api") { // scripts keep their password for this realm, and some parse nothing behind it
+		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
+		return
+	}
 	w.Header().Set("WWW-Authenticate", `Basic realm="turnstone", charset="UTF-8"`)
 }
 

@@ -37,7 +37,9 @@ func (plainAPI) Serve(w http.ResponseWriter, r *http.Request, c *management.Call
 
 func (plainAPI) IsLocal(string) bool { return false }
 
-func (plainAPI) Refuse(w http.ResponseWriter, _ *http.Request, status int, _ string) {
+func (plainAPI) Imported(http.ResponseWriter, client.ImportReport) {}
+
+func (plainAPI) Refuse(w http.ResponseWriter, _ *http.Request, status int, _ error) {
 	http.Error(w, "refused", status)
 }
 

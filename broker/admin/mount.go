@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
@@ -16,8 +17,11 @@ type API interface {
 	Serve(w http.ResponseWriter, r *http.Request, c *management.Caller)
 	// IsLocal reports whether a path concerns the node itself, and so is served without a quorum.
 	IsLocal(path string) bool
-	// Refuse answers a request that was not admitted or found no quorum, or a request for definitions that failed.
-	Refuse(w http.ResponseWriter, r *http.Request, status int, reason string)
+	// Refuse answers a request that was not admitted or found no quorum, or a request for definitions that failed. The text of the
+	// error is for the client.
+	Refuse(w http.ResponseWriter, r *http.Request, status int, err error)
+	// Imported answers a request that has imported definitions, completely or not.
+	Imported(w http.ResponseWriter, report client.ImportReport)
 }
 
 // below reports whether a path is a folder or lies in it.
@@ -25,11 +29,15 @@ func below(path, folder string) bool {
 	return path == folder || strings.HasPrefix(path, folder+"/")
 }
 
+const rabbitmqadminPage = "https://www.rabbitmq.com/docs/management-cli"
+
 // serveMounted passes a request without a route to Options.API or Options.Page; it returns false if neither has its path.
 func (s *Server) serveMounted(w http.ResponseWriter, r *http.Request) bool {
 	switch path := r.URL.Path; {
 	case s.API != nil && below(path, "/api"):
 		s.serveAPI(w, r)
+	case below(path, "/cli"): // where scripts download RabbitMQ's program from a broker
+		s.refuse(w, r, failf(http.StatusNotFound, "the broker does not include rabbitmqadmin, but works with it: get it as %s describes, or use the turnstone command", rabbitmqadminPage))
 	case s.Page != nil && (path == "/" || below(path, "/ui")):
 		s.Page.ServeHTTP(w, r)
 	default:

@@ -119,8 +119,11 @@ func showReport(stdout io.Writer, report client.ImportReport, dryRun bool) error
 		would = "would be "
 	}
 	_, err := fmt.Fprintf(stdout, "%d %screated, %d %supdated, %d unchanged, %d not imported\n", report.Created, would, report.Updated, would, report.Unchanged, len(report.Skipped))
-	if err == nil && len(report.Skipped) > 0 && report.Created+report.Updated+report.Unchanged == 0 {
+	switch {
+	case err == nil && len(report.Skipped) > 0 && report.Created+report.Updated+report.Unchanged == 0:
 		return errors.New("nothing was imported from the file")
+	case err == nil && len(report.Failures()) > 0:
+		return errors.New("the import is incomplete: correct or remove the items that were not imported")
 	}
 	return err
 }

@@ -104,7 +104,7 @@ func (a *API) bind(r *request) error {
 		return err
 	}
 	destination := strings.ReplaceAll(url.PathEscape(spec.Destination), ":", "%3A") // a colon would end the scheme of a URL
-	r.w.Header().Set("Location", destination+"/"+url.PathEscape(propertiesKey(spec)))
+	r.w.Header().Set("Location", destination+"/"+url.QueryEscape(propertiesKey(spec)))
 	r.w.WriteHeader(http.StatusCreated)
 	return nil
 }

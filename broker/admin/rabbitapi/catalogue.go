@@ -115,8 +115,11 @@ func (a *API) apply(r *request, changes ...object.Change) ([]object.Result, erro
 		return nil, err
 	}
 	for _, result := range results {
+		if result.Reason == object.ReasonMissing && result.Kind == object.KindPermission {
+			return nil, refusal("vhost_or_user_not_found", "%s", result.Message)
+		}
 		if result.Outcome == object.Refused || result.Outcome == object.Conflict {
-			return nil, &failure{statusOfRefusal(result), result.Message}
+			return nil, &failure{code: statusOfRefusal(result), reason: result.Message}
 		}
 	}
 	return results, nil
@@ -128,7 +131,7 @@ func statusOfRefusal(r object.Result) int {
 		return http.StatusServiceUnavailable
 	case r.Reason == object.ReasonProtected && r.Kind == object.KindVirtualHost:
 		return http.StatusPreconditionFailed
-	case r.Reason == object.ReasonMissing && r.Kind != object.KindPermission:
+	case r.Reason == object.ReasonMissing:
 		return http.StatusNotFound
 	}
 	return http.StatusBadRequest

@@ -14,6 +14,7 @@ type channel struct {
 	Node           string `json:"node"`
 	VirtualHost    string `json:"vhost"`
 	User           string `json:"user"`
+	Actor          string `json:"user_who_performed_action"`
 	State          string `json:"state"`
 	Connection     peer   `json:"connection_details"`
 	Consumers      int    `json:"consumer_count"`
@@ -24,7 +25,10 @@ type channel struct {
 	Unacked        int    `json:"messages_unacknowledged"`
 	Unconfirmed    int    `json:"messages_unconfirmed"` // not counted; rabbitmqadmin 4 requires the field
 
-	ConsumerDetails []consumer `json:"consumer_details,omitzero"` // lists do not have it
+	// Lists do not have these.
+	ConsumerDetails []consumer `json:"consumer_details,omitzero"`
+	Publishes       []fields   `json:"publishes,omitzero"`
+	Deliveries      []fields   `json:"deliveries,omitzero"`
 }
 
 func channelName(p peer, number int) string { return fmt.Sprintf("%s (%d)", p.Name, number) }
@@ -32,7 +36,7 @@ func channelName(p peer, number int) string { return fmt.Sprintf("%s (%d)", p.Na
 func (a *API) channelOf(c client.Channel) channel {
 	p := peerOf(c.Connection, c.Peer, c.Local)
 	return channel{
-		Name: channelName(p, c.Number), Number: c.Number, Node: a.options.Node, VirtualHost: c.VirtualHost, User: c.User, State: stateOf(c.Blocked),
+		Name: channelName(p, c.Number), Number: c.Number, Node: a.options.Node, VirtualHost: c.VirtualHost, User: c.User, Actor: c.User, State: stateOf(c.Blocked),
 		Connection: p, Consumers: c.Consumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch, Confirm: c.Confirm,
 		Transactional: c.Transactional, Unacked: c.Unacked,
 	}
@@ -68,6 +72,7 @@ func (a *API) getChannel(r *request) error {
 		return err
 	}
 	out := a.channelOf(c)
+	out.Publishes, out.Deliveries = noRates, noRates
 	out.ConsumerDetails = slices.DeleteFunc(slices.AppendSeq([]consumer{}, consumers), func(other consumer) bool { return other.Channel.Number != c.Number })
 	return r.reply(out)
 }

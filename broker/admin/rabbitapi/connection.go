@@ -16,6 +16,7 @@ type connection struct {
 	Node            string  `json:"node"`
 	VirtualHost     string  `json:"vhost"`
 	User            string  `json:"user"`
+	Actor           string  `json:"user_who_performed_action"`
 	Protocol        string  `json:"protocol"`
 	Type            string  `json:"type"`
 	State           string  `json:"state"`
@@ -24,8 +25,8 @@ type connection struct {
 	PeerHost        string  `json:"peer_host"`
 	PeerPort        int     `json:"peer_port"`
 	TLS             bool    `json:"ssl"`
-	TLSVersion      string  `json:"ssl_protocol,omitzero"`
-	TLSCipher       string  `json:"ssl_cipher,omitzero"`
+	TLSVersion      any     `json:"ssl_protocol"`
+	TLSCipher       any     `json:"ssl_cipher"`
 	Mechanism       string  `json:"auth_mechanism,omitzero"`
 	ConnectedAt     int64   `json:"connected_at"` // milliseconds since 1970
 	Heartbeat       int     `json:"timeout"`      // seconds
@@ -80,9 +81,9 @@ func stateOf(b client.Blocked) string {
 func (a *API) connectionOf(c client.Connection) connection {
 	p := peerOf(c.ID, c.Peer, c.Local)
 	out := connection{
-		Name: p.Name, GivenName: c.Name, Node: a.options.Node, VirtualHost: c.VirtualHost, User: c.User, Protocol: c.Protocol,
+		Name: p.Name, GivenName: c.Name, Node: a.options.Node, VirtualHost: c.VirtualHost, User: c.User, Actor: c.User, Protocol: c.Protocol,
 		Type: "network", State: stateOf(c.Blocked), PeerHost: p.Host, PeerPort: p.Port,
-		TLS: c.TLS, TLSVersion: strings.Replace(c.TLSVersion, "TLS ", "tlsv", 1), TLSCipher: c.TLSCipher, Mechanism: c.Mechanism,
+		TLS: c.TLS, TLSVersion: orNil(strings.Replace(c.TLSVersion, "TLS ", "tlsv", 1)), TLSCipher: orNil(c.TLSCipher), Mechanism: c.Mechanism,
 		ConnectedAt: c.Since.UnixMilli(), Heartbeat: c.HeartbeatSeconds, FrameMax: c.FrameMax, ChannelMax: c.ChannelMax, Channels: c.Channels,
 		Properties: fieldsOf(maps.Clone(c.Properties)),
 		Received:   c.ReceivedBytes, ReceivedDetails: details{c.ReceiveRate}, Sent: c.SentBytes, SentDetails: details{c.SendRate},

@@ -18,6 +18,10 @@ type exchange struct {
 	Internal    bool   `json:"internal"`
 	Arguments   fields `json:"arguments"`
 	Policy      string `json:"policy,omitzero"`
+
+	// Lists do not have these.
+	Incoming []fields `json:"incoming,omitzero"`
+	Outgoing []fields `json:"outgoing,omitzero"`
 }
 
 var exchangeSorts = map[string]string{"name": "name", "vhost": "vhost", "type": "spec.type", "durable": "spec.durable"}
@@ -38,7 +42,9 @@ func (a *API) getExchange(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.reply(exchangeOf(x))
+	out := exchangeOf(x)
+	out.Incoming, out.Outgoing = noRates, noRates
+	return r.reply(out)
 }
 
 func (a *API) putExchange(r *request) error {

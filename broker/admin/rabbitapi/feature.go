@@ -18,7 +18,10 @@ var featureFlags = map[string]string{
 
 func listFeatureFlags(r *request) error {
 	return serveList(r, converted(slices.Values(slices.Sorted(maps.Keys(featureFlags))), func(name string) fields {
-		return fields{"name": name, "desc": featureFlags[name], "doc_url": "", "state": "enabled", "stability": "required", "provided_by": "rabbit"}
+		return fields{
+			"name": name, "desc": featureFlags[name], "doc_url": "", "state": "enabled", "stability": "required", "provided_by": "rabbit",
+			"require_level": "hard", "experiment_level": "supported", "callbacks": []string{},
+		}
 	}))
 }
 
@@ -27,7 +30,7 @@ func enableFeatureFlag(r *request) error {
 		return err
 	}
 	if featureFlags[r.path["name"]] == "" {
-		return badRequest("feature flag %.40q is not supported", r.path["name"])
+		return refusal("unsupported", "feature flag %.40q is not supported", r.path["name"])
 	}
 	return r.done(nil)
 }

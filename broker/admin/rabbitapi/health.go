@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/management"
 )
 
 // A healthCheck returns the fields of its response. It has failed if they include a reason.
@@ -48,12 +49,21 @@ func (a *API) checkQuorumCritical(*request, client.Status) (fields, error) {
 // checkAlarms fails while the publishers of this node are blocked.
 func checkAlarms(_ *request, s client.Status) (fields, error) { return reportAlarms(ownAlarms(s)), nil }
 
-// checkClusterAlarms also fails while the disk of another member is full.
-func (a *API) checkClusterAlarms(_ *request, s client.Status) (fields, error) {
+// checkClusterAlarms also fails while the disk or the memory of another member is full.
+func (a *API) checkClusterAlarms(r *request, s client.Status) (fields, error) {
 	alarms := ownAlarms(s)
 	for _, name := range a.options.FullNodes() {
 		if name != s.Name {
 			alarms = append(alarms, fields{"node": name, "resource": "disk"})
+		}
+	}
+	cluster, err := a.service.ClusterStatus(r.Context(), management.Observer()) // every tag may check the alarms
+	if err != nil {
+		return nil, err
+	}
+	for _, peer := range cluster.Nodes[1:] {
+		if peer.MemoryAlarm {
+			alarms = append(alarms, fields{"node": peer.Name, "resource": "memory"})
 		}
 	}
 	return reportAlarms(alarms), nil
@@ -77,23 +87,46 @@ func reportAlarms(alarms []fields) fields {
 }
 
 func (a *API) checkInService(_ *request, s client.Status) (fields, error) {
+	return whyNotInService(management.NodeStatus{Status: s, Draining: a.options.Draining()}), nil
+}
+
+func whyNotInService(s management.NodeStatus) fields {
 	switch {
-	case a.options.Draining():
-		return fields{"reason": "broker is draining"}, nil
+	case s.Draining:
+		return fields{"reason": "broker is draining"}
 	case s.Node != nil && len(s.Node.Problems) > 0:
-		return fields{"reason": strings.Join(s.Node.Problems, "; ")}, nil
+		return fields{"reason": strings.Join(s.Node.Problems, "; ")}
 	}
-	return nil, nil
+	return nil
 }
 
 func (a *API) checkNode(r *request, s client.Status) (fields, error) {
-	if err := a.checkNodeName(r); err != nil {
-		return nil, err
+	if name := a.nodeName(r); name != a.options.Node {
+		return a.checkPeer(r, name)
 	}
 	if failed, err := a.checkInService(r, s); failed != nil {
 		return failed, err
 	}
 	return checkAlarms(r, s)
+}
+
+// checkPeer is checkNode for another member.
+func (a *API) checkPeer(r *request, name string) (fields, error) {
+	if members, _ := a.options.Members(); !slices.Contains(members, name) {
+		return nil, errNotFound
+	}
+	cluster, err := a.service.ClusterStatus(r.Context(), r.caller)
+	if err = cmp.Or(err, requireNode(r, cluster.Status)); err != nil {
+		return nil, err
+	}
+	peer, err := find(slices.Values(cluster.Nodes), func(n management.NodeStatus) bool { return n.Name == name })
+	if err != nil {
+		return fields{"reason": "the node does not respond"}, nil //nolint:nilerr // the check has failed, not the request
+	}
+	if failed := whyNotInService(peer); failed != nil {
+		return failed, nil
+	}
+	return checkAlarms(r, peer.Status)
 }
 
 // checkAliveness checks that a virtual host takes messages. It sends none, since a GET changes nothing.
@@ -178,5 +211,5 @@ func checkProtocols(r *request, s client.Status) (fields, error) {
 			return fields{"reason": "no listener has the protocol", "missing": name, "protocols": active}, nil
 		}
 	}
-	return fields{"protocol": r.path["protocols"]}, nil
+	return fields{"protocol": r.path["protocols"], "protocols": active}, nil
 }

@@ -1,6 +1,8 @@
 package rabbitapi
 
 import (
+	"encoding/json"
+	"errors"
 	"math"
 	"net/http"
 	"slices"
@@ -101,16 +103,34 @@ func (a *API) setUserLimit(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.done(editExisting(a, r, userKey(r.path["user"]), func(spec *object.UserSpec) error {
+	err = editExisting(a, r, userKey(r.path["user"]), func(spec *object.UserSpec) error {
 		keepPassword(spec)
-		switch name := r.path["name"]; {
-		case name == maxConnections:
-			spec.Limits.MaxConnections, spec.Limits.NoConnections = limitOf(value)
-		case name != maxChannels:
-			return badRequest("users have no limit %.40q; they have %s", name, maxConnections)
-		case value >= 0:
-			return badRequest("users have no channel limit: limits.channels in the configuration applies to every connection")
-		}
+		return limitUser(spec, r.path["name"], value)
+	})
+	if errors.Is(err, errNotFound) && r.Method == http.MethodPut {
+		return badRequest("user %q does not exist: create it first", r.path["user"])
+	}
+	return r.done(err)
+}
+
+func limitUser(spec *object.UserSpec, name string, value integer) error {
+	switch {
+	case name == maxConnections:
+		spec.Limits.MaxConnections, spec.Limits.NoConnections = limitOf(value)
+	case name != maxChannels:
+		return badRequest("users have no limit %.40q; they have %s", name, maxConnections)
+	case value >= 0:
+		return badRequest("users have no channel limit: limits.channels in the configuration applies to every connection")
+	}
+	return nil
+}
+
+// limitValues are limits by name. They may be an empty list, as older versions of RabbitMQ write none.
+type limitValues map[string]integer
+
+func (l *limitValues) UnmarshalJSON(data []byte) error {
+	if string(data) == "[]" {
 		return nil
-	}))
+	}
+	return json.Unmarshal(data, (*map[string]integer)(l))
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,12 +33,14 @@ func (r *request) listQuery() (q management.Query, err error) {
 	if r.query.Get("page") == "" {
 		return q, nil
 	}
-	if q.Page, err = strconv.Atoi(r.query.Get("page")); err != nil || q.Page < 1 {
-		return q, badRequest("page must be a number from 1")
+	var badSize error
+	q.Page, err = strconv.Atoi(r.query.Get("page"))
+	q.PageSize, badSize = strconv.Atoi(cmp.Or(r.query.Get("page_size"), strconv.Itoa(defaultPageSize)))
+	if err != nil || badSize != nil {
+		return q, badRequest("page and page_size must be numbers")
 	}
-	q.PageSize, err = strconv.Atoi(cmp.Or(r.query.Get("page_size"), strconv.Itoa(defaultPageSize)))
-	if err != nil || q.PageSize < 1 || q.PageSize > maxPageSize {
-		return q, badRequest("page_size must be a number from 1 to %d", maxPageSize)
+	if q.Page < 1 || q.PageSize < 1 || q.PageSize > maxPageSize {
+		return q, &failure{code: http.StatusBadRequest, kind: "invalid_pagination_parameters", reason: fmt.Sprintf("page must be 1 or more, and page_size from 1 to %d", maxPageSize)}
 	}
 	if q.Name = r.query.Get("name"); q.Name != "" && r.flag("use_regex") {
 		q.Name, q.Regex = "(?i)"+q.Name, true
@@ -137,7 +140,7 @@ func nameFilter(q management.Query) (func(string) bool, error) {
 func writeList[T any](r *request, q management.Query, p client.Paging, items iter.Seq[T]) error {
 	paged := q.Page > 0
 	if p.PageCount > 0 && q.Page > p.PageCount {
-		return badRequest("page_out_of_range: the last page is %d", p.PageCount)
+		return &failure{code: http.StatusBadRequest, kind: "page_out_of_range", reason: fmt.Sprintf("the last page is %d", p.PageCount)}
 	}
 	setJSON(r.w)
 	const bufferSize = 32 << 10

@@ -7,8 +7,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // properties are client.Properties with RabbitMQ's names.
@@ -29,13 +31,19 @@ type properties struct {
 	ClusterID       string           `json:"cluster_id,omitempty"`
 }
 
-// UnmarshalJSON also accepts an empty list, which is how RabbitMQ writes a message without properties.
+// UnmarshalJSON also accepts empty lists, which is how RabbitMQ writes no properties and no headers.
 func (p *properties) UnmarshalJSON(data []byte) error {
 	if string(data) == "[]" {
 		return nil
 	}
 	type plain properties
-	return json.Unmarshal(data, (*plain)(p))
+	lenient := struct {
+		*plain
+		Headers definitions.Pairs `json:"headers"`
+	}{plain: (*plain)(p)}
+	err := json.Unmarshal(data, &lenient)
+	p.Headers = object.Arguments(lenient.Headers)
+	return err
 }
 
 type message struct {
@@ -71,7 +79,18 @@ func encodingOf(name, plain string) (client.Encoding, error) {
 	return "", badRequest("encoding %.40q is neither %s nor base64", name, plain)
 }
 
+// publish responds with 400 to a user who is in the virtual host and may not publish there, as RabbitMQ does.
 func (a *API) publish(r *request) error {
+	err := a.publishBody(r)
+	if status.CodeOf(err) == status.Refused {
+		if _, outside := a.service.Object(r.caller, hostKey(r.path["vhost"])); outside == nil {
+			return badRequest("%v", err)
+		}
+	}
+	return a.explainMissing(r, err, "exchange_not_found")
+}
+
+func (a *API) publishBody(r *request) error {
 	var body struct {
 		RoutingKey *string    `json:"routing_key"`
 		Properties properties `json:"properties"`
@@ -109,8 +128,11 @@ func (a *API) getMessages(r *request) error {
 	if err := r.decode(a.may(r, auth.ActionRead, r.path["queue"]), &body); err != nil {
 		return err
 	}
-	if body.Count == nil || *body.Count < 1 || body.AckMode == "" {
-		return badRequest("ackmode and a count of at least 1 are required")
+	if body.Count == nil || *body.Count < 0 || body.AckMode == "" {
+		return badRequest("ackmode and a count that is not negative are required")
+	}
+	if *body.Count == 0 {
+		return r.reply([]message{})
 	}
 	encoding, err := encodingOf(body.Encoding, "auto")
 	if err != nil {
@@ -120,7 +142,7 @@ func (a *API) getMessages(r *request) error {
 		VirtualHost: r.path["vhost"], Queue: r.path["queue"], Count: int(*body.Count), AckMode: body.AckMode, Encoding: encoding, Truncate: int(body.Truncate),
 	})
 	if err != nil {
-		return err
+		return a.explainMissing(r, err, "queue_not_found")
 	}
 	return writeList(r, management.Query{}, client.Paging{}, converted(slices.Values(messages), messageOf))
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func (a *API) overview(r *request) error {
-	s, err := a.service.Status(r.caller)
+	cluster, err := a.service.ClusterStatus(r.Context(), r.caller)
 	if err != nil {
 		return err
 	}
@@ -19,19 +19,21 @@ func (a *API) overview(r *request) error {
 	if err != nil {
 		return err
 	}
-	t := s.Totals
+	s, t, listeners := cluster.Status, cluster.Totals, []listener{}
+	for _, n := range cluster.Nodes {
+		listeners = append(listeners, listenersOf(n.Status)...)
+	}
 	out := fields{
 		"rabbitmq_version": rabbitVersion, "management_version": rabbitVersion, "product_name": "Turnstone", "product_version": a.options.Version,
-		"erlang_version": "", "erlang_full_version": "", "cluster_name": s.Name, "node": s.Name, "rates_mode": "basic",
+		"erlang_version": "", "erlang_full_version": "", "cluster_name": a.service.ClusterName(), "cluster_tags": a.clusterTags(r), "node": s.Name, "rates_mode": "basic",
+		"crypto_lib_version": "", "default_queue_type": object.QueueClassic, "is_op_policy_updating_enabled": true, "node_tags": fields{},
 		"disable_stats": false, "enable_queue_totals": true, "statistics_db_event_queue": 0, "exchange_types": exchangeTypes(),
 		"object_totals": fields{"connections": t.Connections, "channels": t.Channels, "exchanges": t.Exchanges, "queues": t.Queues, "consumers": t.Consumers},
 		"queue_totals":  queueTotals(t, history.Samples), "message_stats": messageStats(s), "churn_rates": churn(s),
-		"listeners": listenersOf(s), "contexts": []fields{},
+		"listeners": listeners, "contexts": []fields{},
 	}
 	return r.reply(out)
 }
-
-func (a *API) clusterName(r *request) error { return r.reply(fields{"name": a.options.Node}) }
 
 func exchangeTypes() (all []fields) {
 	for _, name := range object.ExchangeTypes {
@@ -53,6 +55,11 @@ func queueTotals(t client.Totals, samples []client.Sample) fields {
 		seconds := to.Time.Sub(from.Time).Seconds()
 		ready, unacked = float64(to.Ready-from.Ready)/seconds, float64(to.Unacked-from.Unacked)/seconds
 	}
+	return depthsOf(t, ready, unacked)
+}
+
+// depthsOf returns the depths of some queues, with their growth in a second.
+func depthsOf(t client.Totals, ready, unacked float64) fields {
 	f := fields{}
 	f.setFigure("messages", t.Ready+t.Unacked, ready+unacked)
 	f.setFigure("messages_ready", t.Ready, ready)
@@ -102,6 +109,7 @@ type listener struct {
 	Protocol string `json:"protocol"`
 	Address  string `json:"ip_address"`
 	Port     int    `json:"port"`
+	TLS      bool   `json:"tls"`
 }
 
 // protocols has RabbitMQ's names for the protocols of each scheme. A Unix socket has no port, and is not listed.
@@ -116,7 +124,7 @@ func listenersOf(s client.Status) []listener {
 	for _, l := range cmp.Or(s.Node, new(client.Node)).Listeners {
 		host, port := splitAddress(l.Address)
 		for _, protocol := range protocols[l.Scheme] {
-			all = append(all, listener{s.Name, protocol, host, port})
+			all = append(all, listener{s.Name, protocol, host, port, strings.HasSuffix(protocol, "/ssl") || strings.HasPrefix(protocol, "https")})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b listener) int { return strings.Compare(a.Protocol, b.Protocol) })

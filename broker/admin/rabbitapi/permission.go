@@ -2,6 +2,8 @@ package rabbitapi
 
 import (
 	"cmp"
+	"errors"
+	"net/http"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
@@ -21,8 +23,14 @@ func permissionOf(p permission) fields {
 	return fields{"user": p.Name, "vhost": p.VirtualHost, "configure": p.spec.Configure, "write": p.spec.Write, "read": p.spec.Read}
 }
 
-func (a *API) listPermissions(r *request) error {
+// permissions returns the permissions that the path names. Objects that only keep topic permissions are none.
+func (a *API) permissions(r *request) ([]permission, error) {
 	all, err := entries[object.PermissionSpec](a, r, object.KindPermission)
+	return slices.DeleteFunc(all, func(p permission) bool { return p.spec.NoAccess }), err
+}
+
+func (a *API) listPermissions(r *request) error {
+	all, err := a.permissions(r)
 	if err != nil {
 		return err
 	}
@@ -31,8 +39,8 @@ func (a *API) listPermissions(r *request) error {
 
 func (a *API) getPermission(r *request) error {
 	p, err := lookup[object.PermissionSpec](a, r, r.permissionKey())
-	if err != nil {
-		return err
+	if err != nil || p.spec.NoAccess {
+		return cmp.Or[error](err, errNotFound)
 	}
 	return r.reply(permissionOf(p))
 }
@@ -45,13 +53,46 @@ func (a *API) putPermission(r *request) error {
 	if body.Configure == nil || body.Write == nil || body.Read == nil {
 		return badRequest("configure, write and read are required")
 	}
-	return r.stored(edit(a, r, r.permissionKey(), func(spec *object.PermissionSpec, _ bool) error {
+	var granted bool
+	_, err := edit(a, r, r.permissionKey(), func(spec *object.PermissionSpec, exists bool) error {
+		granted, spec.NoAccess = !exists || spec.NoAccess, false
 		spec.Configure, spec.Write, spec.Read = definitions.Expression(*body.Configure), definitions.Expression(*body.Write), definitions.Expression(*body.Read)
 		return nil
-	}))
+	})
+	return r.stored(granted, err)
 }
 
-func (a *API) deletePermission(r *request) error { return a.remove(r, r.permissionKey()) }
+// deletePermission keeps the topic permissions for a later permission, as RabbitMQ does.
+func (a *API) deletePermission(r *request) error {
+	err := a.reducePermission(r, func(spec *object.PermissionSpec) bool {
+		existed := !spec.NoAccess
+		*spec = object.PermissionSpec{NoAccess: true, TopicPermissions: spec.TopicPermissions}
+		return existed
+	})
+	if f, refused := errors.AsType[*failure](err); refused && f.code == http.StatusServiceUnavailable {
+		return a.remove(r, r.permissionKey()) // a cluster that cannot store them alone yet must still end the access
+	}
+	return r.done(err)
+}
+
+// reducePermission removes a part of the path's permission, and deletes it if nothing is left. Reduce reports whether the part existed.
+func (a *API) reducePermission(r *request, reduce func(*object.PermissionSpec) bool) error {
+	if err := r.administrator(); err != nil {
+		return err
+	}
+	a.editing.Lock()
+	defer a.editing.Unlock()
+	p, err := lookup[object.PermissionSpec](a, r, r.permissionKey())
+	switch {
+	case err != nil || !reduce(&p.spec):
+		return cmp.Or[error](err, errNotFound)
+	case p.spec.NoAccess && len(p.spec.TopicPermissions) == 0:
+		_, err = a.apply(r, deletionOf(p.Key))
+	default:
+		_, err = a.store(r, p.Key, p.spec)
+	}
+	return err
+}
 
 // namesTopicPermission reports whether the path names the exchange of a topic permission, or no exchange.
 func (r *request) namesTopicPermission(t object.TopicPermission) bool {
@@ -96,28 +137,24 @@ func (a *API) putTopicPermission(r *request) error {
 		return badRequest("exchange, write and read are required")
 	}
 	wanted := object.TopicPermission{Exchange: *body.Exchange, Write: definitions.Expression(*body.Write), Read: definitions.Expression(*body.Read)}
-	var added bool
+	var first bool // RabbitMQ counts those of a user in a virtual host as one object
 	_, err := edit(a, r, r.permissionKey(), func(spec *object.PermissionSpec, exists bool) error {
-		if !exists { // to create one would let the user connect
-			return badRequest("user %q has no permission in vhost %q, which a topic permission restricts: set the permission first", r.path["user"], r.path["vhost"])
-		}
+		spec.NoAccess = spec.NoAccess || !exists
 		i := slices.IndexFunc(spec.TopicPermissions, func(t object.TopicPermission) bool { return t.Exchange == wanted.Exchange })
-		if added = i < 0; added {
+		if first = len(spec.TopicPermissions) == 0; i < 0 {
 			spec.TopicPermissions = append(spec.TopicPermissions, wanted)
 		} else {
 			spec.TopicPermissions[i] = wanted
 		}
 		return nil
 	})
-	return r.stored(added, err)
+	return r.stored(first, err)
 }
 
 func (a *API) deleteTopicPermissions(r *request) error {
-	return r.done(editExisting(a, r, r.permissionKey(), func(spec *object.PermissionSpec) error {
-		if !slices.ContainsFunc(spec.TopicPermissions, r.namesTopicPermission) {
-			return errNotFound
-		}
+	return r.done(a.reducePermission(r, func(spec *object.PermissionSpec) bool {
+		before := len(spec.TopicPermissions)
 		spec.TopicPermissions = slices.DeleteFunc(spec.TopicPermissions, r.namesTopicPermission)
-		return nil
+		return len(spec.TopicPermissions) < before
 	}))
 }

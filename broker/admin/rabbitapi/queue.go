@@ -1,6 +1,8 @@
 package rabbitapi
 
 import (
+	"cmp"
+
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/auth"
@@ -17,28 +19,39 @@ type queue struct {
 	Durable        bool     `json:"durable"`
 	AutoDelete     bool     `json:"auto_delete"`
 	Exclusive      bool     `json:"exclusive"`
+	Internal       bool     `json:"internal"`
+	InternalOwner  bool     `json:"internal_owner"`
 	Arguments      fields   `json:"arguments"`
 	Node           string   `json:"node"`
 	State          string   `json:"state"`
 	Leader         string   `json:"leader,omitzero"`
 	Members        []string `json:"members,omitzero"`
 	Online         []string `json:"online,omitzero"`
-	Policy         string   `json:"policy,omitzero"`
-	OperatorPolicy string   `json:"operator_policy,omitzero"`
+	Policy         any      `json:"policy,omitzero"`
+	OperatorPolicy any      `json:"operator_policy,omitzero"`
 	Definition     fields   `json:"effective_policy_definition"`
 	DeliveryLimit  any      `json:"delivery_limit,omitzero"`
 
-	Consumers  int        `json:"consumers"`
-	Messages   int        `json:"messages"`
-	Ready      int        `json:"messages_ready"`
-	Unacked    int        `json:"messages_unacknowledged"`
-	Bytes      int64      `json:"message_bytes"`
-	ReadyBytes int64      `json:"message_bytes_ready"`
-	Stats      queueStats `json:"message_stats"`
+	Consumers   int        `json:"consumers"`
+	Messages    int        `json:"messages"`
+	Ready       int        `json:"messages_ready"`
+	Unacked     int        `json:"messages_unacknowledged"`
+	Bytes       int64      `json:"message_bytes"`
+	ReadyBytes  int64      `json:"message_bytes_ready"`
+	Stats       queueStats `json:"message_stats"`
+	DeadLetters int        `json:"messages_dlx"`
+
+	MessagesDetails details `json:"messages_details"`
+	ReadyDetails    details `json:"messages_ready_details"`
+	UnackedDetails  details `json:"messages_unacknowledged_details"`
 
 	// Lists do not have these.
 	ConsumerDetails []consumer `json:"consumer_details,omitzero"`
 	Owner           *peer      `json:"owner_pid_details,omitzero"`
+	Incoming        []fields   `json:"incoming,omitzero"`
+	Deliveries      []fields   `json:"deliveries,omitzero"`
+	ExclusiveTag    any        `json:"exclusive_consumer_tag,omitzero"`
+	ActiveTag       any        `json:"single_active_consumer_tag,omitzero"`
 }
 
 type queueStats struct {
@@ -62,10 +75,12 @@ func (a *API) queueOf(q client.Queue) *queue {
 	out := &queue{
 		Name: q.Name, VirtualHost: q.VirtualHost, Type: q.Type, Durable: q.Spec.Durable, AutoDelete: q.Spec.AutoDelete, Exclusive: q.Exclusive,
 		Arguments: fieldsOf(q.Spec.Arguments), Node: a.options.Node, State: "running",
-		Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Definition: fieldsOf(q.Definition), DeliveryLimit: deliveryLimit(q),
+		Policy: orNil(q.Policy), OperatorPolicy: orNil(q.OperatorPolicy), Definition: fieldsOf(q.Definition), DeliveryLimit: deliveryLimit(q),
 		Consumers: q.Consumers, Messages: q.Messages, Ready: q.Ready, Unacked: q.Unacked, Bytes: q.Bytes, ReadyBytes: q.Bytes,
 		Stats: queueStats{q.Published, details{q.Rates.Publish}, q.Delivered, details{q.Rates.Deliver}, q.Settled, details{q.Rates.Settle}},
 	}
+	out.DeadLetters = q.DeadLetters
+	out.MessagesDetails, out.ReadyDetails, out.UnackedDetails = details{q.Rates.Ready + q.Rates.Unacked}, details{q.Rates.Ready}, details{q.Rates.Unacked}
 	a.place(out, q.Leader)
 	return out
 }
@@ -117,8 +132,17 @@ func (a *API) getQueue(r *request) error {
 	}
 	out := a.queueOf(d.Queue)
 	out.ConsumerDetails = make([]consumer, len(d.Consumers))
+	out.Incoming, out.Deliveries, out.ExclusiveTag, out.ActiveTag = noRates, noRates, null, null
+	out.Policy, out.OperatorPolicy = cmp.Or(out.Policy, null), cmp.Or(out.OperatorPolicy, null)
+	single, _, _ := d.Queue.Effective.Bool("x-single-active-consumer")
 	for i, c := range d.Consumers {
 		out.ConsumerDetails[i] = a.consumerOf(c, a.consumerTimeout(d.Queue))
+		if c.Exclusive {
+			out.ExclusiveTag = c.Tag
+		}
+		if single && c.Active {
+			out.ActiveTag = c.Tag
+		}
 	}
 	if id := d.Queue.Connection; id != 0 {
 		if owner, err := a.service.Connection(r.caller, id); err == nil { // it has ended, or is another user's

@@ -10,14 +10,12 @@ package rabbitapi
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/management"
 )
 
@@ -67,12 +65,12 @@ func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller
 	if err == nil {
 		return
 	}
-	code, reason := statusOf(err), err.Error()
+	code := statusOf(err)
 	if code == http.StatusInternalServerError {
 		a.options.Logger.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "error", err)
-		reason = "internal error; see the broker's log"
+		err = errors.New("internal error; see the broker's log")
 	}
-	writeError(w, code, reason)
+	writeError(w, code, err)
 }
 
 // IsLocal implements admin.API.
@@ -86,49 +84,12 @@ func (a *API) IsLocal(path string) bool {
 }
 
 // Refuse implements admin.API.
-func (a *API) Refuse(w http.ResponseWriter, _ *http.Request, code int, reason string) {
-	writeError(w, asRabbitMQ(code), reason)
-}
-
-// A failure is an error with a status of its own.
-type failure struct {
-	code   int
-	reason string
-}
-
-func (f *failure) Error() string { return f.reason }
-
-var errNotFound = &failure{http.StatusNotFound, "Not Found"}
-
-func badRequest(format string, args ...any) error {
-	return &failure{http.StatusBadRequest, fmt.Sprintf(format, args...)}
-}
-
-func statusOf(err error) int {
-	if f, ok := errors.AsType[*failure](err); ok {
-		return f.code
-	}
-	return asRabbitMQ(admin.StatusOf(err))
-}
-
-// asRabbitMQ returns RabbitMQ's status for one of /v1.
-func asRabbitMQ(code int) int {
-	switch code {
-	case http.StatusForbidden:
-		return http.StatusUnauthorized
-	case http.StatusConflict:
-		return http.StatusBadRequest
-	}
-	return code
-}
-
-func writeError(w http.ResponseWriter, code int, reason string) {
-	kind := strings.ReplaceAll(strings.ToLower(http.StatusText(code)), " ", "_")
+func (a *API) Refuse(w http.ResponseWriter, _ *http.Request, code int, err error) {
 	switch code {
 	case http.StatusUnauthorized:
-		kind = "not_authorised"
-	case http.StatusNotFound: // clients compare both texts
-		kind, reason = "Object Not Found", errNotFound.reason
+		err = &failure{code: code, kind: "not_authorized", reason: "Not_Authorized", detail: err.Error()} // only here with a z
+	case http.StatusNotFound: // the virtual host of an export
+		code, err = http.StatusBadRequest, refusal(hostNotFound, "%v", err)
 	}
-	writeJSON(w, code, fields{"error": kind, "reason": reason}) //nolint:errcheck // plain data
+	writeError(w, asRabbitMQ(code), err)
 }

@@ -1,7 +1,7 @@
 package rabbitapi
 
 import (
-	"cmp"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,8 +60,11 @@ func (r *request) decodeUpTo(limit admin.BodyLimit, denied error, into any) erro
 	if len(body) > 0 {
 		err = json.Unmarshal(body, into)
 	}
-	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return badRequest("%s cannot be a JSON %s", cmp.Or(mismatch.Field, "body"), mismatch.Value)
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Field != "" {
+		return badRequest("%s cannot be a JSON %s", mismatch.Field, mismatch.Value)
+	}
+	if err != nil && !(json.Valid(body) && bytes.HasPrefix(bytes.TrimSpace(body), []byte("{"))) {
+		return refusal("not_json", "the body must be a JSON object: %v", err)
 	}
 	if err != nil {
 		return badRequest("body: %v", err)
@@ -148,6 +151,20 @@ func fieldsOf(arguments map[string]any) fields {
 	}
 	return arguments
 }
+
+// null is the value of an optional field that is not omitted.
+var null any = (*string)(nil)
+
+// orNil returns a text as the value of a field, which has none for an empty one.
+func orNil(text string) any {
+	if text == "" {
+		return nil
+	}
+	return text
+}
+
+// noRates are the rates between two objects. RabbitMQ has none either in its rates_mode "basic".
+var noRates = []fields{}
 
 // details accompany a figure, as its field with the suffix "_details".
 type details struct {

@@ -25,7 +25,7 @@ func (a *API) table() []route {
 	policies, operatorPolicies := policyKind{a, object.KindPolicy}, policyKind{a, object.KindOperatorPolicy}
 	return []route{
 		{path: "overview", get: a.overview},
-		{path: "cluster-name", get: a.clusterName, put: unsupported("the cluster has the name of its node, which cannot be changed")},
+		{path: "cluster-name", get: a.clusterName, put: a.setClusterName},
 		{path: "nodes", get: a.listNodes},
 		{path: "nodes/{node}", get: a.getNode},
 		{path: "nodes/{node}/memory", get: a.nodeMemory},
@@ -126,8 +126,8 @@ func (a *API) table() []route {
 		{path: "parameters/{component}", get: a.emptyList},
 		{path: "parameters/{component}/{vhost}", get: a.emptyList},
 		{path: "parameters/{component}/{vhost}/{name}", get: notFound, put: refuseParameter, delete: notFound},
-		{path: "global-parameters", get: a.emptyList},
-		{path: "global-parameters/{name}", get: notFound, put: unsupported("global parameters are not supported"), delete: notFound},
+		{path: "global-parameters", get: a.listGlobalParameters},
+		{path: "global-parameters/{name}", get: a.getGlobalParameter, put: a.putGlobalParameter, delete: a.deleteGlobalParameter},
 
 		{path: "shovels", get: a.emptyList},
 		{path: "shovels/{vhost}", get: a.emptyList},
@@ -157,6 +157,9 @@ func (a *API) dispatch(r *request) error {
 		handlers := a.routes[i].handlers()
 		if serve := handlers[r.Method]; serve != nil {
 			r.path = values
+			if r.Method == http.MethodPut || r.Method == http.MethodPost {
+				return a.explainMissing(r, serve(r), "")
+			}
 			return serve(r)
 		}
 		allowed = slices.AppendSeq(allowed, maps.Keys(handlers))
@@ -167,7 +170,7 @@ func (a *API) dispatch(r *request) error {
 	slices.Sort(allowed)
 	methods := strings.Join(slices.Compact(allowed), ", ")
 	r.w.Header().Set("Allow", methods)
-	return &failure{http.StatusMethodNotAllowed, "the path takes " + methods}
+	return &failure{code: http.StatusMethodNotAllowed, reason: "the path takes " + methods}
 }
 
 // segmentsOf returns the decoded segments of a path below /api. It does not clean the path: "." and ".." are names.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -20,7 +21,7 @@ func userOf(u entry[object.UserSpec]) fields {
 }
 
 func whoami(r *request) error {
-	return r.reply(fields{"name": r.caller.User(), "tags": r.caller.Tags(), "auth_backend": "rabbit_auth_backend_internal"})
+	return r.reply(fields{"name": r.caller.User(), "tags": r.caller.Tags(), "auth_backend": "rabbit_auth_backend_internal", "is_internal_user": true})
 }
 
 func (a *API) listUsers(r *request) error {
@@ -36,7 +37,7 @@ func (a *API) listUsersWithoutPermissions(r *request) error {
 	if err != nil {
 		return err
 	}
-	permissions, err := entries[object.PermissionSpec](a, r, object.KindPermission)
+	permissions, err := a.permissions(r)
 	if err != nil {
 		return err
 	}
@@ -62,6 +63,9 @@ type userSettings struct {
 	Hash      *string           `json:"password_hash"`
 	Algorithm string            `json:"hashing_algorithm"`
 	Tags      *definitions.Tags `json:"tags"`
+	// Administrator stands for that tag in old scripts, which send no tags.
+	Administrator boolean     `json:"administrator"`
+	Limits        limitValues `json:"limits"`
 }
 
 func (a *API) putUser(r *request) error {
@@ -72,6 +76,13 @@ func (a *API) putUser(r *request) error {
 	return r.stored(edit(a, r, userKey(r.path["user"]), func(spec *object.UserSpec, exists bool) error {
 		if body.Tags != nil {
 			spec.Tags = *body.Tags
+		} else if body.Administrator {
+			spec.Tags = []string{string(management.Administrator)}
+		}
+		for name, value := range body.Limits {
+			if err := limitUser(spec, name, value); err != nil {
+				return err
+			}
 		}
 		return body.setPassword(spec, exists)
 	}))
@@ -84,7 +95,7 @@ func (s *userSettings) setPassword(spec *object.UserSpec, exists bool) (err erro
 	password, hash := *cmp.Or(s.Password, new("")), *cmp.Or(s.Hash, new(""))
 	switch {
 	case password != "" && hash != "":
-		return badRequest("password and password_hash exclude each other")
+		return refusal("both_password_and_password_hash_are_provided", "password and password_hash exclude each other")
 	case password != "":
 		spec.Password = password
 	case hash == "":

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
 )
@@ -16,19 +17,32 @@ const noQueueType = "undefined"
 
 func hostKey(name string) object.Key { return object.Key{Kind: object.KindVirtualHost, Name: name} }
 
-func (a *API) hostOf(v client.VirtualHost) fields {
+// nodeStates returns the state that every virtual host has on each node.
+func (a *API) nodeStates() fields {
+	states := fields{}
+	all, online := a.options.Members()
+	for _, name := range all {
+		if states[name] = "nodedown"; slices.Contains(online, name) {
+			states[name] = "running"
+		}
+	}
+	states[a.options.Node] = "running"
+	return states
+}
+
+func hostOf(v client.VirtualHost, states fields) fields {
 	queueType := cmp.Or(v.Spec.DefaultQueueType, noQueueType)
 	metadata := fields{
-		"description": v.Spec.Description, "tags": []string{}, "default_queue_type": queueType, "protected_from_deletion": v.Spec.ProtectedFromDeletion,
+		"description": v.Spec.Description, "tags": append([]string{}, v.Spec.Tags...), "default_queue_type": queueType, "protected_from_deletion": v.Spec.ProtectedFromDeletion,
 	}
 	out := fields{
-		"name": v.Name, "metadata": metadata, "tracing": false, "cluster_state": fields{a.options.Node: "running"},
-		"messages": v.Totals.Ready + v.Totals.Unacked, "messages_ready": v.Totals.Ready, "messages_unacknowledged": v.Totals.Unacked,
+		"name": v.Name, "metadata": metadata, "tracing": v.Spec.Tracing, "cluster_state": states,
 		"message_stats": fields{
 			"publish_details": details{v.Rates.Publish}, "deliver_get_details": details{v.Rates.Deliver}, "ack_details": details{v.Rates.Settle},
 		},
 	}
 	maps.Copy(out, metadata)
+	maps.Copy(out, depthsOf(v.Totals, v.Rates.Ready, v.Rates.Unacked))
 	return out
 }
 
@@ -42,7 +56,8 @@ func (a *API) hosts(r *request) ([]client.VirtualHost, error) {
 }
 
 func (a *API) listHosts(r *request) error {
-	return source[client.VirtualHost, fields]{a.service.VirtualHosts, a.hostOf, nil}.serve(r)
+	states := a.nodeStates()
+	return source[client.VirtualHost, fields]{a.service.VirtualHosts, func(v client.VirtualHost) fields { return hostOf(v, states) }, nil}.serve(r)
 }
 
 func (a *API) getHost(r *request) error {
@@ -50,21 +65,20 @@ func (a *API) getHost(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.reply(a.hostOf(hosts[0]))
+	return r.reply(hostOf(hosts[0], a.nodeStates()))
 }
 
 func (a *API) putHost(r *request) error {
 	var body struct {
-		Description      *string  `json:"description"`
-		DefaultQueueType string   `json:"default_queue_type"`
-		Protected        *boolean `json:"protected_from_deletion"`
-		Tracing          boolean  `json:"tracing"`
+		Description      *string           `json:"description"`
+		DefaultQueueType string            `json:"default_queue_type"`
+		FormerQueueType  string            `json:"defaultqueuetype"` // RabbitMQ accepts this name as well
+		Protected        *boolean          `json:"protected_from_deletion"`
+		Tracing          *boolean          `json:"tracing"`
+		Tags             *definitions.Tags `json:"tags"`
 	}
 	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
-	}
-	if body.Tracing {
-		return badRequest("tracing of messages is not supported")
 	}
 	created, err := edit(a, r, hostKey(r.path["vhost"]), func(spec *object.VirtualHostSpec, exists bool) error {
 		if !exists {
@@ -73,8 +87,14 @@ func (a *API) putHost(r *request) error {
 		if body.Description != nil {
 			spec.Description = *body.Description
 		}
-		if t := body.DefaultQueueType; t != "" && t != noQueueType {
+		if t := cmp.Or(body.DefaultQueueType, body.FormerQueueType); t != "" && t != noQueueType {
 			spec.DefaultQueueType = t
+		}
+		if body.Tags != nil {
+			spec.Tags = *body.Tags
+		}
+		if body.Tracing != nil {
+			spec.Tracing = bool(*body.Tracing)
 		}
 		if body.Protected != nil {
 			spec.ProtectedFromDeletion = bool(*body.Protected)

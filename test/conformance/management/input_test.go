@@ -60,10 +60,11 @@ func TestConcurrentChangesOfOnePermission(t *testing.T) {
 	b := start(t)
 	c := b.client()
 	const exchanges = 10
+	b.status(201)(c.UpdateTopicPermissionsIn("/", "admin", rabbithole.TopicPermissions{Exchange: "0"}))
 	var writers sync.WaitGroup
 	for i := range exchanges {
 		writers.Go(func() {
-			b.status(201)(c.UpdateTopicPermissionsIn("/", "admin", rabbithole.TopicPermissions{Exchange: strconv.Itoa(i), Write: "a", Read: "b"}))
+			b.status(204)(c.UpdateTopicPermissionsIn("/", "admin", rabbithole.TopicPermissions{Exchange: strconv.Itoa(i), Write: "a", Read: "b"}))
 		})
 	}
 	writers.Wait()

@@ -109,9 +109,8 @@ func TestRabbitHoleUsers(t *testing.T) {
 
 	b.status(201)(c.UpdatePermissionsIn("/", "app", rabbithole.Permissions{Configure: "c", Write: "w", Read: "r"}))
 	equal(t, "permission", process.Must(c.GetPermissionsIn("/", "app")), rabbithole.PermissionInfo{User: "app", Vhost: "/", Configure: "c", Write: "w", Read: "r"})
-	for _, exchange := range []string{"amq.topic", "x"} {
-		b.status(201)(c.UpdateTopicPermissionsIn("/", "app", rabbithole.TopicPermissions{Exchange: exchange, Write: "w", Read: "r"}))
-	}
+	b.status(201)(c.UpdateTopicPermissionsIn("/", "app", rabbithole.TopicPermissions{Exchange: "amq.topic", Write: "w", Read: "r"}))
+	b.status(204)(c.UpdateTopicPermissionsIn("/", "app", rabbithole.TopicPermissions{Exchange: "x", Write: "w", Read: "r"}))
 	b.status(204)(c.DeleteTopicPermissionsIn("/", "app", "x"))
 	b.status(204)(c.PutUserLimits("app", rabbithole.UserLimitsValues{"max-connections": 3}))
 	b.status(204)(c.PutUser("app", settings))
@@ -223,9 +222,18 @@ func TestRabbitHoleMissingFeatures(t *testing.T) {
 		count(c.ListGlobalParameters())+count(c.ListDeprecatedFeatures())+count(c.ListDeprecatedFeaturesUsed()), 0)
 	b.status(400)(c.DeclareShovel("/", "s", rabbithole.ShovelDefinition{}))
 	b.status(400)(c.PutFederationUpstream("/", "u", rabbithole.FederationDefinition{}))
-	b.status(400)(c.PutGlobalParameter("g", 1))
-	b.status(400)(c.SetClusterName(rabbithole.ClusterName{Name: "n"}))
 	b.status(404)(c.DeleteShovel("/", "s"))
 	b.status(404)(c.DeleteFederationUpstream("/", "u"))
-	b.status(404)(c.DeleteGlobalParameter("g"))
+}
+
+func TestRabbitHoleGlobalParameters(t *testing.T) {
+	t.Parallel()
+	b := start(t)
+	c := b.client()
+	b.status(201)(c.PutGlobalParameter("g", 1))
+	b.status(204)(c.SetClusterName(rabbithole.ClusterName{Name: "n"}))
+	equal(t, "parameters", count(c.ListGlobalParameters()), 2)
+	equal(t, "value", process.Must(c.GetGlobalParameter("g")).Value, any(1.0))
+	equal(t, "cluster", process.Must(c.GetClusterName()).Name, "n")
+	b.status(204)(c.DeleteGlobalParameter("g"))
 }

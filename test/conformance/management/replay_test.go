@@ -61,7 +61,7 @@ func (b broker) replay(line string) {
 }
 
 // mismatch returns where a value differs from a pattern, or nothing. An object may have more fields than its pattern, and
-// a list has the same length. "<string>", "<count>" and "<number>" match any such value, and "<absent>" a missing field.
+// a list has the same length. "<string>", "<count>", "<number>" and "<positive>" match any such value, and "<absent>" a missing field.
 func mismatch(got, pattern any) string {
 	matches := false
 	switch want := pattern.(type) {
@@ -89,7 +89,7 @@ func mismatch(got, pattern any) string {
 		text, isText := got.(string)
 		n, isNumber := got.(float64)
 		matches = got == want || want == "<string>" && isText && text != "<absent>" ||
-			want == "<number>" && isNumber || want == "<count>" && isNumber && n >= 0 && n == math.Trunc(n)
+			want == "<number>" && isNumber || want == "<positive>" && n > 0 || want == "<count>" && isNumber && n >= 0 && n == math.Trunc(n)
 	}
 	if matches {
 		return ""

@@ -23,7 +23,7 @@ export function EditUser({ user }: { user?: Stored<"User"> }) {
   async function run(values: Values) {
     const name = user?.name ?? values.name("name");
     const password = values.text("password");
-    const otherTags = user?.spec.tags?.filter((tag) => !tags.includes(tag)) ?? [];
+    const otherTags = user?.spec.tags?.filter((tag) => !tags.includes(tag as Tag)) ?? [];
     const spec = {
       ...user?.spec,
       ...(password && { password, noPassword: undefined }),
