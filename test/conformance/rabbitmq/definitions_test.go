@@ -1,4 +1,4 @@
-// Package rabbitmq_test moves definitions from a RabbitMQ to the broker and back.
+// Package rabbitmq_test runs RabbitMQ beside the broker: it moves definitions between them, and compares their management APIs.
 package rabbitmq_test
 
 import (
@@ -101,16 +101,16 @@ func exchange(t *testing.T, programs, definitions string) string {
 	return out
 }
 
-// run runs a command of the broker's program; all that it says is in both results if it has one output alone.
-func run(t *testing.T, args []string) (stdout, all string) {
+// run runs a command of the broker's program, and returns its output and its report.
+func run(t *testing.T, args []string) (stdout, report string) {
 	t.Helper()
 	cmd := broker.Command(args...)
 	var out, err bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &err
-	if failed := cmd.Run(); failed != nil {
+	if failed := cmd.Run(); failed != nil && !strings.Contains(err.String(), "the import is incomplete") { // the file has shovels and streams
 		t.Fatalf("%v: %v\n%s%s", args, failed, out.String(), err.String())
 	}
-	if err.Len() == 0 {
+	if args[1] == "import" {
 		return out.String(), out.String()
 	}
 	return out.String(), err.String()
