@@ -903,8 +903,8 @@ func TestDefinitions(t *testing.T) {
 		t.Errorf("import of a refusal: %v: %s", err, out)
 	}
 	want := "not imported: queues[1] \"log\" in \"/\": streams do not exist\n0 created, 0 updated, 3 unchanged, 1 not imported\n"
-	if got := run(second, "import", file); got != want {
-		t.Errorf("import printed %q, not %q", got, want)
+	if got, err := command("definitions", "import", "--url", "http://"+second.address("http"), file).Output(); err == nil || string(got) != want {
+		t.Errorf("an incomplete import gives %v and prints %q, not %q", err, got, want)
 	}
 }
 

@@ -69,14 +69,15 @@ func TestSingleNodeIsMarkedOnlyWhileItHasNewerObjects(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					fs := vfs.NewMemory()
 					run := func(change func(*hub.Hub)) error {
-						b := open(t, fs, small())
-						if change(b.hub); checkpoint {
-							b.hub.Checkpoint()
+						h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data"})
+						check(t, err)
+						if change(h); checkpoint {
+							h.Checkpoint()
 						}
-						if level := b.hub.FeatureLevel(); level != feature.Base {
+						if level := h.FeatureLevel(); level != feature.Base {
 							t.Errorf("the level has risen to %d, and the shards with it", level)
 						}
-						b.close()
+						check(t, h.Close(t.Context()))
 						return openAsOlder(t, fs)
 					}
 					check(t, run(func(h *hub.Hub) { wantAll(t, h, ofEveryLevel...) }))
@@ -119,7 +120,7 @@ func TestClusterStoresNewerObjectsAfterItsUpgrade(t *testing.T) {
 			}
 		}
 
-		upgrade(f.nodes[2])
+		f.replace(f.nodes[2], f.powerOff(f.nodes[2])) // the new user has ended the login of guest
 		eventually(t, "the level has risen", func() bool { return f.nodes[0].hub.FeatureLevel() == feature.Parameters })
 		f.awaitLeases()
 		wantAll(t, f.nodes[1].hub, ofLevelFour...)

@@ -46,6 +46,9 @@ func TestBodiesAreRefusedUnread(t *testing.T) {
 		if strings.Contains(request, " /api/") {
 			denied = http.StatusUnauthorized
 		}
+		if strings.HasSuffix(request, "/amq.topic/publish") {
+			denied = http.StatusBadRequest // as in RabbitMQ
+		}
 		got := []int{b.announce("viewer", request, 100), b.announce("root", request, 100), b.announce("root", request, 65<<20)}
 		equal(t, request, got, []int{denied, http.StatusContinue, http.StatusRequestEntityTooLarge})
 	}

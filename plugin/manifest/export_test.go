@@ -42,7 +42,7 @@ func sample(t *testing.T) []object.Object {
 	return []object.Object{
 		make2(t, object.KindVirtualHost, "", "/", object.VirtualHostSpec{}),
 		make2(t, object.KindVirtualHost, "", "Tenant A", object.VirtualHostSpec{Description: "first", MaxConnections: 5, MaxQueues: 6, NoConnections: true, NoQueues: true, Events: []object.EventKind{object.EventConnected},
-			DefaultQueueType: object.QueueQuorum, TopicMapping: object.MappingRabbitMQ, ProtectedFromDeletion: true}),
+			DefaultQueueType: object.QueueQuorum, TopicMapping: object.MappingRabbitMQ, ProtectedFromDeletion: true, Tags: []string{"eu"}, Tracing: true}),
 		make2(t, object.KindUser, "", "admin", object.UserSpec{PasswordHash: "$argon2id$x", Tags: []string{"administrator"}}),
 		make2(t, object.KindUser, "", "app", object.UserSpec{PasswordHash: "$argon2id$x", Tags: []string{"monitoring"}, ClientIDs: []string{"%u", "plant-*"}, Limits: object.UserLimits{
 			MaxConnections: 7, NoConnections: true, Client: object.Rate{MessagesPerSecond: 10, ConnectsPerSecond: -1}, User: object.Rate{BytesPerSecond: 1 << 20}, OnExcess: object.Drop,
@@ -109,10 +109,17 @@ func TestSampleIsWhole(t *testing.T) {
 	for kind, spec := range specs {
 		for i := range spec.NumField() {
 			name, _, _ := strings.Cut(spec.Field(i).Tag.Get("json"), ",")
-			if _, ok := had[kind][name]; !ok && !(kind == object.KindUser && slices.Contains(secret, name)) {
+			if _, ok := had[kind][name]; !ok && !(kind == object.KindUser && slices.Contains(secret, name)) && name != "noAccess" { // see the next test
 				t.Errorf("no sample of %s has %s", kind, name)
 			}
 		}
+	}
+}
+
+func TestTopicPermissionsAloneGetNoManifest(t *testing.T) {
+	alone := make2(t, object.KindPermission, "/", "app", object.PermissionSpec{NoAccess: true, TopicPermissions: []object.TopicPermission{{Exchange: "x"}}})
+	if made, skipped := Export(sources([]object.Object{alone}), Target{}); len(made) != 0 || len(skipped) != 1 {
+		t.Errorf("made %v, and skipped %v", made, skipped)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 
 const (
 	tagAdministrator = "administrator"
-	tagsHelp         = "`LIST` of administrator, monitoring, policymaker and management"
+	tagsHelp         = "`LIST` of administrator, monitoring, policymaker and management; other tags grant nothing"
 	passwordHelp     = "Without PASSWORD or --new-password-file, the password comes from a prompt, or from the first line of standard input."
 )
 

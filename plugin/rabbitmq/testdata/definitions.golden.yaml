@@ -42,6 +42,7 @@ spec:
     name: broker
   tags:
   - administrator
+  - impersonator
 ---
 apiVersion: messaging.turnstone.dev/v1alpha1
 kind: User
@@ -141,16 +142,17 @@ spec:
   destinationType: queue
   source: dlx
   vhost: tenants
+# users[1] "old" tag impersonator: it is stored without effect: the user-id of a message must be the user's own
 # topic_permissions[2] of "alice" in "tenants": the default exchange has no topics, so it restricts nothing, as in RabbitMQ
 # shards: the section is not known
 # users[0] "alice" limits: users have no channel limit: limits.channels in the configuration applies to every connection
-# users[1] "old" tag "impersonator": there is no such tag; there are [administrator monitoring management policymaker]
 # users[2] "older" password: the hash is damaged: it is not base64: the user has no password until you set one
-# topic_permissions[1] of "old" in "/": the file has no permission of the user there, which it would restrict
 # parameters[2] shovel "away" in "tenants": there are no shovels: the messages stay in the queue that they came from
-# global_parameters[1] "mqtt_default_vhosts": certificates do not choose a virtual host: clients name it in their user name, as VHOST:USER
+# global_parameters[1] "mqtt_default_vhosts": neither ports nor certificates choose a virtual host: clients name it in their user name, as VHOST:USER
 # exchanges[1] "later" in "tenants": exchanges of type x-recent-history do not exist; there are [direct fanout headers topic x-consistent-hash x-delayed-message x-local-random x-random]
 # queues[1] "events" in "tenants": streams do not exist
 # bindings[1] of "later" to "plain" in "tenants": Exchange "later" in vhost "tenants" was not imported
 # bindings[2] of "dlx" to "events" in "tenants": Queue "events" in vhost "tenants" was not imported
 # users[0] "alice" password: passwords and hashes are not written into manifests: the operator makes a new one, or set spec.passwordSecretRef; to keep the hash, import the file with turnstone definitions import instead
+# topic_permissions[1] of "old" in "/": user "old" has only topic permissions there, and a Permission would let it connect
+# global_parameters[0] "cluster_name": kind "GlobalParameter" has no Kubernetes object

@@ -11,7 +11,10 @@ spec:
   defaultQueueType: quorum
   maxConnections: 10
   name: tenants/a
+  tags:
+  - x
   topicMapping: rabbitmq
+  tracing: true
 ---
 apiVersion: messaging.turnstone.dev/v1alpha1
 kind: Queue
@@ -99,6 +102,7 @@ spec:
     name: app-credentials
   tags:
   - management
+  - impersonator
 ---
 apiVersion: messaging.turnstone.dev/v1alpha1
 kind: User
@@ -179,16 +183,14 @@ spec:
   noConnections: true
   noQueues: true
   topicMapping: rabbitmq
-# testdata/resources.yaml[0] Vhost tenants spec.tracing: there is no tracing of messages here
-# testdata/resources.yaml[0] Vhost tenants spec.tags: virtual hosts have no tags here
+# testdata/resources.yaml[0] Vhost tenants spec.tracing: it is stored without effect: there is no tracing of messages here
 # testdata/resources.yaml[1] Queue orders spec.rabbitmqClusterReference.namespace: an object lives in the namespace of its MessageBroker: apply it there
 # testdata/resources.yaml[2] Queue plain spec.colour: the field is not known
 # testdata/resources.yaml[3] Queue log: streams do not exist
-# testdata/resources.yaml[7] User app tag "impersonator": there is no such tag; there are [administrator monitoring management policymaker]
 # testdata/resources.yaml[7] User app spec.limits.channels: users have no channel limit: limits.channels in the configuration applies to every connection
 # testdata/resources.yaml[7] User app spec.importCredentialsSecret: the password is taken from Secret app-credentials, key password; the user is called "app": if its key username says otherwise, put that into spec.name
 # testdata/resources.yaml[8] User other name: RabbitMQ's operator gave the user a random name and password; this one is called "other", with credentials in Secret other-user-credentials
-# testdata/resources.yaml[10] Policy lim spec.definition.federation-upstream-set: the key is not known here; there are [alternate-exchange consumer-timeout dead-letter-exchange dead-letter-routing-key dead-letter-strategy delivery-limit durability expires group-buckets group-rebalance last-value-key max-in-memory-bytes max-in-memory-length max-length max-length-bytes message-ttl overflow queue-leader-locator queue-master-locator queue-mode queue-version]
+# testdata/resources.yaml[10] Policy lim spec.definition.federation-upstream-set: the key is not known here; there are [alternate-exchange consumer-timeout dead-letter-exchange dead-letter-routing-key dead-letter-strategy delivery-limit durability expires group-buckets group-rebalance ha-mode ha-params ha-promote-on-failure ha-promote-on-shutdown ha-sync-batch-size ha-sync-mode initial-cluster-size last-value-key max-in-memory-bytes max-in-memory-length max-length max-length-bytes message-ttl overflow queue-leader-locator queue-master-locator queue-mode queue-version target-group-size]
 # testdata/resources.yaml[14] User locked name: RabbitMQ's operator gave the user a random name and password; this one is called "locked", with credentials in Secret locked-user-credentials
 # testdata/resources.yaml[16] Shovel away: there are no shovels here
 # testdata/resources.yaml[17] Federation near: there is no federation here
