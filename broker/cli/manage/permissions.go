@@ -78,7 +78,7 @@ func setPermission() verb {
 			if err != nil {
 				return err
 			}
-			spec.Configure, spec.Write, spec.Read = args[1], args[2], args[3]
+			spec.Configure, spec.Write, spec.Read, spec.NoAccess = args[1], args[2], args[3], false
 			if allTopics || hasRules {
 				spec.Topics = nil
 			}

@@ -15,7 +15,10 @@ spec:
   name: Tenant A
   noConnections: true
   noQueues: true
+  tags:
+  - eu
   topicMapping: rabbitmq
+  tracing: true
 ---
 apiVersion: messaging.turnstone.dev/v1alpha1
 kind: User
