@@ -124,14 +124,22 @@ func (s *Service) peerReports(ctx context.Context) ([]report, []client.Counters)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.at) >= maxReportAge {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout) // other requests use the result
-		defer cancel()
-		request, _ := json.Marshal(peerRequest{Report: true})
-		responses, _ := s.hub.AskPeers(ctx, request) // a silent member is only missing
 		members, _ := s.hub.MemberNodes()
-		r.takeLocked(responses, members)
+		r.takeLocked(s.askForReports(ctx), members)
 	}
 	return r.latest, slices.Collect(maps.Values(r.counted))
+}
+
+// askForReports returns the responses of the peers. A node that cannot serve does not wait for them: its own state is urgent then.
+func (s *Service) askForReports(ctx context.Context) [][]byte {
+	if _, err := s.hub.Outage(); err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout) // other requests use the result
+	defer cancel()
+	request, _ := json.Marshal(peerRequest{Report: true})
+	responses, _ := s.hub.AskPeers(ctx, request) // a silent member is only missing
+	return responses
 }
 
 // takeLocked replaces the reports. An older version responds with something else, and counts as silent.
