@@ -38,8 +38,8 @@ type QueueRates struct {
 	Deliver float64 `json:"deliver"`
 	Settle  float64 `json:"settle"`
 	// Ready and Unacked are the growth of those depths, which may be negative.
-	Ready   float64 `json:"ready,omitempty"`
-	Unacked float64 `json:"unacked,omitempty"`
+	Ready   float64 `json:"ready"`
+	Unacked float64 `json:"unacked"`
 }
 
 // QueueHistory has up to two minutes of samples, five seconds apart, the oldest first. It is absent while nothing changes.
