@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"crypto/tls"
 	"maps"
 	"net"
@@ -22,7 +23,8 @@ func (s *Server) webSocket(scheme string) http.Handler {
 			http.NotFound(w, r)
 			return
 		}
-		ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{
+		upgrade := &hijacker{ResponseWriter: w}
+		ws, err := websocket.Accept(upgrade, r, &websocket.AcceptOptions{
 			Subprotocols: slices.Sorted(maps.Keys(webSocketProtocols)), // [MQTT-6.0.0-4]
 			// Unless origins are named, any page may connect: it then needs credentials of its own (see ambientCredentials).
 			InsecureSkipVerify: len(settings.Origins) == 0,
@@ -33,15 +35,26 @@ func (s *Server) webSocket(scheme string) http.Handler {
 			s.logger.Debug("WebSocket handshake failed", "scheme", scheme, "peer", r.RemoteAddr, "error", err)
 			return // Accept has answered
 		}
+		conn := newWebSocketStream(ws, upgrade.socket)
+		defer conn.Close() //nolint:errcheck // it is closed already, unless the endpoint panicked
 		protocol := webSocketProtocols[ws.Subprotocol()]
 		if protocol == "" { // [MQTT-6.0.0-3]
-			ws.Close(websocket.StatusPolicyViolation, "subprotocol must be mqtt, mqttv3.1 or amqp") //nolint:errcheck // refused
+			conn.closeWith(websocket.StatusPolicyViolation, "subprotocol must be mqtt, mqttv3.1 or amqp") //nolint:errcheck // refused
 			return
 		}
-		conn := newWebSocketStream(ws)
-		defer conn.Close()                                                                  //nolint:errcheck // it is closed already, unless the endpoint panicked
 		s.endpoints[protocol].Serve(newWebSocketConn(conn, r, settings.Origins), func() {}) // which cannot be parked: it returns with the end
 	})
+}
+
+// A hijacker remembers the socket that a handler takes over.
+type hijacker struct {
+	http.ResponseWriter
+	socket net.Conn
+}
+
+func (h *hijacker) Hijack() (_ net.Conn, buffers *bufio.ReadWriter, err error) {
+	h.socket, buffers, err = http.NewResponseController(h.ResponseWriter).Hijack()
+	return h.socket, buffers, err
 }
 
 // webSocketConn is a connection over WebSocket with the state of the TLS below it and the address of the client, which may be behind a proxy.

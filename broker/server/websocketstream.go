@@ -27,7 +27,7 @@ const (
 type webSocketStream struct {
 	net.Conn // of the library, for writing
 	ws       *websocket.Conn
-	abort    context.CancelFunc // closes the socket
+	socket   net.Conn
 
 	received net.Conn
 	err      error         // why reading has ended; set before ended is closed
@@ -35,10 +35,10 @@ type webSocketStream struct {
 }
 
 // newWebSocketStream returns a stream, which the caller must close.
-func newWebSocketStream(ws *websocket.Conn) *webSocketStream {
-	ctx, abort := context.WithCancel(context.Background())
+func newWebSocketStream(ws *websocket.Conn, socket net.Conn) *webSocketStream {
 	received, pipe := net.Pipe()
-	s := &webSocketStream{Conn: websocket.NetConn(ctx, ws, websocket.MessageBinary), ws: ws, abort: abort, received: received, ended: make(chan struct{})}
+	s := &webSocketStream{ws: ws, socket: socket, received: received, ended: make(chan struct{})}
+	s.Conn = websocket.NetConn(context.Background(), ws, websocket.MessageBinary)
 	crash.Go(func() { s.receive(pipe) }) // ends with the WebSocket
 	return s
 }
@@ -46,9 +46,7 @@ func newWebSocketStream(ws *websocket.Conn) *webSocketStream {
 func (s *webSocketStream) receive(pipe net.Conn) {
 	defer pipe.Close() //nolint:errcheck // never fails
 	defer close(s.ended)
-	if _, s.err = io.CopyBuffer(pipe, s.Conn, make([]byte, streamBuffer)); errors.Is(s.err, io.ErrClosedPipe) {
-		io.Copy(io.Discard, s.Conn) //nolint:errcheck // Close waits for the client's close frame, and can abort only a read
-	}
+	_, s.err = io.CopyBuffer(pipe, s.Conn, make([]byte, streamBuffer))
 }
 
 func (s *webSocketStream) Read(p []byte) (int, error) {
@@ -71,13 +69,15 @@ func (s *webSocketStream) SetDeadline(t time.Time) error {
 }
 
 // Close sends the close frame, and waits a moment for the client's. It is idempotent.
-func (s *webSocketStream) Close() error {
+func (s *webSocketStream) Close() error { return s.closeWith(websocket.StatusNormalClosure, "") }
+
+func (s *webSocketStream) closeWith(code websocket.StatusCode, reason string) error {
 	s.received.Close() //nolint:errcheck // never fails
-	impatience := crash.AfterFunc(closeFrameTimeout, s.abort)
+	// The library would wait for ever for the rest of a frame.
+	impatience := crash.AfterFunc(closeFrameTimeout, func() { s.socket.Close() }) //nolint:errcheck // it may be closed
 	defer impatience.Stop()
-	err := s.ws.Close(websocket.StatusNormalClosure, "")
+	err := s.ws.Close(code, reason)
 	s.Conn.Close() //nolint:errcheck // it only stops its timers now
-	s.abort()
 	<-s.ended
 	return err
 }

@@ -1,14 +1,22 @@
 package mqtt
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"net"
+	"net/http"
+	"os"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
 func (b *broker) webSocket(t *testing.T) *websocket.Conn {
@@ -83,5 +91,25 @@ func TestWebSocketLearnsWhyItEnds(t *testing.T) {
 				t.Errorf("got %v instead of a close frame", err)
 			}
 		})
+	}
+}
+
+// A client that answers the close frame with the mere beginning of a frame does not keep its socket.
+func TestWebSocketEndsWithoutTheClientsHelp(t *testing.T) {
+	b := start(t)
+	for _, protocol := range []string{"mqtt", "other"} {
+		conn := process.Must(net.Dial("tcp", b.Address("ws")))
+		t.Cleanup(func() { conn.Close() }) //nolint:errcheck // the broker has closed it
+		process.Check(t, conn.SetDeadline(time.Now().Add(waitTimeout)))
+		process.Must(fmt.Fprintf(conn, "GET /mqtt HTTP/1.1\r\nHost: broker\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"+
+			"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: %s\r\n\r\n", protocol))
+		in := bufio.NewReader(conn)
+		process.Check(t, process.Must(http.ReadResponse(in, nil)).Body.Close())
+		process.Must(conn.Write(bytesOf(t, "82 82 00000000 c000"))) // PINGREQ instead of CONNECT
+		process.Must(in.ReadBytes(0x88))                            // the close frame
+		process.Must(conn.Write(bytesOf(t, "82 e4 00000000")))
+		if _, err := io.Copy(io.Discard, in); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("subprotocol %s: the socket stays open", protocol)
+		}
 	}
 }
