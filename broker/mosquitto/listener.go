@@ -18,24 +18,25 @@ const admin = "http://127.0.0.1:15672"
 
 // listener is one with its options.
 type listener struct {
-	at             string // empty for the default listener
-	used           bool   // of the default listener: an option changes it
-	port           int
-	host           string
-	socket         string // path of a Unix socket
-	webSocket      bool
-	httpAPI        bool
-	preSharedKeys  bool
-	certificate    string
-	key            string
-	authorities    string
-	revoked        string
-	needsClient    bool  // certificates of clients are required
-	anonymous      bool  // allow_anonymous true is among its options
-	ownAnonymous   *bool // listener_allow_anonymous, which overrides allow_anonymous; nil unless it is set
-	identity       bool  // use_identity_as_username
-	maxConnections int
-	maxQoS         *uint8 // nil unless it is set
+	at              string // empty for the default listener
+	used            bool   // of the default listener: an option changes it
+	port            int
+	host            string
+	socket          string // path of a Unix socket
+	webSocket       bool
+	httpAPI         bool
+	preSharedKeys   bool
+	certificate     string
+	key             string
+	authorities     string
+	authorityFolder string
+	revoked         string
+	needsClient     bool  // certificates of clients are required
+	anonymous       bool  // allow_anonymous true is among its options
+	ownAnonymous    *bool // listener_allow_anonymous, which overrides allow_anonymous; nil unless it is set
+	identity        bool  // use_identity_as_username
+	maxConnections  int
+	maxQoS          *uint8 // nil unless it is set
 }
 
 // listenerOption reads an option of the present listener; false for other options.
@@ -66,6 +67,9 @@ func (i *importer) listenerOption(d directive) bool {
 		l.key = d.value
 	case "cafile":
 		l.authorities = d.value
+	case "capath":
+		l.authorityFolder = d.value
+		return false // it is reported
 	case "crlfile":
 		l.revoked = d.value
 	case "require_certificate":
@@ -240,6 +244,10 @@ func (i *importer) maxQoS() *uint8 {
 // useTLS takes the files of a listener, for all of its scheme or for all.
 func (i *importer) useTLS(l *listener, t *config.TLS) {
 	if l.certificate == "" {
+		if l.needsClient {
+			i.lostRestriction = "require_certificate"
+			i.skip(cmp.Or(l.at, i.name()), "require_certificate needs a certfile: this listener has no TLS, and asks for no certificate")
+		}
 		return
 	}
 	i.useCertificate(l, t)
@@ -247,6 +255,9 @@ func (i *importer) useTLS(l *listener, t *config.TLS) {
 		return
 	}
 	t.RequireClientCert = true
+	if l.authorityFolder != "" && l.authorities == "" { // it would trust the cafile of another listener
+		i.lostRestriction = "capath"
+	}
 	for _, f := range []struct {
 		option, value string
 		key           *string

@@ -27,6 +27,8 @@ var without = []struct{ name, consequence string }{
 	{"max_inflight_bytes", "in-flight messages are limited by count, not by size"},
 	{"memory_limit", "publishers wait when messages take more than limits.memoryBytes; no client is disconnected for it"},
 	{"auto_id_prefix", "generated client ids have a different prefix"},
+	{"enable_proxy_protocol", "clients would have the address of the proxy: see proxyProtocol in the configuration"},
+	{"proxy_protocol_v2_require_tls", "the broker does not ask a proxy whether its client used TLS"},
 	{"websockets_", ""},
 	{"persistence", ""}, // and its kin
 	{"retained_persistence", ""},
@@ -50,6 +52,9 @@ func (i *importer) directive(d directive) {
 	}
 	if d.name == "mount_point" {
 		i.lostRestriction, i.lostTopicRules = d.name, d.name
+	}
+	if d.name == "enable_proxy_protocol" || d.name == "proxy_protocol_v2_require_tls" && i.truth(d) {
+		i.lostRestriction = d.name
 	}
 	for _, w := range without {
 		if d.name == w.name || strings.HasSuffix(w.name, "_") && strings.HasPrefix(d.name, w.name) || w.consequence == "" && strings.HasPrefix(d.name, w.name+"_") {
@@ -193,6 +198,8 @@ func (i *importer) other(d directive) bool {
 		}
 	case "max_qos":
 		i.listeners[len(i.listeners)-1].maxQoS = new(uint8(i.number(d, 0, 2)))
+	case "websockets_origin":
+		i.out.Config.WebSocket.Origins = append(i.out.Config.WebSocket.Origins, d.word())
 	case "log_type":
 		i.logType(d)
 	case "log_dest":

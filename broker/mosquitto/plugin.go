@@ -13,7 +13,7 @@ func (i *importer) pluginOption(d directive) bool {
 			i.skip(d.String(), "there are no plug-ins: users and rights that come from it are not imported")
 		}
 	case "plugin_use":
-		if len(i.accessFiles) > 0 {
+		if len(i.accessFiles) > 0 || len(i.passwordFiles) > 1 {
 			i.lostRestriction = d.name
 		}
 		i.skip(d.String(), "users and their rights are the same on all listeners")

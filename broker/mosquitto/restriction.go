@@ -14,7 +14,7 @@ func (i *importer) unapplied() (out []client.Skipped) {
 			out = append(out, client.Skipped{What: i.name() + " " + option, Why: remedy})
 		}
 	}
-	add(i.lostRestriction != "", i.lostRestriction, "replace it by one password_file, one acl_file and one cafile for all listeners")
+	add(i.lostRestriction != "", i.lostRestriction, "use one password_file, one acl_file and one cafile for all listeners, with TLS in the broker itself")
 	add(i.nameIsClientID, "use_username_as_clientid", "remove it, and write %u in place of %c in the acl_file")
 	differ := func(files []directive) bool {
 		return len(files) > 0 && (len(files) < len(i.listeners) || slices.ContainsFunc(files, func(d directive) bool { return d.value != files[0].value }))

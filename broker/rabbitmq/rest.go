@@ -40,6 +40,7 @@ var harmless = []rule{
 	{"auth_ldap.", ownUsers}, {"auth_http.", ownUsers}, {"auth_oauth2.", ownUsers}, {"auth_cache.", ownUsers},
 	{"auth_backend_", ownUsers}, {"management.oauth_", ownUsers}, {"trust_store.", "the plug-in is not enabled"},
 	{"anonymous_login_pass", noAnonymous}, {"mqtt.default_", noAnonymous}, {"amqp1_0.", "AMQP 1.0 is built in, without this setting"},
+	{"track_auth_attempt_source", "the log has the address of each failed login"},
 	{"ssl_cert_login_", "certificates replace no password"},
 	{"stomp.", noProtocol}, {"web_stomp.", noProtocol}, {"stream.", noProtocol},
 	{"shovel.", "there are no shovels"}, {"federation.", "there is no federation"},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -76,7 +77,7 @@ func (i *importer) readUsers(path string) error {
 func (i *importer) firstUser() {
 	name, password, host := i.settings.take("default_user"), i.settings.take("default_pass"), i.settings.take("default_vhost")
 	for _, s := range i.settings.takeAll("default_permissions") {
-		if s.value != ".*" {
+		if strings.Trim(s.value, "^$") != ".*" {
 			i.refuse(s, "the first user has all permissions: remove the setting, and put the user with its permissions into definitions")
 		}
 	}
@@ -146,6 +147,11 @@ func (i *importer) loopbackUsers() {
 		default:
 			confines = true
 		}
+	}
+	if len(found) == 0 && !i.confinable(auth.GuestName) {
+		i.out.Skipped = append(i.out.Skipped, client.Skipped{
+			What: "loopback_users", Why: "RabbitMQ confines guest to loopback by default. Here guest has a password of its own, and can log in from anywhere",
+		})
 	}
 	first := i.out.First
 	public := auth.IsDefaultPassword(first.Name, first.Password)
