@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -70,6 +71,9 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	}
 	present, _ := s.Hub.Objects("", "")
 	imported.Keep(present, s.unused)
+	if s.Hub.AwaitsLevel(feature.Parameters) {
+		imported.OmitLabels()
+	}
 	usersBefore, _ := s.Hub.Users()
 	options.KeepGuest = true
 	report, err := definitions.Apply(imported, options.DryRun, func(changes []object.Change) ([]object.Result, error) {

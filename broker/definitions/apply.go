@@ -39,8 +39,8 @@ func Apply(i *Imported, dryRun bool, apply func([]object.Change) ([]object.Resul
 var Locked = client.Skipped{What: "users", Why: "none is an administrator, so the admin API cannot be used: start the broker with --user NAME:PASSWORD, which creates one", Advisory: true}
 
 // FirstUsers is the report's item when an import creates the first users of a broker.
-var FirstUsers = client.Skipped{What: "users", Why: "they are the first of this broker, which disables default access: guest, unless it is among them, and clients " +
-	"without a user name, unless auth.anonymous is always"}
+var FirstUsers = client.Skipped{What: "users", Why: "they are the first of this broker, which disables default access: clients without a user name, " +
+	"unless auth.anonymous is always, and guest if another administrator is among them"}
 
 // HasUsers reports whether there are users among the objects.
 func (i *Imported) HasUsers() bool {

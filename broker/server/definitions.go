@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
@@ -103,6 +104,9 @@ func (s *Server) importDefinitions(ctx context.Context, name string, imported *d
 		v, err := s.hub.VirtualHost(vhost)
 		return err == nil && v.Unused()
 	})
+	if s.hub.AwaitsLevel(feature.Parameters) {
+		imported.OmitLabels()
+	}
 	report, err := definitions.Apply(imported, false, func(changes []object.Change) ([]object.Result, error) {
 		return s.hub.Apply(ctx, catalog.Anyone, changes, hub.ApplyOptions{})
 	})
