@@ -102,7 +102,7 @@ func (a *Authority) isStranger(c Credentials) bool {
 		return false
 	}
 	u, alone := a.find(c.User)
-	return u == nil && !(alone && c.User == GuestName) && a.AllowsAnonymous(c.Peer)
+	return u == nil && !(alone && c.User == GuestName && c.Password == GuestName) && a.AllowsAnonymous(c.Peer)
 }
 
 // AllowsAnonymous reports whether a peer may come in without a name now.
@@ -158,7 +158,7 @@ func (a *Authority) byPassword(ctx context.Context, c Credentials) (principal, e
 func (a *Authority) byCertificate(c Credentials) (principal, error) {
 	name := a.CertificateUser(c.Certificate)
 	w := a.principalOf(name)
-	if !a.standing(w) || c.User != "" && c.User != name {
+	if !a.standing(w) || c.User != "" && c.User != name || name == GuestName && a.KeepsGuest() {
 		return principal{}, refuse(cmp.Or(c.User, name), "the certificate names no user, or another one")
 	}
 	return w, nil

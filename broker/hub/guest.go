@@ -18,7 +18,11 @@ var guestKey = object.Key{Kind: object.KindUser, Name: auth.GuestName}
 // applyToUsers is Apply for changes of which some concern users.
 func (h *Hub) applyToUsers(ctx context.Context, r metadata.Request, keepGuest bool) ([]object.Result, error) {
 	if users, _ := h.Users(); users == 0 && keepGuest {
-		if err := h.keepGuest(ctx, r); err != nil {
+		needed, err := h.needsGuest(ctx, r)
+		if needed {
+			err = h.keepGuest(ctx)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -29,12 +33,15 @@ func (h *Hub) applyToUsers(ctx context.Context, r metadata.Request, keepGuest bo
 	return results, err
 }
 
-// keepGuest creates the kept guest if a request would leave a broker without users with some, and without an administrator.
-func (h *Hub) keepGuest(ctx context.Context, r metadata.Request) error {
+// needsGuest reports whether a request to a broker without users takes guest for one, or would create some and no administrator.
+func (h *Hub) needsGuest(ctx context.Context, r metadata.Request) (bool, error) {
+	if changesOnlyGuest(r.Changes) {
+		return true, nil
+	}
 	r.DryRun, r.Changes = true, slices.DeleteFunc(slices.Clone(r.Changes), func(c object.Change) bool { return !isUser(c) })
 	results, err := h.applyInPortions(ctx, r)
 	if err != nil {
-		return err
+		return false, err
 	}
 	creates := false
 	for i, c := range r.Changes {
@@ -42,38 +49,31 @@ func (h *Hub) keepGuest(ctx context.Context, r metadata.Request) error {
 			continue
 		}
 		if spec, err := object.Decode[object.UserSpec](c.Object); err != nil || c.Key == guestKey || slices.Contains(spec.Tags, catalog.TagAdministrator) {
-			return err
+			return false, err
 		}
 		creates = true
 	}
-	if !creates {
-		return nil
-	}
-	changes, err := h.keptGuest()
+	return creates, nil
+}
+
+// keepGuest creates the kept guest, with all permissions.
+func (h *Hub) keepGuest(ctx context.Context) error {
+	spec, err := auth.KeptGuest(h.Config().Auth.ScramIterations)
 	if err != nil {
 		return err
 	}
-	return h.changeGuest(ctx, changes...)
-}
-
-// keptGuest returns the objects of the kept guest, which has all permissions.
-func (h *Hub) keptGuest() ([]object.Change, error) {
-	spec, err := auth.KeptGuest(h.Config().Auth.ScramIterations)
-	if err != nil {
-		return nil, err
-	}
 	changes := make([]object.Change, 1)
 	if changes[0].Object, err = object.New(object.KindUser, "", auth.GuestName, spec); err != nil {
-		return nil, err
+		return err
 	}
 	for _, v := range h.VirtualHosts() {
 		o, err := object.New(object.KindPermission, v.Name(), auth.GuestName, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 		if err != nil {
-			return nil, err
+			return err
 		}
 		changes = append(changes, object.Change{Object: o})
 	}
-	return changes, nil
+	return h.changeGuest(ctx, changes...)
 }
 
 // EndKeptGuest deletes the kept guest if there is another administrator.
@@ -81,6 +81,7 @@ func (h *Hub) EndKeptGuest(ctx context.Context) error {
 	if _, administrators := h.Users(); administrators < 2 || !h.Authority().KeepsGuest() {
 		return nil
 	}
+	h.logger.Info("guest is deleted: there is another administrator")
 	return h.changeGuest(ctx, object.Change{Object: object.Object{Key: guestKey}, Delete: object.DeleteAlways})
 }
 
@@ -91,6 +92,11 @@ func (h *Hub) changeGuest(ctx context.Context, changes ...object.Change) error {
 		err = fmt.Errorf("change the user guest: %s", results[0].Message)
 	}
 	return err
+}
+
+// changesOnlyGuest reports whether there is one change, which concerns guest or its permission.
+func changesOnlyGuest(changes []object.Change) bool {
+	return len(changes) == 1 && changes[0].Name == auth.GuestName && (isUser(changes[0]) || changes[0].Kind == object.KindPermission)
 }
 
 func isUser(c object.Change) bool { return c.Kind == object.KindUser }

@@ -24,7 +24,7 @@ var ErrCompacted = metadata.ErrCompacted
 // durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
 	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun}
-	if !o.DryRun && slices.ContainsFunc(changes, isUser) {
+	if !o.DryRun && (slices.ContainsFunc(changes, isUser) || changesOnlyGuest(changes)) {
 		return h.applyToUsers(ctx, r, o.KeepGuest)
 	}
 	return h.applyInPortions(ctx, r)
@@ -64,6 +64,9 @@ func (h *Hub) Revision() uint64 { return h.metadata.Revision() }
 
 // FeatureLevel returns the feature level of the metadata.
 func (h *Hub) FeatureLevel() feature.Level { return h.metadata.FeatureLevel() }
+
+// AwaitsLevel reports whether this is one of several members whose cluster has not risen to a feature level yet.
+func (h *Hub) AwaitsLevel(level feature.Level) bool { return !h.Alone() && h.FeatureLevel() < level }
 
 // RaiseFeatureLevel raises the feature level, unless it is as high already. Versions that do not support the level cannot
 // open the data directory afterwards.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
@@ -239,7 +240,12 @@ func splitUser(name string) (vhost, user string, placed bool) {
 
 // credentials returns the credentials in CONNECT and the client's certificate.
 func (c *connection) credentials(p *packet.Connect) auth.Credentials {
-	vhost, user, _ := splitUser(string(p.Username))
+	vhost, user, placed := splitUser(string(p.Username))
+	if placed && c.endpoint.hub.Config().Auth.UnknownUsers == config.UnknownUsersAnonymous {
+		if _, err := c.endpoint.hub.VirtualHost(vhost); err != nil { // any name will do, also a MAC address
+			vhost, user = defaultVirtualHost, string(p.Username)
+		}
+	}
 	cr := c.named(vhost, user)
 	cr.Password, cr.Anonymous = string(p.Password), user == "" && len(p.Password) == 0
 	if c.endpoint.hub.Authority().OverridesPassword(cr.Certificate) {

@@ -528,17 +528,26 @@ func protocolName(v packet.Version) string {
 	return "MQTT 5.0"
 }
 
-// Displaced ends the connection because the client connected again. [MQTT-3.1.4-2]
+// Displaced ends the connection because the client connected again, or its virtual host is deleted. [MQTT-3.1.4-2]
 func (c *connection) Displaced() {
 	defer crash.ContainCallback(c)
 	if c.hadWill {
 		c.endpoint.wills.add(c)
 	}
-	c.Stop(errTakenOver)
+	why := c.displacement()
+	c.Stop(why)
 	if cause := c.end.Cause(); errors.Is(cause, endpoint.ErrForced) { // its session is ended through the admin API
 		c.emitDisconnected(cause)
 	}
-	c.emitDisconnected(errTakenOver)
+	c.emitDisconnected(why)
+}
+
+// displacement returns why the connection loses its session.
+func (c *connection) displacement() error {
+	if c.host.Deleted() {
+		return endpoint.ErrRevoked
+	}
+	return errTakenOver
 }
 
 // yield is Displaced in a cluster, where the next connection waits until this one has ended.
@@ -547,7 +556,7 @@ func (c *connection) yield(lost bool) {
 	if lost {
 		c.Stop(errClaimLost)
 	} else {
-		c.Stop(errTakenOver)
+		c.Stop(c.displacement())
 	}
 }
 

@@ -50,3 +50,20 @@ func TestUserDeletedDuringConnect(t *testing.T) {
 		p.expect("closed")
 	})
 }
+
+func TestDeletedVirtualHostIsNoTakeover(t *testing.T) {
+	b := newBroker(t)
+	host, err := object.New(object.KindVirtualHost, "", "v", object.VirtualHostSpec{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.apply(host)
+	p := b.dial("c")
+	p.version = packet.V5
+	p.send(&packet.Connect{Version: packet.V5, ClientID: "c", CleanStart: true, Username: []byte("v:guest"), Password: []byte("guest")})
+	p.next()
+	b.remove(object.KindVirtualHost, "v")
+	if got := p.next(); !strings.HasPrefix(got, "disconnect 87") {
+		t.Errorf("got %s, want disconnect 87", got)
+	}
+}

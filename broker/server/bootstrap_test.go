@@ -1,6 +1,8 @@
 package server
 
 import (
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"net/netip"
 	"strings"
 	"testing"
@@ -51,11 +53,12 @@ func TestGuestIsKept(t *testing.T) {
 		users string
 		stays bool
 	}{
-		"ordinary user":     {func(b broker) { b.add("app", ordinary, true) }, "app guest", true},
-		"refused user":      {func(b broker) { b.add("", ordinary, true) }, "", true},
-		"file at the start": {func(b broker) { b.add("app", ordinary, false); b.add("more", ordinary, true) }, "app more", false},
-		"administrator":     {func(b broker) { b.add("root", administrator, true) }, "root", false},
-		"later one":         {func(b broker) { b.add("app", ordinary, true); b.add("root", administrator, true) }, "app root", false},
+		"ordinary user":         {func(b broker) { b.add("app", ordinary, true) }, "app guest", true},
+		"guest without its tag": {func(b broker) { b.add("guest", ordinary, true) }, "guest", true},
+		"refused user":          {func(b broker) { b.add("", ordinary, true) }, "", true},
+		"file at the start":     {func(b broker) { b.add("app", ordinary, false); b.add("more", ordinary, true) }, "app more", false},
+		"administrator":         {func(b broker) { b.add("root", administrator, true) }, "root", false},
+		"later one":             {func(b broker) { b.add("app", ordinary, true); b.add("root", administrator, true) }, "app root", false},
 		"new password": {func(b broker) {
 			b.add("app", ordinary, true)
 			b.add("guest", administrator, true)
@@ -96,6 +99,10 @@ func TestGuestIsKept(t *testing.T) {
 		}
 		if _, err := logIn("127.0.0.1"); (err == nil) != c.stays || (open.Configure("q") == nil) != c.stays {
 			t.Errorf("%s: a login gets %v, and an open connection %v", name, err, open.Configure("q"))
+		}
+		certified := auth.Credentials{Certificate: &x509.Certificate{Subject: pkix.Name{CommonName: "guest"}}, Peer: netip.MustParseAddr("192.0.2.1")}
+		if _, err := s.hub.Authority().Authenticate(t.Context(), certified); err == nil && c.stays {
+			t.Errorf("%s: a certificate stands for guest", name)
 		}
 		if _, err := logIn("192.0.2.1"); err == nil {
 			t.Errorf("%s: guest logs in from another machine", name)

@@ -43,7 +43,7 @@ func permissionsOf(ctx context.Context, c *call, q client.Query, yield func(perm
 		q.Name, q.Regex = "^"+regexp.QuoteMeta(user)+"$", true
 	}
 	return entries[object.PermissionSpec](object.KindPermission)(ctx, c, q, func(p permission) error {
-		if user != "" && p.Name != user {
+		if user != "" && p.Name != user || p.Spec.NoAccess {
 			return nil
 		}
 		return yield(p)

@@ -199,6 +199,7 @@ func listPermissions(ctx context.Context, c *call, _ []string) error {
 	if err != nil {
 		return err
 	}
+	all = slices.DeleteFunc(all, func(p permission) bool { return p.Spec.NoAccess })
 	return columns[permission]{
 		"user": func(p permission) any { return p.Name }, "configure": func(p permission) any { return p.Spec.Configure },
 		"write": func(p permission) any { return p.Spec.Write }, "read": func(p permission) any { return p.Spec.Read },

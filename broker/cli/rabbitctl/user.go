@@ -120,14 +120,23 @@ func setPermissions(ctx context.Context, c *call, args []string) error {
 		return err
 	}
 	spec.Configure, spec.Write, spec.Read = definitions.Expression(args[1]), definitions.Expression(args[2]), definitions.Expression(args[3])
+	spec.NoAccess = false
 	return c.put(ctx, key, spec)
 }
 
+// clearPermissions keeps the topic permissions too, where the broker can store them alone.
 func clearPermissions(ctx context.Context, c *call, args []string) error {
 	c.announce("Clearing permissions for user %q in vhost %q ...", args[0], c.vhost)
 	key, err := c.permission(ctx, args[0])
 	if err != nil {
 		return err
+	}
+	spec, _, err := lookup[object.PermissionSpec](ctx, c, key)
+	if err != nil {
+		return err
+	}
+	if len(spec.TopicPermissions) > 0 && c.put(ctx, key, object.PermissionSpec{NoAccess: true, TopicPermissions: spec.TopicPermissions}) == nil {
+		return nil
 	}
 	return c.delete(ctx, key)
 }

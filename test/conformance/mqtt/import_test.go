@@ -53,7 +53,7 @@ const open = "allow_anonymous true\n"
 var effects = []effect{
 	{name: "any name without a password file", options: open, see: func(s site) []any {
 		o := s.user("factory", "default")
-		return []any{o.greeting, o.subscribe("t", 0), s.user("other", "").publish("t", "x"), o.next()}
+		return []any{o.greeting, o.subscribe("t", 0), s.user("aa:bb:cc", "").publish("t", "x"), o.next(), s.user("guest", "other").greeting}
 	}},
 	{name: "names with a password file", options: open + "password_file $DIR/passwords", see: func(s site) []any {
 		return []any{s.user("ann", "secret").greeting, admits(s.user("ann", "wrong")), admits(s.user("bob", "secret")), s.client(packet.V311, "c").greeting}

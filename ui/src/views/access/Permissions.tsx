@@ -21,7 +21,10 @@ export function Permissions({ user, permissions }: { user: string; permissions: 
         empty="The user has no permissions of its own."
         columns={[
           { title: "Virtual host", cell: (p) => p.vhost },
-          { title: "Queues and exchanges", cell: (p) => <Patterns {...p.spec} /> },
+          {
+            title: "Queues and exchanges",
+            cell: (p) => (p.spec.noAccess ? <span class="muted">no access</span> : <Patterns {...p.spec} />),
+          },
           { title: "Topic rules", secondary: true, cell: (p) => <TopicRules {...p.spec} /> },
           editable && {
             title: "Actions",
@@ -54,6 +57,7 @@ function EditPermission({ user, permission }: { user: string; permission?: Permi
       configure: values.name("configure"),
       write: values.name("write"),
       read: values.name("read"),
+      noAccess: spec.noAccess, // the broker drops it when the permission allows something
       topics: values.array("topics"),
       topicPermissions: values.array("topicPermissions"),
     });
