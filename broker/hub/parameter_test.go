@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -152,6 +153,25 @@ func TestGlobalParametersAreBoundedAndCounted(t *testing.T) {
 		}
 		if refusal := want(t, h, parameter(-1)); !strings.Contains(refusal, "delete one") {
 			t.Errorf("one more gives %q", refusal)
+		}
+	})
+}
+
+// While an older version may be among the replicas, all count whole messages, as that version does.
+func TestMixedClusterCountsWholeMessages(t *testing.T) {
+	defer func() { feature.Readable = feature.Supported }()
+	feature.Readable = feature.Claims
+	withMembers(t, 3, func(f *failover) {
+		newTraffic(f).declare("q", false, nil)
+		p := f.nodes[0].publisher(message.AMQP091)
+		p.send("", "q", durable("m"))
+		p.settle()
+		synctest.Wait()
+		for _, n := range f.nodes {
+			q := n.host.LookupQueue("q")
+			if got := q.Metrics(); got.Bytes != int64(got.Ready*len("q"+"m")) || q.Count().Ready != 1 {
+				f.Errorf("node %d shows %+v", n.number, got)
+			}
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -227,6 +228,9 @@ func (s *Shard) put(now int64, f *proposedItem, proposed bool) {
 	q, it := f.queue, &f.item
 	if proposed {
 		q.endEnqueue(it)
+	}
+	if s.level > feature.Base && s.level < feature.Parameters {
+		it.Head = 0 // an older replica counts all of it, and as the next leader would drop what seems over the limit
 	}
 	switch {
 	case q.closed:
