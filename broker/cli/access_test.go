@@ -163,7 +163,7 @@ func throughHTTP(t *testing.T, to, address, method, path string) error {
 	return nil
 }
 
-// TestImportWithoutAdministrator: its users end the access of guest, and --user makes an administrator all the same.
+// TestImportWithoutAdministrator: guest stays until --user makes an administrator.
 func TestImportWithoutAdministrator(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "definitions.json")
@@ -177,13 +177,19 @@ func TestImportWithoutAdministrator(t *testing.T) {
 		t.Errorf("a dry run printed %s, %v", out, err)
 	}
 	out, err = command("definitions", "import", "--url", "http://"+p.address("http"), file).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), first) || !strings.Contains(string(out), "the admin API cannot be used: start the broker with --user NAME:PASSWORD") {
+	if err != nil || !strings.Contains(string(out), first) {
 		t.Errorf("import printed %s, %v", out, err)
+	}
+	if _, err := p.api("guest", "guest").Objects(t.Context(), "", ""); err != nil {
+		t.Errorf("guest after the import: %v", err)
 	}
 	p.stop()
 	p = start(t, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP, "--user", "root:secret")
 	if _, err := p.api("root", "secret").Objects(t.Context(), "", ""); err != nil {
 		t.Errorf("the administrator of --user: %v", err)
+	}
+	if _, err := p.api("guest", "guest").Objects(t.Context(), "", ""); err == nil {
+		t.Error("guest stays beside an administrator")
 	}
 	p.stop()
 	p = start(t, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP, "--user", "other:secret")

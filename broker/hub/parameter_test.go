@@ -20,7 +20,7 @@ func objectOf(kind object.Kind, vhost, name, spec string) object.Object {
 }
 
 var (
-	// ofLevelFour are the objects that need feature.Parameters, given those of ofEveryLevel.
+	// ofLevelFour are the objects that need feature.Parameters, given the objects in ofEveryLevel.
 	ofLevelFour = []object.Object{
 		objectOf(object.KindGlobalParameter, "", "site", `{"value":1}`),
 		objectOf(object.KindVirtualHost, "", "tagged", `{"tags":["a"]}`),

@@ -13,7 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// Every member has a replica of every queue, so its depths and objects are those of the cluster. Connections, counters and resources
+// Every member has a replica of every queue, so it knows the cluster's depths and objects. Connections, counters and resources
 // are its own: for the whole cluster it asks its peers, and requests share their reports for a moment.
 const (
 	maxReportAge  = time.Second

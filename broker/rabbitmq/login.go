@@ -120,7 +120,7 @@ func (i *importer) certificateLogin(asked *setting) {
 
 const noAnonymous = "clients need a user name: to admit others, set auth.anonymous in a configuration of the broker's own"
 
-// anonymousLogin never admits clients without a name: they would have all permissions here, and those of one user in RabbitMQ.
+// anonymousLogin never admits clients without a name: they would have all permissions here, and one user's permissions in RabbitMQ.
 func (i *importer) anonymousLogin() {
 	user, mqtt := i.settings.take("anonymous_login_user"), i.settings.take("mqtt.allow_anonymous")
 	allowed := i.truth(mqtt, true)

@@ -29,7 +29,7 @@ type Source struct {
 	First config.BootstrapUser
 	// Guest asks for RabbitMQ's first user, guest, if nothing names another one and no definitions are loaded.
 	Guest bool
-	// Copied means that the files are those of another machine or container: the definitions that they name may lie beside
+	// Copied means that the files come from another machine or container: the definitions that they name may lie beside
 	// them, or be missing.
 	Copied bool
 }

@@ -79,12 +79,13 @@ type Queue struct {
 // liveState is the state of a queue that other goroutines may read at any time; its owner stores it after each step.
 type liveState struct {
 	spec                          atomic.Pointer[object.QueueSpec] // nil for queues that were not declared
-	ready, unacked, consumers     atomic.Int64
-	dead                          atomic.Int64 // pending dead letters
+	ready, unacked                atomic.Int64
+	consumers                     atomic.Int32
+	ignored                       atomic.Uint32 // an ignored.Set
+	dead                          atomic.Int64  // pending dead letters
 	bytes                         atomic.Int64
 	published, delivered, settled atomic.Uint64
-	ignored                       atomic.Uint32 // an ignored.Set
-	timeout                       atomic.Int64  // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+	timeout                       atomic.Int64 // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
 }
 
 // maxRounds is how often the consumers of a durable queue get a batch of deliveries before its shard turns to other work.
@@ -212,7 +213,7 @@ func (q *Queue) publishState() {
 		q.host.store.Stats().Overflowed.Add(uint64(n))
 	}
 	q.host.store.Stats().Messages.Acknowledged.AddAny(uint64(q.state.TakeAcceptedCount()))
-	q.live.consumers.Store(int64(stats.Consumers))
+	q.live.consumers.Store(int32(stats.Consumers))
 	if q.dead.Pending() != nil {
 		q.host.store.bodies.Add(-q.dead.Pending().TakeFreedBytes())
 	}

@@ -137,7 +137,7 @@ func (a *API) putTopicPermission(r *request) error {
 		return badRequest("exchange, write and read are required")
 	}
 	wanted := object.TopicPermission{Exchange: *body.Exchange, Write: definitions.Expression(*body.Write), Read: definitions.Expression(*body.Read)}
-	var first bool // RabbitMQ counts those of a user in a virtual host as one object
+	var first bool // RabbitMQ counts a user's topic permissions in a virtual host as one object
 	_, err := edit(a, r, r.permissionKey(), func(spec *object.PermissionSpec, exists bool) error {
 		spec.NoAccess = spec.NoAccess || !exists
 		i := slices.IndexFunc(spec.TopicPermissions, func(t object.TopicPermission) bool { return t.Exchange == wanted.Exchange })

@@ -14,7 +14,7 @@ func TestKnownTopicChangesNothing(t *testing.T) {
 		if err := p.Decode(src, v); err != nil {
 			return err.Error()
 		}
-		return fmt.Sprint(p.Dup, p.QoS, p.Retain, p.PacketID, string(p.Topic), p.Properties, len(p.Payload))
+		return fmt.Sprintf("%t %d %t %d %q %x %d", p.Dup, p.QoS, p.Retain, p.PacketID, p.Topic, p.Properties, len(p.Payload))
 	}
 	for _, v := range []Version{V31, V311, V5} {
 		for qos := range uint8(3) {

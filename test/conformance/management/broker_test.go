@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
-// password is that of every user. The administrator is called "admin".
+// password is every user's. The administrator is called "admin".
 const password = "a-long-secret"
 
 // A broker is a process with listeners for AMQP and HTTP.

@@ -144,7 +144,8 @@ var effects = []effect{
 	{name: "system topics", options: open + "sys_interval 1", see: func(s site) []any {
 		o := s.client(packet.V311, "c")
 		o.subscribe("$SYS/broker/uptime", 0)
-		return []any{o.next() != o.next()}
+		first := o.next()
+		return []any{o.next() != first}
 	}},
 }
 

@@ -15,13 +15,13 @@ import (
 	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
-// password is that of every user. The administrator is called "admin".
+// password is every user's. The administrator is called "admin".
 const password = "a-long-secret"
 
 // startTimeout is how long RabbitMQ may take to start on a busy machine.
 const startTimeout = 3 * time.Minute
 
-// startRabbitMQ runs the RabbitMQ of hack/rabbitmq until the test ends. All its ports are free ones on loopback, also those of Erlang.
+// startRabbitMQ runs the RabbitMQ of hack/rabbitmq until the test ends. All its ports are free ones on loopback, also Erlang's.
 func startRabbitMQ(t *testing.T) *server {
 	t.Helper()
 	programs, dir := currentRabbitMQ(t), t.TempDir()
