@@ -65,8 +65,9 @@ type Reconciler struct {
 	Logs func(ctx context.Context, pod types.NamespacedName, container string) (string, error)
 
 	// accepted are the administrators' passwords that brokers accepted last, by broker (types.NamespacedName).
-	accepted sync.Map
-	turn     turn
+	accepted   sync.Map
+	turn       turn
+	background background
 }
 
 // Failed reconciles are tried again after a second, then ever more rarely: an API server in trouble is not asked all the time.
@@ -147,6 +148,12 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		r.accepted.Delete(req.NamespacedName)
 		r.turn.end(req.NamespacedName)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if isBackground(&b) {
+		if retry := r.background.enter(); retry > 0 {
+			return ctrl.Result{RequeueAfter: retry}, nil
+		}
+		defer r.background.leave()
 	}
 	s := newScope(r, &b)
 	if !b.DeletionTimestamp.IsZero() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,7 +37,36 @@ func (s *silence) RoundTrip(r *http.Request) (*http.Response, error) {
 
 const silentPod = "127.0.0.9"
 
+// backlog is the transport to an API server that never answers requests for the brokers of a wave, and counts them.
+type backlog struct {
+	next    http.RoundTripper
+	waiting *atomic.Int32
+}
+
+const wave = "of-a-wave-"
+
+func (b backlog) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.Contains(r.URL.Path, wave) {
+		b.waiting.Add(1)
+		<-r.Context().Done()
+	}
+	return b.next.RoundTrip(r)
+}
+
 var _ = Describe("An operator with many brokers", func() {
+	It("changes a running broker while it creates 100 others", func(ctx SpecContext) {
+		n := newNamespace(ctx)
+		op := startOperatorWith(n, &pods{}, time.Minute, nil)
+		running, _ := op.serving(ctx, n)
+		for i := range 100 {
+			Expect(api.Create(ctx, &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: fmt.Sprint(wave, i)}})).To(Succeed())
+		}
+		Eventually(op.backlog.Load).Should(BeNumerically(">", 0))
+		Expect(api.Patch(ctx, running, merge(`{"spec": {"priorityClassName": "high"}}`))).To(Succeed())
+		Eventually(func() string { return template(ctx, running).Spec.PriorityClassName }).Should(Equal("high"))
+		Expect(op.backlog.Load()).To(BeNumerically("<=", 8))
+	})
+
 	It("applies a change while it waits for the silent pods of 30 others", Label("long"), func(ctx SpecContext) {
 		const brokers, silent = 100, 30
 		n, lost := newNamespace(ctx), &silence{end: make(chan struct{})}

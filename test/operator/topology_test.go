@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -44,6 +45,7 @@ import (
 
 // operator is the whole operator for one namespace, with caches, until stop.
 type operator struct {
+	backlog     atomic.Int32 // see the type backlog
 	pods        *pods
 	writes      *counter
 	connections *connection.Pool
@@ -64,6 +66,7 @@ func startOperatorWith(namespace string, p *pods, releaseAfter time.Duration, wr
 	restricted := rest.CopyConfig(config)
 	restricted.Impersonate.UserName = serviceAccount
 	restricted.Wrap(metrics.Kubernetes)
+	restricted.Wrap(func(next http.RoundTripper) http.RoundTripper { return backlog{next, &o.backlog} })
 	m, err := ctrl.NewManager(restricted, ctrl.Options{
 		Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"}, HealthProbeBindAddress: "0",
 		Controller: ctrlconfig.Controller{SkipNameValidation: new(true)},
