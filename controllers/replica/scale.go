@@ -8,7 +8,7 @@ import (
 
 // Wish returns the members to send to the Speaker, so that the first pods become the only ones; nil if there is nothing to send.
 func (ps Pods) Wish(replicas int) []admin.WantedMember {
-	if !ps.HasQuorum() || replicas > len(ps) {
+	if !ps.HasQuorum() || replicas > len(ps) || ps.needsSurplus(replicas) {
 		return nil
 	}
 	if !ps.hasVoterBelow(replicas) || ps.losesLastVolume(replicas) { // the others can leave when the first pods have the data for good
@@ -18,6 +18,18 @@ func (ps Pods) Wish(replicas int) []admin.WantedMember {
 		return seats
 	}
 	return nil
+}
+
+// needsSurplus reports whether a shrink would give up sound members while a pod that should stay is missing or copies the data.
+// Waiting costs no time: the surplus pods end only when the others are voters with a lease.
+func (ps Pods) needsSurplus(replicas int) (needed bool) {
+	for i, p := range ps {
+		if i >= replicas && !ps.isSound(i) {
+			return false
+		}
+		needed = needed || i < replicas && (!p.hasLease() || ps.Member(i).State != admin.MemberVoter)
+	}
+	return needed && ps.areWanted()
 }
 
 func (ps Pods) hasVoterBelow(replicas int) bool {
