@@ -189,8 +189,10 @@ func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.M
 	case outdated:
 		s.Problems = append(s.Problems, "the operator has not reconciled the newest generation yet: is it running?")
 	}
-	if spread := meta.FindStatusCondition(s.Conditions, condition.PodsSpread); spread != nil && spread.Status == metav1.ConditionFalse {
-		s.Problems = append(s.Problems, spread.Message)
+	for _, c := range s.Conditions {
+		if c.Status == metav1.ConditionFalse && (c.Type == condition.PodsSpread || c.Type == condition.CPURequested) {
+			s.Problems = append(s.Problems, c.Message)
+		}
 	}
 	pods, err := c.Pods(ctx, b)
 	if err != nil {
@@ -323,7 +325,10 @@ func askNode(ctx context.Context, a *cluster.Admin, b *v1alpha1.MessageBroker) (
 	for _, q := range queues {
 		out.Ready, out.Unacked, out.Bytes = out.Ready+q.Ready, out.Unacked+q.Unacked, out.Bytes+q.Bytes
 	}
-	problems := stop.Reasons
+	var problems []string
+	for _, reason := range stop.Reasons {
+		problems = append(problems, "not safe to stop: "+reason)
+	}
 	if stop.Draining {
 		problems = append(problems, fmt.Sprintf("the broker is draining: kubectl turnstone undrain %s lets clients in again", b.Name))
 	}
@@ -365,6 +370,9 @@ func (s *brokerStatus) printFacts(w io.Writer, wide bool, now time.Time) {
 	fact("mode", s.modeText())
 	if c := meta.FindStatusCondition(s.Conditions, condition.ClientsServed); c != nil {
 		fact("available", strings.TrimSuffix(fmt.Sprintf("%s, as the operator last saw it: %s: %s", c.Status, c.Reason, c.Message), ": "))
+	}
+	if c := meta.FindStatusCondition(s.Conditions, condition.RestartPending); c != nil {
+		fact("restart", c.Message)
 	}
 	if s.CertificateExpires != nil {
 		fact("certificate", "expires in "+age(now, s.CertificateExpires.Time))

@@ -41,6 +41,7 @@ type MessageBrokerSpec struct {
 	// +optional
 	ImagePullSecrets []LocalReference `json:"imagePullSecrets,omitempty"`
 	// Resources of the broker's container; unset, 100m CPU and 256Mi of memory are requested and nothing is limited.
+	// A value replaces both requests.
 	// +optional
 	Resources *Resources `json:"resources,omitempty"`
 	// Storage is the volume that holds messages and metadata.

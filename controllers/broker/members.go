@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/replica"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -22,12 +21,14 @@ import (
 // steps run as long as any pod serves.
 func members(ctx context.Context, s *scope) (wait, error) {
 	s.clear(condition.PodsSpread)
+	s.clear(condition.CPURequested)
 	if s.set == nil && !s.finished("statefulset") { // the cause is reported already
 		return wait{condition.Pending, "there is no StatefulSet", 0}, nil
 	}
 	unobserved := s.findOutdated()
 	s.deferRestarts()
 	s.checkSpread()
+	s.checkRequests()
 	refused := s.sendWish(ctx)
 	held, err := s.restartNext(ctx)
 	if err != nil {
@@ -55,6 +56,10 @@ func members(ctx context.Context, s *scope) (wait, error) {
 	state := s.clusterState()
 	if left := s.surplus(); state.Ready && left != "" {
 		state = condition.Waiting(condition.Scaling, left)
+	}
+	was := reasonOf(s.broker.Status.Conditions, condition.Ready)
+	if state.Reason == condition.Degraded && (was == condition.Rolling || was == condition.Scaling) && !s.members.HasFailure() {
+		state.Reason = was // a change lasts until its last pod serves
 	}
 	state.Message += refused + held
 	return s.reportMembers(state)
@@ -85,6 +90,7 @@ func (s *scope) awaitSinglePod(ctx context.Context, unobserved bool) wait {
 	case !p.Exists || p.Terminating || p.Outdated && !p.Deferred:
 		w.message = "0 of 1 pods run the current template"
 	case w.message != "":
+		w.reason = condition.Scaling
 	case !p.Ready:
 		w.message = "0 of 1 pods are ready"
 	default:
@@ -103,12 +109,17 @@ func (s *scope) awaitSinglePod(ctx context.Context, unobserved bool) wait {
 
 // surplus describes the pods that are no members and have yet to end; it is empty if there are none.
 func (s *scope) surplus() string {
-	n := count(s.pods[len(s.members):], exists)
-	if n == 0 {
+	var names []string
+	for _, p := range s.pods[len(s.members):] {
+		if p != nil {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d pods must terminate, from %s on; one on a lost node does so when the node is deleted or has the taint %s",
-		n, count(s.pods, exists), resource.Pod(s.broker.Name, len(s.members)), corev1.TaintNodeOutOfService)
+	return fmt.Sprintf("waiting for %s to terminate; should a pod's node be lost, delete the node or give it the taint %s",
+		strings.Join(names, ", "), corev1.TaintNodeOutOfService)
 }
 
 // degradedEvery is how often a cluster is asked while no change is under way, but some of it is missing.
@@ -142,6 +153,16 @@ func (s *scope) checkSpread() {
 	}
 }
 
+// checkRequests warns of a member that a busy node may starve. It reads the pods, to which a LimitRange may have added a request.
+func (s *scope) checkRequests() {
+	requestsCPU := func(c corev1.Container) bool { return !c.Resources.Requests.Cpu().IsZero() }
+	mayStarve := func(p *corev1.Pod) bool { return p != nil && !slices.ContainsFunc(p.Spec.Containers, requestsCPU) }
+	if len(s.members) > 1 && slices.ContainsFunc(s.pods[:len(s.members)], mayStarve) {
+		s.note(condition.CPURequested, metav1.ConditionFalse, condition.NoRequest,
+			"pods request no CPU, so that a busy node can starve them until the cluster loses its quorum: set spec.resources.requests.cpu")
+	}
+}
+
 // sendWish tells the cluster its members. It returns a failure as the end of a message; the next reconcile tries again.
 func (s *scope) sendWish(ctx context.Context) string {
 	wish := s.members.Wish(s.broker.WantedReplicas())
@@ -165,17 +186,11 @@ func (s *scope) sendWish(ctx context.Context) string {
 }
 
 // memberCount returns the number of members as the cluster has them, or else the number of pods that it needs.
-func (s *scope) memberCount() (n int32) {
-	view := s.members.View()
-	if view == nil {
+func (s *scope) memberCount() int32 {
+	if s.members.View() == nil {
 		return int32(s.replicas)
 	}
-	for _, m := range view.Members {
-		if m.State == adminapi.MemberVoter || m.State == adminapi.MemberLeaving {
-			n++
-		}
-	}
-	return n
+	return int32(s.members.Voters())
 }
 
 // memberStatus returns the members for the status; nil for a single pod.

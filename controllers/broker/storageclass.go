@@ -93,7 +93,7 @@ func storageClass(_ context.Context, s *scope) (wait, error) {
 	switch {
 	case moves && s.replicas > 1:
 		s.note(condition.StorageMoving, metav1.ConditionTrue, condition.Moving, fmt.Sprintf(
-			"%d of %d volumes have yet to move to storage class %q", len(claims), s.replicas, *s.broker.Spec.Storage.StorageClassName))
+			"%d of %d volumes still have another storage class than %q", len(claims), s.replicas, *s.broker.Spec.Storage.StorageClassName))
 	case moves:
 		no := &trouble{condition.OtherClass, differs + ": a volume moves only while other pods have its data: set spec.replicas to 3 until the broker is Ready, " +
 			"or set storage.storageClassName back", true, refusedEvery}

@@ -21,6 +21,7 @@ const (
 	BackupVerified       = "BackupVerified"       // the newest backup could be restored
 	MetricsScraped       = "MetricsScraped"       // Prometheus is configured to read the metrics
 	PodsSpread           = "PodsSpread"           // each pod has a node of its own
+	CPURequested         = "CPURequested"         // each pod of a cluster has a share of its node's processors
 	Paused               = "Paused"               // the operator writes nothing
 )
 
@@ -73,5 +74,6 @@ const (
 	QuorumLost               = "QuorumLost"               // most members have lost their data
 	UpgradeRequired          = "UpgradeRequired"          // the image or the pod does not support several replicas
 	SharedNode               = "SharedNode"               // several pods run on one node
+	NoRequest                = "NoRequest"                // a pod requests no CPU
 	ByAnnotation             = "ByAnnotation"             // a user asked for a pause
 )

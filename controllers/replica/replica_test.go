@@ -102,6 +102,11 @@ func TestScaling(t *testing.T) {
 		{"ok, ok, unasked, empty unlisted, empty unlisted", 3, 0, false},
 		{"ok, ok, leaseless, empty unlisted, empty unlisted", 3, 0, false},
 		{"ok, foreign unlisted, down unlisted", 1, 0, false},
+		// No sound member is given up while a pod that should stay is missing.
+		{"down, ok, ok, ok, ok", 3, 0, false},
+		{"copying, ok, ok, ok, ok", 3, 0, false},
+		{"ok, ok, empty, ok, down", 3, 3, false},
+		{"ok, ok, down, copying, copying", 3, 3, false},
 		// The survivor of a lost majority hands over its data before it leaves.
 		{"empty unlisted, empty unlisted, ok", 1, 3, false},
 		{"copying, copying, ok", 1, 0, false},
@@ -222,7 +227,8 @@ func TestState(t *testing.T) {
 	}{
 		{"ok, ok, ok", 3, condition.Available, ""},
 		{"old deferred, misplaced deferred, ok", 3, condition.Available, ""},
-		{"misplaced, misplaced, ok", 3, condition.Rolling, "1 of 3 pods have a volume of the wanted storage class"},
+		{"misplaced, misplaced, ok", 3, condition.Rolling, "2 of 3 pods still have a volume of another storage class"},
+		{"ok, ok, ok, starting unlisted, down unlisted", 3, condition.Scaling, "pod p3: it is not a member"},
 		{"ok, ok, starting", 3, condition.Degraded, "pod p2: it is starting"},
 		{"empty unlisted, leaseless, down", 3, condition.NoQuorum, "pod p0: it has no data"},
 		{"ok", 3, condition.Scaling, "changes to 3 members"},
@@ -237,6 +243,7 @@ func TestState(t *testing.T) {
 		{"ok, stuck, ok", 3, condition.Degraded, "pod p1: shard 3 is stuck"},
 		{"stuck, stuck, leaseless", 3, condition.BrokerUnavailable, "until the stuck pods restart; pod p0: shard 3 is stuck"},
 		{"stuck, stuck, stuck", 3, condition.BrokerUnavailable, "pod p2: shard 3 is stuck"},
+		{"old leaseless, old leaseless, leaseless", 3, condition.NoQuorum, "delete the pods that do not have it yet"},
 		{"leaseless, down, empty", 3, condition.NoQuorum, "until 2 pods reach each other"},
 		{"leaseless, down, down, empty, empty", 5, condition.NoQuorum, "until 3 pods reach each other"},
 		{"empty, empty, leaseless", 3, condition.QuorumLost, "force p2"},
@@ -268,6 +275,16 @@ func TestPodWithANewVolumeIsNoScaling(t *testing.T) {
 	ps.View().Members = append(ps.View().Members, admin.Member{Name: "p2", Address: ps[2].Address, Number: 9, State: admin.MemberLeaving})
 	if got := ps.State(3, ""); got.Reason != condition.Degraded || ps.Wish(3) != nil {
 		t.Errorf("got %+v and the wish %v", got, ps.Wish(3))
+	}
+	ps.View().Members[2].State = admin.MemberVoter
+	if got := ps.Voters(); got != 3 {
+		t.Errorf("%d voters, want 3", got)
+	}
+	for i := range ps.View().Members {
+		ps.View().Members[i].Lease = false
+	}
+	if got := ps.State(3, ""); !strings.Contains(got.Message, "until 2 pods") {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -22,7 +22,11 @@ func (ps Pods) State(replicas int, force string) condition.State {
 	case view == nil:
 		return ps.waiting(condition.Pending, "no pod answers as a member")
 	case !ps.HasQuorum():
-		return ps.waiting(condition.NoQuorum, fmt.Sprintf("no pod has a lease: no clients are served until %d pods reach each other and make progress", len(view.Members)/2+1))
+		state := ps.waiting(condition.NoQuorum, fmt.Sprintf("no pod has a lease: no clients are served until %d pods reach each other and make progress", ps.Voters()/2+1))
+		if slices.ContainsFunc(ps, func(p Pod) bool { return p.Outdated }) && !ps.hasFailingTemplate() {
+			state.Message += "; a running pod is not restarted without a quorum: if the changed spec removes the cause, delete the pods that do not have it yet"
+		}
+		return state
 	case !slices.ContainsFunc(ps, Pod.Serves):
 		return ps.waiting(condition.Pending, "no pod serves clients")
 	case len(ps) != replicas || !ps.areWanted() || slices.ContainsFunc(view.Members, ps.comesOrGoes):
@@ -35,13 +39,34 @@ func (ps Pods) State(replicas int, force string) condition.State {
 			"%d of %d pods have the current template, and the next restarts when all others serve", replicas-outdated, replicas))
 	case slices.ContainsFunc(ps, Pod.isDue):
 		return ps.waiting(condition.Rolling, fmt.Sprintf(
-			"%d of %d pods have a volume of the wanted storage class, and the next moves when all others serve", replicas-ps.count(Pod.isDue), replicas))
+			"%d of %d pods still have a volume of another storage class, and the next moves when all others serve", ps.count(Pod.isDue), replicas))
 	case len(ps.obstacles()) > 0:
 		return ps.waiting(condition.Degraded, fmt.Sprintf("%d of %d pods serve clients", ps.count(Pod.Serves), replicas))
 	case !view.Settled:
 		return ps.waiting(condition.Degraded, "all pods serve clients, but not all have stored the last change of the members or leaders")
 	}
 	return condition.OK(condition.Available, "")
+}
+
+// HasFailure reports whether a pod does not serve because of a known problem, and not because it is ending or starting.
+func (ps Pods) HasFailure() bool {
+	return slices.ContainsFunc(ps, func(p Pod) bool { return !p.Ready && !p.Terminating && len(p.Problems) > 0 })
+}
+
+// hasFailingTemplate reports whether a pod with the current template has a problem.
+func (ps Pods) hasFailingTemplate() bool {
+	return slices.ContainsFunc(ps, func(p Pod) bool { return !p.Outdated && len(p.Problems) > 0 })
+}
+
+// Voters returns the number of voters in the view, which must exist. A pod with a new volume counts once.
+func (ps Pods) Voters() int {
+	addresses := map[string]bool{}
+	for _, m := range ps.View().Members {
+		if m.State == admin.MemberVoter || m.State == admin.MemberLeaving {
+			addresses[m.Address] = true
+		}
+	}
+	return len(addresses)
 }
 
 // Remaining counts what the pods have yet to do: each start, restart and move. The count falls when a change or a recovery advances.
@@ -118,7 +143,7 @@ func (ps Pods) Obstacle(ordinal int) string {
 		return "its volume is full: raise storage.size"
 	case p.Waiting && !ps.HasQuorum():
 		return "it has no data, and can join when the other members have a quorum"
-	case m.State == "" && p.Waiting:
+	case m.State == "" && (p.Waiting || ps.HasQuorum()):
 		return "it is not a member"
 	case p.Starting && !m.Responds:
 		return "it is starting"

@@ -1543,7 +1543,7 @@ spec:
                 - message: 'replicas must be 1, 3 or 5, or 0 to hibernate: a majority must agree, so 2 pods survive no more failures than 1, and 4 no more than 3'
                   rule: self in [0, 1, 3, 5]
               resources:
-                description: Resources of the broker's container; unset, 100m CPU and 256Mi of memory are requested and nothing is limited.
+                description: Resources of the broker's container; unset, 100m CPU and 256Mi of memory are requested and nothing is limited. A value replaces both requests.
                 properties:
                   limits:
                     additionalProperties:

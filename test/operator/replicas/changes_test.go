@@ -2,6 +2,8 @@ package replicas_test
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,12 +28,18 @@ func (c *cluster) awaitCondition(kind string, status metav1.ConditionStatus, rea
 	c.Eventually(c.broker).Should(HaveField("Status.Conditions", ContainElement(And(HaveField("Type", kind), HaveField("Status", status), HaveField("Reason", reason)))))
 }
 
-// warnings returns the reasons of the Warning events so far.
-func (c *cluster) warnings() (reasons []string) {
+// events returns the events so far.
+func (c *cluster) events() []eventsv1.Event {
 	c.t.Helper()
 	var events eventsv1.EventList
 	c.Expect(api.List(c.t.Context(), &events, client.InNamespace(c.key.Namespace))).To(Succeed())
-	for _, e := range events.Items {
+	return events.Items
+}
+
+// warnings returns the reasons of the Warning events so far.
+func (c *cluster) warnings() (reasons []string) {
+	c.t.Helper()
+	for _, e := range c.events() {
 		if e.Type == corev1.EventTypeWarning {
 			reasons = append(reasons, e.Reason)
 		}
@@ -192,6 +200,43 @@ func TestOutagesAreWarningsAndStall(t *testing.T) {
 	c.resume(1, 2)
 	c.expectIntact()
 	c.Expect(c.broker().Status.Conditions).NotTo(ContainElement(HaveField("Type", condition.Stalled)))
+}
+
+func TestChangesKeepTheirReasonToTheEnd(t *testing.T) {
+	t.Parallel()
+	c := serving(t, 3, v1alpha1.DeletionRetain)
+	began := time.Now()
+	c.change(`{"image": "broker:2"}`)
+	c.awaitReady()
+	c.scale(1)
+	c.awaitReady()
+	events := slices.DeleteFunc(c.events(), func(e eventsv1.Event) bool { // a change is Pending until the StatefulSet shows it
+		return e.EventTime.Time.Before(began) || strings.Contains(e.Note, "was not reconciled")
+	})
+	c.Expect(events).NotTo(ContainElement(HaveField("Reason", BeElementOf(condition.Degraded, condition.Pending))))
+}
+
+func TestShrinkingWaitsForAPodThatStays(t *testing.T) {
+	t.Parallel()
+	c := serving(t, 5, v1alpha1.DeletionRetain)
+	c.halt(0)
+	c.awaitReason(condition.Degraded, "pod broker-0")
+	c.scale(3)
+	c.awaitReason(condition.Scaling, "pod broker-0")
+	c.Expect(c.viewOf(1)).To(WithTransform(adminapi.Members.Wanted, HaveLen(5)))
+	c.resume(0)
+	c.expectIntact()
+}
+
+func TestMembersWithoutACPURequestAreReported(t *testing.T) {
+	t.Parallel()
+	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c.change(`{"resources": {"limits": {"memory": "1Gi"}}}`)
+	c.awaitCondition(condition.CPURequested, metav1.ConditionFalse, condition.NoRequest)
+	c.Eventually(c.warnings).Should(ContainElement(condition.NoRequest))
+	c.change(`{"resources": {"requests": {"cpu": "200m"}}}`)
+	c.awaitReady()
+	c.Expect(c.broker().Status.Conditions).NotTo(ContainElement(HaveField("Type", condition.CPURequested)))
 }
 
 func TestSecondBudgetIsReported(t *testing.T) {
