@@ -16,7 +16,7 @@ const (
 	backgroundRetry   = 200 * time.Millisecond
 )
 
-// isBackground reports whether no client depends on a broker's next reconcile. Such a reconcile waits for no pod.
+// isBackground reports whether a broker is being deleted, or had no pod at its last reconcile because it is new or hibernates.
 func isBackground(b *v1alpha1.MessageBroker) bool {
 	return !b.DeletionTimestamp.IsZero() || b.Status.Replicas == 0 && (b.Status.Image == "" || b.Hibernates())
 }
