@@ -103,8 +103,8 @@ bench-compare: ## Report every figure that is more than 5 % worse than at the co
 	hack/bench-compare $(BASE)
 
 .PHONY: bench-operator
-bench-operator: ## The operator over many objects and brokers; writes its section of docs/benchmarks.md
-	hack/bench-operator -markdown docs/benchmarks.md
+bench-operator: ## The operator over many objects and brokers; writes its section of docs/reference/benchmarks.md
+	hack/bench-operator -markdown docs/reference/benchmarks.md
 
 ##@ Run
 .PHONY: up

@@ -1,5 +1,5 @@
 // Package amqp091 is the AMQP 0-9-1 endpoint: it turns connections of AMQP clients into calls of package hub, and the hub's
-// deliveries into frames. docs/amqp091.md describes the supported features and the differences from RabbitMQ.
+// deliveries into frames. docs/protocols/amqp091.md describes the supported features and the differences from RabbitMQ.
 //
 // # A connection
 //

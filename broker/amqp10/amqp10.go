@@ -1,5 +1,5 @@
 // Package amqp10 is the AMQP 1.0 endpoint: it turns connections of AMQP clients into calls of package hub, and the hub's
-// deliveries into frames. docs/amqp10.md describes the supported features.
+// deliveries into frames. docs/protocols/amqp10.md describes the supported features.
 //
 // It has connections, sessions, links and transactions, which share the session's lock. The packages below it have the rest:
 //

@@ -31,7 +31,7 @@ var queueArguments = map[string]func(a object.Arguments, name string) error{
 	object.Durability:           oneOf("always", "interval", "none"),
 
 	// Arguments of RabbitMQ's clients about the storage and placement of a queue: every queue here behaves as the
-	// best value asks, so the broker accepts and ignores them. See docs/amqp091.md.
+	// best value asks, so the broker accepts and ignores them. See docs/protocols/amqp091.md.
 	"x-dead-letter-strategy":      oneOf("at-most-once", "at-least-once"),
 	"x-queue-mode":                oneOf("default", "lazy"),
 	"x-queue-version":             whole(1, 2),

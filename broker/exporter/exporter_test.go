@@ -30,14 +30,14 @@ func (t *table[R]) documentation() (rows []string) {
 }
 
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/monitoring.md")
+	page, err := os.ReadFile("../../docs/operate/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	documented := slices.DeleteFunc(strings.Split(string(page), "\n"), func(line string) bool { return !strings.HasPrefix(line, "| `rabbitmq_") })
 	rows := slices.Concat(nodeTable.documentation(), queueTable.documentation(), connectionTable.documentation(), channelTable.documentation(), raftTable.documentation())
 	if !slices.Equal(rows, documented) {
-		t.Errorf("docs/monitoring.md should have\n%s", strings.Join(rows, "\n"))
+		t.Errorf("docs/operate/monitoring.md should have\n%s", strings.Join(rows, "\n"))
 	}
 }
 

@@ -1,7 +1,7 @@
 // Package mapping converts messages between protocols: their properties get the form of the consumer's protocol.
 //
 // A message that a consumer's own protocol published is delivered with the properties that it came with, octet by octet.
-// The conversions of the others are the table in docs/mapping.md, which this package implements. A property that has no
+// The conversions of the others are the table in docs/protocols/mapping.md, which this package implements. A property that has no
 // place in the other protocol gets a name there that finds its way back, so that a message that crosses twice is unchanged,
 // as far as both protocols can hold it.
 //

@@ -1,6 +1,6 @@
 // Package mosquitto reads the configuration of a Mosquitto with its password and ACL files, as mosquitto.conf(5) describes
 // them, and converts it to the configuration of this broker and the objects of its users. Options without a counterpart are
-// reported with the consequence; where that is a restriction, nothing is allowed in its place. docs/migration/mosquitto.md
+// reported with the consequence; where that is a restriction, nothing is allowed in its place. docs/migrate/mosquitto.md
 // has the table.
 //
 // The package is internal to the broker.

@@ -133,7 +133,7 @@ var QueueTypes = []string{QueueClassic, QueueQuorum}
 // TopicMapping is the conversion between topics of MQTT and routing keys of AMQP.
 type TopicMapping string
 
-// The mappings. docs/mapping.md compares them.
+// The mappings. docs/protocols/mapping.md compares them.
 const (
 	// MappingSwap turns every '/' into '.' and every '.' into '/', in both directions.
 	MappingSwap TopicMapping = "swap"

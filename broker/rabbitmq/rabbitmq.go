@@ -1,7 +1,7 @@
 // Package rabbitmq reads the configuration of a RabbitMQ node, from its files and variables, and converts it to keys of this
 // broker's configuration. Each setting is applied or reported; one that restricts access and cannot be applied is an error.
 // Reports and errors name settings by place and key, never by value, which may be a password. The command line calls the package,
-// and docs/migration/rabbitmq.md has the table.
+// and docs/migrate/rabbitmq.md has the table.
 //
 // The package is internal to the broker.
 package rabbitmq

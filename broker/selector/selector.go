@@ -1,5 +1,5 @@
 // Package selector holds message selectors: conditions over the headers and properties of a message, in the subset of SQL-92
-// that JMS 2.0 §3.8.1 defines (docs/selectors.md).
+// that JMS 2.0 §3.8.1 defines (docs/protocols/selectors.md).
 //
 // A selector is compiled once, within limits, and then evaluated for many messages. It knows no message: the caller passes
 // Properties, which return the values of names. It never fails on a message: values that cannot be compared or computed are

@@ -5,7 +5,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 
-// expose registers the broker's counters. docs/monitoring.md has the table, and a test compares the two.
+// expose registers the broker's counters. docs/operate/monitoring.md has the table, and a test compares the two.
 func (s *Server) expose() {
 	m, stats, t := s.metrics, s.hub.Stats(), &s.traffic
 	m.Counter("turnstone_messages_published_total", "Messages accepted from publishers.", stats.Published.Load)

@@ -13,9 +13,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 
-const operations = "../../docs/monitoring.md"
+const operations = "../../docs/operate/monitoring.md"
 
-// TestMetricsAreDocumented compares the tables of docs/monitoring.md with the exposed metrics.
+// TestMetricsAreDocumented compares the tables of docs/operate/monitoring.md with the exposed metrics.
 func TestMetricsAreDocumented(t *testing.T) {
 	s, _ := withHub(t, 10)
 	if err := s.loadCertificates(t.Context()); err != nil {
@@ -46,7 +46,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	rows = slices.Compact(rows) // a group is exposed only while it has samples
 	slices.Sort(documented)
 	if !slices.Equal(rows, documented) {
-		t.Errorf("docs/monitoring.md should have\n%s\nand has\n%s", strings.Join(rows, "\n"), strings.Join(documented, "\n"))
+		t.Errorf("docs/operate/monitoring.md should have\n%s\nand has\n%s", strings.Join(rows, "\n"), strings.Join(documented, "\n"))
 	}
 }
 

@@ -2,7 +2,7 @@ package topic
 
 import "strings"
 
-// Mapping is the conversion between topics of MQTT and routing keys of AMQP. docs/mapping.md compares the two.
+// Mapping is the conversion between topics of MQTT and routing keys of AMQP. docs/protocols/mapping.md compares the two.
 type Mapping uint8
 
 // The mappings. They are written to the journal: never renumber them.

@@ -30,7 +30,7 @@ clusterDomain: cluster.local
 # to delete Secrets, ConfigMaps and ServiceAccounts in order to change their owners. auto means true on OpenShift, else false.
 ownerReferencesPermissionEnforcement: auto
 
-# A ValidatingAdmissionPolicy that limits the operator's writes to its own objects; see docs/security.md.
+# A ValidatingAdmissionPolicy that limits the operator's writes to its own objects; see docs/operate/security.md.
 admissionPolicy:
   enabled: false
 

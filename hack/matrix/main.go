@@ -1,6 +1,6 @@
 // Command matrix writes docs/development/mqtt-conformance.md and docs/development/amqp10-conformance.md: each numbered statement of MQTT 3.1.1 and 5.0,
 // and each section of AMQP 1.0 that asks something of a broker, the code that cites it, and the tests that do. It also writes the
-// counts into docs/mqtt.md and docs/amqp10.md. The statements are in directories named statements below test/conformance; the
+// counts into docs/protocols/mqtt.md and docs/protocols/amqp10.md. The statements are in directories named statements below test/conformance; the
 // heads of the files describe the format.
 //
 // It fails on a citation of a statement that does not exist, and on a statement that binds servers without code or test
@@ -49,8 +49,8 @@ func run() error {
 		return err
 	}
 	return errors.Join(
-		write("docs/development/mqtt-conformance.md", "docs/mqtt.md", mqttIntro, []*table{older, newer}),
-		write("docs/development/amqp10-conformance.md", "docs/amqp10.md", amqp10Intro, []*table{sections}),
+		write("docs/development/mqtt-conformance.md", "docs/protocols/mqtt.md", mqttIntro, []*table{older, newer}),
+		write("docs/development/amqp10-conformance.md", "docs/protocols/amqp10.md", amqp10Intro, []*table{sections}),
 	)
 }
 

@@ -34,7 +34,7 @@ func main() {
 	}
 }
 
-// write puts the pages into their folder and removes those of kinds that are no more.
+// write puts the pages into their folder and removes generated pages that have no source any more. Hand-written pages stay.
 func write(pages map[string]string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
@@ -44,7 +44,11 @@ func write(pages map[string]string) error {
 		return err
 	}
 	for _, path := range old {
-		if _, stays := pages[filepath.Base(path)]; !stays {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if _, stays := pages[filepath.Base(path)]; !stays && strings.HasPrefix(string(text), generated) {
 			if err := os.Remove(path); err != nil {
 				return err
 			}

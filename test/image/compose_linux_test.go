@@ -58,7 +58,7 @@ func project(t *testing.T, files map[string]string) string {
 // manualExample returns the files of an example in the manual: the blocks behind lines that end with `NAME`:.
 func manualExample(t *testing.T, page string) map[string]string {
 	files := make(map[string]string)
-	text := must(os.ReadFile("../../docs/migration/" + page))(t)
+	text := must(os.ReadFile("../../docs/migrate/" + page))(t)
 	for _, m := range regexp.MustCompile("(?s)`([\\w.]+)`:\n\n```\\w*\n(.*?)```").FindAllSubmatch(text, -1) {
 		files[string(m[1])] = string(m[2])
 	}

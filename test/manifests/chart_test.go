@@ -309,7 +309,7 @@ func TestDeletionTimeoutHasAnAlias(t *testing.T) {
 
 // The page shows the commands that users type.
 func TestDocumentedInstallation(t *testing.T) {
-	text, err := os.ReadFile("../../docs/install.md")
+	text, err := os.ReadFile("../../docs/kubernetes/install.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,7 +56,7 @@ var _ = Describe("The documents", func() {
 	It("free MessageBrokers of a finalizer that an older operator does not know", Label("long"), func(ctx SpecContext) {
 		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete })
 		Expect(newBench(api).settle(ctx, o).Finalizers).To(HaveLen(1))
-		commands := regexp.MustCompile(`(?m)^    kubectl get messagebrokers .*\|\n(?:    .*\n)+`).FindString(readFile("../../docs/install.md"))
+		commands := regexp.MustCompile(`(?m)^    kubectl get messagebrokers .*\|\n(?:    .*\n)+`).FindString(readFile("../../docs/kubernetes/install.md"))
 		Expect(commands).To(ContainSubstring("finalizers"))
 		file := filepath.Join(GinkgoT().TempDir(), "kubeconfig")
 		Expect(os.WriteFile(file, kubeconfig, 0o600)).To(Succeed())
@@ -97,7 +97,7 @@ var _ = Describe("The documents", func() {
 	})
 
 	It("upgrade the definitions that Helm installed", func(ctx SpecContext) {
-		commands := regexp.MustCompile(`(?m)^    kubectl (apply .*charts/turnstone-operator/crds)$`).FindStringSubmatch(readFile("../../docs/install.md"))
+		commands := regexp.MustCompile(`(?m)^    kubectl (apply .*charts/turnstone-operator/crds)$`).FindStringSubmatch(readFile("../../docs/kubernetes/install.md"))
 		Expect(commands).To(HaveLen(2))
 		crd := &unstructured.Unstructured{}
 		crd.SetAPIVersion("apiextensions.k8s.io/v1")

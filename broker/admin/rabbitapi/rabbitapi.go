@@ -1,5 +1,5 @@
 // Package rabbitapi serves RabbitMQ's management HTTP API below /api, so that tools made for RabbitMQ work unchanged.
-// docs/rabbitmq-api.md lists its paths and the differences.
+// docs/reference/rabbitmq-api.md lists its paths and the differences.
 //
 // It translates requests into calls of package management, which decides what a user may see and do. Package admin
 // authenticates the user, refuses other origins, and serves /api/definitions. A figure that the broker does not have is

@@ -28,7 +28,7 @@ type seen []string
 func (s *seen) add(name string, value any) { *s = append(*s, fmt.Sprintf("%s: %v", name, value)) }
 
 // TestCrossings: the mapping of every property in all nine directions between MQTT 5, AMQP 0-9-1 and AMQP 1.0, with the clients
-// that users have. testdata/crossings.txt follows docs/mapping.md for these messages; -args -rewrite writes it anew.
+// that users have. testdata/crossings.txt follows docs/protocols/mapping.md for these messages; -args -rewrite writes it anew.
 // 3 §3.2.1, 3 §3.2.3 to 3 §3.2.6
 func TestCrossings(t *testing.T) {
 	p := start(t)

@@ -1,4 +1,4 @@
-// Package gettingstarted_test runs the programs of docs/getting-started.md as they stand there.
+// Package gettingstarted_test runs the programs of docs/start/getting-started.md as they stand there.
 package gettingstarted_test
 
 import (
@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
-const page = "../../../docs/getting-started.md"
+const page = "../../../docs/start/getting-started.md"
 
 // runners are how a program of each language is run: the name of its file, and the command before that.
 var runners = map[string]struct {

@@ -148,10 +148,10 @@ func (all excuses) excuses(r request, d difference) (excused bool) {
 }
 
 func TestManualHasEveryDifference(t *testing.T) {
-	manual := strings.Join(strings.Fields(string(broker.Must(os.ReadFile("../../../docs/rabbitmq-api.md")))), " ")
+	manual := strings.Join(strings.Fields(string(broker.Must(os.ReadFile("../../../docs/reference/rabbitmq-api.md")))), " ")
 	for _, e := range slices.CompactFunc(readDifferences(t), func(a, b *excuse) bool { return a.reason == b.reason }) {
 		if !strings.Contains(manual, e.reason) {
-			t.Errorf("docs/rabbitmq-api.md lacks the reason %q", e.reason)
+			t.Errorf("docs/reference/rabbitmq-api.md lacks the reason %q", e.reason)
 		}
 	}
 }
