@@ -130,13 +130,11 @@ func (d *deletionRun) choosePolicy(o v1alpha1.Topology) {
 
 // fill puts more into queues than their policy lets them hold.
 func (d *deletionRun) fill() {
-	v, err := d.broker.hub.VirtualHost("/")
-	d.g.Expect(err).NotTo(HaveOccurred())
 	for range 3 {
-		put(d.ctx, d.broker, v, "full-1")
+		put(d.ctx, d.broker, "/", "full-1")
 	}
 	if d.rand.IntN(2) == 0 {
-		put(d.ctx, d.broker, v, "full-2")
+		put(d.ctx, d.broker, "/", "full-2")
 	}
 }
 
@@ -207,9 +205,8 @@ func (d *deletionRun) unblock(g Gomega, o v1alpha1.Topology) {
 	}
 	switch o := o.(type) {
 	case *v1alpha1.Queue:
-		if v, err := d.broker.hub.VirtualHost(o.Spec.VHost); err == nil && d.rand.IntN(2) == 0 {
-			if q, err := v.Queue(o.Name, 0); err == nil {
-				q.Purge() //nolint:errcheck // it may be gone
+		if d.rand.IntN(2) == 0 {
+			if _, err := d.broker.node.Purge(o.Spec.VHost, o.Name); err == nil {
 				return
 			}
 		}

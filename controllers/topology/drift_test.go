@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -58,7 +57,7 @@ func meddle() []directChanges {
 // does applies changes in the name of clients.
 func (b *broker) does(ctx context.Context, changes ...object.Change) {
 	GinkgoHelper()
-	results, err := b.hub.Apply(ctx, "*", changes, hub.ApplyOptions{})
+	results, err := b.node.Apply(ctx, "*", changes...)
 	Expect(err).NotTo(HaveOccurred())
 	for _, r := range results {
 		Expect(r.Outcome).NotTo(Equal(object.Refused), "%s: %s", r.Key, r.Message)
@@ -69,11 +68,11 @@ func (b *broker) does(ctx context.Context, changes ...object.Change) {
 func (b *broker) state() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	digests, _, err := b.hub.Digests("turnstone-operator")
-	Expect(err).NotTo(HaveOccurred())
 	var out strings.Builder
 	for _, k := range object.Kinds {
-		out.WriteString(string(k) + " " + digests[k].Digest + "\n")
+		digest, err := b.node.Digest("turnstone-operator", k)
+		Expect(err).NotTo(HaveOccurred())
+		out.WriteString(string(k) + " " + digest + "\n")
 	}
 	return out.String()
 }
@@ -195,7 +194,7 @@ var _ = Describe("Drift", func() {
 		same, err := object.New(object.KindQueue, "tenant", "orders", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 1000}})
 		Expect(err).NotTo(HaveOccurred())
 		same.Ref = b.namespace + "/orders"
-		_, err = b.hub.Apply(ctx, "turnstone-operator", []object.Change{{Object: same}}, hub.ApplyOptions{})
+		_, err = b.node.Apply(ctx, "turnstone-operator", object.Change{Object: same})
 		Expect(err).NotTo(HaveOccurred())
 		expectReason(ctx, condition.Synced, q)
 	})
@@ -241,7 +240,7 @@ var _ = Describe("Drift", func() {
 				g.Expect(api.Get(ctx, client.ObjectKeyFromObject(o), fresh)).To(Succeed())
 				g.Expect(fresh.Common().Applied).NotTo(BeNil())
 				return fresh.Common().Applied.Incarnation
-			}, waitTimeout).Should(Equal(b.hub.Incarnation()))
+			}, waitTimeout).Should(Equal(b.node.Incarnation()))
 		}
 		expectReason(ctx, condition.Synced, all...)
 	})

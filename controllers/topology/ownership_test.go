@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -27,7 +26,7 @@ func (b *broker) apply(ctx context.Context, owner string, kind object.Kind, vhos
 	o, err := object.New(kind, vhost, name, spec)
 	Expect(err).NotTo(HaveOccurred())
 	o.Ref = "made/by-hand"
-	results, err := b.hub.Apply(ctx, owner, []object.Change{{Object: o, Adopt: adopt}}, hub.ApplyOptions{})
+	results, err := b.node.Apply(ctx, owner, object.Change{Object: o, Adopt: adopt})
 	Expect(err).NotTo(HaveOccurred())
 	Expect(results[0].Outcome).To(BeElementOf(object.Created, object.Updated), results[0].Message)
 }
@@ -36,7 +35,7 @@ func (b *broker) apply(ctx context.Context, owner string, kind object.Kind, vhos
 func (b *broker) has(kind object.Kind, name string) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	list, _ := b.hub.Objects("", kind)
+	list := b.node.Objects(kind)
 	for _, o := range list {
 		if o.Name == name {
 			return fmt.Sprintf("%s %s %s", o.Owner, o.Ref, o.Spec)
@@ -396,7 +395,7 @@ var _ = Describe("The resource of a deleted object", func() {
 		o, err := object.New(object.KindPolicy, "/", "left", object.PolicySpec{Pattern: "^q", Definition: object.Arguments{"max-length": 5}})
 		Expect(err).NotTo(HaveOccurred())
 		o.Ref = ref
-		results, err := b.hub.Apply(ctx, topology.DefaultOwner, []object.Change{{Object: o}}, hub.ApplyOptions{})
+		results, err := b.node.Apply(ctx, topology.DefaultOwner, object.Change{Object: o})
 		Expect(err).NotTo(HaveOccurred())
 		Expect(results[0].Outcome).To(Equal(object.Updated))
 		return p

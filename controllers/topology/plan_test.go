@@ -102,9 +102,7 @@ var _ = Describe("An object under plan", func() {
 		expectReason(ctx, condition.Synced, q)
 
 		// A queue that cannot be changed in place has to be made anew, which costs its messages.
-		v, err := b.hub.VirtualHost("/")
-		Expect(err).NotTo(HaveOccurred())
-		put(ctx, b, v, "q")
+		put(ctx, b, "/", "q")
 		change(ctx, q, func(q *v1alpha1.Queue) {
 			q.SetAnnotations(underPlan())
 			q.Spec.Arguments = map[string]apiextensionsv1.JSON{"x-max-priority": {Raw: []byte("1")}}
@@ -119,7 +117,7 @@ var _ = Describe("An object under plan", func() {
 		plan = expectPlan(ctx, q, v1alpha1.PlanDelete)
 		Expect(plan.MessagesLost).To(Equal(int64(1)))
 		expectReason(ctx, condition.Planned, q)
-		put(ctx, b, v, "q")
+		put(ctx, b, "/", "q")
 		Eventually(planned(ctx, q), waitTimeout).Should(HaveField("MessagesLost", Equal(int64(2))))
 		carryOut(ctx, q)
 		expectGone(ctx, q)
@@ -132,9 +130,7 @@ var _ = Describe("An object under plan", func() {
 		q := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}
 		create(ctx, q)
 		expectReason(ctx, condition.Synced, q)
-		v, err := b.hub.VirtualHost("/")
-		Expect(err).NotTo(HaveOccurred())
-		put(ctx, b, v, "q")
+		put(ctx, b, "/", "q")
 		lost := &v1alpha1.Binding{ObjectMeta: in(b.namespace, "lost"), Spec: v1alpha1.BindingSpec{BrokerRef: toBroker, Source: "amq.topic", Destination: "nowhere"}}
 		second := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "second"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker, Name: "q"}}
 		lost.SetAnnotations(underPlan())

@@ -121,10 +121,8 @@ var _ = Describe("Many objects", func() {
 		serving{queueWrites: 2, wrap: func(c client.WithWatch) client.Client { return counting(c, b.namespace, &writes) }}.start()
 		const n = 12
 		manyQueues(ctx, b.namespace, n)
-		v, err := b.hub.VirtualHost("/")
-		Expect(err).NotTo(HaveOccurred())
 		for i := range n {
-			put(ctx, b, v, fmt.Sprintf("q%03d", i))
+			put(ctx, b, "/", fmt.Sprintf("q%03d", i))
 		}
 		writes.Store(0)
 		begin := time.Now()

@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"log/slog"
 	"math/big"
 	"net"
 	"net/http"
@@ -32,17 +31,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	"github.com/turnstone-mq/turnstone/broker/admin"
-	adminclient "github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/auth"
-	brokerconfig "github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/brokertest"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/closedport"
-	"github.com/turnstone-mq/turnstone/internal/digests"
 	"github.com/turnstone-mq/turnstone/internal/seed"
 )
 
@@ -97,16 +91,15 @@ func newAuthority(name string) authority {
 	}
 }
 
-// broker is a real hub behind its real admin API, with the Kubernetes objects that the operator makes for a broker.
+// broker is a real broker behind its real admin API, with the Kubernetes objects that the operator makes for a broker.
 type broker struct {
 	namespace, name string
 	authority       authority
 	disk            *vfs.Memory
 
 	mu     sync.Mutex
-	hub    *hub.Hub
+	node   *brokertest.Broker
 	server *httptest.Server
-	admin  *admin.Server
 
 	traffic sync.Mutex     // guards the fields below; never held while waiting for calls to end
 	serves  http.Handler   // handles the calls
@@ -171,7 +164,7 @@ func makeBroker(ctx context.Context) *broker {
 	mb := &v1alpha1.MessageBroker{}
 	mb.Namespace, mb.Name = b.namespace, b.name
 	Expect(api.Create(ctx, mb)).To(Succeed())
-	b.secret(ctx, connection.AdminSecret(b.name), map[string]string{"username": "admin", "password": "secret"})
+	b.secret(ctx, connection.AdminSecret(b.name), map[string]string{"username": brokertest.User, "password": brokertest.Password})
 	b.secret(ctx, connection.AuthoritySecret(b.name), map[string]string{"ca.crt": string(b.authority.pem)})
 	b.start()
 	running.Store(b.namespace, b)
@@ -188,23 +181,9 @@ func (b *broker) secret(ctx context.Context, name string, data map[string]string
 func (b *broker) start() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c := brokerconfig.Default()
-	c.Storage.SegmentBytes, c.Storage.Shards, c.Limits.MessageBytes = 4<<20, 2, 1<<20
-	var err error
-	b.hub, err = hub.Open(hub.Options{Config: c, FS: b.disk, Dir: "data", Incarnation: rand.Text(), Logger: digests.Logger(GinkgoTB(), b.disk, nil)})
-	Expect(err).NotTo(HaveOccurred())
-	admins, err := object.New(object.KindUser, "", "admin", object.UserSpec{Password: "secret", Tags: []string{"administrator"}})
-	Expect(err).NotTo(HaveOccurred())
-	_, err = b.hub.Apply(context.Background(), "", []object.Change{{Object: admins}}, hub.ApplyOptions{})
-	Expect(err).NotTo(HaveOccurred())
-	nothing := http.NotFoundHandler()
-	b.admin = admin.New(admin.Options{
-		Hub: b.hub, Version: "test", Logger: slog.New(slog.NewTextHandler(GinkgoWriter, nil)),
-		Connections: func() []adminclient.ConnectionState { return nil }, Pending: func() ([]string, string, error) { return nil, "", nil }, Storage: func() (int64, int64) { return 0, 0 },
-		Problems: func() []string { return nil }, Metrics: nothing, QueueMetrics: nothing,
-	})
+	b.node = brokertest.Start(GinkgoTB(), b.disk, GinkgoWriter)
 	b.traffic.Lock()
-	b.serves = b.admin
+	b.serves = b.node
 	b.traffic.Unlock()
 	b.server = httptest.NewUnstartedServer(b)
 	b.server.TLS = &tls.Config{Certificates: []tls.Certificate{b.authority.leaf}}
@@ -214,14 +193,14 @@ func (b *broker) start() {
 func (b *broker) stop() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.hub == nil {
+	if b.node == nil {
 		return
 	}
-	b.admin.Stop()
+	b.node.StopAPI()
 	b.server.CloseClientConnections()
 	b.server.Close()
-	Expect(b.hub.Close(context.Background())).To(Succeed())
-	b.hub = nil
+	Expect(b.node.Close()).To(Succeed())
+	b.node = nil
 }
 
 func (b *broker) url() string {
@@ -234,9 +213,8 @@ func (b *broker) url() string {
 func (b *broker) objects(kind object.Kind) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	list, _ := b.hub.Objects("", kind)
 	names := []string{}
-	for _, o := range list {
+	for _, o := range b.node.Objects(kind) {
 		names = append(names, o.Name)
 	}
 	return names
@@ -314,15 +292,3 @@ func (o *operator) stop() {
 }
 
 func newDisk() *vfs.Memory { return vfs.NewMemory() }
-
-// administrator is the access of the broker's administrator, with every permission in "/".
-func administrator(ctx context.Context, b *broker) *auth.Access {
-	GinkgoHelper()
-	p, err := object.New(object.KindPermission, "/", "admin", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
-	Expect(err).NotTo(HaveOccurred())
-	_, err = b.hub.Apply(ctx, "", []object.Change{{Object: p}}, hub.ApplyOptions{})
-	Expect(err).NotTo(HaveOccurred())
-	a, err := b.hub.Authority().Authenticate(ctx, auth.Credentials{User: "admin", Password: "secret", VirtualHost: "/"})
-	Expect(err).NotTo(HaveOccurred())
-	return a
-}

@@ -17,8 +17,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -121,7 +119,7 @@ var _ = Describe("A topology object in a broker", func() {
 			{Kind: object.KindTopicPolicy, VirtualHost: "told", Name: "fast"}: `{"filter":"a","maxMessagesPerSecond":100,"onExcess":"disconnect"}`,
 		} {
 			Eventually(func() string {
-				all, _ := b.hub.Objects("", key.Kind)
+				all := b.node.Objects(key.Kind)
 				for _, o := range all {
 					if o.Key == key {
 						return string(o.Spec)
@@ -159,7 +157,7 @@ var _ = Describe("A topology object in a broker", func() {
 		create(ctx, objects...)
 		expectReason(ctx, condition.Synced, objects...)
 		drop := object.Change{Object: object.Object{Key: object.Key{Kind: object.KindQueue, VirtualHost: "tenant", Name: "orders"}}, Delete: object.DeleteAlways}
-		results, err := b.hub.Apply(ctx, "*", []object.Change{drop}, hub.ApplyOptions{})
+		results, err := b.node.Apply(ctx, "*", drop)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(results[0].Outcome).To(Equal(object.Deleted))
 		Expect(b.objects(object.KindBinding)).To(BeEmpty())
@@ -199,14 +197,10 @@ var _ = Describe("A topology object in a broker", func() {
 		q := &v1alpha1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "full"}, Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}}}
 		create(ctx, q)
 		expectReason(ctx, condition.Synced, q)
-		v, err := b.hub.VirtualHost("/")
-		Expect(err).NotTo(HaveOccurred())
-		put(ctx, b, v, "full")
+		put(ctx, b, "/", "full")
 		Expect(api.Delete(ctx, q)).To(Succeed())
 		expectReason(ctx, condition.DeletionBlocked, q)
-		live, err := v.Queue("full", 0)
-		Expect(err).NotTo(HaveOccurred())
-		Expect(live.Purge()).To(Equal(1))
+		Expect(b.node.Purge("/", "full")).To(Equal(1))
 		Eventually(gone(ctx, q), waitTimeout).Should(BeTrue())
 	})
 
@@ -219,11 +213,9 @@ var _ = Describe("A topology object in a broker", func() {
 			expectReason(ctx, condition.Synced, o)
 			q, err := object.New(object.KindQueue, name, "invoices", object.QueueSpec{Durable: true})
 			Expect(err).NotTo(HaveOccurred())
-			_, err = b.hub.Apply(ctx, "*", []object.Change{{Object: q}}, hub.ApplyOptions{}) // as a client declares it
+			_, err = b.node.Apply(ctx, "*", object.Change{Object: q}) // as a client declares it
 			Expect(err).NotTo(HaveOccurred())
-			v, err := b.hub.VirtualHost(name)
-			Expect(err).NotTo(HaveOccurred())
-			put(ctx, b, v, "invoices")
+			put(ctx, b, name, "invoices")
 			return o
 		}
 		shop, scratch := host("shop", ""), host("scratch", v1alpha1.DeletionDelete)
@@ -232,11 +224,7 @@ var _ = Describe("A topology object in a broker", func() {
 		remove(ctx, shop, scratch)
 		expectGone(ctx, scratch)
 		expectReason(ctx, condition.DeletionBlocked, shop)
-		v, err := b.hub.VirtualHost("shop")
-		Expect(err).NotTo(HaveOccurred())
-		q, err := v.Queue("invoices", 0)
-		Expect(err).NotTo(HaveOccurred())
-		Expect(q.Purge()).To(Equal(1))
+		Expect(b.node.Purge("shop", "invoices")).To(Equal(1))
 		expectGone(ctx, shop)
 		Expect(b.objects(object.KindVirtualHost)).To(ConsistOf("/"))
 	})
@@ -252,9 +240,7 @@ var _ = Describe("A topology object in a broker", func() {
 			q := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "full"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}
 			create(ctx, q)
 			expectReason(ctx, condition.Synced, q)
-			v, err := b.hub.VirtualHost("/")
-			Expect(err).NotTo(HaveOccurred())
-			put(ctx, b, v, "full")
+			put(ctx, b, "/", "full")
 			remove(ctx, q)
 			expectReason(ctx, condition.DeletionBlocked, q)
 			Consistently(gone(ctx, q), 4*time.Second).Should(BeFalse(), "a namespace that stays waits for its owner")
@@ -436,16 +422,11 @@ func readyQueues(ctx context.Context, g Gomega, namespace string) (n int) {
 }
 
 // put publishes one durable message to a queue.
-func put(ctx context.Context, b *broker, v *hub.VirtualHost, queue string) {
+func put(ctx context.Context, b *broker, vhost, queue string) {
 	GinkgoHelper()
-	done := make(chan struct{})
-	p := v.NewPublisher(hub.PublisherOptions{Access: administrator(ctx, b), Encoding: message.AMQP091, Confirmed: func(hub.Confirmation) { close(done) }})
-	r, err := p.Route(nil, []byte(queue))
-	Expect(err).NotTo(HaveOccurred())
-	_, err = p.Publish(r, &message.Message{Key: r.Key, Encoding: message.AMQP091, Durable: true, Payload: []byte("x")}, nil, 1)
-	Expect(err).NotTo(HaveOccurred())
-	p.Flush()
-	Eventually(done, waitTimeout).Should(BeClosed())
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	Expect(b.node.Put(ctx, vhost, queue)).To(Succeed())
 }
 
 // counting is a client that counts its writes in a namespace: there are objects of other tests in others.

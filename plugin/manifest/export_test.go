@@ -10,13 +10,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/brokertest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/golden"
@@ -130,29 +129,6 @@ func sources(objects []object.Object) (out []Source) {
 	return out
 }
 
-func apply(t *testing.T, state *catalog.State, owner string, objects []object.Object) {
-	t.Helper()
-	var changes []object.Change
-	for _, o := range objects {
-		changes = append(changes, object.Change{Object: o})
-	}
-	plan, err := state.Plan(owner, changes, catalog.Passwords{
-		Hash: func(p string) (string, error) { return "$argon2id$" + p, nil }, Keys: func(string, []string) ([]string, error) { return nil, nil },
-		Verify: func(string, string) bool { return false }, Now: time.Now,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range plan.Results {
-		if r.Outcome == object.Refused || r.Outcome == object.Conflict {
-			t.Fatalf("%s: %s", r.Key, r.Message)
-		}
-	}
-	if _, err := state.Apply(plan.Command); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // digests are those by kind, without the references to Kubernetes objects.
 func digests(t *testing.T, objects []object.Object) map[object.Kind]string {
 	t.Helper()
@@ -177,10 +153,10 @@ func digests(t *testing.T, objects []object.Object) map[object.Kind]string {
 
 // TestExport: a broker's topology is written as expected, and a broker that is given it has the same.
 func TestExport(t *testing.T) {
-	from, to := catalog.New(), catalog.New()
-	apply(t, from, "", sample(t)[:5]) // users before the objects that name them
-	apply(t, from, "", sample(t))
-	list := from.List("", "")
+	from, to := brokertest.NewCatalog(), brokertest.NewCatalog()
+	from.Apply(t, "", sample(t)[:5]) // users before the objects that name them
+	from.Apply(t, "", sample(t))
+	list := from.Objects()
 	seed.Rand(t).Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	made, skipped := Export(sources(list), Target{Broker: "broker"})
 	if len(skipped) > 0 {
@@ -194,9 +170,9 @@ func TestExport(t *testing.T) {
 	if bytes.Contains(text, []byte("argon2id")) {
 		t.Error("a hash is in it")
 	}
-	apply(t, to, "", []object.Object{make2(t, object.KindVirtualHost, "", "/", object.VirtualHostSpec{})})
-	apply(t, to, topology.DefaultOwner, reread(t, text))
-	want, got := digests(t, from.List("", "")), digests(t, to.List("", ""))
+	to.Apply(t, "", []object.Object{make2(t, object.KindVirtualHost, "", "/", object.VirtualHostSpec{})})
+	to.Apply(t, topology.DefaultOwner, reread(t, text))
+	want, got := digests(t, from.Objects()), digests(t, to.Objects())
 	for kind := range want {
 		if want[kind] != got[kind] {
 			t.Errorf("%s: %s, wanted %s", kind, got[kind], want[kind])

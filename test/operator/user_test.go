@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/brokertest"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -192,7 +192,7 @@ var _ = Describe("The password of a User", func() {
 		Eventually(func() metav1.Condition { return userCondition(ctx, u) }).Should(
 			And(because(metav1.ConditionFalse, condition.Invalid), HaveField("Message", ContainSubstring("passwordHash must have the form $argon2id$"))))
 		for _, password := range []string{"one", "two"} {
-			hash, err := auth.Hash(password)
+			hash, err := brokertest.HashPassword(password)
 			Expect(err).NotTo(HaveOccurred())
 			write(ctx, n, "hash", map[string][]byte{"passwordHash": []byte(hash)})
 			Eventually(func() byte { return login(p.listen["mqtt"], "a", "shop", password) }).Should(Equal(accepted))
