@@ -29,12 +29,12 @@ import (
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/console/top"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	authority "github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
-	"github.com/turnstone-mq/turnstone/internal/closedport"
+	"github.com/turnstone-mq/turnstone/internal/console/top"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 

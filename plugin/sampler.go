@@ -9,7 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/console/top"
+	"github.com/turnstone-mq/turnstone/internal/console/top"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/turnstone-mq/turnstone/broker/console"
-	"github.com/turnstone-mq/turnstone/broker/console/top"
+	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/console/top"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/coder/websocket/wsjson"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 func isUpgrade(r *http.Request) bool { return strings.EqualFold(r.Header.Get("Upgrade"), "websocket") }

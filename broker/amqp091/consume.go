@@ -4,12 +4,12 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint/unacked"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/ignored"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // consumer takes messages of one queue for one channel; it is the hub's Sink. Those of basic.get have no tag.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/crash"
-	"github.com/turnstone-mq/turnstone/internal/panics"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // TestPanicEndsTheConnection: its deliveries go back to their queue, and its client gets an error if possible.

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // content is a message whose frames are arriving behind its method, the channel's last: header, bodies. §4.2.6

@@ -15,8 +15,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
-	"github.com/turnstone-mq/turnstone/internal/digests"
 	"github.com/turnstone-mq/turnstone/internal/memnet"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // cluster is three brokers in a bubble of synctest. Node a leads all groups at first.

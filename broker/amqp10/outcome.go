@@ -8,10 +8,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/dedup"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint/unacked"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Outcomes of deliveries that the peer sent: one disposition has the outcome of a range of delivery-ids. 2 §2.6.12

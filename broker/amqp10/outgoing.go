@@ -9,10 +9,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint/unacked"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // outgoing is a link on which the broker sends; it is the hub's Sink.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/internal/goroutines"
+	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
 )
 
 // TestParking: idle connections have no goroutine; they handle input, get their deliveries, and end with their

@@ -12,9 +12,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint/unacked"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // session is one session of a connection. Its channel has the same number in both directions, and so have its handles.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/capacity"
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Deliveries wait in their queues while their connection has no memory for them. The waiting ones of a user form a line: if all of them

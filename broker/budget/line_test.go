@@ -3,7 +3,7 @@ package budget
 import (
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 // Deliveries leave a line in their order. Between them stand others, whose accounts are closed while they wait.

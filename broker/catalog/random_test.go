@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // TestRandomPlans makes random changes in a small world, in which most of them meet, and checks after each the invariants that must

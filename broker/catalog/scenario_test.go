@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )
 
 // TestScenarios runs testdata/*.txt. A scenario is blocks of a command, an optional body, a line ----, and its

@@ -11,7 +11,7 @@ import (
 
 // A digest is a hash of the durable state of a shard. Two states of one shard after the same entry of its log have the same
 // digest, whether the broker applied the entries when they were written or replayed them at a start. Shards log theirs at
-// debug level: at the end of recovery, with each checkpoint, and when they stop. Tests compare them (internal/digests).
+// debug level: at the end of recovery, with each checkpoint, and when they stop. Tests compare them (internal/testkit/digests).
 
 // The kinds of parts that a digest is the sum of.
 const (

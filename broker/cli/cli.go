@@ -21,9 +21,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cli/manage"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/console"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/server"
+	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Build is the version and the commit of the program.

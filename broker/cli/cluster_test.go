@@ -19,7 +19,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/internal/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 )
 
 const waitsToJoin = "waiting to join a cluster"

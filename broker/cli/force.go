@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/turnstone-mq/turnstone/broker/console"
 	"github.com/turnstone-mq/turnstone/broker/server"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 func forceNewClusterCommand(stdout io.Writer) *cobra.Command {

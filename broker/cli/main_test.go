@@ -35,7 +35,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // asBroker makes the test binary be the broker.

@@ -6,8 +6,8 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/turn"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // stayWithin has the collector run more often before the process needs so much memory; 0 is any. A GOMEMLIMIT of the user's takes

@@ -16,8 +16,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/backup/s3"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/console"
 	"github.com/turnstone-mq/turnstone/broker/server"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // restoreOptions are the flags of the command restore.

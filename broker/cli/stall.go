@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // stallTimeout is how long one step of a backup or a restore may take, such as a read. The whole transfer has no limit.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A Pipeline commits the operations on one state. Post, PostToGroup, Probe, Ask, AskGroup and Close are safe for concurrent use; all other methods are for

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // question is a call of Ask. It runs after the operations that were taken with it, so that it may call Quiesce.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Messages that die in a queue go to its dead-letter exchange. One of a durable queue is settled only when the

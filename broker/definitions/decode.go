@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/textfile"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // reader reads the sections of a file, and notes the fields that it passes over.

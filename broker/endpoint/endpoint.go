@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Connection is one connection of a protocol.

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // LogPanic logs why a connection stops when that is a panic in its code. Other causes are logged when the connection has

@@ -3,7 +3,7 @@ package endpoint
 import (
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Tasks are the functions that other goroutines have queued for the reader of a connection, which alone may touch its

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 func TestSenderChurn(t *testing.T) {

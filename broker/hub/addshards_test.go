@@ -15,8 +15,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/digests"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 func withShards(n int) config.Config {

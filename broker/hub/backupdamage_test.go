@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/scrub"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // scrubSuspects runs a scrubber for a while that ends before its first pass.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A premise is a queue whose condition must hold until the catalogue has decided about its deletion.

@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // maxDeadInHand is how many dead messages a queue may keep in memory: 4096, and the two for which the newest publish makes room.

@@ -23,9 +23,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/internal/digests"
 	"github.com/turnstone-mq/turnstone/internal/memnet"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 var (

@@ -19,8 +19,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/status"
-	"github.com/turnstone-mq/turnstone/internal/digests"
 	"github.com/turnstone-mq/turnstone/internal/memnet"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // A trio is three hubs that replicate their catalogue.

@@ -40,7 +40,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/events"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -59,6 +58,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 	"github.com/turnstone-mq/turnstone/broker/usage"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Options of Open.

@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // TestLostRetainedMessagesStopTheStart: messages that a checkpoint refers to, and that nothing has replaced, are not skipped

@@ -19,8 +19,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/internal/digests"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 var (

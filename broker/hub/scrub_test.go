@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/scrub"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // scrub lets every node make a pass and a comparison, and calls a function each second meanwhile.

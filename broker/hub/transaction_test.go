@@ -15,7 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/status"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // put publishes without calling Submit.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Parker holds the parked connections of an endpoint. It gets its Poller with the first one.

@@ -3,7 +3,7 @@ package journal
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Durability is the moment at which an append counts as done. Appends that are not Always may be lost by a crash of

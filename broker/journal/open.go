@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Recovery is the result of Open's search.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // Segments are taken and released while a steady number is in use. No file is given out twice, and the directory has no more

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/journal"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // A record that is read ahead equals the stored one, in whatever order it is asked for, also while more is appended, and stays the

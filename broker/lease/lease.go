@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A Holder is the queue of a lease.

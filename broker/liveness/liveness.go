@@ -21,12 +21,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/internal/notify"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Timeout is how long a client waits for a cluster that cannot serve it.

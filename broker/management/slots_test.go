@@ -6,7 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 // Queues come and go between passes, and each finds its own track by its slot.

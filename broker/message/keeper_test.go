@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 // Clones that share chunks keep their own bytes, whatever is cloned or appended to later.

@@ -8,7 +8,7 @@ import (
 	"testing/quick"
 
 	"github.com/turnstone-mq/turnstone/broker/topic"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 func TestAppendDecode(t *testing.T) {

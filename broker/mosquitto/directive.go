@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/textfile"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // directive is one line of a configuration: a name and its value.

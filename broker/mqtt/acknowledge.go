@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // The client's acknowledgements of deliveries are collected while the packets of one read are handled, and passed to the

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // TestNoAllocations: publishing and delivering with QoS 0 allocates nothing for each message.

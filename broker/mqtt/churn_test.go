@@ -9,8 +9,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/internal/churn"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 func TestInflightChurn(t *testing.T) {

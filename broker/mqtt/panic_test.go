@@ -9,12 +9,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/panics"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // errorLog keeps the records logged as an error, or at the level minimum, and panics for one text.

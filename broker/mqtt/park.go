@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"syscall"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A connection whose peer sends nothing is parked: its goroutine ends, with the stack that handling packets took, and

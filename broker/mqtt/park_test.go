@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/internal/goroutines"
+	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
 )
 
 // TestParking: idle connections have no goroutine; they handle input, get their deliveries, and end with the

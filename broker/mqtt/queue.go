@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A subscription to $queue/NAME consumes from a queue, beside its other consumers, AMQP clients included: each message goes

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // reasonOf returns the reason code of an error of the endpoint, of the hub or of auth.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A PUBREC that refuses a message frees its packet identifier. [MQTT5-4.3.3-9] Some shards may have taken the message nevertheless, and

@@ -13,7 +13,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/pressure"
@@ -21,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/slot"
 	"github.com/turnstone-mq/turnstone/broker/stats"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A Node is one broker process with its data directory. Its methods are safe for concurrent use.

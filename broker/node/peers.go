@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -17,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Peers make a node one of a cluster, or able to become one.

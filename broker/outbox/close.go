@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/socket"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Close refuses further frames, waits up to linger for those appended to be written, and closes the connection. The peer then

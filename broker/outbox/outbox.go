@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/socket"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // ErrClosed is the error of a box that was closed by its owner.

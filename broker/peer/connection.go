@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/peer/wire"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/peer/wire"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/internal/goroutines"
+	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
 )
 
 const testTimeout = 20 * time.Second

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A Producer is a publisher whose messages have tags. Each message is published once, over all connections and

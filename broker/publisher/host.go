@@ -7,12 +7,12 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A Host is a virtual host as its publishers see it. The hub sets the exported fields before the first use.

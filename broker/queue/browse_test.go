@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // TestBrowsingAgainstModel plays random operations on a queue: messages come, also behind later ones, as those of

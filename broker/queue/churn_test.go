@@ -7,8 +7,8 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 const itemBytes = int(unsafe.Sizeof(Item{}))

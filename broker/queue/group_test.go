@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // TestGroupsAgainstModel plays random operations on a queue with groups, and checks that no two consumers have messages of

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // handOver runs the commands of testdata/handover.txt, and reports whether the words are one. A run is TAG:ID:LENGTH[:COUNT], and

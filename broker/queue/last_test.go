@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // TestLastValuesAgainstModel plays random operations on a queue of last values, and compares the ready messages with the

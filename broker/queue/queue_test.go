@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/internal/golden"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // TestScenarios runs testdata/*.txt: a line `> command` and, below it, its output.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // TestSelectingAgainstModel plays random operations on a queue with consumers that select by the ID's remainder, and checks

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/textfile"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // lineEnds turns every form of a line's end into a line feed.

@@ -8,11 +8,11 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A call beyond these limits of one caller is dropped, and comes again.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 func TestHoldingsChurn(t *testing.T) {

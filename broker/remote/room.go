@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/budget"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Deliveries for which the connection has no memory go back to the leader, and are asked for again when it has.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 // scattered returns a topic for a key. Neighbouring keys get topics that are far apart.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/topic"
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 // longestSearch returns how many slots a search may read.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/topic"
-	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )
 
 // Scenarios are text: commands, a line "----", their output, a blank line. A line that begins with '#' is a comment.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )
 
 // Scenarios are text: commands, a line "----", their output, a blank line. A line that begins with '#' is a comment.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // The parts of a data directory vouch for each other, so that a broker never takes a remainder for the whole: node.json says that

@@ -17,7 +17,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/internal/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 )
 
 // A site starts brokers with small segments on data directories.

@@ -14,9 +14,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/page"
 	"github.com/turnstone-mq/turnstone/broker/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/amqp10"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 	"github.com/turnstone-mq/turnstone/broker/mqtt"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // endpoint speaks one protocol.

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // expose registers the broker's counters. docs/operate/monitoring.md has the table, and a test compares the two.

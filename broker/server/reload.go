@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/crash"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // pollInterval is how often files are compared with their last content. Volumes of Kubernetes swap links, of which there is no

@@ -3,8 +3,8 @@ package server
 import (
 	"context"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/scrub"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // startScrubber begins to check the stored data in the background.

@@ -21,7 +21,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/management"
@@ -32,6 +31,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/scrub"
 	"github.com/turnstone-mq/turnstone/broker/watchdog"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Options of Run.

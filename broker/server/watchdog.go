@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 	"github.com/turnstone-mq/turnstone/broker/watchdog"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // newWatchdog returns the watchdog of the hub.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/record"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // SetExpiry changes for how long the session outlives its connection, as DISCONNECT may. A session with expiry zero

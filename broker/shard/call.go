@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/remote"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A remoteCall is a call of a client at the leader. It is dropped when its epoch ends before it is answered: the client repeats it.

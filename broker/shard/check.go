@@ -15,7 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
-// checkLevel is the level of the logger that switches the check on. No configuration has it; see internal/digests.
+// checkLevel is the level of the logger that switches the check on. No configuration has it; see internal/testkit/digests.
 const checkLevel = slog.LevelDebug - 4
 
 // A check feeds each entry that a shard has applied to a detached replica, and logs an error if their digests differ then.

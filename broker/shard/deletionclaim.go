@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Only the present leader knows of a lock for deletion, and it ends the lock after lockTimeout. But the catalogue may delete the queue

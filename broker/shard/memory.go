@@ -3,8 +3,8 @@ package shard
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A queue counts its memory in its virtual host's account after each step.

@@ -13,7 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // TestPreparedDelaysOutliveCheckpoints ends the process when parts of two transactions are in checkpoints, of which one is

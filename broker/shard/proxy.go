@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/budget"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A consumer of a queue that forwards is a proxy: it has no state in this node's replica, and a proxyAttachment.

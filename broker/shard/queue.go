@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/lease"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/remote"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Queue is one queue, or the queue of one MQTT session.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Filters run on the queue's owner, in slices of a queue.Effort. A transient queue has its own, which is renewed whenever its lock is

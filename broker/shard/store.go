@@ -9,7 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/body"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/compaction"
-	"github.com/turnstone-mq/turnstone/broker/crash"
 	"github.com/turnstone-mq/turnstone/broker/delay"
 	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
@@ -18,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/shutdown"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A Store has the shards of one node and the state that they share.

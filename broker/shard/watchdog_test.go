@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/status"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 func TestHungDiskEndsTheProcess(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 // spread is a hash that is the same in every run, and as even as the broker's hash.

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // matchNaive is the definition of matching, by recursion over lists of levels.

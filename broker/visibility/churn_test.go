@@ -3,7 +3,7 @@ package visibility
 import (
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 func TestBarrierChurn(t *testing.T) {

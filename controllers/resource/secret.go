@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	"github.com/turnstone-mq/turnstone/broker/textfile"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // The keys of credential Secrets, those of the Service Binding specification and more.

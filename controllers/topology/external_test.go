@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
-	"github.com/turnstone-mq/turnstone/internal/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 )
 
 // connection makes a connection Secret for the broker in another namespace.

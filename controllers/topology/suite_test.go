@@ -36,8 +36,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
-	"github.com/turnstone-mq/turnstone/internal/closedport"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 var (

@@ -18,8 +18,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/brokertest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
-	"github.com/turnstone-mq/turnstone/internal/golden"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 func make2(t *testing.T, kind object.Kind, vhost, name string, spec any) object.Object {

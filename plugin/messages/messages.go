@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/console"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // Endpoint is the address and the credentials of a client.

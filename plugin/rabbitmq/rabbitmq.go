@@ -12,7 +12,7 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/textfile"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 

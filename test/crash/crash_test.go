@@ -19,8 +19,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/internal/digests"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 func TestEndToEnd(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 var (

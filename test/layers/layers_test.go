@@ -25,8 +25,8 @@ var levels = [][]string{
 	{"broker"},
 	{"broker/cli"},
 	{"broker/cli/manage", "broker/cli/rabbitctl"},
-	{"broker/cli/remote", "broker/console/top"},
-	{"broker/console"},
+	{"broker/cli/remote", "internal/console/top"},
+	{"internal/console"},
 	{"broker/server", "broker/rabbitmq"},
 	{"broker/admin/rabbitapi"},
 	{"broker/mqtt", "broker/amqp091", "broker/amqp10", "broker/admin"},
@@ -44,9 +44,9 @@ var levels = [][]string{
 	{"broker/membership", "broker/record", "broker/commit", "broker/compaction", "broker/pressure", "broker/shutdown", "broker/arguments", "broker/throttle"},
 	{"broker/router", "broker/queue", "broker/schedule", "broker/retain", "broker/auth", "broker/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
 	{"broker/catalog", "broker/events", "broker/journal", "broker/message", "broker/config", "broker/metrics", "broker/admin/client"},
-	{"broker/object", "broker/watchdog", "broker/stats", "broker/lease", "broker/keylock", "broker/rate", "broker/outbox", "broker/topic", "broker/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/cgroup", "broker/textfile"},
+	{"broker/object", "broker/watchdog", "broker/stats", "broker/lease", "broker/keylock", "broker/rate", "broker/outbox", "broker/topic", "broker/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/cgroup", "internal/textfile"},
 	{"broker/budget", "broker/pattern"},
-	{"broker/socket", "broker/crash", "broker/status", "broker/admin/page", "broker/internal/control", "broker/internal/notify", "broker/feature", "broker/slot", "broker/forward", "broker/scatter", "broker/visibility", "broker/turn"},
+	{"broker/socket", "internal/crash", "broker/status", "broker/admin/page", "broker/internal/control", "broker/internal/notify", "broker/feature", "broker/slot", "broker/forward", "broker/scatter", "broker/visibility", "broker/turn"},
 	{"broker/capacity", "broker/ignored"},
 }
 
@@ -117,7 +117,7 @@ var rules = []rule{{
 }, {
 	in:  []string{"controllers", "api", "main.go"},
 	not: []string{module + "/broker"},
-	but: []string{module + "/broker/config", module + "/broker/admin/client", module + "/broker/object", module + "/broker/textfile"},
+	but: []string{module + "/broker/config", module + "/broker/admin/client", module + "/broker/object", module + "/internal/textfile"},
 	why: "the operator renders the broker's configuration, reads texts of people as it does and talks to its API; it never is the broker",
 }, {
 	in:  []string{"api"},
@@ -127,12 +127,12 @@ var rules = []rule{{
 }, {
 	in:  []string{"plugin", "cmd/kubectl-turnstone"},
 	not: []string{module + "/broker"},
-	but: []string{module + "/broker/admin/client", module + "/broker/object", module + "/broker/definitions", module + "/broker/textfile", module + "/broker/console"},
+	but: []string{module + "/broker/admin/client", module + "/broker/object", module + "/broker/definitions", module + "/internal/textfile", module + "/internal/console"},
 	why: "the kubectl plugin talks to brokers like any client: by their API and their protocols",
 }, {
-	in:  []string{"broker/console", "broker/cli/manage", "broker/cli/remote"},
+	in:  []string{"internal/console", "broker/cli/manage", "broker/cli/remote"},
 	not: []string{module + "/"},
-	but: []string{module + "/broker/admin/client", module + "/broker/object", module + "/broker/textfile", module + "/broker/crash", module + "/broker/console", module + "/broker/cli/remote"},
+	but: []string{module + "/broker/admin/client", module + "/broker/object", module + "/internal/textfile", module + "/internal/crash", module + "/internal/console", module + "/broker/cli/remote"},
 	why: "management commands are clients of the admin API, and the kubectl plugin shares their output without linking the broker",
 }, {
 	in:  []string{"plugin/messages", "plugin/difference", "plugin/logline", "plugin/loopback"},

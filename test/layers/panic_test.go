@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The scope of a panic, by how its goroutine was started. broker/crash has the policy.
+// The scope of a panic, by how its goroutine was started. internal/crash has the policy.
 const (
 	endsProcess    = "the process"
 	endsConnection = "its connection"
@@ -30,7 +30,7 @@ var groups = map[string]string{
 // leave a panic to the runtime.
 func TestEveryPanicHasAnEnd(t *testing.T) {
 	for folder, files := range packages(production(sources(t))) {
-		if !(file{path: folder + "/x"}).within("broker") || folder == "broker/crash" || folder == "broker/cluster/sim" {
+		if !(file{path: folder + "/x"}).within("broker") || folder == "internal/crash" || folder == "broker/cluster/sim" {
 			continue
 		}
 		p := newStarts(t, files)
@@ -118,7 +118,7 @@ func (p *starts) visit(n ast.Node) bool {
 func (p *starts) found(at ast.Node, what ast.Expr, end string) {
 	place := p.positions.Position(at.Pos())
 	if end == "" {
-		p.Errorf("%s: %s leaves a panic to the runtime: use broker/crash, or defer crash.Contain at the beginning", place, types.ExprString(what))
+		p.Errorf("%s: %s leaves a panic to the runtime: use internal/crash, or defer crash.Contain at the beginning", place, types.ExprString(what))
 		return
 	}
 	p.Logf("%s: a panic in %s ends %s", place, types.ExprString(what), end)

@@ -16,7 +16,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )
 
 // withPrometheus declares that the cluster has the CRDs of prometheus-operator.

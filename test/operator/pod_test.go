@@ -24,8 +24,8 @@ import (
 	brokerconfig "github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
-	"github.com/turnstone-mq/turnstone/internal/closedport"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // pod is a real broker in this process that was started from a MessageBroker's StatefulSet, as a kubelet would: its

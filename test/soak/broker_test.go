@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/test/churn/request"
 )
 

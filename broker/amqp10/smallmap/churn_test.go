@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 func structureOf(m *Map[uint32, int]) churn.Structure {

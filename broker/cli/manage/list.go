@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/console"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // A layout is the table of items of one type.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/console"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 const statusTimeout = 10 * time.Second

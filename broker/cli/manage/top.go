@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/turnstone-mq/turnstone/broker/console"
-	"github.com/turnstone-mq/turnstone/broker/console/top"
+	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/console/top"
 )
 
 const minInterval = 100 * time.Millisecond

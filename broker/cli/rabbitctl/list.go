@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/console"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 var listCommands = map[string]command{

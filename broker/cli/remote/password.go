@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/turnstone-mq/turnstone/broker/console"
-	"github.com/turnstone-mq/turnstone/broker/textfile"
+	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 const maxPasswordFile = 64 << 10

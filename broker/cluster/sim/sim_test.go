@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster/sim"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 var (

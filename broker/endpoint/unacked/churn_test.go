@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 func TestSetChurn(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/churn"
+	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 
 func TestBoundedChurn(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/internal/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )
 
 // crossing is a client that publishes a message with all that its protocol knows, and reports the message it received.

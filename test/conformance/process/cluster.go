@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/digests"
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
 

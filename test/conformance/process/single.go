@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // single is a broker of one process, without a peer listener.

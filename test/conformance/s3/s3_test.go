@@ -23,7 +23,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/internal/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/internal/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 // A Structure is a data structure seen as a set of keys. The functions report wrong values to the test themselves.

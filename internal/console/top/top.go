@@ -11,7 +11,7 @@ import (
 	"time"
 
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/console"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // Sample is the state of a broker at one time.
