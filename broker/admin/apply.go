@@ -10,9 +10,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 func (s *Server) apply(w http.ResponseWriter, r *http.Request) error {
@@ -58,7 +58,7 @@ func (s *Server) readApply(r *http.Request) (client.ApplyRequest, error) {
 
 // unavailable converts an error that concerns no single change to an answer.
 func unavailable(err error) error {
-	if errors.Is(err, status.ErrClosed) || status.CodeOf(err) == status.Unavailable {
+	if errors.Is(err, errcode.ErrClosed) || errcode.CodeOf(err) == errcode.Unavailable {
 		return failf(http.StatusServiceUnavailable, "%v", err)
 	}
 	return err

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A BodyLimit bounds the body of a route.
@@ -78,7 +78,7 @@ func (l BodyLimit) reserve(r *http.Request, bytes int64, what string) error {
 		return nil
 	}
 	err := c.Reserve(bytes, what)
-	if status.CodeOf(err) == status.TooMany {
+	if errcode.CodeOf(err) == errcode.TooMany {
 		return failf(http.StatusRequestEntityTooLarge, "%v: %s", err, l.advice)
 	}
 	return err

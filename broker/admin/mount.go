@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // An API serves /api and the paths below it, except those of definitions, in a format of its own.
@@ -65,24 +65,24 @@ func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) {
 	s.serveLinearizably(w, r, serve)
 }
 
-var statuses = map[status.Code]int{
-	status.NotFound: http.StatusNotFound, status.Refused: http.StatusForbidden,
-	status.Invalid: http.StatusBadRequest, status.BadTopic: http.StatusBadRequest,
-	status.Precondition: http.StatusConflict, status.Locked: http.StatusConflict, status.TooMany: http.StatusConflict,
-	status.TooFast: http.StatusTooManyRequests, status.Excess: http.StatusTooManyRequests,
-	status.Unavailable: http.StatusServiceUnavailable,
+var statuses = map[errcode.Code]int{
+	errcode.NotFound: http.StatusNotFound, errcode.Refused: http.StatusForbidden,
+	errcode.Invalid: http.StatusBadRequest, errcode.BadTopic: http.StatusBadRequest,
+	errcode.Precondition: http.StatusConflict, errcode.Locked: http.StatusConflict, errcode.TooMany: http.StatusConflict,
+	errcode.TooFast: http.StatusTooManyRequests, errcode.Excess: http.StatusTooManyRequests,
+	errcode.Unavailable: http.StatusServiceUnavailable,
 }
 
 // StatusOf returns the HTTP status that /v1 gives an error of package management; 500 for one that is not for the client.
 func StatusOf(err error) int {
 	var f *failure
-	code, known := statuses[status.CodeOf(err)]
+	code, known := statuses[errcode.CodeOf(err)]
 	switch {
 	case errors.As(err, &f):
 		return f.status
 	case errors.Is(err, management.ErrLoginEnded):
 		return http.StatusUnauthorized
-	case errors.Is(err, status.ErrClosed), errors.Is(err, context.Canceled):
+	case errors.Is(err, errcode.ErrClosed), errors.Is(err, context.Canceled):
 		return http.StatusServiceUnavailable
 	case known:
 		return code

@@ -11,8 +11,8 @@ import (
 	"github.com/coder/websocket/wsjson"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -95,7 +95,7 @@ func (s *Server) untilStop(ctx context.Context) (context.Context, context.Cancel
 	crash.Go(func() { // ends with the context
 		select {
 		case <-s.stopping:
-			cancel(status.ErrClosed)
+			cancel(errcode.ErrClosed)
 		case <-ctx.Done():
 		}
 	})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Error closes a channel or a connection, depending on its code (frame.ReplyCode.Hard): a hard code always closes the
@@ -34,7 +34,7 @@ func toError(err error, id frame.ID) *Error {
 	var e *Error
 	var f *frame.Error
 	var d *auth.Denied
-	var h *status.Error
+	var h *errcode.Error
 	switch {
 	case errors.As(err, &e):
 		e = &Error{Code: e.Code, Text: e.Text, Method: e.Method, rate: e.rate}
@@ -43,8 +43,8 @@ func toError(err error, id frame.ID) *Error {
 	case errors.As(err, &d):
 		e = &Error{Code: frame.AccessRefused, Text: deniedText(d)}
 	case errors.As(err, &h):
-		e = &Error{Code: replyCode(h.Code), Text: h.Text, rate: h.Code == status.Excess}
-	case errors.Is(err, status.ErrClosed):
+		e = &Error{Code: replyCode(h.Code), Text: h.Text, rate: h.Code == errcode.Excess}
+	case errors.Is(err, errcode.ErrClosed):
 		e = &Error{Code: frame.ConnectionForced, Text: "broker is stopping"}
 	default:
 		e = &Error{Code: frame.InternalError, Text: err.Error()}
@@ -55,19 +55,19 @@ func toError(err error, id frame.ID) *Error {
 	return e
 }
 
-func replyCode(c status.Code) frame.ReplyCode {
+func replyCode(c errcode.Code) frame.ReplyCode {
 	switch c {
-	case status.NotFound:
+	case errcode.NotFound:
 		return frame.NotFound
-	case status.Refused:
+	case errcode.Refused:
 		return frame.AccessRefused
-	case status.Locked:
+	case errcode.Locked:
 		return frame.ResourceLocked
-	case status.Precondition, status.Invalid, status.BadTopic, status.TooMany:
+	case errcode.Precondition, errcode.Invalid, errcode.BadTopic, errcode.TooMany:
 		return frame.PreconditionFailed
-	case status.Unavailable:
+	case errcode.Unavailable:
 		return frame.ResourceError
-	case status.TooFast, status.Excess:
+	case errcode.TooFast, errcode.Excess:
 		return frame.ConnectionForced
 	}
 	return frame.InternalError

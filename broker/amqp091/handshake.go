@@ -16,7 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/events"
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // handleHeader responds to the protocol header with connection.start, and to any other first bytes with the expected header.
@@ -275,14 +275,14 @@ func (c *connection) open(m *frame.ConnectionOpen) error {
 	}
 	var denied *auth.Denied
 	switch {
-	case errors.As(err, &denied), status.CodeOf(err) == status.NotFound:
+	case errors.As(err, &denied), errcode.CodeOf(err) == errcode.NotFound:
 		c.endpoint.stats.Refused.Add(1)
 		c.logRefused(err)
 		return errorf(frame.NotAllowed, "access to vhost '%s' refused for user '%s'", m.VirtualHost, c.user.User)
-	case status.CodeOf(err) == status.TooMany:
+	case errcode.CodeOf(err) == errcode.TooMany:
 		c.endpoint.stats.Refused.Add(1)
 		return errorf(frame.NotAllowed, "%v", err)
-	case status.CodeOf(err) == status.TooFast, status.CodeOf(err) == status.Unavailable:
+	case errcode.CodeOf(err) == errcode.TooFast, errcode.CodeOf(err) == errcode.Unavailable:
 		c.endpoint.stats.Refused.Add(1)
 		return errorf(frame.ConnectionForced, "%v", err)
 	case err != nil:

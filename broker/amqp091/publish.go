@@ -7,9 +7,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -182,7 +182,7 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 	routed, err := ch.publisher.Publish(r, m, &ch.attributes, token)
 	ch.conn.routed += ch.publisher.TakeLoad()
 	ch.batching = routed > 0 && !r.Delays
-	if status.CodeOf(err) == status.TooFast { // dropped, and counted
+	if errcode.CodeOf(err) == errcode.TooFast { // dropped, and counted
 		if ch.confirming {
 			ch.publisher.Refuse(token, err)
 		}

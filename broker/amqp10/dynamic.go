@@ -2,7 +2,7 @@ package amqp10
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // createDynamic creates a dynamic node for a link, and returns its properties, with the policy that is in force. 3 §3.5.9
@@ -33,7 +33,7 @@ func (l *link) joinNode(queue string) error {
 	n := c.endpoint.termini.FindNode(c.host, queue)
 	switch {
 	case n == nil: // none, or one that has gone since the queue was found
-		if _, err := c.host.Queue(queue, c.origin); status.CodeOf(err) == status.NotFound {
+		if _, err := c.host.Queue(queue, c.origin); errcode.CodeOf(err) == errcode.NotFound {
 			return err
 		}
 		return nil

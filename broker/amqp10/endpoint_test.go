@@ -19,11 +19,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
@@ -229,7 +229,7 @@ func (b *broker) watch(name string) (*watcher, *hub.Consumer) {
 	check(b, err)
 	w := &watcher{gone: make(chan struct{})}
 	c, err := must(b.hub.VirtualHost("/")).Consume(access, name, hub.ConsumerOptions{Sink: w, Credited: true})
-	if status.CodeOf(err) == status.NotFound {
+	if errcode.CodeOf(err) == errcode.NotFound {
 		return nil, nil
 	}
 	check(b, err)

@@ -10,8 +10,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // incoming is a link on which the peer sends. The reader owns it.
@@ -368,7 +368,7 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 	routed, err := l.publish(s.publishing(), payload, owned, token, nil)
 	s.conn.routed += int32(s.publisher.TakeLoad())
 	switch {
-	case status.CodeOf(err) == status.TooFast && settled:
+	case errcode.CodeOf(err) == errcode.TooFast && settled:
 		return nil // dropped, and counted
 	case err != nil:
 		e := fault.From(err)
@@ -391,7 +391,7 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 
 // isGone reports whether a message was not published because the exchange that is the target of the link does not exist any more.
 func (l *incoming) isGone(err error) bool {
-	return l.node.Kind == node.Exchange && status.CodeOf(err) == status.NotFound
+	return l.node.Kind == node.Exchange && errcode.CodeOf(err) == errcode.NotFound
 }
 
 // publishOnce publishes a message whose outcome is kept until its sender has settled it.

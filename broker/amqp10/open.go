@@ -14,8 +14,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // defaultVirtualHost is that of clients whose open names none.
@@ -97,13 +97,13 @@ func (c *connection) enter(name string) error {
 		host, err = c.endpoint.hub.Connect(access)
 	}
 	var denied *auth.Denied
-	switch code := status.CodeOf(err); {
-	case errors.As(err, &denied), code == status.NotFound:
+	switch code := errcode.CodeOf(err); {
+	case errors.As(err, &denied), code == errcode.NotFound:
 		c.log(slog.LevelWarn, "login refused", "user", c.access.User(), "error", auth.Reason(err))
 		return fault.Connection(frame.UnauthorizedAccess, "access to vhost '%s' refused for user '%s'", name, c.access.User())
-	case code == status.TooMany, code == status.TooFast:
+	case code == errcode.TooMany, code == errcode.TooFast:
 		return fault.Connection(frame.ResourceLimitExceeded, "%v", err)
-	case code == status.Unavailable:
+	case code == errcode.Unavailable:
 		return fault.Connection(frame.ConnectionForced, "%v", err)
 	case err != nil:
 		return fault.Connection(frame.InternalError, "%v", err)

@@ -12,8 +12,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Resuming a link on which the broker sends. Both peers list their unsettled deliveries in attach, and the broker compares
@@ -95,7 +95,7 @@ func (l *outgoing) reuseConsumer(name string, o hub.ConsumerOptions) (took bool,
 	}
 	if same {
 		ok, err := t.Consumer.Reattach(l, o.Exclusive)
-		if status.CodeOf(err) == status.Refused {
+		if errcode.CodeOf(err) == errcode.Refused {
 			err = fault.Link(frame.ResourceLocked, "%v", err)
 		}
 		if ok && err == nil {

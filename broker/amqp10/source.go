@@ -11,8 +11,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/node"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -194,8 +194,8 @@ func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err er
 	}
 	l.hub, err = l.session.conn.host.Consume(l.session.conn.access, name, o)
 	l.terminus.Release() // of another source: not before, since it may be the last consumer of its queue
-	var e *status.Error
-	if errors.As(err, &e) && e.Code == status.Refused { // in exclusive use
+	var e *errcode.Error
+	if errors.As(err, &e) && e.Code == errcode.Refused { // in exclusive use
 		return fault.Link(frame.ResourceLocked, "%s", e.Text)
 	}
 	return err

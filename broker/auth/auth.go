@@ -18,10 +18,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/pattern"
-	"github.com/turnstone-mq/turnstone/broker/rate"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Authority authenticates peers and authorizes their operations. Its methods are safe for concurrent use.
@@ -285,7 +285,7 @@ type Denied struct {
 }
 
 // StatusCode returns the code that endpoints translate for their client.
-func (d *Denied) StatusCode() status.Code { return status.Refused }
+func (d *Denied) StatusCode() errcode.Code { return errcode.Refused }
 
 func (d *Denied) Error() string {
 	var b strings.Builder

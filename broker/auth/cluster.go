@@ -6,7 +6,7 @@ import (
 	"crypto/rand"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/rate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 )
 
 // The authorities of a cluster share failed logins, verified passwords, the use of rates, and a secret. Package usage carries them.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/pattern"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 )
 
 // keyRule is an object.TopicPermission ready to be asked. An anonymous client is asked for as the user of that name.

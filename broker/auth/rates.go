@@ -3,8 +3,8 @@ package auth
 import (
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/rate"
 )
 
 // Rates are the limits for a peer's messages and connections in a second; the zero value limits nothing.

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // A Proof stands for a user's password that was verified against a hash: a MAC of all three under the Secret. It fits no other hash, so
@@ -190,9 +190,9 @@ func (v *verifier) verifyHash(hash string, keep *atomic.Pointer[Proof], u *user,
 }
 
 // ErrBusy is the cause of a login that ended before its password was verified. Such a login has not failed: the error has the
-// code status.Unavailable, and also wraps the error of the context.
+// code errcode.Unavailable, and also wraps the error of the context.
 var ErrBusy = errors.New("the broker is too busy to verify the password in time: try again")
 
 func errBusy(ctx context.Context) error {
-	return status.Wrap(status.Unavailable, ErrBusy.Error(), errors.Join(ErrBusy, ctx.Err()))
+	return errcode.Wrap(errcode.Unavailable, ErrBusy.Error(), errors.Join(ErrBusy, ctx.Err()))
 }

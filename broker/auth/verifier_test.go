@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // occupy takes every slot for verifications. Free gives one back.
@@ -66,7 +66,7 @@ func TestOverloadIsNoFailedLogin(t *testing.T) {
 		}
 		_, _, inSteps := exchange.Step(ctx, []byte("\x00ann\x00a"))
 		for _, err := range []error{direct, inSteps} {
-			if !errors.Is(err, ErrBusy) || !errors.Is(err, context.DeadlineExceeded) || status.CodeOf(err) != status.Unavailable {
+			if !errors.Is(err, ErrBusy) || !errors.Is(err, context.DeadlineExceeded) || errcode.CodeOf(err) != errcode.Unavailable {
 				t.Errorf("with every slot taken: %v", err)
 			}
 		}

@@ -9,13 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/stats"
 )
 
 // A Batch gathers messages with the queues that they go to, and hands them over: with Submit, or as one transaction
@@ -27,7 +27,7 @@ type Batch struct {
 	// share is the subscription's queue.
 	OnLate func(message int32, share *shard.Queue, token uint64)
 	// Blockage gets the alarm for which Wait waits; it may be nil.
-	Blockage *stats.Blockage
+	Blockage *counters.Blockage
 	// Ended is closed when the connection ends: the batch then waits for nothing. Nil is never.
 	Ended <-chan struct{}
 	// Account counts what Hold keeps; it may be nil.
@@ -397,9 +397,9 @@ func (b *Batch) Wait() bool {
 	}
 	store := b.host.Store()
 	if disk := &store.Pressure().Disk; b.hadDurable && disk.Blocked() {
-		b.Blockage.Set(stats.DiskLimit)
+		b.Blockage.Set(counters.DiskLimit)
 		disk.Wait(store.Done(), b.Ended)
-		b.Blockage.Set(stats.NoLimit)
+		b.Blockage.Set(counters.NoLimit)
 	}
 	if b.host.Memory().Full() {
 		b.awaitMemory()
@@ -457,7 +457,7 @@ func (s *submission) Done() {
 type confirmOrder struct {
 	confirmed   func(Confirmation) // nil for no confirmations
 	eachRefusal bool               // see Batch.ReportEachRefusal
-	totals      *stats.Messages    // nil if no submission has tokens to count
+	totals      *counters.Messages // nil if no submission has tokens to count
 
 	mu      sync.Mutex
 	batches []*submission // guarded by mu, oldest first

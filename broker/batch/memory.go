@@ -3,10 +3,10 @@ package batch
 import (
 	"unsafe"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/stats"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Estimates of memory, in bytes.
@@ -64,7 +64,7 @@ func (b *Batch) Admit() error {
 		}
 	}
 	if memory.Excess() > b.host.Store().Budget().Limit()/excessFraction {
-		return status.Wrapf(status.TooMany, budget.ErrExhausted, "the messages in vhost '%s' exceed its share of limits.memoryBudgetBytes", b.host.Name())
+		return errcode.Wrapf(errcode.TooMany, budget.ErrExhausted, "the messages in vhost '%s' exceed its share of limits.memoryBudgetBytes", b.host.Name())
 	}
 	return nil
 }
@@ -82,9 +82,9 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 func (b *Batch) awaitMemory() {
-	b.Blockage.Set(stats.MemoryLimit)
+	b.Blockage.Set(counters.MemoryLimit)
 	b.host.Memory().Wait(b.host.Store().Done(), b.Ended)
-	b.Blockage.Set(stats.NoLimit)
+	b.Blockage.Set(counters.NoLimit)
 }
 
 // grow appends an empty entry, and counts the room that this takes.

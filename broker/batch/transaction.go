@@ -1,9 +1,9 @@
 package batch
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 )
 
@@ -57,7 +57,7 @@ func (b *Batch) Hold() error {
 	b.reset()
 	if limit := b.host.Store().Limits().MessageBytes; h.bytes > limit {
 		b.Rollback()
-		return status.Errorf(status.Precondition, "transaction of more than %d bytes: commit more often, or raise limits.messageBytes", limit)
+		return errcode.Errorf(errcode.Precondition, "transaction of more than %d bytes: commit more often, or raise limits.messageBytes", limit)
 	}
 	if err := b.Account.Take(memory, "a transaction"); err != nil {
 		b.Rollback()

@@ -14,15 +14,15 @@ package claim
 import (
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // ErrLost is the error of a claim whose lease has ended, and of the requests under it. Another node may have continued the work.
-var ErrLost = status.Errorf(status.Unavailable, "this node has lost contact with the other members, which may serve the client now: connect again")
+var ErrLost = errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members, which may serve the client now: connect again")
 
 // ErrHeld is the error of an attempt with Options.Try.
-var ErrHeld = status.Errorf(status.Locked, "another client is using the name")
+var ErrHeld = errcode.Errorf(errcode.Locked, "another client is using the name")
 
 // Options of Keeper.Acquire.
 type Options struct {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // instantLog applies each record at once.
@@ -49,7 +49,7 @@ func TestHolderThatDoesNotYield(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			before := asked
-			if _, err := k.Acquire(ctx, log, name, Options{}); status.CodeOf(err) != status.Unavailable || asked == before || log.table.Holder(name).Member != 1 {
+			if _, err := k.Acquire(ctx, log, name, Options{}); errcode.CodeOf(err) != errcode.Unavailable || asked == before || log.table.Holder(name).Member != 1 {
 				t.Errorf("%v, asked %d times, holder %+v", err, asked-before, log.table.Holder(name))
 			}
 		}

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // askInterval is how often a holder is asked to yield: the question may be lost.
@@ -58,7 +58,7 @@ func (k *Keeper) SetLease(number uint64) {
 	}
 }
 
-// Acquire returns a claim when its holder, if it has one, has released or lost it. It fails with status.Unavailable when ctx ends.
+// Acquire returns a claim when its holder, if it has one, has released or lost it. It fails with errcode.Unavailable when ctx ends.
 func (k *Keeper) Acquire(ctx context.Context, log Log, name record.ClaimName, o Options) (*Claim, error) {
 	holder := record.Holder{Member: k.member, Origin: o.Origin, Serves: o.Serves}
 	c := &Claim{keeper: k, log: log, yield: o.Yield, record: record.Claim{ClaimName: name, Holder: holder}}
@@ -131,9 +131,9 @@ func (k *Keeper) await(ctx context.Context, changed <-chan struct{}, again <-cha
 	case <-changed:
 	case <-again:
 	case <-k.done:
-		return status.ErrClosed
+		return errcode.ErrClosed
 	case <-ctx.Done():
-		return status.Errorf(status.Unavailable, "the earlier connection of the client has not ended in time: check the members of the cluster")
+		return errcode.Errorf(errcode.Unavailable, "the earlier connection of the client has not ended in time: check the members of the cluster")
 	}
 	return nil
 }

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
@@ -52,7 +52,7 @@ func (c savedCheckpoint) record(group uint32) journal.Record {
 	if err != nil {
 		panic("members of a group: " + err.Error())
 	}
-	if len(c.voids) > 0 && !control.KeepOverwritten {
+	if len(c.voids) > 0 && !bugs.KeepOverwritten {
 		data = protowire.AppendBytes(protowire.AppendTag(data, voidsField, protowire.BytesType), c.voids.append(nil))
 	}
 	return journal.Record{Type: journal.Checkpoint, Group: group, Term: c.Term, Index: c.Index, Data: data}

@@ -4,7 +4,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 )
 
 // retention is how much log a group keeps for peers, beyond what its own recovery needs. Followers keep as much as
@@ -24,7 +24,7 @@ func (g *Group) compact() {
 	case !g.HasPeers():
 		g.log.compact(first)
 		return
-	case control.NoCompaction:
+	case bugs.NoCompaction:
 		return
 	case g.election.role == raft.StateLeader:
 		g.retention.keep = g.neededByPeers()

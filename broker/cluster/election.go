@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 )
 
 // TickInterval is the time between two calls of Tick.
@@ -119,7 +119,7 @@ func (g *Group) changeRole(s *raft.SoftState) {
 	case e.role == was:
 	case e.role == raft.StateLeader:
 		g.retention.floor = max(g.retention.keep, g.log.first)
-		if control.LeadEarly {
+		if bugs.LeadEarly {
 			g.beginLeading(g.log.hard.GetTerm())
 		}
 	case was == raft.StateLeader:

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -192,7 +192,7 @@ func (g *Group) resume() bool {
 // apply applies the entries of a MsgStorageApply.
 func (g *Group) apply(m *raftpb.Message) {
 	for _, e := range m.Entries {
-		if control.ConfirmAlone && e.GetIndex() <= g.log.applied {
+		if bugs.ConfirmAlone && e.GetIndex() <= g.log.applied {
 			continue
 		}
 		if err := g.applyEntry(e); err != nil {
@@ -206,7 +206,7 @@ func (g *Group) apply(m *raftpb.Message) {
 	g.beginLeading(m.Entries[len(m.Entries)-1].GetTerm())
 }
 
-// applyUncommitted applies entries that only the leader has written: see control.ConfirmAlone.
+// applyUncommitted applies entries that only the leader has written: see bugs.ConfirmAlone.
 func (g *Group) applyUncommitted(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		if g.election.leading && e.GetType() == raftpb.EntryNormal && e.GetIndex() == g.log.applied+1 {

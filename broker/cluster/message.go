@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -113,7 +113,7 @@ func (g *Group) handleRaft(m Message) {
 // lacksAcknowledged reports whether a heartbeat shows that the disk has lost entries: its commit index is never above those
 // that the follower has acknowledged as durable.
 func (g *Group) lacksAcknowledged(m *raftpb.Message) bool {
-	return m.GetCommit() > g.log.last && m.GetTerm() >= g.raw.BasicStatus().GetTerm() && !control.AcceptOldDisks
+	return m.GetCommit() > g.log.last && m.GetTerm() >= g.raw.BasicStatus().GetTerm() && !bugs.AcceptOldDisks
 }
 
 // isWellFormed reports whether a correct peer could have sent a message. Raft trusts its peers: it panics for others, or

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -119,7 +119,7 @@ func (g *Group) resumeProposals() (resumed bool) {
 
 // take returns the tag of the proposal that became the next entry with data; nil if it is another replica's.
 func (ps *proposals) take(term uint64) any {
-	if len(ps.pending) == 0 || ps.pending[0].term != term && !control.MatchByOrder {
+	if len(ps.pending) == 0 || ps.pending[0].term != term && !bugs.MatchByOrder {
 		return nil
 	}
 	return ps.pop()
@@ -136,7 +136,7 @@ func (ps *proposals) pop() any {
 // dropOutdated drops the proposals of earlier terms than that of an entry that is about to be applied.
 func (g *Group) dropOutdated(e *raftpb.Entry) {
 	for ps := &g.proposals; len(ps.pending) > 0 && ps.pending[0].term < e.GetTerm(); {
-		if control.MatchByOrder || control.KeepProposals && len(e.Data) == 0 {
+		if bugs.MatchByOrder || bugs.KeepProposals && len(e.Data) == 0 {
 			return
 		}
 		g.machine.Dropped(ps.pop(), ErrNotLeading)

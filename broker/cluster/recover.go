@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -124,7 +124,7 @@ func (l *log) findPieces(f found, p place) {
 	if f.kind == journal.Received {
 		needs = f.term
 	}
-	if needs <= l.checkpoint.Index || control.CountPiecesEarly {
+	if needs <= l.checkpoint.Index || bugs.CountPiecesEarly {
 		l.locate(f.index, p)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -55,7 +55,7 @@ func (g *Group) givesUp(index uint64, cause error) bool {
 
 func (g *Group) beginRepair(index uint64, cause error) {
 	known := func(r *repair) bool { return r.index == index }
-	if !g.HasPeers() || slices.ContainsFunc(g.repairs, known) || control.NoRepair {
+	if !g.HasPeers() || slices.ContainsFunc(g.repairs, known) || bugs.NoRepair {
 		return
 	}
 	if len(g.repairs) == maxRepairs {

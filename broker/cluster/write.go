@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 )
 
@@ -81,7 +81,7 @@ func (g *Group) fit(n int, data func(int) []byte) int {
 func (g *Group) writeEntries(entries []*raftpb.Entry) {
 	w, d := &Write{entries: entries, records: make([]journal.Record, 0, len(entries)+1)}, g.writes.durability
 	commit := g.log.hard.GetCommit()
-	if len(entries) > 0 && !control.CommitAhead {
+	if len(entries) > 0 && !bugs.CommitAhead {
 		// A torn write may keep the hard state alone. Its commit index must not cover entries that these were to overwrite.
 		commit = min(commit, entries[0].GetIndex()-1)
 	}
@@ -102,7 +102,7 @@ func (g *Group) writeEntries(entries []*raftpb.Entry) {
 func (g *Group) mustWriteHardState() bool {
 	h, was := g.log.hard, &g.writes.hard
 	return h.GetTerm() != was.term || h.GetVote() != was.vote ||
-		g.members.index > max(was.commit, g.log.checkpoint.Index) && !control.ForgetMembers
+		g.members.index > max(was.commit, g.log.checkpoint.Index) && !bugs.ForgetMembers
 }
 
 func (g *Group) addHardState(w *Write, commit uint64) {
@@ -114,7 +114,7 @@ func (g *Group) addHardState(w *Write, commit uint64) {
 func (g *Group) write(w *Write, d journal.Durability) {
 	g.writes.flight = append(g.writes.flight, w)
 	g.gauge.startTiming(w.entries)
-	if control.ApplyEarly && len(w.entries) > 0 {
+	if bugs.ApplyEarly && len(w.entries) > 0 {
 		d = journal.None
 	}
 	g.store.journal.AppendAs(d, w.records, func(at []journal.Position, err error) {
@@ -141,7 +141,7 @@ func (g *Group) HandleWritten(w *Write) {
 		w.onDone(w.at)
 	case len(w.entries) > 0:
 		g.log.append(w.entries, at)
-		if control.ConfirmAlone {
+		if bugs.ConfirmAlone {
 			g.applyUncommitted(w.entries)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Options of New.
@@ -204,7 +204,7 @@ func (c *Compactor) compactSparsest() bool {
 	for _, own := range c.o.Groups {
 		var unreadable *cluster.ReadError
 		switch err := c.compactSegment(own, segment); {
-		case errors.Is(err, status.ErrClosed) || errors.Is(err, journal.ErrClosed):
+		case errors.Is(err, errcode.ErrClosed) || errors.Is(err, journal.ErrClosed):
 			return false
 		case errors.As(err, &unreadable) && c.repair(own, unreadable.Index):
 			c.repairing[segment] = true
@@ -261,7 +261,7 @@ func (c *Compactor) compactSegment(own Owner, segment uint64) error {
 		var moves []cluster.Move
 		var left cluster.SegmentUse
 		if !own(func(g *cluster.Group) { group, moves, left = g, g.LiveEntries(segment), g.Segment(segment) }) {
-			return status.ErrClosed
+			return errcode.ErrClosed
 		}
 		if len(moves) == 0 && left.Live != 0 && !left.Pinned {
 			return fmt.Errorf("group %d counts %d bytes that no message has", group.ID(), left.Live)
@@ -287,7 +287,7 @@ func (c *Compactor) move(own Owner, g *cluster.Group, moves []cluster.Move) erro
 		return c.move(own, g, moves[n:])
 	}
 	if err == nil && !own(func(g *cluster.Group) { g.ApplyMoves(moves) }) {
-		return status.ErrClosed
+		return errcode.ErrClosed
 	}
 	return err
 }

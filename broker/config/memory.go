@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/cgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
 )
 
 // The shares of the available memory that the broker plans with, in percent. Caches, the log's buffers and garbage fit between

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 func TestOmitLabelsKeepsTheVirtualHost(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/pattern"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 )
 
 // excluding is an expression that matches every name but those with certain beginnings or endings. RabbitMQ's manual and its users write

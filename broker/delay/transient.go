@@ -3,9 +3,9 @@ package delay
 import (
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/pressure"
-	"github.com/turnstone-mq/turnstone/broker/schedule"
 )
 
 // MaxBatch is the largest number of due messages that are published together.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/stats"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -30,7 +30,7 @@ type Options struct {
 	// wait. The deliveries and their messages are valid during the call.
 	Deliver func(queueID uint64, ds []queue.Delivery) bool
 	// Dropped counts the deliveries that found no room, no peer or no session, or that a link has lost.
-	Dropped *stats.Counter
+	Dropped *counters.Counter
 }
 
 // A Carrier sends and receives the deliveries of one node. Its methods are safe for concurrent use.

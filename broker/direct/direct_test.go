@@ -14,10 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/stats"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -34,7 +34,7 @@ type node struct {
 	*Carrier
 	cluster *cluster
 	self    replication.Process
-	dropped stats.Counter
+	dropped counters.Counter
 	parcels atomic.Int64 // with deliveries, sent
 	bytes   atomic.Int64 // of those
 	pace    atomic.Int64 // how long a run takes

@@ -6,8 +6,8 @@ import (
 	"net"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/outbox"
-	"github.com/turnstone-mq/turnstone/broker/stats"
 )
 
 // An Inspectable is an authenticated connection as package management sees it. Any goroutine may call its methods, also
@@ -45,7 +45,7 @@ func AppendLive[C interface {
 }
 
 // Describe returns the fields that connections of all protocols have.
-func Describe(state client.ConnectionState, conn net.Conn, in *Buffer, out *outbox.Outbox, b *stats.Blockage) client.Connection {
+func Describe(state client.ConnectionState, conn net.Conn, in *Buffer, out *outbox.Outbox, b *counters.Blockage) client.Connection {
 	d := client.Connection{
 		ConnectionState: state, Local: addressOf(conn.LocalAddr()), Blocked: blockedBy[b.Limit()],
 		ReceivedBytes: in.BytesRead(), SentBytes: out.BytesWritten(),
@@ -59,8 +59,8 @@ func Describe(state client.ConnectionState, conn net.Conn, in *Buffer, out *outb
 	return d
 }
 
-var blockedBy = map[stats.Limit]client.Blocked{
-	stats.MemoryLimit: client.BlockedByMemory, stats.DiskLimit: client.BlockedByDisk, stats.RateLimit: client.BlockedByRate,
+var blockedBy = map[counters.Limit]client.Blocked{
+	counters.MemoryLimit: client.BlockedByMemory, counters.DiskLimit: client.BlockedByDisk, counters.RateLimit: client.BlockedByRate,
 }
 
 // ErrForced matches every Forced.

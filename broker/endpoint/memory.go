@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/outbox"
 )
 

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 const (

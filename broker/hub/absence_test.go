@@ -13,12 +13,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // silence cuts a node off for longer than its lease lasts, and waits until it has the next one.
@@ -81,7 +81,7 @@ func TestLateAcceptanceIsNotConfirmed(t *testing.T) {
 			tag := first.got[0].Tag
 			c.SettleDurably(queue.Accept, func(err error) { done <- err }, hub.Range{From: tag, To: tag})
 		})
-		if err := <-done; status.CodeOf(err) != status.Unavailable || errors.Is(err, cluster.ErrUnknownOutcome) {
+		if err := <-done; errcode.CodeOf(err) != errcode.Unavailable || errors.Is(err, cluster.ErrUnknownOutcome) {
 			f.Errorf("the late acceptance: %v", err)
 		}
 		c.SettleDurably(queue.Accept, func(err error) { done <- err })
@@ -101,7 +101,7 @@ func TestQueuesOutlastASilentNode(t *testing.T) {
 				if node == 0 { // the next leader cannot know which queues have consumers
 					return
 				}
-				if _, err := other.host.DeleteQueue(f.Context(), other.access, "auto", 1, true, false); status.CodeOf(err) != status.Precondition {
+				if _, err := other.host.DeleteQueue(f.Context(), other.access, "auto", 1, true, false); errcode.CodeOf(err) != errcode.Precondition {
 					f.Errorf("a deletion if unused: %v", err)
 				}
 			})

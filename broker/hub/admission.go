@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/throttle"
 	"github.com/turnstone-mq/turnstone/broker/usage"
 )
@@ -30,9 +30,9 @@ func (h *Hub) Connect(a *auth.Access) (*VirtualHost, error) {
 	switch {
 	case a.NoConnections():
 		h.Stats().UserFull.Add(1)
-		return nil, status.Errorf(status.TooMany, "connection refused for %s: its noConnections is set", throttle.DescribeUser(a))
+		return nil, errcode.Errorf(errcode.TooMany, "connection refused for %s: its noConnections is set", throttle.DescribeUser(a))
 	case host.NoConnections:
-		return nil, status.Errorf(status.TooMany, "vhost '%s' takes no connections: its noConnections is set", v.Name())
+		return nil, errcode.Errorf(errcode.TooMany, "vhost '%s' takes no connections: its noConnections is set", v.Name())
 	}
 	if err := v.count(a, host.MaxConnections); err != nil {
 		return nil, err
@@ -59,13 +59,13 @@ func (v *VirtualHost) count(a *auth.Access, maxOfHost int) error {
 	h.usage.AwaitRoom(host, hostLimit)
 	if room, ok := h.room(user, userLimit); !ok || !a.UserLimiter().AddConnection(room) {
 		h.Stats().UserFull.Add(1)
-		return status.Errorf(status.TooMany, "connection refused for %s: user connection limit (%d) is reached", throttle.DescribeUser(a), maxOfUser)
+		return errcode.Errorf(errcode.TooMany, "connection refused for %s: user connection limit (%d) is reached", throttle.DescribeUser(a), maxOfUser)
 	}
 	n := v.connections.Add(1)
 	h.Stats().Churn.ConnectionsOpened.Add(1)
 	if room, ok := h.room(host, hostLimit); !ok || room > 0 && n > int64(room) {
 		v.uncount(a)
-		return status.Errorf(status.TooMany, "vhost '%s' has %d connections, as many as its maxConnections allows", v.Name(), maxOfHost)
+		return errcode.Errorf(errcode.TooMany, "vhost '%s' has %d connections, as many as its maxConnections allows", v.Name(), maxOfHost)
 	}
 	v.report(a, 1)
 	return nil
@@ -92,10 +92,10 @@ func above(limit, more int) int {
 func (h *Hub) mayConnectNow(a *auth.Access) error {
 	r := a.Rates()
 	if maximum := r.Client.ConnectsPerSecond; maximum > 0 && a.ClientID() != "" && !a.ClientLimiter().AllowConnect(maximum) {
-		return status.Errorf(status.TooFast, "client '%s' connects more than %v times per second", a.ClientID(), maximum)
+		return errcode.Errorf(errcode.TooFast, "client '%s' connects more than %v times per second", a.ClientID(), maximum)
 	}
 	if maximum := r.User.ConnectsPerSecond; maximum > 0 && !a.UserLimiter().AllowConnect(maximum) {
-		return status.Errorf(status.TooFast, "%s connects more than %v times per second", throttle.DescribeUser(a), maximum)
+		return errcode.Errorf(errcode.TooFast, "%s connects more than %v times per second", throttle.DescribeUser(a), maximum)
 	}
 	return nil
 }

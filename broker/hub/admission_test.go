@@ -10,9 +10,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 func TestVirtualHostBoundsConnections(t *testing.T) {
@@ -33,7 +33,7 @@ func TestVirtualHostBoundsConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.hub.Connect(access); status.CodeOf(err) != status.TooMany {
+	if _, err := b.hub.Connect(access); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("over the limit: %v", err)
 	}
 	v.Disconnect(access)
@@ -85,7 +85,7 @@ func TestNothingIsAllowed(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	b.user("ann", object.UserLimits{NoConnections: true})
 	b.user("bob", object.UserLimits{})
-	if _, err := b.hub.Connect(b.login("ann", "a", "/")); status.CodeOf(err) != status.TooMany {
+	if _, err := b.hub.Connect(b.login("ann", "a", "/")); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("a user who may not connect: %v", err)
 	}
 	bob := b.login("bob", "", "/")
@@ -96,22 +96,22 @@ func TestNothingIsAllowed(t *testing.T) {
 		_, err = b.hub.Apply(t.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
 		check(t, err)
 	}
-	declare := func(name string, durable bool) status.Code {
+	declare := func(name string, durable bool) errcode.Code {
 		_, err := b.host.DeclareQueue(t.Context(), bob, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: durable}})
-		return status.CodeOf(err)
+		return errcode.CodeOf(err)
 	}
 	host(object.VirtualHostSpec{MaxQueues: 2})
-	if declare("one", false) != 0 || declare("two", true) != 0 || declare("three", false) != status.TooMany || declare("four", true) != status.TooMany {
+	if declare("one", false) != 0 || declare("two", true) != 0 || declare("three", false) != errcode.TooMany || declare("four", true) != errcode.TooMany {
 		t.Error("transient and durable queues do not share the limit of the virtual host")
 	}
 	if declare("one", false) != 0 || declare("two", true) != 0 {
 		t.Error("an existing queue cannot be declared again")
 	}
 	host(object.VirtualHostSpec{NoQueues: true, NoConnections: true})
-	if declare("five", false) != status.TooMany || declare("six", true) != status.TooMany || declare("two", true) != 0 {
+	if declare("five", false) != errcode.TooMany || declare("six", true) != errcode.TooMany || declare("two", true) != 0 {
 		t.Error("a virtual host without queues has some, or has lost those that were there")
 	}
-	if _, err := b.hub.Connect(bob); status.CodeOf(err) != status.TooMany {
+	if _, err := b.hub.Connect(bob); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("a virtual host without connections: %v", err)
 	}
 }
@@ -126,7 +126,7 @@ func TestUserBoundsConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "connection refused for user 'ann': user connection limit (1) is reached"
-	if _, err := b.hub.Connect(again); status.CodeOf(err) != status.TooMany || err.Error() != want {
+	if _, err := b.hub.Connect(again); errcode.CodeOf(err) != errcode.TooMany || err.Error() != want {
 		t.Errorf("over the limit: %v, want %s", err, want)
 	}
 	if n := b.hub.Stats().UserFull.Load(); n != 1 {
@@ -141,7 +141,7 @@ func TestUserBoundsConnections(t *testing.T) {
 	}
 	v.Disconnect(ann)
 	b.user("ann", object.UserLimits{MaxConnections: 1})
-	if _, err := b.hub.Connect(ann); status.CodeOf(err) != status.TooMany {
+	if _, err := b.hub.Connect(ann); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("one is there already: %v", err)
 	}
 }
@@ -161,7 +161,7 @@ func TestTakingOverNeedsNoPlace(t *testing.T) {
 	if _, err := b.hub.Connect(ann); err != nil {
 		t.Errorf("the same client: %v", err)
 	}
-	if _, err := b.hub.Connect(b.login("ann", "other", "/")); status.CodeOf(err) != status.TooMany {
+	if _, err := b.hub.Connect(b.login("ann", "other", "/")); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("another client: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func TestRatesOfConnections(t *testing.T) {
 				v.Disconnect(a)
 				return "in"
 			}
-			if status.CodeOf(err) != status.TooFast {
+			if errcode.CodeOf(err) != errcode.TooFast {
 				t.Errorf("%s of %s: %v", client, user, err)
 			}
 			return err.Error()

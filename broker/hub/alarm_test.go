@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // TestFullDiskHoldsPublishersBack: with a full disk publishers of stored messages wait, others and consumers continue, and
@@ -65,7 +65,7 @@ func TestFullDiskHoldsPublishersBack(t *testing.T) {
 		t.Errorf("alarm %q, the longest wait was %v", b.hub.Alarm(), waited)
 	}
 	for _, r := range refused {
-		if status.CodeOf(r.Err) != status.Unavailable {
+		if errcode.CodeOf(r.Err) != errcode.Unavailable {
 			t.Errorf("message %d: %v", r.Token, r.Err)
 		}
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -68,7 +68,7 @@ func (h *Hub) decideSubscribe(i *auth.Inquiry, q AuthorizationRequest) (filter s
 	case q.Exchange != "":
 		rest = h.mappingIn(q.VirtualHost).Topic(q.Target)
 	case err != nil:
-		i.Refuse(status.Errorf(status.BadTopic, "filter '%s' %v", q.Target, err))
+		i.Refuse(errcode.Errorf(errcode.BadTopic, "filter '%s' %v", q.Target, err))
 		return q.Target
 	case kind == topic.OfQueue:
 		i.Read(rest)
@@ -98,12 +98,12 @@ func (h *Hub) mappingIn(vhost string) topic.Mapping {
 // decideName checks a topic or filter of MQTT, and renames it.
 func (h *Hub) decideName(i *auth.Inquiry, name string, check func(string, int) error, rename func(string) (string, error)) string {
 	if err := check(name, h.Config().Limits.TopicLevels); err != nil {
-		i.Refuse(status.Errorf(status.BadTopic, "'%s' %v", name, err))
+		i.Refuse(errcode.Errorf(errcode.BadTopic, "'%s' %v", name, err))
 		return name
 	}
 	renamed, err := rename(name)
 	if err != nil {
-		i.Refuse(status.Errorf(status.BadTopic, "%v", err))
+		i.Refuse(errcode.Errorf(errcode.BadTopic, "%v", err))
 		return name
 	}
 	return renamed
@@ -119,9 +119,9 @@ func (h *Hub) decideExchange(i *auth.Inquiry, q AuthorizationRequest, publish bo
 	spec, ok := v.router.Exchange(q.Exchange)
 	switch {
 	case !ok:
-		i.Refuse(status.Errorf(status.NotFound, "no exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
+		i.Refuse(errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
 	case spec.Internal && publish:
-		i.Refuse(status.Errorf(status.Refused, "cannot publish to internal exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
+		i.Refuse(errcode.Errorf(errcode.Refused, "cannot publish to internal exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
 	}
 	return ok && spec.RoutesAs() == object.ExchangeTopic
 }

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/membership"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
-// CheckReplicas returns an error of code status.Unavailable unless the node has a usable replica of every group, so that an Image
+// CheckReplicas returns an error of code errcode.Unavailable unless the node has a usable replica of every group, so that an Image
 // can be restored. It needs no quorum.
 func (h *Hub) CheckReplicas() error {
 	if h.Member() == 0 {
@@ -25,7 +25,7 @@ func (h *Hub) CheckReplicas() error {
 		}
 	}
 	if copied < v.Groups {
-		return status.Errorf(status.Unavailable, "this node is joining or leaving its cluster, and has the data of %d of %d groups: wait, or use another member", copied, v.Groups)
+		return errcode.Errorf(errcode.Unavailable, "this node is joining or leaving its cluster, and has the data of %d of %d groups: wait, or use another member", copied, v.Groups)
 	}
 	return nil
 }
@@ -58,5 +58,5 @@ func (h *Hub) CatchUp(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	return status.Errorf(status.Unavailable, "this node's copy of the metadata is behind, or has no leader: check the members of the cluster")
+	return errcode.Errorf(errcode.Unavailable, "this node's copy of the metadata is behind, or has no leader: check the members of the cluster")
 }

@@ -13,11 +13,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // maxBarrier is how long a barrier may wait for a node that does not apply.
@@ -132,7 +132,7 @@ func TestCatchUpOutlastsAnElection(t *testing.T) {
 			f.Errorf("the follower has %q", n.retainedOf("t"))
 		}
 		f.takes(10*time.Second, "a refusal", func() {
-			if err := f.nodes[0].host.CatchUpRetained(f.Context(), "t"); status.CodeOf(err) != status.Unavailable {
+			if err := f.nodes[0].host.CatchUpRetained(f.Context(), "t"); errcode.CodeOf(err) != errcode.Unavailable {
 				f.Errorf("the deposed leader: %v", err)
 			}
 		})

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Binding is a request to bind a queue or an exchange to an exchange.
@@ -35,7 +35,7 @@ func (v *VirtualHost) Bind(ctx context.Context, access *auth.Access, b Binding) 
 		if there, err := q.Exists(); err != nil {
 			return err
 		} else if !there {
-			return status.Errorf(status.NotFound, "no queue '%s' in vhost '%s'", q.Name(), v.Name())
+			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), v.Name())
 		}
 	}
 	if err := v.admitBinding(b, q); err != nil {
@@ -46,7 +46,7 @@ func (v *VirtualHost) Bind(ctx context.Context, access *auth.Access, b Binding) 
 			return err
 		}
 		if _, there := v.router.Exchange(b.Source); !there && v.hub.keeper == nil { // the exchange was deleted meanwhile with its last transient binding
-			return status.Errorf(status.NotFound, "no exchange '%s' in vhost '%s'", b.Source, v.Name())
+			return errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", b.Source, v.Name())
 		}
 		return nil
 	}
@@ -56,7 +56,7 @@ func (v *VirtualHost) Bind(ctx context.Context, access *auth.Access, b Binding) 
 		_, err = v.router.Bind(b.Source, q, b.Key, b.Arguments)
 		if !v.has(q) {
 			v.router.RemoveTarget(q) // its other bindings were removed before
-			return status.Errorf(status.NotFound, "no queue '%s' in vhost '%s'", q.Name(), v.Name())
+			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), v.Name())
 		}
 	}
 	return routerError(err)
@@ -71,7 +71,7 @@ func (v *VirtualHost) has(q *shard.Queue) bool {
 
 // MayUnbind returns the error with which Unbind would refuse, and changes nothing.
 func (v *VirtualHost) MayUnbind(ctx context.Context, access *auth.Access, b Binding) error {
-	if _, _, err := v.ends(ctx, access, b); status.CodeOf(err) != status.NotFound {
+	if _, _, err := v.ends(ctx, access, b); errcode.CodeOf(err) != errcode.NotFound {
 		return err
 	}
 	return nil
@@ -80,7 +80,7 @@ func (v *VirtualHost) MayUnbind(ctx context.Context, access *auth.Access, b Bind
 // Unbind removes a binding; it is no error if there is none.
 func (v *VirtualHost) Unbind(ctx context.Context, access *auth.Access, b Binding) error {
 	q, declared, err := v.ends(ctx, access, b)
-	if status.CodeOf(err) == status.NotFound {
+	if errcode.CodeOf(err) == errcode.NotFound {
 		return nil
 	}
 	if err != nil {
@@ -193,7 +193,7 @@ func (b Binding) spec() object.BindingSpec {
 // ends themselves, and reports whether both are objects of the catalogue.
 func (v *VirtualHost) ends(ctx context.Context, access *auth.Access, b Binding) (q *shard.Queue, declared bool, err error) {
 	if b.Source == "" || b.ToExchange && b.Destination == "" {
-		return nil, false, status.Errorf(status.Refused, "operation not permitted on the default exchange")
+		return nil, false, errcode.Errorf(errcode.Refused, "operation not permitted on the default exchange")
 	}
 	if err := access.Write(b.Destination); err != nil {
 		return nil, false, err

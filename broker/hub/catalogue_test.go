@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // wish returns the change that an object with a spec in JSON exists.
@@ -75,7 +75,7 @@ func TestEveryWayInChecksTheForm(t *testing.T) {
 				b.host.DeclareExchange(t.Context(), b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "direct", Durable: durable, Arguments: s.Arguments}}),
 				b.host.Bind(t.Context(), b.access, hub.Binding{Source: "amq.headers", Destination: destination, Arguments: s.Arguments}),
 			} {
-				if status.CodeOf(err) != status.Precondition {
+				if errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("%s declaration %d with a spec of %d bytes: %v", destination, i, len(spec), err)
 				}
 			}

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A member of a cluster has the leader of the metadata make its changes (package relay), and reads its own copy of the catalogue. It
@@ -51,8 +51,8 @@ func (h *Hub) submit(ctx context.Context, r metadata.Request) ([]object.Result, 
 	if err != nil {
 		return nil, err
 	}
-	if err := h.keeper.AwaitVisible(ctx, revision); status.CodeOf(err) == status.Unavailable {
-		return nil, status.Errorf(status.Unavailable, "the change is stored, but not in force everywhere: %v", err)
+	if err := h.keeper.AwaitVisible(ctx, revision); errcode.CodeOf(err) == errcode.Unavailable {
+		return nil, errcode.Errorf(errcode.Unavailable, "the change is stored, but not in force everywhere: %v", err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -72,8 +72,8 @@ func (h *Hub) applyAsMember(ctx context.Context, r metadata.Request) ([]object.R
 	if r.Changes = locks.Kept(); err == nil {
 		results, err = h.submitIf(ctx, r, locks.premises)
 	}
-	if status.CodeOf(err) == status.Precondition { // a second attempt refuses only that deletion
-		err = status.Wrapf(status.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
+	if errcode.CodeOf(err) == errcode.Precondition { // a second attempt refuses only that deletion
+		err = errcode.Wrapf(errcode.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
 	}
 	gone := make(map[object.Key]bool)
 	for i := range results {
@@ -127,7 +127,7 @@ func (h *Hub) awaitVisible(ctx context.Context, revision uint64) error {
 const revisionTimeout = 3 * time.Second
 
 // AwaitRevision reports whether the node has a revision of the metadata. A member of a cluster waits a moment for it, and fails with
-// status.Unavailable if it cannot tell whether the revision exists.
+// errcode.Unavailable if it cannot tell whether the revision exists.
 func (h *Hub) AwaitRevision(ctx context.Context, revision uint64) (bool, error) {
 	if h.keeper == nil {
 		return revision <= h.Revision(), nil

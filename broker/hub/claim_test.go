@@ -10,13 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A visitor is an MQTT connection to a member of a cluster, which ends when it is asked to.
@@ -217,7 +217,7 @@ func TestOneNodeGivesAnExclusiveSubscription(t *testing.T) {
 				if err := v.Reserve("t"); err == nil {
 					n.subscribes(v.Session, "$exclusive/t", 1)
 					owners <- v
-				} else if status.CodeOf(err) != status.TooMany {
+				} else if errcode.CodeOf(err) != errcode.TooMany {
 					f.Error(err)
 				}
 			})

@@ -5,11 +5,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/relay"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -77,7 +77,7 @@ func (h *Hub) found() error {
 // committed is in force. The roster is no sign of that, since it changes before the objects of the same snapshot are installed.
 func (h *Hub) AwaitCatalogue(ctx context.Context) error {
 	if h.joins && !h.metadata.CatchUpUntil(ctx.Done()) {
-		return cmp.Or[error](ctx.Err(), status.ErrClosed)
+		return cmp.Or[error](ctx.Err(), errcode.ErrClosed)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (h *Hub) Outage() (time.Duration, error) {
 	}
 	lasts, err := h.keeper.Outage()
 	if stall, number := h.store.Stall(); stall > lasts {
-		lasts, err = stall, status.Errorf(status.Unavailable, "shard %d does not respond: %s", number, h.whySilent(number))
+		lasts, err = stall, errcode.Errorf(errcode.Unavailable, "shard %d does not respond: %s", number, h.whySilent(number))
 	}
 	if err != nil && h.store.Journal().SyncPending() >= time.Second {
 		err = errSlowDisk
@@ -98,7 +98,7 @@ func (h *Hub) Outage() (time.Duration, error) {
 }
 
 // errSlowDisk is the cause of an outage during an fsync that has taken a second or more.
-var errSlowDisk = status.Errorf(status.Unavailable, "this node's disk does not answer an fsync: check the volume")
+var errSlowDisk = errcode.Errorf(errcode.Unavailable, "this node's disk does not answer an fsync: check the volume")
 
 // whySilent returns what the heartbeats of the members show about a shard that does not respond.
 func (h *Hub) whySilent(shardNumber int) string {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/watchdog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 )
 
 // Components returns the locks and loops without which the node cannot serve, for one watchdog. Each may wait for those before it: a

@@ -5,10 +5,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -41,7 +41,7 @@ func (h *Hub) submitIf(ctx context.Context, r metadata.Request, premises []premi
 		return nil, err
 	}
 	results, err := h.submit(ctx, r)
-	if status.CodeOf(err) == status.Unavailable {
+	if errcode.CodeOf(err) == errcode.Unavailable {
 		h.releaseAfterOutcome(claims)
 	} else if !h.stopping() { // otherwise the outcome is unknown, too, and the end of the lease frees them
 		release(claims)

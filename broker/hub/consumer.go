@@ -3,9 +3,9 @@ package hub
 import (
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Consume adds a consumer to a queue; deliveries begin at once, possibly before Consume returns unless Paused is set.
@@ -18,7 +18,7 @@ func (v *VirtualHost) Consume(access *auth.Access, name string, o shard.Consumer
 		return nil, err
 	}
 	if o.Passive && refusesGet(q.Spec().Arguments) {
-		return nil, status.Errorf(status.Locked, "cannot obtain access to locked queue '%s' in vhost '%s'. basic.get operations are not supported by quorum queues with single active consumer", name, v.Name())
+		return nil, errcode.Errorf(errcode.Locked, "cannot obtain access to locked queue '%s' in vhost '%s'. basic.get operations are not supported by quorum queues with single active consumer", name, v.Name())
 	}
 	return q.Join(o)
 }

@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 func TestGetBesideASingleActiveConsumer(t *testing.T) {
@@ -15,7 +15,7 @@ func TestGetBesideASingleActiveConsumer(t *testing.T) {
 	for kind, locked := range map[string]bool{"classic": false, "quorum": true} {
 		b.queue(kind, object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-queue-type": kind, "x-single-active-consumer": true}})
 		_, err := b.host.Consume(b.access, kind, hub.ConsumerOptions{Passive: true, Sink: newSink()})
-		if locked && status.CodeOf(err) != status.Locked || !locked && err != nil {
+		if locked && errcode.CodeOf(err) != errcode.Locked || !locked && err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}

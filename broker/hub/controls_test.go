@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -17,9 +17,9 @@ import (
 // TestReplayControls: the comparison of digests notices each broken promise within 20 seeds.
 func TestReplayControls(t *testing.T) {
 	for name, broken := range map[string]*bool{
-		"TTL computed at apply":                 &control.ExpiryAtApply,
-		"commands for an unknown queue ignored": &control.IgnoreUnknownQueues,
-		"capture with work in flight":           &control.CaptureInFlight,
+		"TTL computed at apply":                 &bugs.ExpiryAtApply,
+		"commands for an unknown queue ignored": &bugs.IgnoreUnknownQueues,
+		"capture with work in flight":           &bugs.CaptureInFlight,
 	} {
 		t.Run(name, func(t *testing.T) {
 			*broken = true
@@ -38,8 +38,8 @@ func TestReplayControls(t *testing.T) {
 
 // TestDifferenceInABigStateIsFoundAtOnce: the whole state is compared seldom then, but the parts that an entry names always are.
 func TestDifferenceInABigStateIsFoundAtOnce(t *testing.T) {
-	control.ExpiryAtApply = true
-	defer func() { control.ExpiryAtApply = false }()
+	bugs.ExpiryAtApply = true
+	defer func() { bugs.ExpiryAtApply = false }()
 	found := digests.ExpectDifference(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := small()
@@ -65,8 +65,8 @@ func TestDifferenceInABigStateIsFoundAtOnce(t *testing.T) {
 // TestFailoverControls: TestFailover notices each broken promise within 20 seeds.
 func TestFailoverControls(t *testing.T) {
 	for name, broken := range map[string]*bool{
-		"a deposed leader keeps its queues": &control.KeepQueuesWhenDeposed,
-		"decide accepted after abort":       &control.DecideAfterAbort,
+		"a deposed leader keeps its queues": &bugs.KeepQueuesWhenDeposed,
+		"decide accepted after abort":       &bugs.DecideAfterAbort,
 	} {
 		t.Run(name, func(t *testing.T) {
 			*broken = true

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -255,7 +255,7 @@ func TestDelayedMessagesAreBounded(t *testing.T) {
 	r, _ := p.Route(nil, []byte("q"))
 	m := durable("x")
 	p.Delay(time.Hour)
-	if _, err := p.Publish(r, &m, nil, 0); status.CodeOf(err) != status.TooMany {
+	if _, err := p.Publish(r, &m, nil, 0); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("one too many: %v", err)
 	}
 	if n := p.send("", "q", durable("x")); n != 0 {

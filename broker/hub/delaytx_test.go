@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // putLater is put of a message that is to wait.
@@ -114,7 +114,7 @@ func TestDelaysInTransactionsAreBounded(t *testing.T) {
 	p.putLater(time.Hour, "q", transientDelay("x"))
 	p.put("q", durable("x"))
 	hold()
-	if err := p.Commit(nil); status.CodeOf(err) != status.TooMany {
+	if err := p.Commit(nil); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("four messages: %v", err)
 	}
 	if n := b.hub.DelayedCount(); n != 0 || b.ready("q") != 0 {
@@ -125,7 +125,7 @@ func TestDelaysInTransactionsAreBounded(t *testing.T) {
 	p.putLater(time.Hour, "q", durable("x"))
 	p.putLater(time.Hour, "q", transientDelay("x"))
 	p.put("full", durable("x"))
-	if err := p.Commit(nil); status.CodeOf(err) != status.Precondition || b.hub.DelayedCount() != 0 {
+	if err := p.Commit(nil); errcode.CodeOf(err) != errcode.Precondition || b.hub.DelayedCount() != 0 {
 		t.Errorf("a full queue: %v, %d wait", err, b.hub.DelayedCount())
 	}
 	for range 3 {
@@ -138,7 +138,7 @@ func TestDelaysInTransactionsAreBounded(t *testing.T) {
 	r, _ := p.Route(nil, []byte("q"))
 	m := durable("x")
 	p.Delay(time.Hour)
-	if _, err := p.Publish(r, &m, nil, 0); status.CodeOf(err) != status.TooMany {
+	if _, err := p.Publish(r, &m, nil, 0); errcode.CodeOf(err) != errcode.TooMany {
 		t.Errorf("when there is no place: %v", err)
 	}
 }

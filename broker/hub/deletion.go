@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // deletionLocks are the queues that a list of conditional changes deletes, locked so that nothing changes between
@@ -99,7 +99,7 @@ func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
 func (l *deletionLocks) ask(q *shard.Queue, c shard.Condition, lock bool, messages *int) (asked shard.LockResult, err error) {
 	if l.silence == nil {
 		asked, err = q.LockForDeletion(c, lock, messages)
-		if l.hub.keeper == nil || status.CodeOf(err) != status.Unavailable && !errors.Is(err, status.ErrClosed) {
+		if l.hub.keeper == nil || errcode.CodeOf(err) != errcode.Unavailable && !errors.Is(err, errcode.ErrClosed) {
 			return asked, err
 		}
 		l.silence = err

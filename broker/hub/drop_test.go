@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // moments is a disk that records the state that a power loss would leave before and after every fsync, from watch on.
@@ -205,7 +205,7 @@ func TestADeletedVirtualHostTakesNothing(t *testing.T) {
 	m.Retain = true
 	late.send("amq.topic", "late", m)
 	late.settle()
-	if _, _, err := v.OpenSession(context.Background(), hub.SessionOptions{ClientID: "late", Expiry: hub.NeverExpires, Access: b.access, Sink: newSink(), Origin: 1, Limit: 1}); status.CodeOf(err) != status.NotFound {
+	if _, _, err := v.OpenSession(context.Background(), hub.SessionOptions{ClientID: "late", Expiry: hub.NeverExpires, Access: b.access, Sink: newSink(), Origin: 1, Limit: 1}); errcode.CodeOf(err) != errcode.NotFound {
 		t.Errorf("a session in a deleted virtual host: %v", err)
 	}
 	b.tenant("")

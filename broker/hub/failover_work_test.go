@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // The clients of TestFailover, and what they were told.
@@ -105,8 +105,8 @@ func (f *failover) one(of []string) string { return of[f.rng.IntN(len(of))] }
 
 // refusal checks the error of a request, and reports whether there was one.
 func (f *failover) refusal(err error) bool {
-	if err != nil && !errors.Is(err, status.ErrClosed) && status.CodeOf(err) != status.Unavailable {
-		f.violate("a request failed with code %v: %v", status.CodeOf(err), err)
+	if err != nil && !errors.Is(err, errcode.ErrClosed) && errcode.CodeOf(err) != errcode.Unavailable {
+		f.violate("a request failed with code %v: %v", errcode.CodeOf(err), err)
 	}
 	return err != nil
 }

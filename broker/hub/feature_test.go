@@ -8,11 +8,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // expectRaised checks that every shard has another digest than before.
@@ -55,7 +55,7 @@ func TestFeatureLevelOnlyRises(t *testing.T) {
 				if level := b.hub.FeatureLevel(); level != feature.Base {
 					t.Fatalf("a single node has level %d", level)
 				}
-				if err := b.hub.RaiseFeatureLevel(t.Context(), feature.Supported+1); status.CodeOf(err) != status.Precondition {
+				if err := b.hub.RaiseFeatureLevel(t.Context(), feature.Supported+1); errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("a level that is not supported: %v", err)
 				}
 				for _, level := range []feature.Level{feature.Replication, feature.Replication, feature.Base} {

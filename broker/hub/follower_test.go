@@ -15,10 +15,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/memnet"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
@@ -240,7 +240,7 @@ func TestIsolatedLeaderFailsItsChange(t *testing.T) {
 	withTrio(t, emptyDisk, func(c *trio) {
 		old := c.leader()
 		c.isolate(old)
-		if err := c.try(old, c.object(object.KindQueue, "/", "lost", object.QueueSpec{Durable: true})); status.CodeOf(err) != status.Unavailable || !strings.Contains(err.Error(), "may or may not") {
+		if err := c.try(old, c.object(object.KindQueue, "/", "lost", object.QueueSpec{Durable: true})); errcode.CodeOf(err) != errcode.Unavailable || !strings.Contains(err.Error(), "may or may not") {
 			c.Errorf("a leader without a quorum answers %v", err)
 		}
 		c.apply(c.leader(old), c.tenant("kept", "q")...)
@@ -258,7 +258,7 @@ func TestFailedChangeIsInstalledWhenCommitted(t *testing.T) {
 		for i := range c.hubs {
 			c.isolate(i)
 		}
-		if err := c.try(old, c.object(object.KindQueue, "/", "late", object.QueueSpec{Durable: true})); status.CodeOf(err) != status.Unavailable {
+		if err := c.try(old, c.object(object.KindQueue, "/", "late", object.QueueSpec{Durable: true})); errcode.CodeOf(err) != errcode.Unavailable {
 			c.Errorf("a leader without a quorum answers %v", err)
 		}
 		c.network.Heal()
@@ -289,7 +289,7 @@ func TestStalePlanIsNotApplied(t *testing.T) {
 				return c.hubs[old].LeadsMetadata()
 			})
 		}, deletion(object.KindVirtualHost, "", "kept", object.DeleteAlways))
-		if status.CodeOf(err) != status.Unavailable {
+		if errcode.CodeOf(err) != errcode.Unavailable {
 			c.Errorf("the change of an earlier leadership gives %v", err)
 		}
 		c.expectSame()
@@ -305,7 +305,7 @@ func TestStopEndsAWaitingChange(t *testing.T) {
 		go func() { failed <- c.try(leader, c.tenant("tenant", "q")...) }() // ends with the hub
 		synctest.Wait()
 		check(c.T, c.hubs[leader].Close(c.Context()))
-		if err := <-failed; !errors.Is(err, status.ErrClosed) {
+		if err := <-failed; !errors.Is(err, errcode.ErrClosed) {
 			c.Errorf("the change gives %v", err)
 		}
 	})

@@ -4,10 +4,10 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/pattern"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Messages reach an exchange without a publisher when they die in a queue, when an exchange with an alternate cannot
@@ -109,5 +109,5 @@ func precondition(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &status.Error{Code: status.Precondition, Text: err.Error()}
+	return &errcode.Error{Code: errcode.Precondition, Text: err.Error()}
 }

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // withTraffic runs a test with each seed on three nodes that share the leaderships.
@@ -141,7 +141,7 @@ func TestEveryWaitEndsInAMinority(t *testing.T) {
 		}
 		f.takes(11*time.Second, "the calls", func() {
 			for range 6 {
-				if err := <-errs; status.CodeOf(err) != status.Unavailable {
+				if err := <-errs; errcode.CodeOf(err) != errcode.Unavailable {
 					f.Errorf("a call ended with %v", err)
 				}
 			}
@@ -179,7 +179,7 @@ func TestAbsentConsumerIsGivenUp(t *testing.T) {
 		f.awaitLeases()
 		tx := f.nodes[2].publisher(message.AMQP091)
 		tx.put("q", durable("half"))
-		if err := tx.Commit([]hub.Settlement{{Consumer: c, Ranges: []hub.Range{{From: 1, To: 1}}}}); status.CodeOf(err) != status.Unavailable {
+		if err := tx.Commit([]hub.Settlement{{Consumer: c, Ranges: []hub.Range{{From: 1, To: 1}}}}); errcode.CodeOf(err) != errcode.Unavailable {
 			f.Errorf("a transaction with a delivery that another consumer holds: %v", err)
 		}
 		other.Settle(queue.Accept, hub.Range{From: 1, To: 1})
@@ -198,7 +198,7 @@ func TestAutoDeleteQueueGoesWithTheNodeOfItsConsumer(t *testing.T) {
 		f.kill(f.nodes[0])
 		eventually(f.T, "the queue is gone", func() bool {
 			_, err := f.nodes[1].host.Queue("q", 1)
-			return status.CodeOf(err) == status.NotFound
+			return errcode.CodeOf(err) == errcode.NotFound
 		})
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // TestJoinWhileAQueueGoes: a consumer that joins a queue during its removal gets a not-found error, and never joins the
@@ -39,10 +39,10 @@ func (b *bench) joins(origin uint64, spec object.QueueSpec) bool {
 	ctx := context.Background()
 	for {
 		_, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: "q", Spec: spec, Origin: origin})
-		if err == nil || status.CodeOf(err) == status.NotFound {
+		if err == nil || errcode.CodeOf(err) == errcode.NotFound {
 			err = b.host.Bind(ctx, b.access, hub.Binding{Source: "amq.fanout", Destination: "q", Origin: origin})
 		}
-		if status.CodeOf(err) == status.NotFound {
+		if errcode.CodeOf(err) == errcode.NotFound {
 			continue // it went in between
 		}
 		if err != nil {
@@ -51,7 +51,7 @@ func (b *bench) joins(origin uint64, spec object.QueueSpec) bool {
 		}
 		s := newSink()
 		c, err := b.host.Consume(b.access, "q", hub.ConsumerOptions{Sink: s, Origin: origin})
-		if status.CodeOf(err) == status.NotFound {
+		if errcode.CodeOf(err) == errcode.NotFound {
 			continue
 		}
 		if err != nil {
@@ -128,7 +128,7 @@ func TestJoinWaitsForADeletion(t *testing.T) {
 		if err := <-deleted; err != nil {
 			t.Error(err)
 		}
-		if err := <-joined; status.CodeOf(err) != status.NotFound {
+		if err := <-joined; errcode.CodeOf(err) != errcode.NotFound {
 			t.Errorf("joined: %v", err)
 		}
 	})

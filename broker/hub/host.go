@@ -12,8 +12,9 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/policy"
 	"github.com/turnstone-mq/turnstone/broker/producer"
@@ -21,7 +22,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/session"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -142,20 +142,20 @@ func (v *VirtualHost) DeclareExchange(ctx context.Context, access *auth.Access, 
 		return err
 	}
 	if strings.HasPrefix(d.Name, "amq.") {
-		return status.Errorf(status.Refused, "exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
+		return errcode.Errorf(errcode.Refused, "exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
 	}
 	if err := v.admit(object.KindExchange, d.Name, d.Spec.Arguments); err != nil {
 		return err
 	}
 	if d.Spec.Durable || v.hub.keeper != nil {
 		err := v.hub.declare(ctx, object.KindExchange, v.Name(), d.Name, d.Spec)
-		if spec, ok := v.router.Exchange(d.Name); ok && err != nil && (v.hub.keeper == nil || status.CodeOf(err) == status.Precondition) { // another client has declared it meanwhile
+		if spec, ok := v.router.Exchange(d.Name); ok && err != nil && (v.hub.keeper == nil || errcode.CodeOf(err) == errcode.Precondition) { // another client has declared it meanwhile
 			return v.equivalentExchange(d, spec)
 		}
 		return err
 	}
 	if err := catalog.CheckExchange(d.Spec, v.hub.strictness()); err != nil {
-		return &status.Error{Code: status.Precondition, Text: err.Error()}
+		return &errcode.Error{Code: errcode.Precondition, Text: err.Error()}
 	}
 	v.expectExchange(d.Spec)
 	var err error
@@ -179,7 +179,7 @@ func (v *VirtualHost) Exchange(access *auth.Access, name string) (object.Exchang
 func (v *VirtualHost) existingExchange(ctx context.Context, name string) (object.ExchangeSpec, error) {
 	spec, ok, err := v.findExchange(ctx, name)
 	if err == nil && !ok {
-		err = status.Errorf(status.NotFound, "no exchange '%s' in vhost '%s'", name, v.Name())
+		err = errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", name, v.Name())
 	}
 	return spec, err
 }
@@ -199,7 +199,7 @@ func (v *VirtualHost) findExchange(ctx context.Context, name string) (spec objec
 
 func (v *VirtualHost) equivalentExchange(d ExchangeDeclaration, spec object.ExchangeSpec) error {
 	differ := func(field string, want, have any) error {
-		return status.Errorf(status.Precondition, "inequivalent arg '%s' for exchange '%s' in vhost '%s': received '%v' but current is '%v'", field, d.Name, v.Name(), want, have)
+		return errcode.Errorf(errcode.Precondition, "inequivalent arg '%s' for exchange '%s' in vhost '%s': received '%v' but current is '%v'", field, d.Name, v.Name(), want, have)
 	}
 	switch {
 	case d.Spec.Type != spec.Type:
@@ -212,7 +212,7 @@ func (v *VirtualHost) equivalentExchange(d ExchangeDeclaration, spec object.Exch
 		return differ("internal", d.Spec.Internal, spec.Internal)
 	}
 	if name, ok := v.equivalence().Exchange(d.Spec.Arguments, spec.Arguments); ok {
-		return status.Errorf(status.Precondition, "inequivalent arg '%s' for exchange '%s' in vhost '%s': %s", name, d.Name, v.Name(), object.Mismatch(name, d.Spec.Arguments, spec.Arguments))
+		return errcode.Errorf(errcode.Precondition, "inequivalent arg '%s' for exchange '%s' in vhost '%s': %s", name, d.Name, v.Name(), object.Mismatch(name, d.Spec.Arguments, spec.Arguments))
 	}
 	return nil
 }
@@ -227,10 +227,10 @@ func (v *VirtualHost) DeleteExchange(ctx context.Context, access *auth.Access, n
 		return err
 	}
 	if name == "" || strings.HasPrefix(name, "amq.") {
-		return status.Errorf(status.Refused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, v.Name())
+		return errcode.Errorf(errcode.Refused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, v.Name())
 	}
 	if ifUnused && v.router.InUse(name) {
-		return status.Errorf(status.Precondition, "exchange '%s' in vhost '%s' in use", name, v.Name())
+		return errcode.Errorf(errcode.Precondition, "exchange '%s' in vhost '%s' in use", name, v.Name())
 	}
 	if spec.Durable || v.hub.keeper != nil {
 		return v.hub.undeclare(ctx, object.KindExchange, v.Name(), name, deletionOf(ifUnused, false))
@@ -278,11 +278,11 @@ func (v *VirtualHost) DeclareQueue(ctx context.Context, access *auth.Access, d Q
 	}
 	for attempt := 0; ; attempt++ {
 		q, err := v.declared(ctx, access, d)
-		if status.CodeOf(err) != status.NotFound || d.Passive || generated && attempt > 0 || attempt == declareAttempts {
+		if errcode.CodeOf(err) != errcode.NotFound || d.Passive || generated && attempt > 0 || attempt == declareAttempts {
 			return q, err
 		}
 		if !generated && strings.HasPrefix(d.Name, "amq.") {
-			return nil, status.Errorf(status.Refused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
+			return nil, errcode.Errorf(errcode.Refused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
 		}
 		if err := v.mayDeadLetter(access, d.Name, d.Spec.Arguments); err != nil {
 			return nil, err
@@ -304,13 +304,13 @@ func (v *VirtualHost) DeclareQueue(ctx context.Context, access *auth.Access, d Q
 func (v *VirtualHost) roomForQueue(name string) error {
 	spec := v.hub.hostSpec(v.Name())
 	if spec.NoQueues {
-		return status.Errorf(status.TooMany, "cannot declare queue '%s' in vhost '%s': its noQueues is set", name, v.Name())
+		return errcode.Errorf(errcode.TooMany, "cannot declare queue '%s' in vhost '%s': its noQueues is set", name, v.Name())
 	}
 	v.mu.RLock()
 	n := len(v.queues) - v.replies
 	v.mu.RUnlock()
 	if spec.MaxQueues > 0 && n >= spec.MaxQueues {
-		return status.Errorf(status.TooMany, "cannot declare queue '%s' in vhost '%s': queue limit in vhost '%s' (%d) is reached", name, v.Name(), v.Name(), spec.MaxQueues)
+		return errcode.Errorf(errcode.TooMany, "cannot declare queue '%s' in vhost '%s': queue limit in vhost '%s' (%d) is reached", name, v.Name(), v.Name(), spec.MaxQueues)
 	}
 	return nil
 }
@@ -406,7 +406,7 @@ func randomName() string {
 }
 
 func locked(queue, vhost string) error {
-	return status.Errorf(status.Locked, "cannot obtain exclusive access to locked queue '%s' in vhost '%s'. It could be originally declared on another connection "+
+	return errcode.Errorf(errcode.Locked, "cannot obtain exclusive access to locked queue '%s' in vhost '%s'. It could be originally declared on another connection "+
 		"or the exclusive property value does not match that of the original declaration.", queue, vhost)
 }
 
@@ -453,7 +453,7 @@ func (v *VirtualHost) findQueue(ctx context.Context, name string, origin uint64)
 		return nil, err
 	}
 	if q == nil {
-		return nil, status.Errorf(status.NotFound, "no queue '%s' in vhost '%s'", name, v.Name())
+		return nil, errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", name, v.Name())
 	}
 	if !q.MayUse(origin) {
 		return nil, locked(name, v.Name())
@@ -478,8 +478,8 @@ func routerError(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &e):
-		codes := map[router.Code]status.Code{router.NotFound: status.NotFound, router.Reserved: status.Refused, router.Inequivalent: status.Precondition, router.InUse: status.Precondition, router.UnknownType: status.Invalid, router.BadArgument: status.Precondition}
-		return &status.Error{Code: codes[e.Code], Text: e.Error()}
+		codes := map[router.Code]errcode.Code{router.NotFound: errcode.NotFound, router.Reserved: errcode.Refused, router.Inequivalent: errcode.Precondition, router.InUse: errcode.Precondition, router.UnknownType: errcode.Invalid, router.BadArgument: errcode.Precondition}
+		return &errcode.Error{Code: codes[e.Code], Text: e.Error()}
 	}
 	return err
 }

@@ -37,10 +37,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
@@ -55,7 +56,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/scatter"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/shutdown"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 	"github.com/turnstone-mq/turnstone/broker/usage"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -99,7 +99,7 @@ type Options struct {
 
 func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
 	if o.Selector == nil {
-		return nil, status.Errorf(status.Precondition, "the node that leads the queue does not evaluate selectors")
+		return nil, errcode.Errorf(errcode.Precondition, "the node that leads the queue does not evaluate selectors")
 	}
 	return o.Selector(encoded)
 }
@@ -413,11 +413,11 @@ func (h *Hub) VirtualHost(name string) (*VirtualHost, error) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if h.closed.Load() {
-		return nil, status.ErrClosed
+		return nil, errcode.ErrClosed
 	}
 	v := h.hosts[name]
 	if v == nil {
-		return nil, status.Errorf(status.NotFound, "vhost %q not found", name)
+		return nil, errcode.Errorf(errcode.NotFound, "vhost %q not found", name)
 	}
 	return v, nil
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/retain"
 	"github.com/turnstone-mq/turnstone/broker/router"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
@@ -542,7 +542,7 @@ func TestDeleteQueue(t *testing.T) {
 	p := b.publisher(message.AMQP091)
 	p.send("", "q", durable("x"))
 	p.settle()
-	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, false, true); status.CodeOf(err) != status.Precondition {
+	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, false, true); errcode.CodeOf(err) != errcode.Precondition {
 		t.Errorf("a queue with a message was deleted if-empty: %v", err)
 	}
 	s := newSink()
@@ -560,7 +560,7 @@ func TestDeleteQueue(t *testing.T) {
 	if _, err := b.host.DeleteQueue(ctx, b.access, "held", 1, false, true); err != nil {
 		t.Errorf("if-empty: a queue whose only message is with a consumer was not deleted: %v", err)
 	}
-	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, true, false); status.CodeOf(err) != status.Precondition {
+	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, true, false); errcode.CodeOf(err) != errcode.Precondition {
 		t.Errorf("a queue with a consumer was deleted if-unused: %v", err)
 	}
 	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, false, false); err != nil {
@@ -582,7 +582,7 @@ func TestAutoDeleteAndExclusive(t *testing.T) {
 	c.Close()
 	deadline := time.Now().Add(settleInterval)
 	for {
-		if _, err := b.host.Queue("auto", 1); status.CodeOf(err) == status.NotFound {
+		if _, err := b.host.Queue("auto", 1); errcode.CodeOf(err) == errcode.NotFound {
 			break
 		}
 		if time.Now().After(deadline) {
@@ -592,11 +592,11 @@ func TestAutoDeleteAndExclusive(t *testing.T) {
 	if _, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: "mine", Exclusive: true, Origin: 7}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.host.Queue("mine", 8); status.CodeOf(err) != status.Locked {
+	if _, err := b.host.Queue("mine", 8); errcode.CodeOf(err) != errcode.Locked {
 		t.Errorf("another connection may use an exclusive queue: %v", err)
 	}
 	b.host.RemoveExclusiveQueues(7)
-	if _, err := b.host.Queue("mine", 7); status.CodeOf(err) != status.NotFound {
+	if _, err := b.host.Queue("mine", 7); errcode.CodeOf(err) != errcode.NotFound {
 		t.Errorf("an exclusive queue outlives its connection: %v", err)
 	}
 }

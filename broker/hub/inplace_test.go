@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // An object changes limits, times to live and dead letters of its queue while the queue lives and holds messages. Clients
@@ -54,7 +54,7 @@ func TestQueueChangesInPlace(t *testing.T) {
 			_, err := b.host.DeclareQueue(context.Background(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, Arguments: a}})
 			return err
 		}
-		if err := declare(nil); status.CodeOf(err) != status.Precondition {
+		if err := declare(nil); errcode.CodeOf(err) != errcode.Precondition {
 			t.Errorf("a declaration as the queue was: %v", err)
 		}
 		if err := declare(object.Arguments{"x-max-length": 3, "x-dead-letter-exchange": "amq.fanout"}); err != nil {

@@ -10,11 +10,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/events"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // hostOf returns the virtual host of a queue.
@@ -286,12 +286,12 @@ func outcome(results []object.Result, err error) error {
 	if r.Outcome != object.Refused && r.Outcome != object.Conflict {
 		return nil
 	}
-	codes := map[object.Reason]status.Code{
-		object.ReasonMissing: status.NotFound, object.ReasonInequivalent: status.Precondition, object.ReasonNotEmpty: status.Precondition,
-		object.ReasonInUse: status.Precondition, object.ReasonProtected: status.Refused, object.ReasonInvalid: status.Precondition,
-		object.ReasonUnavailable: status.Unavailable, object.ReasonOwned: status.Precondition, object.ReasonDiffers: status.Precondition,
+	codes := map[object.Reason]errcode.Code{
+		object.ReasonMissing: errcode.NotFound, object.ReasonInequivalent: errcode.Precondition, object.ReasonNotEmpty: errcode.Precondition,
+		object.ReasonInUse: errcode.Precondition, object.ReasonProtected: errcode.Refused, object.ReasonInvalid: errcode.Precondition,
+		object.ReasonUnavailable: errcode.Unavailable, object.ReasonOwned: errcode.Precondition, object.ReasonDiffers: errcode.Precondition,
 	}
-	return &status.Error{Code: codes[r.Reason], Text: strings.TrimSuffix(r.Message, ".")}
+	return &errcode.Error{Code: codes[r.Reason], Text: strings.TrimSuffix(r.Message, ".")}
 }
 
 // clientOwner makes changes on behalf of clients: the objects that they declare have no owner, and they may delete the
@@ -301,7 +301,7 @@ const clientOwner = catalog.Anyone
 // checkQueue validates the arguments of a queue that is no object.
 func (h *Hub) checkQueue(spec object.QueueSpec) error {
 	if err := catalog.CheckQueue(spec, h.strictness()); err != nil {
-		return &status.Error{Code: status.Precondition, Text: err.Error()}
+		return &errcode.Error{Code: errcode.Precondition, Text: err.Error()}
 	}
 	return nil
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // groupOfBody is hub.Options.Group of the tests: the group is the text before a colon; an exclamation mark closes it.
@@ -200,7 +200,7 @@ func TestBatchOfLastValues(t *testing.T) {
 				check(t, tx.Commit(nil))
 				tx.put("q", durable("a:6"))
 				tx.put("q", durable("d:2"))
-				if err := tx.Commit(nil); status.CodeOf(err) != status.Precondition {
+				if err := tx.Commit(nil); errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("a full queue takes a transaction with another key: %v", err)
 				}
 

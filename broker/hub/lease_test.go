@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // withMembers runs a test on a cluster without objects, whose nodes have leases. The first node leads all groups.
@@ -82,7 +82,7 @@ func TestLeaseEndsUnderACut(t *testing.T) {
 		f.isolate(2)
 		time.Sleep(5 * time.Second)
 		lasts, err := f.nodes[2].hub.Outage()
-		if lasts < 2*time.Second || status.CodeOf(err) != status.Unavailable || !strings.Contains(err.Error(), "majority") {
+		if lasts < 2*time.Second || errcode.CodeOf(err) != errcode.Unavailable || !strings.Contains(err.Error(), "majority") {
 			f.Errorf("outage of %v: %v", lasts, err)
 		}
 		if holders := f.nodes[0].hub.LeaseHolders(); len(holders) != 2 || !f.nodes[1].serves() {

@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // TestTopicMapping: bindings that were made for RabbitMQ get topics with dots, also after a restart, and the broker's own topics stay
@@ -32,7 +32,7 @@ func TestTopicMapping(t *testing.T) {
 		t.Error("the publisher's route is from before the change")
 	}
 	p.settle()
-	if _, err := p.Route([]byte("amq.topic"), []byte("$events.clients/c/connected")); status.CodeOf(err) != status.Refused {
+	if _, err := p.Route([]byte("amq.topic"), []byte("$events.clients/c/connected")); errcode.CodeOf(err) != errcode.Refused {
 		t.Errorf("a client publishes the routing key of an event: %v", err)
 	}
 	if err := b.hub.Close(t.Context()); err != nil {

@@ -3,11 +3,11 @@ package hub
 import (
 	"context"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Peers of Options.
@@ -26,7 +26,7 @@ func (h *Hub) connect() error {
 // the progress.
 func (h *Hub) WantMembers(ctx context.Context, seats []membership.Seat) error {
 	if h.relay == nil {
-		return status.Errorf(status.Precondition, "the node has no address for peers")
+		return errcode.Errorf(errcode.Precondition, "the node has no address for peers")
 	}
 	ctx, cancel := context.WithTimeout(ctx, liveness.Timeout)
 	defer cancel()

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A script takes a queue through its life, with each step on any node, and knows the answer to each. A step returns false if its
@@ -82,7 +82,7 @@ func (s *script) expect(at *site, step string, err error, got, want any) bool {
 	case s.isVoid():
 	case err == nil && got == want:
 		return true
-	case s.rough && (status.CodeOf(err) == status.Unavailable || d.Exclusive || !d.Spec.Durable || d.Spec.AutoDelete && s.consumer != nil):
+	case s.rough && (errcode.CodeOf(err) == errcode.Unavailable || d.Exclusive || !d.Spec.Durable || d.Spec.AutoDelete && s.consumer != nil):
 	default:
 		s.violate("%+v after %q: got %v, want %v; error: %v", d, s.steps, got, want, err)
 	}
@@ -90,11 +90,11 @@ func (s *script) expect(at *site, step string, err error, got, want any) bool {
 }
 
 // expectError is expect for a step that must fail.
-func (s *script) expectError(at *site, step string, err error, want status.Code) bool {
-	if status.CodeOf(err) == want {
+func (s *script) expectError(at *site, step string, err error, want errcode.Code) bool {
+	if errcode.CodeOf(err) == want {
 		return s.expect(at, step, nil, want, want)
 	}
-	return s.expect(at, step, err, status.CodeOf(err), want)
+	return s.expect(at, step, err, errcode.CodeOf(err), want)
 }
 
 func (s *script) declare(at *site) bool {
@@ -143,7 +143,7 @@ func (s *script) deleteIf(at *site, unused, empty bool) (int, error) {
 func (s *script) deleteIfEmpty(at *site) bool {
 	_, err := s.deleteIf(at, false, true)
 	if len(s.ready) > 0 {
-		return s.expectError(at, "delete if empty", err, status.Precondition)
+		return s.expectError(at, "delete if empty", err, errcode.Precondition)
 	}
 	return s.expect(at, "delete if empty", err, nil, nil) && s.miss(at) && s.declare(at)
 }
@@ -170,7 +170,7 @@ func (s *script) deleteIfUnused(at *site) bool {
 		return true
 	}
 	_, err := s.deleteIf(at, true, false)
-	return s.expectError(at, "delete if unused", err, status.Precondition)
+	return s.expectError(at, "delete if unused", err, errcode.Precondition)
 }
 
 func (s *script) closeConsumer() {
@@ -183,7 +183,7 @@ func (s *script) delete(at *site) bool {
 	if s.closeConsumer(); s.declaration.Spec.AutoDelete {
 		return s.await(at, "the end of "+s.declaration.Name, func() bool {
 			_, err := at.host.Queue(s.declaration.Name, s.declaration.Origin) // a declaration would keep it
-			return status.CodeOf(err) == status.NotFound || s.isVoid()
+			return errcode.CodeOf(err) == errcode.NotFound || s.isVoid()
 		})
 	}
 	_, err := s.deleteIf(at, !s.rough, false)
@@ -192,7 +192,7 @@ func (s *script) delete(at *site) bool {
 
 func (s *script) miss(at *site) bool {
 	_, err := s.find(at)
-	return s.expectError(at, "miss", err, status.NotFound)
+	return s.expectError(at, "miss", err, errcode.NotFound)
 }
 
 // deleteScriptQueues deletes the queues of the scripts that did not end. Exclusive ones must go by themselves.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // The consumers of the model.
@@ -106,7 +106,7 @@ func (k *taker) join() bool {
 }
 
 func (k *taker) isExcluded(err error) bool {
-	return k.Exclusive && status.CodeOf(err) == status.Refused
+	return k.Exclusive && errcode.CodeOf(err) == errcode.Refused
 }
 
 // activate records that the consumer takes messages; model.mu is held.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // TestTransientNamesAreTaken: while a client has a transient queue or exchange, the catalogue creates no object of that name, which would
@@ -57,11 +57,11 @@ func TestTransientAndDurableAtOnce(t *testing.T) {
 			for i := range names {
 				name := fmt.Sprint("n", i)
 				_, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: durable}, Origin: 1})
-				if err != nil && status.CodeOf(err) != status.Precondition {
+				if err != nil && errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("queue %s, durable %v: %v", name, durable, err)
 				}
 				err = b.host.DeclareExchange(ctx, b.access, hub.ExchangeDeclaration{Name: name, Spec: object.ExchangeSpec{Type: object.ExchangeFanout, Durable: durable}})
-				if err != nil && status.CodeOf(err) != status.Precondition {
+				if err != nil && errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("exchange %s, durable %v: %v", name, durable, err)
 				}
 			}

@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Every node makes one change of the catalogue at a time, and renews its lease only while it keeps up with them. So the caller's node
@@ -113,8 +113,8 @@ func (h *Hub) deleteDependents(ctx context.Context, r metadata.Request, c object
 
 // afterPortions returns the error of a portion that follows a number of changes.
 func afterPortions(err error, done int) error {
-	if done == 0 || errors.Is(err, status.ErrClosed) {
+	if done == 0 || errors.Is(err, errcode.ErrClosed) {
 		return err
 	}
-	return status.Wrapf(status.Unavailable, err, "%d changes are made; repeat the request for the others, of which the next failed: %v", done, err)
+	return errcode.Wrapf(errcode.Unavailable, err, "%d changes are made; repeat the request for the others, of which the next failed: %v", done, err)
 }

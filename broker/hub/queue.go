@@ -6,10 +6,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/policy"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 func (v *VirtualHost) newQueue(name string, spec object.QueueSpec, i shard.Identity) *shard.Queue {
@@ -43,7 +43,7 @@ func (v *VirtualHost) applied(q *shard.Queue) policy.Applied {
 func equivalent(q *shard.Queue, d QueueDeclaration, compare catalog.Equivalence) error {
 	spec := q.Spec()
 	differ := func(field string, want, have any) error {
-		return status.Errorf(status.Precondition, "inequivalent arg '%s' for queue '%s' in vhost '%s': received '%v' but current is '%v'", field, q.Name(), q.VirtualHost(), want, have)
+		return errcode.Errorf(errcode.Precondition, "inequivalent arg '%s' for queue '%s' in vhost '%s': received '%v' but current is '%v'", field, q.Name(), q.VirtualHost(), want, have)
 	}
 	switch {
 	case d.Exclusive != q.Exclusive():
@@ -54,7 +54,7 @@ func equivalent(q *shard.Queue, d QueueDeclaration, compare catalog.Equivalence)
 		return differ("auto_delete", d.Spec.AutoDelete, spec.AutoDelete)
 	}
 	if name, ok := compare.Queue(d.Spec.Arguments, spec.Arguments); ok {
-		return status.Errorf(status.Precondition, "inequivalent arg '%s' for queue '%s' in vhost '%s': %s", name, q.Name(), q.VirtualHost(), object.Mismatch(name, d.Spec.Arguments, spec.Arguments))
+		return errcode.Errorf(errcode.Precondition, "inequivalent arg '%s' for queue '%s' in vhost '%s': %s", name, q.Name(), q.VirtualHost(), object.Mismatch(name, d.Spec.Arguments, spec.Arguments))
 	}
 	return nil
 }

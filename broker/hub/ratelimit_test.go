@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // paced is a publisher of MQTT with a pace, of which messages with QoS 0 may be dropped.
@@ -51,7 +51,7 @@ func (p *paced) expect(n int, topic string, qos uint8, want string) {
 	taken, took, err := p.send(n, topic, qos)
 	got := fmt.Sprintf("%d in %v", taken, took.Round(time.Millisecond))
 	if err != nil {
-		got += fmt.Sprintf(", code %d: %v", status.CodeOf(err), err)
+		got += fmt.Sprintf(", code %d: %v", errcode.CodeOf(err), err)
 	}
 	if got != want {
 		p.Errorf("%d of QoS %d to %s: %s\nwant %s", n, qos, topic, got, want)
@@ -95,9 +95,9 @@ func TestDropAndDisconnect(t *testing.T) {
 		b.user("ann", object.UserLimits{Client: object.Rate{MessagesPerSecond: 10}, OnExcess: object.Drop})
 		b.user("bob", object.UserLimits{Client: object.Rate{BytesPerSecond: 50}, OnExcess: object.Disconnect})
 		ann, bob := b.paced("ann", "a"), b.paced("bob", "b")
-		ann.expect(12, "x", 0, fmt.Sprintf("10 in 0s, code %d: the client publishes more than 10 messages per second", status.TooFast))
+		ann.expect(12, "x", 0, fmt.Sprintf("10 in 0s, code %d: the client publishes more than 10 messages per second", errcode.TooFast))
 		ann.expect(10, "x", 1, "10 in 1s") // they cannot be dropped
-		bob.expect(6, "x", 1, fmt.Sprintf("5 in 0s, code %d: the client publishes more than 50 bytes per second", status.Excess))
+		bob.expect(6, "x", 1, fmt.Sprintf("5 in 0s, code %d: the client publishes more than 50 bytes per second", errcode.Excess))
 		s := b.hub.Stats()
 		if s.RateDropped.Load() != 2 || s.RateEnded.Load() != 1 || s.RateSlowed.Load() != 1 {
 			b.Errorf("%d dropped, %d ended, %d slowed down, want 2, 1, 1", s.RateDropped.Load(), s.RateEnded.Load(), s.RateSlowed.Load())
@@ -111,11 +111,11 @@ func TestUserRateIsShared(t *testing.T) {
 			Client: object.Rate{MessagesPerSecond: 8}, User: object.Rate{MessagesPerSecond: 10, BytesPerSecond: 1000}, OnExcess: object.Drop,
 		})
 		one, two := b.paced("ann", "1"), b.paced("ann", "2")
-		one.expect(9, "x", 0, fmt.Sprintf("8 in 0s, code %d: the client publishes more than 8 messages per second", status.TooFast))
-		two.expect(9, "x", 0, fmt.Sprintf("2 in 0s, code %d: user 'ann' publishes more than 10 messages or 1000 bytes per second", status.TooFast))
+		one.expect(9, "x", 0, fmt.Sprintf("8 in 0s, code %d: the client publishes more than 8 messages per second", errcode.TooFast))
+		two.expect(9, "x", 0, fmt.Sprintf("2 in 0s, code %d: user 'ann' publishes more than 10 messages or 1000 bytes per second", errcode.TooFast))
 		time.Sleep(100 * time.Millisecond)
 		// Messages that the user's rate refused cost the second client nothing: its 6 left are enough for the one that the user has.
-		two.expect(6, "x", 0, fmt.Sprintf("1 in 0s, code %d: user 'ann' publishes more than 10 messages or 1000 bytes per second", status.TooFast))
+		two.expect(6, "x", 0, fmt.Sprintf("1 in 0s, code %d: user 'ann' publishes more than 10 messages or 1000 bytes per second", errcode.TooFast))
 	})
 }
 
@@ -135,7 +135,7 @@ func TestRatesOfTopicPolicies(t *testing.T) {
 		policy("lossy", object.TopicPolicySpec{Filter: "lossy/#", MaxMessagesPerSecond: 20, OnExcess: object.Drop})
 		p := b.paced("ann", "a")
 		p.expect(30, "slow/a", 0, "30 in 2s")
-		p.expect(21, "lossy/a", 0, fmt.Sprintf("20 in 0s, code %d: the client publishes more than 20 messages per second to topics of policy 'lossy'", status.TooFast))
+		p.expect(21, "lossy/a", 0, fmt.Sprintf("20 in 0s, code %d: the client publishes more than 20 messages per second to topics of policy 'lossy'", errcode.TooFast))
 		p.expect(100, "free", 0, "100 in 0s")
 	})
 }
@@ -154,6 +154,6 @@ func TestRatesChangeUnderAConnection(t *testing.T) {
 		p.expect(1000, "x", 0, "1000 in 0s")
 		b.user("ann", object.UserLimits{}) // as the configuration has it
 		time.Sleep(time.Minute)
-		p.expect(6, "x", 0, fmt.Sprintf("5 in 0s, code %d: the client publishes more than 5 messages per second", status.TooFast))
+		p.expect(6, "x", 0, fmt.Sprintf("5 in 0s, code %d: the client publishes more than 5 messages per second", errcode.TooFast))
 	})
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 var fanout = object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true}
@@ -140,7 +140,7 @@ func TestAnswersWaitForACutNode(t *testing.T) {
 		_, refused := cut.hub.Connect(cut.access)
 		_, unchanged := cut.put(object.KindExchange, "/", "y", fanout)
 		for _, err := range []error{err, refused, unchanged} {
-			if status.CodeOf(err) != status.Unavailable || !strings.Contains(err.Error(), "majority") {
+			if errcode.CodeOf(err) != errcode.Unavailable || !strings.Contains(err.Error(), "majority") {
 				f.Errorf("the cut node answers %v", err)
 			}
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // DeleteQueue removes a queue and returns how many messages it held. It is no error if there is none.
@@ -17,7 +17,7 @@ func (v *VirtualHost) DeleteQueue(ctx context.Context, access *auth.Access, name
 		return 0, err
 	}
 	q, err := v.findQueue(ctx, name, origin)
-	if status.CodeOf(err) == status.NotFound {
+	if errcode.CodeOf(err) == errcode.NotFound {
 		return 0, nil
 	}
 	if err != nil {
@@ -145,7 +145,7 @@ func (v *VirtualHost) watchLocked(q *shard.Queue, removed func()) *watcher {
 func (v *VirtualHost) RemoveUnused(q *shard.Queue) {
 	// No other connection can begin to use an exclusive queue, so its removal needs no claim.
 	err := v.deleteLockedQueue(context.Background(), q, shard.Condition{Unused: !q.Exclusive()})
-	if err == nil || errors.Is(err, status.ErrClosed) {
+	if err == nil || errors.Is(err, errcode.ErrClosed) {
 		return
 	}
 	v.hub.logger.Warn("cannot remove unused queue, retrying", "vhost", v.Name(), "queue", q.Name(), "error", err)

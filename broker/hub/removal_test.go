@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // TestDeclareQueueThatGoes: a queue that is declared, bound or asked for while its removal is on the way to the disk counts
@@ -55,7 +55,7 @@ func TestDeclareQueueThatGoes(t *testing.T) {
 					t.Error("the queue that goes was declared")
 				}
 				for _, err := range []error{<-bound, <-found} { // the new one may be there already
-					if err != nil && status.CodeOf(err) != status.NotFound {
+					if err != nil && errcode.CodeOf(err) != errcode.NotFound {
 						t.Error(err)
 					}
 				}
@@ -134,7 +134,7 @@ func TestDeclareExchangeThatGoes(t *testing.T) {
 				if err := x.leave(b); err != nil {
 					t.Fatal(err)
 				}
-				if _, err := b.host.Exchange(b.access, "x"); status.CodeOf(err) != status.NotFound {
+				if _, err := b.host.Exchange(b.access, "x"); errcode.CodeOf(err) != errcode.NotFound {
 					t.Fatalf("the exchange outlives its last binding: %v", err)
 				}
 			}
@@ -163,12 +163,12 @@ func TestUnequalDeclarationKeepsNothing(t *testing.T) {
 		b.queue("q", spec)
 		time.Sleep(800 * time.Millisecond)
 		other := hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}, Origin: 1}
-		if _, err := b.host.DeclareQueue(t.Context(), b.access, other); status.CodeOf(err) != status.Precondition {
+		if _, err := b.host.DeclareQueue(t.Context(), b.access, other); errcode.CodeOf(err) != errcode.Precondition {
 			t.Errorf("declared with other arguments: %v", err)
 		}
 		time.Sleep(300 * time.Millisecond)
 		synctest.Wait()
-		if _, err := b.host.Queue("q", 1); status.CodeOf(err) != status.NotFound {
+		if _, err := b.host.Queue("q", 1); errcode.CodeOf(err) != errcode.NotFound {
 			t.Errorf("after its lease: %v", err)
 		}
 	})

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Requests that a node repeats, since their answers were lost or their leader has changed.
@@ -39,7 +39,7 @@ func TestAutoDeleteQueueOutlastsARepeatedJoin(t *testing.T) {
 		c.Close()
 		eventually(f.T, "the queue is gone", func() bool {
 			_, err := n.host.Queue("q", 1)
-			return status.CodeOf(err) == status.NotFound
+			return errcode.CodeOf(err) == errcode.NotFound
 		})
 	})
 }

@@ -9,13 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/retain"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // reporting returns a publisher that is told of messages that were not retained, as in MQTT 5.
@@ -131,7 +131,7 @@ func TestEveryNodeReportsTheLimitOfRetainedMessages(t *testing.T) {
 			n.retain("unreported", "x")
 			p := n.reporting()
 			p.send("amq.topic", "reported", retained(1, "x"))
-			if refused := p.settle(); len(refused) != 1 || status.CodeOf(refused[0].Err) != status.TooMany {
+			if refused := p.settle(); len(refused) != 1 || errcode.CodeOf(refused[0].Err) != errcode.TooMany {
 				t.Errorf("node %d refuses %v", n.number, refused)
 			}
 			if got := n.loadedPayloads(); !slices.Equal(got, []string{large}) {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // TestManyLargeMessagesDueAtOnce: messages that are due together move in transactions that fit into a segment.
@@ -48,7 +48,7 @@ func TestChangeLargerThanASegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	changes := []object.Change{{Object: o}}
-	if _, err := b.hub.Apply(context.Background(), "", changes, hub.ApplyOptions{}); status.CodeOf(err) != status.Unavailable {
+	if _, err := b.hub.Apply(context.Background(), "", changes, hub.ApplyOptions{}); errcode.CodeOf(err) != errcode.Unavailable {
 		t.Errorf("a change of megabytes: %v", err)
 	}
 	b.queue("q", object.QueueSpec{Durable: true})

@@ -5,12 +5,12 @@ import (
 	"crypto/rand"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
 	"github.com/turnstone-mq/turnstone/broker/session"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // OpenProducer returns a user's producer of a name, and makes it if there is none. Expiry is for how many seconds it
@@ -54,7 +54,7 @@ func (v *VirtualHost) KeepWill(access *auth.Access, w *shard.Will) (*KeptWill, e
 	k := &KeptWill{s}
 	_, _, err = s.ReplaceWill(w)
 	if err == nil && v.state.Deleted() { // before its end dropped the shard's sessions, or after
-		err = status.Errorf(status.NotFound, "vhost '%s' was deleted", v.Name())
+		err = errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", v.Name())
 	}
 	if err != nil {
 		k.Release() //nolint:errcheck // the first error is returned, and the next start ends the session

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 func (b *bench) objectMemory() int64 { return b.hub.Budget().Kinds()[budget.Objects].Bytes }
@@ -78,7 +78,7 @@ func TestFullBudgetRefusesOnlyNewObjects(t *testing.T) {
 		b.host.DeclareExchange(t.Context(), b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "direct"}}),
 		b.host.Bind(t.Context(), b.access, hub.Binding{Source: "amq.direct", Destination: "kept", Key: "other"}),
 	} {
-		if !errors.Is(err, budget.ErrExhausted) || status.CodeOf(err) != status.TooMany {
+		if !errors.Is(err, budget.ErrExhausted) || errcode.CodeOf(err) != errcode.TooMany {
 			t.Errorf("declaration %d: %v", i, err)
 		}
 	}

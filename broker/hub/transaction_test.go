@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -119,7 +119,7 @@ func TestTransactionIsRefusedAsAWhole(t *testing.T) {
 		p.put(n, durable("result"))
 	}
 	err := p.Commit([]hub.Settlement{{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: 1, To: 1}}}})
-	if status.CodeOf(err) != status.Precondition {
+	if errcode.CodeOf(err) != errcode.Precondition {
 		t.Errorf("a full queue gives %v", err)
 	}
 	for _, n := range txQueues[1:] {
@@ -171,7 +171,7 @@ func TestRefusedTransactionKeepsTransientMessages(t *testing.T) {
 		settlements = append(settlements, hub.Settlement{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: d.Tag, To: d.Tag}}})
 	}
 	p.put("full", durable("result"))
-	if err := p.Commit(settlements); status.CodeOf(err) != status.Precondition {
+	if err := p.Commit(settlements); errcode.CodeOf(err) != errcode.Precondition {
 		t.Errorf("a full queue gives %v", err)
 	}
 	for i, n := range txQueues {

@@ -8,10 +8,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -106,7 +106,7 @@ func (h *Hub) tryToDiscard(queues []*shard.Queue) bool {
 		changes[i] = deletionOfQueue(q)
 	}
 	_, err := h.applyForClient(context.Background(), changes...)
-	return err == nil || errors.Is(err, status.ErrClosed) || h.stopping()
+	return err == nil || errors.Is(err, errcode.ErrClosed) || h.stopping()
 }
 
 // awaitDiscard waits for the result of discard, but not while the node lacks a lease: then it may take long, and would delay a stop.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // exclusive declares an exclusive queue for a new connection.
@@ -46,7 +46,7 @@ func TestExclusiveNameHasOneOwner(t *testing.T) {
 					var err error
 					if origins[i], err = n.exclusive("mine", nil); err == nil {
 						owners.Add(1)
-					} else if status.CodeOf(err) != status.Locked {
+					} else if errcode.CodeOf(err) != errcode.Locked {
 						f.Error(err)
 					}
 				})

@@ -2,11 +2,11 @@ package hub
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/producer"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
 	"github.com/turnstone-mq/turnstone/broker/session"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/stats"
 	"github.com/turnstone-mq/turnstone/broker/throttle"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 )
@@ -29,7 +29,7 @@ type (
 	Subscription    = shard.Subscription
 	Producer        = producer.Producer
 	Will            = shard.Will
-	Stats           = stats.Totals
+	Stats           = counters.Totals
 )
 
 // Types of publishers for endpoints.
@@ -40,7 +40,7 @@ type (
 	Death              = publisher.Death
 	Dead               = publisher.Dead
 	PublisherOptions   = publisher.Options
-	Blockage           = stats.Blockage
+	Blockage           = counters.Blockage
 	RateLimiter        = throttle.Limiter
 	RateLimiterOptions = throttle.Options
 )

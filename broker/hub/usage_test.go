@@ -10,10 +10,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // withThreeNodes runs a test on a settled cluster, whose first node has the queues and sessions of the ledger.
@@ -30,7 +30,7 @@ func (b *bench) expectConnect(user string, admitted bool) (disconnect func()) {
 	b.Helper()
 	access := b.login(user, "", "/")
 	v, err := b.hub.Connect(access)
-	if admitted && err != nil || !admitted && status.CodeOf(err) != status.TooMany {
+	if admitted && err != nil || !admitted && errcode.CodeOf(err) != errcode.TooMany {
 		b.Fatalf("%s connects: %v", user, err)
 	}
 	return func() { v.Disconnect(access) }

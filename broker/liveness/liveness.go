@@ -21,10 +21,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/notify"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -149,11 +149,11 @@ func (k *Keeper) Outage() (time.Duration, error) {
 }
 
 func (k *Keeper) errNoLease() error {
-	return status.Errorf(status.Unavailable, "this node has no lease: %s", k.state.Load().obstacle)
+	return errcode.Errorf(errcode.Unavailable, "this node has no lease: %s", k.state.Load().obstacle)
 }
 
 // AwaitLease returns at once, without lock or allocation, while the lease is valid. Otherwise it waits for one, until ended is closed or
-// for Timeout, and then fails with status.Unavailable.
+// for Timeout, and then fails with errcode.Unavailable.
 func (k *Keeper) AwaitLease(ended <-chan struct{}) error {
 	if k.Lease() != 0 {
 		return nil
@@ -171,7 +171,7 @@ func (k *Keeper) AwaitVisible(ctx context.Context, revision uint64) error {
 		if k.Lease() == 0 {
 			return k.errNoLease()
 		}
-		return status.Errorf(status.Unavailable, "revision %d of the catalogue has not reached all members: check the members and their links", revision)
+		return errcode.Errorf(errcode.Unavailable, "revision %d of the catalogue has not reached all members: check the members and their links", revision)
 	})
 }
 
@@ -190,7 +190,7 @@ func (k *Keeper) await(ended <-chan struct{}, holds func() bool, failure func() 
 		case <-ended:
 			return failure()
 		case <-k.o.Closing:
-			return status.ErrClosed
+			return errcode.ErrClosed
 		}
 	}
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/router"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -111,7 +111,7 @@ func (s *Service) bindingOf(v *hub.VirtualHost, spec object.BindingSpec) (b hub.
 		b.ToExchange, b.Destination = true, exchangeNamed(b.Destination)
 		present = v.BindingsTo(b.Destination)
 	default:
-		return b, false, status.Errorf(status.Invalid, "destinationType %q is neither %s nor %s", spec.DestinationType, object.DestinationQueue, object.DestinationExchange)
+		return b, false, errcode.Errorf(errcode.Invalid, "destinationType %q is neither %s nor %s", spec.DestinationType, object.DestinationQueue, object.DestinationExchange)
 	}
 	if err := checkShort("routing key", b.Key); err != nil {
 		return b, false, err
@@ -157,7 +157,7 @@ func (s *Service) Unbind(ctx context.Context, c *Caller, vhost string, spec obje
 	if err := v.MayUnbind(ctx, access, b); err != nil { // see DeleteQueue
 		return err
 	}
-	return status.Errorf(status.NotFound, "no binding of %s '%s' to exchange '%s' with key '%s' in vhost '%s'", spec.DestinationType, b.Destination, b.Source, b.Key, v.Name())
+	return errcode.Errorf(errcode.NotFound, "no binding of %s '%s' to exchange '%s' with key '%s' in vhost '%s'", spec.DestinationType, b.Destination, b.Source, b.Key, v.Name())
 }
 
 // Route returns the queues that a message would reach, and the bindings on its way. It publishes nothing, and evaluates no

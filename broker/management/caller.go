@@ -12,8 +12,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Tag is a right of a user to manage the broker.
@@ -104,8 +104,8 @@ type TagError struct {
 	Needed Tag
 }
 
-// StatusCode returns status.Refused.
-func (e *TagError) StatusCode() status.Code { return status.Refused }
+// StatusCode returns errcode.Refused.
+func (e *TagError) StatusCode() errcode.Code { return errcode.Refused }
 
 func (e *TagError) Error() string {
 	if e.Needed == Policymaker {
@@ -114,11 +114,11 @@ func (e *TagError) Error() string {
 	return fmt.Sprintf("user %q needs the tag %s for this", e.User, e.Needed)
 }
 
-// MayAnything returns an error of code status.Refused if the user has a right for no name in any virtual host. It refuses a
+// MayAnything returns an error of code errcode.Refused if the user has a right for no name in any virtual host. It refuses a
 // request before its body is read.
 func (c *Caller) MayAnything(right auth.Action) error {
 	if c.access == nil || !c.access.MayAnything(right) {
-		return status.Errorf(status.Refused, "user %q needs a permission to %s for this, and has none in any vhost", c.User(), right)
+		return errcode.Errorf(errcode.Refused, "user %q needs a permission to %s for this, and has none in any vhost", c.User(), right)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (c *Caller) Check() error {
 // in returns the user's access to a virtual host; an error if it has no permission there.
 func (c *Caller) in(vhost string) (*auth.Access, error) {
 	if c.access == nil {
-		return nil, status.Errorf(status.Refused, "access to vhost '%s' needs a user", vhost)
+		return nil, errcode.Errorf(errcode.Refused, "access to vhost '%s' needs a user", vhost)
 	}
 	return c.access.In(vhost)
 }

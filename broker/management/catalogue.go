@@ -10,9 +10,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/policy"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // AnyOwner is the owner for changes by hand, as those of AMQP clients are: new objects get no owner, and others keep theirs.
@@ -68,7 +68,7 @@ func (s *Service) Objects(c *Caller, q Query) (List[object.Object], error) {
 		return List[object.Object]{}, err
 	}
 	if q.Kind != "" && !slices.Contains(object.AllKinds, q.Kind) {
-		return List[object.Object]{}, status.Errorf(status.Invalid, "kind %q does not exist; there are %v", q.Kind, object.AllKinds)
+		return List[object.Object]{}, errcode.Errorf(errcode.Invalid, "kind %q does not exist; there are %v", q.Kind, object.AllKinds)
 	}
 	type row = *object.Object
 	var rows []row
@@ -103,7 +103,7 @@ func (s *Service) Object(c *Caller, k object.Key) (object.Object, error) {
 	}
 	o, ok := s.hub.Object(k)
 	if !ok || !c.seesObjects()(k) {
-		return object.Object{}, status.Errorf(status.NotFound, "no %s", k)
+		return object.Object{}, errcode.Errorf(errcode.NotFound, "no %s", k)
 	}
 	return c.shown(o), nil
 }
@@ -131,7 +131,7 @@ func (s *Service) MayApplyAnything(c *Caller) error {
 			return nil
 		}
 	}
-	return status.Errorf(status.Refused, "user %q needs a permission in a vhost to change its policies", c.User())
+	return errcode.Errorf(errcode.Refused, "user %q needs a permission in a vhost to change its policies", c.User())
 }
 
 // MayApply returns an error if Apply would refuse every change of an object by the caller.

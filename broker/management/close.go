@@ -9,7 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // maxReason is the bytes of a reason for closing a connection. The smallest frames of both AMQPs have room for it.
@@ -20,7 +20,7 @@ const maxReason = 200
 func (s *Service) CloseConnection(ctx context.Context, c *Caller, id uint64, reason string) error {
 	closed, err := s.close(ctx, c, client.ConnectionSelector{ID: id}, reason)
 	if err == nil && closed.Connections == 0 {
-		return status.Errorf(status.NotFound, "no connection %d", id)
+		return errcode.Errorf(errcode.NotFound, "no connection %d", id)
 	}
 	return err
 }
@@ -31,7 +31,7 @@ func (s *Service) CloseConnections(ctx context.Context, c *Caller, which client.
 		return client.Closed{}, err
 	}
 	if !selectsAny(which) {
-		return client.Closed{}, status.Errorf(status.Invalid, "name the connections by id, user or name, or set all")
+		return client.Closed{}, errcode.Errorf(errcode.Invalid, "name the connections by id, user or name, or set all")
 	}
 	if _, err := s.visibleHosts(c, which.VirtualHost); err != nil {
 		return client.Closed{}, err
@@ -55,7 +55,7 @@ func (s *Service) close(ctx context.Context, c *Caller, which client.ConnectionS
 		return client.Closed{}, err
 	}
 	if !utf8.ValidString(reason) || strings.ContainsRune(reason, 0) {
-		return client.Closed{}, status.Errorf(status.Invalid, "reason must be UTF-8 without NUL")
+		return client.Closed{}, errcode.Errorf(errcode.Invalid, "reason must be UTF-8 without NUL")
 	}
 	reason = cmp.Or(strings.ToValidUTF8(reason[:min(len(reason), maxReason)], ""), endpoint.ErrForced.Error())
 	return s.closeEverywhere(ctx, closeRequest{Close: which, Reason: reason, By: c.User()})
@@ -75,7 +75,7 @@ func (s *Service) closeEverywhere(ctx context.Context, r closeRequest) (client.C
 		}
 	}
 	if err != nil {
-		return closed, status.Errorf(status.Unavailable, "%d connections were closed, but %v: try again", closed.Connections, err)
+		return closed, errcode.Errorf(errcode.Unavailable, "%d connections were closed, but %v: try again", closed.Connections, err)
 	}
 	return closed, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // visibleConnections returns the connections that the caller may see, of a query's virtual host, user and connection.
@@ -87,9 +87,9 @@ func (s *Service) findConnection(c *Caller, id uint64) (endpoint.Inspectable, er
 	case id != 0 && len(found) > 0:
 		return found[0], nil
 	case s.hub.Alone():
-		return nil, status.Errorf(status.NotFound, "no connection %d", id)
+		return nil, errcode.Errorf(errcode.NotFound, "no connection %d", id)
 	}
-	return nil, status.Errorf(status.NotFound, "no connection %d on this node: each member of a cluster shows its own", id)
+	return nil, errcode.Errorf(errcode.NotFound, "no connection %d on this node: each member of a cluster shows its own", id)
 }
 
 // Connection returns a connection. One that the caller may not see does not exist.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/router"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // An exchangeRow is an exchange in its virtual host.
@@ -70,7 +70,7 @@ func exchangeNamed(name string) string {
 }
 
 func noExchange(v *hub.VirtualHost, name string) error {
-	return status.Errorf(status.NotFound, "no exchange '%s' in vhost '%s'", name, v.Name())
+	return errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", name, v.Name())
 }
 
 // Exchange returns an exchange. Here and in other requests, the default exchange is "" or client.DefaultExchange.
@@ -94,7 +94,7 @@ func (s *Service) DeclareExchange(ctx context.Context, c *Caller, vhost, name st
 		return client.Declared{}, err
 	}
 	if name = exchangeNamed(name); name == "" {
-		return client.Declared{}, status.Errorf(status.Refused, "operation not permitted on the default exchange")
+		return client.Declared{}, errcode.Errorf(errcode.Refused, "operation not permitted on the default exchange")
 	}
 	if err := s.checkDeclaration(name, spec.Arguments); err != nil {
 		return client.Declared{}, err

@@ -7,8 +7,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Bounds of one get. It ends with the message that reaches either, or before one for which there is no memory.
@@ -45,7 +45,7 @@ func settle(c *hub.Consumer, o queue.Outcome, tags ...hub.Range) error {
 	done := make(chan error, 1)
 	c.SettleDurably(o, func(err error) { done <- err }, tags...)
 	if err := <-done; err != nil {
-		return status.Wrap(status.Unavailable, "cannot settle messages of queue '"+c.Queue().Name()+"': "+err.Error(), err)
+		return errcode.Wrap(errcode.Unavailable, "cannot settle messages of queue '"+c.Queue().Name()+"': "+err.Error(), err)
 	}
 	return nil
 }
@@ -63,9 +63,9 @@ func (s *Service) Get(ctx context.Context, c *Caller, r client.GetRequest) ([]cl
 	case err != nil:
 		return nil, err
 	case !known:
-		return nil, status.Errorf(status.Invalid, "ackMode %q is not one of %s, %s, %s and %s", r.AckMode, client.AckRequeue, client.Ack, client.RejectRequeue, client.Reject)
+		return nil, errcode.Errorf(errcode.Invalid, "ackMode %q is not one of %s, %s, %s and %s", r.AckMode, client.AckRequeue, client.Ack, client.RejectRequeue, client.Reject)
 	case r.Count < 0:
-		return nil, status.Errorf(status.Invalid, "count is %d: it may not be negative", r.Count)
+		return nil, errcode.Errorf(errcode.Invalid, "count is %d: it may not be negative", r.Count)
 	}
 	getter, err := newGetter(v, access, r.Queue)
 	if err != nil {
@@ -93,7 +93,7 @@ func (s *Service) Get(ctx context.Context, c *Caller, r client.GetRequest) ([]cl
 		bytes += len(m.Payload) + len(d.Message.Properties)
 	}
 	if ctx.Err() != nil {
-		return nil, status.Wrap(status.Unavailable, "request ended before the messages were read", ctx.Err())
+		return nil, errcode.Wrap(errcode.Unavailable, "request ended before the messages were read", ctx.Err())
 	}
 	if lastTag == 0 || outcome == queue.Release {
 		return messages, nil

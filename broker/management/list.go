@@ -10,8 +10,8 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/pattern"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 )
 
 // A Query selects, orders and pages a list.
@@ -83,7 +83,7 @@ func (t *table[R, T]) entries(rows []R, q Query) ([]entry[R], error) {
 	if q.Sort != "" && number == nil && text == nil {
 		fields := slices.AppendSeq(slices.Collect(maps.Keys(t.numbers)), maps.Keys(t.texts))
 		slices.Sort(fields)
-		return nil, status.Errorf(status.Invalid, "cannot sort by %q; the fields are %v", q.Sort, fields)
+		return nil, errcode.Errorf(errcode.Invalid, "cannot sort by %q; the fields are %v", q.Sort, fields)
 	}
 	// Each loop is short, so that the processor waits for the memory of many rows at a time.
 	entries := make([]entry[R], len(rows))
@@ -175,7 +175,7 @@ func matcherOf(q Query) (func(string) bool, error) {
 	}
 	names, err := pattern.Compile(q.Name)
 	if err != nil {
-		return nil, status.Errorf(status.Invalid, "name %v", err)
+		return nil, errcode.Errorf(errcode.Invalid, "name %v", err)
 	}
 	return names.Match, nil
 }
@@ -183,7 +183,7 @@ func matcherOf(q Query) (func(string) bool, error) {
 // pageOf returns the page of a query among filtered items, and the range of its items.
 func pageOf(q Query, filtered, total int) (p client.Paging, from, to int, err error) {
 	if q.Page < 0 || q.PageSize < 0 {
-		return p, 0, 0, status.Errorf(status.Invalid, "page %d of size %d: neither may be negative", q.Page, q.PageSize)
+		return p, 0, 0, errcode.Errorf(errcode.Invalid, "page %d of size %d: neither may be negative", q.Page, q.PageSize)
 	}
 	p = client.Paging{Page: max(q.Page, 1), PageSize: q.PageSize, Filtered: filtered, Total: total}
 	size := max(filtered, 1)

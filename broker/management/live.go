@@ -10,9 +10,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -106,7 +106,7 @@ func (s *Service) Subscribe(ctx context.Context, c *Caller, vhost, filter string
 	select {
 	case s.views <- struct{}{}:
 	default:
-		return nil, status.Errorf(status.Unavailable, "%d live views are open, which is the maximum", maxLiveViews)
+		return nil, errcode.Errorf(errcode.Unavailable, "%d live views are open, which is the maximum", maxLiveViews)
 	}
 	untap, err := v.Tap(ctx, access, l.filter, &l.buffer)
 	if err != nil {
@@ -163,7 +163,7 @@ func (l *LiveView) event(m *client.Message) client.LiveEvent {
 // ended returns why the view cannot continue; nil if it can.
 func (l *LiveView) ended() error {
 	if l.buffer.failed.Load() {
-		return status.Errorf(status.Unavailable, "internal error; see the broker's log")
+		return errcode.Errorf(errcode.Unavailable, "internal error; see the broker's log")
 	}
 	if err := l.caller.Check(); err != nil {
 		return err
@@ -171,10 +171,10 @@ func (l *LiveView) ended() error {
 	if v, err := l.service.hub.VirtualHost(l.host.Name()); err != nil {
 		return err
 	} else if v != l.host {
-		return status.Errorf(status.NotFound, "vhost '%s' was deleted", v.Name())
+		return errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", v.Name())
 	}
 	if l.buffer.cancelled.Load() {
-		return status.Errorf(status.Unavailable, "this node has lost contact with the other members: subscribe again")
+		return errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members: subscribe again")
 	}
 	return l.host.MaySubscribe(l.access, l.filter)
 }

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 func TestLiveViewDropsAndEnds(t *testing.T) {
@@ -33,7 +33,7 @@ func TestLiveViewDropsAndEnds(t *testing.T) {
 			t.Errorf("the view is listed: %+v", slices.Collect(l.Items))
 		}
 		f.put(object.KindPermission, "/", "ann", object.PermissionSpec{})
-		if _, err := view.Next(t.Context()); status.CodeOf(err) != status.Refused {
+		if _, err := view.Next(t.Context()); errcode.CodeOf(err) != errcode.Refused {
 			t.Errorf("without the permission: %v", err)
 		}
 		view.Close()
@@ -48,7 +48,7 @@ func TestLiveViewsAreBounded(t *testing.T) {
 	for range maxLiveViews {
 		t.Cleanup(must(f.Subscribe(t.Context(), f.root, "", "#", 0)).Close)
 	}
-	if _, err := f.Subscribe(t.Context(), f.root, "", "#", 0); status.CodeOf(err) != status.Unavailable {
+	if _, err := f.Subscribe(t.Context(), f.root, "", "#", 0); errcode.CodeOf(err) != errcode.Unavailable {
 		t.Errorf("one view too many: %v", err)
 	}
 }

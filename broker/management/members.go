@@ -9,12 +9,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/membership"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/usage"
 )
 
-var errSingleNode = status.Errorf(status.Precondition, "this node is not a member of a cluster: start it with a peer listener (--listen peer://HOST:PORT)")
+var errSingleNode = errcode.Errorf(errcode.Precondition, "this node is not a member of a cluster: start it with a peer listener (--listen peer://HOST:PORT)")
 
 // wishTimeout is how long a change of the members may wait for a quorum.
 const wishTimeout = 15 * time.Second
@@ -116,11 +116,11 @@ func (s *Service) SetMembers(ctx context.Context, c *Caller, wanted client.Wante
 	}
 	seats, err := seatsOf(wanted.Members)
 	if err != nil {
-		return client.Members{}, status.Errorf(status.Invalid, "cannot change the members: %v", err)
+		return client.Members{}, errcode.Errorf(errcode.Invalid, "cannot change the members: %v", err)
 	}
 	before := s.hub.Members()
 	if err := before.CheckWish(seats); err != nil {
-		return client.Members{}, status.Errorf(status.Precondition, "cannot change the members: %v", err)
+		return client.Members{}, errcode.Errorf(errcode.Precondition, "cannot change the members: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wishTimeout)
 	defer cancel()
@@ -134,7 +134,7 @@ func (s *Service) SetMembers(ctx context.Context, c *Caller, wanted client.Wante
 	return s.awaitWish(ctx, before.Roster.Revision, wanted.Members)
 }
 
-var errUnconfirmed = status.Errorf(status.Unavailable, "the cluster has not confirmed the change of the members, which may still take effect: turnstone members shows which members respond")
+var errUnconfirmed = errcode.Errorf(errcode.Unavailable, "the cluster has not confirmed the change of the members, which may still take effect: turnstone members shows which members respond")
 
 // awaitWish returns the members once they show a wish that was stored after a revision of the roster. The view is that of the last tick,
 // so until then it could call the former members settled.
@@ -149,7 +149,7 @@ func (s *Service) awaitWish(ctx context.Context, after uint64, wanted []client.W
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return client.Members{}, status.Errorf(status.Unavailable, "the change of the members was stored, but this node does not show it: list the members")
+			return client.Members{}, errcode.Errorf(errcode.Unavailable, "the change of the members was stored, but this node does not show it: list the members")
 		}
 	}
 }
@@ -176,9 +176,9 @@ func (s *Service) ForceNewCluster(_ context.Context, c *Caller, r client.ForceRe
 	v := s.hub.Members()
 	switch {
 	case !r.AcceptDataLoss:
-		return client.Members{}, status.Errorf(status.Invalid, "data that only other members have would be lost: start a majority of them if you can, or set acceptDataLoss")
+		return client.Members{}, errcode.Errorf(errcode.Invalid, "data that only other members have would be lost: start a majority of them if you can, or set acceptDataLoss")
 	case v.MajorityResponds():
-		return client.Members{}, status.Errorf(status.Precondition, "a majority of the voters responds: no new cluster is needed")
+		return client.Members{}, errcode.Errorf(errcode.Precondition, "a majority of the voters responds: no new cluster is needed")
 	}
 	s.logAction(c, "a new cluster is forced")
 	defer s.options.ForceNewCluster()

@@ -10,10 +10,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 var protocols = map[message.Encoding]string{message.MQTT: "mqtt", message.AMQP091: "amqp091", message.AMQP10: "amqp10"}
@@ -29,10 +29,10 @@ type rendering struct {
 
 func renderingOf(truncate int, e client.Encoding) (rendering, error) {
 	if truncate < 0 {
-		return rendering{}, status.Errorf(status.Invalid, "truncate is %d: it may not be negative", truncate)
+		return rendering{}, errcode.Errorf(errcode.Invalid, "truncate is %d: it may not be negative", truncate)
 	}
 	if _, err := e.Decode(""); err != nil {
-		return rendering{}, status.Errorf(status.Invalid, "%v", err)
+		return rendering{}, errcode.Errorf(errcode.Invalid, "%v", err)
 	}
 	return rendering{truncate, e == client.Base64}, nil
 }
@@ -178,14 +178,14 @@ func encodeMQTT(p *client.MQTTProperties) (encoded packet.Properties, err error)
 	}
 	for _, text := range texts {
 		if len(text) > math.MaxUint16 || !utf8.ValidString(text) || strings.ContainsRune(text, 0) { // [MQTT5-1.5.4-1], [MQTT5-1.5.4-2]
-			return nil, status.Errorf(status.Invalid, "property %.40q must be at most %d bytes of UTF-8 without NUL", text, math.MaxUint16)
+			return nil, errcode.Errorf(errcode.Invalid, "property %.40q must be at most %d bytes of UTF-8 without NUL", text, math.MaxUint16)
 		}
 	}
 	switch {
 	case len(p.CorrelationData) > math.MaxUint16:
-		return nil, status.Errorf(status.Invalid, "correlation data is %d bytes long, the maximum is %d", len(p.CorrelationData), math.MaxUint16)
+		return nil, errcode.Errorf(errcode.Invalid, "correlation data is %d bytes long, the maximum is %d", len(p.CorrelationData), math.MaxUint16)
 	case strings.ContainsAny(p.ResponseTopic, "+#"):
-		return nil, status.Errorf(status.Invalid, "response topic '%s' has a wildcard", p.ResponseTopic)
+		return nil, errcode.Errorf(errcode.Invalid, "response topic '%s' has a wildcard", p.ResponseTopic)
 	case p.UTF8:
 		encoded = encoded.AppendNumber(packet.PayloadFormat, 1)
 	}

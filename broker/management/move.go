@@ -7,9 +7,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Bounds of the messages that a move has in hand. A crash leaves at most these in both queues.
@@ -28,9 +28,9 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 	case err != nil:
 		return client.Moved{}, err
 	case r.From == r.To:
-		return client.Moved{}, status.Errorf(status.Invalid, "cannot move messages from queue '%s' to itself", r.From)
+		return client.Moved{}, errcode.Errorf(errcode.Invalid, "cannot move messages from queue '%s' to itself", r.From)
 	case r.Count < 0:
-		return client.Moved{}, status.Errorf(status.Invalid, "count is %d: it may not be negative", r.Count)
+		return client.Moved{}, errcode.Errorf(errcode.Invalid, "count is %d: it may not be negative", r.Count)
 	}
 	m := &move{sender: s.newSender(ctx, v, access, message.AMQP091), host: v}
 	if _, err := m.sender.publisher.Route(nil, []byte(r.To)); err != nil {
@@ -84,7 +84,7 @@ func (m *move) batch() error {
 	if there, err := m.target.Exists(); err != nil {
 		return err
 	} else if !there {
-		return status.Errorf(status.Unavailable, "queue '%s' in vhost '%s' was deleted during the move", m.target.Name(), m.host.Name())
+		return errcode.Errorf(errcode.Unavailable, "queue '%s' in vhost '%s' was deleted during the move", m.target.Name(), m.host.Name())
 	}
 	var ranges []hub.Range
 	for _, tag := range tags {

@@ -9,8 +9,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Values that come as JSON get the bounds here that the frames of AMQP 0-9-1 impose on a client, since its consumers must be
@@ -29,7 +29,7 @@ const (
 
 func checkShort(what, text string) error {
 	if len(text) > maxShort {
-		return status.Errorf(status.Invalid, "%s is %d bytes long, the maximum is %d", what, len(text), maxShort)
+		return errcode.Errorf(errcode.Invalid, "%s is %d bytes long, the maximum is %d", what, len(text), maxShort)
 	}
 	return nil
 }
@@ -37,7 +37,7 @@ func checkShort(what, text string) error {
 // checkDeclaration checks the name, unless it is empty, and the arguments of a queue or an exchange.
 func (s *Service) checkDeclaration(name string, arguments object.Arguments) error {
 	if err := catalog.CheckName(name); err != nil && name != "" {
-		return status.Errorf(status.Invalid, "name %v", err)
+		return errcode.Errorf(errcode.Invalid, "name %v", err)
 	}
 	_, err := s.tableOf(arguments)
 	return err
@@ -51,7 +51,7 @@ func (s *Service) tableOf(fields map[string]any) (frame.Table, error) {
 	}
 	t := frame.NewTable(fields)
 	if err := t.Check(frame.Limits{Depth: limits.TableDepth, Entries: limits.TableEntries}); err != nil {
-		return nil, status.Errorf(status.Invalid, "headers or arguments: %v", err)
+		return nil, errcode.Errorf(errcode.Invalid, "headers or arguments: %v", err)
 	}
 	return t, nil
 }
@@ -72,10 +72,10 @@ func checkValue(value any, depth int) error {
 			elements = append(elements, element)
 		}
 	default:
-		return status.Errorf(status.Invalid, "a header or argument cannot be a %T", value)
+		return errcode.Errorf(errcode.Invalid, "a header or argument cannot be a %T", value)
 	}
 	if depth == 0 {
-		return status.Errorf(status.Invalid, "headers or arguments are nested more deeply than limits.tableDepth allows")
+		return errcode.Errorf(errcode.Invalid, "headers or arguments are nested more deeply than limits.tableDepth allows")
 	}
 	for _, element := range elements {
 		if err := checkValue(element, depth-1); err != nil {
@@ -106,7 +106,7 @@ func (s *Service) encodeAMQP(p *client.Properties) (frame.Properties, error) {
 	}
 	encoded := b.Append(nil)
 	if limit := s.hub.Configuration().AMQP.FrameMaxBytes - headerOverhead; len(encoded) > limit {
-		return nil, status.Errorf(status.Invalid, "properties are %d bytes long, and a frame has room for %d", len(encoded), limit)
+		return nil, errcode.Errorf(errcode.Invalid, "properties are %d bytes long, and a frame has room for %d", len(encoded), limit)
 	}
 	return encoded, nil
 }
@@ -117,7 +117,7 @@ func extraKeys(headers object.Arguments) (keys []string, err error) {
 		value, present := headers[name]
 		list, ok := value.([]any)
 		if present && !ok {
-			return nil, status.Errorf(status.Invalid, "header '%s' must be an array of routing keys", name)
+			return nil, errcode.Errorf(errcode.Invalid, "header '%s' must be an array of routing keys", name)
 		}
 		for _, element := range list {
 			if key, ok := element.(string); ok && len(key) <= maxShort {

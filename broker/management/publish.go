@@ -13,11 +13,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/router"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -66,13 +66,13 @@ func (p *sender) flush() []hub.Refusal {
 // checkAlarms refuses messages while the publishers of the virtual host are blocked: unlike a connection, a request cannot be left unread.
 func (p *sender) checkAlarms() error {
 	if alarm := p.host.Alarm(); alarm != "" {
-		return status.Errorf(status.Unavailable, "cannot publish: the broker is %s", alarm)
+		return errcode.Errorf(errcode.Unavailable, "cannot publish: the broker is %s", alarm)
 	}
 	return nil
 }
 
 func refusalOf(r hub.Refusal) error {
-	return status.Wrap(cmp.Or(status.CodeOf(r.Err), status.Unavailable), "message was refused: "+r.Err.Error(), r.Err)
+	return errcode.Wrap(cmp.Or(errcode.CodeOf(r.Err), errcode.Unavailable), "message was refused: "+r.Err.Error(), r.Err)
 }
 
 // Publish publishes a message as a client of the user does, over MQTT if it has a topic and otherwise over AMQP 0-9-1. It
@@ -114,15 +114,15 @@ func (s *Service) outgoingOf(r *client.PublishRequest, access *auth.Access) (*ou
 	payload, err := r.PayloadEncoding.Decode(r.Payload)
 	switch limit := s.hub.Limits().MessageBytes; {
 	case err != nil:
-		return nil, status.Errorf(status.Invalid, "payload: %v", err)
+		return nil, errcode.Errorf(errcode.Invalid, "payload: %v", err)
 	case int64(len(payload)) > limit:
-		return nil, status.Errorf(status.Invalid, "payload is %d bytes long, and limits.messageBytes is %d", len(payload), limit)
+		return nil, errcode.Errorf(errcode.Invalid, "payload is %d bytes long, and limits.messageBytes is %d", len(payload), limit)
 	case r.Topic == "" && (r.QoS != 0 || r.Retain || r.MQTT != nil):
-		return nil, status.Errorf(status.Invalid, "qos, retain and mqtt need a topic")
+		return nil, errcode.Errorf(errcode.Invalid, "qos, retain and mqtt need a topic")
 	case r.Topic == "":
 		return s.outgoingAMQP(r, payload, access)
 	case r.Exchange != "" || r.RoutingKey != "" || r.Properties != nil:
-		return nil, status.Errorf(status.Invalid, "a message with a topic has no exchange, routingKey or properties")
+		return nil, errcode.Errorf(errcode.Invalid, "a message with a topic has no exchange, routingKey or properties")
 	}
 	return s.outgoingMQTT(r, payload)
 }
@@ -130,7 +130,7 @@ func (s *Service) outgoingOf(r *client.PublishRequest, access *auth.Access) (*ou
 func (s *Service) outgoingAMQP(r *client.PublishRequest, payload []byte, access *auth.Access) (*outgoing, error) {
 	p := cmp.Or(r.Properties, new(client.Properties))
 	if p.UserID != "" && p.UserID != access.User() {
-		return nil, status.Errorf(status.Invalid, "property userID is '%s', but the user is '%s'", p.UserID, access.User())
+		return nil, errcode.Errorf(errcode.Invalid, "property userID is '%s', but the user is '%s'", p.UserID, access.User())
 	}
 	encoded, err := s.encodeAMQP(p)
 	if err = cmp.Or(err, checkShort("routing key", r.RoutingKey)); err != nil {
@@ -145,7 +145,7 @@ func (s *Service) outgoingAMQP(r *client.PublishRequest, payload []byte, access 
 	if p.Expiration != "" {
 		ms, err := strconv.ParseInt(p.Expiration, 10, 64)
 		if err != nil || ms < 0 || ms > object.MaxMillis {
-			return nil, status.Errorf(status.Invalid, "expiration '%s' is not a number of milliseconds from 0 to %d", p.Expiration, int64(object.MaxMillis))
+			return nil, errcode.Errorf(errcode.Invalid, "expiration '%s' is not a number of milliseconds from 0 to %d", p.Expiration, int64(object.MaxMillis))
 		}
 		out.message.Expiry = time.Now().UnixMilli() + ms
 	}
@@ -160,13 +160,13 @@ func (s *Service) outgoingMQTT(r *client.PublishRequest, payload []byte) (*outgo
 	case err != nil:
 		return nil, err
 	case r.QoS > 2:
-		return nil, status.Errorf(status.Invalid, "qos is %d, not 0, 1 or 2", r.QoS)
+		return nil, errcode.Errorf(errcode.Invalid, "qos is %d, not 0, 1 or 2", r.QoS)
 	case p.UTF8 && !utf8.Valid(payload):
-		return nil, status.Errorf(status.Invalid, "utf8 is set, but the payload is not UTF-8")
+		return nil, errcode.Errorf(errcode.Invalid, "utf8 is set, but the payload is not UTF-8")
 	case len(encoded)+len(payload) > s.hub.Limits().PacketBytes:
-		return nil, status.Errorf(status.Invalid, "message is larger than limits.packetBytes, which is %d", s.hub.Limits().PacketBytes)
+		return nil, errcode.Errorf(errcode.Invalid, "message is larger than limits.packetBytes, which is %d", s.hub.Limits().PacketBytes)
 	case strings.HasPrefix(r.Topic, "$delayed/"):
-		return nil, status.Errorf(status.BadTopic, "topics below $delayed/ need an MQTT connection")
+		return nil, errcode.Errorf(errcode.BadTopic, "topics below $delayed/ need an MQTT connection")
 	}
 	out := &outgoing{attributes: &mapping.Attributes{Properties: encoded}, message: message.Message{
 		Exchange: s.hub.Configuration().MQTT.Exchange, Key: r.Topic, Encoding: message.MQTT, QoS: r.QoS, Durable: r.QoS > 0, Retain: r.Retain,
@@ -180,7 +180,7 @@ func (s *Service) outgoingMQTT(r *client.PublishRequest, payload []byte) (*outgo
 
 func (s *Service) checkTopic(name string) error {
 	if err := topic.CheckName(name, s.hub.Limits().TopicLevels); err != nil {
-		return status.Errorf(status.BadTopic, "topic '%.200s' %v", name, err)
+		return errcode.Errorf(errcode.BadTopic, "topic '%.200s' %v", name, err)
 	}
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // noConnection is the origin of management in the hub: exclusive queues are locked for it.
@@ -118,7 +118,7 @@ func (c *Caller) findQueue(v *hub.VirtualHost, name string) (*hub.Queue, error) 
 }
 
 func noQueue(v *hub.VirtualHost, name string) error {
-	return status.Errorf(status.NotFound, "no queue '%s' in vhost '%s'", name, v.Name())
+	return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", name, v.Name())
 }
 
 // Queue returns a queue with its history, its consumers and its bindings.
@@ -199,7 +199,7 @@ func (s *Service) Purge(c *Caller, vhost, name string) (client.Removed, error) {
 	}
 	n, err := q.Purge()
 	if err = cmp.Or(err, checkRunning(q)); err != nil {
-		return client.Removed{}, status.Wrap(status.Unavailable, "cannot purge queue '"+name+"': "+err.Error(), err)
+		return client.Removed{}, errcode.Wrap(errcode.Unavailable, "cannot purge queue '"+name+"': "+err.Error(), err)
 	}
 	s.logAction(c, "queue purged", "vhost", v.Name(), "queue", name, "messages", n)
 	return client.Removed{Messages: n}, nil

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 const (
@@ -93,8 +93,8 @@ func (r *request) end() {
 	r.account = nil
 }
 
-// Reserve counts memory until the request ends; what names it in the error. The code is status.Unavailable if the request can
-// succeed later, and status.TooMany if it needs more than one request ever gets.
+// Reserve counts memory until the request ends; what names it in the error. The code is errcode.Unavailable if the request can
+// succeed later, and errcode.TooMany if it needs more than one request ever gets.
 func (c *Caller) Reserve(bytes int64, what string) error {
 	r := c.request
 	if r == nil {
@@ -115,9 +115,9 @@ func (c *Caller) Reserve(bytes int64, what string) error {
 	}
 	r.share.held.Add(-bytes)
 	if r.account.Used()+bytes > max(r.budget.Limit()/2, r.allowance) {
-		return status.Wrapf(status.TooMany, err, "%v; one request gets at most half of that limit", err)
+		return errcode.Wrapf(errcode.TooMany, err, "%v; one request gets at most half of that limit", err)
 	}
-	return status.Wrapf(status.Unavailable, err, "%v; try again later", err)
+	return errcode.Wrapf(errcode.Unavailable, err, "%v; try again later", err)
 }
 
 // Release returns reserved memory before the request ends.
@@ -141,6 +141,6 @@ func (c *Caller) AwaitTurn(ctx context.Context) (done func(), err error) {
 	case lists <- struct{}{}:
 		return func() { <-lists }, nil
 	case <-ctx.Done():
-		return nil, status.Wrapf(status.Unavailable, ctx.Err(), "user %q is reading %d other lists, which is the maximum: try again later", c.User(), maxLists)
+		return nil, errcode.Wrapf(errcode.Unavailable, ctx.Err(), "user %q is reading %d other lists, which is the maximum: try again later", c.User(), maxLists)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/retain"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -22,14 +22,14 @@ const retainedBatch = 512
 // subscribable returns a topic filter as topic policies rename it; an error if the user may not subscribe to it.
 func (s *Service) subscribable(v *hub.VirtualHost, access *auth.Access, filter string) (string, error) {
 	if err := topic.CheckFilter(filter, s.hub.Limits().TopicLevels); err != nil {
-		return "", status.Errorf(status.BadTopic, "filter '%.200s' %v", filter, err)
+		return "", errcode.Errorf(errcode.BadTopic, "filter '%.200s' %v", filter, err)
 	}
 	renamed, err := access.RenameFilter(filter)
 	if err != nil {
-		return "", status.Errorf(status.BadTopic, "%v", err)
+		return "", errcode.Errorf(errcode.BadTopic, "%v", err)
 	}
 	if kind, _, err := topic.Parse(renamed); err != nil || kind != topic.Plain {
-		return "", status.Errorf(status.BadTopic, "filter '%.200s' is shared, exclusive or of a queue, which needs an MQTT connection", filter)
+		return "", errcode.Errorf(errcode.BadTopic, "filter '%.200s' is shared, exclusive or of a queue, which needs an MQTT connection", filter)
 	}
 	return renamed, v.MaySubscribe(access, renamed)
 }
@@ -66,7 +66,7 @@ func (s *Service) Retained(c *Caller, q Query) (out List[client.Message], err er
 		return out, err
 	}
 	if !selects(q.Sort, "topic") || q.Reverse {
-		return out, status.Errorf(status.Invalid, "retained messages are always in the order of their topics")
+		return out, errcode.Errorf(errcode.Invalid, "retained messages are always in the order of their topics")
 	}
 	filter, denied := s.subscribable(v, access, cmp.Or(q.Filter, "#"))
 	matches, badName := matcherOf(q)
@@ -179,7 +179,7 @@ func (s *Service) clearRetained(p *sender, name string) error {
 		return err
 	}
 	if route.Key != name || route.Limits.RetainForbidden {
-		return status.Errorf(status.Refused, "cannot delete retained message of '%s': a topic policy renames the topic or forbids retained messages", name)
+		return errcode.Errorf(errcode.Refused, "cannot delete retained message of '%s': a topic policy renames the topic or forbids retained messages", name)
 	}
 	_, err = p.add(route, &message.Message{Exchange: route.Exchange, Key: route.Key, Encoding: message.MQTT, Retain: true}, nil)
 	return err

@@ -5,7 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 type sessionRow = *hub.SessionClient
@@ -67,7 +67,7 @@ func (s *Service) findSession(c *Caller, vhost, clientID string) (*hub.VirtualHo
 	}
 	session := v.Sessions().Lookup(clientID)
 	if session == nil || !c.owns()(session.Identity().User()) {
-		return nil, nil, status.Errorf(status.NotFound, "no session of client '%s' in vhost '%s'", clientID, v.Name())
+		return nil, nil, errcode.Errorf(errcode.NotFound, "no session of client '%s' in vhost '%s'", clientID, v.Name())
 	}
 	return v, session, nil
 }

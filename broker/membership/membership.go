@@ -18,7 +18,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // First is the number of the member that made the cluster.

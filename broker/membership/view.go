@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // A Report is the state of a member, as its heartbeats have it. It is never changed.

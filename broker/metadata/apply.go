@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Request is a list of changes. A deletion with the ID of an object spares a later one of the same name.
@@ -27,7 +27,7 @@ type Request struct {
 
 // Apply brings objects to their wanted state as one change of the metadata, and returns the result of each, in the
 // order of changes. When it returns, the change is durable and in force on this node. The error concerns all of them; on a node
-// that does not lead it has status.Unavailable.
+// that does not lead it has errcode.Unavailable.
 func (s *Store) Apply(ctx context.Context, r Request) ([]object.Result, error) {
 	return s.enqueue(&applyRequest{ctx: ctx, Request: r})
 }
@@ -141,7 +141,7 @@ func (q *applyQueue) take() []*applyRequest {
 // applyTogether makes one entry of the log for applications, brings it into force, and ends them.
 func (s *Store) applyTogether(all []*applyRequest) {
 	if s.stopped() {
-		fail(all, status.ErrClosed)
+		fail(all, errcode.ErrClosed)
 		return
 	}
 	if err := s.beginChange(all[0].ctx); err != nil {

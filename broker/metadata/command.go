@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Nothing enters the log that cannot be applied: the leader decodes each command as every replica will, before it proposes it.
@@ -23,7 +23,7 @@ type plannedCommand struct {
 func (s *Store) commitCommand(ctx context.Context, entry, command []byte) ([]catalog.Change, error) {
 	decoded, err := catalog.Decode(command)
 	if err != nil {
-		return nil, status.Errorf(status.Invalid, "the changes could not be read back from the log, so none was made: %v", err)
+		return nil, errcode.Errorf(errcode.Invalid, "the changes could not be read back from the log, so none was made: %v", err)
 	}
 	return s.commitProposal(ctx, &proposal{entry: entry, command: &plannedCommand{command, decoded}})
 }

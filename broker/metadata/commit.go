@@ -7,8 +7,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // proposal is one entry on its way through the log.
@@ -29,7 +29,7 @@ func (s *Store) commitProposal(ctx context.Context, p *proposal) ([]catalog.Chan
 	s.checkLevel(p.entry[0])
 	p.tenure, p.done = s.plannedIn, make(chan error, 1)
 	if !s.loop.Do(func(g *cluster.Group) { s.propose(g, p) }) {
-		return nil, status.ErrClosed
+		return nil, errcode.ErrClosed
 	}
 	s.committing.Store(true)
 	err := <-p.done
@@ -48,7 +48,7 @@ func (s *Store) propose(g *cluster.Group, p *proposal) {
 	case p.tenure != s.tenure.Load():
 		s.answer(errNotLeading)
 	case s.stopped() && g.HasPeers():
-		s.answer(status.ErrClosed)
+		s.answer(errcode.ErrClosed)
 	default:
 		if err := g.Propose(cluster.Proposal{Data: p.entry, Essential: true, Tag: p}); err != nil {
 			s.answer(p.refusal(err))
@@ -72,9 +72,9 @@ func (p *proposal) refusal(err error) error {
 	case errors.Is(err, cluster.ErrUnknownOutcome):
 		return errDeposed
 	case errors.Is(err, journal.ErrTooLarge):
-		return status.Errorf(status.Unavailable, "change of %d bytes does not fit into a segment of the log: send fewer objects at a time, or raise storage.segmentBytes", len(p.entry))
+		return errcode.Errorf(errcode.Unavailable, "change of %d bytes does not fit into a segment of the log: send fewer objects at a time, or raise storage.segmentBytes", len(p.entry))
 	}
-	return status.Errorf(status.Unavailable, "change could not be stored: %v", err)
+	return errcode.Errorf(errcode.Unavailable, "change could not be stored: %v", err)
 }
 
 // checkLevel panics if entries of a kind are above the feature level, other than the entry that raises it.

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // FeatureLevel returns the feature level, which only rises. It takes no lock.
@@ -16,7 +16,7 @@ func (s *Store) FeatureLevel() feature.Level { return feature.Level(s.level.Load
 // shards follow. The caller has checked that all members support the level.
 func (s *Store) RaiseFeatureLevel(ctx context.Context, level feature.Level) error {
 	if level > feature.Supported {
-		return status.Errorf(status.Precondition, "cannot raise the feature level to %d: this version supports levels up to %d", level, feature.Supported)
+		return errcode.Errorf(errcode.Precondition, "cannot raise the feature level to %d: this version supports levels up to %d", level, feature.Supported)
 	}
 	s.change.Lock()
 	defer s.change.Unlock()
@@ -24,7 +24,7 @@ func (s *Store) RaiseFeatureLevel(ctx context.Context, level feature.Level) erro
 	case level <= s.FeatureLevel():
 		return nil
 	case s.stopped():
-		return status.ErrClosed
+		return errcode.ErrClosed
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Only the leader makes changes, one at a time. Its tenure begins when it has applied all entries of earlier leaders, and
@@ -13,8 +13,8 @@ import (
 // lasts, and is not proposed afterwards.
 
 var (
-	errNotLeading = status.Errorf(status.Unavailable, "this node does not lead the metadata: nothing was changed")
-	errDeposed    = status.Errorf(status.Unavailable, "this node has ceased to lead the metadata: the change may or may not take effect")
+	errNotLeading = errcode.Errorf(errcode.Unavailable, "this node does not lead the metadata: nothing was changed")
+	errDeposed    = errcode.Errorf(errcode.Unavailable, "this node has ceased to lead the metadata: the change may or may not take effect")
 )
 
 // IsDeposed reports whether a change has failed because this node does not lead, or ceased to meanwhile.
@@ -56,7 +56,7 @@ func (s *Store) Stop() {
 	close(s.stop)
 	s.loop.Do(func(g *cluster.Group) {
 		if g.HasPeers() {
-			s.answer(status.ErrClosed)
+			s.answer(errcode.ErrClosed)
 		}
 	})
 }

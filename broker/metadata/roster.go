@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/membership"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Roster returns the members of the cluster; the zero Roster if the node never had peers. It takes no lock.
@@ -48,7 +48,7 @@ func (s *Store) WantMembers(ctx context.Context, term uint64, seats []membership
 	}
 	r, err := s.Roster().Want(seats)
 	if err != nil {
-		return status.Errorf(status.Precondition, "cannot change the members: %v", err)
+		return errcode.Errorf(errcode.Precondition, "cannot change the members: %v", err)
 	}
 	return s.commitRoster(ctx, r)
 }

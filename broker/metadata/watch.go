@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // ErrCompacted is returned for a revision whose following changes are no longer kept.
@@ -84,7 +84,7 @@ func (w *watches) since(revision uint64) (changes []catalog.Change, next <-chan 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
-		return nil, nil, status.ErrClosed
+		return nil, nil, errcode.ErrClosed
 	}
 	if revision < w.oldest {
 		return nil, nil, ErrCompacted

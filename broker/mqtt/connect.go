@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/events"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // accept reads CONNECT and responds to it. When it returns nil, the connection is live.
@@ -197,7 +197,7 @@ func (c *connection) connect(ctx context.Context, p *packet.Connect, ack *packet
 		return err
 	}
 	c.host, err = c.endpoint.hub.Connect(c.access)
-	if status.CodeOf(err) == status.TooFast {
+	if errcode.CodeOf(err) == errcode.TooFast {
 		return &refusal{packet.ConnectionRateExceeded, err}
 	}
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // presence orders the events of a connection: connected, then its subscriptions, then disconnected, once. A client that
@@ -108,9 +108,9 @@ func eventReason(err error) events.Reason {
 		return events.Forced
 	case errors.Is(err, endpoint.ErrRevoked):
 		return events.Revoked
-	case status.CodeOf(err) == status.Excess:
+	case errcode.CodeOf(err) == errcode.Excess:
 		return events.OverRate
-	case errors.As(err, &malformed), status.CodeOf(err) == status.Refused, status.CodeOf(err) == status.Invalid:
+	case errors.As(err, &malformed), errcode.CodeOf(err) == errcode.Refused, errcode.CodeOf(err) == errcode.Invalid:
 		return events.ProtocolError
 	case gone(err):
 		return events.ConnectionLost

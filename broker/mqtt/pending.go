@@ -3,7 +3,7 @@ package mqtt
 import (
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 

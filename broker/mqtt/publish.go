@@ -10,11 +10,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/router"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -232,14 +232,14 @@ func (c *connection) drops(p *packet.Publish, err error) bool {
 func (c *connection) answer(p *packet.Publish, routed int, err error) error {
 	dropped := false
 	if err != nil {
-		switch code := status.CodeOf(err); {
-		case code == status.TooFast && p.QoS == 0:
+		switch code := errcode.CodeOf(err); {
+		case code == errcode.TooFast && p.QoS == 0:
 			return nil // dropped, and counted
 		case c.drops(p, err):
 			dropped = true
 		case errors.Is(err, hub.ErrClaimLost):
 			return errClaimLost
-		case code == status.Excess, c.version != packet.V5:
+		case code == errcode.Excess, c.version != packet.V5:
 			return err
 		}
 	}

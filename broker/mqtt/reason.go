@@ -9,8 +9,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -47,16 +47,16 @@ func reasonOf(err error) packet.ReasonCode {
 	case errors.Is(err, endpoint.ErrRevoked):
 		return packet.NotAuthorized
 	}
-	switch status.CodeOf(err) {
-	case status.Refused, status.NotFound:
+	switch errcode.CodeOf(err) {
+	case errcode.Refused, errcode.NotFound:
 		return packet.NotAuthorized
-	case status.TooMany, status.TooFast:
+	case errcode.TooMany, errcode.TooFast:
 		return packet.QuotaExceeded
-	case status.Excess:
+	case errcode.Excess:
 		return packet.MessageRateTooHigh
-	case status.BadTopic:
+	case errcode.BadTopic:
 		return packet.TopicNameInvalid
-	case status.Invalid:
+	case errcode.Invalid:
 		return packet.ImplementationError
 	}
 	return packet.ServerUnavailable

@@ -8,8 +8,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -99,7 +99,7 @@ func (c *connection) interruption(refused []hub.Refusal) error {
 		switch {
 		case errors.Is(r.Err, hub.ErrClaimLost):
 			return errClaimLost
-		case status.CodeOf(r.Err) != status.Unavailable || errors.As(r.Err, new(hub.FullError)):
+		case errcode.CodeOf(r.Err) != errcode.Unavailable || errors.As(r.Err, new(hub.FullError)):
 		case c.host.IsOutage(r.Err), c.acks.of(r.Token).kind == packet.TypePubrec && c.session.Claim() != nil && c.session.Resumable():
 			return fmt.Errorf("%w: %w", endpoint.ErrUnavailable, r.Err)
 		}

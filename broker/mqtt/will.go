@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // will is the will of a connected client.
@@ -128,12 +128,12 @@ func (c *connection) triggerWill() {
 		return
 	}
 	_, err := c.publisher.Route(c.exchange, []byte(w.Topic))
-	if err == nil || status.CodeOf(err) == status.Unavailable { // the leader of the session checks the permission, too
+	if err == nil || errcode.CodeOf(err) == errcode.Unavailable { // the leader of the session checks the permission, too
 		err = c.session.TriggerWill()
 	} else {
 		err = errors.Join(err, c.session.DiscardWill())
 	}
-	if err != nil && (!c.host.Clustered() || status.CodeOf(err) != status.Unavailable) { // otherwise the leader triggers it
+	if err != nil && (!c.host.Clustered() || errcode.CodeOf(err) != errcode.Unavailable) { // otherwise the leader triggers it
 		c.logLostWill("cannot publish will", w, err)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // unconnected is a Transport without peers.
@@ -22,7 +22,7 @@ func TestNewNodeHasNoJournalBeforeItIsInvited(t *testing.T) {
 	cancel := make(chan struct{})
 	close(cancel)
 	o := journal.Options{FS: vfs.NewMemory(), Dir: "log", SegmentBytes: 1 << 16, Logger: slog.New(slog.DiscardHandler)}
-	if _, _, err := openJournal(o, "cluster", &Peers{Transport: unconnected{}, Join: true, Cancel: cancel}); !errors.Is(err, status.ErrClosed) {
+	if _, _, err := openJournal(o, "cluster", &Peers{Transport: unconnected{}, Join: true, Cancel: cancel}); !errors.Is(err, errcode.ErrClosed) {
 		t.Fatal(err)
 	}
 	if exists, err := journal.Exists(o.FS, o.Dir); exists || err != nil {

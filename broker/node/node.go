@@ -10,16 +10,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/pressure"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
-	"github.com/turnstone-mq/turnstone/broker/stats"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -39,7 +39,7 @@ type Node struct {
 	running     crash.Group
 	closed      chan struct{} // closed after the journal
 	watching    crash.Group   // the goroutine that outlasts running
-	stats       stats.Totals
+	stats       counters.Totals
 
 	identity   replication.Identity
 	peers      *Peers              // nil for a node that cannot have any
@@ -164,7 +164,7 @@ func (n *Node) Limits() *config.Limits { return &n.config.Load().Limits }
 func (n *Node) Now() int64 { return n.now() }
 
 // Stats returns the totals of the broker.
-func (n *Node) Stats() *stats.Totals { return &n.stats }
+func (n *Node) Stats() *counters.Totals { return &n.stats }
 
 // Budget returns the account of all memory that clients cause.
 func (n *Node) Budget() *budget.Budget { return n.budget }
@@ -206,7 +206,7 @@ func (n *Node) Await(c <-chan struct{}) error {
 	case <-c:
 		return nil
 	case <-n.stop:
-		return status.ErrClosed
+		return errcode.ErrClosed
 	}
 }
 

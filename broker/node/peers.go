@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -108,7 +108,7 @@ func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, 
 		j, err := replication.Join(o, id)
 		return j, id, err
 	case <-p.Cancel:
-		return nil, replication.Identity{}, status.ErrClosed
+		return nil, replication.Identity{}, errcode.ErrClosed
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/pattern"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 )
 
 // Kind names one kind of object, spelled as in the JSON of the admin API and as the Kubernetes kind.

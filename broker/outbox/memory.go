@@ -3,7 +3,7 @@ package outbox
 import (
 	"bytes"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 // A box whose peer keeps up writes at once and counts nothing. Otherwise it counts its buffers. When the share of its connection is

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 func TestBoxWithoutMemory(t *testing.T) {

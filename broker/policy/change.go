@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/pattern"
 )
 
 // An Effect tells which queues and exchanges a change of a Set concerns. Its cost for a name grows with the changed policies, and

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 // Memory bounds the messages in the queues of a node. The publishers of a virtual host wait while its messages exceed its share of

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 // waits reports whether a function that waits for room is still waiting when everything else has come to rest.

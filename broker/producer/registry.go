@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Registry has the producers of one virtual host. Its methods are safe for concurrent use.
@@ -109,7 +109,7 @@ func (r *Registry) open(ctx context.Context, held *shard.Claim, owner auth.Ident
 
 func (r *Registry) create(ctx context.Context, held *shard.Claim, owner auth.Identity, name string, expiry uint32) (*Producer, error) {
 	if limit := r.host.Store().Limits().SuspendedLinks; r.count() >= limit {
-		return nil, status.Errorf(status.TooMany, "vhost '%s' has %d senders whose deliveries are in the log, as many as limits.suspendedLinks allows: close links that are not used any more", r.host.Name(), limit)
+		return nil, errcode.Errorf(errcode.TooMany, "vhost '%s' has %d senders whose deliveries are in the log, as many as limits.suspendedLinks allows: close links that are not used any more", r.host.Name(), limit)
 	}
 	if held != nil {
 		return r.createClaimed(ctx, held, owner, name, expiry)
@@ -121,7 +121,7 @@ func (r *Registry) create(ctx context.Context, held *shard.Claim, owner auth.Ide
 	p := r.producerOf(state)
 	p.use()
 	if r.host.Deleted() { // before EndAll listed the producers, or after
-		return nil, errors.Join(status.Errorf(status.NotFound, "vhost '%s' was deleted", r.host.Name()), p.End(ctx))
+		return nil, errors.Join(errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", r.host.Name()), p.End(ctx))
 	}
 	return p, nil
 }
@@ -162,7 +162,7 @@ func (r *Registry) EndAll() {
 		return // the record that drops the virtual host ends them
 	}
 	for _, p := range r.list() {
-		if err := p.End(context.Background()); err != nil && !errors.Is(err, status.ErrClosed) {
+		if err := p.End(context.Background()); err != nil && !errors.Is(err, errcode.ErrClosed) {
 			r.logger.Warn("cannot delete the state of a producer in a deleted virtual host", "vhost", r.host.Name(), "producer", p.name, "error", err)
 		}
 	}

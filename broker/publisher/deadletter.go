@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/batch"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -19,7 +20,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Death describes how a message died, for the dead-letter header of the protocol.
@@ -265,7 +265,7 @@ func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.En
 	if err != nil {
 		postpone(letters, err)
 	}
-	if errors.Is(err, journal.ErrTooLarge) || status.CodeOf(err) == status.Precondition {
+	if errors.Is(err, journal.ErrTooLarge) || errcode.CodeOf(err) == errcode.Precondition {
 		return false
 	}
 	d.report(letters)

@@ -6,12 +6,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Delay delays the routing of the next message. Until then it counts against limits.delayedMessages, and its token
@@ -82,7 +82,7 @@ func (h *Host) DeliverDue(from *shard.Shard, run []shard.DueMessage) {
 		if err == nil {
 			return
 		}
-		if errors.Is(err, status.ErrClosed) || h.Node.Stopping() {
+		if errors.Is(err, errcode.ErrClosed) || h.Node.Stopping() {
 			return // they are still in the log at the next start
 		}
 		if from != nil && (errors.Is(err, shard.ErrNotMoving) || from.CheckLeader() != nil) {

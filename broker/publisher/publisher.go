@@ -6,14 +6,14 @@ package publisher
 import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/batch"
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/session"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/stats"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/throttle"
 )
 
@@ -52,7 +52,7 @@ type Options struct {
 	// RateLimiter limits the publisher's rates; nil does not. It belongs to the publisher's goroutine.
 	RateLimiter *throttle.Limiter
 	// Blockage gets the alarm for which the publisher waits; it may be nil.
-	Blockage *stats.Blockage
+	Blockage *counters.Blockage
 	// ReportsUnretained sets batch.Batch.ReportsUnretained.
 	ReportsUnretained bool
 	// Account counts the publisher's routes and transaction until Close; it may be nil.
@@ -150,7 +150,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 func (p *Publisher) limit(r *Route, m *message.Message) error {
 	l := &r.Limits
 	if l.MaxPayloadBytes > 0 && int64(len(m.Payload)) > l.MaxPayloadBytes {
-		return status.Errorf(status.Invalid, "payload of %d bytes is more than the %d that its topic may have", len(m.Payload), l.MaxPayloadBytes)
+		return errcode.Errorf(errcode.Invalid, "payload of %d bytes is more than the %d that its topic may have", len(m.Payload), l.MaxPayloadBytes)
 	}
 	if l.RetainForbidden {
 		m.Retain = false

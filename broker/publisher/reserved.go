@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/events"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -23,7 +23,7 @@ func CheckReserved(m topic.Mapping, name string) error {
 	if !strings.HasPrefix(t, sysTopics) && !strings.HasPrefix(t, events.Prefix) {
 		return nil
 	}
-	return status.Errorf(status.Refused, "the broker alone publishes to '%s'", name)
+	return errcode.Errorf(errcode.Refused, "the broker alone publishes to '%s'", name)
 }
 
 // A bridge of Mosquitto retains its state at $SYS/broker/connection/CLIENT/state: "1" when it connects, and "0" as its will.

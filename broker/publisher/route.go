@@ -7,12 +7,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/session"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/throttle"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
@@ -159,7 +159,7 @@ func (p *Publisher) rename(r *Route) (string, error) {
 		err = fmt.Errorf("%q is renamed by a topic policy and then has more than %d levels", key, maximum)
 	}
 	if err != nil {
-		return key, &status.Error{Code: status.BadTopic, Text: err.Error()}
+		return key, &errcode.Error{Code: errcode.BadTopic, Text: err.Error()}
 	}
 	return renamed, nil
 }
@@ -180,9 +180,9 @@ func (p *Publisher) exchange(name string) (spec object.ExchangeSpec, err error) 
 	spec, ok := p.host.Router.Exchange(name)
 	switch {
 	case !ok:
-		return spec, status.Errorf(status.NotFound, "no exchange '%s' in vhost '%s'", name, p.host.Name())
+		return spec, errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", name, p.host.Name())
 	case spec.Internal && p.access != internal: // only the broker publishes to internal exchanges: dead letters
-		return spec, status.Errorf(status.Refused, "cannot publish to internal exchange '%s' in vhost '%s'", name, p.host.Name())
+		return spec, errcode.Errorf(errcode.Refused, "cannot publish to internal exchange '%s' in vhost '%s'", name, p.host.Name())
 	}
 	return spec, nil
 }

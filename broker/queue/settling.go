@@ -3,7 +3,7 @@ package queue
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 // Settling are items whose settlement is on its way to the log, oldest first.

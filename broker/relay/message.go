@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A header begins the data of a parcel. Its fields are in unsigned LEB128, and zero if its kind does not use them. The body is a
@@ -62,9 +62,9 @@ type response struct {
 	Results  []object.Result `json:"results,omitempty"`
 	Revision uint64          `json:"revision,omitempty"` // of the leader afterwards
 
-	Outdated bool        `json:"outdated,omitempty"` // see metadata.ErrOutdated
-	Code     status.Code `json:"code,omitempty"`
-	Error    string      `json:"error,omitempty"`
+	Outdated bool         `json:"outdated,omitempty"` // see metadata.ErrOutdated
+	Code     errcode.Code `json:"code,omitempty"`
+	Error    string       `json:"error,omitempty"`
 }
 
 // decodeResponse returns a response with the error that it reports.
@@ -75,7 +75,7 @@ func decodeResponse(body []byte) (r response, err error) {
 	case r.Outdated:
 		return r, metadata.ErrOutdated
 	case r.Error != "":
-		return r, &status.Error{Code: r.Code, Text: r.Error}
+		return r, &errcode.Error{Code: r.Code, Text: r.Error}
 	}
 	return r, nil
 }

@@ -17,12 +17,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 const (
@@ -79,7 +79,7 @@ func New(o Options) *Relay {
 func (r *Relay) Close() { r.server.close() }
 
 // Apply has the leader apply a request. It returns the results, and the revision that they depend on. It needs a lease, and fails
-// with status.Unavailable when ctx ends, which must have a deadline.
+// with errcode.Unavailable when ctx ends, which must have a deadline.
 func (r *Relay) Apply(ctx context.Context, q metadata.Request) (results []object.Result, revision uint64, err error) {
 	answer, err := r.do(ctx, request{Apply: &q})
 	if err == nil && len(answer.Results) != len(q.Changes) {
@@ -95,22 +95,22 @@ func (r *Relay) WantMembers(ctx context.Context, seats []membership.Seat) error 
 }
 
 var (
-	errMalformed = status.Errorf(status.Unavailable, "a message to or from the leader of the metadata is malformed: run the same version on all members")
-	errBusy      = status.Errorf(status.Unavailable, "%d changes of the metadata wait on this node, and nothing was changed: try again", maxCalls)
-	errBehind    = status.Errorf(status.Unavailable, "this node's copy of the catalogue is behind, and nothing was changed: try again, or use another node")
-	errNewLease  = status.Errorf(status.Unavailable, "this node has lost its lease since it checked the condition, and nothing was changed: try again")
-	errObscured  = status.Errorf(status.Unavailable, "this node fell behind during a change of the leader, and the change may or may not have taken effect: try again")
+	errMalformed = errcode.Errorf(errcode.Unavailable, "a message to or from the leader of the metadata is malformed: run the same version on all members")
+	errBusy      = errcode.Errorf(errcode.Unavailable, "%d changes of the metadata wait on this node, and nothing was changed: try again", maxCalls)
+	errBehind    = errcode.Errorf(errcode.Unavailable, "this node's copy of the catalogue is behind, and nothing was changed: try again, or use another node")
+	errNewLease  = errcode.Errorf(errcode.Unavailable, "this node has lost its lease since it checked the condition, and nothing was changed: try again")
+	errObscured  = errcode.Errorf(errcode.Unavailable, "this node fell behind during a change of the leader, and the change may or may not have taken effect: try again")
 )
 
 // errNoAnswer returns the error of a call that has timed out. It blames the quorum only if heartbeats are missing.
 func (r *Relay) errNoAnswer(what string) error {
 	switch v := r.o.Peers.View(); {
 	case v.Stalls(r.o.Peers.Self().Member):
-		return status.Errorf(status.Unavailable, "%s: this node waits for its disk or for a processor; use another node", what)
+		return errcode.Errorf(errcode.Unavailable, "%s: this node waits for its disk or for a processor; use another node", what)
 	case !v.MajorityResponds():
-		return status.Errorf(status.Unavailable, "%s: this node hears no majority of the members; they are down, cut off or overloaded", what)
+		return errcode.Errorf(errcode.Unavailable, "%s: this node hears no majority of the members; they are down, cut off or overloaded", what)
 	}
-	return status.Errorf(status.Unavailable, "%s: a majority of the members responds; try again, or see their logs", what)
+	return errcode.Errorf(errcode.Unavailable, "%s: a majority of the members responds; try again, or see their logs", what)
 }
 
 func (r *Relay) errSilent() error {
@@ -121,10 +121,10 @@ func (r *Relay) errSilent() error {
 func (r *Relay) do(ctx context.Context, q request) (response, error) {
 	body, err := json.Marshal(q)
 	if err != nil {
-		return response{}, status.Errorf(status.Invalid, "cannot encode the changes: %v", err)
+		return response{}, errcode.Errorf(errcode.Invalid, "cannot encode the changes: %v", err)
 	}
 	if len(body) > maxBody {
-		return response{}, status.Errorf(status.Unavailable, "changes of %d bytes are more than %d: send fewer objects at a time", len(body), maxBody)
+		return response{}, errcode.Errorf(errcode.Unavailable, "changes of %d bytes are more than %d: send fewer objects at a time", len(body), maxBody)
 	}
 	select {
 	case r.slots <- struct{}{}:
@@ -197,7 +197,7 @@ func (r *Relay) attempt(ctx context.Context, h header, body []byte) (response, e
 		case <-ctx.Done():
 			return response{}, r.errSilent()
 		case <-r.o.Closing:
-			return response{}, status.ErrClosed
+			return response{}, errcode.ErrClosed
 		}
 	}
 }
@@ -213,7 +213,7 @@ func (r *Relay) awaitLeader(ctx context.Context) (liveness.Leader, error) {
 		case <-ctx.Done():
 			return liveness.Leader{}, r.errNoAnswer("this node knows no leader of the metadata, and nothing was changed")
 		case <-r.o.Closing:
-			return liveness.Leader{}, status.ErrClosed
+			return liveness.Leader{}, errcode.ErrClosed
 		}
 	}
 }
@@ -237,7 +237,7 @@ func (r *Relay) outcome(ctx context.Context, c *call, next liveness.Leader) (res
 func (r *Relay) unlessClosing(err error) error {
 	select {
 	case <-r.o.Closing:
-		return status.ErrClosed
+		return errcode.ErrClosed
 	default:
 		return err
 	}

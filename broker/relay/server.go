@@ -8,9 +8,9 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -127,12 +127,12 @@ func (s *server) respond(from replication.Process, h header, body []byte) (r res
 	r.Revision = s.metadata.Revision()
 	switch {
 	case err == nil:
-	case metadata.IsDeposed(err) || errors.Is(err, status.ErrClosed) || errors.Is(err, context.DeadlineExceeded):
+	case metadata.IsDeposed(err) || errors.Is(err, errcode.ErrClosed) || errors.Is(err, context.DeadlineExceeded):
 		return r, false
 	case errors.Is(err, metadata.ErrOutdated):
 		r.Outdated = true
 	default:
-		r.Code, r.Error = status.CodeOf(err), err.Error()
+		r.Code, r.Error = errcode.CodeOf(err), err.Error()
 	}
 	return r, true
 }

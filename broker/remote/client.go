@@ -9,8 +9,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 const (
@@ -252,14 +252,14 @@ func (c *Client) Tick() {
 }
 
 func (c *Client) errTimeout() error {
-	return status.Wrapf(status.Unavailable, cluster.ErrUnknownOutcome,
+	return errcode.Wrapf(errcode.Unavailable, cluster.ErrUnknownOutcome,
 		"shard %d has had no leader that this node can reach for %v: check the members of the cluster", c.o.Shard, Timeout)
 }
 
-// Close ends all waits with status.ErrClosed. The client sends nothing afterwards.
+// Close ends all waits with errcode.ErrClosed. The client sends nothing afterwards.
 func (c *Client) Close() {
 	c.mu.Lock()
-	c.closed, c.failure = true, status.ErrClosed
+	c.closed, c.failure = true, errcode.ErrClosed
 	c.expireCalls(c.o.Now())
 	c.endWaits()
 }

@@ -9,12 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // leader is the member that a stage plays.
@@ -179,7 +179,7 @@ func (s *stage) done(name string) func([]forward.Refusal, error) {
 		switch {
 		case errors.Is(err, cluster.ErrUnknownOutcome):
 			name += " unknown"
-		case errors.Is(err, status.ErrClosed):
+		case errors.Is(err, errcode.ErrClosed):
 			name += " closed"
 		case len(refusals) > 0 || err != nil:
 			name += " refused"
@@ -293,7 +293,7 @@ func TestTimeoutAndRecovery(t *testing.T) {
 		s.pass(Timeout - time.Second)
 		s.expectGot()
 		s.pass(time.Second)
-		if s.expectGot("sent unknown"); status.CodeOf(<-counted) != status.Unavailable || s.Stall() < Timeout {
+		if s.expectGot("sent unknown"); errcode.CodeOf(<-counted) != errcode.Unavailable || s.Stall() < Timeout {
 			s.t.Error("the call has not timed out")
 		}
 		s.Publish(enqueue(1), s.done("late"))
@@ -332,7 +332,7 @@ func TestCloseEndsAllWaits(t *testing.T) {
 		go s.Publish(enqueue(1), func(_ []forward.Refusal, err error) { blocked <- err })
 		s.expect("Call", "Enqueue")
 		s.Close()
-		if !errors.Is(<-counted, status.ErrClosed) || !errors.Is(<-blocked, status.ErrClosed) {
+		if !errors.Is(<-counted, errcode.ErrClosed) || !errors.Is(<-blocked, errcode.ErrClosed) {
 			s.t.Error("a wait has ended with another error")
 		}
 		s.Send(enqueue(1), s.done("late"))

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Sink is the connection's side of a consumer. It is called under the client's lock, and must not call the client.
@@ -218,7 +218,7 @@ func (k *Consumer) Settle(o queue.Outcome, annotations []byte, ranges ...queue.R
 	k.update(func(u *Update) { u.Outcome, u.Annotations, u.Runs = o, annotations, k.held.take(ranges...) })
 }
 
-var errTooLate = status.Errorf(status.Unavailable, "a message has gone to another consumer while this node was cut off: it may be delivered again")
+var errTooLate = errcode.Errorf(errcode.Unavailable, "a message has gone to another consumer while this node was cut off: it may be delivered again")
 
 // AwaitSettled calls done when the log has the settlements so far. It fails if the leader has refused one since the last call.
 func (k *Consumer) AwaitSettled(done func(error)) {

@@ -2,8 +2,8 @@ package remote
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Stamp accompanies the events that a leader sends together.
@@ -57,7 +57,7 @@ const (
 
 // A Result answers a Call.
 type Result struct {
-	Code status.Code // zero for success
+	Code errcode.Code // zero for success
 	Text string
 	Gone bool // the queue does not exist
 	Busy bool // it is locked for a deletion whose outcome is not known yet
@@ -76,9 +76,9 @@ type Result struct {
 // Fail sets the error of a result; nil leaves it as it is.
 func (r *Result) Fail(err error) {
 	if err != nil {
-		r.Code, r.Text = status.CodeOf(err), err.Error()
+		r.Code, r.Text = errcode.CodeOf(err), err.Error()
 		if r.Code == 0 {
-			r.Code = status.Unavailable
+			r.Code = errcode.Unavailable
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (r *Result) err() error {
 	if r.Code == 0 {
 		return nil
 	}
-	return &status.Error{Code: r.Code, Text: r.Text}
+	return &errcode.Error{Code: r.Code, Text: r.Text}
 }
 
 // An Outlet passes the events of a leader to one client. It belongs to the leader's goroutine.

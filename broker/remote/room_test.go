@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 func TestDeliveriesWithoutMemoryGoBackToTheLeader(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -84,7 +84,7 @@ func (n *Node) check(process uint64, h *Heartbeat) Reason {
 		return Removed
 	case h.Supports < roster.Level:
 		return OldVersion
-	case process != known.Process && h.StartEnd.Compare(known.End) < 0 && !control.AcceptOldDisks:
+	case process != known.Process && h.StartEnd.Compare(known.End) < 0 && !bugs.AcceptOldDisks:
 		return OldDisk
 	}
 	return 0

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 // ordered is a sorted map from topics to records.

@@ -9,7 +9,7 @@ package retain
 import (
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/message"
 )
 

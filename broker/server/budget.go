@@ -3,8 +3,8 @@ package server
 import (
 	"net"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	connection "github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 

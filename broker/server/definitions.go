@@ -9,10 +9,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
-	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // maxDefinitions bounds a file that is read as a whole.
@@ -85,7 +85,7 @@ func (s *Server) importWithQuorum(ctx context.Context, load func() error) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if status.CodeOf(err) != status.Unavailable {
+		if errcode.CodeOf(err) != errcode.Unavailable {
 			s.logger.Error("cannot import definitions", "error", err)
 			return
 		}

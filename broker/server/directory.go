@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // The contents of a data directory.

@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/budget"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // announce sends the header of a request with a body of some length, and no body. It returns the status of the response.
@@ -113,7 +113,7 @@ func TestUserReadsFewListsAtATime(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := turn(ended)
-	equal(t, "fifth list", status.CodeOf(err), status.Unavailable)
+	equal(t, "fifth list", errcode.CodeOf(err), errcode.Unavailable)
 	done()
 	must(turn(t.Context()))
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Clients returns the sessions of clients, in any order.
@@ -29,7 +29,7 @@ func (r *Registry) End(ctx context.Context, c *Client) error {
 			c.displace()
 			return c.end(ctx)
 		}
-		return status.Errorf(status.Precondition, "cannot end session of client '%s': the client has begun a new one", c.ClientID())
+		return errcode.Errorf(errcode.Precondition, "cannot end session of client '%s': the client has begun a new one", c.ClientID())
 	})
 }
 

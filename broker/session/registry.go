@@ -9,13 +9,13 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/stats"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -50,7 +50,7 @@ type Options struct {
 	Router    *router.Table[*shard.Queue]
 	Authority *auth.Authority
 	Config    func() *config.Config
-	Stats     *stats.Totals
+	Stats     *counters.Totals
 	Logger    *slog.Logger
 	Running   *crash.Group    // the broker's goroutines, for which its stop waits
 	Done      <-chan struct{} // closed when the broker stops
@@ -160,7 +160,7 @@ func (r *Registry) EndAll() {
 		s.displace()
 		err := s.end(context.Background())
 		r.o.Host.Unlock(s.ClientID())
-		if err != nil && !errors.Is(err, status.ErrClosed) {
+		if err != nil && !errors.Is(err, errcode.ErrClosed) {
 			r.o.Logger.Warn("cannot delete session of a deleted virtual host", "vhost", r.o.Host.Name(), "client", s.ClientID(), "error", err)
 		}
 	}

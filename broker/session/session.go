@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/retain"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Client is the state of one MQTT client that outlives its connections: its subscriptions and its queue. The queue
@@ -373,7 +373,7 @@ func (r *Registry) newSession(ctx context.Context, o OpenOptions, held *shard.Cl
 		if err := s.end(ctx); err != nil {
 			return nil, err
 		}
-		return nil, status.Errorf(status.NotFound, "vhost '%s' was deleted", r.o.Host.Name())
+		return nil, errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", r.o.Host.Name())
 	}
 	return s, nil
 }

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -256,7 +256,7 @@ func (c *Client) tryForward(shares []string, left []queue.Delivery) (unplaced ma
 		select {
 		case <-time.After(retryForwarding):
 		case <-r.o.Done:
-			return nil, status.ErrClosed // they are still in the log at the next start
+			return nil, errcode.ErrClosed // they are still in the log at the next start
 		}
 	}
 }

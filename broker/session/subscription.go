@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
@@ -43,7 +43,7 @@ func (s *Session) Subscribe(ctx context.Context, subs []shard.Subscription) (exi
 		}
 	}
 	if limit := st.host.o.Config().Limits.Subscriptions; total > limit {
-		return nil, status.Errorf(status.TooMany, "more than %d subscriptions", limit)
+		return nil, errcode.Errorf(errcode.TooMany, "more than %d subscriptions", limit)
 	}
 	if err := st.admitSubscriptions(subs, existed); err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (s *Session) Unsubscribe(ctx context.Context, filters []string) (existed []
 	return existed, st.AwaitVisible(ctx)
 }
 
-func errTakenOver() error { return status.Errorf(status.Unavailable, "session was taken over") }
+func errTakenOver() error { return errcode.Errorf(errcode.Unavailable, "session was taken over") }
 
 // enforce updates the router for subscriptions that were made, changed or ended. When one cannot be brought into
 // force, it returns that one and all after it, none of which is in force.
@@ -344,7 +344,7 @@ func (r *Registry) reserve(filter string, s *Client, given bool) error {
 }
 
 func errExclusive(filter string) error {
-	return status.Errorf(status.TooMany, "another client has an exclusive subscription to %q", filter)
+	return errcode.Errorf(errcode.TooMany, "another client has an exclusive subscription to %q", filter)
 }
 
 func (r *Registry) unreserve(filter string, s *Client) {

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // appliedIndex shows other goroutines how far a shard of a cluster has applied its log, observers included.
@@ -64,7 +64,7 @@ func (s *Shard) publishApplied() {
 	}
 }
 
-// AwaitApplied waits until this node's replica has applied a committed entry. After remote.Timeout it fails with status.Unavailable.
+// AwaitApplied waits until this node's replica has applied a committed entry. After remote.Timeout it fails with errcode.Unavailable.
 func (s *Shard) AwaitApplied(ctx context.Context, index uint64) error {
 	reached := s.applied.reached(index)
 	if reached == nil {
@@ -87,8 +87,8 @@ func (s *Shard) awaitReached(ctx context.Context, reached <-chan struct{}) error
 	case <-reached:
 		return nil
 	case <-s.store.Done():
-		return status.ErrClosed
+		return errcode.ErrClosed
 	case <-ctx.Done():
-		return status.Errorf(status.Unavailable, "this node's copy of shard %d is behind: wait, or see the node's log", s.number)
+		return errcode.Errorf(errcode.Unavailable, "this node's copy of shard %d is behind: wait, or see the node's log", s.number)
 	}
 }

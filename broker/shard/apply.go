@@ -8,8 +8,8 @@ import (
 	"unique"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/feature"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -252,7 +252,7 @@ func (a *applier) enqueue(rec *record.Enqueue) {
 		if rec.Undecided && a.shard.recovering() {
 			a.decideItem(f.queue, &f.item, rec.Message)
 		}
-		if control.ExpiryAtApply {
+		if bugs.ExpiryAtApply {
 			f.item.Expiry = f.queue.state.Expiry(a.now, rec.Message.Expiry)
 		}
 		a.enqueueItem(&f)

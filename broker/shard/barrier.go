@@ -7,10 +7,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/barrier"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -36,14 +36,14 @@ func (st *Store) AppliedIndex(shard int) uint64 { return st.shards[shard].Applie
 func (st *Store) Owed() visibility.Positions { return st.forwarding.barrier.Owed() }
 
 // AwaitVisible waits until every node with a lease has applied the entries of the shard that this node has applied, and has the
-// outcomes of the retained messages that it routed before. After remote.Timeout it fails with status.Unavailable. It returns at once on a
+// outcomes of the retained messages that it routed before. After remote.Timeout it fails with errcode.Unavailable. It returns at once on a
 // single node. A cluster must have feature.Claims: older nodes do not answer.
 func (s *Shard) AwaitVisible(ctx context.Context) error {
 	return s.store.awaitBarrier(ctx, s.number, s.applied.begun.Load())
 }
 
 func (st *Store) awaitBarrier(ctx context.Context, shard int, index uint64) error {
-	if st.forwarding == nil || control.NoBarrier {
+	if st.forwarding == nil || bugs.NoBarrier {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, remote.Timeout)
@@ -52,14 +52,14 @@ func (st *Store) awaitBarrier(ctx context.Context, shard int, index uint64) erro
 	case <-st.forwarding.barrier.Add(shard, index):
 		return nil
 	case <-st.Done():
-		return status.ErrClosed
+		return errcode.ErrClosed
 	case <-ctx.Done():
-		return status.Errorf(status.Unavailable, "a change has not reached all members: check the members and their links")
+		return errcode.Errorf(errcode.Unavailable, "a change has not reached all members: check the members and their links")
 	}
 }
 
 // CatchUp waits until this node's replicas of some shards have applied all that was committed before the call. After remote.Timeout it
-// fails with status.Unavailable. It returns at once on a single node.
+// fails with errcode.Unavailable. It returns at once on a single node.
 func (st *Store) CatchUp(ctx context.Context, shards ...*Shard) error {
 	if st.forwarding == nil {
 		return nil
@@ -140,12 +140,12 @@ func (s *Shard) awaitRead(ctx context.Context, r *read) (index uint64, err error
 	select {
 	case <-r.done:
 		if r.err != nil {
-			return 0, status.Wrapf(status.Unavailable, r.err, "this node's copy of shard %d has ended: use another member", s.number)
+			return 0, errcode.Wrapf(errcode.Unavailable, r.err, "this node's copy of shard %d has ended: use another member", s.number)
 		}
 		return r.index, nil
 	case <-s.store.Done():
-		return 0, status.ErrClosed
+		return 0, errcode.ErrClosed
 	case <-ctx.Done():
-		return 0, status.Errorf(status.Unavailable, "shard %d has no leader that this node can reach: check the members of the cluster", s.number)
+		return 0, errcode.Errorf(errcode.Unavailable, "shard %d has no leader that this node can reach: check the members of the cluster", s.number)
 	}
 }

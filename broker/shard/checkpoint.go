@@ -11,16 +11,16 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/schedule"
 )
 
 // Capture captures the shard's durable state when nothing is on its way to the log.
 func (s *Shard) Capture() func(*cluster.CheckpointWriter) error {
-	if s.started.Load() && !control.CaptureInFlight && !s.Quiesce() {
+	if s.started.Load() && !bugs.CaptureInFlight && !s.Quiesce() {
 		return nil // the compactor asks again
 	}
 	if s.check != nil {

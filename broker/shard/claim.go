@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/claim"
-	"github.com/turnstone-mq/turnstone/broker/feature"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -33,11 +33,11 @@ var (
 	ErrClaimed   = claim.ErrHeld
 )
 
-var errNoClaims = status.Errorf(status.Unavailable, "the cluster serves such clients only when all members run this version: finish the upgrade")
+var errNoClaims = errcode.Errorf(errcode.Unavailable, "the cluster serves such clients only when all members run this version: finish the upgrade")
 
 // IsOutage reports whether a request has failed for lack of a leader, a lease or an answer, and not for what it asks. It may have taken effect.
 func (h *Host) IsOutage(err error) bool {
-	return h.Clustered() && status.CodeOf(err) == status.Unavailable && !errors.Is(err, journal.ErrFull) && !errors.Is(err, journal.ErrTooLarge)
+	return h.Clustered() && errcode.CodeOf(err) == errcode.Unavailable && !errors.Is(err, journal.ErrFull) && !errors.Is(err, journal.ErrTooLarge)
 }
 
 // Clustered reports whether the node is a member of a cluster, if only of one.
@@ -104,9 +104,9 @@ func (s *Shard) awaitFences(ctx context.Context) error {
 			select {
 			case <-time.After(fenceInterval):
 			case <-s.store.Done():
-				return status.ErrClosed
+				return errcode.ErrClosed
 			case <-ctx.Done():
-				return status.Errorf(status.Unavailable, "member %d is lost, and not fenced in every shard yet: each shard needs a leader", l.Member)
+				return errcode.Errorf(errcode.Unavailable, "member %d is lost, and not fenced in every shard yet: each shard needs a leader", l.Member)
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func (s *Shard) change(ctx context.Context, c *Claim, r *remote.Change) error {
 			return err
 		}
 	case <-ctx.Done():
-		return status.Wrapf(status.Unavailable, ErrUnknownOutcome, "shard %d does not respond: check the members of the cluster", s.number)
+		return errcode.Wrapf(errcode.Unavailable, ErrUnknownOutcome, "shard %d does not respond: check the members of the cluster", s.number)
 	}
 	return s.AwaitApplied(ctx, s.client.Applied())
 }

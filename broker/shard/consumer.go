@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Sink is a connection's side of a consumer.
@@ -38,7 +38,7 @@ type Consumer struct {
 	attachment any             // see ConsumerOptions, and proxy.go
 }
 
-var errRevoked = status.Errorf(status.Unavailable, "the leader of the queue has changed: its messages will be delivered again")
+var errRevoked = errcode.Errorf(errcode.Unavailable, "the leader of the queue has changed: its messages will be delivered again")
 
 // ConsumerOptions of VirtualHost.Consume.
 type ConsumerOptions struct {
@@ -85,7 +85,7 @@ func (q *Queue) Join(o ConsumerOptions) (*Consumer, error) {
 	case err != nil:
 		return nil, err
 	case !there:
-		return nil, status.Errorf(status.NotFound, "no queue '%s' in vhost '%s'", q.name, q.host.name)
+		return nil, errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.name, q.host.name)
 	}
 	return c, nil
 }
@@ -102,7 +102,7 @@ func (q *Queue) admits(o ConsumerOptions) error {
 		return nil
 	}
 	if (q.exclusiveConsumer || o.Exclusive) && q.state.HasActiveConsumer() {
-		return status.Errorf(status.Refused, "queue '%s' in vhost '%s' in exclusive use", q.name, q.host.name)
+		return errcode.Errorf(errcode.Refused, "queue '%s' in vhost '%s' in exclusive use", q.name, q.host.name)
 	}
 	return nil
 }
@@ -257,7 +257,7 @@ type settledOp struct {
 }
 
 func (o *settledOp) Size() int64                  { return 0 }
-func (o *settledOp) Abandon()                     { o.done(status.ErrClosed) }
+func (o *settledOp) Abandon()                     { o.done(errcode.ErrClosed) }
 func (o *settledOp) Commit(*Shard, int64, uint64) { o.done(nil) }
 
 func (o *settledOp) Run(s *Shard, now int64) {

@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // In a cluster dead letters move to their queues in a transaction, since each new leader would otherwise publish those again that its
@@ -44,7 +44,7 @@ type decideMoveOp struct {
 }
 
 func (o *decideMoveOp) Size() int64 { return 0 }
-func (o *decideMoveOp) Abandon()    { o.done <- status.ErrClosed }
+func (o *decideMoveOp) Abandon()    { o.done <- errcode.ErrClosed }
 
 // admit checks that no abort precedes the decision. One that was written is not forgotten before the deadline.
 func (o *decideMoveOp) admit(s *Shard) error {

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/feature"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -19,7 +19,7 @@ import (
 // ErrUnknownOutcome is in the error of a request whose records another leader may still commit.
 var ErrUnknownOutcome = cluster.ErrUnknownOutcome
 
-var errAborted = status.Errorf(status.Unavailable, "transaction took too long and was rolled back")
+var errAborted = errcode.Errorf(errcode.Unavailable, "transaction took too long and was rolled back")
 
 // Store returns the store of the shard.
 func (s *Shard) Store() *Store { return s.store }
@@ -63,7 +63,7 @@ func (s *Shard) Decide(id record.TransactionID) <-chan error {
 // admitDecision checks that no abort precedes a decide that is written now. An abort is forgotten some time after the shard's own part
 // was rolled back.
 func (s *Shard) admitDecision(id record.TransactionID) error {
-	if p := s.prepared[id]; s.level >= feature.Replication && (p == nil || s.aborting[id] || s.aborted[id]) && !control.DecideAfterAbort {
+	if p := s.prepared[id]; s.level >= feature.Replication && (p == nil || s.aborting[id] || s.aborted[id]) && !bugs.DecideAfterAbort {
 		return errAborted
 	}
 	return nil
@@ -73,7 +73,7 @@ func (s *Shard) admitDecision(id record.TransactionID) error {
 func (s *Shard) Abort(id record.TransactionID) <-chan error {
 	return s.sendOp(&recordOp{records: []record.Record{&record.Abort{ID: id}}, admit: func() error {
 		if s.level < feature.Replication {
-			return status.Errorf(status.Unavailable, "shard %d is below feature level %d", s.number, feature.Replication)
+			return errcode.Errorf(errcode.Unavailable, "shard %d is below feature level %d", s.number, feature.Replication)
 		}
 		s.aborting[id] = true
 		return nil
@@ -88,7 +88,7 @@ func (s *Shard) GiveUp(id record.TransactionID) {
 }
 
 func (a *applier) decide(rec *record.Decide) {
-	if !a.shard.aborted[rec.ID] || control.DecideAfterAbort {
+	if !a.shard.aborted[rec.ID] || bugs.DecideAfterAbort {
 		a.shard.decided[rec.ID] = true
 	}
 }

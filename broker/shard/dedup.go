@@ -3,11 +3,11 @@ package shard
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // repeatedMessage is a message that was skipped because its first copy is still on its way to the log.
@@ -83,7 +83,7 @@ func (a *enqueueAction) failDedup(s *Shard) {
 func (a *enqueueAction) refuseRepeated(s *Shard) {
 	for _, r := range a.repeated {
 		if !s.dedup[r.DedupKey].Written {
-			a.reply.Refuse(nil, r.token, status.Errorf(status.Unavailable, "message could not be stored"))
+			a.reply.Refuse(nil, r.token, errcode.Errorf(errcode.Unavailable, "message could not be stored"))
 		}
 	}
 }

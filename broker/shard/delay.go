@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/delay"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/schedule"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A message can be published now and routed later. Until then a durable one waits in the log of a shard, which keeps
@@ -61,7 +61,7 @@ func (h *Host) AdmitDelayed(n int64) error {
 	limit := int64(h.store.Limits().DelayedMessages)
 	if h.delayed.Add(n) > limit {
 		h.delayed.Add(-n)
-		return status.Errorf(status.TooMany, "vhost '%s' has %d delayed messages, as many as limits.delayedMessages allows", h.name, limit)
+		return errcode.Errorf(errcode.TooMany, "vhost '%s' has %d delayed messages, as many as limits.delayedMessages allows", h.name, limit)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (s *Shard) unpark(which func(delayed) bool) {
 }
 
 // ErrNotMoving is the error of a move whose messages the caller no longer has: the leader of a shard has changed since it got them.
-var ErrNotMoving = status.Errorf(status.Unavailable, "delayed messages were taken back")
+var ErrNotMoving = errcode.Errorf(errcode.Unavailable, "delayed messages were taken back")
 
 // moveDue moves due messages until none is left or the store stops.
 func (s *Shard) moveDue() {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // The record that drops a virtual host has only its name. So a cluster gives the name to a new one only when every shard has
@@ -15,7 +15,7 @@ import (
 const droppedInterval = cluster.TickInterval
 
 // AwaitDropped waits until no shard has data under the names of virtual hosts, unless the catalogue has them. That needs a
-// leader of each shard. It fails with status.Unavailable when ctx ends.
+// leader of each shard. It fails with errcode.Unavailable when ctx ends.
 func (st *Store) AwaitDropped(ctx context.Context, names []string) error {
 	for _, s := range st.shards {
 		var index uint64
@@ -30,9 +30,9 @@ func (st *Store) AwaitDropped(ctx context.Context, names []string) error {
 			select {
 			case <-time.After(pause):
 			case <-ctx.Done():
-				return status.Errorf(status.Unavailable, "cannot create a vhost while shard %d may have data of a deleted one of its name: the shard needs a leader", s.number)
+				return errcode.Errorf(errcode.Unavailable, "cannot create a vhost while shard %d may have data of a deleted one of its name: the shard needs a leader", s.number)
 			case <-st.Done():
-				return status.ErrClosed
+				return errcode.ErrClosed
 			}
 		}
 	}

@@ -5,12 +5,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // An Enqueue is a message on its way to one queue. The shard keeps the message.
@@ -62,7 +62,7 @@ func (o *enqueueOp) Size() (n int64) {
 	return max(n, 1)
 }
 
-func (o *enqueueOp) Abandon() { o.refuse(status.ErrClosed) }
+func (o *enqueueOp) Abandon() { o.refuse(errcode.ErrClosed) }
 
 func (o *enqueueOp) refuse(err error) {
 	for i := range o.items {
@@ -141,7 +141,7 @@ func (s *Shard) proposeMessage(now int64, a *enqueueAction, items []Enqueue) {
 	}
 }
 
-var errMemberLeft = status.Errorf(status.Unavailable, "the member of a shared subscription has just left")
+var errMemberLeft = errcode.Errorf(errcode.Unavailable, "the member of a shared subscription has just left")
 
 // logs reports whether a message is written to the log. In a cluster all are: a change of leader must lose none.
 func (s *Shard) logs(m *message.Message) bool { return m.Durable || s.client != nil }
@@ -275,7 +275,7 @@ func (a *enqueueAction) Fail(s *Shard, err error) {
 
 // unavailable returns the client's error for a journal that does not accept more.
 func unavailable(err error) error {
-	return status.Wrap(status.Unavailable, fmt.Sprintf("message could not be stored: %v", err), err)
+	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("message could not be stored: %v", err), err)
 }
 
 // initItem fills in a zero item for a message that is enqueued now. Its expiry and key never change afterwards, even if

@@ -3,7 +3,7 @@ package shard
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 

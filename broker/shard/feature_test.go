@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )

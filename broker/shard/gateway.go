@@ -6,12 +6,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A reason is why a leader has refused a request, or one of its items. The values are in the log.
@@ -73,13 +73,13 @@ func (s *Shard) errorOf(q *Queue, r reason) error {
 	case r == reasonFenced:
 		return ErrClaimLost
 	case r == reasonDeleted:
-		return status.Errorf(status.NotFound, "the vhost was deleted")
+		return errcode.Errorf(errcode.NotFound, "the vhost was deleted")
 	case r == reasonUnforwarded:
 		return ErrUnforwarded
 	case q != nil && (r == reasonFull || r == reasonSealed):
 		return errNoRoom(q, r == reasonSealed)
 	}
-	return status.Errorf(status.Unavailable, "the leader of shard %d has refused the request", s.number)
+	return errcode.Errorf(errcode.Unavailable, "the leader of shard %d has refused the request", s.number)
 }
 
 // forwardEnqueue sends items in requests that each fit into an entry.

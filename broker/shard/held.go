@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // memberSession is the state of a session that only a member of a cluster has.
@@ -101,13 +101,13 @@ func (h *Host) WriteSession(ctx context.Context, c *Claim, o SessionOptions) err
 // ErrEnded returns why a session or a producer has ended that the caller has just written.
 func (h *Host) ErrEnded() error {
 	if h.Deleted() {
-		return status.Errorf(status.NotFound, "vhost '%s' was deleted", h.name)
+		return errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", h.name)
 	}
 	return ErrClaimLost
 }
 
 // ErrUnforwarded is the error of WriteEndAfter.
-var ErrUnforwarded error = status.Errorf(status.Unavailable, "the session has further messages of shared subscriptions")
+var ErrUnforwarded error = errcode.Errorf(errcode.Unavailable, "the session has further messages of shared subscriptions")
 
 // WriteEndAfter is WriteEnd in a cluster, unless messages of shared subscriptions have come that ListShared did not return.
 func (s *Session) WriteEndAfter(ctx context.Context, next uint64) error {
@@ -143,7 +143,7 @@ func (st *Store) collectDedup(ctx context.Context, id uint64, set *dedupSet) err
 			}
 		}
 		if s.hasDedup.Load() && !s.Ask(collect) {
-			return status.ErrClosed
+			return errcode.ErrClosed
 		}
 	}
 	return nil

@@ -3,7 +3,7 @@ package shard
 import (
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/keylock"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/keylock"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/pressure"
 	"github.com/turnstone-mq/turnstone/broker/queue"

@@ -6,9 +6,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A shard of a node with peers starts as a follower. A follower applies the leader's entries and nothing else: it refuses requests, has
@@ -20,7 +20,7 @@ import (
 // IsLeader reports whether this node leads the shard. It is safe for concurrent use.
 func (s *Shard) IsLeader() bool { return !s.following.Load() }
 
-// CheckLeader returns an error with status.Unavailable if this node does not lead the shard. It is safe for concurrent use.
+// CheckLeader returns an error with errcode.Unavailable if this node does not lead the shard. It is safe for concurrent use.
 func (s *Shard) CheckLeader() error {
 	if s.following.Load() {
 		return s.errNotLeading()
@@ -29,7 +29,7 @@ func (s *Shard) CheckLeader() error {
 }
 
 func (s *Shard) errNotLeading() error {
-	return status.Wrap(status.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.number), cluster.ErrNotLeading)
+	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.number), cluster.ErrNotLeading)
 }
 
 // IsDeposed reports whether a request failed because this node does not lead its shard, or ceased to meanwhile.
@@ -118,7 +118,7 @@ func (s *Shard) stepDown() {
 	for _, q := range s.queues {
 		q.revokeConsumers()
 	}
-	if s.Group().Err() != nil || control.KeepQueuesWhenDeposed {
+	if s.Group().Err() != nil || bugs.KeepQueuesWhenDeposed {
 		return
 	}
 	s.Suspend(func() {

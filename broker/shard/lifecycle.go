@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 	"github.com/turnstone-mq/turnstone/broker/slot"
-	"github.com/turnstone-mq/turnstone/broker/watchdog"
 )
 
 // A start has these stages. Durable state is complete after the third, and nothing is written before the fourth.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Data is misplaced when it is in another shard than that of its name: retained messages whose slot has gone to a new shard (see
@@ -89,7 +89,7 @@ func firstError(outcomes []<-chan error) (err error) {
 
 func (s *Shard) readMisplaced(t retainedTopic) (m *message.Message, err error) {
 	if !s.Ask(func(s *Shard) { m, err = s.bodies.Read(s.misplaced[t]) }) {
-		return nil, status.ErrClosed
+		return nil, errcode.ErrClosed
 	}
 	return m, err
 }
@@ -108,7 +108,7 @@ type copyRetainedOp struct {
 }
 
 func (o *copyRetainedOp) Size() int64              { return int64(o.record.Message.Size()) }
-func (o *copyRetainedOp) Abandon()                 { o.done <- status.ErrClosed }
+func (o *copyRetainedOp) Abandon()                 { o.done <- errcode.ErrClosed }
 func (o *copyRetainedOp) Fail(_ *Shard, err error) { o.done <- unavailable(err) }
 
 func (o *copyRetainedOp) Run(s *Shard, now int64) {

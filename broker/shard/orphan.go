@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
@@ -50,7 +50,7 @@ func (s *Shard) adoptHost(h *Host) {
 func (s *Shard) queueOf(id uint64) *Queue {
 	s.sawSessionQueue(id)
 	q := s.queues[id]
-	if q != nil || id&sessionQueueBit != 0 || control.IgnoreUnknownQueues {
+	if q != nil || id&sessionQueueBit != 0 || bugs.IgnoreUnknownQueues {
 		return q
 	}
 	q = &Queue{host: s.store.unknownHost, id: id, shard: s, state: queue.New(queue.Options{NoDeadLetter: true})}

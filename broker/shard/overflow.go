@@ -2,10 +2,10 @@ package shard
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Methods of a queue that refuses messages when it is full. Its owner calls them.
@@ -46,13 +46,13 @@ func (q *Queue) refuse(m *message.Message, delivery uint8) error {
 // errNoRoom returns the error for a publisher to a full queue, or to one that is sealed.
 func errNoRoom(q *Queue, sealed bool) error {
 	if sealed {
-		return FullError{status.Errorf(status.Unavailable, "queue '%s' is being deleted", q.name)}
+		return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", q.name)}
 	}
-	return FullError{status.Errorf(status.Unavailable, "queue '%s' is full", q.name)}
+	return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is full", q.name)}
 }
 
 // FullError is the error of a queue that has no room.
-type FullError struct{ err *status.Error }
+type FullError struct{ err *errcode.Error }
 
 func (e FullError) Error() string { return e.err.Text }
 func (e FullError) Unwrap() error { return e.err }
@@ -85,13 +85,13 @@ func errFull(q *Queue, sealed bool) error {
 	if sealed {
 		state = "being deleted"
 	}
-	return &noRoomError{q, status.Errorf(status.Precondition, "queue '%s' in vhost '%s' is %s", q.name, q.host.name, state)}
+	return &noRoomError{q, errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' is %s", q.name, q.host.name, state)}
 }
 
 // noRoomError is the error of errFull.
 type noRoomError struct {
 	queue *Queue
-	err   *status.Error
+	err   *errcode.Error
 }
 
 func (e *noRoomError) Error() string { return e.err.Text }

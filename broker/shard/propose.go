@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // recordOp writes records and applies them when they are committed. Without records it waits for the entries before it.
@@ -24,7 +24,7 @@ type recordOp struct {
 }
 
 func (o *recordOp) Size() int64 { return 0 }
-func (o *recordOp) Abandon()    { o.finish(status.ErrClosed) }
+func (o *recordOp) Abandon()    { o.finish(errcode.ErrClosed) }
 
 func (o *recordOp) finish(err error) {
 	if o.done != nil {

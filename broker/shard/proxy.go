@@ -3,10 +3,10 @@ package shard
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -124,17 +124,17 @@ func (q *Queue) unlessBusy(call func() (remote.Result, error)) (there bool, err 
 			return true, nil
 		}
 	}
-	return true, status.Errorf(status.Unavailable, "the deletion of queue '%s' in vhost '%s' does not end: try again", q.name, q.host.name)
+	return true, errcode.Errorf(errcode.Unavailable, "the deletion of queue '%s' in vhost '%s' does not end: try again", q.name, q.host.name)
 }
 
 // awaitEnd waits until this node has removed a queue that its leader has deleted, so that its name is free here, too.
 func (q *Queue) awaitEnd() error {
 	for deadline := time.Now().Add(remote.Timeout); !q.ended.Load(); time.Sleep(time.Millisecond) {
 		if q.host.store.Stopping() {
-			return status.ErrClosed
+			return errcode.ErrClosed
 		}
 		if time.Now().After(deadline) {
-			return status.Errorf(status.Unavailable, "queue '%s' in vhost '%s' was deleted, and this node's catalogue is behind", q.name, q.host.name)
+			return errcode.Errorf(errcode.Unavailable, "queue '%s' in vhost '%s' was deleted, and this node's catalogue is behind", q.name, q.host.name)
 		}
 	}
 	return nil

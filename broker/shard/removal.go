@@ -3,10 +3,10 @@ package shard
 import (
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A queue is locked for deletion before it is removed. The deletion may still fail, so the queue drops no message: it takes
@@ -22,7 +22,7 @@ func (q *Queue) sendUnlessDeleting(r followerRequest) (there bool, err error) {
 		switch {
 		case guarded.deleting != nil:
 		case !there && q.host.store.Stopping():
-			return false, status.ErrClosed
+			return false, errcode.ErrClosed
 		default:
 			return there, nil
 		}

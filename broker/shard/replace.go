@@ -4,9 +4,9 @@ import (
 	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/schedule"
 )
 
 // replace replaces the state of a running follower, whose group counts no live bytes. The hub and the router hold its

@@ -1,10 +1,10 @@
 package shard
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A request is a client's request about a queue, as a value: its first group of fields has the arguments, and the queue's owner
@@ -245,9 +245,9 @@ func (r *lockQueue) handle(q *Queue, _ int64) {
 	r.messages = q.state.Ready()
 	switch has := q.countMessages(r.condition.Without); {
 	case r.condition.Unused && (q.consumerCount() > 0 || q.hasAbsentConsumers()):
-		r.err = status.Errorf(status.Precondition, "queue '%s' in vhost '%s' in use", q.name, q.host.name)
+		r.err = errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' in use", q.name, q.host.name)
 	case has > 0:
-		r.messages, r.err = has, status.Errorf(status.Precondition, "queue '%s' in vhost '%s' not empty", q.name, q.host.name)
+		r.messages, r.err = has, errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' not empty", q.name, q.host.name)
 	case q.deleting != nil:
 		r.result.Others = q.deleting
 	case r.lock:

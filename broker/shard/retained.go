@@ -4,12 +4,12 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/retain"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // retainedCounts counts the shard's retained messages in the log, by virtual host. The virtual host's retain.Store
@@ -84,7 +84,7 @@ type retainOp struct {
 }
 
 func (o *retainOp) Size() int64 { return int64(o.record.Message.Size()) + 64 }
-func (o *retainOp) Abandon()    { o.refuse(status.ErrClosed) }
+func (o *retainOp) Abandon()    { o.refuse(errcode.ErrClosed) }
 
 func (o *retainOp) Run(s *Shard, now int64) {
 	if err := s.CheckLeader(); err != nil {
@@ -145,7 +145,7 @@ func (o *retainOp) done() {
 }
 
 func errTooManyRetained(h *Host) error {
-	return status.Errorf(status.TooMany, "message was not retained: vhost '%s' has as many retained messages as limits.retainedMessages allows", h.name)
+	return errcode.Errorf(errcode.TooMany, "message was not retained: vhost '%s' has as many retained messages as limits.retainedMessages allows", h.name)
 }
 
 // noteUnretained counts a message that was not retained because of a limit, and logs one now and then.

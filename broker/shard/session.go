@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 	"github.com/turnstone-mq/turnstone/broker/router"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Session is the shards' state of an MQTT session. A durable one belongs to a shard, which has it in its log; one
@@ -329,7 +329,7 @@ func (q *Queue) Attach(o ConsumerOptions, recheck func() bool) (*Consumer, error
 	return c, nil
 }
 
-var errSessionEnded = status.Errorf(status.Unavailable, "session has just expired")
+var errSessionEnded = errcode.Errorf(errcode.Unavailable, "session has just expired")
 
 // Subscriber returns the queue's session of the layer above; nil when it has none.
 func (q *Queue) Subscriber() Subscriber {

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Settlement ends deliveries with a transaction.
@@ -87,7 +87,7 @@ type partOp struct {
 }
 
 func (o *partOp) Size() int64 { return 1 }
-func (o *partOp) Abandon()    { o.refuse(status.ErrClosed) }
+func (o *partOp) Abandon()    { o.refuse(errcode.ErrClosed) }
 
 func (o *partOp) refuse(err error) {
 	for _, it := range o.part.Delays {
@@ -194,7 +194,7 @@ func (o *partOp) admitMove(s *Shard) error {
 			return errMemberLeft // another member may have it
 		}
 		if it.Queue.sealed { // the move is tried again when the outcome is known
-			return status.Errorf(status.Unavailable, "queue '%s' is being deleted", it.Queue.name)
+			return errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", it.Queue.name)
 		}
 	}
 	o.part.Items = slices.DeleteFunc(o.part.Items, func(it Enqueue) bool {

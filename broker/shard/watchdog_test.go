@@ -13,10 +13,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
@@ -69,7 +69,7 @@ func hangDisk(t *testing.T, meanwhile func(*hub.Hub)) {
 		}
 		close(hang)
 		acting.Wait()
-		if err := <-declared; err != nil && !errors.Is(err, status.ErrClosed) {
+		if err := <-declared; err != nil && !errors.Is(err, errcode.ErrClosed) {
 			t.Error(err)
 		}
 		if err := h.Close(context.Background()); err != nil {

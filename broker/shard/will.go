@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // The will of a persistent session is in the log from CONNECT on. When the connection ends without a DISCONNECT that
@@ -137,7 +137,7 @@ type willOp struct {
 }
 
 func (o *willOp) Size() int64 { return 0 }
-func (o *willOp) Abandon()    { o.done <- status.ErrClosed }
+func (o *willOp) Abandon()    { o.done <- errcode.ErrClosed }
 
 func (o *willOp) Run(s *Shard, now int64) {
 	if err := s.CheckLeader(); err != nil {

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 	"github.com/turnstone-mq/turnstone/broker/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/rate"
-	"github.com/turnstone-mq/turnstone/broker/stats"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Limiter limits one connection to the rates of its client, of its user, and of the topic policies that apply
@@ -20,9 +20,9 @@ import (
 // A connection that is slowed down is charged for a batch at a time, when it waits; where excess messages are
 // dropped, or end the connection, each message is checked.
 type Limiter struct {
-	blockage   *stats.Blockage
+	blockage   *counters.Blockage
 	authority  *auth.Authority
-	stats      *stats.Totals
+	stats      *counters.Totals
 	access     *auth.Access
 	generation uint64 // the generation of the authority for which general is valid
 
@@ -41,11 +41,11 @@ type Options struct {
 	// confirmation. Other publishers are slowed down where their rate says drop.
 	MayDrop func(m *message.Message) bool
 	// Blockage shows that the connection waits for a rate; it may be nil.
-	Blockage *stats.Blockage
+	Blockage *counters.Blockage
 }
 
 // New makes the rate limiter of one connection.
-func New(authority *auth.Authority, totals *stats.Totals, o Options) *Limiter {
+func New(authority *auth.Authority, totals *counters.Totals, o Options) *Limiter {
 	return &Limiter{authority: authority, stats: totals, access: o.Access, mayDrop: o.MayDrop, blockage: o.Blockage, generation: authority.Generation() - 1}
 }
 
@@ -168,10 +168,10 @@ func (l *Limiter) refund(meters []*Meter, n int) {
 func (l *Limiter) refuse(g *Meter) error {
 	if g.excess == object.Disconnect {
 		l.stats.RateEnded.Add(1)
-		return status.Errorf(status.Excess, "%s publishes more than %s%s", g.subject, g.allowed(), g.scope)
+		return errcode.Errorf(errcode.Excess, "%s publishes more than %s%s", g.subject, g.allowed(), g.scope)
 	}
 	l.stats.RateDropped.Add(1)
-	return status.Errorf(status.TooFast, "%s publishes more than %s%s", g.subject, g.allowed(), g.scope)
+	return errcode.Errorf(errcode.TooFast, "%s publishes more than %s%s", g.subject, g.allowed(), g.scope)
 }
 
 // allowed returns the rate as text.
@@ -199,8 +199,8 @@ func (l *Limiter) Wait(stop, ended <-chan struct{}) {
 		return
 	}
 	l.stats.RateSlowed.Add(1)
-	l.blockage.Set(stats.RateLimit)
-	defer l.blockage.Set(stats.NoLimit)
+	l.blockage.Set(counters.RateLimit)
+	defer l.blockage.Set(counters.NoLimit)
 	until := time.Now().Add(due)
 	t := time.NewTimer(min(due, checkInterval))
 	defer t.Stop()

@@ -3,7 +3,7 @@ package topic
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 // fewMembers is up to where a list is searched from end to end; longer ones have an index.

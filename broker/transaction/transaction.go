@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A transaction (class tx of AMQP 0-9-1, part 4 of AMQP 1.0) publishes messages and settles deliveries as a whole,
@@ -40,7 +40,7 @@ const prepareTimeout = 15 * time.Second
 
 // IsInDoubt reports whether a transaction may be committed although Commit has returned an error.
 func IsInDoubt(err error) bool {
-	return errors.Is(err, shard.ErrUnknownOutcome) || errors.Is(err, status.ErrClosed)
+	return errors.Is(err, shard.ErrUnknownOutcome) || errors.Is(err, errcode.ErrClosed)
 }
 
 // Commit commits all parts or none, and returns when the outcome is durable. After an error it is none, unless IsInDoubt.
@@ -82,7 +82,7 @@ func (t Transaction) prepare(id record.TransactionID, coordinator *shard.Shard) 
 	began := time.Now()
 	err := t.waitFor(func(p *shard.Part) <-chan error { return p.Prepare(id, coordinator) })
 	if err == nil && coordinator.Store().Replication() != nil && time.Since(began) >= prepareTimeout {
-		return status.Errorf(status.Unavailable, "transaction took more than %v and was rolled back: try again", prepareTimeout)
+		return errcode.Errorf(errcode.Unavailable, "transaction took more than %v and was rolled back: try again", prepareTimeout)
 	}
 	return err
 }

@@ -1,6 +1,6 @@
 package usage
 
-import "github.com/turnstone-mq/turnstone/broker/rate"
+import "github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 
 // Every node has a copy of an account's token buckets, and takes from it what the others report. So no rate is divided in advance: the
 // tokens go where the demand is, and a node that exceeds the rate between two reports leaves a debt on all.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/rate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 )
 
 // A report is one message between two nodes. Numbers are LEB128, durations zigzag-encoded nanoseconds, and texts have their length

@@ -8,7 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/rate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/notify"
-	"github.com/turnstone-mq/turnstone/broker/rate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 

@@ -3,7 +3,7 @@ package visibility
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 // A Report says which changes the routes of a process contain. Each process sends one to all, itself included, with its heartbeats.

@@ -42,12 +42,12 @@ var levels = [][]string{
 	{"broker/checkpoint", "broker/body", "broker/dedup", "broker/deadletter", "broker/delay", "broker/node", "broker/peer", "broker/barrier", "broker/claim"},
 	{"broker/replication", "broker/scrub"},
 	{"broker/membership", "broker/record", "broker/commit", "broker/compaction", "broker/pressure", "broker/shutdown", "broker/arguments", "broker/throttle"},
-	{"broker/router", "broker/queue", "broker/schedule", "broker/retain", "broker/auth", "broker/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
+	{"broker/router", "broker/queue", "broker/internal/platform/schedule", "broker/retain", "broker/auth", "broker/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
 	{"broker/catalog", "broker/events", "broker/journal", "broker/message", "broker/config", "broker/metrics", "broker/admin/client"},
-	{"broker/object", "broker/watchdog", "broker/stats", "broker/lease", "broker/keylock", "broker/rate", "broker/outbox", "broker/topic", "broker/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/cgroup", "internal/textfile"},
-	{"broker/budget", "broker/pattern"},
-	{"broker/socket", "internal/crash", "broker/status", "broker/admin/page", "broker/internal/control", "broker/internal/notify", "broker/feature", "broker/slot", "broker/forward", "broker/scatter", "broker/visibility", "broker/turn"},
-	{"broker/capacity", "broker/ignored"},
+	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/topic", "broker/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
+	{"broker/internal/platform/budget", "broker/internal/platform/pattern"},
+	{"broker/socket", "internal/crash", "broker/internal/platform/errcode", "broker/admin/page", "broker/internal/platform/bugs", "broker/internal/platform/notify", "broker/internal/platform/feature", "broker/slot", "broker/forward", "broker/scatter", "broker/visibility", "broker/internal/platform/turn"},
+	{"broker/internal/platform/capacity", "broker/ignored"},
 }
 
 // sideways are the imports inside a level, each with its reason.
@@ -106,7 +106,7 @@ var rules = []rule{{
 	not: []string{module + "/broker/message", module + "/broker/object", module + "/broker/topic"},
 	why: "the log and its replication know bytes and positions; everything above is an encoding",
 }, {
-	in:  []string{"broker/record", "broker/checkpoint", "broker/dedup", "broker/router", "broker/queue", "broker/schedule", "broker/retain", "broker/policy", "broker/definitions"},
+	in:  []string{"broker/record", "broker/checkpoint", "broker/dedup", "broker/router", "broker/queue", "broker/internal/platform/schedule", "broker/retain", "broker/policy", "broker/definitions"},
 	not: []string{"net", "os", "log", "math/rand", "io/fs"},
 	why: "a state machine has input and effects, no I/O and no chance, so that every replica computes the same",
 }, {

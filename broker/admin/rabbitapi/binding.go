@@ -12,9 +12,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 type binding struct {
@@ -56,7 +56,7 @@ func (a *API) listBindings(r *request) error {
 // binding that a list lacks, but stops at a 404.
 func (a *API) bindings(c *management.Caller, q management.Query) (management.List[client.Binding], error) {
 	l, err := a.service.Bindings(c, q)
-	if status.CodeOf(err) == status.NotFound && cmp.Or(q.Source, q.Queue, q.Exchange) != "" {
+	if errcode.CodeOf(err) == errcode.NotFound && cmp.Or(q.Source, q.Queue, q.Exchange) != "" {
 		return management.List[client.Binding]{Items: slices.Values([]client.Binding{})}, nil
 	}
 	return l, err

@@ -4,9 +4,9 @@ import (
 	"net/http"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // An entry is an object of the catalogue with its decoded spec.
@@ -63,7 +63,7 @@ func edit[T any](a *API, r *request, k object.Key, change func(spec *T, exists b
 	a.editing.Lock()
 	defer a.editing.Unlock()
 	e, err := lookup[T](a, r, k)
-	if err != nil && status.CodeOf(err) != status.NotFound {
+	if err != nil && errcode.CodeOf(err) != errcode.NotFound {
 		return false, err
 	}
 	if err := change(&e.spec, err == nil); err != nil {

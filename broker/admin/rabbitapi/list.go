@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/management"
-	"github.com/turnstone-mq/turnstone/broker/pattern"
 )
 
 // RabbitMQ's sizes of a page.

@@ -8,9 +8,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // properties are client.Properties with RabbitMQ's names.
@@ -82,7 +82,7 @@ func encodingOf(name, plain string) (client.Encoding, error) {
 // publish responds with 400 if the user has access to the virtual host but may not publish there, as RabbitMQ does.
 func (a *API) publish(r *request) error {
 	err := a.publishBody(r)
-	if status.CodeOf(err) == status.Refused {
+	if errcode.CodeOf(err) == errcode.Refused {
 		if _, outside := a.service.Object(r.caller, hostKey(r.path["vhost"])); outside == nil {
 			return badRequest("%v", err)
 		}

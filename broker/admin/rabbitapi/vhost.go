@@ -8,8 +8,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // noQueueType is the default queue type of a virtual host that has none.
@@ -111,7 +111,7 @@ func (a *API) putHost(r *request) error {
 // there. The guest of a broker without users is not in the catalogue, and gets none.
 func (a *API) grantCreator(r *request) error {
 	user := r.caller.User()
-	if _, err := a.service.Object(r.caller, userKey(user)); status.CodeOf(err) == status.NotFound {
+	if _, err := a.service.Object(r.caller, userKey(user)); errcode.CodeOf(err) == errcode.NotFound {
 		return nil
 	}
 	_, err := a.store(r, permissionKey(r.path["vhost"], user), object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})

@@ -12,8 +12,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Error ends a link, a session or the connection, and is sent to the peer. The function that handles a frame of a link
@@ -68,7 +68,7 @@ func From(err error) *Error {
 	var e *Error
 	var f *frame.Fault
 	var d *auth.Denied
-	var h *status.Error
+	var h *errcode.Error
 	switch {
 	case errors.As(err, &e):
 		return e
@@ -78,29 +78,29 @@ func From(err error) *Error {
 		return Link(frame.UnauthorizedAccess, "%v", d)
 	case errors.Is(err, hub.ErrClaimLost):
 		return Connection(frame.ConnectionForced, "%v", err)
-	case errors.As(err, &h) && h.Code == status.Excess:
+	case errors.As(err, &h) && h.Code == errcode.Excess:
 		return &Error{Scope: frame.ScopeConnection, Condition: frame.ConnectionForced, Text: h.Text, OverRate: true}
 	case errors.As(err, &h):
 		return Link(condition(h.Code), "%s", h.Text)
-	case errors.Is(err, status.ErrClosed):
+	case errors.Is(err, errcode.ErrClosed):
 		return Connection(frame.ConnectionForced, "broker is stopping")
 	}
 	return Link(frame.InternalError, "%v", err)
 }
 
-func condition(c status.Code) frame.Condition {
+func condition(c errcode.Code) frame.Condition {
 	switch c {
-	case status.NotFound:
+	case errcode.NotFound:
 		return frame.NotFound
-	case status.Refused:
+	case errcode.Refused:
 		return frame.UnauthorizedAccess
-	case status.Locked:
+	case errcode.Locked:
 		return frame.ResourceLocked
-	case status.Precondition:
+	case errcode.Precondition:
 		return frame.PreconditionFailed
-	case status.Invalid, status.BadTopic:
+	case errcode.Invalid, errcode.BadTopic:
 		return frame.NotAllowed
-	case status.TooMany, status.TooFast, status.Unavailable:
+	case errcode.TooMany, errcode.TooFast, errcode.Unavailable:
 		return frame.ResourceLimitExceeded
 	}
 	return frame.InternalError

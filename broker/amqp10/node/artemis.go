@@ -6,8 +6,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // Artemis has addresses with queues: ADDRESS::QUEUE is one of them, its fully qualified name. An address with several queues is an exchange
@@ -31,7 +31,7 @@ func parseQualified(name, address, queue string) (Node, error) {
 func (r Resolver) createQualified(n Node) error {
 	exchange, err := r.Host.Exchange(r.Access, n.address)
 	switch {
-	case status.CodeOf(err) != status.NotFound:
+	case errcode.CodeOf(err) != errcode.NotFound:
 		if err != nil {
 			return err
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A Resolver finds and creates nodes for one connection, with the permissions of its user.
@@ -48,14 +48,14 @@ func (r Resolver) lookUp(n Node) Node {
 // hasQueue reports whether there is a queue that the user may know of, were it another connection's own.
 func (r Resolver) hasQueue(name string) bool {
 	_, err := r.Host.FindQueue(r.Access, name, r.Origin)
-	return err == nil || status.CodeOf(err) == status.Locked
+	return err == nil || errcode.CodeOf(err) == errcode.Locked
 }
 
 // EnsureQueue finds the queue of a node, and creates it if the address asks for that.
 func (r Resolver) EnsureQueue(n Node) error {
 	_, err := r.Host.Queue(n.Queue, r.Origin)
 	switch {
-	case err == nil, status.CodeOf(err) == status.Locked: // whether it may be used is decided later
+	case err == nil, errcode.CodeOf(err) == errcode.Locked: // whether it may be used is decided later
 		return nil
 	case n.deadLetters:
 		return fault.Link(frame.NotFound, "there is no queue %q: a queue has a dead-letter queue when its x-dead-letter-exchange is \"\" and its x-dead-letter-routing-key names one", n.Queue)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Service Bus has topics, which are exchanges here, their subscriptions, which are queues bound to them, and beside each queue and
@@ -51,7 +51,7 @@ func (r Resolver) lookUpDeadLetters(n Node) Node {
 func (r Resolver) createSubscription(n Node) error {
 	exchange, err := r.Host.Exchange(r.Access, n.topic)
 	switch {
-	case status.CodeOf(err) == status.NotFound:
+	case errcode.CodeOf(err) == errcode.NotFound:
 		return fault.Link(frame.NotFound, "there is no queue %q, and no exchange %q to which it could be bound: a topic of Service Bus is an exchange", n.Queue, n.topic)
 	case err != nil:
 		return err

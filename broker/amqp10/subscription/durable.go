@@ -9,8 +9,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/node"
 	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // durableQueue returns the name of the queue of a durable subscription: that of the client and the link.
@@ -75,13 +75,13 @@ func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace 
 		}
 		onReplace()
 		_, err := s.Host.DeleteQueue(context.Background(), s.Access, name, s.Origin, true, false)
-		if status.CodeOf(err) == status.Precondition {
+		if errcode.CodeOf(err) == errcode.Precondition {
 			return fault.Link(frame.ResourceLocked, "the subscription %q of container %q is in use", s.Link, s.Container)
 		}
 		if err != nil {
 			return err
 		}
-	} else if status.CodeOf(err) != status.NotFound {
+	} else if errcode.CodeOf(err) != errcode.NotFound {
 		return err
 	}
 	_, err = s.Host.DeclareQueue(context.Background(), s.Access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin})

@@ -13,8 +13,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/node"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/status"
 )
 
 // A subscription may be shared: links of any connections of one container, or of all with the capability global, take turns
@@ -47,7 +47,7 @@ func (s Subscriber) JoinShared(n node.Node, source *frame.Source, lasts bool, co
 		if err = s.ensureShared(queue, n, spec); err == nil {
 			err = consume(queue)
 		}
-		if status.CodeOf(err) != status.NotFound {
+		if errcode.CodeOf(err) != errcode.NotFound {
 			break
 		}
 	}
@@ -72,13 +72,13 @@ func (s Subscriber) ensureShared(name string, n node.Node, spec object.QueueSpec
 		if _, differ := q.Spec().Arguments.Differ(spec.Arguments); differ {
 			// The client has changed the subscription: it is another one, if no other link uses it.
 			_, err = s.Host.DeleteQueue(context.Background(), s.Access, name, s.Origin, true, false)
-			if status.CodeOf(err) == status.Precondition {
+			if errcode.CodeOf(err) == errcode.Precondition {
 				return fault.Link(frame.ResourceLocked, "the shared subscription %q is in use with another address or other filters", s.Link)
 			}
 			q = nil
 		}
 	}
-	if q == nil || status.CodeOf(err) == status.NotFound {
+	if q == nil || errcode.CodeOf(err) == errcode.NotFound {
 		_, err = s.Host.DeclareQueue(context.Background(), s.Access, d)
 	}
 	if err == nil && len(s.Host.BindingsOf(name)) == 0 {
@@ -93,7 +93,7 @@ func (s Subscriber) ensureShared(name string, n node.Node, spec object.QueueSpec
 // LeaveShared deletes the queue of a shared subscription unless another link consumes from it.
 func (s Subscriber) LeaveShared(queue string) error {
 	_, err := s.Host.DeleteQueue(context.Background(), s.Access, queue, s.Origin, true, false)
-	if status.CodeOf(err) == status.Precondition || errors.Is(err, status.ErrClosed) {
+	if errcode.CodeOf(err) == errcode.Precondition || errors.Is(err, errcode.ErrClosed) {
 		return nil
 	}
 	return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // A Registry has the termini and dynamic nodes of an endpoint. Its methods are safe for concurrent use. Times are seconds
@@ -175,7 +175,7 @@ func (r *Registry[C, L]) Dispose(t *Terminus[C, L]) {
 	if t.Queue == "" {
 		return
 	}
-	if err := t.deleteQueue(); err != nil && status.CodeOf(err) != status.NotFound {
+	if err := t.deleteQueue(); err != nil && errcode.CodeOf(err) != errcode.NotFound {
 		r.logger.Debug("cannot delete queue of link", "protocol", "amqp10", "queue", t.Queue, "error", err)
 	}
 	t.Queue = ""

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster/sim"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 )
 
 var (
@@ -22,24 +22,24 @@ var (
 // controls are mistakes in the core and below it, each with the violations that show it.
 var controls = []struct {
 	name  string
-	core  *bool // a switch of package control, or nil
+	core  *bool // a switch of package bugs, or nil
 	in    sim.Controls
 	run   sim.Options
 	shows string
 }{
 	{"lying fsync", nil, sim.Controls{LyingDisk: true}, cycle, "does not start|differs|expelled"},
-	{"apply before durable", &control.ApplyEarly, sim.Controls{}, cycle, "differs|out of range"},
-	{"proposals matched by order alone", &control.MatchByOrder, sim.Controls{}, strand, "confirms another proposal"},
-	{"empty entries drop no proposals", &control.KeepProposals, sim.Controls{}, strand, "a proposal of term .* waits"},
-	{"leader acts before its first entry", &control.LeadEarly, sim.Controls{}, cycle, "given twice"},
-	{"membership commit index not written", &control.ForgetMembers, sim.Controls{}, sim.Options{Sizes: []int{1, 3, 1, 3, 1, 3, 1}}, "does not reach 1|does not come to rest"},
-	{"overwritten entries kept", &control.KeepOverwritten, sim.Controls{}, strand, "behind one of term|is back|differs|other bytes"},
-	{"commit index before its entries", &control.CommitAhead, sim.Controls{}, strand, "differs|was refused|given twice|is back"},
-	{"received pieces count at once", &control.CountPiecesEarly, sim.Controls{}, stay, "without their checkpoint"},
-	{"no compaction", &control.NoCompaction, sim.Controls{}, stay, "keeps too much"},
-	{"no repair", &control.NoRepair, sim.Controls{}, stay, "not repaired"},
-	{"old disks accepted", &control.AcceptOldDisks, sim.Controls{}, stay, "out of range|differs|second leader"},
-	{"id used again", &control.AcceptOldDisks, sim.Controls{ReuseID: true}, cycle, "out of range|differs|second leader"},
+	{"apply before durable", &bugs.ApplyEarly, sim.Controls{}, cycle, "differs|out of range"},
+	{"proposals matched by order alone", &bugs.MatchByOrder, sim.Controls{}, strand, "confirms another proposal"},
+	{"empty entries drop no proposals", &bugs.KeepProposals, sim.Controls{}, strand, "a proposal of term .* waits"},
+	{"leader acts before its first entry", &bugs.LeadEarly, sim.Controls{}, cycle, "given twice"},
+	{"membership commit index not written", &bugs.ForgetMembers, sim.Controls{}, sim.Options{Sizes: []int{1, 3, 1, 3, 1, 3, 1}}, "does not reach 1|does not come to rest"},
+	{"overwritten entries kept", &bugs.KeepOverwritten, sim.Controls{}, strand, "behind one of term|is back|differs|other bytes"},
+	{"commit index before its entries", &bugs.CommitAhead, sim.Controls{}, strand, "differs|was refused|given twice|is back"},
+	{"received pieces count at once", &bugs.CountPiecesEarly, sim.Controls{}, stay, "without their checkpoint"},
+	{"no compaction", &bugs.NoCompaction, sim.Controls{}, stay, "keeps too much"},
+	{"no repair", &bugs.NoRepair, sim.Controls{}, stay, "not repaired"},
+	{"old disks accepted", &bugs.AcceptOldDisks, sim.Controls{}, stay, "out of range|differs|second leader"},
+	{"id used again", &bugs.AcceptOldDisks, sim.Controls{ReuseID: true}, cycle, "out of range|differs|second leader"},
 	{"deposed leader keeps its state", nil, sim.Controls{KeepDeposed: true}, cycle, "the state after entry"},
 	{"new kinds before their level", nil, sim.Controls{IgnoreLevel: true}, cycle, "cannot read entry"},
 	{"reads without a quorum", nil, sim.Controls{NoQuorumReads: true}, stay, "a read on"},
@@ -76,7 +76,7 @@ func TestControls(t *testing.T) {
 	}
 }
 
-// runBroken runs a simulation with a switch of package control turned on, if there is one.
+// runBroken runs a simulation with a switch of package bugs turned on, if there is one.
 func runBroken(o sim.Options, broken *bool) error {
 	if broken != nil {
 		*broken = true

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/replication"
@@ -106,7 +106,7 @@ func (w *world) restore(n *node, copied *vfs.Crash) {
 		w.weather.lost = id.Member
 	}
 	n.end()
-	n.disk = disk{Crash: copied.PowerLoss(0), loss: loss{member: id.Member, damaged: true, old: !control.AcceptOldDisks}}
+	n.disk = disk{Crash: copied.PowerLoss(0), loss: loss{member: id.Member, damaged: true, old: !bugs.AcceptOldDisks}}
 }
 
 // inspect returns identity and end of the journal on a disk, without changing it.
@@ -150,7 +150,7 @@ func (w *world) flip(n *node) {
 		return
 	}
 	w.note("flipped bits", n)
-	n.disk.loss, w.weather.lost = loss{member: n.process.member, damaged: true, old: cut && !control.AcceptOldDisks}, n.process.member
+	n.disk.loss, w.weather.lost = loss{member: n.process.member, damaged: true, old: cut && !bugs.AcceptOldDisks}, n.process.member
 	if cut {
 		w.note("cut journals", n)
 		n.crash()

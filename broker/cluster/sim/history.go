@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -54,7 +54,7 @@ func (h *history) elected(p *process, group *cluster.Group) {
 	if other, ok := g.leaders[term]; ok && other != p.id {
 		p.w.violated("term %d of group %d has a second leader, %s", term, group.ID(), p.address)
 	}
-	if g.leaders[term] = p.id; term > g.newest.term && !control.LeadEarly {
+	if g.leaders[term] = p.id; term > g.newest.term && !bugs.LeadEarly {
 		g.newest = election{term, group.Applied()}
 	}
 }

@@ -29,7 +29,7 @@ type Options struct {
 	Controls Controls
 }
 
-// Controls are mistakes around the core that can be built into a run. Package control has the mistakes in the core.
+// Controls are mistakes around the core that can be built into a run. Package bugs has the mistakes in the core.
 type Controls struct {
 	LyingDisk     bool // fsync does nothing
 	ReuseID       bool // a node that has lost its disk returns as the same member

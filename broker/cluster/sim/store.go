@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 )
 
 // store is the workload that treats the log as a shard does: commands put bodies, which stay in the log, and settle them.
@@ -86,7 +86,7 @@ func (a *storeApp) act(group int) {
 // advanced checks that no proposal outlives the first entry of a later leader.
 func (a *storeApp) advanced(group int) {
 	m, newest := a.machines[group], a.w.history.groups[group].newest
-	if len(m.pending) > 0 && m.pending[0].term < newest.term && !control.MatchByOrder && m.group().Applied() >= newest.index {
+	if len(m.pending) > 0 && m.pending[0].term < newest.term && !bugs.MatchByOrder && m.group().Applied() >= newest.index {
 		a.w.violated("a proposal of term %d waits on %s, which has applied the first entry of term %d in group %d",
 			m.pending[0].term, a.process.address, newest.term, group)
 	}

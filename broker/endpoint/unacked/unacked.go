@@ -7,8 +7,8 @@ package unacked
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 // A Set is the unsettled deliveries of one channel or session to its consumers of type C, by id. The zero value is empty,

@@ -8,7 +8,7 @@
 //
 //	disk DIR          puts the data directory on a disk that can hang and lose its power; only at the start
 //	level N           lowers the highest feature level that the program reads; only at the start
-//	control NAME      breaks a promise, see package control; only at the start
+//	control NAME      breaks a promise, see package bugs; only at the start
 //	clock DURATION    sets the offset of the wall clock
 //	hang, resume      blocks and releases the writes of the disk
 //	spin PLACE        runs an endless loop: under the lock of the router, or its shared lock (route), in the catalogue, in a change, in "shard N",
@@ -27,8 +27,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/feature"
-	"github.com/turnstone-mq/turnstone/broker/internal/control"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -72,9 +72,9 @@ func run(command string) (err error) {
 		feature.Readable = feature.Level(level)
 		return err
 	case command == "control leader-fsync":
-		control.ConfirmAlone = true
+		bugs.ConfirmAlone = true
 	case command == "control no-barrier":
-		control.NoBarrier = true
+		bugs.NoBarrier = true
 	case verb == "clock":
 		offset, err := time.ParseDuration(argument)
 		clockOffset.Store(int64(offset))

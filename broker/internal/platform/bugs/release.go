@@ -1,6 +1,6 @@
 //go:build !faults
 
-package control
+package bugs
 
 // The switches of faults.go, all off.
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

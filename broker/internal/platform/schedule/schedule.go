@@ -11,7 +11,7 @@ import (
 	"container/heap"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 // A Schedule holds values, no two of them equal. The zero Schedule is empty and ready for use.

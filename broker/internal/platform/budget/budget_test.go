@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 const mebibyte = 1 << 20
@@ -119,7 +119,7 @@ func TestUserAtItsLimitCanStillConsume(t *testing.T) {
 		t.Error(err)
 	}
 	err := a.Take(mebibyte, "a transaction")
-	if !errors.Is(err, ErrExhausted) || status.CodeOf(err) != status.TooMany ||
+	if !errors.Is(err, ErrExhausted) || errcode.CodeOf(err) != errcode.TooMany ||
 		!strings.HasPrefix(err.Error(), `no memory for a transaction of 1024 KiB: 84 MiB of limits.memoryBudgetBytes (100 MiB) are held by user "ann"`) {
 		t.Errorf("got %v", err)
 	}

@@ -1,6 +1,6 @@
 //go:build faults
 
-package control
+package bugs
 
 // Each switch builds in a mistake that the code avoids.
 var (

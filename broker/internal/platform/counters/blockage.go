@@ -1,4 +1,4 @@
-package stats
+package counters
 
 import "sync/atomic"
 

@@ -1,6 +1,6 @@
-// Package stats has the counters of a running broker, to which shards, sessions, publishers and rate limiters add. It is
+// Package counters has the counters of a running broker, to which shards, sessions, publishers and rate limiters add. It is
 // internal to the broker.
-package stats
+package counters
 
 import "sync/atomic"
 

@@ -6,10 +6,10 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/status"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// ErrExhausted is the cause of every refusal. The refusal itself has the code status.TooMany, and a text for the client.
+// ErrExhausted is the cause of every refusal. The refusal itself has the code errcode.TooMany, and a text for the client.
 var ErrExhausted = errors.New("the memory budget is exhausted")
 
 // An Account is the memory of one holder, such as a connection or the retained messages of a virtual host. Its methods are safe
@@ -166,7 +166,7 @@ func (a *Account) refuse(n int64, what string) error {
 		holder = "clients without a user"
 	}
 	// The text is short, because AMQP 0-9-1 cuts it after 255 bytes.
-	return status.Wrapf(status.TooMany, ErrExhausted, "no memory for %s of %s: %s of limits.memoryBudgetBytes (%s) are held by %s, and %s are free",
+	return errcode.Wrapf(errcode.TooMany, ErrExhausted, "no memory for %s of %s: %s of limits.memoryBudgetBytes (%s) are held by %s, and %s are free",
 		what, size(n), size(o.used.Load()), size(b.limit()), holder, size(max(0, b.limit()-b.used.Load())))
 }
 
