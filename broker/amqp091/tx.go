@@ -3,7 +3,7 @@ package amqp091
 import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // transaction is the settlements of a channel in tx mode since its last commit or rollback; published messages wait with

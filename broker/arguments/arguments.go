@@ -7,9 +7,9 @@ import (
 	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // QuorumDeliveryLimit is the default delivery limit of quorum queues, as in RabbitMQ 4.

@@ -1,7 +1,7 @@
 package arguments
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 

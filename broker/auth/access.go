@@ -3,9 +3,9 @@ package auth
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
-	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
 // Access is the rights of one authenticated peer in its virtual host, by the rules in force at each call. It is safe for

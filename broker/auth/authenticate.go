@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 )
 
 // Credentials are a peer's user name, password, certificate and address.

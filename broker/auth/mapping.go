@@ -1,8 +1,8 @@
 package auth
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
 // followMapping lets topic permissions see the routing keys that their virtual host gives topics; mu is held.

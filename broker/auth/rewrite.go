@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
 // rewrite gives the topics of a policy's filter another name. The catalogue has checked that the filter has a wildcard for

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/delay"
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 )

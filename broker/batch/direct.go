@@ -2,7 +2,7 @@ package batch
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/direct"
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 // In a cluster the queue of a session is in a shard that another node may lead, and its client may be on a third. Messages of

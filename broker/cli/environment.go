@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 )
 
 // Variables that name the first user, each behind one of the prefixes: the second is that of RabbitMQ's container image, so that

@@ -3,7 +3,7 @@ package direct
 import (
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 

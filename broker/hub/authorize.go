@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
-	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
 // AuthorizationRequest asks whether a user may perform an operation.

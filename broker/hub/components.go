@@ -16,7 +16,7 @@ func (h *Hub) Components() []watchdog.Component {
 	j := h.store.Journal()
 	all := []watchdog.Component{
 		{Name: named("the journal"), Probe: j.Probe, Steps: j.Steps, Mark: "journal.(*Journal).run"},
-		h.eachHost("the router of virtual host %q", (*VirtualHost).probeRouter, "broker/router."),
+		h.eachHost("the router of virtual host %q", (*VirtualHost).probeRouter, "broker/internal/model/router."),
 		{Name: named("the catalogue"), Probe: h.metadata.Probe, Steps: h.metadata.Group().Steps, Mark: "broker/metadata."},
 	}
 	for _, s := range h.store.Shards() {
@@ -29,7 +29,7 @@ func (h *Hub) Components() []watchdog.Component {
 			watchdog.Component{Name: named("the renewal of the lease"), Probe: func() { h.keeper.Probe(h.store.Done()) }, Mark: "liveness.(*Keeper).Run"},
 		)
 	}
-	all = append(all, h.eachHost("a transient queue of virtual host %q", (*VirtualHost).probeQueues, "broker/queue."))
+	all = append(all, h.eachHost("a transient queue of virtual host %q", (*VirtualHost).probeQueues, "broker/internal/model/queue."))
 	hosts := h.eachHost("virtual host %q", (*VirtualHost).probeLocks, "broker/hub.")
 	hosts.Excused = h.logsWait
 	return append(all, hosts, watchdog.Component{

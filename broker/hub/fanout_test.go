@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/message"
 )
 
 // A reader submits its batch at a limit of load. Were each message of QoS 0 a full pair, the subscribers of a wide fan-out would get only

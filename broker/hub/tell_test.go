@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/events"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )

@@ -3,8 +3,8 @@ package management
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/catalog"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 )
 
 // permitted returns client.QueueDetails.Permitted.

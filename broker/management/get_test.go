@@ -3,7 +3,7 @@ package management
 import (
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 

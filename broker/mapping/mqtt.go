@@ -7,9 +7,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	amqp10 "github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
 // maxPacket bounds the properties of a message that came over another protocol, to the size of a packet of MQTT.

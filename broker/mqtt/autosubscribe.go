@@ -3,8 +3,8 @@ package mqtt
 import (
 	"log/slog"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/router"
 )
 
 // autoSubscribe adds the subscriptions of topic policies, as if the client had asked for them, but without renaming.

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/router"
-	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
 // selection determines how deliveries are marked: with the identifiers of the subscriptions that they match, and with the

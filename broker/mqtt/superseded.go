@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/retain"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 )
 
 // replayOrder keeps the replays of a connection behind its live messages, in a cluster; see retain.Superseded.

@@ -1,8 +1,8 @@
 package publisher
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/ignored"
-	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 )
 
 // noteIgnored tells the queues of a message about its headers that have no effect. Only the first queue logs them: there may be thousands.

@@ -3,9 +3,9 @@ package publisher
 import (
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/topic"
 )
 
 // sysTopics is the prefix of the topics on which the broker describes itself.

@@ -3,8 +3,8 @@ package record
 import (
 	"encoding/binary"
 
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // Enqueue puts a message into queues of the shard. For each queue it has the values decided when it was written: the item's

@@ -54,9 +54,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // The kinds are written to disk: never renumber them. Each has a line in levels.

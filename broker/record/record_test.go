@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/forward"
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 )
 
 const sessionQueue = 1<<63 | 3

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 // Session is the record of an MQTT session.

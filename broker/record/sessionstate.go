@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 )
 
 // A SessionState is the durable record of an MQTT session: the broker's knowledge of a client when neither its

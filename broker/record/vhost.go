@@ -3,8 +3,8 @@ package record
 import (
 	"encoding/binary"
 
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // DropVirtualHost records that a virtual host was deleted: the shard has no data of it any more.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 var errMalformed = errors.New("a message between a shard and its client is malformed")

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // A Sink is the connection's side of a consumer. It is called under the client's lock, and must not call the client.

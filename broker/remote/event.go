@@ -2,8 +2,8 @@ package remote
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // A Stamp accompanies the events that a leader sends together.

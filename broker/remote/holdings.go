@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // holdings are the unsettled deliveries of a consumer.

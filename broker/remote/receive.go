@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/forward"
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 // An outcome is that of a request with a callback, which is called without the client's lock.

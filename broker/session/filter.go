@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 
 // With mqtt.subscribe: filter, a session can have subscriptions that match more than its user may read. Its messages are

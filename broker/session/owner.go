@@ -2,7 +2,7 @@ package session
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/auth"
-	"github.com/turnstone-mq/turnstone/broker/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 
 // continues reports whether a client may continue the session: as its owner, or, when the owner can no longer

@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/retain"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 )
 
 // CatchUpRetained waits until Retained has the messages of some filters that are committed, in a cluster.

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 

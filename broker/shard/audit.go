@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/delay"
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // Checkpoint makes a checkpoint of every group, even while entries are on their way to the log.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // load reads the bodies of deliveries that only the log holds. A message that cannot be read stays nil; the first

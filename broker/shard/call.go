@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // Sink is a connection's side of a consumer.

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/direct"
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 

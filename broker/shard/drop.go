@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/retain"
 )
 
 // The state of a shard follows from its log alone. So a deletion in the catalogue takes effect in a shard only when

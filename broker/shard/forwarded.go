@@ -1,6 +1,6 @@
 package shard
 
-import "github.com/turnstone-mq/turnstone/broker/queue"
+import "github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 
 // SettleForwarded settles those messages of ListShared that still wait, if this node leads the queue.
 func (q *Queue) SettleForwarded(listed []queue.Delivery) {

@@ -1,6 +1,6 @@
 package shard
 
-import "github.com/turnstone-mq/turnstone/broker/ignored"
+import "github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 
 // NoteIgnored records that a client of this node has used the queue with names that have no effect, and logs the new ones.
 func (q *Queue) NoteIgnored(names ignored.Set) {

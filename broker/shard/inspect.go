@@ -1,6 +1,6 @@
 package shard
 
-import "github.com/turnstone-mq/turnstone/broker/queue"
+import "github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 
 // A Located sink knows where its consumer is. The queue's owner calls Location, which must take no lock.
 type Located interface {

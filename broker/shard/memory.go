@@ -3,7 +3,7 @@ package shard
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

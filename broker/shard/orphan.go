@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // The state of a shard follows from its log alone, and the catalogue of a node may be behind or ahead of that log. A queue or a

@@ -4,8 +4,8 @@ import (
 	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 

@@ -1,8 +1,8 @@
 package shard
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // A CountedSink is a Sink that copies deliveries into counted memory. Large deliveries wait in their queue until it has room for them.

@@ -3,7 +3,7 @@ package shard
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 )
 
 // A session's queue keeps the messages of a shared subscription that has ended. When the session ends, they go to the other members, so

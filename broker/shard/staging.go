@@ -8,9 +8,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/barrier"
 	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/retain"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 )
 
 // A retained message is staged before it is routed, so that a new subscriber gets it either live or from the store. On a single node

@@ -1,6 +1,6 @@
 package shard
 
-import "github.com/turnstone-mq/turnstone/broker/queue"
+import "github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 
 // A task is work for the owner of a queue: a request about one consumer, or about the queue.
 type task struct {

@@ -1,8 +1,8 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // A LockedQueue is a transient queue whose lock a publisher holds, to put messages into it on its own goroutine.

@@ -42,12 +42,12 @@ var levels = [][]string{
 	{"broker/checkpoint", "broker/body", "broker/dedup", "broker/deadletter", "broker/delay", "broker/node", "broker/peer", "broker/barrier", "broker/claim"},
 	{"broker/replication", "broker/scrub"},
 	{"broker/membership", "broker/record", "broker/commit", "broker/compaction", "broker/pressure", "broker/shutdown", "broker/arguments", "broker/throttle"},
-	{"broker/router", "broker/queue", "broker/internal/platform/schedule", "broker/retain", "broker/auth", "broker/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
-	{"broker/catalog", "broker/events", "broker/journal", "broker/message", "broker/config", "broker/metrics", "broker/admin/client"},
-	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/topic", "broker/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
+	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/auth", "broker/internal/model/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
+	{"broker/internal/model/catalog", "broker/internal/model/events", "broker/journal", "broker/internal/model/message", "broker/config", "broker/metrics", "broker/admin/client"},
+	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/internal/model/topic", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
 	{"broker/internal/platform/budget", "broker/internal/platform/pattern"},
 	{"broker/socket", "internal/crash", "broker/internal/platform/errcode", "broker/admin/page", "broker/internal/platform/bugs", "broker/internal/platform/notify", "broker/internal/platform/feature", "broker/slot", "broker/forward", "broker/scatter", "broker/visibility", "broker/internal/platform/turn"},
-	{"broker/internal/platform/capacity", "broker/ignored"},
+	{"broker/internal/platform/capacity", "broker/internal/model/ignored"},
 }
 
 // sideways are the imports inside a level, each with its reason.
@@ -77,7 +77,7 @@ var rules = []rule{{
 	why: "one service decides for every HTTP API; their handlers are above it",
 }, {
 	in:  []string{"broker/shard", "broker/commit", "broker/batch", "broker/transaction", "broker/checkpoint", "broker/dedup"},
-	not: []string{module + "/broker/policy", module + "/broker/catalog", module + "/broker/topic"},
+	not: []string{module + "/broker/internal/model/policy", module + "/broker/internal/model/catalog", module + "/broker/internal/model/topic"},
 	why: "a shard knows ids, positions, bytes and time; names, permissions and connections are above it",
 }, {
 	in:  []string{"broker"},
@@ -98,15 +98,15 @@ var rules = []rule{{
 	not: []string{"net", "os", "log", "sync"},
 	why: "a codec has no I/O, no pool and no log",
 }, {
-	in:  []string{"broker/selector"},
+	in:  []string{"broker/internal/model/selector"},
 	not: []string{module + "/", "net", "os", "log", "sync", "time", "regexp"},
 	why: "a selector is asked about any message by any protocol, and nothing in it goes back or waits",
 }, {
 	in:  []string{"broker/journal", "broker/cluster"},
-	not: []string{module + "/broker/message", module + "/broker/object", module + "/broker/topic"},
+	not: []string{module + "/broker/internal/model/message", module + "/broker/object", module + "/broker/internal/model/topic"},
 	why: "the log and its replication know bytes and positions; everything above is an encoding",
 }, {
-	in:  []string{"broker/record", "broker/checkpoint", "broker/dedup", "broker/router", "broker/queue", "broker/internal/platform/schedule", "broker/retain", "broker/policy", "broker/definitions"},
+	in:  []string{"broker/record", "broker/checkpoint", "broker/dedup", "broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/model/policy", "broker/definitions"},
 	not: []string{"net", "os", "log", "math/rand", "io/fs"},
 	why: "a state machine has input and effects, no I/O and no chance, so that every replica computes the same",
 }, {
@@ -197,7 +197,7 @@ func ownFolder(folder, target string) bool {
 }
 
 func TestStateMachinesHaveNoGoroutineAndNoClock(t *testing.T) {
-	machines := []string{"broker/router", "broker/queue", "broker/record", "broker/retain", "broker/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"}
+	machines := []string{"broker/internal/model/router", "broker/internal/model/queue", "broker/record", "broker/internal/model/retain", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"}
 	clock := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 	for _, f := range production(sources(t)) {
 		if !slices.ContainsFunc(machines, f.within) {

@@ -7,10 +7,10 @@ package filter
 import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/node"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
-	"github.com/turnstone-mq/turnstone/broker/message"
-	"github.com/turnstone-mq/turnstone/broker/queue"
-	"github.com/turnstone-mq/turnstone/broker/selector"
 )
 
 // A Set evaluates the filters of one link on messages in the form that its receiver would get. It belongs to the owner of

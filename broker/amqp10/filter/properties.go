@@ -5,7 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/selector"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 )
 
 // requirement is one entry of a property filter. A message must meet all of them.

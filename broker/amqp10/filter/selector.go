@@ -5,8 +5,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
-	"github.com/turnstone-mq/turnstone/broker/selector"
 )
 
 // The descriptors of filters with a message selector, as registered for AMQP: docs/protocols/selectors.md.

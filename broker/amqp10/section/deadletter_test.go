@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 func TestOnlyDeathsSinceThePublishMakeACycle(t *testing.T) {

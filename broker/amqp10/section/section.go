@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/mapping"
-	"github.com/turnstone-mq/turnstone/broker/queue"
 )
 
 // storedLimits are for sections that were checked when they were published.

@@ -1,0 +1,168 @@
+package retain
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+)
+
+// Cursor is a place between the pages of a Match. The zero Cursor is before the first page.
+type Cursor struct {
+	from string // the first topic that may follow, whether it exists or not
+}
+
+// looksPerMatch bounds the work of a page: it ends after limit messages or limit × looksPerMatch compared topics.
+const looksPerMatch = 16
+
+// PageBytes is the size of its messages at which a page ends.
+const PageBytes = 1 << 20
+
+// Match returns a page of the messages whose topics match a valid filter: at most limit, which is positive, in the order of
+// topics, those that come after a cursor. With more, there may be others, from next on; a page can then be short or empty,
+// when many topics were passed over to make it. The store may change between pages: a message that stays is returned once,
+// one that comes or goes meanwhile may be returned or not. Messages may have expired, and may be stubs.
+func (s *Store) Match(filter string, after Cursor, limit int) (page []*message.Message, next Cursor, more bool) {
+	if limit < 1 {
+		panic(fmt.Sprintf("BUG: a page of %d messages", limit))
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	f := parse(filter)
+	from := f.first()
+	if compare(from, after.from) < 0 {
+		from = after.from
+	}
+	w := walk{stored: &s.topics, staged: &s.staged, at: s.topics.seek(from), atStaged: s.staged.seek(from)}
+	for looks, size := limit*looksPerMatch, 0; ; looks-- {
+		it := w.item()
+		if it == nil {
+			return page, Cursor{}, false
+		}
+		if len(page) == limit || size >= PageBytes || looks == 0 {
+			return page, Cursor{from: it.topic}, true
+		}
+		switch f.compare(it.topic) {
+		case matches:
+			if m, omitted := it.record.message(it.topic), it.record.omitted(); len(m.Payload)+omitted > 0 {
+				page, size = append(page, m), size+m.Size()+omitted
+			}
+			w.pass(it.topic)
+		case beyond:
+			return page, Cursor{}, false
+		case before:
+			w.seek(string(f.seek))
+		}
+	}
+}
+
+// walk goes through the topics of a store in their order. A staged message stands in the place of a stored one.
+type walk struct {
+	stored, staged *ordered
+	at, atStaged   position
+}
+
+// item is that of the next topic; nil at the end.
+func (w *walk) item() *item {
+	it, over := w.stored.at(w.at), w.staged.at(w.atStaged)
+	if over != nil && (it == nil || compare(over.topic, it.topic) <= 0) {
+		return over
+	}
+	return it
+}
+
+// pass continues behind the next topic.
+func (w *walk) pass(topic string) {
+	if it := w.stored.at(w.at); it != nil && it.topic == topic {
+		w.at = w.stored.after(w.at)
+	}
+	if it := w.staged.at(w.atStaged); it != nil && it.topic == topic {
+		w.atStaged = w.staged.after(w.atStaged)
+	}
+}
+
+// seek continues at a place that is not before the next topic.
+func (w *walk) seek(place string) {
+	w.at, w.atStaged = w.stored.seekFrom(w.at, place), w.staged.seekFrom(w.atStaged, place)
+}
+
+// scan walks the order of topics for one filter.
+type scan struct {
+	levels []string
+	seek   []byte // set by compare: the next place where a match can be
+}
+
+func parse(filter string) *scan { return &scan{levels: strings.Split(filter, "/")} }
+
+// first returns the place of the first possible match.
+func (s *scan) first() string {
+	for i, l := range s.levels {
+		if l == "+" || l == "#" {
+			return strings.Join(s.levels[:i], "/")
+		}
+	}
+	return strings.Join(s.levels, "/")
+}
+
+type sight uint8
+
+const (
+	matches sight = iota
+	before        // no match here; the next can be at seek
+	beyond        // no match here or later
+)
+
+// behindDollar is the first place behind all topics that begin with '$'.
+const behindDollar = "%"
+
+// compare compares a topic with the filter.
+func (s *scan) compare(topic string) sight {
+	start := 0 // of the topic's level i
+	plus := -1 // where the topic's level of the last '+' so far ends
+	for i, want := range s.levels {
+		if i == 0 && strings.HasPrefix(topic, "$") && (want == "+" || want == "#") { // [MQTT-4.7.2-1]
+			return s.to("", behindDollar)
+		}
+		if want == "#" {
+			return matches
+		}
+		if start > len(topic) { // the topic is a parent of those that the filter matches
+			if want == "+" {
+				want = ""
+			}
+			return s.to(topic, "/"+want)
+		}
+		end := start + strings.IndexByte(topic[start:], '/')
+		if end < start {
+			end = len(topic)
+		}
+		if want == "+" {
+			plus = end
+		} else if c := strings.Compare(topic[start:end], want); c < 0 {
+			return s.to(topic[:start], want)
+		} else if c > 0 {
+			return s.advance(topic, plus)
+		}
+		start = end + 1
+	}
+	if start > len(topic) {
+		return matches
+	}
+	return s.advance(topic, plus) // the topic is below a match
+}
+
+// advance seeks behind everything that has the topic's beginning up to plus.
+func (s *scan) advance(topic string, plus int) sight {
+	if plus < 0 {
+		return beyond
+	}
+	return s.to(topic[:plus], "\x00")
+}
+
+func (s *scan) to(parts ...string) sight {
+	s.seek = s.seek[:0]
+	for _, p := range parts {
+		s.seek = append(s.seek, p...)
+	}
+	return before
+}
