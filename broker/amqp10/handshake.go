@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/sasl"
-	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
 // handleHeader responds to a protocol header; it responds to any other first bytes with the expected header. It returns

@@ -3,7 +3,7 @@ package hub
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/usage"
 	"github.com/turnstone-mq/turnstone/broker/visibility"

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 

@@ -1,6 +1,6 @@
 package usage
 
-import "github.com/turnstone-mq/turnstone/broker/auth"
+import "github.com/turnstone-mq/turnstone/broker/internal/auth"
 
 // noteFailure keeps a failed login for the next report. Sources beyond what one report holds count on this node alone.
 func (t *Tracker) noteFailure(s auth.Source) {

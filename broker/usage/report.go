@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 	"github.com/turnstone-mq/turnstone/broker/visibility"

@@ -42,7 +42,7 @@ var levels = [][]string{
 	{"broker/checkpoint", "broker/body", "broker/dedup", "broker/deadletter", "broker/delay", "broker/node", "broker/peer", "broker/barrier", "broker/claim"},
 	{"broker/replication", "broker/scrub"},
 	{"broker/membership", "broker/record", "broker/commit", "broker/compaction", "broker/pressure", "broker/shutdown", "broker/arguments", "broker/throttle"},
-	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/auth", "broker/internal/model/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
+	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/auth", "broker/internal/model/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
 	{"broker/internal/model/catalog", "broker/internal/model/events", "broker/journal", "broker/internal/model/message", "broker/config", "broker/metrics", "broker/admin/client"},
 	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/internal/model/topic", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
 	{"broker/internal/platform/budget", "broker/internal/platform/pattern"},

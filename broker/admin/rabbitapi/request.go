@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin"
-	"github.com/turnstone-mq/turnstone/broker/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/management"
 )
 

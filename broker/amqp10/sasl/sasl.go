@@ -9,8 +9,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/auth"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
 // A Server logs in the client of one connection.
