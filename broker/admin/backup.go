@@ -12,7 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -101,7 +101,7 @@ func (t *transfer) run(write func() error) {
 	log.Info("backup was sent")
 }
 
-func (t *transfer) write(w io.Writer, m backup.Manifest, files map[string]string, image *cluster.Image) error {
+func (t *transfer) write(w io.Writer, m backup.Manifest, files map[string]string, image *raftgroup.Image) error {
 	archive, err := backup.NewWriter(w, m)
 	if err != nil {
 		return err

@@ -8,16 +8,16 @@ package body
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
 // A Reader reads messages from the log of one group. It belongs to the goroutine that owns the group.
 type Reader struct {
-	group    func() *cluster.Group
+	group    func() *raftgroup.Group
 	cache    cache
 	outlines outlines
 	names    names // of the message that was read last
@@ -26,7 +26,7 @@ type Reader struct {
 }
 
 // NewReader returns a reader for a group, which need not exist yet.
-func NewReader(group func() *cluster.Group, shared *Allowance) *Reader {
+func NewReader(group func() *raftgroup.Group, shared *Allowance) *Reader {
 	return &Reader{group: group, outlines: outlines{shared: shared}}
 }
 
@@ -86,7 +86,7 @@ type cache struct {
 // cachedEntry is an entry read from the log: the bodies of a backlog lie side by side.
 type cachedEntry struct {
 	index  uint64
-	body   cluster.Body
+	body   raftgroup.Body
 	wanted int // about how many of its bytes were asked for
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -31,7 +31,7 @@ func TestCacheAgainstSlice(t *testing.T) {
 
 // Outlines stay within their allowance, a reader without any gets some, and the count returns to zero.
 func TestOutlinesChurn(t *testing.T) {
-	random, one := seed.Rand(t), new(cluster.Outline)
+	random, one := seed.Rand(t), new(raftgroup.Outline)
 	limit := 2 * guaranteed * one.Bytes()
 	shared := &Allowance{Limit: func() int64 { return limit }}
 	readers := []*outlines{{shared: shared}, {shared: shared}}

@@ -3,8 +3,8 @@ package body
 import (
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -21,14 +21,14 @@ const guaranteed = 64
 // outlines holds one reader's outlines.
 type outlines struct {
 	shared  *Allowance
-	byIndex map[uint64]*cluster.Outline // nil while there are none
+	byIndex map[uint64]*raftgroup.Outline // nil while there are none
 	bytes   int64
 	last    run
 }
 
 // A run is the parts of an entry that were read last.
 type run struct {
-	of         *cluster.Outline
+	of         *raftgroup.Outline
 	first, end int
 	data       []byte
 }
@@ -59,7 +59,7 @@ func boundaries(entry []byte) (offsets []uint32) {
 }
 
 // read returns the record of a reference. It returns false if the entry must be read whole.
-func (all *outlines) read(g *cluster.Group, ref queue.Ref) ([]byte, bool) {
+func (all *outlines) read(g *raftgroup.Group, ref queue.Ref) ([]byte, bool) {
 	o := all.byIndex[ref.Index]
 	if o == nil {
 		return nil, false
@@ -73,7 +73,7 @@ func (all *outlines) read(g *cluster.Group, ref queue.Ref) ([]byte, bool) {
 }
 
 // reach makes the run one that has a part. As long as parts are wanted in their order, each run has twice the bytes of the one before.
-func (r *run) reach(g *cluster.Group, o *cluster.Outline, part int) error {
+func (r *run) reach(g *raftgroup.Group, o *raftgroup.Outline, part int) error {
 	if r.of == o && part >= r.first && part < r.end {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (r *run) reach(g *cluster.Group, o *cluster.Outline, part int) error {
 }
 
 // add adds the outline of an entry, which may be nil.
-func (all *outlines) add(index uint64, o *cluster.Outline) {
+func (all *outlines) add(index uint64, o *raftgroup.Outline) {
 	if all.remove(index); o == nil {
 		return
 	}
@@ -101,7 +101,7 @@ func (all *outlines) add(index uint64, o *cluster.Outline) {
 		all.remove(other)
 	}
 	if all.byIndex == nil {
-		all.byIndex = make(map[uint64]*cluster.Outline)
+		all.byIndex = make(map[uint64]*raftgroup.Outline)
 	}
 	all.byIndex[index] = o
 	all.count(o.Bytes())
@@ -129,7 +129,7 @@ func (all *outlines) reset() {
 }
 
 // end drops the last run, and outlines of entries that were released or moved: it looks at random ones until it finds one that is valid.
-func (all *outlines) end(g *cluster.Group) {
+func (all *outlines) end(g *raftgroup.Group) {
 	all.last = run{}
 	for index, o := range all.byIndex {
 		if g.Describes(o, index) {

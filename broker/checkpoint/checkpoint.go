@@ -1,16 +1,16 @@
 // Package checkpoint is the durable state of a shard as plain data, with its file format
 // (docs/development/formats/checkpoint.md) and its digest. A checkpoint holds positions of messages, never bodies. Package
-// shard captures and restores the state, and package cluster owns the files. It is internal to the broker.
+// shard captures and restores the state, and package raftgroup owns the files. It is internal to the broker.
 package checkpoint
 
 import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -123,7 +123,7 @@ type PartMessages struct {
 }
 
 // Write writes a captured state. It sorts the state's lists, so that the bytes do not depend on the order of maps.
-func (s *State) Write(w *cluster.CheckpointWriter) {
+func (s *State) Write(w *raftgroup.CheckpointWriter) {
 	c := &codec{w: w}
 	for _, code := range s.writtenSections() {
 		code(c)
@@ -131,7 +131,7 @@ func (s *State) Write(w *cluster.CheckpointWriter) {
 }
 
 // Read reads a state that this version or an older one wrote.
-func Read(r *cluster.CheckpointReader) (*State, error) {
+func Read(r *raftgroup.CheckpointReader) (*State, error) {
 	s, c := new(State), &codec{r: r}
 	for i, code := range s.sections() {
 		if i >= requiredSections && !r.More() {

@@ -4,19 +4,19 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
 // A codec either writes fields or reads them, so that one function describes a section for both directions. Numbers are
 // unsigned LEB128; texts, blocks and lists have their length before them.
 type codec struct {
-	w       *cluster.CheckpointWriter // nil while reading
-	r       *cluster.CheckpointReader // nil while writing
-	invalid error                     // of the first block that could not be decoded
+	w       *raftgroup.CheckpointWriter // nil while reading
+	r       *raftgroup.CheckpointReader // nil while writing
+	invalid error                       // of the first block that could not be decoded
 }
 
 // err returns the first error of reading.

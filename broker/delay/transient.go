@@ -5,7 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
-	"github.com/turnstone-mq/turnstone/broker/pressure"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 )
 
 // MaxBatch is the largest number of due messages that are published together.
@@ -14,7 +14,7 @@ const MaxBatch = 256
 // A Host is a virtual host, in whose memory its messages are counted.
 type Host interface {
 	comparable
-	Memory() *pressure.Host
+	Memory() *alarm.Host
 }
 
 // A Message is a delayed message of a virtual host H that waits in memory.

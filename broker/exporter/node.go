@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A node has the numbers of the whole broker.
@@ -13,7 +13,7 @@ type node struct {
 	client.Counters
 	resources                         client.Node
 	queues                            hub.QueueTotals
-	raft                              cluster.Progress
+	raft                              raftgroup.Progress
 	connections, channels, publishers int
 	messageMemoryLeft                 int64 // below the memory alarm; negative beyond it
 	memoryAlarm, diskAlarm            bool

@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/replication"
@@ -81,7 +81,7 @@ func TestLateAcceptanceIsNotConfirmed(t *testing.T) {
 			tag := first.got[0].Tag
 			c.SettleDurably(queue.Accept, func(err error) { done <- err }, hub.Range{From: tag, To: tag})
 		})
-		if err := <-done; errcode.CodeOf(err) != errcode.Unavailable || errors.Is(err, cluster.ErrUnknownOutcome) {
+		if err := <-done; errcode.CodeOf(err) != errcode.Unavailable || errors.Is(err, raftgroup.ErrUnknownOutcome) {
 			f.Errorf("the late acceptance: %v", err)
 		}
 		c.SettleDurably(queue.Accept, func(err error) { done <- err })

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -45,7 +45,7 @@ func (h *Hub) CatchUp(ctx context.Context) error {
 	}
 	for ctx.Err() == nil { // after the shards, so that the catalogue has the queues of all their messages
 		read := make(chan error, 1)
-		h.metadata.Post(func(g *cluster.Group) { g.CatchUp(func(_ uint64, err error) { read <- err }) })
+		h.metadata.Post(func(g *raftgroup.Group) { g.CatchUp(func(_ uint64, err error) { read <- err }) })
 		select {
 		case err := <-read:
 			if err == nil {
@@ -54,7 +54,7 @@ func (h *Hub) CatchUp(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		select {
-		case <-time.After(cluster.TickInterval):
+		case <-time.After(raftgroup.TickInterval):
 		case <-ctx.Done():
 		}
 	}

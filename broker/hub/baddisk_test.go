@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -220,7 +220,7 @@ func TestGrowthWithAnUnreadableMessage(t *testing.T) {
 }
 
 func (n *failoverNode) leadsAny() bool {
-	return slices.ContainsFunc(n.hub.Groups(), func(s cluster.Status) bool { return s.Leads })
+	return slices.ContainsFunc(n.hub.Groups(), func(s raftgroup.Status) bool { return s.Leads })
 }
 
 func TestHungDiskHandsOver(t *testing.T) {

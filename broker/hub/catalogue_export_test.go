@@ -1,19 +1,19 @@
 package hub
 
-import "github.com/turnstone-mq/turnstone/broker/cluster"
+import "github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 
 // ProposeCommand writes a command of the catalogue into the log without any check, as older versions could.
 func (h *Hub) ProposeCommand(command string) (err error) {
 	const kindCommand = "\x01"
-	h.metadata.Ask(func(g *cluster.Group) {
-		err = g.Propose(cluster.Proposal{Data: []byte(kindCommand + command), Essential: true, Tag: new(int)})
+	h.metadata.Ask(func(g *raftgroup.Group) {
+		err = g.Propose(raftgroup.Proposal{Data: []byte(kindCommand + command), Essential: true, Tag: new(int)})
 	})
 	return err
 }
 
 // MetadataEntries returns how many entries of the metadata's log are applied.
 func (h *Hub) MetadataEntries() (n uint64) {
-	h.metadata.Ask(func(g *cluster.Group) { n = g.Applied() })
+	h.metadata.Ask(func(g *raftgroup.Group) { n = g.Applied() })
 	return n
 }
 

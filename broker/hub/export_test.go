@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
 )
@@ -26,9 +26,9 @@ func StateOf(v *VirtualHost) *shard.Host { return v.state }
 func Review(v *VirtualHost) { v.hub.review() }
 
 // Groups returns the status of the node's replicas: that of the metadata, and then those of the shards.
-func (h *Hub) Groups() []cluster.Status {
-	all := make([]cluster.Status, 1+len(h.store.Shards()))
-	h.metadata.Ask(func(g *cluster.Group) { all[0] = g.Status() })
+func (h *Hub) Groups() []raftgroup.Status {
+	all := make([]raftgroup.Status, 1+len(h.store.Shards()))
+	h.metadata.Ask(func(g *raftgroup.Group) { all[0] = g.Status() })
 	for i, s := range h.store.Shards() {
 		s.Ask(func(s *shard.Shard) { all[i+1] = s.Group().Status() })
 	}
@@ -78,7 +78,7 @@ func (h *Hub) Transfer(group int, to uint64) {
 	if group > 0 {
 		post = h.store.Shards()[group-1].PostToGroup
 	}
-	post(func(g *cluster.Group) { g.TransferLeader(to) })
+	post(func(g *raftgroup.Group) { g.TransferLeader(to) })
 }
 
 // Founds reports whether the data directory was not that of a member before this start: it is a single node's, or has just founded a cluster.

@@ -14,11 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -206,7 +206,7 @@ func (n *failoverNode) enter() {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(cluster.TickInterval) {
+	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(raftgroup.TickInterval) {
 		if time.Now().After(deadline) {
 			t.Fatal("timed out until ", what)
 		}
@@ -294,7 +294,7 @@ func (f *failover) reign(n *failoverNode, group int) uint64 {
 func (f *failover) nodeFor(name string) (n *failoverNode) {
 	for tries := 0; n == nil || !n.serves(); tries++ {
 		if tries > 0 && tries%10 == 0 {
-			time.Sleep(cluster.TickInterval)
+			time.Sleep(raftgroup.TickInterval)
 		}
 		if tries == 500 { // the faults have left no majority
 			f.heal()

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )
@@ -13,14 +13,14 @@ import (
 // ForceNewCluster makes the data directory of a stopped member the only member of a cluster with another id, and returns the ends of its
 // logs as it found them. All entries are kept, since those beyond the known commit index may have been confirmed. Entries that only other
 // members have are lost. After a failure or a crash it must be called again. The member takes the name and address of a seat, unless that is zero.
-func ForceNewCluster(o Options, clusterID string, seat membership.Seat) ([]cluster.Tail, error) {
+func ForceNewCluster(o Options, clusterID string, seat membership.Seat) ([]raftgroup.Tail, error) {
 	size, err := journal.NewestSegmentBytes(o.FS, o.Dir) // the caller may lack the broker's configuration
 	if err != nil {
 		return nil, err
 	}
 	o.Config.Storage.SegmentBytes, o.Peers = cmp.Or(size, o.Config.Storage.SegmentBytes), nil
 	var member uint64
-	var tails []cluster.Tail
+	var tails []raftgroup.Tail
 	err = offline(o, func(h *Hub) (err error) {
 		member, tails, err = replication.ForceNewCluster(h.store.Journal(), h.store.Groups(), clusterID)
 		return err

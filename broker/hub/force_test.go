@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
-func force(fs vfs.FS) ([]cluster.Tail, error) {
+func force(fs vfs.FS) ([]raftgroup.Tail, error) {
 	return hub.ForceNewCluster(hub.Options{Config: small(), FS: fs, Dir: "data"}, "forced", membership.Seat{})
 }
 
@@ -26,7 +26,7 @@ func (f *failover) loseMajority() (survivor *failoverNode, disk *vfs.Crash) {
 	f.lead(founder)
 	repeat(20, f.publish)
 	f.clients.Wait()
-	time.Sleep(cluster.TickInterval) // the last entries reach the third member
+	time.Sleep(raftgroup.TickInterval) // the last entries reach the third member
 	for _, n := range f.nodes {
 		n.off.Store(true) // entries that the others commit from now on are not part of the survivor's history
 	}
@@ -45,7 +45,7 @@ func TestForceNewCluster(t *testing.T) {
 		survivor, disk := f.loseMajority()
 		tails, err := force(disk)
 		check(f.T, err)
-		if !slices.ContainsFunc(tails[1:], func(t cluster.Tail) bool { return t.Index > t.Committed }) {
+		if !slices.ContainsFunc(tails[1:], func(t raftgroup.Tail) bool { return t.Index > t.Committed }) {
 			f.Fatalf("the test needs an entry beyond a commit index: %+v", tails)
 		}
 		n := f.replace(survivor, disk)

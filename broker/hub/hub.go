@@ -36,7 +36,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
@@ -45,7 +44,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
@@ -342,11 +342,11 @@ func (h *Hub) JournalStats() journal.Stats { return h.store.Journal().Stats() }
 func (h *Hub) JournalSegments() int        { return len(h.store.Journal().Segments()) }
 
 // RaftProgress returns the progress of the raft groups: the metadata's, whose ID is zero, and then the shards'.
-func (h *Hub) RaftProgress() []cluster.Progress { return h.store.Groups().Progress() }
+func (h *Hub) RaftProgress() []raftgroup.Progress { return h.store.Groups().Progress() }
 
 // Image returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
 // before. Until the image was read or closed, the disk keeps files that are replaced meanwhile, and Close of the hub waits.
-func (h *Hub) Image() (*cluster.Image, error) { return h.store.Image() }
+func (h *Hub) Image() (*raftgroup.Image, error) { return h.store.Image() }
 
 // ensureDefaults makes the virtual host "/" in a new data directory.
 func (h *Hub) ensureDefaults() error {

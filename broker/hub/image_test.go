@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // copied writes an image to a disk of its own.
-func copied(t *testing.T, s *cluster.Image) *vfs.Memory {
+func copied(t *testing.T, s *raftgroup.Image) *vfs.Memory {
 	t.Helper()
 	disk := vfs.NewMemory()
 	if err := s.Each(func(name string, _ int64, content io.Reader) error {

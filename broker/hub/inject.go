@@ -3,8 +3,8 @@
 package hub
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/inject"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -30,11 +30,11 @@ func (h *Hub) places() map[string]inject.Place {
 				v.holdTransientQueue(loop)
 			}
 		},
-		"catalogue": func(loop func()) { h.metadata.Post(func(*cluster.Group) { loop() }) },
+		"catalogue": func(loop func()) { h.metadata.Post(func(*raftgroup.Group) { loop() }) },
 		"change":    h.metadata.Exclusively,
 	}
 	for _, s := range h.store.Shards() {
-		all[s.Name()] = func(loop func()) { s.PostToGroup(func(*cluster.Group) { loop() }) }
+		all[s.Name()] = func(loop func()) { s.PostToGroup(func(*raftgroup.Group) { loop() }) }
 	}
 	return all
 }

@@ -3,7 +3,7 @@ package hub
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/migration"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
@@ -47,7 +47,7 @@ func (h *Hub) adoptClients() {
 }
 
 // settingsAt returns the settings that a queue had when an entry of a shard was written.
-func (h *Hub) settingsAt(g *cluster.Group, index uint64, q *shard.Queue) shard.Settings {
+func (h *Hub) settingsAt(g *raftgroup.Group, index uint64, q *shard.Queue) shard.Settings {
 	if h.past == nil {
 		h.past = migration.NewPastPolicies(h.metadata, h.Configuration)
 	}

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -51,8 +51,8 @@ func Salvage(from *journal.Survey, source, o Options) (Examination, error) {
 		}
 	}
 	if err == nil {
-		x.groups, err = cluster.Salvage(cluster.SalvageOptions{
-			From: from, FromFS: source.FS, FromDir: source.Dir, To: cluster.Options{FS: o.FS, Dir: o.Dir, Journal: j}, Member: cmp.Or(x.member, membership.First),
+		x.groups, err = raftgroup.Salvage(raftgroup.SalvageOptions{
+			From: from, FromFS: source.FS, FromDir: source.Dir, To: raftgroup.Options{FS: o.FS, Dir: o.Dir, Journal: j}, Member: cmp.Or(x.member, membership.First),
 			Prefix: record.Begin(nil, 0),
 		})
 	}
@@ -71,10 +71,10 @@ const SalvagedVirtualHost = "salvaged"
 // are unknown. Their messages go to new queues in a virtual host of their own, and never to a queue that may be another user's.
 type examiner struct {
 	Examination
-	groups  []cluster.Salvaged // nil unless it salvages
-	member  uint64             // zero for a single node
-	trusted uint64             // the revision before the first lost entry of the metadata
-	names   map[uint64]string  // of the queues up to that revision, by id
+	groups  []raftgroup.Salvaged // nil unless it salvages
+	member  uint64               // zero for a single node
+	trusted uint64               // the revision before the first lost entry of the metadata
+	names   map[uint64]string    // of the queues up to that revision, by id
 }
 
 func (x *examiner) run(o Options) error {
@@ -118,22 +118,22 @@ func (x *examiner) skipped(group uint32, index uint64, cause any) {
 
 // watchedMetadata calls a function before each entry.
 type watchedMetadata struct {
-	cluster.Machine
+	raftgroup.Machine
 	before func(index uint64)
 }
 
-func (m watchedMetadata) Apply(e cluster.Entry, proposal any) {
+func (m watchedMetadata) Apply(e raftgroup.Entry, proposal any) {
 	m.before(e.Index)
 	m.Machine.Apply(e, proposal)
 }
 
-func (x *examiner) metadataGroup(h *Hub) func(cluster.Machine, func(*cluster.Write), func(bool)) (*cluster.Group, error) {
+func (x *examiner) metadataGroup(h *Hub) func(raftgroup.Machine, func(*raftgroup.Write), func(bool)) (*raftgroup.Group, error) {
 	if x.groups == nil {
 		return h.store.MetadataGroup
 	}
 	distrust := func() { x.trusted = min(x.trusted, h.metadata.Revision()) }
-	return func(m cluster.Machine, notify func(*cluster.Write), leading func(bool)) (*cluster.Group, error) {
-		m = cluster.Tolerant{Machine: m, OnSkip: func(index uint64, cause any) {
+	return func(m raftgroup.Machine, notify func(*raftgroup.Write), leading func(bool)) (*raftgroup.Group, error) {
+		m = raftgroup.Tolerant{Machine: m, OnSkip: func(index uint64, cause any) {
 			distrust()
 			x.skipped(0, index, cause)
 		}}
@@ -235,7 +235,7 @@ func (x *examiner) save(h *Hub, shards []shard.Examined) error {
 	}
 	for _, s := range shards {
 		x.loseQueued(s, s.State.Renumber(ids))
-		if err := s.Group.SaveState(func(w *cluster.CheckpointWriter) error { s.State.Write(w); return nil }); err != nil {
+		if err := s.Group.SaveState(func(w *raftgroup.CheckpointWriter) error { s.State.Write(w); return nil }); err != nil {
 			return err
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/scrub"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

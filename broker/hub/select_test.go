@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -116,7 +116,7 @@ func TestHeavyFiltersLeaveTheShardToOthers(t *testing.T) {
 	var calls, longest int // the shard's; since it has turned to other work
 	heavy := func(*queue.Item) (bool, int) {
 		if calls++; calls == 1 {
-			shard.PostToGroup(func(*cluster.Group) { calls = 0 })
+			shard.PostToGroup(func(*raftgroup.Group) { calls = 0 })
 		}
 		longest = max(longest, calls)
 		return true, queue.MaxCost

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
@@ -129,7 +129,7 @@ func (v *VirtualHost) awaitCatalogue(q *shard.Queue) {
 	if progress := v.hub.metadata.Progress(); v.has(q) {
 		select {
 		case <-progress:
-		case <-time.After(cluster.TickInterval):
+		case <-time.After(raftgroup.TickInterval):
 		}
 	}
 }

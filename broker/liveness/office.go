@@ -3,7 +3,7 @@ package liveness
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
@@ -45,7 +45,7 @@ func (o *office) confirmations() <-chan visibility.Request {
 
 // fencePoll returns a channel for the next look at the fences, which no event announces; nil if the next tick is soon enough.
 func (o *office) fencePoll() <-chan time.Time {
-	if o == nil || o.pollAfter == 0 || o.pollAfter >= cluster.TickInterval {
+	if o == nil || o.pollAfter == 0 || o.pollAfter >= raftgroup.TickInterval {
 		return nil
 	}
 	o.pollAfter += o.pollAfter / 4

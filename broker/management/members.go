@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/usage"
 )
@@ -139,7 +139,7 @@ var errUnconfirmed = errcode.Errorf(errcode.Unavailable, "the cluster has not co
 // awaitWish returns the members once they show a wish that was stored after a revision of the roster. The view is that of the last tick,
 // so until then it could call the former members settled.
 func (s *Service) awaitWish(ctx context.Context, after uint64, wanted []client.WantedMember) (client.Members, error) {
-	tick := time.NewTicker(cluster.TickInterval / 4)
+	tick := time.NewTicker(raftgroup.TickInterval / 4)
 	defer tick.Stop()
 	for {
 		v := s.hub.Members()

@@ -3,7 +3,7 @@ package membership
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // NextRoster returns the roster that the leader of group 0 should propose, if there is one.
@@ -89,8 +89,8 @@ func (v *View) raiseLevel() (Roster, bool) {
 
 // A Step is work for the leader of a group. The zero Step is none.
 type Step struct {
-	Members    cluster.Members // the next ones, if they have voters
-	TransferTo uint64          // the next leader, if not zero
+	Members    raftgroup.Members // the next ones, if they have voters
+	TransferTo uint64            // the next leader, if not zero
 }
 
 // NextStep returns the step that brings a group closer to the wanted voters. There is none while another node has a newer roster.
@@ -103,7 +103,7 @@ func (v *View) NextStep(group int) Step {
 	}
 	now := leader.Members
 	if learners := v.learners(group, now, voters); !slices.Equal(learners, now.Learners) {
-		return Step{Members: cluster.Members{Voters: now.Voters, Learners: learners}}
+		return Step{Members: raftgroup.Members{Voters: now.Voters, Learners: learners}}
 	}
 	if slices.Equal(now.Voters, voters) || !v.readyToVote(group, voters) || !v.hasTurn(group, now, voters) {
 		return Step{}
@@ -113,14 +113,14 @@ func (v *View) NextStep(group int) Step {
 			return Step{TransferTo: to}
 		}
 	}
-	return Step{Members: cluster.Members{Voters: voters}}
+	return Step{Members: raftgroup.Members{Voters: voters}}
 }
 
 // maxCopying is how many groups bring new learners up to date at once.
 const maxCopying = 2
 
 // learners returns the learners that a group should have now.
-func (v *View) learners(group int, now cluster.Members, voters []uint64) []uint64 {
+func (v *View) learners(group int, now raftgroup.Members, voters []uint64) []uint64 {
 	copying := 0
 	for g := range group {
 		_, l := v.Leader(g)
@@ -151,8 +151,8 @@ func (v *View) readyToVote(group int, voters []uint64) bool {
 
 // hasTurn reports whether a group may change its voters. Group 0 is the first to grow and the last to shrink: a node needs the
 // catalogue as long as it has a replica of a shard. Every group has a leader.
-func (v *View) hasTurn(group int, now cluster.Members, voters []uint64) bool {
-	shrinks := func(m cluster.Members) bool {
+func (v *View) hasTurn(group int, now raftgroup.Members, voters []uint64) bool {
+	shrinks := func(m raftgroup.Members) bool {
 		return slices.ContainsFunc(m.Voters, func(voter uint64) bool { return !slices.Contains(voters, voter) })
 	}
 	done := func(g int) bool {

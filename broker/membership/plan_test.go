@@ -3,12 +3,12 @@ package membership_test
 import (
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
-var learning = cluster.Members{Voters: []uint64{1}, Learners: []uint64{2, 3}}
+var learning = raftgroup.Members{Voters: []uint64{1}, Learners: []uint64{2, 3}}
 
 func TestNextStep(t *testing.T) {
 	type steps [groups]membership.Step
@@ -16,7 +16,7 @@ func TestNextStep(t *testing.T) {
 	learn, grow, shrink := membership.Step{Members: learning}, membership.Step{Members: three}, membership.Step{Members: one}
 	for _, c := range []struct {
 		name   string
-		now    cluster.Members
+		now    raftgroup.Members
 		wanted []uint64
 		change func(*view)
 		want   steps

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A State is the stage of a node in a membership change.
@@ -117,7 +117,7 @@ func (v *View) progress(seat Seat) Progress {
 			p.Leads = append(p.Leads, g)
 		}
 		for _, l := range leader.Lags {
-			if l.Member == seat.Member && l.Bytes != cluster.Unreachable {
+			if l.Member == seat.Member && l.Bytes != raftgroup.Unreachable {
 				p.LagBytes += l.Bytes
 			}
 		}
@@ -126,7 +126,7 @@ func (v *View) progress(seat Seat) Progress {
 }
 
 // newestMembers returns the members of a group as the most advanced replica has them. It needs no leader.
-func (v *View) newestMembers(group int) (m cluster.Members) {
+func (v *View) newestMembers(group int) (m raftgroup.Members) {
 	var applied uint64
 	for _, r := range v.Reports {
 		if own := v.replica(r.Member, group); own != nil && own.Applied >= applied {

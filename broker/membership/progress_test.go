@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
 func TestProgress(t *testing.T) {
-	v := newView(4, cluster.Members{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}, 1, 2, 4)
+	v := newView(4, raftgroup.Members{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}, 1, 2, 4)
 	v.Roster.Wanted = append(v.Roster.Wanted, seat(5))
 	v.lag(1, 4)
 	v.silence(2)

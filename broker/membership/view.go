@@ -3,8 +3,8 @@ package membership
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A Report is the state of a member, as its heartbeats have it. It is never changed.
@@ -22,7 +22,7 @@ type Report struct {
 
 // A Replica is the state of a member in one group.
 type Replica struct {
-	cluster.Status
+	raftgroup.Status
 	Steady []uint64 // of a leader: the peers that have kept within MaxLag for a while
 }
 
@@ -83,7 +83,7 @@ func (v *View) caughtUp(member uint64, group int) bool {
 	if leader == nil || v.replica(member, group) == nil {
 		return false
 	}
-	return member == id || slices.ContainsFunc(leader.Lags, func(l cluster.Lag) bool { return l.Member == member && l.Bytes <= MaxLag })
+	return member == id || slices.ContainsFunc(leader.Lags, func(l raftgroup.Lag) bool { return l.Member == member && l.Bytes <= MaxLag })
 }
 
 func majority(voters []uint64, counts func(member uint64) bool) bool {
@@ -136,7 +136,7 @@ func (v *View) Shortage() bool {
 
 // agreed returns the members of a group if all its voters have them on disk. A majority is not enough: after the loss of
 // a node, a voter that has older members may find no majority of those.
-func (v *View) agreed(group int) (m cluster.Members, ok bool) {
+func (v *View) agreed(group int) (m raftgroup.Members, ok bool) {
 	_, leader := v.Leader(group)
 	if leader == nil {
 		return m, false
@@ -152,7 +152,7 @@ func (v *View) agreed(group int) (m cluster.Members, ok bool) {
 func (v *View) Settled() bool {
 	voters := v.Roster.Voters()
 	for g := range v.Groups {
-		if m, ok := v.agreed(g); !ok || !m.Equal(cluster.Members{Voters: voters}) {
+		if m, ok := v.agreed(g); !ok || !m.Equal(raftgroup.Members{Voters: voters}) {
 			return false
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -15,7 +15,7 @@ const groups = 4
 type view struct{ membership.View }
 
 // newView returns a view of the members from 1 to n. Member 1 leads all groups, which have the same members.
-func newView(n uint64, now cluster.Members, wanted ...uint64) *view {
+func newView(n uint64, now raftgroup.Members, wanted ...uint64) *view {
 	v := &view{membership.View{Groups: groups, Roster: membership.Roster{Revision: 1, Next: n + 1}}}
 	v.Roster.Level, v.Roster.WantedLevel = feature.Replication, feature.Replication
 	for m := uint64(1); m <= n; m++ {
@@ -32,15 +32,15 @@ func newView(n uint64, now cluster.Members, wanted ...uint64) *view {
 	return v
 }
 
-func voters(members ...uint64) cluster.Members { return cluster.Members{Voters: members} }
+func voters(members ...uint64) raftgroup.Members { return raftgroup.Members{Voters: members} }
 
 // set gives a group a leader and members.
-func (v *view) set(group int, leader uint64, m cluster.Members) {
+func (v *view) set(group int, leader uint64, m raftgroup.Members) {
 	for _, r := range v.Reports {
-		own := membership.Replica{Status: cluster.Status{Term: 1, Leads: r.Member == leader, Applied: 9, Members: m, MembersIndex: 9, Stable: true}}
+		own := membership.Replica{Status: raftgroup.Status{Term: 1, Leads: r.Member == leader, Applied: 9, Members: m, MembersIndex: 9, Stable: true}}
 		for _, peer := range slices.Concat(m.Voters, m.Learners) {
 			if own.Leads && peer != leader {
-				own.Lags, own.Steady = append(own.Lags, cluster.Lag{Member: peer}), append(own.Steady, peer)
+				own.Lags, own.Steady = append(own.Lags, raftgroup.Lag{Member: peer}), append(own.Steady, peer)
 			}
 		}
 		r.Replicas[group] = own
@@ -62,13 +62,13 @@ func (v *view) silence(members ...uint64) {
 
 func (v *view) lag(group int, member uint64) {
 	lags := v.leader(group).Lags
-	lags[slices.IndexFunc(lags, func(l cluster.Lag) bool { return l.Member == member })].Bytes = membership.MaxLag + 1
+	lags[slices.IndexFunc(lags, func(l raftgroup.Lag) bool { return l.Member == member })].Bytes = membership.MaxLag + 1
 }
 
 func TestShortage(t *testing.T) {
 	for _, c := range []struct {
 		name         string
-		members      cluster.Members
+		members      raftgroup.Members
 		full, silent []uint64
 		want         bool
 	}{
@@ -78,7 +78,7 @@ func TestShortage(t *testing.T) {
 		{"one full and one silent", voters(1, 2, 3), []uint64{2}, []uint64{3}, true},
 		{"one full and no leader", voters(1, 2, 3), []uint64{2}, []uint64{1}, true},
 		{"full learners", learning, []uint64{2, 3}, nil, false},
-		{"full outgoing majority", cluster.Members{Voters: []uint64{1}, Outgoing: []uint64{1, 2, 3}}, []uint64{2, 3}, nil, true},
+		{"full outgoing majority", raftgroup.Members{Voters: []uint64{1}, Outgoing: []uint64{1, 2, 3}}, []uint64{2, 3}, nil, true},
 	} {
 		v := newView(3, c.members, 1, 2, 3)
 		for _, m := range c.full {

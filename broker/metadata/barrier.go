@@ -3,7 +3,7 @@ package metadata
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // CatchUp returns when every change that was committed before the call is in force on this node. That needs a quorum, and
@@ -17,11 +17,11 @@ func (s *Store) CatchUpUntil(ended <-chan struct{}) bool {
 		if index == 0 {
 			index = s.readIndex(ended)
 		}
-		if s.Ask(func(g *cluster.Group) { applied = g.Applied() }); index != 0 && applied >= index {
+		if s.Ask(func(g *raftgroup.Group) { applied = g.Applied() }); index != 0 && applied >= index {
 			return s.awaitInstalled(ended)
 		}
 		select {
-		case <-time.After(cluster.TickInterval):
+		case <-time.After(raftgroup.TickInterval):
 		case <-ended:
 			return false
 		case <-s.stop:
@@ -33,7 +33,7 @@ func (s *Store) CatchUpUntil(ended <-chan struct{}) bool {
 // readIndex returns the commit index of the leader; zero if none responds.
 func (s *Store) readIndex(ended <-chan struct{}) uint64 {
 	answer := make(chan uint64, 1)
-	s.loop.Do(func(g *cluster.Group) { g.ReadIndex(func(index uint64, _ error) { answer <- index }) })
+	s.loop.Do(func(g *raftgroup.Group) { g.ReadIndex(func(index uint64, _ error) { answer <- index }) })
 	select {
 	case index := <-answer:
 		return index

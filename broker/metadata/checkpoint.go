@@ -3,9 +3,9 @@ package metadata
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -31,11 +31,11 @@ func (m machine) sections() (all [][]byte) {
 }
 
 // Capture captures the whole state.
-func (m machine) Capture() func(*cluster.CheckpointWriter) error {
+func (m machine) Capture() func(*raftgroup.CheckpointWriter) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	objects, sections, level := m.state.View(""), m.sections(), m.FeatureLevel()
-	return func(w *cluster.CheckpointWriter) error {
+	return func(w *raftgroup.CheckpointWriter) error {
 		w.Block(objects.Snapshot())
 		for _, section := range sections {
 			w.Block(section)
@@ -49,7 +49,7 @@ func (m machine) Capture() func(*cluster.CheckpointWriter) error {
 
 // Restore replaces the state by one that Capture wrote: at a start, or when a follower gets a snapshot. The catalogue is decoded
 // last: the feature level says whether it is readable.
-func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
+func (m machine) Restore(_ *raftgroup.Group, r *raftgroup.CheckpointReader) error {
 	level, objects := m.FeatureLevel(), r.Block()
 	var leases visibility.Leases // they change together with the catalogue: a lease stands for the changes before it
 	for r.Err() == nil && r.More() {
@@ -83,7 +83,7 @@ func (m machine) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
 
 func (m machine) restoreSection(section []byte, leases *visibility.Leases) (err error) {
 	if len(section) == 0 {
-		return fmt.Errorf("a section is empty: %w", cluster.ErrDamaged)
+		return fmt.Errorf("a section is empty: %w", raftgroup.ErrDamaged)
 	}
 	switch kind, data := section[0], section[1:]; kind {
 	case kindRoster:

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // proposal is one entry on its way through the log.
@@ -28,7 +28,7 @@ func (s *Store) commit(ctx context.Context, entry []byte) ([]catalog.Change, err
 func (s *Store) commitProposal(ctx context.Context, p *proposal) ([]catalog.Change, error) {
 	s.checkLevel(p.entry[0])
 	p.tenure, p.done = s.plannedIn, make(chan error, 1)
-	if !s.loop.Do(func(g *cluster.Group) { s.propose(g, p) }) {
+	if !s.loop.Do(func(g *raftgroup.Group) { s.propose(g, p) }) {
 		return nil, errcode.ErrClosed
 	}
 	s.committing.Store(true)
@@ -42,7 +42,7 @@ func (s *Store) commitProposal(ctx context.Context, p *proposal) ([]catalog.Chan
 }
 
 // propose runs on the owner of the group.
-func (s *Store) propose(g *cluster.Group, p *proposal) {
+func (s *Store) propose(g *raftgroup.Group, p *proposal) {
 	s.awaited = p
 	switch {
 	case p.tenure != s.tenure.Load():
@@ -50,7 +50,7 @@ func (s *Store) propose(g *cluster.Group, p *proposal) {
 	case s.stopped() && g.HasPeers():
 		s.answer(errcode.ErrClosed)
 	default:
-		if err := g.Propose(cluster.Proposal{Data: p.entry, Essential: true, Tag: p}); err != nil {
+		if err := g.Propose(raftgroup.Proposal{Data: p.entry, Essential: true, Tag: p}); err != nil {
 			s.answer(p.refusal(err))
 		}
 	}
@@ -67,9 +67,9 @@ func (s *Store) answer(err error) {
 // refusal returns the error for the caller when the group has refused or dropped the proposal.
 func (p *proposal) refusal(err error) error {
 	switch {
-	case errors.Is(err, cluster.ErrNotLeading):
+	case errors.Is(err, raftgroup.ErrNotLeading):
 		return errNotLeading
-	case errors.Is(err, cluster.ErrUnknownOutcome):
+	case errors.Is(err, raftgroup.ErrUnknownOutcome):
 		return errDeposed
 	case errors.Is(err, journal.ErrTooLarge):
 		return errcode.Errorf(errcode.Unavailable, "change of %d bytes does not fit into a segment of the log: send fewer objects at a time, or raise storage.segmentBytes", len(p.entry))

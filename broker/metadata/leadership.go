@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // Only the leader makes changes, one at a time. Its tenure begins when it has applied all entries of earlier leaders, and
@@ -26,7 +26,7 @@ func (s *Store) IsLeader() bool { return s.tenure.Load() != 0 }
 // Term returns the term in which this node makes changes; zero while it makes none.
 func (s *Store) Term() uint64 { return s.tenure.Load() }
 
-// leading is cluster.GroupOptions.Leading.
+// leading is raftgroup.GroupOptions.Leading.
 func (s *Store) leading(leads bool) {
 	defer s.progress.Broadcast()
 	if !leads {
@@ -54,7 +54,7 @@ func (s *Store) beginChange(ctx context.Context) error {
 // that waits for peers fails.
 func (s *Store) Stop() {
 	close(s.stop)
-	s.loop.Do(func(g *cluster.Group) {
+	s.loop.Do(func(g *raftgroup.Group) {
 		if g.HasPeers() {
 			s.answer(errcode.ErrClosed)
 		}

@@ -3,7 +3,7 @@ package metadata
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -23,8 +23,8 @@ type leaseProposal func()
 // it, its owner calls onRefused, which must not block. The feature level is feature.Forwarding at least.
 func (s *Store) ProposeLease(term uint64, record visibility.Lease, onRefused func()) {
 	s.checkLevel(kindLease)
-	s.loop.Do(func(g *cluster.Group) {
-		p := cluster.Proposal{Data: record.Append([]byte{kindLease}), Essential: true, Tag: leaseProposal(onRefused)}
+	s.loop.Do(func(g *raftgroup.Group) {
+		p := raftgroup.Proposal{Data: record.Append([]byte{kindLease}), Essential: true, Tag: leaseProposal(onRefused)}
 		if s.Term() == term && g.Propose(p) != nil {
 			onRefused()
 		}
@@ -34,7 +34,7 @@ func (s *Store) ProposeLease(term uint64, record visibility.Lease, onRefused fun
 // ConfirmTerm asks a majority whether this node still leads in a term. If so, the owner of the group calls onConfirmed, which must
 // not block.
 func (s *Store) ConfirmTerm(term uint64, onConfirmed func()) {
-	s.loop.Do(func(g *cluster.Group) {
+	s.loop.Do(func(g *raftgroup.Group) {
 		g.ReadIndex(func(_ uint64, err error) {
 			if err == nil && s.Term() == term {
 				onConfirmed()
@@ -53,7 +53,7 @@ func (s *Store) applyLease(index uint64, data []byte) error {
 	return err
 }
 
-// ReadLeases has the owner of the group call done when Leases has all that was committed before the call; see cluster.Group.CatchUp.
+// ReadLeases has the owner of the group call done when Leases has all that was committed before the call; see raftgroup.Group.CatchUp.
 func (s *Store) ReadLeases(done func(index uint64, err error)) {
-	s.Post(func(g *cluster.Group) { g.CatchUp(done) })
+	s.Post(func(g *raftgroup.Group) { g.CatchUp(done) })
 }

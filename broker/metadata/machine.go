@@ -3,9 +3,9 @@ package metadata
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
@@ -38,7 +38,7 @@ func commandEntry(command []byte) []byte { return append([]byte{kindCommand}, co
 type machine struct{ *Store }
 
 // Apply applies an entry of the log.
-func (m machine) Apply(e cluster.Entry, proposed any) {
+func (m machine) Apply(e raftgroup.Entry, proposed any) {
 	defer m.progress.Broadcast()
 	level := m.FeatureLevel()
 	applied, err := m.apply(e.Index, e.Data[0], e.Data[1:])
@@ -46,7 +46,7 @@ func (m machine) Apply(e cluster.Entry, proposed any) {
 		return
 	}
 	if err != nil {
-		panic(cluster.Unreadable{Err: fmt.Errorf("metadata entry %d: %w", e.Index, err)}) // otherwise the plan that made it would have failed
+		panic(raftgroup.Unreadable{Err: fmt.Errorf("metadata entry %d: %w", e.Index, err)}) // otherwise the plan that made it would have failed
 	}
 	u := update{changes: applied, raisesLevel: m.FeatureLevel() > level}
 	switch {

@@ -14,9 +14,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/slot"
@@ -32,7 +32,7 @@ type Store struct {
 	waiting  applyQueue
 	updates  updateQueue
 	watches  watches
-	loop     *cluster.Loop
+	loop     *raftgroup.Loop
 	behind   chan struct{}      // has room for one: Follow has work
 	barriers chan chan struct{} // Follow closes each when it has installed the queued updates
 	stop     chan struct{}      // closed by Stop
@@ -59,7 +59,7 @@ type Store struct {
 	tenure      atomic.Uint64                     // see Term
 
 	// Owned by the owner of the group.
-	group         *cluster.Group
+	group         *raftgroup.Group
 	recovered     bool           // see BeginWatches
 	awaited       *proposal      // for which a caller waits; nil for none
 	policyChanges []PolicyChange // since the checkpoint, during recovery
@@ -118,13 +118,13 @@ type Locks interface {
 // New returns a store without objects. Recover reads them.
 func New(r Runtime, o Options) *Store {
 	return &Store{
-		runtime: r, o: o, state: catalog.New(), loop: cluster.NewLoop(),
+		runtime: r, o: o, state: catalog.New(), loop: raftgroup.NewLoop(),
 		change: make(longMutex, 1), behind: make(chan struct{}, 1), barriers: make(chan chan struct{}), stop: make(chan struct{}), leads: make(chan struct{}),
 	}
 }
 
 // Recover reads the objects. Group makes the group of the log with a machine and its callbacks.
-func (s *Store) Recover(group func(cluster.Machine, func(*cluster.Write), func(leading bool)) (*cluster.Group, error)) error {
+func (s *Store) Recover(group func(raftgroup.Machine, func(*raftgroup.Write), func(leading bool)) (*raftgroup.Group, error)) error {
 	g, err := group(machine{s}, s.loop.Notify, s.leading)
 	if err != nil {
 		return err
@@ -156,9 +156,9 @@ func (s *Store) Close() {
 }
 
 // Ask runs a question on the goroutine that owns the group; it returns false if that has ended.
-func (s *Store) Ask(question func(*cluster.Group)) bool {
+func (s *Store) Ask(question func(*raftgroup.Group)) bool {
 	done := make(chan struct{})
-	if !s.loop.Do(func(g *cluster.Group) {
+	if !s.loop.Do(func(g *raftgroup.Group) {
 		question(g)
 		close(done)
 	}) {
@@ -169,7 +169,7 @@ func (s *Store) Ask(question func(*cluster.Group)) bool {
 }
 
 // Group returns the group of the store's log.
-func (s *Store) Group() *cluster.Group { return s.group }
+func (s *Store) Group() *raftgroup.Group { return s.group }
 
 // AwaitChange returns when the current change is in force.
 func (s *Store) AwaitChange() {

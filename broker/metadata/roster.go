@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -21,8 +21,8 @@ func (s *Store) Roster() membership.Roster {
 
 // ProposeRoster proposes a roster without waiting for it; Roster shows whether it has taken effect.
 func (s *Store) ProposeRoster(r membership.Roster) {
-	s.loop.Do(func(g *cluster.Group) {
-		g.Propose(cluster.Proposal{Data: rosterEntry(r), Essential: true, Tag: new(proposal)}) //nolint:errcheck,gosec // it is planned again
+	s.loop.Do(func(g *raftgroup.Group) {
+		g.Propose(raftgroup.Proposal{Data: rosterEntry(r), Essential: true, Tag: new(proposal)}) //nolint:errcheck,gosec // it is planned again
 	})
 }
 
@@ -64,7 +64,7 @@ func (s *Store) commitRoster(ctx context.Context, r membership.Roster) error {
 }
 
 // Post has the goroutine that owns the group run a function, without waiting for it.
-func (s *Store) Post(fn func(*cluster.Group)) { s.loop.Post(fn) }
+func (s *Store) Post(fn func(*raftgroup.Group)) { s.loop.Post(fn) }
 
 func rosterEntry(r membership.Roster) []byte { return append([]byte{kindRoster}, r.Encode()...) }
 

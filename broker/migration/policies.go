@@ -2,11 +2,11 @@ package migration
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/arguments"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/shard"
@@ -58,7 +58,7 @@ func (p *PastPolicies) host(name string) *policy.Set {
 }
 
 // advance applies policy changes up to the time of an entry. Entries come in the order of the journal.
-func (p *PastPolicies) advance(g *cluster.Group, index uint64) {
+func (p *PastPolicies) advance(g *raftgroup.Group, index uint64) {
 	changes := p.metadata.PolicyChanges()
 	for p.made < len(changes) && g.Follows(index, p.metadata.Group(), changes[p.made].Index) {
 		p.change(changes[p.made].Change)
@@ -67,7 +67,7 @@ func (p *PastPolicies) advance(g *cluster.Group, index uint64) {
 }
 
 // SettingsAt returns the settings that a queue had when an entry of a shard was written.
-func (p *PastPolicies) SettingsAt(g *cluster.Group, index uint64, q *shard.Queue) shard.Settings {
+func (p *PastPolicies) SettingsAt(g *raftgroup.Group, index uint64, q *shard.Queue) shard.Settings {
 	p.advance(g, index)
 	if q.IsSession() {
 		return shard.Settings{} // policies are for declared queues

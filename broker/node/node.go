@@ -10,14 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/pressure"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -30,9 +30,9 @@ type Node struct {
 	logger      *slog.Logger
 	now         func() int64
 	journal     *journal.Journal
-	groups      *cluster.Store
+	groups      *raftgroup.Store
 	budget      *budget.Budget
-	pressure    *pressure.Monitor
+	pressure    *alarm.Monitor
 	fatal       func(error)
 	failed      chan error    // why the journal cannot continue
 	stop        chan struct{} // closed when the broker stops
@@ -86,11 +86,11 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups := cluster.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}
+	groups := raftgroup.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}
 	if o.Peers != nil {
 		groups.MaxLagBytes = o.Peers.MaxLagBytes
 	}
-	if n.groups, err = cluster.Open(groups); err != nil {
+	if n.groups, err = raftgroup.Open(groups); err != nil {
 		return nil, errors.Join(err, n.journal.Close())
 	}
 	if p := o.Peers; p != nil {
@@ -99,7 +99,7 @@ func Open(o Options) (*Node, error) {
 		})
 	}
 	n.budget = budget.New(n.budgetBytes.Load)
-	n.pressure = pressure.NewMonitor(n.journal, n.groups.CheckSpace, n.budget, func() int64 { return n.Limits().MemoryBytes }, n.logger)
+	n.pressure = alarm.NewMonitor(n.journal, n.groups.CheckSpace, n.budget, func() int64 { return n.Limits().MemoryBytes }, n.logger)
 	return n, nil
 }
 
@@ -135,7 +135,7 @@ func (n *Node) Shutdown(closeGroups func()) error {
 func (n *Node) Journal() *journal.Journal { return n.journal }
 
 // Groups returns the raft groups over the journal.
-func (n *Node) Groups() *cluster.Store { return n.groups }
+func (n *Node) Groups() *raftgroup.Store { return n.groups }
 
 // Logger returns the broker's logger.
 func (n *Node) Logger() *slog.Logger { return n.logger }
@@ -170,11 +170,11 @@ func (n *Node) Stats() *counters.Totals { return &n.stats }
 func (n *Node) Budget() *budget.Budget { return n.budget }
 
 // Pressure returns the monitor of memory and disk.
-func (n *Node) Pressure() *pressure.Monitor { return n.pressure }
+func (n *Node) Pressure() *alarm.Monitor { return n.pressure }
 
 // Image returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
 // before. Until the image was read or closed, the disk keeps files that are replaced meanwhile, and Shutdown waits.
-func (n *Node) Image() (*cluster.Image, error) { return n.groups.Image() }
+func (n *Node) Image() (*raftgroup.Image, error) { return n.groups.Image() }
 
 // Stopping reports whether the node is being closed.
 func (n *Node) Stopping() bool {
@@ -194,7 +194,7 @@ func (n *Node) Running() *crash.Group { return &n.running }
 func (n *Node) Done() <-chan struct{} { return n.stop }
 
 // MetadataGroup makes the group of the metadata.
-func (n *Node) MetadataGroup(m cluster.Machine, notify func(*cluster.Write), leading func(bool)) (*cluster.Group, error) {
+func (n *Node) MetadataGroup(m raftgroup.Machine, notify func(*raftgroup.Write), leading func(bool)) (*raftgroup.Group, error) {
 	o := n.GroupOptions(0, m)
 	o.Notify, o.Leading = notify, leading
 	return n.groups.Group(o)

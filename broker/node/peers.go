@@ -8,10 +8,10 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
@@ -31,7 +31,7 @@ type Peers struct {
 	// Rejoin has the node wait although it has data, which it sets aside when it is invited.
 	Rejoin bool
 	Cancel <-chan struct{}
-	// MaxLagBytes is cluster.Options.MaxLagBytes.
+	// MaxLagBytes is raftgroup.Options.MaxLagBytes.
 	MaxLagBytes int64
 	// OnWait is called when Open begins to wait for an invitation, with Rejoin as it is then; nil is allowed.
 	OnWait func(rejoins bool)
@@ -53,7 +53,7 @@ func (p *Peers) endpoint() replication.Endpoint {
 
 // IsDamage reports whether a start has failed because the data directory lacks data that it once had.
 func IsDamage(err error) bool {
-	return errors.Is(err, cluster.ErrDamaged) || errors.As(err, new(*journal.DamageError))
+	return errors.Is(err, raftgroup.ErrDamaged) || errors.As(err, new(*journal.DamageError))
 }
 
 // openJournal opens the journal and reads whose it is. A node that must join its cluster first waits for that.
@@ -113,8 +113,8 @@ func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, 
 }
 
 // GroupOptions returns the options of the group with a state machine.
-func (n *Node) GroupOptions(id uint32, m cluster.Machine) cluster.GroupOptions {
-	o := cluster.GroupOptions{ID: id, Machine: m, Replica: n.identity.Member}
+func (n *Node) GroupOptions(id uint32, m raftgroup.Machine) raftgroup.GroupOptions {
+	o := raftgroup.GroupOptions{ID: id, Machine: m, Replica: n.identity.Member}
 	if int(id) >= n.identity.Groups { // otherwise the group began on another node, or the journal has it
 		o.Voters = []uint64{n.identity.Member}
 	}
@@ -189,7 +189,7 @@ const stopTimeout = 3 * time.Second
 func (n *Node) awaitGroups() {
 	late := crash.AfterFunc(stopTimeout, func() {
 		for _, do := range n.owners {
-			do(func(g *cluster.Group) {
+			do(func(g *raftgroup.Group) {
 				if g.HasPeers() {
 					g.Stop()
 				}

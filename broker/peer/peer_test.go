@@ -15,7 +15,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/peer/wire"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
@@ -192,7 +192,7 @@ func TestRestart(t *testing.T) {
 }
 
 func appendOf(data []byte) replication.Message {
-	return replication.Message{Group: cluster.Message{Raft: &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{Data: data}}}}}
+	return replication.Message{Group: raftgroup.Message{Raft: &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{Data: data}}}}}
 }
 
 // TestPriorities: on a saturated link a heartbeat overtakes the data, and the classes of data share the rest.

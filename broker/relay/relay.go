@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
@@ -31,7 +31,7 @@ const (
 	// maxBody is the size of the largest request or response, in bytes.
 	maxBody = 64 << 20
 	// The time after which a call is sent again doubles from minResend to maxResend.
-	minResend = 2 * cluster.TickInterval
+	minResend = 2 * raftgroup.TickInterval
 	maxResend = 2 * time.Second
 )
 

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 const (
@@ -103,7 +103,7 @@ func (c *Client) Publish(r Request, done func([]forward.Refusal, error)) {
 }
 
 // Send sends a request without blocking. Done, which may be nil, gets the outcome, or after Timeout an error that is
-// cluster.ErrUnknownOutcome.
+// raftgroup.ErrUnknownOutcome.
 func (c *Client) Send(r Request, done func([]forward.Refusal, error)) {
 	c.send(&pending{request: r, done: done, expires: true})
 }
@@ -252,7 +252,7 @@ func (c *Client) Tick() {
 }
 
 func (c *Client) errTimeout() error {
-	return errcode.Wrapf(errcode.Unavailable, cluster.ErrUnknownOutcome,
+	return errcode.Wrapf(errcode.Unavailable, raftgroup.ErrUnknownOutcome,
 		"shard %d has had no leader that this node can reach for %v: check the members of the cluster", c.o.Shard, Timeout)
 }
 

@@ -9,12 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // leader is the member that a stage plays.
@@ -177,7 +177,7 @@ func enqueue(size int) Request {
 func (s *stage) done(name string) func([]forward.Refusal, error) {
 	return func(refusals []forward.Refusal, err error) {
 		switch {
-		case errors.Is(err, cluster.ErrUnknownOutcome):
+		case errors.Is(err, raftgroup.ErrUnknownOutcome):
 			name += " unknown"
 		case errors.Is(err, errcode.ErrClosed):
 			name += " closed"

@@ -3,8 +3,8 @@ package replication
 import (
 	"errors"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // ErrNoMember is the error of a journal that has never been part of a cluster.
@@ -14,7 +14,7 @@ var ErrNoMember = errors.New("it belongs to a single node, which needs no quorum
 // member's number and the ends of the logs as it found them. The roster still has the former members.
 //
 // The id is written first: whatever a crash keeps of the rest, the former members are refused, and the call can be repeated.
-func ForceNewCluster(j *journal.Journal, s *cluster.Store, clusterID string) (member uint64, tails []cluster.Tail, err error) {
+func ForceNewCluster(j *journal.Journal, s *raftgroup.Store, clusterID string) (member uint64, tails []raftgroup.Tail, err error) {
 	id, known, err := ReadIdentity(j)
 	if err != nil {
 		return 0, nil, err

@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 func FuzzDecodeIdentity(f *testing.F) {
@@ -17,7 +17,7 @@ func FuzzDecodeIdentity(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		id, err := decodeIdentity(data)
-		if errors.Is(err, cluster.ErrDamaged) {
+		if errors.Is(err, raftgroup.ErrDamaged) {
 			return
 		}
 		if again, err := decodeIdentity(id.record().Data); err != nil || !reflect.DeepEqual(again, id) {

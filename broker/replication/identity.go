@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
@@ -78,7 +78,7 @@ func MemberOf(r journal.Record) (uint64, error) {
 	return id.Member, err
 }
 
-var errIdentity = fmt.Errorf("the identity of the node cannot be read: %w", cluster.ErrDamaged)
+var errIdentity = fmt.Errorf("the identity of the node cannot be read: %w", raftgroup.ErrDamaged)
 
 func decodeIdentity(data []byte) (id Identity, err error) {
 	number := func(limit uint64) uint64 {

@@ -3,9 +3,9 @@ package replication
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
@@ -18,7 +18,7 @@ type Message struct {
 	Heartbeat *Heartbeat
 	Refusal   *Refusal
 	Parcel    *Parcel
-	Group     cluster.Message
+	Group     raftgroup.Message
 }
 
 // A Heartbeat says who a process is, and how it is. That of an Applicant has only its address and level.

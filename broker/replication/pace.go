@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A process under a CPU quota answers late, and so looks like one that has failed. The remedies for a failure then make it worse: elections,
@@ -73,7 +73,7 @@ func (n *Node) FollowSlowdown(times int) {
 func (n *Node) Slowdown() int { return 1 + int(max(n.pace.own.Load(), n.pace.peers.Load())) }
 
 // TickInterval returns the time until the next Tick.
-func (n *Node) TickInterval() time.Duration { return n.Stretch(cluster.TickInterval) }
+func (n *Node) TickInterval() time.Duration { return n.Stretch(raftgroup.TickInterval) }
 
 // Stretch returns the present length of a timeout.
 func (n *Node) Stretch(usual time.Duration) time.Duration { return usual * time.Duration(n.Slowdown()) }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -22,7 +22,7 @@ const AbsenceTimeout = 30 * time.Second
 func (n *Node) Gone(p Process) bool { return n.absent(p, goneTicks) }
 
 // Ended reports whether a process has ended, or has been out of reach for AbsenceTimeout. The id zero stands for any process of the member.
-func (n *Node) Ended(p Process) bool { return n.absent(p, int(AbsenceTimeout/cluster.TickInterval)) }
+func (n *Node) Ended(p Process) bool { return n.absent(p, int(AbsenceTimeout/raftgroup.TickInterval)) }
 
 func (n *Node) absent(p Process, ticks int) bool {
 	n.mu.Lock()

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
@@ -33,11 +33,11 @@ type Options struct {
 	Endpoint
 	Identity Identity
 	Journal  *journal.Journal
-	Store    *cluster.Store
+	Store    *raftgroup.Store
 	Now      func() int64 // milliseconds since 1970
 	Logger   *slog.Logger
 	// OnExpelled is called once when the node must stop, and can return only as a new member: with a *Refusal, or with an
-	// error that is cluster.ErrDamaged. It must not block or call the node.
+	// error that is raftgroup.ErrDamaged. It must not block or call the node.
 	OnExpelled func(error)
 	// OnFatal is called in its place when the process must end, and can start again with its data.
 	OnFatal func(error)
@@ -48,7 +48,7 @@ type Options struct {
 const defaultSteadyTicks = 20
 
 // An Owner runs a function on the goroutine that owns a group, without waiting for it, and calls Advance afterwards.
-type Owner func(func(*cluster.Group))
+type Owner func(func(*raftgroup.Group))
 
 // Catalogue is the state of group 0 as far as it concerns the members.
 type Catalogue interface {
@@ -155,8 +155,8 @@ func (n *Node) Probe() {
 	defer n.mu.Unlock()
 }
 
-// Send is cluster.GroupOptions.Send.
-func (n *Node) Send(m cluster.Message) {
+// Send is raftgroup.GroupOptions.Send.
+func (n *Node) Send(m raftgroup.Message) {
 	if r, ok := (*n.routes.Load())[m.To]; ok {
 		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, Group: m})
 	}
@@ -177,7 +177,7 @@ func (n *Node) Receive(m Message) {
 	default:
 		if r, ok := (*n.routes.Load())[m.Group.From]; ok && r.process == m.Process && int(m.Group.Group) < len(*groups) {
 			step := m.Group
-			(*groups)[step.Group].do(func(g *cluster.Group) { g.Step(step) })
+			(*groups)[step.Group].do(func(g *raftgroup.Group) { g.Step(step) })
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (n *Node) Lost(address string) {
 
 func (n *Node) forgetLeader(member uint64) {
 	for _, g := range *n.groups.Load() {
-		g.do(func(g *cluster.Group) { g.ForgetLeader(member) })
+		g.do(func(g *raftgroup.Group) { g.ForgetLeader(member) })
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
@@ -100,7 +100,7 @@ type node struct {
 	process  uint64
 	disk     *vfs.Crash
 	journal  *journal.Journal
-	groups   []*cluster.Group
+	groups   []*raftgroup.Group
 	inbox    []func() // of the groups' owners
 	expelled error
 }
@@ -126,7 +126,7 @@ func (n *node) start(disk *vfs.Crash) {
 		n.s.Fatal(err)
 	}
 	id.Cluster, id.Member = n.cluster, n.member
-	store := must(cluster.Open(cluster.Options{FS: disk, Dir: "log", Journal: n.journal, Seed: n.process}))
+	store := must(raftgroup.Open(raftgroup.Options{FS: disk, Dir: "log", Journal: n.journal, Seed: n.process}))
 	send := func(address string, m replication.Message) { n.s.queue = append(n.s.queue, letter{address, m}) }
 	n.Node = replication.New(replication.Options{
 		Endpoint: replication.Endpoint{Address: n.address, Process: n.process, Supports: n.supports, Send: send},
@@ -139,12 +139,12 @@ func (n *node) start(disk *vfs.Crash) {
 	n.Attach(n.s, owners)
 }
 
-func (n *node) startGroup(store *cluster.Store) replication.Owner {
-	var g *cluster.Group
-	owner := func(f func(*cluster.Group)) { n.inbox = append(n.inbox, func() { f(g); g.Advance() }) }
-	g = must(store.Group(cluster.GroupOptions{
+func (n *node) startGroup(store *raftgroup.Store) replication.Owner {
+	var g *raftgroup.Group
+	owner := func(f func(*raftgroup.Group)) { n.inbox = append(n.inbox, func() { f(g); g.Advance() }) }
+	g = must(store.Group(raftgroup.GroupOptions{
 		ID: uint32(len(n.groups)), Machine: stateless{}, Replica: n.member, Voters: []uint64{1, 2, 3}, Send: n.Send,
-		Notify: func(w *cluster.Write) { owner(func(g *cluster.Group) { g.HandleWritten(w) }) },
+		Notify: func(w *raftgroup.Write) { owner(func(g *raftgroup.Group) { g.HandleWritten(w) }) },
 	}))
 	if err := errors.Join(g.Recover(), g.Start()); err != nil {
 		n.s.Fatal(err)
@@ -164,14 +164,14 @@ func (n *node) work() bool {
 }
 
 // led returns the groups that the node leads.
-func (n *node) led() []*cluster.Group {
-	return slices.DeleteFunc(slices.Clone(n.groups), func(g *cluster.Group) bool { return !g.IsLeader() })
+func (n *node) led() []*raftgroup.Group {
+	return slices.DeleteFunc(slices.Clone(n.groups), func(g *raftgroup.Group) bool { return !g.IsLeader() })
 }
 
 // propose adds an entry to each group that the node leads.
 func (n *node) propose() {
 	for _, g := range n.led() {
-		if err := g.Propose(cluster.Proposal{Data: []byte("entry"), Tag: n}); err != nil {
+		if err := g.Propose(raftgroup.Proposal{Data: []byte("entry"), Tag: n}); err != nil {
 			n.s.Fatal(err)
 		}
 		g.Advance()
@@ -182,7 +182,7 @@ func (n *node) propose() {
 // stateless is a machine that ignores its entries.
 type stateless struct{}
 
-func (stateless) Apply(cluster.Entry, any)                                {}
-func (stateless) Dropped(any, error)                                      {}
-func (stateless) Restore(*cluster.Group, *cluster.CheckpointReader) error { return nil }
-func (stateless) Capture() func(*cluster.CheckpointWriter) error          { return nil }
+func (stateless) Apply(raftgroup.Entry, any)                                  {}
+func (stateless) Dropped(any, error)                                          {}
+func (stateless) Restore(*raftgroup.Group, *raftgroup.CheckpointReader) error { return nil }
+func (stateless) Capture() func(*raftgroup.CheckpointWriter) error            { return nil }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -22,7 +22,7 @@ type group struct {
 }
 
 type groupState struct {
-	cluster.Status
+	raftgroup.Status
 	err error
 }
 
@@ -33,7 +33,7 @@ func (g *group) tick() {
 		return
 	}
 	g.late = 0
-	g.do(func(own *cluster.Group) {
+	g.do(func(own *raftgroup.Group) {
 		own.Tick()
 		g.state.Store(&groupState{own.Status(), own.Err()})
 		g.ticking.Store(false)
@@ -137,7 +137,7 @@ func (n *Node) act(own *membership.Report) {
 	}
 }
 
-func (n *Node) takeStep(id int, from cluster.Members) {
+func (n *Node) takeStep(id int, from raftgroup.Members) {
 	if leader, _ := n.view.Leader(id); leader != n.identity.Member {
 		return // it was deposed
 	}
@@ -145,7 +145,7 @@ func (n *Node) takeStep(id int, from cluster.Members) {
 	case step.TransferTo != 0:
 		n.transfer(id, step.TransferTo)
 	case len(step.Members.Voters) > 0:
-		(*n.groups.Load())[id].do(func(g *cluster.Group) {
+		(*n.groups.Load())[id].do(func(g *raftgroup.Group) {
 			if g.ChangeMembers(from, step.Members) == nil { // otherwise a later tick plans again
 				n.o.Logger.Info("changing the members of a group", "group", id, "voters", step.Members.Voters, "learners", step.Members.Learners)
 			}
@@ -154,7 +154,7 @@ func (n *Node) takeStep(id int, from cluster.Members) {
 }
 
 func (n *Node) transfer(id int, to uint64) {
-	(*n.groups.Load())[id].do(func(g *cluster.Group) { g.TransferLeader(to) })
+	(*n.groups.Load())[id].do(func(g *raftgroup.Group) { g.TransferLeader(to) })
 }
 
 // handleFailures gives up the node when a replica is damaged and the other members can do without it. Until they can, its other
@@ -162,11 +162,11 @@ func (n *Node) transfer(id int, to uint64) {
 func (n *Node) handleFailures(own *membership.Report) {
 	for id, g := range *n.groups.Load() {
 		s := g.state.Load()
-		if s == nil || s.err == nil || errors.Is(s.err, cluster.ErrStopped) {
+		if s == nil || s.err == nil || errors.Is(s.err, raftgroup.ErrStopped) {
 			continue
 		}
 		switch err := fmt.Errorf("the replica of group %d has ended: %w", id, s.err); {
-		case !errors.Is(err, cluster.ErrDamaged):
+		case !errors.Is(err, raftgroup.ErrDamaged):
 			n.end(n.o.OnFatal, err)
 		case n.view.QuorumWithout(own.Member):
 			n.end(n.o.OnExpelled, err)

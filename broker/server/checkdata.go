@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )
@@ -122,7 +122,7 @@ func (c *Checked) checkJournal(o CheckOptions, survey *journal.Survey, source hu
 	for _, f := range survey.Faults {
 		c.Damage = append(c.Damage, f.String())
 	}
-	for _, damage := range cluster.CheckCheckpoints(survey, source.FS, source.Dir) {
+	for _, damage := range raftgroup.CheckCheckpoints(survey, source.FS, source.Dir) {
 		if err := c.note(damage); err != nil {
 			return err
 		}

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
@@ -128,7 +128,7 @@ func (s *Server) awaitRoster(ctx context.Context) error {
 
 // await returns when a condition on the state of the cluster holds, which changes with its ticks, or when ctx has ended.
 func await(ctx context.Context, holds func() bool) error {
-	tick := time.NewTicker(cluster.TickInterval / 2)
+	tick := time.NewTicker(raftgroup.TickInterval / 2)
 	defer tick.Stop()
 	for !holds() {
 		select {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	link "github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -24,7 +24,7 @@ func (s *Server) watchOutages(ctx context.Context) error {
 	}
 	s.reportOutage()      //nolint:errcheck // the loop logs an outage that lasts
 	s.running.Go(func() { // ends when ctx does
-		tick := time.NewTicker(cluster.TickInterval / 2)
+		tick := time.NewTicker(raftgroup.TickInterval / 2)
 		defer tick.Stop()
 		var stayedAt time.Time // when the node was last seen not to leave
 		for warned := false; ; {

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"github.com/turnstone-mq/turnstone/broker/scrub"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

@@ -7,15 +7,15 @@ import (
 	"slices"
 	"unique"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
 // Apply applies an entry: if this node proposed it, by running its actions; otherwise by replaying its records.
-func (s *Shard) Apply(e cluster.Entry, proposed any) {
+func (s *Shard) Apply(e raftgroup.Entry, proposed any) {
 	if s.client != nil {
 		s.applied.begun.Store(e.Index)
 	}
@@ -28,14 +28,14 @@ func (s *Shard) Apply(e cluster.Entry, proposed any) {
 }
 
 // applyForeign applies an entry from its bytes.
-func (s *Shard) applyForeign(e cluster.Entry) {
+func (s *Shard) applyForeign(e raftgroup.Entry) {
 	r := &applier{shard: s, index: e.Index}
 	if err := s.replay(e, r); err != nil {
-		panic(cluster.Unreadable{Err: fmt.Errorf("shard %d: entry %d: %w", s.number, e.Index, err)}) // its checksum is right, so it was written like this
+		panic(raftgroup.Unreadable{Err: fmt.Errorf("shard %d: entry %d: %w", s.number, e.Index, err)}) // its checksum is right, so it was written like this
 	}
 }
 
-var _ cluster.Machine = (*Shard)(nil)
+var _ raftgroup.Machine = (*Shard)(nil)
 
 // An applier applies the records of one entry to the durable state of a shard. A replay decodes them; the node that proposed
 // them passes the ones that it still has.

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/barrier"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
@@ -21,7 +21,7 @@ func (st *Store) newBarrier(n *replication.Node) *barrier.Barrier {
 		Applied: st.AppliedIndex,
 		AnnounceCommit: func(shard int) {
 			if s := st.shards[shard]; s.started.Load() && !s.following.Load() {
-				s.PostToGroup((*cluster.Group).AnnounceCommit)
+				s.PostToGroup((*raftgroup.Group).AnnounceCommit)
 			}
 		},
 	})
@@ -114,7 +114,7 @@ func (s *Shard) joinRead() *read {
 	return rs.next
 }
 
-func (rs *sharedReads) beginNext(g *cluster.Group) {
+func (rs *sharedReads) beginNext(g *raftgroup.Group) {
 	rs.mu.Lock()
 	r := rs.next
 	rs.next, rs.running = nil, r != nil
@@ -124,9 +124,9 @@ func (rs *sharedReads) beginNext(g *cluster.Group) {
 	}
 }
 
-func (rs *sharedReads) ask(g *cluster.Group, r *read) {
+func (rs *sharedReads) ask(g *raftgroup.Group, r *read) {
 	g.ReadIndex(func(index uint64, err error) {
-		if errors.Is(err, cluster.ErrNoQuorum) {
+		if errors.Is(err, raftgroup.ErrNoQuorum) {
 			rs.ask(g, r)
 			return
 		}

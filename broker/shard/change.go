@@ -1,10 +1,10 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 )
@@ -86,7 +86,7 @@ func (o *changeAction) Commit(s *Shard, now int64, index uint64) {
 	for _, rec := range o.records {
 		a.apply(rec)
 	}
-	s.PostToGroup((*cluster.Group).AnnounceCommit) // another node may wait for a release
+	s.PostToGroup((*raftgroup.Group).AnnounceCommit) // another node may wait for a release
 }
 
 func (o *changeAction) Fail(s *Shard, err error) {

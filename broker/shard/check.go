@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/divergence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -53,7 +53,7 @@ func must(err error) {
 }
 
 // applied is called when the shard has applied an entry.
-func (c *check) applied(e cluster.Entry) {
+func (c *check) applied(e raftgroup.Entry) {
 	scope, err := divergence.ScopeOf(e.Index, e.Data, c.replica.captureScope)
 	must(err)
 	c.replica.applyForeign(e)

@@ -9,17 +9,17 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
 // Capture captures the shard's durable state when nothing is on its way to the log.
-func (s *Shard) Capture() func(*cluster.CheckpointWriter) error {
+func (s *Shard) Capture() func(*raftgroup.CheckpointWriter) error {
 	if s.started.Load() && !bugs.CaptureInFlight && !s.Quiesce() {
 		return nil // the compactor asks again
 	}
@@ -27,7 +27,7 @@ func (s *Shard) Capture() func(*cluster.CheckpointWriter) error {
 		s.check.captured(s.snapshot()())
 	}
 	index, finish := s.Group().Applied(), s.snapshot()
-	return func(w *cluster.CheckpointWriter) error {
+	return func(w *raftgroup.CheckpointWriter) error {
 		c := finish()
 		if s.logsDigests() {
 			s.logDigest(c, index, "checkpoint")
@@ -165,7 +165,7 @@ func captureDelayed(entries []delayedEntry) []checkpoint.Delayed {
 }
 
 // Restore sets the shard's state from a checkpoint: its own at a start, or the leader's on a follower that is far behind.
-func (s *Shard) Restore(g *cluster.Group, r *cluster.CheckpointReader) error {
+func (s *Shard) Restore(g *raftgroup.Group, r *raftgroup.CheckpointReader) error {
 	s.SetGroup(g)
 	c, err := checkpoint.Read(r)
 	if err != nil {
@@ -364,7 +364,7 @@ func (s *Shard) restorePosition(t retainedTopic, ref queue.Ref) {
 func (s *Shard) restoreUnnamed(vhost string, ref queue.Ref) error {
 	m, err := s.bodies.Read(ref)
 	switch {
-	case errors.Is(err, cluster.ErrReleased):
+	case errors.Is(err, raftgroup.ErrReleased):
 		return nil
 	case err != nil:
 		return fmt.Errorf("retained message: %w", err)

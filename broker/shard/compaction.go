@@ -3,9 +3,9 @@ package shard
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/compaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -46,16 +46,16 @@ func (st *Store) compactLoop() {
 // checkpointInterval returns how soon a member of a cluster compacts again. A new member waits for a checkpoint of each group.
 func (st *Store) checkpointInterval() time.Duration {
 	if v := st.forwarding.node.View(); v.Adding() {
-		return cluster.TickInterval
+		return raftgroup.TickInterval
 	}
 	return compactionInterval
 }
 
 // groupOptions returns the options of the shard's group.
-func (s *Shard) groupOptions() cluster.GroupOptions {
+func (s *Shard) groupOptions() raftgroup.GroupOptions {
 	o := s.store.GroupOptions(uint32(s.number+1), s)
 	o.Leading, o.LazyCommit = s.leading, true
-	o.Bodies = cluster.Bodies{Length: record.Length, Repaired: s.repaired, Each: func(first, last uint64, fn func(index uint64, at uint32, bytes int64)) {
+	o.Bodies = raftgroup.Bodies{Length: record.Length, Repaired: s.repaired, Each: func(first, last uint64, fn func(index uint64, at uint32, bytes int64)) {
 		s.eachLive(first, last, func(ref queue.Ref) { fn(ref.Index, ref.At, int64(ref.Share)) })
 	}}
 	return o

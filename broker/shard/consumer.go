@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 )
 
 // Sink is a connection's side of a consumer.

@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/compaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/scrub"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 )
 
 // UpgradeMetadataCheckpoint makes a checkpoint of the metadata of a node without peers, unless it has one of the present format.
 func (st *Store) UpgradeMetadataCheckpoint() {
-	var write func(func(cluster.Checkpoint, error))
-	st.options.Metadata(func(g *cluster.Group) {
+	var write func(func(raftgroup.Checkpoint, error))
+	st.options.Metadata(func(g *raftgroup.Group) {
 		if !g.HasPeers() && !g.HasCurrentCheckpoint() {
 			write = g.Capture()
 		}
@@ -34,7 +34,7 @@ func (st *Store) NewScrubber(totals *scrub.Totals) *scrub.Scrubber {
 	return scrub.New(scrub.Options{Journal: st.Journal(), Log: st.Groups(), Compactor: st.compactor, Groups: groups, Logger: st.Logger(), Totals: totals})
 }
 
-var _ cluster.Digester = (*Shard)(nil)
+var _ raftgroup.Digester = (*Shard)(nil)
 
 // CaptureDigest captures the shard's durable state. A leader's is ahead of its log while entries are on their way.
 func (s *Shard) CaptureDigest(leads bool) (sum func() []byte) {
@@ -47,7 +47,7 @@ func (s *Shard) CaptureDigest(leads bool) (sum func() []byte) {
 
 // An Examined shard is one of a broker that does not run.
 type Examined struct {
-	Group *cluster.Group
+	Group *raftgroup.Group
 	// State lacks the messages that Dropped counts.
 	State    *checkpoint.State
 	Dropped  checkpoint.Dropped
@@ -58,11 +58,11 @@ type Examined struct {
 // Examine takes the place of Recover in a broker that will not start, and that has no catalogue: it recovers the shards, and reads
 // the bodies of all their messages. With onSkip, it passes over entries that cannot be applied.
 func (st *Store) Examine(onSkip func(group uint32, index uint64, cause any)) (all []Examined, err error) {
-	var groups []*cluster.Group
+	var groups []*raftgroup.Group
 	for _, s := range st.shards {
 		o := s.groupOptions()
 		if onSkip != nil {
-			o.Machine = cluster.Tolerant{Machine: s, OnSkip: func(index uint64, cause any) { onSkip(o.ID, index, cause) }}
+			o.Machine = raftgroup.Tolerant{Machine: s, OnSkip: func(index uint64, cause any) { onSkip(o.ID, index, cause) }}
 		}
 		if err := s.Join(st.Groups(), o); err != nil {
 			return nil, fmt.Errorf("recover shard %d: %w", s.number, err)
@@ -86,7 +86,7 @@ func (s *Shard) examine() Examined {
 		has := entries[ref.Index]
 		if has == nil {
 			var err error
-			if has, err = g.Pieces(ref.Index); g.HasPeers() && (err == nil || errors.Is(err, cluster.ErrReleased)) {
+			if has, err = g.Pieces(ref.Index); g.HasPeers() && (err == nil || errors.Is(err, raftgroup.ErrReleased)) {
 				has = func(uint32) bool { return true } // a follower lacks the bodies whose settlement it has yet to apply
 			}
 			entries[ref.Index] = has

@@ -3,11 +3,11 @@ package shard
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -75,7 +75,7 @@ func (o *decideMoveOp) Commit(s *Shard, now int64, index uint64) {
 }
 
 func (o *decideMoveOp) Fail(_ *Shard, err error) {
-	if !errors.Is(err, cluster.ErrNotLeading) {
+	if !errors.Is(err, raftgroup.ErrNotLeading) {
 		err = errors.Join(err, ErrUnknownOutcome)
 	}
 	o.done <- unavailable(err)

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
@@ -17,7 +17,7 @@ import (
 // The coordinator of a transaction is the shard of its first part. Of decide and abort, the first in its log counts.
 
 // ErrUnknownOutcome is in the error of a request whose records another leader may still commit.
-var ErrUnknownOutcome = cluster.ErrUnknownOutcome
+var ErrUnknownOutcome = raftgroup.ErrUnknownOutcome
 
 var errAborted = errcode.Errorf(errcode.Unavailable, "transaction took too long and was rolled back")
 

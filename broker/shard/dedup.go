@@ -3,10 +3,10 @@ package shard
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 

@@ -4,15 +4,15 @@ import (
 	"context"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // The record that drops a virtual host has only its name. So a cluster gives the name to a new one only when every shard has
 // dropped the old data: a shard that had no leader in between would otherwise hand it to the new virtual host.
 
 // droppedInterval is the longest time between two looks of AwaitDropped.
-const droppedInterval = cluster.TickInterval
+const droppedInterval = raftgroup.TickInterval
 
 // AwaitDropped waits until no shard has data under the names of virtual hosts, unless the catalogue has them. That needs a
 // leader of each shard. It fails with errcode.Unavailable when ctx ends.
@@ -42,7 +42,7 @@ func (st *Store) AwaitDropped(ctx context.Context, names []string) error {
 // readIndex returns the commit index of the shard's leader; zero if none responds.
 func (s *Shard) readIndex(ctx context.Context) uint64 {
 	answer := make(chan uint64, 1)
-	s.PostToGroup(func(g *cluster.Group) { g.ReadIndex(func(index uint64, _ error) { answer <- index }) })
+	s.PostToGroup(func(g *raftgroup.Group) { g.ReadIndex(func(index uint64, _ error) { answer <- index }) })
 	select {
 	case index := <-answer:
 		return index

@@ -1,8 +1,8 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -22,7 +22,7 @@ func WaitsInRebuild(s *Shard) (longest, total int, err error) {
 	applyReplayed = func(r *applier, rec record.Record, data []byte) {
 		posted := total
 		total += len(data)
-		s.PostToGroup(func(*cluster.Group) { longest = max(longest, total-posted) })
+		s.PostToGroup(func(*raftgroup.Group) { longest = max(longest, total-posted) })
 		before(r, rec, data)
 	}
 	err = Rebuild(s)

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"unsafe"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/pressure"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
 // HungSync is how long an fsync may take before the process ends.
-const HungSync = pressure.SyncTimeout
+const HungSync = alarm.SyncTimeout
 
 // BreakReplay lets every record panic that has some bytes when it is replayed, until restore is called.
 func BreakReplay(at string) (restore func()) {
@@ -60,7 +60,7 @@ func StoreOf(q *Queue) *Store { return q.host.store }
 
 // during runs an operation and makes a checkpoint before the entry with it is written.
 func (s *Shard) during(o op) error {
-	var write func(func(cluster.Checkpoint, error))
+	var write func(func(raftgroup.Checkpoint, error))
 	s.Ask(func(s *Shard) {
 		o.Run(s, s.store.Now())
 		write = s.Group().Capture()

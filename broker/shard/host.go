@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/keylock"
-	"github.com/turnstone-mq/turnstone/broker/pressure"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 )
 
 // Host is the shards' state of a virtual host.
@@ -16,8 +16,8 @@ type Host struct {
 	name     string
 	Hooks    Hooks
 	retained *retain.Store
-	memory   *pressure.Host // nil in a detached store
-	opening  keylock.Locks  // by MQTT client id, and by the names of producers
+	memory   *alarm.Host   // nil in a detached store
+	opening  keylock.Locks // by MQTT client id, and by the names of producers
 
 	observers atomic.Pointer[observers] // nil until Declare
 	deleted   atomic.Bool               // nothing more is written for it
@@ -56,7 +56,7 @@ func newHost(st *Store, name string) *Host {
 }
 
 // Memory returns the memory of the virtual host's messages.
-func (h *Host) Memory() *pressure.Host { return h.memory }
+func (h *Host) Memory() *alarm.Host { return h.memory }
 
 // Name returns the virtual host's name.
 func (h *Host) Name() string { return h.name }

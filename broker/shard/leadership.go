@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A shard of a node with peers starts as a follower. A follower applies the leader's entries and nothing else: it refuses requests, has
@@ -29,15 +29,15 @@ func (s *Shard) CheckLeader() error {
 }
 
 func (s *Shard) errNotLeading() error {
-	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.number), cluster.ErrNotLeading)
+	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.number), raftgroup.ErrNotLeading)
 }
 
 // IsDeposed reports whether a request failed because this node does not lead its shard, or ceased to meanwhile.
 func IsDeposed(err error) bool {
-	return errors.Is(err, cluster.ErrNotLeading) || errors.Is(err, cluster.ErrUnknownOutcome)
+	return errors.Is(err, raftgroup.ErrNotLeading) || errors.Is(err, raftgroup.ErrUnknownOutcome)
 }
 
-// leading is cluster.GroupOptions.Leading.
+// leading is raftgroup.GroupOptions.Leading.
 func (s *Shard) leading(elected bool) {
 	s.elected = elected
 	s.term++
@@ -114,7 +114,7 @@ func (s *Shard) follow() {
 func (s *Shard) stepDown() {
 	s.follow()
 	s.endService()
-	s.FailAll(cluster.ErrUnknownOutcome)
+	s.FailAll(raftgroup.ErrUnknownOutcome)
 	for _, q := range s.queues {
 		q.revokeConsumers()
 	}
@@ -137,7 +137,7 @@ const rebuildSlice = 64 << 10
 // entries: a replica that is silent for a second has its node hand over all its leaderships, each of which needs a rebuild.
 func (s *Shard) rebuild() error {
 	replica := s.newReplica()
-	restore := func(r *cluster.CheckpointReader) error {
+	restore := func(r *raftgroup.CheckpointReader) error {
 		c, err := checkpoint.Read(r)
 		if err != nil {
 			return err
@@ -145,7 +145,7 @@ func (s *Shard) rebuild() error {
 		return replica.restore(c)
 	}
 	left := 0
-	apply := func(e cluster.Entry) {
+	apply := func(e raftgroup.Entry) {
 		replica.applyForeign(e)
 		if left -= len(e.Data) + journal.RecordOverhead; left <= 0 {
 			left = rebuildSlice

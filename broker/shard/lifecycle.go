@@ -5,8 +5,8 @@ import (
 	"runtime/debug"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
@@ -30,8 +30,8 @@ func (st *Store) MakeShards(stored *slot.Layout, isNew bool) {
 
 // Recover restores the shards from their checkpoints and logs, and returns how many messages they have. It calls
 // adopt when their sessions are known.
-func (st *Store) Recover(metadata *cluster.Group, adopt func()) (messages int, err error) {
-	all := []*cluster.Group{metadata}
+func (st *Store) Recover(metadata *raftgroup.Group, adopt func()) (messages int, err error) {
+	all := []*raftgroup.Group{metadata}
 	for _, s := range st.shards {
 		if err := s.Join(st.Groups(), s.groupOptions()); err != nil {
 			return 0, fmt.Errorf("recover shard %d: %w", s.number, err)
@@ -41,7 +41,7 @@ func (st *Store) Recover(metadata *cluster.Group, adopt func()) (messages int, e
 	if err := st.Groups().Replay(all[1:]...); err != nil {
 		return 0, fmt.Errorf("recover: %w", err)
 	}
-	st.withPeers = slices.ContainsFunc(all, (*cluster.Group).HasPeers)
+	st.withPeers = slices.ContainsFunc(all, (*raftgroup.Group).HasPeers)
 	for _, s := range st.shards {
 		if st.withPeers {
 			s.follow()

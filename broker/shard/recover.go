@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 
 	"github.com/turnstone-mq/turnstone/broker/checkpoint"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -28,7 +28,7 @@ func (p position) String() string {
 var applyReplayed = func(r *applier, rec record.Record, _ []byte) { r.apply(rec) }
 
 // replay applies the records of an entry, and keeps the position of the current one.
-func (s *Shard) replay(e cluster.Entry, r *applier) error {
+func (s *Shard) replay(e raftgroup.Entry, r *applier) error {
 	in := &s.reader
 	if err := in.Reset(e.Data); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (s *Shard) markReplay(at position) {
 func (st *Store) RefuseReplay(err *error) {
 	switch v := recover().(type) {
 	case nil:
-	case cluster.Unreadable:
+	case raftgroup.Unreadable:
 		*err = v.Err
 	default:
 		if st.replaying == (position{}) {

@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 )
 
 // Some work of a broker needs no client: messages expire and go to dead-letter exchanges, delayed messages and wills are

@@ -6,7 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 

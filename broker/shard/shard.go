@@ -22,14 +22,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/body"
 	"github.com/turnstone-mq/turnstone/broker/claim"
-	"github.com/turnstone-mq/turnstone/broker/commit"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/delay"
 	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
 )

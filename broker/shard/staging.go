@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/barrier"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A retained message is staged before it is routed, so that a new subscriber gets it either live or from the store. On a single node
@@ -86,7 +86,7 @@ func (h *Host) LoadRetained(page []*message.Message) []*message.Message {
 			case !tried[i]:
 				tried[i], again = true, true
 				s := h.store.ShardFor(h.name, m.Topic())
-				s.AskGroup(func(*cluster.Group) { read[i] = s.loadRetained(h, &page[i]) })
+				s.AskGroup(func(*raftgroup.Group) { read[i] = s.loadRetained(h, &page[i]) })
 			case at == read[i]: // otherwise it was published just now, and subscribers get it as such
 				m.Origin = current.Origin
 				loaded = append(loaded, m)

@@ -7,12 +7,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/body"
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/compaction"
 	"github.com/turnstone-mq/turnstone/broker/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/shutdown"
 	"github.com/turnstone-mq/turnstone/broker/slot"
@@ -59,7 +59,7 @@ type Options struct {
 	// arguments nor, later, its result.
 	Annotate func(old, added []byte) []byte
 	// Metadata runs a question on the goroutine that owns the group of the metadata; it returns false if that has ended.
-	Metadata func(question func(*cluster.Group)) bool
+	Metadata func(question func(*raftgroup.Group)) bool
 	// CatchUp waits until the catalogue of the node is current and in force. It returns false if the broker stops.
 	CatchUp func() bool
 	// AwaitRevision waits until the catalogue of a revision is in force on the node. It returns false if the broker stops.
@@ -82,7 +82,7 @@ type Options struct {
 	// Settings returns the current settings of a queue. The queue's owner calls it.
 	Settings func(*Queue) Settings
 	// SettingsAt returns the settings that a queue had when an entry of a shard was written; see undecided.go.
-	SettingsAt func(g *cluster.Group, index uint64, q *Queue) Settings
+	SettingsAt func(g *raftgroup.Group, index uint64, q *Queue) Settings
 }
 
 // outlineShare is the fraction of the memory budget that is the limit of body.Allowance.

@@ -3,9 +3,9 @@ package shard
 import (
 	"math"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // Older versions did not write into the log when a message expires in its queue, which key it has there, and whether a retained
@@ -51,7 +51,7 @@ func (st *Store) saveDecisions() {
 			continue
 		}
 		if write := s.Group().Capture(); write != nil {
-			st.compactor.Checkpoint(func(question func(*cluster.Group)) bool { // the shard has no goroutine yet
+			st.compactor.Checkpoint(func(question func(*raftgroup.Group)) bool { // the shard has no goroutine yet
 				question(s.Group())
 				return true
 			}, write)

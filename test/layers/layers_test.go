@@ -40,10 +40,10 @@ var levels = [][]string{
 	{"broker/shard", "broker/metadata", "broker/usage"},
 	{"broker/direct", "broker/divergence", "broker/remote", "broker/internal/inject"},
 	{"broker/checkpoint", "broker/body", "broker/dedup", "broker/deadletter", "broker/delay", "broker/node", "broker/peer", "broker/barrier", "broker/claim"},
-	{"broker/replication", "broker/scrub"},
-	{"broker/membership", "broker/record", "broker/commit", "broker/compaction", "broker/pressure", "broker/shutdown", "broker/arguments", "broker/throttle"},
-	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/auth", "broker/internal/model/policy", "broker/definitions", "broker/mosquitto", "broker/cluster", "broker/mapping", "broker/backup"},
-	{"broker/internal/model/catalog", "broker/internal/model/events", "broker/journal", "broker/internal/model/message", "broker/config", "broker/metrics", "broker/admin/client"},
+	{"broker/replication", "broker/internal/storage/scrub"},
+	{"broker/membership", "broker/record", "broker/internal/storage/commit", "broker/internal/storage/compaction", "broker/internal/storage/alarm", "broker/shutdown", "broker/arguments", "broker/throttle"},
+	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/auth", "broker/internal/model/policy", "broker/definitions", "broker/mosquitto", "broker/internal/storage/raftgroup", "broker/mapping", "broker/backup"},
+	{"broker/internal/model/catalog", "broker/internal/model/events", "broker/internal/storage/journal", "broker/internal/model/message", "broker/config", "broker/metrics", "broker/admin/client"},
 	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/internal/model/topic", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
 	{"broker/internal/platform/budget", "broker/internal/platform/pattern"},
 	{"broker/socket", "internal/crash", "broker/internal/platform/errcode", "broker/admin/page", "broker/internal/platform/bugs", "broker/internal/platform/notify", "broker/internal/platform/feature", "broker/slot", "broker/forward", "broker/scatter", "broker/visibility", "broker/internal/platform/turn"},
@@ -68,7 +68,7 @@ var rules = []rule{{
 	why: "the hub is the broker without a protocol: protocol-specific functions are passed to it",
 }, {
 	in: []string{"broker/mqtt", "broker/amqp091", "broker/amqp10", "broker/admin", "broker/management", "broker/server"},
-	not: []string{module + "/broker/shard", module + "/broker/session", module + "/broker/commit", module + "/broker/record",
+	not: []string{module + "/broker/shard", module + "/broker/session", module + "/broker/internal/storage/commit", module + "/broker/record",
 		module + "/broker/publisher", module + "/broker/batch", module + "/broker/transaction", module + "/broker/producer", module + "/broker/node"},
 	why: "endpoints know names and permissions; message storage is behind the hub",
 }, {
@@ -76,7 +76,7 @@ var rules = []rule{{
 	not: []string{"net", "github.com/coder/websocket"},
 	why: "one service decides for every HTTP API; their handlers are above it",
 }, {
-	in:  []string{"broker/shard", "broker/commit", "broker/batch", "broker/transaction", "broker/checkpoint", "broker/dedup"},
+	in:  []string{"broker/shard", "broker/internal/storage/commit", "broker/batch", "broker/transaction", "broker/checkpoint", "broker/dedup"},
 	not: []string{module + "/broker/internal/model/policy", module + "/broker/internal/model/catalog", module + "/broker/internal/model/topic"},
 	why: "a shard knows ids, positions, bytes and time; names, permissions and connections are above it",
 }, {
@@ -102,7 +102,7 @@ var rules = []rule{{
 	not: []string{module + "/", "net", "os", "log", "sync", "time", "regexp"},
 	why: "a selector is asked about any message by any protocol, and nothing in it goes back or waits",
 }, {
-	in:  []string{"broker/journal", "broker/cluster"},
+	in:  []string{"broker/internal/storage/journal", "broker/internal/storage/raftgroup"},
 	not: []string{module + "/broker/internal/model/message", module + "/broker/object", module + "/broker/internal/model/topic"},
 	why: "the log and its replication know bytes and positions; everything above is an encoding",
 }, {

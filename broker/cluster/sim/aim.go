@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
@@ -48,7 +48,7 @@ func (w *world) strand(n *node) {
 		if o.group.IsLeader() && o.group.HasPeers() {
 			o.stranded, o.led, n.disk.suspect = true, o.group.Term(), true
 			for range w.between(1, 40) {
-				o.post(func(*cluster.Group) { p.app.act(o.id) })
+				o.post(func(*raftgroup.Group) { p.app.act(o.id) })
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (p *process) checkLog() {
 				continue
 			}
 			switch data, err := entry.At(0); {
-			case errors.Is(err, cluster.ErrReleased) && index > g.Checkpoint().Index: // no piece begins there
+			case errors.Is(err, raftgroup.ErrReleased) && index > g.Checkpoint().Index: // no piece begins there
 				p.w.violated("%s uses pieces of entry %d of group %d without their checkpoint", p.address, index, id)
 			case err == nil && index <= g.Applied() && data[0] == 0 && uint32(committed[index]) != crc32.ChecksumIEEE(data):
 				p.w.violated("overwritten entry %d of group %d is back on %s", index, id, p.address)

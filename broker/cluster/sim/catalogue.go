@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -14,7 +14,7 @@ const (
 
 // catalogue is the machine of group 0: the roster, and the workload's machine for all other entries.
 type catalogue struct {
-	cluster.Machine
+	raftgroup.Machine
 	owner   *owner
 	roster  membership.Roster
 	encoded []byte
@@ -26,12 +26,12 @@ const rosterEntry = 0xff
 func (c *catalogue) Roster() membership.Roster { return c.roster }
 
 func (c *catalogue) ProposeRoster(r membership.Roster) {
-	c.owner.post(func(g *cluster.Group) {
-		g.Propose(cluster.Proposal{Data: append([]byte{rosterEntry}, r.Encode()...), Essential: true, Tag: c}) //nolint:errcheck,gosec // it is planned again
+	c.owner.post(func(g *raftgroup.Group) {
+		g.Propose(raftgroup.Proposal{Data: append([]byte{rosterEntry}, r.Encode()...), Essential: true, Tag: c}) //nolint:errcheck,gosec // it is planned again
 	})
 }
 
-func (c *catalogue) Apply(e cluster.Entry, proposal any) {
+func (c *catalogue) Apply(e raftgroup.Entry, proposal any) {
 	if e.Data[0] != rosterEntry {
 		c.Machine.Apply(e, proposal)
 		return
@@ -51,7 +51,7 @@ func (c *catalogue) Dropped(proposal any, err error) {
 }
 
 // Restore reads the roster, which follows the workload's state.
-func (c *catalogue) Restore(g *cluster.Group, r *cluster.CheckpointReader) error {
+func (c *catalogue) Restore(g *raftgroup.Group, r *raftgroup.CheckpointReader) error {
 	if err := c.Machine.Restore(g, r); err != nil {
 		return err
 	}
@@ -61,12 +61,12 @@ func (c *catalogue) Restore(g *cluster.Group, r *cluster.CheckpointReader) error
 	return r.Err()
 }
 
-func (c *catalogue) Capture() func(*cluster.CheckpointWriter) error {
+func (c *catalogue) Capture() func(*raftgroup.CheckpointWriter) error {
 	write, roster := c.Machine.Capture(), c.encoded
 	if write == nil {
 		return nil
 	}
-	return func(w *cluster.CheckpointWriter) error {
+	return func(w *raftgroup.CheckpointWriter) error {
 		err := write(w)
 		w.Block(roster)
 		return err

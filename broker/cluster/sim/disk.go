@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )

@@ -3,7 +3,7 @@ package sim
 import (
 	"syscall"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
@@ -139,7 +139,7 @@ func (w *world) transfer(to *node) {
 	member := to.process.member
 	for _, n := range w.nodes {
 		if n.process != nil {
-			pick(w.rng, n.process.owners...).post(func(g *cluster.Group) { g.TransferLeader(member) })
+			pick(w.rng, n.process.owners...).post(func(g *raftgroup.Group) { g.TransferLeader(member) })
 		}
 	}
 }

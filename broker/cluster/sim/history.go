@@ -6,8 +6,8 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
@@ -37,7 +37,7 @@ func newHistory(groups int) history {
 }
 
 // applied checks that an entry is the same on every node, and returns whether this node is the first to apply it.
-func (h *history) applied(p *process, group int, e cluster.Entry) (first bool) {
+func (h *history) applied(p *process, group int, e raftgroup.Entry) (first bool) {
 	g, sum := &h.groups[group], e.Term<<32|uint64(crc32.ChecksumIEEE(e.Data))
 	was, known := g.entries[e.Index]
 	if known && was != sum || !known && e.Index <= g.applied {
@@ -48,7 +48,7 @@ func (h *history) applied(p *process, group int, e cluster.Entry) (first bool) {
 }
 
 // elected checks that a term has one leader.
-func (h *history) elected(p *process, group *cluster.Group) {
+func (h *history) elected(p *process, group *raftgroup.Group) {
 	p.w.note("elections", p.node)
 	g, term := &h.groups[group.ID()], group.Term()
 	if other, ok := g.leaders[term]; ok && other != p.id {
@@ -60,10 +60,10 @@ func (h *history) elected(p *process, group *cluster.Group) {
 }
 
 // advanced checks that a replica ends only for a reason.
-func (h *history) advanced(p *process, group *cluster.Group) {
+func (h *history) advanced(p *process, group *raftgroup.Group) {
 	g := &h.groups[group.ID()]
 	g.applied = max(g.applied, group.Applied())
-	if err := group.Err(); err != nil && !(p.disk.damaged && errors.Is(err, cluster.ErrDamaged)) {
+	if err := group.Err(); err != nil && !(p.disk.damaged && errors.Is(err, raftgroup.ErrDamaged)) {
 		p.w.violated("the replica of group %d on %s has ended: %v", group.ID(), p.address, err)
 	}
 }

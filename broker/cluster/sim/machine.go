@@ -6,14 +6,14 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // machine is one replica's state of the workload store. Like a shard, its leader gives the ids, and makes one change ahead of the log.
 type machine struct {
 	app *storeApp
 	id  int
-	g   *cluster.Group // while that is being made
+	g   *raftgroup.Group // while that is being made
 	state
 
 	leads   bool
@@ -71,14 +71,14 @@ func commandLength(data []byte) (int, error) {
 	return bodyLength(binary.LittleEndian.Uint64(data[1:])), nil
 }
 
-func (m *machine) group() *cluster.Group {
+func (m *machine) group() *raftgroup.Group {
 	if m.g == nil {
 		m.g = m.app.process.owners[m.id].group
 	}
 	return m.g
 }
 
-func (m *machine) Apply(e cluster.Entry, tag any) {
+func (m *machine) Apply(e raftgroup.Entry, tag any) {
 	w, past := m.app.w, &m.app.groups[m.id]
 	serial, first := binary.LittleEndian.Uint64(e.Data[1:]), w.history.applied(m.app.process, m.id, e)
 	m.change(e, first)
@@ -101,7 +101,7 @@ func (m *machine) Apply(e cluster.Entry, tag any) {
 }
 
 // change applies the commands of an entry. First means that no node has applied it before.
-func (m *machine) change(e cluster.Entry, first bool) {
+func (m *machine) change(e raftgroup.Entry, first bool) {
 	m.entries++
 	for at := entryHead; at < len(e.Data); {
 		kind, id := e.Data[at], binary.LittleEndian.Uint64(e.Data[at+1:])
@@ -158,7 +158,7 @@ func (m *machine) Dropped(tag any, err error) {
 	p := tag.(*proposal)
 	m.app.w.report["dropped proposals"]++
 	m.finish(p)
-	if !errors.Is(err, cluster.ErrNotLeading) {
+	if !errors.Is(err, raftgroup.ErrNotLeading) {
 		return
 	}
 	if m.app.outcomes[p.serial] == committed {
@@ -167,7 +167,7 @@ func (m *machine) Dropped(tag any, err error) {
 	m.app.outcomes[p.serial] = refused
 }
 
-// leading is cluster.GroupOptions.Leading. A deposed leader builds its state from the log again.
+// leading is raftgroup.GroupOptions.Leading. A deposed leader builds its state from the log again.
 func (m *machine) leading(leads bool) {
 	if m.leads, m.nextID = leads, m.lastID+1; leads || m.ahead == 0 {
 		return
@@ -183,13 +183,13 @@ func (m *machine) leading(leads bool) {
 	g := m.group()
 	g.ResetLive()
 	m.state = state{}
-	g.Reread(func(r *cluster.CheckpointReader) error { //nolint:errcheck,gosec // it ends the replica
+	g.Reread(func(r *raftgroup.CheckpointReader) error { //nolint:errcheck,gosec // it ends the replica
 		err := m.Restore(g, r)
 		if m.id == 0 {
 			r.Block() // the roster
 		}
 		return err
-	}, func(e cluster.Entry) {
+	}, func(e raftgroup.Entry) {
 		if e.Data[0] != rosterEntry {
 			m.change(e, false)
 		}
@@ -204,7 +204,7 @@ func (m *machine) eachBody(first, last uint64, fn func(index uint64, at uint32, 
 	}
 }
 
-func (m *machine) Restore(g *cluster.Group, r *cluster.CheckpointReader) error {
+func (m *machine) Restore(g *raftgroup.Group, r *raftgroup.CheckpointReader) error {
 	m.g, m.state = g, state{entries: r.Uvarint()}
 	last := r.Uvarint()
 	for n := r.Uvarint(); n > 0 && r.Err() == nil; n-- {
@@ -214,10 +214,10 @@ func (m *machine) Restore(g *cluster.Group, r *cluster.CheckpointReader) error {
 	return r.Err()
 }
 
-func (m *machine) Capture() func(*cluster.CheckpointWriter) error {
+func (m *machine) Capture() func(*raftgroup.CheckpointWriter) error {
 	m.app.w.report["checkpoints"]++
 	bodies, entries, last := slices.Clone(m.bodies), m.entries-m.ahead, m.lastID
-	return func(w *cluster.CheckpointWriter) error {
+	return func(w *raftgroup.CheckpointWriter) error {
 		w.Uvarint(entries)
 		w.Uvarint(last)
 		w.Uvarint(uint64(len(bodies)))

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
@@ -39,7 +39,7 @@ type process struct {
 	id          uint64
 	member      uint64
 	journal     *journal.Journal
-	store       *cluster.Store
+	store       *raftgroup.Store
 	replication *replication.Node
 	catalogue   *catalogue
 	app         app
@@ -194,7 +194,7 @@ func (n *node) join(id replication.Identity) {
 func (n *node) run(j *journal.Journal, id replication.Identity) (err error) {
 	w, endpoint := n.w, n.endpoint()
 	p := &process{node: n, id: endpoint.Process, member: id.Member, journal: j, nextTick: n.clock.monotonic(w.now)}
-	p.store, err = cluster.Open(cluster.Options{
+	p.store, err = raftgroup.Open(raftgroup.Options{
 		FS: n.disk.faulty, Dir: dir, Journal: j, Logger: n.logger(),
 		Seed: p.id, MaxLagBytes: w.settings.maxLagBytes, SnapshotRate: w.settings.snapshotRate,
 	})
@@ -218,7 +218,7 @@ func (n *node) run(j *journal.Journal, id replication.Identity) (err error) {
 			return err
 		}
 		posts[i] = o.post
-		o.post(func(*cluster.Group) {})
+		o.post(func(*raftgroup.Group) {})
 	}
 	p.replication.Attach(p.catalogue, posts)
 	p.compactor.begin(p)
@@ -229,7 +229,7 @@ func (n *node) run(j *journal.Journal, id replication.Identity) (err error) {
 }
 
 func (p *process) recoverGroups(founds bool) (err error) {
-	var groups []*cluster.Group
+	var groups []*raftgroup.Group
 	for id := range p.w.settings.groups {
 		o, err := newOwner(p, id, founds)
 		if err != nil {

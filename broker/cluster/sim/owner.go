@@ -3,8 +3,8 @@ package sim
 import (
 	"iter"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/compaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // owner is the goroutine of a group. Like a shard, it makes a whole list of calls before one Advance: steps, ticks and finished
@@ -12,8 +12,8 @@ import (
 type owner struct {
 	process *process
 	id      int
-	group   *cluster.Group
-	inbox   []func(*cluster.Group)
+	group   *raftgroup.Group
+	inbox   []func(*raftgroup.Group)
 
 	stranded bool   // it was cut off as a leader, and no later one has reached it
 	led      uint64 // in this term
@@ -30,7 +30,7 @@ func newOwner(p *process, id int, founds bool) (o *owner, err error) {
 		p.catalogue = &catalogue{Machine: options.Machine, owner: o}
 		options.Machine = p.catalogue
 	}
-	options.Notify = func(w *cluster.Write) { o.post(func(g *cluster.Group) { g.HandleWritten(w) }) }
+	options.Notify = func(w *raftgroup.Write) { o.post(func(g *raftgroup.Group) { g.HandleWritten(w) }) }
 	leading := options.Leading
 	options.Leading = func(leads bool) {
 		if leads {
@@ -42,7 +42,7 @@ func newOwner(p *process, id int, founds bool) (o *owner, err error) {
 	return o, err
 }
 
-func (o *owner) post(f func(*cluster.Group)) { o.inbox = append(o.inbox, f) }
+func (o *owner) post(f func(*raftgroup.Group)) { o.inbox = append(o.inbox, f) }
 
 // serve gives each owner a round, in which clients may act.
 func (p *process) serve(clients bool) {
@@ -113,7 +113,7 @@ func (c *compactor) begin(p *process) {
 func newCompactor(p *process, pause func()) *compaction.Compactor {
 	owners := make([]compaction.Owner, len(p.owners))
 	for i, o := range p.owners {
-		owners[i] = func(question func(*cluster.Group)) bool {
+		owners[i] = func(question func(*raftgroup.Group)) bool {
 			if p.w.chance(15) {
 				pause()
 			}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -54,8 +54,8 @@ func (r *routing) start(p *process) app {
 	return a
 }
 
-func (a *router) options(group int) cluster.GroupOptions {
-	return cluster.GroupOptions{Machine: a.shards[group], Leading: a.shards[group].leading}
+func (a *router) options(group int) raftgroup.GroupOptions {
+	return raftgroup.GroupOptions{Machine: a.shards[group], Leading: a.shards[group].leading}
 }
 
 func (a *router) now() time.Duration {
@@ -88,11 +88,11 @@ func (a *router) send(member uint64, payload any) {
 func (a *router) receive(payload any) {
 	switch m := payload.(type) {
 	case forwarded:
-		a.process.owners[m.group].post(func(*cluster.Group) { a.shards[m.group].admit(m) })
+		a.process.owners[m.group].post(func(*raftgroup.Group) { a.shards[m.group].admit(m) })
 	case response:
 		a.senders[m.group].Receive(m.Response, a.now(), func(q *request, refusals []forward.Refusal) { a.done(m.group, q, refusals) })
 	case visibility.Request:
-		a.process.owners[0].post(func(*cluster.Group) { a.shards[0].grant(m) })
+		a.process.owners[0].post(func(*raftgroup.Group) { a.shards[0].grant(m) })
 	case visibility.Grant:
 		a.holder.Receive(m)
 		a.checkLease(a)
@@ -117,7 +117,7 @@ func (a *router) advanced(group int) {
 func (a *router) tick() {
 	a.hang()
 	for id, s := range a.shards {
-		a.process.owners[id].post(func(*cluster.Group) { s.tick() })
+		a.process.owners[id].post(func(*raftgroup.Group) { s.tick() })
 	}
 	if r, due := a.holder.Tick(a.applied, a.newest, a.now()); due {
 		r.Silent = a.silent()
@@ -200,7 +200,7 @@ func (a *router) beginCatchUp(lease uint64) {
 	c := &catchUp{lease: lease}
 	a.catchUp = c
 	for _, o := range a.process.owners {
-		o.post(func(g *cluster.Group) {
+		o.post(func(g *raftgroup.Group) {
 			g.ReadIndex(func(index uint64, err error) {
 				if err == nil {
 					c.goal = append(c.goal, visibility.Position{Source: uint64(o.id), Number: index})
@@ -216,7 +216,7 @@ func (a *router) beginCatchUp(lease uint64) {
 func (a *router) passBarrier() {
 	catalogue := a.process.owners[0]
 	if a.barrier.BeginRead() {
-		catalogue.post(func(g *cluster.Group) { g.ReadIndex(a.barrier.EndRead) })
+		catalogue.post(func(g *raftgroup.Group) { g.ReadIndex(a.barrier.EndRead) })
 	}
 	for {
 		q, ok := a.barrier.Next(a.shards[0].leases, catalogue.group.Applied())

@@ -6,8 +6,8 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
@@ -67,7 +67,7 @@ type response struct {
 	forward.Response
 }
 
-func (s *shard) group() *cluster.Group { return s.router.process.owners[s.id].group }
+func (s *shard) group() *raftgroup.Group { return s.router.process.owners[s.id].group }
 
 func (s *shard) leading(leads bool) {
 	if s.admission, s.grantor = nil, nil; !leads {
@@ -81,8 +81,8 @@ func (s *shard) leading(leads bool) {
 
 // propose proposes an entry. Only the end of the leadership may lose it.
 func (s *shard) propose(data []byte) {
-	err := s.group().Propose(cluster.Proposal{Data: data, Essential: true, Tag: s})
-	if err != nil && !errors.Is(err, cluster.ErrNotLeading) && s.group().Err() == nil {
+	err := s.group().Propose(raftgroup.Proposal{Data: data, Essential: true, Tag: s})
+	if err != nil && !errors.Is(err, raftgroup.ErrNotLeading) && s.group().Err() == nil {
 		s.router.w.violated("%s cannot propose in group %d: %v", s.router.process.address, s.id, err)
 	}
 }
@@ -165,7 +165,7 @@ func (s *shard) tick() {
 	}
 }
 
-func (s *shard) Apply(e cluster.Entry, tag any) {
+func (s *shard) Apply(e raftgroup.Entry, tag any) {
 	a := s.router
 	first := a.w.history.applied(a.process, s.id, e)
 	var err error
@@ -222,15 +222,15 @@ func (s *shard) encode() []byte {
 	return s.leases.Append(s.watermarks.Append(append(make([]byte, 0, 256), byte(s.subscribed))))
 }
 
-func (s *shard) Capture() func(*cluster.CheckpointWriter) error {
+func (s *shard) Capture() func(*raftgroup.CheckpointWriter) error {
 	state := s.encode()
-	return func(w *cluster.CheckpointWriter) error {
+	return func(w *raftgroup.CheckpointWriter) error {
 		w.Block(state)
 		return nil
 	}
 }
 
-func (s *shard) Restore(_ *cluster.Group, r *cluster.CheckpointReader) error {
+func (s *shard) Restore(_ *raftgroup.Group, r *raftgroup.CheckpointReader) error {
 	state := r.Block()
 	if r.Err() != nil {
 		return r.Err()

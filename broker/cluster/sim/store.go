@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // store is the workload that treats the log as a shard does: commands put bodies, which stay in the log, and settle them.
@@ -56,9 +56,9 @@ func (s *store) start(p *process) app {
 	return a
 }
 
-func (a *storeApp) options(group int) cluster.GroupOptions {
+func (a *storeApp) options(group int) raftgroup.GroupOptions {
 	m := a.machines[group]
-	return cluster.GroupOptions{Machine: m, Leading: m.leading, LazyCommit: a.w.o.Seed%4 == 0, Bodies: cluster.Bodies{Each: m.eachBody, Length: commandLength}}
+	return raftgroup.GroupOptions{Machine: m, Leading: m.leading, LazyCommit: a.w.o.Seed%4 == 0, Bodies: raftgroup.Bodies{Each: m.eachBody, Length: commandLength}}
 }
 
 // eagerness is higher beside other calls, and while earlier proposals wait: there a leadership may just be ending.
@@ -169,7 +169,7 @@ func (m *machine) propose() {
 	for i := w.rng.IntN(2 + 3*len(m.bodies)/m.app.backlog); i > 0 && len(m.bodies) > 0; i-- {
 		data = appendCommand(data, settle, pick(w.rng, m.bodies...).id, p.serial)
 	}
-	if g.Propose(cluster.Proposal{Data: data, Essential: puts == 0, Tag: p}) != nil {
+	if g.Propose(raftgroup.Proposal{Data: data, Essential: puts == 0, Tag: p}) != nil {
 		m.app.outcomes[p.serial] = refused
 		return
 	}
@@ -203,7 +203,7 @@ func (m *machine) readSome() {
 		b := pick(m.app.w.rng, m.bodies...)
 		_, live := m.app.groups[m.id].live[b.id]
 		err := m.read(b)
-		if released := errors.Is(err, cluster.ErrReleased); released && live || !released && err != nil && !m.app.process.disk.damaged {
+		if released := errors.Is(err, raftgroup.ErrReleased); released && live || !released && err != nil && !m.app.process.disk.damaged {
 			m.app.w.violated("%s: %v", m.app.process.address, err)
 		}
 	}

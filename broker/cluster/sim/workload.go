@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/turnstone-mq/turnstone/broker/cluster"
+import "github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 
 // Workload names a workload.
 type Workload uint8
@@ -32,7 +32,7 @@ type workload interface {
 // An app is the part of a workload in one process.
 type app interface {
 	// options returns Machine, Bodies and Leading of a group. Its entries must not begin with rosterEntry.
-	options(group int) cluster.GroupOptions
+	options(group int) raftgroup.GroupOptions
 	// eagerness returns in how many of a hundred rounds clients act, if so many other calls wait.
 	eagerness(group, calls int) int
 	// act is a step of a client, on the owner of a group.

@@ -1,8 +1,8 @@
 package wire
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/cluster"
-	"github.com/turnstone-mq/turnstone/broker/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
@@ -65,7 +65,7 @@ func (c *coder) replica(r *membership.Replica) {
 
 func (c *coder) members(numbers *[]uint64) { list(c, numbers, maxMembers, number) }
 
-func (c *coder) lag(l *cluster.Lag) {
+func (c *coder) lag(l *raftgroup.Lag) {
 	number(c, &l.Member)
 	number(c, &l.Bytes)
 }

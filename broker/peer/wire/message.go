@@ -3,7 +3,7 @@ package wire
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
@@ -89,7 +89,7 @@ func (c *coder) parcel(p *replication.Parcel) {
 	c.body(&p.Data)
 }
 
-func (c *coder) group(k kind, m *cluster.Message) (known bool) {
+func (c *coder) group(k kind, m *raftgroup.Message) (known bool) {
 	number(c, &m.Group)
 	c.numbers(&m.From, &m.To, &m.Keep, &m.Applied.Index, &m.Applied.Term)
 	switch k {
@@ -108,7 +108,7 @@ func (c *coder) group(k kind, m *cluster.Message) (known bool) {
 	return true
 }
 
-func (c *coder) chunk(k *cluster.Chunk) {
+func (c *coder) chunk(k *raftgroup.Chunk) {
 	c.numbers(&k.Term, &k.Checkpoint.Index, &k.Checkpoint.Term)
 	number(c, &k.Checkpoint.Size)
 	number(c, &k.Checkpoint.CRC)
@@ -118,23 +118,23 @@ func (c *coder) chunk(k *cluster.Chunk) {
 	c.body(&k.File)
 }
 
-func (c *coder) piece(p *cluster.Piece) {
+func (c *coder) piece(p *raftgroup.Piece) {
 	number(c, &p.Index)
 	c.body(&p.Data)
 }
 
-func (c *coder) cursor(at *cluster.Cursor) {
+func (c *coder) cursor(at *raftgroup.Cursor) {
 	c.numbers(&at.Index, &at.Entry)
 	number(c, &at.Offset)
 }
 
-func (c *coder) digest(d *cluster.Digest) {
+func (c *coder) digest(d *raftgroup.Digest) {
 	number(c, &d.Index)
 	number(c, &d.Level)
 	c.body(&d.Sum)
 }
 
-func (c *coder) repair(r *cluster.Repair) {
+func (c *coder) repair(r *raftgroup.Repair) {
 	number(c, &r.Index)
 	list(c, &r.Offsets, maxHead, number)
 	c.body(&r.Data)

@@ -2,7 +2,7 @@ package wire
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// isBetweenNodes reports whether replicas send each other messages of a type. Package cluster checks their fields.
+// isBetweenNodes reports whether replicas send each other messages of a type. Package raftgroup checks their fields.
 func isBetweenNodes(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,

@@ -13,7 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/turnstone-mq/turnstone/broker/cluster"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/broker/slot"
@@ -85,15 +85,15 @@ func keepPointer(p any, field int) bool {
 	return field >= 0 && v.Field(field).Kind() == reflect.Pointer
 }
 
-// samples returns a message with all fields for each pointer of replication.Message and cluster.Message.
+// samples returns a message with all fields for each pointer of replication.Message and raftgroup.Message.
 func samples() (all []replication.Message) {
 	for i := range reflect.TypeFor[replication.Message]().NumField() {
 		if m := filled[replication.Message](); keepPointer(&m, i) {
-			m.Group = cluster.Message{}
+			m.Group = raftgroup.Message{}
 			all = append(all, m)
 		}
 	}
-	for i := range reflect.TypeFor[cluster.Message]().NumField() {
+	for i := range reflect.TypeFor[raftgroup.Message]().NumField() {
 		m := filled[replication.Message]()
 		m.Group.Raft.Vote = nil
 		if keepPointer(&m, -1); keepPointer(&m.Group, i) {
@@ -156,7 +156,7 @@ func parcel(s replication.Service, data []byte) replication.Message {
 }
 
 func raftMessage(t raftpb.MessageType) replication.Message {
-	return replication.Message{Group: cluster.Message{Raft: &raftpb.Message{Type: &t}}}
+	return replication.Message{Group: raftgroup.Message{Raft: &raftpb.Message{Type: &t}}}
 }
 
 // TestExample has the example of docs/development/formats/peer.md.
@@ -176,11 +176,11 @@ func TestClassOf(t *testing.T) {
 	for class, messages := range map[Class][]replication.Message{
 		Control: {
 			{Heartbeat: new(replication.Heartbeat)}, {Refusal: new(replication.Refusal)}, parcel(replication.Leases, nil),
-			raftMessage(raftpb.MsgVote), raftMessage(raftpb.MsgHeartbeat), raftMessage(raftpb.MsgAppResp), {Group: cluster.Message{Cursor: new(cluster.Cursor)}},
+			raftMessage(raftpb.MsgVote), raftMessage(raftpb.MsgHeartbeat), raftMessage(raftpb.MsgAppResp), {Group: raftgroup.Message{Cursor: new(raftgroup.Cursor)}},
 		},
 		Log: {
 			raftMessage(raftpb.MsgApp), raftMessage(raftpb.MsgSnap),
-			{Group: cluster.Message{Chunk: new(cluster.Chunk)}}, {Group: cluster.Message{Repair: new(cluster.Repair)}},
+			{Group: raftgroup.Message{Chunk: new(raftgroup.Chunk)}}, {Group: raftgroup.Message{Repair: new(raftgroup.Repair)}},
 		},
 		Parcels: {parcel(replication.Calls, nil), parcel(replication.Requests, nil), parcel(replication.Events, nil)},
 		Direct:  {parcel(replication.Direct, nil)},

@@ -1,0 +1,132 @@
+package alarm
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+)
+
+// A Monitor raises and clears the alarms of one broker, and detects a disk that hangs.
+type Monitor struct {
+	Disk   Gate // blocked while the disk is full
+	Memory *Memory
+
+	journal *journal.Journal
+	logger  *slog.Logger
+	space   func() error
+}
+
+// NewMonitor returns a monitor for the disk of a journal and for a limit of memory in bytes, which may change. Space returns
+// why no messages can be stored: on this disk, or on too many of a cluster.
+func NewMonitor(j *journal.Journal, space func() error, b *budget.Budget, memoryLimit func() int64, logger *slog.Logger) *Monitor {
+	return &Monitor{Memory: NewMemory(b, memoryLimit), journal: j, logger: logger, space: space}
+}
+
+// HandleRefusal raises the disk alarm as soon as the journal refuses an entry for lack of space; updateAlarms clears it.
+func (m *Monitor) HandleRefusal(err error) {
+	if errors.Is(err, journal.ErrFull) && !m.Disk.Blocked() {
+		m.Disk.Set(true)
+		m.logger.Warn("the disk is full: publishers are blocked until there is room", "error", err)
+	}
+}
+
+// updateAlarms checks memory and disk; it is called once a second. The disk alarm is on while the journal accepts only
+// essential records: publishers of stored messages wait, consumers that settle continue and free space.
+func (m *Monitor) updateAlarms() {
+	full := m.space()
+	if blocked := full != nil; blocked != m.Disk.Blocked() {
+		m.Disk.Set(blocked)
+		if blocked {
+			m.logger.Warn("the disk is full: publishers are blocked until there is room", "error", full)
+		} else {
+			m.logger.Info("the disk has room again: publishers are no longer blocked")
+		}
+	}
+	m.Memory.UpdateAlarm()
+}
+
+// Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
+func (m *Monitor) Alarm() string { return m.alarm(m.Memory.Low()) }
+
+// AlarmOf is Alarm for the publishers of one virtual host.
+func (m *Monitor) AlarmOf(h *Host) string { return m.alarm(h.Low()) }
+
+func (m *Monitor) alarm(memory bool) string {
+	var low []string
+	if memory {
+		low = append(low, "memory")
+	}
+	if m.Disk.Blocked() {
+		low = append(low, m.fullDisk())
+	}
+	if len(low) == 0 {
+		return ""
+	}
+	return "low on " + strings.Join(low, " & ")
+}
+
+// fullDisk names the resource of the disk alarm.
+func (m *Monitor) fullDisk() string {
+	if m.journal.CheckSpace() == nil && m.space() != nil {
+		return "disk on other nodes of the cluster"
+	}
+	return "disk"
+}
+
+// Alarms reports whether memory and disk are short.
+func (m *Monitor) Alarms() (memory, disk bool) { return m.Memory.Low(), m.Disk.Blocked() }
+
+// A disk that hangs is worse than one that fails: nothing is confirmed, and no client gets an error. After slowSync the
+// broker logs a warning; after SyncTimeout the process ends, so that its supervisor starts it again, perhaps elsewhere.
+const (
+	slowSync    = 3 * time.Second
+	SyncTimeout = 30 * time.Second
+)
+
+const checkInterval = time.Second
+
+// Run updates the alarms until stop is closed.
+func (m *Monitor) Run(stop <-chan struct{}) {
+	tick := time.NewTicker(checkInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-stop:
+			return
+		case <-tick.C:
+			m.updateAlarms()
+		}
+	}
+}
+
+// WatchSync checks the fsync that is under way until the journal is closed: a stop waits for the disk too.
+func (m *Monitor) WatchSync(closed <-chan struct{}, fatal func(error)) {
+	tick := time.NewTicker(checkInterval)
+	defer tick.Stop()
+	var pending time.Duration
+	warned := false
+	for {
+		select {
+		case <-closed:
+			return
+		case <-tick.C:
+		}
+		pending = min(m.journal.SyncPending(), pending+checkInterval) // the time for which the process was stopped is not the disk's
+		switch {
+		case pending >= SyncTimeout:
+			fatal(fmt.Errorf("the disk has not answered an fsync for %v", pending.Round(time.Second)))
+			return
+		case pending >= slowSync && !warned:
+			warned = true
+			m.logger.Warn("fsync takes long; nothing is confirmed until it returns", "seconds", pending.Seconds())
+		case pending < slowSync && warned:
+			warned = false
+			m.logger.Info("the disk responds again")
+		}
+	}
+}

@@ -1,0 +1,265 @@
+package raftgroup
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+)
+
+// Checkpoint is a group's state up to an entry. It is durable and valid when its record is in the journal; the zero
+// size is that of the empty state, which has no file.
+type Checkpoint struct {
+	Index, Term uint64
+	Size        int64  // of the file
+	CRC         uint32 // CRC-32C of the file
+}
+
+// savedCheckpoint is a Checkpoint record, whose term and index are those of the checkpoint. Its data are:
+//
+//	0      8     12
+//	| size | crc | members: raftpb.ConfState … | voids, if there are any |
+//
+// The voids are one more protobuf field, so that records without them are those of older versions.
+type savedCheckpoint struct {
+	Checkpoint
+	conf  *raftpb.ConfState
+	voids voids
+}
+
+const (
+	checkpointData = 12
+	voidsField     = 100
+)
+
+func (c savedCheckpoint) record(group uint32) journal.Record {
+	data := binary.LittleEndian.AppendUint64(nil, uint64(c.Size))
+	data = binary.LittleEndian.AppendUint32(data, c.CRC)
+	data, err := proto.MarshalOptions{}.MarshalAppend(data, c.conf)
+	if err != nil {
+		panic("members of a group: " + err.Error())
+	}
+	if len(c.voids) > 0 && !bugs.KeepOverwritten {
+		data = protowire.AppendBytes(protowire.AppendTag(data, voidsField, protowire.BytesType), c.voids.append(nil))
+	}
+	return journal.Record{Type: journal.Checkpoint, Group: group, Term: c.Term, Index: c.Index, Data: data}
+}
+
+func decodeCheckpoint(r journal.Record) (c savedCheckpoint, err error) {
+	if len(r.Data) < checkpointData {
+		return c, fmt.Errorf("checkpoint record of %d bytes: %w", len(r.Data), ErrDamaged)
+	}
+	c.Checkpoint = Checkpoint{Index: r.Index, Term: r.Term, Size: int64(binary.LittleEndian.Uint64(r.Data)), CRC: binary.LittleEndian.Uint32(r.Data[8:])}
+	c.conf = &raftpb.ConfState{}
+	if err := proto.Unmarshal(r.Data[checkpointData:], c.conf); err != nil {
+		return c, fmt.Errorf("checkpoint record: %w: %w", err, ErrDamaged)
+	}
+	rest := c.conf.ProtoReflect().GetUnknown()
+	if len(rest) == 0 {
+		return c, nil
+	}
+	c.conf.ProtoReflect().SetUnknown(nil)
+	field, kind, n := protowire.ConsumeTag(rest)
+	list, m := protowire.ConsumeBytes(rest[max(n, 0):])
+	if field != voidsField || kind != protowire.BytesType || n+m != len(rest) {
+		return c, fmt.Errorf("the checkpoint record has an unknown field: %w", feature.ErrNewer)
+	}
+	c.voids, err = decodeVoids(list)
+	return c, err
+}
+
+const (
+	checkpointSuffix = ".ckpt"
+	unfinishedSuffix = ".part"
+)
+
+func (s *Store) checkpointName(group uint32, c Checkpoint) string {
+	return filepath.Join(s.dir, fmt.Sprintf("%d-%016x%s", group, c.Index, checkpointSuffix))
+}
+
+// Capture begins a checkpoint of the current state; it returns nil when one is under way already, or there is nothing new.
+// Another goroutine than the owner calls the returned function: it writes the file, makes it durable and then appends the record
+// that makes it valid. It calls done, from the journal's goroutine or its own, and the owner passes the result to Captured.
+func (g *Group) Capture() func(done func(Checkpoint, error)) {
+	if !g.mayCapture() {
+		return nil
+	}
+	write := g.machine.Capture()
+	if write == nil || !g.mayCapture() { // the machine may have let the group continue
+		return nil
+	}
+	l := &g.log
+	g.capturing = l.conf
+	l.voids = l.voids.remaining(l.journal)
+	c := savedCheckpoint{Checkpoint{Index: l.applied, Term: l.term(l.applied)}, l.conf, slices.Clone(l.voids)}
+	return func(done func(Checkpoint, error)) {
+		var err error
+		if c.Checkpoint, err = g.store.writeCheckpoint(g.id, c.Checkpoint, write); err != nil {
+			done(c.Checkpoint, fmt.Errorf("checkpoint of group %d: %w", g.id, err))
+			return
+		}
+		g.store.journal.Append([]journal.Record{c.record(g.id)}, func(_ []journal.Position, err error) { done(c.Checkpoint, err) })
+	}
+}
+
+func (g *Group) mayCapture() bool {
+	return g.capturing == nil && (g.log.applied > g.log.checkpoint.Index || g.rewrite) && g.failed == nil && (g.incoming == nil || !g.incoming.installing)
+}
+
+// Captured ends the checkpoint that Capture began.
+func (g *Group) Captured(c Checkpoint, err error) {
+	conf := g.capturing
+	g.capturing = nil
+	if err != nil {
+		return // the next one tries again; the next start removes the file
+	}
+	if c.Index != g.log.checkpoint.Index { // otherwise it has replaced a damaged file of the same name
+		g.dropCheckpoint()
+	}
+	g.log.checkpoint, g.log.savedConf, g.currentFormat, g.rewrite = c, conf, true, false
+	g.compact()
+}
+
+// dropCheckpoint removes the file of the group's checkpoint, which a newer one has replaced.
+func (g *Group) dropCheckpoint() {
+	g.rewrite = false
+	if old := g.log.checkpoint; old.Size > 0 {
+		g.store.replaceCheckpoint(g.store.checkpointName(g.id, old))
+	}
+}
+
+// Checkpoint returns the newest durable checkpoint.
+func (g *Group) Checkpoint() Checkpoint { return g.log.checkpoint }
+
+// HasCurrentCheckpoint reports whether the checkpoint has a file of the format that this version writes.
+func (g *Group) HasCurrentCheckpoint() bool { return g.currentFormat }
+
+// NeedsCheckpoint reports whether a snapshot for a peer, or a repair, waits for a new checkpoint.
+func (g *Group) NeedsCheckpoint() bool { return g.log.wanted > g.log.checkpoint.Index || g.rewrite }
+
+func (s *Store) removeCheckpoint(name string) {
+	if err := s.fs.Remove(name); err != nil {
+		s.logger.Warn("cannot remove checkpoint", "file", name, "error", err)
+	}
+}
+
+// writeCheckpoint writes the file of a checkpoint. On a full disk it takes the place of a spare segment: without it
+// the segments that it replaces could never be released.
+func (s *Store) writeCheckpoint(group uint32, c Checkpoint, write func(*CheckpointWriter) error) (Checkpoint, error) {
+	written, err := s.tryCheckpoint(group, c, write)
+	if !errors.Is(err, syscall.ENOSPC) {
+		return written, err
+	}
+	done, ok := s.journal.FreeSpare()
+	if !ok {
+		return written, err
+	}
+	defer done()
+	return s.tryCheckpoint(group, c, write)
+}
+
+func (s *Store) tryCheckpoint(group uint32, c Checkpoint, write func(*CheckpointWriter) error) (Checkpoint, error) {
+	name := s.checkpointName(group, c)
+	f, err := s.create(name + unfinishedSuffix)
+	if err != nil {
+		return c, err
+	}
+	w := &CheckpointWriter{file: f}
+	w.header(group, c)
+	err = write(w)
+	w.flush()
+	if err = errors.Join(err, w.err); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = s.fs.Rename(name+unfinishedSuffix, name)
+	}
+	if err != nil {
+		s.removeCheckpoint(name + unfinishedSuffix)
+		return c, err
+	}
+	c.Size, c.CRC = w.size, w.crc
+	return c, s.fs.SyncDir(s.dir)
+}
+
+// create makes a file, in place of one that an earlier attempt left.
+func (s *Store) create(name string) (vfs.File, error) {
+	f, err := s.fs.Create(name)
+	if errors.Is(err, os.ErrExist) {
+		s.removeCheckpoint(name)
+		return s.fs.Create(name)
+	}
+	return f, err
+}
+
+// openCheckpoint opens the file of a checkpoint and verifies its checksum.
+func (g *Group) openCheckpoint(c Checkpoint) (*CheckpointReader, error) {
+	name := g.store.checkpointName(g.id, c)
+	f, err := g.store.fs.Open(name)
+	if err != nil {
+		return nil, fmt.Errorf("checkpoint: %w", asDamage(err))
+	}
+	r := &CheckpointReader{file: f, steps: &g.log.steps, size: c.Size}
+	crc, err := r.checksum()
+	if err == nil && crc != c.CRC {
+		err = fmt.Errorf("its checksum is wrong: %w", ErrDamaged)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("checkpoint %s: %w", name, errors.Join(err, f.Close()))
+	}
+	return r, nil
+}
+
+// readCheckpoint verifies the file of a checkpoint and passes it to restore.
+func (g *Group) readCheckpoint(c Checkpoint, restore func(*CheckpointReader) error) error {
+	if c.Size == 0 {
+		return nil
+	}
+	r, err := g.openCheckpoint(c)
+	if err != nil {
+		return err
+	}
+	if err = r.header(g.id, c); err == nil {
+		g.currentFormat = r.version == checkpointVersion
+		err = restore(r)
+	}
+	if err == nil {
+		err = r.end()
+	}
+	if err = errors.Join(err, r.file.Close()); err != nil {
+		return fmt.Errorf("checkpoint %s: %w", g.store.checkpointName(g.id, c), err)
+	}
+	return nil
+}
+
+// RemoveUnfinished removes the files of checkpoints that are not valid: a crash left them.
+func (s *Store) RemoveUnfinished(groups ...*Group) error {
+	names, err := s.fs.List(s.dir)
+	if err != nil {
+		return err
+	}
+	keep := make(map[string]bool)
+	for _, g := range groups {
+		keep[s.checkpointName(g.id, g.log.checkpoint)] = true
+	}
+	for _, n := range names {
+		name := filepath.Join(s.dir, n)
+		if strings.HasSuffix(n, unfinishedSuffix) || strings.HasSuffix(n, checkpointSuffix) && !keep[name] {
+			s.removeCheckpoint(name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+)
+
+// Proposal is an entry to add.
+type Proposal struct {
+	Data []byte // copied; not empty
+	// Essential entries free space or are small and necessary: they are accepted when the disk is full.
+	Essential bool
+	// Durability is required before the entry is committed. Only a group without peers relaxes it.
+	Durability journal.Durability
+	Tag        any // for Machine.Apply or Dropped; not nil
+}
+
+// ErrNotLeading is the error of proposals to a replica that does not lead its group, and of those that were lost
+// with the leadership.
+var ErrNotLeading = errors.New("this node does not lead the group")
+
+// ErrUnknownOutcome is the error of proposals whose entries this replica will not see: it got a snapshot in their place, or
+// was removed from the group.
+var ErrUnknownOutcome = errors.New("the leader has changed, and the entry may or may not have been committed")
+
+// proposals are those of this replica that are neither applied nor dropped.
+//
+// One process leads a term, and the committed entries of a term are a prefix of those that it appended. So the applied entries
+// with data of a term are the pending proposals of that term in their order, and an entry of a later term proves that the rest
+// is lost. An index would prove nothing: another leader may have used it.
+type proposals struct {
+	pending []pending  // in raft's log, oldest first
+	held    []Proposal // while the leadership is handed over
+	bytes   int        // of both
+}
+
+type pending struct {
+	term  uint64
+	bytes int
+	tag   any
+}
+
+// maxUncommitted is how many bytes of proposals may wait before the group is Congested.
+const maxUncommitted = 64 << 20
+
+// Congested reports whether the owner should hold back proposals, because peers or the disk do not keep up. Propose
+// never blocks, so that heartbeats and votes go on.
+func (g *Group) Congested() bool {
+	if g.HasPeers() && g.election.leading && g.proposals.bytes > maxUncommitted {
+		return true
+	}
+	j := g.store.journal
+	return g.Pending() && j.Behind() && j.CheckSpace() == nil // on a full disk the owner must go on, to make room
+}
+
+// Propose adds an entry. After an error nothing was proposed; otherwise Machine.Apply or Dropped gets the tag.
+func (g *Group) Propose(p Proposal) (err error) {
+	if err := g.admit(p); err != nil {
+		return err
+	}
+	if len(g.proposals.held) == 0 && g.offer(p) {
+		return nil
+	}
+	if g.failed != nil {
+		return g.failed
+	}
+	if g.raw.BasicStatus().RaftState != raft.StateLeader { // since the last Advance
+		return ErrNotLeading
+	}
+	p.Data = slices.Clone(p.Data)
+	g.proposals.held = append(g.proposals.held, p)
+	g.proposals.bytes += len(p.Data)
+	return nil
+}
+
+func (g *Group) admit(p Proposal) error {
+	switch maxBytes := g.store.journal.MaxRecord(); {
+	case g.failed != nil:
+		return g.failed
+	case !g.election.leading:
+		return ErrNotLeading
+	case len(p.Data) > maxBytes: // the journal would refuse it, and that ends the group
+		return fmt.Errorf("%d bytes are more than the %d that storage.segmentBytes leaves: %w", len(p.Data), maxBytes, journal.ErrTooLarge)
+	case !p.Essential:
+		return g.store.CheckSpace()
+	}
+	return nil
+}
+
+// offer passes a proposal to raft, and reports whether raft took it. A leader that is being removed proposes nothing: it
+// would not learn the outcome.
+func (g *Group) offer(p Proposal) bool {
+	defer g.endIfUnreadable()
+	if g.members.leaving || g.raw.Propose(p.Data) != nil {
+		return false
+	}
+	g.proposals.pending = append(g.proposals.pending, pending{term: g.log.hard.GetTerm(), bytes: len(p.Data), tag: p.Tag})
+	g.proposals.bytes += len(p.Data)
+	g.writes.durability = min(g.writes.durability, p.Durability)
+	return true
+}
+
+// resumeProposals proposes the held proposals after a leadership transfer has failed.
+func (g *Group) resumeProposals() (resumed bool) {
+	for ps := &g.proposals; len(ps.held) > 0 && g.offer(ps.held[0]); resumed = true {
+		ps.bytes -= len(ps.held[0].Data)
+		ps.held[0] = Proposal{}
+		ps.held = ps.held[1:]
+	}
+	return resumed
+}
+
+// take returns the tag of the proposal that became the next entry with data; nil if it is another replica's.
+func (ps *proposals) take(term uint64) any {
+	if len(ps.pending) == 0 || ps.pending[0].term != term && !bugs.MatchByOrder {
+		return nil
+	}
+	return ps.pop()
+}
+
+func (ps *proposals) pop() any {
+	p := ps.pending[0]
+	ps.pending[0] = pending{}
+	ps.pending = ps.pending[1:]
+	ps.bytes -= p.bytes
+	return p.tag
+}
+
+// dropOutdated drops the proposals of earlier terms than that of an entry that is about to be applied.
+func (g *Group) dropOutdated(e *raftpb.Entry) {
+	for ps := &g.proposals; len(ps.pending) > 0 && ps.pending[0].term < e.GetTerm(); {
+		if bugs.MatchByOrder || bugs.KeepProposals && len(e.Data) == 0 {
+			return
+		}
+		g.machine.Dropped(ps.pop(), ErrNotLeading)
+	}
+}
+
+func (g *Group) dropPending(err error) {
+	for len(g.proposals.pending) > 0 {
+		g.machine.Dropped(g.proposals.pop(), err)
+	}
+}
+
+func (g *Group) dropHeld(err error) {
+	held := g.proposals.held
+	g.proposals.held = nil
+	for _, p := range held {
+		g.proposals.bytes -= len(p.Data)
+		g.machine.Dropped(p.Tag, err)
+	}
+}

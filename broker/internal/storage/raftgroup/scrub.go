@@ -1,0 +1,111 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+)
+
+// VerifyCheckpoint reads the file of a group's checkpoint and compares its checksum. It calls pace before each read, and ends without an
+// error when that returns false. Any goroutine may call it, so the file may have been replaced: see RewriteCheckpoint.
+func (s *Store) VerifyCheckpoint(group uint32, c Checkpoint, pace func(bytes int) bool) error {
+	if c.Size == 0 {
+		return nil
+	}
+	name := s.checkpointName(group, c)
+	f, err := s.fs.Open(name)
+	if err != nil {
+		return fmt.Errorf("checkpoint: %w", asDamage(err))
+	}
+	defer f.Close()
+	buf, crc := make([]byte, min(checkpointBuffer, c.Size)), uint32(0)
+	for at := int64(0); at < c.Size; at += int64(len(buf)) {
+		if buf = buf[:min(int64(len(buf)), c.Size-at)]; !pace(len(buf)) {
+			return nil
+		}
+		if n, err := f.ReadAt(buf, at); n < len(buf) {
+			return fmt.Errorf("checkpoint %s: read at %d: %w", name, at+int64(n), asDamage(err))
+		}
+		crc = crc32.Update(crc, castagnoli, buf)
+	}
+	if crc != c.CRC {
+		return fmt.Errorf("checkpoint %s: its checksum is wrong: %w", name, ErrDamaged)
+	}
+	return nil
+}
+
+// TakeSuspect reports whether an image has found damage in a checkpoint of a group since the previous call.
+func (s *Store) TakeSuspect(group uint32) bool {
+	_, suspect := s.suspects.LoadAndDelete(group)
+	return suspect
+}
+
+// RewriteCheckpoint asks for a new checkpoint in place of one whose file is damaged, even if nothing was applied since. It returns
+// false if that one has been replaced already.
+func (g *Group) RewriteCheckpoint(damaged Checkpoint) bool {
+	if g.log.checkpoint != damaged {
+		return false
+	}
+	g.rewrite = true
+	return true
+}
+
+// RewritesCheckpoint reports whether the new checkpoint of RewriteCheckpoint is still missing.
+func (g *Group) RewritesCheckpoint() bool { return g.rewrite }
+
+// Vacate asks for a checkpoint after which recovery does not need a segment.
+func (g *Group) Vacate(segment uint64) {
+	if x := g.log.shares[segment]; x != nil {
+		g.log.wanted = max(g.log.wanted, min(x.newest, g.log.applied))
+	}
+}
+
+// A replica that becomes the only voter of its group is about to have the only copy of every message. So it first reads all live
+// entries, and fetches those that it cannot read while there are still peers that have them.
+
+// ErrVerifying is the error of a change to one voter while the leader still reads its copy.
+var ErrVerifying = errors.New("the last replica verifies its data before the others are removed")
+
+// verification is the progress of that reading.
+type verification struct {
+	next, last uint64 // entries; next is zero before the first step
+	idle       int    // ticks since the last step
+}
+
+const (
+	verifyBytes   = 4 << 20 // of a step
+	verifyEntries = 4096    // of a step
+	verifyTicks   = 50      // without a step, after which the change counts as abandoned
+)
+
+func (v *verification) tick() {
+	if v.idle++; v.idle > verifyTicks {
+		*v = verification{}
+	}
+}
+
+// verifyCopy reads the next live entries, and reports whether all have been read.
+func (g *Group) verifyCopy() bool {
+	v := &g.verification
+	if v.idle = 0; v.next == 0 {
+		v.next, v.last = genesis, g.log.applied
+	}
+	defer g.EndRead()
+	first := g.log.places.next(v.next, v.last+1)
+	last, bytes := min(first+verifyEntries-1, v.last), 0
+	for _, m := range g.liveEntries(first, last, func(uint64) bool { return true }) {
+		if v.next = m.Index; bytes >= verifyBytes {
+			return false
+		}
+		body, err := g.Read(m.Index)
+		switch bytes += len(body.data); {
+		case err == nil || errors.Is(err, ErrReleased):
+		case g.unansweredTicks(m.Index) > hopelessTicks:
+			g.store.logger.Error("no member can read an entry; its messages are lost", "group", g.id, "entry", m.Index, "error", err)
+		default:
+			return false
+		}
+	}
+	v.next = last + 1
+	return v.next > v.last
+}

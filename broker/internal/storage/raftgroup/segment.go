@@ -1,0 +1,57 @@
+package raftgroup
+
+// SegmentUse is a group's use of a segment.
+type SegmentUse struct {
+	Pinned bool  // it has entries that recovery or peers need whole, or pieces of a snapshot that is being received
+	Live   int64 // bytes that the machine needs
+	// Overhead is what moving the live bytes would write beside them. It is known only for entries that were moved before.
+	Overhead int64
+}
+
+// Segment returns the group's use of a segment. It includes the writes that were passed to HandleWritten: ask about
+// segments that were sealed before the newest of those.
+func (g *Group) Segment(n uint64) SegmentUse {
+	use := SegmentUse{Pinned: g.incoming != nil && g.incoming.segments[n]}
+	if x := g.log.shares[n]; x != nil {
+		use.Pinned, use.Live, use.Overhead = use.Pinned || x.newest >= g.log.first, x.live, x.overhead()
+	}
+	return use
+}
+
+// Oldest returns the oldest segment that recovery of the group needs, beside live entries in others; zero when it needs none.
+func (g *Group) Oldest() uint64 {
+	if g.log.applied == g.log.checkpoint.Index {
+		return 0
+	}
+	return g.log.places.get(g.log.checkpoint.Index + 1).segment()
+}
+
+// LiveBytes returns how many bytes the machine needs in all segments.
+func (g *Group) LiveBytes() (n int64) {
+	for _, x := range g.log.shares {
+		n += x.live
+	}
+	return n
+}
+
+// ReleaseSegment prepares the group for the release of a segment that it does not need. It returns false if the group needs
+// it again: a snapshot or a rebuilt state has come since Segment was asked.
+func (g *Group) ReleaseSegment(n uint64) bool {
+	if g.Segment(n) != (SegmentUse{}) {
+		return false
+	}
+	x := g.log.shares[n]
+	if x == nil {
+		return true
+	}
+	for i := x.first; i <= x.last; i++ {
+		if g.log.places.get(i).segment() == n {
+			g.log.places.set(i, gone)
+		}
+	}
+	delete(g.log.shares, n)
+	return true
+}
+
+// Release releases segments that no group needs any more.
+func (s *Store) Release(segments ...uint64) error { return s.journal.Release(segments...) }

@@ -1,0 +1,265 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+)
+
+// A snapshot is a checkpoint with the live pieces of the entries that the receiver has not applied. The receiver pulls it, one Chunk
+// for each Cursor, so that a transfer continues where it stopped, also from another leader or with a newer checkpoint:
+//
+//	leader                                  follower
+//	Chunk without data: the offer      ──►
+//	                                   ◄──  Cursor: the first entry that it lacks
+//	Chunk with pieces, in their order  ──►  Received records, fsync
+//	Chunk of the checkpoint's file     ──►  a file beside the valid checkpoint
+//	                                   ◄──  Cursor at the end
+//	raft's MsgSnap                     ──►  Checkpoint record, fsync, Machine.Restore
+//
+// The leader sends the pieces that are alive when it reads them, and pins no segment. Those that were settled since the checkpoint are
+// missing until the follower has applied their settlement, which it must have done before it can lead.
+
+// A Chunk is a part of a snapshot.
+type Chunk struct {
+	Term       uint64 // of the leader
+	Checkpoint Checkpoint
+	At         Cursor  // that it answers; zero in an offer
+	Next       uint64  // the entry at which the next chunk begins
+	Pieces     []Piece // of the entries from At.Entry to before Next
+	File       []byte  // from At.Offset on
+}
+
+// A Piece has the live pieces of one entry.
+type Piece struct {
+	Index uint64
+	Data  []byte // see packPieces
+}
+
+// A Cursor is the position of a receiver in a snapshot.
+type Cursor struct {
+	Index  uint64 // of the checkpoint
+	Entry  uint64 // it has the pieces of all entries before this one
+	Offset int64  // and so many bytes of the file
+}
+
+func (c Cursor) after(o Cursor) bool {
+	return c.Entry > o.Entry || c.Entry == o.Entry && c.Offset > o.Offset
+}
+
+func (c Cursor) complete(of Checkpoint) bool { return c.Entry > of.Index && c.Offset == of.Size }
+
+// outgoing is a snapshot that a leader sends.
+type outgoing struct {
+	snap       *raftpb.Message // raft's MsgSnap, for the end
+	checkpoint Checkpoint
+	file       vfs.File // nil while the transfer waits for its turn
+	cursor     Cursor   // the newest one; zero after an offer
+	furthest   Cursor
+	waiting    bool   // the cursor is not answered yet
+	silent     int    // ticks since the receiver made progress
+	budget     int64  // bytes that may be sent before the next tick
+	window     uint64 // how many entries the next chunk examines
+}
+
+const (
+	maxOutgoing    = 2       // snapshots that a node sends at once
+	maxChunk       = 1 << 20 // bytes, unless one entry has more
+	offerTicks     = 3       // of silence before the offer is repeated
+	maxSilentTicks = 50      // before other receivers get their turn
+)
+
+// beginOutgoing begins the transfer for raft's MsgSnap.
+func (g *Group) beginOutgoing(m *raftpb.Message) {
+	g.endOutgoing(func(o *outgoing) bool { return o.snap.GetTo() == m.GetTo() })
+	o := &outgoing{snap: m, window: 1}
+	g.outgoing = append(g.outgoing, o)
+	g.startOutgoing(o)
+}
+
+// startOutgoing offers a snapshot, if it is its turn and its checkpoint is still the newest. A new leader does not wait for its first
+// entry to be applied: the receiver may be needed to commit it.
+func (g *Group) startOutgoing(o *outgoing) {
+	c := g.log.checkpoint
+	if c.Index != o.index() {
+		return
+	}
+	if !membersOf(g.log.savedConf).Has(o.snap.GetTo()) { // raft would ignore it. A voter never waits here: a checkpoint may need its vote
+		g.log.wanted = max(g.log.wanted, g.log.confIndex)
+		return
+	}
+	if g.store.sending.Add(1) > maxOutgoing {
+		g.store.sending.Add(-1)
+		return
+	}
+	r, err := g.openCheckpoint(c)
+	if err != nil {
+		g.store.sending.Add(-1)
+		if errors.Is(err, ErrDamaged) { // otherwise the next tick tries again
+			g.fail(err)
+		}
+		return
+	}
+	o.checkpoint, o.file, o.budget = c, r.file, g.tickBudget()
+	g.store.logger.Info("sending a snapshot", "group", g.id, "member", o.snap.GetTo(), "index", c.Index)
+	g.sendChunk(o, &Chunk{})
+}
+
+func (o *outgoing) index() uint64 { return o.snap.GetSnapshot().GetMetadata().GetIndex() }
+
+func (g *Group) tickBudget() int64 {
+	return max(1, g.store.snapshotRate/int64(time.Second/TickInterval))
+}
+
+func (g *Group) sendChunk(o *outgoing, c *Chunk) {
+	c.Term, c.Checkpoint = o.snap.GetTerm(), o.checkpoint
+	o.cursor = c.At
+	g.send(o.snap.GetTo(), Message{Chunk: c})
+}
+
+// endOutgoing ends some transfers.
+func (g *Group) endOutgoing(ends func(*outgoing) bool) {
+	g.outgoing = slices.DeleteFunc(g.outgoing, func(o *outgoing) bool {
+		if !ends(o) {
+			return false
+		}
+		if o.file != nil {
+			o.file.Close() // it was only read
+			g.store.sending.Add(-1)
+		}
+		return true
+	})
+}
+
+func (g *Group) tickOutgoing() {
+	if len(g.outgoing) == 0 {
+		return
+	}
+	g.endOutgoing(g.isOver)
+	for _, o := range slices.Clone(g.outgoing) {
+		o.budget = min(o.budget, 0) + g.tickBudget()
+		switch {
+		case g.failed != nil:
+		case o.file == nil:
+			g.startOutgoing(o)
+		case o.waiting:
+			g.serve(o)
+		default:
+			if o.silent++; o.silent%offerTicks == 0 {
+				g.sendChunk(o, &Chunk{})
+			}
+		}
+	}
+}
+
+// isOver reports whether the receiver has installed a snapshot, or the transfer has failed. Raft then begins another one.
+func (g *Group) isOver(o *outgoing) bool {
+	expected := false
+	g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		expected = expected || id == o.snap.GetTo() && p.State == tracker.StateSnapshot
+	})
+	outdated := o.index()+1 < g.log.first || o.file == nil && o.index() != g.log.checkpoint.Index
+	if expected && (outdated || o.silent > maxSilentTicks) {
+		g.raw.ReportSnapshot(o.snap.GetTo(), raft.SnapshotFailure)
+		return true
+	}
+	return !expected
+}
+
+// handleCursor handles a receiver's request. A repeated one gets no second answer, or each chunk would be sent twice from then on.
+func (g *Group) handleCursor(from uint64, c Cursor) {
+	for _, o := range g.outgoing {
+		if o.snap.GetTo() != from || o.file == nil || c.Index != o.checkpoint.Index || c.Offset < 0 || c.Offset > o.checkpoint.Size {
+			continue
+		}
+		if c.after(o.furthest) { // a receiver that begins again and again has no claim to the turn
+			o.furthest, o.silent = c, 0
+		}
+		if c.after(o.cursor) {
+			o.cursor, o.waiting = c, true
+			g.serve(o)
+		}
+		return
+	}
+}
+
+// serve sends the chunk at the receiver's cursor, as soon as the rate limit allows it.
+func (g *Group) serve(o *outgoing) {
+	if o.budget <= 0 {
+		return
+	}
+	o.waiting = false
+	c := &Chunk{At: o.cursor, Next: o.cursor.Entry}
+	var err error
+	switch limit := min(maxChunk, g.store.journal.MaxAppend()/2); {
+	case c.At.complete(o.checkpoint):
+		g.send(o.snap.GetTo(), Message{Raft: o.snap})
+		return
+	case c.At.Entry <= o.checkpoint.Index:
+		if !g.addPieces(o, c, limit) {
+			return // the next offer follows the repair
+		}
+		if to := o.snap.GetTo(); len(c.Pieces) > 0 && g.store.isFull(to) && !slices.Contains(g.retention.relieved, to) {
+			return // they would use up its reserve
+		}
+	default:
+		c.File = make([]byte, min(int64(limit), o.checkpoint.Size-c.At.Offset))
+		if n, cause := o.file.ReadAt(c.File, c.At.Offset); n < len(c.File) {
+			err = fmt.Errorf("read checkpoint %d: %w", o.checkpoint.Index, asDamage(cause))
+		}
+		o.budget -= int64(len(c.File))
+	}
+	if err != nil {
+		g.fail(err)
+		return
+	}
+	g.sendChunk(o, c)
+}
+
+// addPieces adds the live pieces of the next entries to a chunk, and reports whether there was progress. It examines twice as many
+// entries as the last chunk took: the machine lists all its references to them.
+func (g *Group) addPieces(o *outgoing, c *Chunk, limit int) bool {
+	defer g.EndRead()
+	for size := 0; c.Next <= o.checkpoint.Index && len(c.Pieces) == 0; {
+		first := g.log.places.next(c.Next, o.checkpoint.Index+1)
+		last := min(first+o.window-1, o.checkpoint.Index)
+		c.Next = last + 1
+		for _, m := range g.liveEntries(first, last, func(uint64) bool { return true }) {
+			data, err := g.readPieces(m.Index, m.pieces)
+			if errors.Is(err, ErrReleased) || err != nil && g.givesUp(m.Index, err) {
+				continue
+			}
+			if size += len(data) + journal.RecordOverhead; err != nil || size > limit && len(c.Pieces) > 0 {
+				c.Next, o.window = m.Index, min(max(1, 2*(m.Index-first)), maxWindow)
+				return c.Next > c.At.Entry
+			}
+			c.Pieces = append(c.Pieces, Piece{m.Index, data})
+			o.budget -= int64(len(data))
+		}
+		if o.window == maxWindow { // the owner has other work
+			break
+		}
+		o.window = min(2*o.window, maxWindow)
+	}
+	return true
+}
+
+// maxWindow is the largest number of entries that a chunk examines at once.
+const maxWindow = 1 << 14
+
+// readPieces reads and packs some pieces of an applied entry.
+func (g *Group) readPieces(index uint64, pieces []uint32) ([]byte, error) {
+	body, err := g.Read(index)
+	if err != nil {
+		return nil, err
+	}
+	return packPieces(body, pieces, g.options.Bodies.Length)
+}

@@ -1,0 +1,80 @@
+package raftgroup_test
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+)
+
+// foreign is an entry of another group.
+var foreign = journal.Record{Type: journal.Entry, Group: 2, Data: make([]byte, segmentBytes/4)}
+
+// fill uses up the disk, but for the journal's reserve.
+func (r *replica) fill() {
+	r.faulty.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+	for r.journal.CheckSpace() == nil {
+		if err := r.journal.AppendNow(foreign); err != nil {
+			r.s.Fatal(err)
+		}
+	}
+}
+
+func TestFollowerThatIsBehindDropsAppends(t *testing.T) {
+	s := newStage(t, 3, raftgroup.Options{})
+	r := s.member(3)
+	for r.hung = true; !r.journal.Behind(); {
+		r.journal.Append([]journal.Record{foreign}, func([]journal.Position, error) {})
+	}
+	s.commit("a")
+	s.member(2).down = true
+	s.tick(3 * electionTicks)
+	if r.Pending() {
+		t.Error("the follower has appended")
+	}
+	if !s.member(1).IsLeader() {
+		t.Error("the follower does not answer heartbeats")
+	}
+	r.restart()
+	s.awaitCopy(3)
+}
+
+func TestFullFollowerStillVotes(t *testing.T) {
+	s := newStage(t, 3, raftgroup.Options{})
+	s.member(3).fill()
+	s.commit(padded(30, segmentBytes/4)...) // more than its reserve
+	s.member(1).down = true
+	s.campaign(2)
+	s.member(3).faulty.Clear()
+	s.awaitCopy(3)
+}
+
+func TestFullMajorityCommitsEssentialEntries(t *testing.T) {
+	s := newStage(t, 3, raftgroup.Options{})
+	leader := s.member(1)
+	s.commit("a")
+	s.member(2).fill()
+	s.member(3).fill()
+	for _, r := range s.replicas {
+		r.store.SetShortage(true)
+	}
+	if err := leader.Propose(proposal("b")); !errors.Is(err, journal.ErrFull) {
+		t.Errorf("a body: %v", err)
+	}
+	s.commit("-a")
+}
+
+func TestShortageLeavesRoomForVotes(t *testing.T) {
+	s := newStage(t, 3, raftgroup.Options{})
+	s.member(3).fill()
+	s.member(3).store.SetShortage(true)
+	s.commit(padded(300, 1000)...) // more than its reserve
+	s.member(1).down = true
+	s.campaign(2)
+	if s.member(3).Pending() {
+		t.Error("an append waits for space")
+	}
+}
