@@ -150,7 +150,7 @@ step_unit() { ## unit tests and scenarios, with few random rounds and without th
 }
 step_unit-long() { ## the same with all tests and rounds, and without the tag faults; the tests of the benchmark
   go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
-  in_product ./broker/internal/inject
+  in_product ./broker/internal/cluster/inject
   in_product ./broker/hub -run FoundAtOnce
   in_test ./bench/...
 }
@@ -158,7 +158,7 @@ step_layers() { ## the order of imports, and the owners of goroutines
   in_test ./layers
 }
 step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package control
-  in_product -run 'Controls$' ./broker/cluster/sim ./broker/hub
+  in_product -run 'Controls$' ./broker/internal/cluster/sim ./broker/hub
 }
 step_race() { ## the race detector on storage, replication and the shards, without their slowest tests
   local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
@@ -172,7 +172,7 @@ step_race-long() { ## the race detector on all packages with goroutines
   with_race -run=. "${concurrent[@]}"
 }
 step_simulator() { ## simulated clusters, for two minutes
-  in_product ./broker/cluster/sim -run Invariants -sim.time=2m
+  in_product ./broker/internal/cluster/sim -run Invariants -sim.time=2m
 }
 step_fuzz() { ## every fuzz target, for ten seconds
   hack/fuzz

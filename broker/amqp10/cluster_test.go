@@ -13,9 +13,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/membership"
-	"github.com/turnstone-mq/turnstone/internal/memnet"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 

@@ -7,7 +7,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -24,7 +24,7 @@ type State struct {
 	Annotations []Annotations
 	InUse       []uint64 // ids of auto-delete queues that have had a consumer
 
-	Watermarks forward.Watermarks
+	Watermarks sequence.Watermarks
 	Claims     []record.Claim
 
 	Sessions  []Session

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -86,7 +86,7 @@ func (c *codec) level(level *feature.Level) {
 	*level, c.invalid = parsed, cmp.Or(c.invalid, err)
 }
 
-func (c *codec) watermarks(ws *forward.Watermarks) {
+func (c *codec) watermarks(ws *sequence.Watermarks) {
 	if c.w != nil {
 		c.w.Block(ws.Append(nil))
 		return

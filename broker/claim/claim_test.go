@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -63,7 +63,7 @@ func TestLostClaimDisturbsNoSuccessor(t *testing.T) {
 	o := Options{Yield: func(lost bool) { asked = append(asked, lost) }}
 	first, _ := keepers[1].Acquire(t.Context(), log, name, o)
 	question := record.Append(nil, &record.Release{Claim: first.record})
-	if freed := log.table.Fence(forward.Fence{Member: 1, Lease: 10}); len(freed) != 1 {
+	if freed := log.table.Fence(sequence.Fence{Member: 1, Lease: 10}); len(freed) != 1 {
 		t.Fatalf("the fence has freed %v", freed)
 	}
 	second, _ := keepers[2].Acquire(t.Context(), log, name, o)

@@ -3,7 +3,7 @@ package claim
 import (
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
 
@@ -73,7 +73,7 @@ func (t *Table) freeLocked(name record.ClaimName) {
 }
 
 // Fence frees the claims under a lease, or under an older one of its member, and returns them.
-func (t *Table) Fence(f forward.Fence) []record.Claim {
+func (t *Table) Fence(f sequence.Fence) []record.Claim {
 	return t.free(func(c record.Claim) bool { return c.Member == f.Member && c.Lease <= f.Lease })
 }
 

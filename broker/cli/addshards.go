@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/server"
-	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 func addShardsCommand(stdout io.Writer) *cobra.Command {

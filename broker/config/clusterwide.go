@@ -2,7 +2,7 @@ package config
 
 import "slices"
 
-// clusterWide are the keys in which all members of a cluster must agree: the handshake of package peer rejects a node with another value.
+// clusterWide are the keys in which all members of a cluster must agree: the handshake of package transport rejects a node with another value.
 var clusterWide = []string{"storage.segmentBytes"}
 
 // ClusterWide returns the keys in which two configurations differ although all members of a cluster need the same value. A restart

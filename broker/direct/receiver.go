@@ -3,8 +3,8 @@ package direct
 import (
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 const (

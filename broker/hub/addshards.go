@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
-	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // AddShards raises the number of shards of a data directory that no broker uses, and returns the number before. It writes to

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
 // CheckReplicas returns an error of code errcode.Unavailable unless the node has a usable replica of every group, so that an Image

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 // A visitor is an MQTT connection to a member of a cluster, which ends when it is asked to.

@@ -5,12 +5,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/relay"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // A hub with Options.Peers is a member of a cluster, if only of one. It serves clients under a lease (package liveness).

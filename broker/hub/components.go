@@ -24,7 +24,7 @@ func (h *Hub) Components() []watchdog.Component {
 	}
 	if h.keeper != nil {
 		all = append(all,
-			watchdog.Component{Name: named("replication"), Probe: h.store.Replication().Probe, Mark: "broker/replication."},
+			watchdog.Component{Name: named("replication"), Probe: h.store.Replication().Probe, Mark: "broker/internal/cluster/replication."},
 			watchdog.Component{Name: named("the forwarding of requests"), Probe: h.store.ProbeForwarding, Mark: "broker/remote."},
 			watchdog.Component{Name: named("the renewal of the lease"), Probe: func() { h.keeper.Probe(h.store.Done()) }, Mark: "liveness.(*Keeper).Run"},
 		)

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/memnet"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 

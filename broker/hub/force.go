@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/membership"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 // ForceNewCluster makes the data directory of a stopped member the only member of a cluster with another id, and returns the ends of its

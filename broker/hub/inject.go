@@ -3,7 +3,7 @@
 package hub
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/internal/inject"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/inject"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )

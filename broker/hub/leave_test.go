@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 )
 
 // TestLeavingMemberSurrendersItsLease: no barrier waits for the lease to run out, and the member gets another lease if it stays after all.

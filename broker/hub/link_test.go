@@ -9,19 +9,19 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/peer"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // linkedOptions returns the options of a node that has a real link on loopback.
-func linkedOptions(t *testing.T, certificates, name string, join bool) (hub.Options, *peer.Transport) {
+func linkedOptions(t *testing.T, certificates, name string, join bool) (hub.Options, *transport.Transport) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	c, address := small(), listener.Addr().String()
-	transport, err := peer.New(peer.Options{Listener: listener, Address: address, Certificates: certificates, SegmentBytes: int64(c.Storage.SegmentBytes)})
+	transport, err := transport.New(transport.Options{Listener: listener, Address: address, Certificates: certificates, SegmentBytes: int64(c.Storage.SegmentBytes)})
 	check(t, err)
 	t.Cleanup(func() { check(t, transport.Close()) })
 	fail := func(err error) { t.Errorf("%s: %v", name, err) }
@@ -34,10 +34,10 @@ func linkedOptions(t *testing.T, certificates, name string, join bool) (hub.Opti
 // TestThreeNodesOverTLS grows a cluster over real links, and ends those of its first node.
 func TestThreeNodesOverTLS(t *testing.T) {
 	certificates := t.TempDir()
-	check(t, peer.CreateCertificates(certificates))
+	check(t, transport.CreateCertificates(certificates))
 	var (
 		hubs       [3]*hub.Hub
-		transports [3]*peer.Transport
+		transports [3]*transport.Transport
 		seats      []membership.Seat
 		joining    sync.WaitGroup
 	)

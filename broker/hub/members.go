@@ -3,11 +3,11 @@ package hub
 import (
 	"context"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/node"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 // Peers of Options.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 

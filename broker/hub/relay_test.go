@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 var fanout = object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/scatter"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/scatter"
 )
 
 // connectManagement lets the management services of the members ask each other.

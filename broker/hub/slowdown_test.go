@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 )
 
 // TestSlowClusterKeepsLeadersAndLeases: one node waits for its processor, and then no message arrives for three seconds.

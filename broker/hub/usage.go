@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/usage"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // Usage returns the counts of the other members; nil on a single node.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 )
 
 // A process catches up with all shards twice for a new lease. It asks for one only after a catch-up that took little time: barriers

@@ -1,6 +1,6 @@
 package liveness
 
-import "github.com/turnstone-mq/turnstone/broker/replication"
+import "github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 
 // A member that is being removed stops getting the entries of its groups, so every barrier would wait until its lease runs out. It
 // therefore surrenders the lease. Unlike a release, a surrender concerns one lease and not the process, because a removal can be

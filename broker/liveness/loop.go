@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // loop is the state that the goroutine of Run owns.

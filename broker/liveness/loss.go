@@ -3,7 +3,7 @@ package liveness
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 )
 
 // A lease is lost when it ends although its holder has not released it. Every node reports that when its own shards have the fence, since

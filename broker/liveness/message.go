@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 )
 
 // A message is the data of a parcel: its kind, and then all fields in unsigned LEB128, the silent members up to the end. Those that

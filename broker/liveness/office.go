@@ -3,9 +3,9 @@ package liveness
 import (
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // office is the work of the leader of the metadata in one term. The goroutine of Run owns it.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // A census is what the lifetimes of transient objects depend on, as the leader of a term sees it.

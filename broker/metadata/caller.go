@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // In a cluster every request comes from a Caller (package relay), and is made only in the term for which it was sent. Its entry has a

@@ -3,10 +3,10 @@ package metadata
 import (
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // A checkpoint is a block with the catalogue, followed by a block for each further section of the state. A section has the

@@ -3,8 +3,8 @@ package metadata
 import (
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // Leases returns the leases as of the applied entries. They must not be changed. It takes no lock, so that no work on the

@@ -3,10 +3,10 @@ package metadata
 import (
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // An entry of the log begins with its kind. The kinds are written to disk: never renumber them.

@@ -5,10 +5,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
 // Roster returns the members of the cluster; the zero Roster if the node never had peers. It takes no lock.

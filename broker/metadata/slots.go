@@ -3,8 +3,8 @@ package metadata
 import (
 	"context"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // Slots returns the slot tables; nil while the data directory has its first shards.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // maxEnded is how many transient objects one entry deletes, beside their bindings.

@@ -12,13 +12,13 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/internal/memnet"
 )
 
 const linkLatency = time.Millisecond

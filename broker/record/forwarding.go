@@ -3,14 +3,14 @@ package record
 import (
 	"encoding/binary"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 )
 
 // Watermark advances the watermark of a member's process. Its entry has the requests that it stands for.
-type Watermark struct{ forward.Watermark }
+type Watermark struct{ sequence.Watermark }
 
 // Fence ends the requests that a member sends under a lease.
-type Fence struct{ forward.Fence }
+type Fence struct{ sequence.Fence }
 
 // InUse records that an auto-delete queue has had a consumer, or that it counts as new again.
 type InUse struct {

@@ -30,12 +30,12 @@
 //	complete        22 | producer uvarint | count uvarint | count × tag text
 //	drop vhost      23 | vhost text: the virtual host was deleted
 //	annotate        24 | queue uvarint | annotations text | count uvarint | count × item uvarint
-//	watermark       25 | as in package forward
+//	watermark       25 | as in package sequence
 //	delete queue    26 | queue uvarint: it is gone, with its messages
 //	enqueue         27 | count uvarint | count × (queue uvarint | item uvarint | qos and flags u8 | expiry varint, if flagged
 //	                     | key u64, if flagged) | message
 //	abort           28 | transaction: a later decide is void
-//	fence           29 | as in package forward
+//	fence           29 | as in package sequence
 //	in use          30 | queue uvarint | 1 it has had a consumer, 0 it counts as new
 //	maybe delivered 31
 //	feature level   32 | level uvarint: later records may be of its kinds

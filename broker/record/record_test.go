@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -206,9 +206,9 @@ func exampleEntry() []byte {
 	e = AppendComplete(e, 6, []MessageID{{Tag: "a"}, {Tag: "b"}})
 	e = AppendEndProducer(e, "/", 6)
 	e = AppendOwner(e, 5, "user/17/ann")
-	refusals := []forward.Refusal{{Request: 8, Token: 4, Reason: 1}}
-	e = Append(e, &Watermark{forward.Watermark{Origin: forward.Origin{Member: 2, Process: 77}, Last: 9, Received: 7, Refusals: refusals}})
-	e = Append(e, &Fence{forward.Fence{Member: 2, Lease: 300}})
+	refusals := []sequence.Refusal{{Request: 8, Token: 4, Reason: 1}}
+	e = Append(e, &Watermark{sequence.Watermark{Origin: sequence.Origin{Member: 2, Process: 77}, Last: 9, Received: 7, Refusals: refusals}})
+	e = Append(e, &Fence{sequence.Fence{Member: 2, Lease: 300}})
 	e = Append(Append(e, &InUse{Queue: 7, Used: true}), &InUse{Queue: 8})
 	e = Append(Append(e, &Claim{ClaimName{"/", "c"}, Holder{2, 300, 5, 9, true}}), &Release{Claim{ClaimName{"/", "d"}, Holder{2, 300, 6, 0, false}}, 7})
 	e = Append(e, &MaybeDelivered{})

@@ -16,13 +16,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/liveness"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -30,7 +30,7 @@ const All = 0
 // ClientOptions of NewClient.
 type ClientOptions struct {
 	Shard  int
-	Origin forward.Origin
+	Origin sequence.Origin
 	// Send passes an envelope to the shard on a member, or on All. It must not block or call the client, and may lose the envelope.
 	Send func(member uint64, e Envelope)
 	// OnCounts gets the counts of the leader, and may keep them; see Event. It must not block or call the client.
@@ -47,7 +47,7 @@ type Client struct {
 
 	mu        sync.Mutex
 	room      sync.Cond // the window has room, or waits must end
-	sender    *forward.Sender[*pending]
+	sender    *sequence.Sender[*pending]
 	leader    uint64 // zero until one has spoken
 	term      uint64
 	lease     uint64 // the last valid one
@@ -70,15 +70,15 @@ type Client struct {
 // pending is a request without an outcome.
 type pending struct {
 	request Request
-	done    func(refusals []forward.Refusal, err error) // nil for none
-	expires bool                                        // done gets an error after Timeout, though the request may still take effect
-	of      *Consumer                                   // whose update it is; nil for other requests
+	done    func(refusals []sequence.Refusal, err error) // nil for none
+	expires bool                                         // done gets an error after Timeout, though the request may still take effect
+	of      *Consumer                                    // whose update it is; nil for other requests
 }
 
 // NewClient returns a client. It sends nothing before SetLease.
 func NewClient(o ClientOptions) *Client {
 	c := &Client{
-		o: o, sender: forward.NewSender[*pending](o.Origin),
+		o: o, sender: sequence.NewSender[*pending](o.Origin),
 		consumers: make(map[uint64]*Consumer), byQueue: make(map[uint64][]*Consumer), calls: make(map[uint64]*call), discards: make(map[uint64]bool),
 	}
 	c.room.L = &c.mu
@@ -87,7 +87,7 @@ func NewClient(o ClientOptions) *Client {
 
 // Publish sends a request with messages. It blocks while the window is full. Done gets the outcome however long that takes, unless
 // the client is closed or the request was not sent at all; it must not block.
-func (c *Client) Publish(r Request, done func([]forward.Refusal, error)) {
+func (c *Client) Publish(r Request, done func([]sequence.Refusal, error)) {
 	c.mu.Lock()
 	for c.sender.Full() && c.failure == nil {
 		c.room.Wait()
@@ -104,7 +104,7 @@ func (c *Client) Publish(r Request, done func([]forward.Refusal, error)) {
 
 // Send sends a request without blocking. Done, which may be nil, gets the outcome, or after Timeout an error that is
 // raftgroup.ErrUnknownOutcome.
-func (c *Client) Send(r Request, done func([]forward.Refusal, error)) {
+func (c *Client) Send(r Request, done func([]sequence.Refusal, error)) {
 	c.send(&pending{request: r, done: done, expires: true})
 }
 
@@ -127,7 +127,7 @@ func (c *Client) send(p *pending) {
 func (c *Client) Drain(done func()) {
 	c.mu.Lock()
 	closed := c.closed
-	c.add(&pending{request: &Update{Waits: true}, done: func([]forward.Refusal, error) { done() }})
+	c.add(&pending{request: &Update{Waits: true}, done: func([]sequence.Refusal, error) { done() }})
 	c.mu.Unlock()
 	if closed {
 		done()
@@ -162,7 +162,7 @@ func (c *Client) flush(now time.Duration) {
 func (c *Client) probe(now, interval time.Duration) {
 	if last := max(c.heard, c.probed); last == 0 || now-last >= interval {
 		c.probed = now
-		c.o.Send(All, Envelope{Header: forward.Header{Origin: c.o.Origin}})
+		c.o.Send(All, Envelope{Header: sequence.Header{Origin: c.o.Origin}})
 	}
 }
 
@@ -223,7 +223,7 @@ func (c *Client) Stall() time.Duration {
 // Idle reports whether all requests have their outcomes.
 func (c *Client) Idle() bool { return c.waiting.Load() == 0 }
 
-// SetSlowdown is forward.Sender.SetSlowdown.
+// SetSlowdown is sequence.Sender.SetSlowdown.
 func (c *Client) SetSlowdown(times int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -266,7 +266,7 @@ func (c *Client) Close() {
 
 // endWaits gives the failure, if there is one, to the requests that do not outlast it. It unlocks mu.
 func (c *Client) endWaits() {
-	var ended []func([]forward.Refusal, error)
+	var ended []func([]sequence.Refusal, error)
 	err := c.failure
 	if err != nil {
 		c.room.Broadcast()

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -20,7 +20,7 @@ import (
 // leader is the member that a stage plays.
 const leader = 2
 
-var origin = forward.Origin{Member: 1, Process: 7}
+var origin = sequence.Origin{Member: 1, Process: 7}
 
 // A stage is a client whose leader the test plays, and the sink of its consumers.
 type stage struct {
@@ -101,8 +101,8 @@ func (s *stage) emit(events ...*Event) {
 }
 
 // finish gives all requests their outcomes.
-func (s *stage) finish(refusals ...forward.Refusal) {
-	s.emit(&Event{Kind: Done, Watermark: forward.Watermark{Origin: origin, Last: s.last, Refusals: refusals}})
+func (s *stage) finish(refusals ...sequence.Refusal) {
+	s.emit(&Event{Kind: Done, Watermark: sequence.Watermark{Origin: origin, Last: s.last, Refusals: refusals}})
 }
 
 // expect checks the types of the requests that were sent, and returns them. The leader takes up the epoch of a Register.
@@ -174,8 +174,8 @@ func enqueue(size int) Request {
 }
 
 // done returns a callback that records the outcome of a request.
-func (s *stage) done(name string) func([]forward.Refusal, error) {
-	return func(refusals []forward.Refusal, err error) {
+func (s *stage) done(name string) func([]sequence.Refusal, error) {
+	return func(refusals []sequence.Refusal, err error) {
 		switch {
 		case errors.Is(err, raftgroup.ErrUnknownOutcome):
 			name += " unknown"
@@ -218,7 +218,7 @@ func TestRequestsWaitForALeaderAndALease(t *testing.T) {
 		s.expect()
 		s.SetLease(1)
 		s.expect("Enqueue", "Enqueue", "Register")
-		s.finish(forward.Refusal{Request: 2, Token: 1})
+		s.finish(sequence.Refusal{Request: 2, Token: 1})
 		if s.expectGot("a", "b refused"); !s.Idle() {
 			t.Error("the client is not idle")
 		}
@@ -275,7 +275,7 @@ func TestOlderTermIsIgnored(t *testing.T) {
 		s.elect(3)
 		s.expect("Enqueue", "Register")
 		old.Sequence++
-		s.receive(old, &Event{Kind: Done, Watermark: forward.Watermark{Origin: origin, Last: s.last}}, &Event{Kind: Resend})
+		s.receive(old, &Event{Kind: Done, Watermark: sequence.Watermark{Origin: origin, Last: s.last}}, &Event{Kind: Resend})
 		s.expectGot()
 		s.expect()
 		s.emit(&Event{Kind: Resend})
@@ -329,7 +329,7 @@ func TestCloseEndsAllWaits(t *testing.T) {
 	withLeader(t, func(s *stage) {
 		counted, blocked := s.count(), make(chan error, 1)
 		s.Publish(enqueue(4<<20), s.done("large"))
-		go s.Publish(enqueue(1), func(_ []forward.Refusal, err error) { blocked <- err })
+		go s.Publish(enqueue(1), func(_ []sequence.Refusal, err error) { blocked <- err })
 		s.expect("Call", "Enqueue")
 		s.Close()
 		if !errors.Is(<-counted, errcode.ErrClosed) || !errors.Is(<-blocked, errcode.ErrClosed) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -40,7 +40,7 @@ type Consumer struct {
 	nextTag  uint64
 	progress queue.Progress
 	asks     uint64
-	refusals []forward.Refusal // see carry
+	refusals []sequence.Refusal // see carry
 
 	round    uint64 // rises when the deliveries on their way are void
 	received uint64 // bytes, in this round
@@ -222,7 +222,7 @@ var errTooLate = errcode.Errorf(errcode.Unavailable, "a message has gone to anot
 
 // AwaitSettled calls done when the log has the settlements so far. It fails if the leader has refused one since the last call.
 func (k *Consumer) AwaitSettled(done func(error)) {
-	settled := func(refusals []forward.Refusal, err error) {
+	settled := func(refusals []sequence.Refusal, err error) {
 		if len(refusals) > 0 {
 			err = errTooLate
 		}
@@ -233,7 +233,7 @@ func (k *Consumer) AwaitSettled(done func(error)) {
 
 // carry keeps the refusals of an update for which nobody waits, and returns them for the next one that has a caller. The client's
 // lock is held.
-func (k *Consumer) carry(refusals []forward.Refusal, awaited bool) []forward.Refusal {
+func (k *Consumer) carry(refusals []sequence.Refusal, awaited bool) []sequence.Refusal {
 	if len(refusals) > 0 {
 		k.refusals = slices.Clone(refusals)
 	}
@@ -245,7 +245,7 @@ func (k *Consumer) carry(refusals []forward.Refusal, awaited bool) []forward.Ref
 
 // Receive calls done when the log has that the client of a session has received deliveries.
 func (k *Consumer) Receive(ranges []queue.Range, done func(error)) {
-	k.client.Send(&Update{Settlement: k.Settlement(ranges), Receives: true, Waits: true}, func(_ []forward.Refusal, err error) { done(err) })
+	k.client.Send(&Update{Settlement: k.Settlement(ranges), Receives: true, Waits: true}, func(_ []sequence.Refusal, err error) { done(err) })
 }
 
 // Settlement returns the deliveries in ranges, for a transaction. Withdraw follows when the leader has taken them.

@@ -1,7 +1,7 @@
 package remote
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
@@ -17,8 +17,8 @@ type Stamp struct {
 type Event struct {
 	Kind EventKind
 
-	Watermark forward.Watermark // Done, Applied
-	Index     uint64            // Applied: of the leader's newest applied entry
+	Watermark sequence.Watermark // Done, Applied
+	Index     uint64             // Applied: of the leader's newest applied entry
 
 	Consumer, Round uint64           // Delivered, Credited; Cancelled has no round
 	Deliveries      []queue.Delivery // Delivered; valid during the call

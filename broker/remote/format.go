@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/dedup"
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -416,12 +416,12 @@ func (c *codec) event(e *Event, messages *[]message.Message) {
 	}
 }
 
-func codeWatermark(c *codec, w *forward.Watermark) {
+func codeWatermark(c *codec, w *sequence.Watermark) {
 	if !c.reads {
 		c.data = w.Append(c.data)
 		return
 	}
-	*w = forward.Watermark{}
+	*w = sequence.Watermark{}
 	rest, err := w.Decode(c.data)
 	c.data = rest
 	c.require(err == nil)

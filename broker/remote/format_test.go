@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -214,7 +214,7 @@ func TestEventsSurviveTheWire(t *testing.T) {
 // TestExamplesOfTheFormatPage has those of docs/development/formats/requests.md.
 func TestExamplesOfTheFormatPage(t *testing.T) {
 	e := Envelope{
-		Header: forward.Header{Number: 9, Received: 8, Term: 4, Lease: 6}, Epoch: 1,
+		Header: sequence.Header{Number: 9, Received: 8, Term: 4, Lease: 6}, Epoch: 1,
 		Request: &Update{Settlement: Settlement{Queue: 17, Consumer: 2, Runs: []queue.Run{{Tag: 1, ID: 40, Length: 3}}}},
 	}
 	if got, want := e.Encode(2), []byte{2, 9, 8, 4, 6, 1, 5, 0, 0, 0, 0, 17, 2, 1, 1, 40, 3, 0, 0, 0, 0, 0}; !bytes.Equal(got, want) {

@@ -3,14 +3,14 @@ package remote
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 // An outcome is that of a request with a callback, which is called without the client's lock.
 type outcome struct {
-	done     func([]forward.Refusal, error)
-	refusals []forward.Refusal
+	done     func([]sequence.Refusal, error)
+	refusals []sequence.Refusal
 }
 
 // scratch is the memory into which events are decoded.
@@ -90,7 +90,7 @@ func (r *reception) handle(e *Event) {
 		if e.Kind == Applied && e.Index > c.applied.Load() {
 			c.applied.Store(e.Index)
 		}
-		c.sender.Receive(forward.Response{Term: r.stamp.Term, Watermark: e.Watermark}, c.heard, r.finish)
+		c.sender.Receive(sequence.Response{Term: r.stamp.Term, Watermark: e.Watermark}, c.heard, r.finish)
 	case e.Kind == Resend:
 		c.sender.Rewind()
 	case !r.current || r.stamp.Epoch != c.epoch:
@@ -106,7 +106,7 @@ func (r *reception) handle(e *Event) {
 	}
 }
 
-func (r *reception) finish(p *pending, refusals []forward.Refusal) {
+func (r *reception) finish(p *pending, refusals []sequence.Refusal) {
 	if r.progress = true; p == r.client.register {
 		r.client.register = nil
 	}

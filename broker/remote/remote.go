@@ -2,7 +2,7 @@
 // node's side of that, a Client with its consumers, and the messages in both directions with their wire format. The leader's side is
 // in package shard. The node of the leader takes the same path, without the encoding. The package is internal to the broker.
 //
-//	Client ── Envelope: one numbered Request ──► leader    in order and once; package forward
+//	Client ── Envelope: one numbered Request ──► leader    in order and once; package sequence
 //	Client ◄── Events: outcomes, deliveries ──── Outlet    in order, or the client notices a gap
 //
 // The log of the shard knows which requests have taken effect. The consumers are known only to their node and to the leader's memory.
@@ -17,7 +17,7 @@ package remote
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/dedup"
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -25,7 +25,7 @@ import (
 
 // An Envelope has a request with its header. One without a request is a probe, which asks for the leader.
 type Envelope struct {
-	forward.Header
+	sequence.Header
 	Epoch   uint64 // of the client when it sent the envelope
 	Request Request
 }

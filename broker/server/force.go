@@ -6,7 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 )
 
 // Forced is the result of ForceNewCluster.

@@ -13,8 +13,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin"
 	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 // An expulsion is the end of a node's membership: it was removed, or its data are damaged or an old copy. The server stops, and another

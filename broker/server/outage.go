@@ -7,8 +7,8 @@ import (
 	"time"
 
 	link "github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/membership"
 )
 
 // outageWarning is how long an outage lasts before the log has it. Elections end sooner.

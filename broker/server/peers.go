@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/peer"
-	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport"
 )
 
 // peers is the transport to the other members. It notes the messages that reveal a misplaced node, to explain them to the operator.
 type peers struct {
-	*peer.Transport
+	*transport.Transport
 	name, address string
 	logger        *slog.Logger
 
@@ -45,7 +45,7 @@ const (
 func (s sighting[T]) current() bool { return time.Since(s.at) < sightingTimeout }
 
 // CreatePeerCertificates writes the files of cluster.certificates, and the key of their authority, to a directory.
-func CreatePeerCertificates(dir string) error { return peer.CreateCertificates(dir) }
+func CreatePeerCertificates(dir string) error { return transport.CreateCertificates(dir) }
 
 // listenPeers opens the peer listener, if the node has one.
 func (s *Server) listenPeers(ctx context.Context) error {
@@ -62,7 +62,7 @@ func (s *Server) listenPeers(ctx context.Context) error {
 		return fmt.Errorf("listen on %s://%s: %w", config.PeerScheme, c.PeerListener(), err)
 	}
 	address := cmp.Or(c.Cluster.Address, withPortOf(c.PeerListener(), l))
-	t, err := peer.New(peer.Options{
+	t, err := transport.New(transport.Options{
 		Listener: l, Address: address, Certificates: c.Cluster.Certificates, SegmentBytes: c.Storage.SegmentBytes, Version: s.options.Version, Logger: s.logger,
 	})
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 // A restore records in restoreFile that it has begun before it writes anything else, and that it has finished at the end.

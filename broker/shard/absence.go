@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
-	"github.com/turnstone-mq/turnstone/broker/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 )
 
 // A leader gives up the consumers of a silent node after two seconds, so that others get their deliveries. But the node may only pause:
@@ -15,8 +15,8 @@ import (
 
 // An absence is the time in which a leader lacks the consumers of a node that may still have some.
 type absence struct {
-	forward.Origin // the process is zero if it is not known
-	since          time.Time
+	sequence.Origin // the process is zero if it is not known
+	since           time.Time
 
 	queues map[*Queue]bool // the queues of the consumers that this leader has given up
 	upTo   uint64          // of a node that has not registered with this leader: the id of the newest queue that it may use
@@ -36,7 +36,7 @@ func (v *service) awaitUnregistered() {
 	st := v.shard.store
 	for _, m := range st.forwarding.node.View().Roster.Members {
 		if !slices.ContainsFunc(v.agents, func(a *agent) bool { return a.watermark.Member == m.Number && a.outlet.Epoch() != 0 }) {
-			v.beginAbsence(&absence{Origin: forward.Origin{Member: m.Number}, upTo: st.options.Revision()})
+			v.beginAbsence(&absence{Origin: sequence.Origin{Member: m.Number}, upTo: st.options.Revision()})
 		}
 	}
 	v.endAbsences(v.isOver)

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/record"
@@ -45,7 +45,7 @@ func (a *agent) carryOut(now int64, e *remote.Envelope) {
 
 // fenced reports whether a lease of the agent's member has ended.
 func (a *agent) fenced(lease uint64) bool {
-	return a.service.admission.Fenced(forward.Fence{Member: a.watermark.Member, Lease: lease})
+	return a.service.admission.Fenced(sequence.Fence{Member: a.watermark.Member, Lease: lease})
 }
 
 // agentReply is the Reply of the request that an agent is carrying out. Afterwards the agent is nil: later refusals follow from a

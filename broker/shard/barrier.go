@@ -5,13 +5,13 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/broker/barrier"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // newBarrier returns the barrier of a member of a cluster.

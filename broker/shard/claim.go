@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/claim"
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // In a cluster only the holder of a claim (package claim) changes a session or a producer. It reads this node's replica, has the leader
@@ -153,7 +153,7 @@ func (s *Shard) under(c *Claim, r remote.Request) remote.Request {
 // change has the leader make a change under a claim, and returns when this node's replica has it.
 func (s *Shard) change(ctx context.Context, c *Claim, r *remote.Change) error {
 	done := make(chan error, 1)
-	s.client.Send(s.under(c, r), func(refusals []forward.Refusal, err error) { done <- s.outcome(refusals, err) })
+	s.client.Send(s.under(c, r), func(refusals []sequence.Refusal, err error) { done <- s.outcome(refusals, err) })
 	select {
 	case err := <-done:
 		if err != nil {
@@ -173,7 +173,7 @@ func (s *Shard) awaitRequests(c *Claim) {
 }
 
 func (a *applier) claim(rec *record.Claim) {
-	if !a.shard.watermarks.Fenced(forward.Fence{Member: rec.Member, Lease: rec.Lease}) && a.shard.claims.Claim(rec) {
+	if !a.shard.watermarks.Fenced(sequence.Fence{Member: rec.Member, Lease: rec.Lease}) && a.shard.claims.Claim(rec) {
 		a.shard.followDeletionClaim(rec.Name)
 		a.shard.reportClaim(rec, false)
 	}

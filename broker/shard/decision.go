@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // The coordinator of a transaction is the shard of its first part. Of decide and abort, the first in its log counts.

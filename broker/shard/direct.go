@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/direct"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 // subscribers has the sessions of a cluster by the ids of their queues, for the deliveries of QoS 0 from other nodes. A single

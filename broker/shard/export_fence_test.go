@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/record"
 )
@@ -31,7 +31,7 @@ func WaitsInRebuild(s *Shard) (longest, total int, err error) {
 }
 
 // WatermarkOf returns the applied watermark of a process.
-func WatermarkOf(s *Shard, o forward.Origin) (w forward.Watermark) {
+func WatermarkOf(s *Shard, o sequence.Origin) (w sequence.Watermark) {
 	s.Ask(func(s *Shard) { w = s.watermarks.Of(o) })
 	return w
 }

@@ -1,15 +1,15 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // Fenced reports whether this node's replicas of all shards have applied the fence of a lease. It does not block.
 func (st *Store) Fenced(l visibility.Lease) bool {
 	for _, s := range st.shards {
-		if !s.fences.Load().Fenced(forward.Fence{Member: l.Member, Lease: l.Number}) {
+		if !s.fences.Load().Fenced(sequence.Fence{Member: l.Member, Lease: l.Number}) {
 			return false
 		}
 	}
@@ -37,7 +37,7 @@ func (st *Store) LossOf(l visibility.Lease) visibility.Loss {
 }
 
 // countLoss adds the consequences of a fence in this shard, before the observers learn of the claims that it has freed.
-func (s *Shard) countLoss(fence forward.Fence, freed []record.Claim) {
+func (s *Shard) countLoss(fence sequence.Fence, freed []record.Claim) {
 	f := s.store.forwarding
 	if f == nil || s.recovering() {
 		return

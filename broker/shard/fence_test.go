@@ -7,15 +7,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
 	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // forwarding runs a test on a node at feature.Forwarding.
@@ -64,19 +64,19 @@ func (b *bench) everywhere(expect func(q *shard.Queue, when string)) {
 
 func TestWatermarksAndFencesLast(t *testing.T) {
 	forwarding(t, func(b *bench) {
-		q, origin := b.autoDelete(), forward.Origin{Member: 2, Process: 77}
-		store, refusals := shard.StoreOf(q), []forward.Refusal{{Request: 1, Token: 4, Reason: 1}, {Request: 2, Token: 5, Reason: 1}}
-		b.propose(q.Shard(), &record.Watermark{Watermark: forward.Watermark{Origin: origin, Last: 2, Refusals: refusals}})
-		b.propose(q.Shard(), &record.Watermark{Watermark: forward.Watermark{Origin: origin, Last: 3, Received: 1}})
+		q, origin := b.autoDelete(), sequence.Origin{Member: 2, Process: 77}
+		store, refusals := shard.StoreOf(q), []sequence.Refusal{{Request: 1, Token: 4, Reason: 1}, {Request: 2, Token: 5, Reason: 1}}
+		b.propose(q.Shard(), &record.Watermark{Watermark: sequence.Watermark{Origin: origin, Last: 2, Refusals: refusals}})
+		b.propose(q.Shard(), &record.Watermark{Watermark: sequence.Watermark{Origin: origin, Last: 3, Received: 1}})
 		ended, next := visibility.Lease{Number: 9}, visibility.Lease{Number: 10}
 		ended.Member, next.Member = 2, 2
 		for i, s := range store.Shards() {
 			if store.Fenced(ended) {
 				t.Errorf("the lease is fenced by %d shards", i)
 			}
-			b.propose(s, &record.Fence{Fence: forward.Fence{Member: 2, Lease: 9}})
+			b.propose(s, &record.Fence{Fence: sequence.Fence{Member: 2, Lease: 9}})
 		}
-		want := forward.Watermark{Origin: origin, Last: 3, Received: 1, Refusals: refusals[1:]}
+		want := sequence.Watermark{Origin: origin, Last: 3, Received: 1, Refusals: refusals[1:]}
 		b.everywhere(func(q *shard.Queue, when string) {
 			if got := shard.WatermarkOf(q.Shard(), origin); !reflect.DeepEqual(got, want) {
 				t.Errorf("%s: the watermark is %+v", when, got)

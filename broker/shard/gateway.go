@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -90,7 +90,7 @@ func (s *Shard) forwardEnqueue(c *Claim, items []Enqueue, reply Reply) {
 		part := items[:entryLength(items)]
 		items = items[len(part):]
 		r := s.store.requestOf(part)
-		s.client.Publish(s.under(c, &r), func(refusals []forward.Refusal, err error) {
+		s.client.Publish(s.under(c, &r), func(refusals []sequence.Refusal, err error) {
 			s.finishEnqueue(part, reply, refusals, err)
 			if left.Add(-int64(len(part))) == 0 {
 				reply.Done()
@@ -141,7 +141,7 @@ func (h *Host) reference() remote.Host {
 }
 
 // finishEnqueue reports the refused items of a request.
-func (s *Shard) finishEnqueue(items []Enqueue, reply Reply, refusals []forward.Refusal, err error) {
+func (s *Shard) finishEnqueue(items []Enqueue, reply Reply, refusals []sequence.Refusal, err error) {
 	uncountDelays(items)
 	for _, r := range refusals {
 		if r.Token == wholeRequest || r.Token > uint64(len(items)) {
@@ -166,7 +166,7 @@ func uncountDelays(items []Enqueue) {
 }
 
 func (s *Shard) forwardRetain(c *Claim, h *Host, m *message.Message, staging Staging, token uint64, reply Reply) {
-	s.client.Publish(s.under(c, &remote.Retain{Host: h.reference(), Message: m, Reports: staging.reports}), func(refusals []forward.Refusal, err error) {
+	s.client.Publish(s.under(c, &remote.Retain{Host: h.reference(), Message: m, Reports: staging.reports}), func(refusals []sequence.Refusal, err error) {
 		if err = s.outcome(refusals, err); len(refusals) > 0 && refusals[0].Reason == reasonUnretained {
 			err = errTooManyRetained(h)
 		}
@@ -179,7 +179,7 @@ func (s *Shard) forwardRetain(c *Claim, h *Host, m *message.Message, staging Sta
 }
 
 // outcome returns the error of a request without items.
-func (s *Shard) outcome(refusals []forward.Refusal, err error) error {
+func (s *Shard) outcome(refusals []sequence.Refusal, err error) error {
 	if len(refusals) > 0 {
 		return s.errorOf(nil, refusals[0].Reason)
 	}
@@ -188,9 +188,9 @@ func (s *Shard) outcome(refusals []forward.Refusal, err error) error {
 
 // forwardRecord has the leader write a record; the claim and done may be nil.
 func (s *Shard) forwardRecord(c *Claim, rec record.Record, done func(error)) {
-	var finish func([]forward.Refusal, error)
+	var finish func([]sequence.Refusal, error)
 	if done != nil {
-		finish = func(refusals []forward.Refusal, err error) { done(s.outcome(refusals, err)) }
+		finish = func(refusals []sequence.Refusal, err error) { done(s.outcome(refusals, err)) }
 	}
 	s.client.Send(s.under(c, &remote.Write{Record: rec}), finish)
 }
@@ -219,7 +219,7 @@ func (p *Part) forward(prepare *preparedPart, done chan<- error) {
 		}
 		*list = append(*list, settlement.Consumer.proxy().Settlement(settlement.Ranges))
 	}
-	s.client.Send(r, func(refusals []forward.Refusal, err error) {
+	s.client.Send(r, func(refusals []sequence.Refusal, err error) {
 		uncountDelays(items)
 		if err == nil && wasAdmitted(refusals) {
 			p.withdraw()
@@ -233,7 +233,7 @@ func (p *Part) forward(prepare *preparedPart, done chan<- error) {
 }
 
 // wasAdmitted reports whether the leader has tried to write a part with these refusals.
-func wasAdmitted(refusals []forward.Refusal) bool {
+func wasAdmitted(refusals []sequence.Refusal) bool {
 	return len(refusals) == 0 || refusals[0].Reason == reasonNoSpace || refusals[0].Reason == reasonTooLarge
 }
 

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // A new leader does not know which of its items are with consumers. It stores and confirms messages at once, but holds its queues
@@ -23,7 +23,7 @@ const gatherTimeout = 2 * time.Second
 // gathering is the state of a service that waits for registrations.
 type gathering struct {
 	since    time.Time
-	missing  []forward.Origin
+	missing  []sequence.Origin
 	deferred []*remoteCall
 	reported map[uint64]remote.Counts // by the last leader
 }
@@ -45,8 +45,8 @@ func (v *service) gather(now int64) {
 	v.review(now)
 }
 
-func fenceOf(l visibility.Lease) forward.Fence {
-	return forward.Fence{Member: l.Member, Lease: l.Number}
+func fenceOf(l visibility.Lease) sequence.Fence {
+	return sequence.Fence{Member: l.Member, Lease: l.Number}
 }
 
 func (q *Queue) holdIfGathering() {
@@ -78,7 +78,7 @@ func (v *service) review(now int64) {
 	}
 	if g := v.gathering; g != nil {
 		late := time.Since(g.since) >= v.shard.store.forwarding.node.Stretch(gatherTimeout)
-		v.skip(now, func(o forward.Origin) bool { return late || slices.Contains(absent, o) })
+		v.skip(now, func(o sequence.Origin) bool { return late || slices.Contains(absent, o) })
 		for _, o := range slices.Clone(g.missing) {
 			v.announce(o)
 		}
@@ -101,7 +101,7 @@ func (v *service) write(now int64, rec record.Record) {
 }
 
 // skip ends the wait for some processes. A node without peers knows from its last stop what it may have delivered.
-func (v *service) skip(now int64, which func(forward.Origin) bool) {
+func (v *service) skip(now int64, which func(sequence.Origin) bool) {
 	g, s := v.gathering, v.shard
 	before := len(g.missing)
 	if g.missing = slices.DeleteFunc(g.missing, which); len(g.missing) < before && (s.store.withPeers || s.Group().HasPeers()) {
@@ -111,10 +111,10 @@ func (v *service) skip(now int64, which func(forward.Origin) bool) {
 }
 
 // registered records that a process has registered its consumers.
-func (v *service) registered(now int64, o forward.Origin) {
+func (v *service) registered(now int64, o sequence.Origin) {
 	v.endAbsences(func(a *absence) bool { return a.Member == o.Member })
 	if g := v.gathering; g != nil {
-		g.missing = slices.DeleteFunc(g.missing, func(m forward.Origin) bool { return m == o })
+		g.missing = slices.DeleteFunc(g.missing, func(m sequence.Origin) bool { return m == o })
 		v.resumeIfGathered(now)
 	}
 }

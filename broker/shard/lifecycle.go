@@ -5,9 +5,9 @@ import (
 	"runtime/debug"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/slot"
 )
 
 // A start has these stages. Durable state is complete after the third, and nothing is written before the fourth.

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/barrier"
 	"github.com/turnstone-mq/turnstone/broker/claim"
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/replication"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // On a member of a cluster, the requests of clients take the same path whichever node leads their shard (package remote):
@@ -37,7 +37,7 @@ type forwarding struct {
 
 	mu     sync.Mutex
 	leases visibility.Leases // guarded by mu; never changed
-	absent []forward.Origin  // guarded by mu; never changed; the holders of leases that are gone
+	absent []sequence.Origin // guarded by mu; never changed; the holders of leases that are gone
 	losses map[uint64]loss   // guarded by mu; of the newest fenced lease of each member
 }
 
@@ -63,12 +63,12 @@ func (st *Store) connect() {
 	st.connectDirect(n)
 }
 
-func originOf(p replication.Process) forward.Origin {
-	return forward.Origin{Member: p.Member, Process: p.ID}
+func originOf(p replication.Process) sequence.Origin {
+	return sequence.Origin{Member: p.Member, Process: p.ID}
 }
 
-func holderOf(l visibility.Lease) forward.Origin {
-	return forward.Origin{Member: l.Member, Process: l.ID}
+func holderOf(l visibility.Lease) sequence.Origin {
+	return sequence.Origin{Member: l.Member, Process: l.ID}
 }
 
 // BeginForwarding has later requests go to the leaders of their shards, on a member of a cluster. The work of a start is local, since the
@@ -164,7 +164,7 @@ func (st *Store) FollowLeases(leases visibility.Leases) {
 }
 
 // holders returns the listed leases, and those of their holders that are gone.
-func (f *forwarding) holders() (visibility.Leases, []forward.Origin) {
+func (f *forwarding) holders() (visibility.Leases, []sequence.Origin) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.leases, f.absent
@@ -174,7 +174,7 @@ func (f *forwarding) holders() (visibility.Leases, []forward.Origin) {
 func (f *forwarding) findAbsent() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var absent []forward.Origin
+	var absent []sequence.Origin
 	for _, l := range f.leases {
 		if l.State != visibility.Held || f.node.Gone(replication.Process(l.Process)) {
 			absent = append(absent, holderOf(l))

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/record"
 	"github.com/turnstone-mq/turnstone/broker/remote"
-	"github.com/turnstone-mq/turnstone/broker/replication"
 )
 
 // A service is the leader's side of package remote, for one term. The shard's goroutine owns it; it is nil while the shard follows.
@@ -21,7 +21,7 @@ import (
 type service struct {
 	shard     *Shard
 	term      uint64 // of raft
-	admission *forward.Admission
+	admission *sequence.Admission
 	agents    []*agent           // at most one for each member
 	proposed  []*watermarkAction // of the entry that is being proposed
 	joins     uint64             // counts the consumers that have joined
@@ -44,13 +44,13 @@ type agent struct {
 	outlet    *remote.Outlet
 	consumers map[uint64]*Consumer // by the client's ids
 
-	watermark forward.Watermark // of the requests in the entry that is being built
-	unwritten bool              // there are some
-	stores    []uint64          // those of them that bring messages
-	done      uint64            // the newest request whose entry is committed
-	responds  bool              // the client must be told of done
-	beyondGap uint64            // the last request, if it came behind a lost one
-	dropped   bool              // a request came that the shard could not take yet
+	watermark sequence.Watermark // of the requests in the entry that is being built
+	unwritten bool               // there are some
+	stores    []uint64           // those of them that bring messages
+	done      uint64             // the newest request whose entry is committed
+	responds  bool               // the client must be told of done
+	beyondGap uint64             // the last request, if it came behind a lost one
+	dropped   bool               // a request came that the shard could not take yet
 }
 
 // beginService has a leader serve the clients of all nodes, as soon as its feature level allows.
@@ -64,7 +64,7 @@ func (s *Shard) beginService(now int64) {
 	}
 	term := s.Group().Term()
 	s.service = &service{
-		shard: s, term: term, admission: forward.NewAdmission(term, &s.watermarks),
+		shard: s, term: term, admission: sequence.NewAdmission(term, &s.watermarks),
 		changed: make(map[*Queue]totals), locks: make(map[*Queue]chan struct{}),
 	}
 	s.service.gather(now)
@@ -88,7 +88,7 @@ func (v *service) newOutlet(member uint64) *remote.Outlet {
 }
 
 // agentOf returns the agent of a process; nil if it has none.
-func (v *service) agentOf(o forward.Origin) *agent {
+func (v *service) agentOf(o sequence.Origin) *agent {
 	for _, a := range v.agents {
 		if a.watermark.Origin == o {
 			return a
@@ -98,12 +98,12 @@ func (v *service) agentOf(o forward.Origin) *agent {
 }
 
 // addAgent returns the agent of a process that is not fenced. The member's earlier process is, and has no consumers left.
-func (v *service) addAgent(o forward.Origin) *agent {
+func (v *service) addAgent(o sequence.Origin) *agent {
 	a := v.agentOf(o)
 	if a == nil {
 		a = &agent{
 			service: v, outlet: v.newOutlet(o.Member), consumers: make(map[uint64]*Consumer),
-			watermark: forward.Watermark{Origin: o}, done: v.shard.watermarks.Of(o).Last,
+			watermark: sequence.Watermark{Origin: o}, done: v.shard.watermarks.Of(o).Last,
 		}
 		v.agents = append(slices.DeleteFunc(v.agents, func(old *agent) bool { return old.watermark.Member == o.Member }), a)
 	}
@@ -111,7 +111,7 @@ func (v *service) addAgent(o forward.Origin) *agent {
 }
 
 // announce tells a process who leads, and where its events are.
-func (v *service) announce(o forward.Origin) {
+func (v *service) announce(o sequence.Origin) {
 	if a := v.agentOf(o); a != nil {
 		a.outlet.Send(nil)
 		return
@@ -165,11 +165,11 @@ func (a *agent) admit(now int64, e *remote.Envelope) {
 		return
 	}
 	switch v.admission.Admit(e.Header) {
-	case forward.Duplicate:
+	case sequence.Duplicate:
 		a.responds = true
-	case forward.Dropped:
+	case sequence.Dropped:
 		a.reportGap(e.Number)
-	case forward.Admitted:
+	case sequence.Admitted:
 		a.beyondGap = 0
 		if remote.Stores(e.Request) {
 			a.stores = append(a.stores, e.Number)
@@ -210,7 +210,7 @@ func (a *agent) mark() {
 
 // refuse records that an item of the current request, or all of it, is refused.
 func (a *agent) refuse(token uint64, why reason) {
-	a.watermark.Refusals = append(a.watermark.Refusals, forward.Refusal{Request: a.watermark.Last, Token: token, Reason: why})
+	a.watermark.Refusals = append(a.watermark.Refusals, sequence.Refusal{Request: a.watermark.Last, Token: token, Reason: why})
 	a.service.shard.Hurry()
 }
 
@@ -343,9 +343,9 @@ func (w *watermarkAction) Fail(s *Shard, err error) {
 		return
 	}
 	for _, request := range w.stores {
-		refusals = append(refusals, forward.Refusal{Request: request, Token: wholeRequest, Reason: reasonOf(nil, err)})
+		refusals = append(refusals, sequence.Refusal{Request: request, Token: wholeRequest, Reason: reasonOf(nil, err)})
 	}
-	slices.SortStableFunc(refusals, func(a, b forward.Refusal) int { return cmp.Compare(a.Request, b.Request) })
+	slices.SortStableFunc(refusals, func(a, b sequence.Refusal) int { return cmp.Compare(a.Request, b.Request) })
 	a.watermark.Refusals = refusals
 	a.mark()
 	s.Hurry()

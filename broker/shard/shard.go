@@ -24,7 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/claim"
 	"github.com/turnstone-mq/turnstone/broker/dedup"
 	"github.com/turnstone-mq/turnstone/broker/delay"
-	"github.com/turnstone-mq/turnstone/broker/forward"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
@@ -58,11 +58,11 @@ type Shard struct {
 	hasDedup  atomic.Bool    // in a cluster: it has deduplication entries; set before applied
 	applied   appliedIndex   // set by Flush
 	reads     sharedReads
-	fences    atomic.Pointer[forward.Watermarks] // immutable; see publishFences
+	fences    atomic.Pointer[sequence.Watermarks] // immutable; see publishFences
 
 	// The durable state, which follows from the log. The pipeline's goroutine owns it.
 	level          feature.Level // see feature.go
-	watermarks     forward.Watermarks
+	watermarks     sequence.Watermarks
 	claims         claim.Table
 	queues         map[uint64]*Queue
 	lastID         uint64              // newest id of a session's queue or of a producer

@@ -3,7 +3,7 @@ package shard
 import (
 	"iter"
 
-	"github.com/turnstone-mq/turnstone/broker/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 )
 
 // When shards are added, some slots go to the new ones (package slot). Of the data of such a slot only retained messages move

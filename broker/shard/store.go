@@ -8,6 +8,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/body"
 	"github.com/turnstone-mq/turnstone/broker/delay"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
@@ -15,8 +17,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/shutdown"
-	"github.com/turnstone-mq/turnstone/broker/slot"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

@@ -1,6 +1,6 @@
 package usage
 
-import "github.com/turnstone-mq/turnstone/broker/visibility"
+import "github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 
 // A peer is the state of the reports to and from another member. The Tracker's lock guards it.
 type peer struct {

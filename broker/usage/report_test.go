@@ -8,8 +8,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 var example = report{

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
-	"github.com/turnstone-mq/turnstone/broker/visibility"
 )
 
 // A node reports every reportInterval, and when a count has changed, but at most every minReportInterval.

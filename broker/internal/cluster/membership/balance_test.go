@@ -1,0 +1,58 @@
+package membership_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+)
+
+func TestHandovers(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*view)
+		want   []uint64 // the successors, by group
+	}{
+		{"they are spread", func(*view) {}, []uint64{2, 3, 2, 3}},
+		{"the member is fit", func(v *view) { v.of(1).Unfit = false }, nil},
+		{"a voter is unfit", func(v *view) { v.of(2).Unfit = true }, []uint64{3, 3, 3, 3}},
+		{"a voter lags", func(v *view) { v.lag(0, 2) }, []uint64{3, 2, 2, 3}},
+		{"a voter is leaving", func(v *view) { v.Roster.Wanted = v.Roster.Wanted[:2] }, []uint64{2, 2, 2, 2}},
+		{"no other voter responds", func(v *view) { v.silence(2, 3) }, nil},
+	} {
+		v := newView(3, voters(1, 2, 3), 1, 2, 3)
+		v.of(1).Unfit = true
+		c.change(v)
+		var want []membership.Transfer
+		for g, to := range c.want {
+			want = append(want, membership.Transfer{Group: g, From: 1, To: to})
+		}
+		if got := v.Handovers(1); !slices.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", c.name, got, want)
+		}
+	}
+}
+
+func TestBalanceSpreadsLeaderships(t *testing.T) {
+	for _, n := range []int{1, 3, 5} {
+		for count := 1; count <= 17; count++ {
+			all := voters([]uint64{1, 2, 3, 4, 5}[:n]...)
+			v := newView(uint64(n), all, all.Voters...)
+			v.Groups = count
+			for _, r := range v.Reports {
+				r.Replicas = slices.Repeat(r.Replicas[:1], count)
+			}
+			led := []int{1: count, 5: 0}
+			for range count {
+				if next, ok := v.Balance(); ok {
+					v.set(next.Group, next.To, all)
+					led[next.From]--
+					led[next.To]++
+				}
+			}
+			if _, more := v.Balance(); more || slices.Max(led) > (count+n-1)/n {
+				t.Errorf("%d groups on %d members: they lead %v; more transfers: %t", count, n, led[1:], more)
+			}
+		}
+	}
+}

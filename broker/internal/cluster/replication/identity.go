@@ -1,0 +1,184 @@
+package replication
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
+
+// An Identity names the cluster and member of a journal. It is the journal's Node record, which a node that never had peers lacks: it is the first
+// member of a cluster of its own. The record has, in unsigned LEB128:
+//
+//	member | start | groups | length of the cluster id | cluster id | length of the slot tables | slot tables |
+//	for each peer: member, process, segment, offset
+type Identity struct {
+	Cluster string
+	Member  uint64
+	Start   uint64 // counts the starts in which the node has written
+	Groups  int
+	Slots   *slot.Layout // of the shards: a new member needs them before it has any log. Nil if there are none
+
+	marks []Mark
+}
+
+// A Mark is the position up to which the journal of a peer is known to have been durable, and the process that said so.
+type Mark struct {
+	Member, Process uint64
+	End             journal.Position
+}
+
+func (id *Identity) mark(member uint64) Mark {
+	for _, m := range id.marks {
+		if m.Member == member {
+			return m
+		}
+	}
+	return Mark{}
+}
+
+// Remembers returns up to which position the journal of a member is known to have been durable.
+func (id *Identity) Remembers(member uint64) journal.Position { return id.mark(member).End }
+
+func (id *Identity) record() journal.Record {
+	var data []byte
+	for _, n := range [...]uint64{id.Member, id.Start, uint64(id.Groups), uint64(len(id.Cluster))} {
+		data = binary.AppendUvarint(data, n)
+	}
+	var slots []byte
+	if id.Slots != nil {
+		slots = id.Slots.Append(nil)
+	}
+	data = append(binary.AppendUvarint(append(data, id.Cluster...), uint64(len(slots))), slots...)
+	for _, m := range id.marks {
+		for _, n := range [...]uint64{m.Member, m.Process, m.End.Segment, uint64(m.End.Offset)} {
+			data = binary.AppendUvarint(data, n)
+		}
+	}
+	return journal.Record{Type: journal.Node, Data: data}
+}
+
+// ReadIdentity returns the identity in a journal that was just opened, if it has one.
+func ReadIdentity(j *journal.Journal) (id Identity, ok bool, err error) {
+	r, ok := j.State(journal.Node, 0)
+	if !ok {
+		return id, false, nil
+	}
+	id, err = decodeIdentity(r.Data)
+	return id, err == nil, err
+}
+
+// MemberOf returns the member number in a Node record.
+func MemberOf(r journal.Record) (uint64, error) {
+	id, err := decodeIdentity(r.Data)
+	return id.Member, err
+}
+
+var errIdentity = fmt.Errorf("the identity of the node cannot be read: %w", raftgroup.ErrDamaged)
+
+func decodeIdentity(data []byte) (id Identity, err error) {
+	number := func(limit uint64) uint64 {
+		v, n := binary.Uvarint(data)
+		if n <= 0 || v > limit {
+			data, err = nil, errIdentity
+			return 0
+		}
+		data = data[n:]
+		return v
+	}
+	const any64, any32 = 1<<64 - 1, 1<<32 - 1
+	id.Member, id.Start, id.Groups = number(any64), number(any64), int(number(maxGroups))
+	block := func() (b []byte) {
+		n := number(any32)
+		if n > uint64(len(data)) {
+			data, err = nil, errIdentity
+			return nil
+		}
+		b, data = data[:n], data[n:]
+		return b
+	}
+	id.Cluster = string(block())
+	if slots := block(); len(slots) > 0 {
+		if id.Slots, err = slot.Decode(slots); err != nil {
+			return id, errIdentity
+		}
+	}
+	for len(data) > 0 {
+		id.marks = append(id.marks, Mark{number(any64), number(any64), journal.Position{Segment: number(any64), Offset: uint32(number(any32))}})
+	}
+	return id, err
+}
+
+// maxGroups bounds the groups that an identity or an invitation may name.
+const maxGroups = 1 << 12
+
+// A change is how much the identity in memory differs from the one in the journal.
+type change uint8
+
+const (
+	unchanged      change = iota
+	changedEnd            // a peer's journal has grown
+	changedProcess        // a process has started
+)
+
+// remember keeps the highest mark of each other member.
+func (n *Node) remember(m Mark) {
+	marks := &n.identity.marks
+	i := slices.IndexFunc(*marks, func(o Mark) bool { return o.Member == m.Member })
+	switch {
+	case i < 0 && (m.Member == n.identity.Member || n.catalogue.Roster().Removed(m.Member)):
+	case i < 0:
+		*marks, n.unsaved = append(*marks, m), changedProcess
+	case (*marks)[i].End.Compare(m.End) >= 0:
+	case (*marks)[i].Process != m.Process:
+		(*marks)[i], n.unsaved = m, changedProcess
+	default:
+		(*marks)[i], n.unsaved = m, max(n.unsaved, changedEnd)
+	}
+}
+
+// progress is the end of the journal as heartbeats have it. Records that only store the ends of peers do not move it: otherwise
+// two idle nodes would each record the other's record for ever.
+type progress struct {
+	end     journal.Position
+	records uint64 // that the journal had written then, and those since that do not count
+}
+
+// reportedEnd returns the end of the journal for heartbeats.
+func (n *Node) reportedEnd() journal.Position {
+	if j := n.o.Journal; !n.saving.Load() {
+		if records := j.Stats().Records; records != n.progress.records {
+			n.progress = progress{j.End(), records}
+		}
+	}
+	return n.progress.end
+}
+
+// StoreIdentity makes the identity durable now, and not with a later tick. The first member needs that when it has stored its first
+// roster: without an identity, its journal is that of a single node.
+func (n *Node) StoreIdentity() error {
+	stored := make(chan error, 1)
+	n.mu.Lock()
+	n.o.Journal.Append([]journal.Record{n.identity.record()}, func(_ []journal.Position, err error) { stored <- err })
+	n.mu.Unlock()
+	return <-stored
+}
+
+// saveIdentity writes the identity if it has changed, once at a time.
+func (n *Node) saveIdentity(roster membership.Roster) {
+	j := n.o.Journal
+	if n.unsaved == unchanged || n.saving.Load() || !n.Verified() || roster.Revision == 0 && len(n.peers) == 0 || j.CheckSpace() != nil {
+		return
+	}
+	if n.unsaved == changedEnd {
+		n.progress.records++
+	}
+	n.identity.marks = slices.DeleteFunc(n.identity.marks, func(m Mark) bool { return roster.Removed(m.Member) })
+	n.unsaved = unchanged
+	n.saving.Store(true)
+	j.Append([]journal.Record{n.identity.record()}, func([]journal.Position, error) { n.saving.Store(false) }) // an error ends the process
+}

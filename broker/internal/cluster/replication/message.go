@@ -1,0 +1,74 @@
+package replication
+
+import (
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
+
+// A Message goes from one node to another: a heartbeat, a refusal, a parcel, or else a message of a group. Messages may be lost, repeated
+// and reordered. Neither end changes one after it was sent.
+type Message struct {
+	Process   uint64 // of the sender
+	To        uint64 // the process for which a parcel or a message of a group is meant
+	Heartbeat *Heartbeat
+	Refusal   *Refusal
+	Parcel    *Parcel
+	Group     raftgroup.Message
+}
+
+// A Heartbeat says who a process is, and how it is. That of an Applicant has only its address and level.
+type Heartbeat struct {
+	Address  string
+	Supports feature.Level
+
+	Cluster       string
+	Sequence      uint64           // rises within the process
+	StartEnd, End journal.Position // up to which the journal was durable at the start, and is now
+	Clock         int64            // milliseconds since 1970
+	Report        *membership.Report
+	Marks         []Mark // that the sender remembers
+
+	Accepted   uint64      // the process of the receiver that the sender has accepted; zero for none
+	Invitation *Invitation // for an applicant
+}
+
+// An Invitation makes an applicant a member.
+type Invitation struct {
+	Process uint64 // of the applicant
+	Member  uint64
+	Groups  int
+	Slots   *slot.Layout
+}
+
+// A Refusal answers the heartbeat of a process that the sender takes no message from.
+type Refusal struct {
+	Process uint64 // that is refused
+	By      string // the sender's address
+	Reason  Reason
+}
+
+// A Reason is the cause of a Refusal.
+type Reason uint8
+
+// The reasons. A node that is refused for OldDisk or Removed can return only as a new member.
+const (
+	OtherCluster Reason = 1 + iota
+	OldVersion
+	OldDisk
+	Removed
+)
+
+func (r *Refusal) Error() string {
+	why := map[Reason]string{
+		OtherCluster: "it belongs to another cluster: correct the address, or start with an empty data directory",
+		OldVersion:   "this version cannot read what the cluster writes: upgrade the node",
+		OldDisk:      "this data directory is an old copy, or has lost its end: the node must join again with an empty one",
+		Removed:      "this data directory was removed from the cluster: the node can join again with an empty one",
+	}[r.Reason]
+	return fmt.Sprintf("the node at %s refuses this one: %s", r.By, why)
+}

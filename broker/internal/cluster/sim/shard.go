@@ -1,0 +1,244 @@
+package sim
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
+
+// shard is one replica's state of the workload routing.
+type shard struct {
+	router *router
+	id     int
+
+	subscribed set
+	watermarks sequence.Watermarks
+	leases     visibility.Leases // in group 0
+
+	// Only a leader has these.
+	admission *sequence.Admission
+	grantor   *visibility.Grantor // in group 0
+}
+
+// An entry is its kind and one record.
+const (
+	kindRequest = 1 + iota
+	kindFence
+	kindLease
+)
+
+// requestEntry is a request with the leader's decision.
+type requestEntry struct {
+	serial, lease uint64
+	refused       uint64 // one bit for each message
+	watermark     sequence.Watermark
+}
+
+func (e *requestEntry) encode() []byte {
+	data := []byte{kindRequest}
+	for _, n := range [...]uint64{e.serial, e.lease, e.refused} {
+		data = binary.LittleEndian.AppendUint64(data, n)
+	}
+	return e.watermark.Append(data)
+}
+
+func (e *requestEntry) decode(data []byte) error {
+	u64 := binary.LittleEndian.Uint64
+	e.serial, e.lease, e.refused = u64(data), u64(data[8:]), u64(data[16:])
+	_, err := e.watermark.Decode(data[24:])
+	return err
+}
+
+// forwarded is a request on its way to a leader.
+type forwarded struct {
+	group   int
+	header  sequence.Header
+	request *request
+}
+
+// response is on its way back.
+type response struct {
+	group int
+	sequence.Response
+}
+
+func (s *shard) group() *raftgroup.Group { return s.router.process.owners[s.id].group }
+
+func (s *shard) leading(leads bool) {
+	if s.admission, s.grantor = nil, nil; !leads {
+		return
+	}
+	s.admission = sequence.NewAdmission(s.group().Term(), &s.watermarks)
+	if s.id == 0 {
+		s.grantor = new(visibility.Grantor)
+	}
+}
+
+// propose proposes an entry. Only the end of the leadership may lose it.
+func (s *shard) propose(data []byte) {
+	err := s.group().Propose(raftgroup.Proposal{Data: data, Essential: true, Tag: s})
+	if err != nil && !errors.Is(err, raftgroup.ErrNotLeading) && s.group().Err() == nil {
+		s.router.w.violated("%s cannot propose in group %d: %v", s.router.process.address, s.id, err)
+	}
+}
+
+// admit handles a request.
+func (s *shard) admit(f forwarded) {
+	if s.admission == nil {
+		return
+	}
+	w := s.router.w
+	switch s.admission.Admit(f.header) {
+	case sequence.Dropped:
+		if s.watermarks.Fenced(sequence.Fence{Member: f.header.Member, Lease: f.header.Lease}) {
+			w.report["fenced requests"]++
+		}
+	case sequence.Duplicate:
+		w.report["duplicate requests"]++
+		s.respond(f.header.Origin)
+	case sequence.Admitted:
+		s.propose(s.decide(f).encode())
+	}
+}
+
+// The reasons of refusals.
+const (
+	queueFull = iota
+	staleRoutes
+)
+
+// decide refuses the messages with stale routes. Now and then a queue is full, which another leader could not know.
+func (s *shard) decide(f forwarded) *requestEntry {
+	w, reason := s.router.w, uint64(queueFull)
+	if c := w.o.Controls; f.request.routed != f.header.Lease && !c.KeepStaleRoutes && !c.CheckLeaseEarly && !c.IgnoreLeaseNumber {
+		reason = staleRoutes
+	}
+	e := &requestEntry{serial: f.request.serial, lease: f.header.Lease, watermark: f.header.Watermark(nil)}
+	for i := range uint64(len(f.request.messages)) {
+		if reason == staleRoutes || w.chance(10) {
+			e.refused |= 1 << i
+			e.watermark.Refusals = append(e.watermark.Refusals, sequence.Refusal{Request: f.header.Number, Token: i, Reason: reason})
+		}
+	}
+	return e
+}
+
+func (s *shard) respond(to sequence.Origin) {
+	r := sequence.Response{Term: s.group().Term(), Watermark: s.watermarks.Of(to)}
+	r.Refusals = slices.Clone(r.Refusals)
+	s.router.send(to.Member, response{s.id, r})
+}
+
+// grant handles the request for a lease.
+func (s *shard) grant(r visibility.Request) {
+	grantor := s.grantor
+	if grantor == nil {
+		return
+	}
+	s.group().ReadIndex(func(_ uint64, err error) {
+		if err != nil || s.grantor != grantor {
+			return
+		}
+		if g, ok := grantor.Grant(r, s.leases, s.router.now()); ok {
+			s.router.send(r.Member, g)
+		}
+	})
+}
+
+// tick has a leader fence the leases that have ended, and that of group 0 change the leases.
+func (s *shard) tick() {
+	for _, l := range s.router.shards[0].leases {
+		f := sequence.Fence{Member: l.Member, Lease: l.Number}
+		if l.State == visibility.Ended && s.admission != nil && !s.router.w.o.Controls.NoFence && s.admission.Fence(f) {
+			s.propose(f.Append([]byte{kindFence}))
+		}
+	}
+	if s.grantor != nil {
+		for _, l := range s.grantor.Tick(s.leases, s.router.now(), s.router.fenced) {
+			s.propose(l.Append([]byte{kindLease}))
+		}
+	}
+}
+
+func (s *shard) Apply(e raftgroup.Entry, tag any) {
+	a := s.router
+	first := a.w.history.applied(a.process, s.id, e)
+	var err error
+	switch data := e.Data[1:]; e.Data[0] {
+	case kindRequest:
+		err = s.applyRequest(e.Index, data, first, tag != nil)
+	case kindFence:
+		var f sequence.Fence
+		_, err = f.Decode(data)
+		s.watermarks.Fence(f)
+	case kindLease:
+		var l visibility.Lease
+		l, err = visibility.DecodeLease(data)
+		if s.leases.Apply(e.Index, l); first {
+			a.leaseChanged(e.Index, l)
+		}
+	}
+	digest := crc32.ChecksumIEEE(s.encode())
+	if first {
+		a.digests[s.id][e.Index] = digest
+	}
+	if err != nil || a.digests[s.id][e.Index] != digest && !a.w.o.Controls.ForgetRefusals {
+		a.w.violated("the state after entry %d of group %d differs on %s (%v)", e.Index, s.id, a.process.address, err)
+	}
+}
+
+func (s *shard) applyRequest(index uint64, data []byte, first, own bool) error {
+	var e requestEntry
+	if err := e.decode(data); err != nil {
+		return err
+	}
+	q := s.router.requests[e.serial]
+	if first {
+		s.router.tookEffect(q, s.id, e, index)
+	}
+	if q.messages == nil {
+		if s.subscribed &^= 1 << q.session; q.on {
+			s.subscribed |= 1 << q.session
+		}
+	}
+	if s.router.w.o.Controls.ForgetRefusals && !own {
+		e.watermark.Refusals = nil
+	}
+	if s.watermarks.Advance(e.watermark); s.admission != nil {
+		s.respond(e.watermark.Origin)
+	}
+	return nil
+}
+
+// Dropped has nothing to do: senders repeat their requests, and the next leader continues from its state.
+func (s *shard) Dropped(any, error) {}
+
+func (s *shard) encode() []byte {
+	return s.leases.Append(s.watermarks.Append(append(make([]byte, 0, 256), byte(s.subscribed))))
+}
+
+func (s *shard) Capture() func(*raftgroup.CheckpointWriter) error {
+	state := s.encode()
+	return func(w *raftgroup.CheckpointWriter) error {
+		w.Block(state)
+		return nil
+	}
+}
+
+func (s *shard) Restore(_ *raftgroup.Group, r *raftgroup.CheckpointReader) error {
+	state := r.Block()
+	if r.Err() != nil {
+		return r.Err()
+	}
+	s.subscribed = set(state[0])
+	rest, err := s.watermarks.Decode(state[1:])
+	if err == nil {
+		s.leases, err = visibility.DecodeLeases(rest)
+	}
+	return err
+}

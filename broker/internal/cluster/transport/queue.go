@@ -1,0 +1,86 @@
+package transport
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+)
+
+// maxQueued is the weight of one class's messages at which the class is full. A message of any size fits below it.
+const maxQueued = 256 << 20
+
+var errOverflow = errors.New("the peer takes messages more slowly than this node sends them")
+
+// A queue has the messages that wait for the writer of a connection.
+//
+// When wire.Log is full, its new messages are dropped: many groups that catch up at once can fill it on a sound link, and raft repeats
+// them. So are those of wire.Direct, which may be lost. When another class is full, the queue drops everything and the connection ends.
+type queue struct {
+	ready chan struct{} // has a value after the first message that the writer has not seen
+
+	mu      sync.Mutex
+	waiting [wire.Classes]batch
+	weight  [wire.Classes]int64 // includes the batches that the writer has taken
+	broken  bool
+}
+
+type batch struct {
+	messages []replication.Message
+	weight   int64
+}
+
+func newQueue() *queue { return &queue{ready: make(chan struct{}, 1)} }
+
+func (q *queue) push(m *replication.Message) {
+	class, weight := wire.ClassOf(m), wire.Weight(m)
+	q.mu.Lock()
+	b := &q.waiting[class]
+	wakes := len(b.messages) == 0
+	switch {
+	case q.broken:
+	case q.weight[class] < maxQueued:
+		b.messages = append(b.messages, *m)
+		b.weight += weight
+		q.weight[class] += weight
+	case class != wire.Log && class != wire.Direct:
+		q.discardLocked()
+	}
+	q.mu.Unlock()
+	if wakes {
+		select {
+		case q.ready <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// maxSpare is the capacity of the largest batch that is used again.
+const maxSpare = 4 << 10
+
+// exchange takes a batch that was written and cleared, and returns the messages that wait.
+func (q *queue) exchange(class wire.Class, written batch) (batch, error) {
+	spare := batch{}
+	if cap(written.messages) <= maxSpare {
+		spare.messages = written.messages[:0]
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.broken {
+		return batch{}, errOverflow
+	}
+	next := q.waiting[class]
+	q.waiting[class] = spare
+	q.weight[class] -= written.weight
+	return next, nil
+}
+
+// discard drops the messages that wait, and all later ones.
+func (q *queue) discard() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.discardLocked()
+}
+
+func (q *queue) discardLocked() { q.waiting, q.broken = [wire.Classes]batch{}, true }

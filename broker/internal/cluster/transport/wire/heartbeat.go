@@ -1,0 +1,87 @@
+package wire
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
+
+const (
+	maxGroups  = 1 << 12
+	maxMembers = 1 << 10 // in any list of members, which may have former ones
+)
+
+func (c *coder) heartbeat(h *replication.Heartbeat) {
+	c.text(&h.Address)
+	number(c, &h.Supports)
+	c.text(&h.Cluster)
+	number(c, &h.Sequence)
+	c.position(&h.StartEnd)
+	c.position(&h.End)
+	number(c, &h.Clock)
+	optional(c, &h.Report, (*coder).report)
+	list(c, &h.Marks, maxMembers, (*coder).mark)
+	number(c, &h.Accepted)
+	optional(c, &h.Invitation, (*coder).invitation)
+}
+
+func (c *coder) position(p *journal.Position) {
+	number(c, &p.Segment)
+	number(c, &p.Offset)
+}
+
+func (c *coder) mark(m *replication.Mark) {
+	c.numbers(&m.Member, &m.Process)
+	c.position(&m.End)
+}
+
+func (c *coder) report(r *membership.Report) {
+	c.numbers(&r.Member, &r.Revision)
+	number(c, &r.Supports)
+	list(c, &r.Replicas, maxGroups, (*coder).replica)
+	c.flag(&r.Full)
+	c.flag(&r.Unfit)
+	if c.more() {
+		c.flag(&r.Stuck)
+	}
+}
+
+func (c *coder) replica(r *membership.Replica) {
+	c.block(func() {
+		c.numbers(&r.Term, &r.Applied, &r.MembersIndex)
+		c.flag(&r.Leads)
+		c.flag(&r.Stable)
+		c.flag(&r.Stalled)
+		c.flag(&r.Failed)
+		c.members(&r.Members.Voters)
+		c.members(&r.Members.Learners)
+		c.members(&r.Members.Outgoing)
+		c.members(&r.Steady)
+		list(c, &r.Lags, maxMembers, (*coder).lag)
+	})
+}
+
+func (c *coder) members(numbers *[]uint64) { list(c, numbers, maxMembers, number) }
+
+func (c *coder) lag(l *raftgroup.Lag) {
+	number(c, &l.Member)
+	number(c, &l.Bytes)
+}
+
+func (c *coder) invitation(i *replication.Invitation) {
+	c.numbers(&i.Process, &i.Member)
+	number(c, &i.Groups)
+	var slots []byte
+	if i.Slots != nil {
+		slots = i.Slots.Append(nil)
+	}
+	if c.bytes(&slots); !c.decoding || len(slots) == 0 {
+		return
+	}
+	var err error
+	if i.Slots, err = slot.Decode(slots); err != nil {
+		c.fail()
+	}
+}

@@ -1,0 +1,126 @@
+package transport
+
+import (
+	"bufio"
+	"runtime"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+)
+
+const (
+	// quantum is how many bytes a class writes in one turn.
+	quantum = 128 << 10
+	// recordBytes is the size of a full TLS record.
+	recordBytes = 16 << 10
+)
+
+// A writer sends the messages of a connection's queue. The classes of data take turns, and Control has a turn before
+// each of them. Frames are collected into full TLS records, and records into one write for each quantum; the rest is written as soon
+// as the queue is empty.
+type writer struct {
+	c       *connection
+	l       *link
+	records *bufio.Writer
+	lanes   [wire.Classes]lane
+	pending int // bytes since the last flush
+}
+
+// A lane has the messages of one class that the writer has taken.
+type lane struct {
+	batch   batch
+	next    int // index in the batch
+	encoder *wire.Encoder
+}
+
+func newWriter(c *connection, l *link) *writer {
+	w := &writer{c: c, l: l, records: bufio.NewWriterSize(c.tls, recordBytes)}
+	for class := range w.lanes {
+		w.lanes[class].encoder = wire.NewEncoder(wire.Class(class), l.t.maxMessage())
+	}
+	return w
+}
+
+func (w *writer) run() (err error) {
+	ping := time.NewTicker(pingInterval)
+	defer ping.Stop()
+	for err == nil {
+		select {
+		case <-w.c.queue.ready:
+			runtime.Gosched() // goroutines that are ready to run add their messages to the same write
+			err = w.drain()
+		case <-ping.C:
+			if _, err = w.records.Write(wire.AppendPing(w.records.AvailableBuffer())); err == nil {
+				err = w.flush()
+			}
+		case <-w.c.closed:
+			return nil
+		}
+	}
+	return err
+}
+
+// drain writes until the queue is empty.
+func (w *writer) drain() error {
+	for more := true; more; {
+		more = false
+		for _, class := range [...]wire.Class{wire.Control, wire.Log, wire.Control, wire.Parcels, wire.Control, wire.Direct} {
+			n, err := w.turn(class)
+			if w.pending += n; err == nil && w.pending >= quantum {
+				err = w.flush()
+			}
+			if err != nil {
+				return err
+			}
+			more = more || n > 0
+		}
+	}
+	return w.flush()
+}
+
+// turn writes a quantum of a class, or all that it has, and returns the number of bytes.
+func (w *writer) turn(class wire.Class) (written int, err error) {
+	e := w.lanes[class].encoder
+	for written < quantum {
+		if !e.Busy() {
+			if ok, err := w.begin(class); !ok {
+				return written, err
+			}
+		}
+		n, err := e.WriteFrame(w.records, quantum-written)
+		if err != nil {
+			return written, err
+		}
+		written += n
+		w.l.counters.frames.Add(1)
+	}
+	return written, nil
+}
+
+// begin passes the next message of a class to its encoder, and reports whether there was one.
+func (w *writer) begin(class wire.Class) (ok bool, err error) {
+	for lane := &w.lanes[class]; ; {
+		if lane.next == len(lane.batch.messages) {
+			lane.next = 0
+			if lane.batch, err = w.c.queue.exchange(class, lane.batch); len(lane.batch.messages) == 0 {
+				return false, err
+			}
+		}
+		m := &lane.batch.messages[lane.next]
+		tooLarge := lane.encoder.Begin(m)
+		*m = replication.Message{}
+		if lane.next++; tooLarge == nil {
+			return true, nil
+		}
+		w.l.t.warnings.log("a message for a peer was dropped", w.l.address, tooLarge)
+	}
+}
+
+func (w *writer) flush() error {
+	w.pending = 0
+	if err := w.records.Flush(); err != nil {
+		return err
+	}
+	return w.c.socket.flush()
+}

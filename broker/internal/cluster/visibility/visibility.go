@@ -1,0 +1,57 @@
+// Package visibility makes a change of the routes visible on all nodes before its client gets the answer, although each node routes from
+// its own copy. It has four state machines without goroutine, lock or clock: the Leases in the replicated state of group 0, the Grantor at
+// the leader of that group, and a Holder and a Barrier in each process. It does not know what a change says or how messages travel.
+// Times are those of the process's monotonic clock. The package is internal to the broker.
+//
+// A node uses routes only under a lease. The log of group 0 says which leases exist; only their renewals are not written.
+//
+//  1. A lease is listed before it is granted. Its holder then asks every source for its newest position, and applies that much before it
+//     uses the lease.
+//  2. A barrier reads the list, by a ReadIndex of group 0 that begins after the change, and waits until the holder of each listed lease
+//     reports the change. A lease that it does not find begins later, and has the change by 1.
+//  3. A lease ends in the log only after it has ended at its holder. The leader of each shard then writes a fence (package sequence).
+//  4. A lease leaves the list when its fence is in every shard. Only then do barriers skip it, and can its member get another one.
+//
+// So a node whose lease is valid has every change that has passed a barrier. Only 3 depends on clocks: their rates may differ by a tenth.
+//
+// The alternative to the read in 2 is that all holders agree to each new lease. That saves a barrier one round trip, but needs a protocol of
+// its own that survives changes of the leader, and makes the barrier depend on the clock of its own node.
+package visibility
+
+import "time"
+
+const (
+	// leaseTime is for how long a holder uses a grant, from its request on.
+	leaseTime = 2 * time.Second
+	// leaseTimeout is for how long a grantor respects it, from the grant on.
+	leaseTimeout = leaseTime + leaseTime/10
+
+	renewInterval = 500 * time.Millisecond
+	// retryInterval is the time between requests when the last one has no grant.
+	retryInterval = 100 * time.Millisecond
+)
+
+// A Process is one life of a member.
+type Process struct {
+	Member uint64
+	ID     uint64 // random
+}
+
+// A Position is a point in a sequence of changes, such as the log of a group.
+type Position struct {
+	Source uint64 // the caller's name for the sequence
+	Number uint64
+}
+
+// Positions have at most one position of each source. A missing source is at zero.
+type Positions []Position
+
+// Of returns the number of a source.
+func (ps Positions) Of(source uint64) uint64 {
+	for _, p := range ps {
+		if p.Source == source {
+			return p.Number
+		}
+	}
+	return 0
+}
