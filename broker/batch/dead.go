@@ -1,7 +1,7 @@
 package batch
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 )
 

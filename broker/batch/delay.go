@@ -3,9 +3,9 @@ package batch
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/delay"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 )
 

@@ -1,7 +1,7 @@
 package batch
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/direct"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/direct"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 

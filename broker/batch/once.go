@@ -3,9 +3,9 @@ package batch
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/dedup"
-	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
 )
 
 // onceMessage is the state of a message that is published once, while it is added to a batch: see package dedup.

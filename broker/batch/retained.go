@@ -1,6 +1,6 @@
 package batch
 
-import "github.com/turnstone-mq/turnstone/broker/shard"
+import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 
 // retaining is a message of a batch that becomes the retained one of its topic.
 type retaining struct {

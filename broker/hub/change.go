@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/liveness"
-	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A member of a cluster has the leader of the metadata make its changes (package relay), and reads its own copy of the catalogue. It
+// A member of a cluster has the leader of the metadata make its changes (package metarpc), and reads its own copy of the catalogue. It
 // answers a client only with what every node with a lease has installed, so no later answer of another node contradicts it.
 
 const (

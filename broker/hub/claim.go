@@ -3,8 +3,8 @@ package hub
 import (
 	"context"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // Types of claims for endpoints.

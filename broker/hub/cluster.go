@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/liveness"
-	"github.com/turnstone-mq/turnstone/broker/relay"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // A hub with Options.Peers is a member of a cluster, if only of one. It serves clients under a lease (package liveness).
@@ -21,7 +21,7 @@ func (h *Hub) prepareMember() {
 	h.keeper = liveness.New(liveness.Options{
 		Peers: peers, Metadata: h.metadata, Shards: h.store, Logger: h.logger, Running: h.running, Closing: h.closing,
 	})
-	h.relay = relay.New(relay.Options{Peers: peers, Metadata: h.metadata, Keeper: h.keeper, AwaitDropped: h.store.AwaitDropped, Closing: h.closing})
+	h.relay = metarpc.New(metarpc.Options{Peers: peers, Metadata: h.metadata, Keeper: h.keeper, AwaitDropped: h.store.AwaitDropped, Closing: h.closing})
 	h.origins.Store(shard.FirstOrigin(peers.Member(), h.store.Starts()))
 }
 

@@ -17,7 +17,7 @@ func (h *Hub) Components() []watchdog.Component {
 	all := []watchdog.Component{
 		{Name: named("the journal"), Probe: j.Probe, Steps: j.Steps, Mark: "journal.(*Journal).run"},
 		h.eachHost("the router of virtual host %q", (*VirtualHost).probeRouter, "broker/internal/model/router."),
-		{Name: named("the catalogue"), Probe: h.metadata.Probe, Steps: h.metadata.Group().Steps, Mark: "broker/metadata."},
+		{Name: named("the catalogue"), Probe: h.metadata.Probe, Steps: h.metadata.Group().Steps, Mark: "broker/internal/engine/metadata."},
 	}
 	for _, s := range h.store.Shards() {
 		all = append(all, watchdog.Component{Name: s.Name, Probe: s.Probe, Steps: s.Group().Steps, Mark: watchdog.LabelMark(s.Name())})
@@ -25,7 +25,7 @@ func (h *Hub) Components() []watchdog.Component {
 	if h.keeper != nil {
 		all = append(all,
 			watchdog.Component{Name: named("replication"), Probe: h.store.Replication().Probe, Mark: "broker/internal/cluster/replication."},
-			watchdog.Component{Name: named("the forwarding of requests"), Probe: h.store.ProbeForwarding, Mark: "broker/remote."},
+			watchdog.Component{Name: named("the forwarding of requests"), Probe: h.store.ProbeForwarding, Mark: "broker/internal/engine/shard/shardrpc."},
 			watchdog.Component{Name: named("the renewal of the lease"), Probe: func() { h.keeper.Probe(h.store.Done()) }, Mark: "liveness.(*Keeper).Run"},
 		)
 	}
@@ -33,7 +33,7 @@ func (h *Hub) Components() []watchdog.Component {
 	hosts := h.eachHost("virtual host %q", (*VirtualHost).probeLocks, "broker/hub.")
 	hosts.Excused = h.logsWait
 	return append(all, hosts, watchdog.Component{
-		Name: named("a change of the catalogue"), Probe: h.metadata.AwaitChange, Steps: h.metadata.ChangeSteps, Mark: "broker/metadata.",
+		Name: named("a change of the catalogue"), Probe: h.metadata.AwaitChange, Steps: h.metadata.ChangeSteps, Mark: "broker/internal/engine/metadata.",
 		Excused: func() bool { return h.metadata.Committing() || h.logsWait() },
 	})
 }

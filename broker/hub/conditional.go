@@ -5,10 +5,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

@@ -1,8 +1,8 @@
 package hub
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
-	"github.com/turnstone-mq/turnstone/broker/node"
 )
 
 // IsDamage reports whether Open has failed because the data directory lacks data that it once had.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // In a cluster the versions of a client's events grow from node to node. The release of a claim carries the version of its holder to

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -22,7 +23,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/producer"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
 	"github.com/turnstone-mq/turnstone/broker/session"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // A VirtualHost is a name space of exchanges, queues, sessions and retained messages.

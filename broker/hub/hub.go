@@ -35,10 +35,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/arguments"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/scatter"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node/shutdown"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -48,14 +54,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/liveness"
-	"github.com/turnstone-mq/turnstone/broker/metadata"
 	"github.com/turnstone-mq/turnstone/broker/migration"
-	"github.com/turnstone-mq/turnstone/broker/node"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/relay"
-	"github.com/turnstone-mq/turnstone/broker/shard"
-	"github.com/turnstone-mq/turnstone/broker/shutdown"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 	"github.com/turnstone-mq/turnstone/broker/usage"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -132,7 +132,7 @@ type Hub struct {
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
 
 	keeper  *liveness.Keeper // nil on a single node; see cluster.go
-	relay   *relay.Relay     // likewise
+	relay   *metarpc.Relay   // likewise
 	usage   *usage.Tracker   // likewise
 	scatter *scatter.Node    // likewise
 	joins   bool             // the member has started without the catalogue of its cluster; see AwaitCatalogue

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // After a review there is a pause of reviewRest times its duration, and maxReviewRest at most: many changes, one

@@ -3,10 +3,10 @@ package hub
 import (
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/migration"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // recover restores the hub from the log: the metadata first, since an item of a queue that no longer exists is void,

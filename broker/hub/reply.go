@@ -4,9 +4,9 @@ import (
 	"context"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // ReplyTo is the pseudo-queue for a consumer's own reply queue, and the prefix of the names of those queues.

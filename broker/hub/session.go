@@ -5,12 +5,12 @@ import (
 	"crypto/rand"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
 	"github.com/turnstone-mq/turnstone/broker/session"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // OpenProducer returns a user's producer of a name, and makes it if there is none. Expiry is for how many seconds it

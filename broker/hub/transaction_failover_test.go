@@ -8,10 +8,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/remote"
 )
 
 // hop is the latency between the nodes. Prepare, decide and resolve take four hops each.
@@ -66,7 +66,7 @@ func (x *transfer) assignRoles() {
 func (x *transfer) loseRequests(name string) {
 	shard := x.client.hub.GroupFor("/", name) - 1
 	x.loses.Store(new(func(m replication.Message) bool {
-		return m.Parcel != nil && m.Parcel.Service == replication.Requests && remote.ShardOf(m.Parcel.Data) == shard
+		return m.Parcel != nil && m.Parcel.Service == replication.Requests && shardrpc.ShardOf(m.Parcel.Data) == shard
 	}))
 }
 

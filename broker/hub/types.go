@@ -2,11 +2,11 @@ package hub
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/producer"
 	"github.com/turnstone-mq/turnstone/broker/publisher"
 	"github.com/turnstone-mq/turnstone/broker/session"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/broker/throttle"
 	"github.com/turnstone-mq/turnstone/broker/transaction"
 )

@@ -3,7 +3,7 @@ package producer
 import (
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 )
 
 var _ shard.ProducerObserver = (*Registry)(nil)

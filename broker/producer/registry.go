@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // A Registry has the producers of one virtual host. Its methods are safe for concurrent use.

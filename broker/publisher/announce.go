@@ -1,8 +1,8 @@
 package publisher
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // An Announcer publishes messages of the broker about itself. It belongs to one goroutine.

@@ -3,7 +3,7 @@ package publisher
 import (
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 )
 
 func TestBatchOfDeadLettersIsBoundedInBytes(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // Forward publishes messages to members of shared subscriptions, each to a member of the group that group returns,

@@ -1,6 +1,6 @@
 package publisher
 
-import "github.com/turnstone-mq/turnstone/broker/shard"
+import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 
 // Hold keeps the messages published since the last Submit or Hold for the next Commit, instead of handing them over.
 // It fails when they are too many bytes; then nothing is kept.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // In a cluster every session is in the log of a shard, so every node has it, with its subscriptions in the router. A connection holds the

@@ -1,8 +1,8 @@
 package session
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 )
 
 // IfCurrent runs a function that changes exchanges of QoS 2, unless another connection has taken over the session.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

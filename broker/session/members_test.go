@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 

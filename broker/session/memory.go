@@ -1,8 +1,8 @@
 package session
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // Every node counts a session for its user, also while the client is not connected. The node of the client admits what it adds.

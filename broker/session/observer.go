@@ -1,6 +1,6 @@
 package session
 
-import "github.com/turnstone-mq/turnstone/broker/shard"
+import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 
 var _ shard.SessionObserver = (*Registry)(nil)
 

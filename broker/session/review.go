@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // The subscriptions of a session are reviewed whenever permissions, topic policies or users have changed, whether

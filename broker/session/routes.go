@@ -1,8 +1,8 @@
 package session
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // Sessions change the router one at a time, so only one of them waits for its lock. The plan of an exchange in this virtual host

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 )
 
 // In a cluster a tap is a clean session with one subscription of QoS 0: so every node routes to it, and it ends with its node. Lists

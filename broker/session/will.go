@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 )
 
 // HasWill reports whether the session keeps the will of this connection, until TriggerWill or DiscardWill.

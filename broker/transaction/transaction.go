@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/record"
-	"github.com/turnstone-mq/turnstone/broker/shard"
 )
 
 // A transaction (class tx of AMQP 0-9-1, part 4 of AMQP 1.0) publishes messages and settles deliveries as a whole,

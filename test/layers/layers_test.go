@@ -34,17 +34,17 @@ var levels = [][]string{
 	{"broker/amqp10/node", "broker/amqp10/section", "broker/amqp10/dedup", "broker/amqp10/sasl"},
 	{"broker/amqp10/fault", "broker/amqp10/smallmap", "broker/endpoint/unacked"},
 	{"broker/hub", "broker/endpoint", "broker/internal/cluster/sim", "broker/backup/s3"},
-	{"broker/relay", "broker/publisher", "broker/migration"},
+	{"broker/internal/engine/metadata/metarpc", "broker/publisher", "broker/migration"},
 	{"broker/session", "broker/producer", "broker/batch"},
-	{"broker/transaction", "broker/liveness"},
-	{"broker/shard", "broker/metadata", "broker/usage"},
-	{"broker/direct", "broker/divergence", "broker/remote", "broker/internal/cluster/inject"},
-	{"broker/checkpoint", "broker/body", "broker/dedup", "broker/deadletter", "broker/delay", "broker/node", "broker/internal/cluster/transport", "broker/internal/cluster/barrier", "broker/claim"},
+	{"broker/transaction", "broker/internal/engine/metadata/liveness"},
+	{"broker/internal/engine/shard", "broker/internal/engine/metadata", "broker/usage"},
+	{"broker/internal/engine/shard/direct", "broker/internal/engine/shard/divergence", "broker/internal/engine/shard/shardrpc", "broker/internal/cluster/inject"},
+	{"broker/internal/engine/checkpoint", "broker/internal/engine/shard/body", "broker/internal/engine/shard/dedup", "broker/internal/engine/shard/deadletter", "broker/internal/engine/shard/delay", "broker/internal/engine/node", "broker/internal/cluster/transport", "broker/internal/cluster/barrier", "broker/internal/engine/shard/claim"},
 	{"broker/internal/cluster/replication", "broker/internal/storage/scrub"},
-	{"broker/internal/cluster/membership", "broker/record", "broker/internal/storage/commit", "broker/internal/storage/compaction", "broker/internal/storage/alarm", "broker/shutdown", "broker/arguments", "broker/throttle"},
+	{"broker/internal/cluster/membership", "broker/internal/engine/record", "broker/internal/storage/commit", "broker/internal/storage/compaction", "broker/internal/storage/alarm", "broker/internal/engine/node/shutdown", "broker/internal/engine/arguments", "broker/throttle"},
 	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/auth", "broker/internal/model/policy", "broker/definitions", "broker/mosquitto", "broker/internal/storage/raftgroup", "broker/mapping", "broker/backup"},
 	{"broker/internal/model/catalog", "broker/internal/model/events", "broker/internal/storage/journal", "broker/internal/model/message", "broker/config", "broker/metrics", "broker/admin/client"},
-	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/internal/model/topic", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
+	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/internal/engine/shard/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/internal/model/topic", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
 	{"broker/internal/platform/budget", "broker/internal/platform/pattern"},
 	{"broker/socket", "internal/crash", "broker/internal/platform/errcode", "broker/admin/page", "broker/internal/platform/bugs", "broker/internal/platform/notify", "broker/internal/platform/feature", "broker/internal/cluster/slot", "broker/internal/cluster/sequence", "broker/internal/cluster/scatter", "broker/internal/cluster/visibility", "broker/internal/platform/turn"},
 	{"broker/internal/platform/capacity", "broker/internal/model/ignored"},
@@ -68,15 +68,15 @@ var rules = []rule{{
 	why: "the hub is the broker without a protocol: protocol-specific functions are passed to it",
 }, {
 	in: []string{"broker/mqtt", "broker/amqp091", "broker/amqp10", "broker/admin", "broker/management", "broker/server"},
-	not: []string{module + "/broker/shard", module + "/broker/session", module + "/broker/internal/storage/commit", module + "/broker/record",
-		module + "/broker/publisher", module + "/broker/batch", module + "/broker/transaction", module + "/broker/producer", module + "/broker/node"},
+	not: []string{module + "/broker/internal/engine/shard", module + "/broker/session", module + "/broker/internal/storage/commit", module + "/broker/internal/engine/record",
+		module + "/broker/publisher", module + "/broker/batch", module + "/broker/transaction", module + "/broker/producer", module + "/broker/internal/engine/node"},
 	why: "endpoints know names and permissions; message storage is behind the hub",
 }, {
 	in:  []string{"broker/management"},
 	not: []string{"net", "github.com/coder/websocket"},
 	why: "one service decides for every HTTP API; their handlers are above it",
 }, {
-	in:  []string{"broker/shard", "broker/internal/storage/commit", "broker/batch", "broker/transaction", "broker/checkpoint", "broker/dedup"},
+	in:  []string{"broker/internal/engine/shard", "broker/internal/storage/commit", "broker/batch", "broker/transaction", "broker/internal/engine/checkpoint", "broker/internal/engine/shard/dedup"},
 	not: []string{module + "/broker/internal/model/policy", module + "/broker/internal/model/catalog", module + "/broker/internal/model/topic"},
 	why: "a shard knows ids, positions, bytes and time; names, permissions and connections are above it",
 }, {
@@ -106,7 +106,7 @@ var rules = []rule{{
 	not: []string{module + "/broker/internal/model/message", module + "/broker/object", module + "/broker/internal/model/topic"},
 	why: "the log and its replication know bytes and positions; everything above is an encoding",
 }, {
-	in:  []string{"broker/record", "broker/checkpoint", "broker/dedup", "broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/model/policy", "broker/definitions"},
+	in:  []string{"broker/internal/engine/record", "broker/internal/engine/checkpoint", "broker/internal/engine/shard/dedup", "broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/model/policy", "broker/definitions"},
 	not: []string{"net", "os", "log", "math/rand", "io/fs"},
 	why: "a state machine has input and effects, no I/O and no chance, so that every replica computes the same",
 }, {
@@ -197,7 +197,7 @@ func ownFolder(folder, target string) bool {
 }
 
 func TestStateMachinesHaveNoGoroutineAndNoClock(t *testing.T) {
-	machines := []string{"broker/internal/model/router", "broker/internal/model/queue", "broker/record", "broker/internal/model/retain", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"}
+	machines := []string{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/engine/record", "broker/internal/model/retain", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"}
 	clock := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 	for _, f := range production(sources(t)) {
 		if !slices.ContainsFunc(machines, f.within) {

@@ -1,0 +1,213 @@
+package checkpoint
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+)
+
+// A section writes or reads one part of a checkpoint.
+type section func(*codec)
+
+// requiredSections is the number of sections that every checkpoint has. Older ones end before one of the others.
+const requiredSections = 7
+
+// sectionsAt has the number of sections at each feature level. A version refuses a file with more than its own level has.
+var sectionsAt = [feature.Supported + 1]int{feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24}
+
+// sections returns the sections in the order of the file, each with its elements, their fields and their order. A new
+// section goes to the end.
+func (s *State) sections() []section {
+	return []section{
+		func(c *codec) { number(c, &s.LastID) },
+		sorted(&s.Sessions, (*codec).session, compareSessions),
+		sorted(&s.Queues, (*codec).queue, compareQueues),
+		sorted(&s.UnnamedRetained, (*codec).unnamedRetained, compareRetained),
+		sorted(&s.Parts, (*codec).part, func(a, b Part) int { return a.ID.Compare(b.ID) }),
+		sorted(&s.Decided, (*codec).transaction, record.TransactionID.Compare),
+		sorted(&s.Packets, (*codec).packet, compareDedup),
+
+		func(c *codec) { list(c, &s.Delayed, (*codec).delayed) },
+		sorted(&s.DueInParts, (*codec).partMessages, comparePartMessages),
+		sorted(&s.Wills, (*codec).will, func(a, b Will) int { return cmp.Compare(a.Queue, b.Queue) }),
+		sorted(&s.Producers, (*codec).producer, func(a, b record.Producer) int { return cmp.Compare(a.ID, b.ID) }),
+		sorted(&s.Tags, (*codec).tag, compareDedup),
+		sorted(&s.DelayedInParts, (*codec).partMessages, comparePartMessages),
+		sorted(&s.Annotations, (*codec).annotations, compareAnnotations),
+		sorted(&s.Retained, (*codec).retained, compareRetained),
+		sorted(&s.Owners, (*codec).owner, func(a, b record.Owner) int { return cmp.Compare(a.ID, b.ID) }),
+		sorted(&s.DeadLetters, (*codec).deadLetters, compareQueues),
+		sorted(&s.Shares, (*codec).share, compareShares),
+
+		func(c *codec) { c.level(&s.Level) },
+		sorted(&s.Aborted, (*codec).transaction, record.TransactionID.Compare),
+
+		func(c *codec) { c.watermarks(&s.Watermarks) },
+		sorted(&s.InUse, number[uint64], cmp.Compare[uint64]),
+
+		sorted(&s.Claims, (*codec).claim, compareClaims),
+		sorted(&s.Rejections, (*codec).rejection, compareRejections),
+	}
+}
+
+// writtenSections returns the sections that the feature level of the state has.
+func (s *State) writtenSections() []section { return s.sections()[:sectionsAt[s.Level]] }
+
+func (c *codec) session(v *Session) {
+	text(c, &v.VirtualHost)
+	c.block(&v.State)
+}
+
+func (c *codec) queue(v *Queue) {
+	number(c, &v.ID)
+	number(c, &v.Next)
+	c.blocks(v)
+}
+
+func (c *codec) unnamedRetained(v *Retained) {
+	text(c, &v.VirtualHost)
+	c.ref(&v.Ref)
+}
+
+func (c *codec) part(v *Part) {
+	c.transaction(&v.ID)
+	number(c, &v.Coordinator)
+	list(c, &v.Queues, (*codec).partItems)
+}
+
+func (c *codec) partItems(v *PartItems) {
+	number(c, &v.Queue)
+	c.items(&v.Enqueued)
+	c.items(&v.Settled)
+}
+
+func (c *codec) rejection(v *Rejection) {
+	c.transaction(&v.ID)
+	number(c, &v.Queue)
+	number(c, &v.Item)
+}
+
+func compareRejections(a, b Rejection) int {
+	return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Item, b.Item))
+}
+
+func (c *codec) packet(v *record.Dedup) {
+	number(c, &v.Producer)
+	number(c, &v.Packet)
+}
+
+func (c *codec) delayed(v *Delayed) {
+	text(c, &v.VirtualHost)
+	number(c, &v.Due)
+	c.ref(&v.Ref)
+}
+
+func (c *codec) partMessages(v *PartMessages) {
+	c.transaction(&v.ID)
+	list(c, &v.Messages, (*codec).delayed)
+}
+
+func (c *codec) will(v *Will) {
+	number(c, &v.Queue)
+	number(c, &v.Delay)
+	number(c, &v.Wait)
+	number(c, &v.Lifetime)
+	number(c, &v.Due)
+	c.ref(&v.Ref)
+}
+
+func (c *codec) producer(v *record.Producer) {
+	text(c, &v.VirtualHost)
+	number(c, &v.ID)
+	number(c, &v.Expiry)
+	text(c, &v.Name)
+}
+
+func (c *codec) tag(v *record.Dedup) {
+	number(c, &v.Producer)
+	number(c, &v.Shards)
+	text(c, &v.Tag)
+}
+
+func (c *codec) share(v *record.DedupShare) {
+	number(c, &v.Producer)
+	number(c, &v.Packet)
+	text(c, &v.Tag)
+	number(c, &v.Share)
+}
+
+func (c *codec) annotations(v *Annotations) {
+	number(c, &v.Queue)
+	number(c, &v.Item)
+	c.block(&v.Text)
+}
+
+func (c *codec) retained(v *Retained) {
+	text(c, &v.VirtualHost)
+	text(c, &v.Topic)
+	c.ref(&v.Ref)
+}
+
+func (c *codec) owner(v *record.Owner) {
+	number(c, &v.ID)
+	text(c, &v.Identity)
+}
+
+func (c *codec) claim(v *record.Claim) {
+	text(c, &v.VirtualHost)
+	text(c, &v.Name)
+	number(c, &v.Member)
+	number(c, &v.Lease)
+	number(c, &v.Token)
+	number(c, &v.Origin)
+	var serves uint64
+	if v.Serves {
+		serves = 1
+	}
+	number(c, &serves)
+	v.Serves = serves != 0
+}
+
+func (c *codec) deadLetters(v *Queue) {
+	number(c, &v.ID)
+	c.blocks(v)
+}
+
+func (c *codec) ref(v *queue.Ref) {
+	number(c, &v.Index)
+	number(c, &v.At)
+	number(c, &v.Share)
+}
+
+func compareQueues(a, b Queue) int { return cmp.Compare(a.ID, b.ID) }
+
+func comparePartMessages(a, b PartMessages) int { return a.ID.Compare(b.ID) }
+
+func compareSessions(a, b Session) int {
+	return cmp.Or(cmp.Compare(a.VirtualHost, b.VirtualHost), bytes.Compare(a.State, b.State))
+}
+
+func compareRetained(a, b Retained) int {
+	return cmp.Or(cmp.Compare(a.Ref.Index, b.Ref.Index), cmp.Compare(a.Ref.At, b.Ref.At))
+}
+
+func compareDedup(a, b record.Dedup) int { return compareKeys(a.DedupKey, b.DedupKey) }
+
+func compareShares(a, b record.DedupShare) int {
+	return cmp.Or(compareKeys(a.DedupKey, b.DedupKey), cmp.Compare(a.Share, b.Share))
+}
+
+func compareKeys(a, b record.DedupKey) int {
+	return cmp.Or(cmp.Compare(a.Producer, b.Producer), cmp.Compare(a.Packet, b.Packet), cmp.Compare(a.Tag, b.Tag))
+}
+
+func compareAnnotations(a, b Annotations) int {
+	return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Item, b.Item))
+}
+
+func compareClaims(a, b record.Claim) int {
+	return cmp.Or(cmp.Compare(a.VirtualHost, b.VirtualHost), cmp.Compare(a.Name, b.Name))
+}

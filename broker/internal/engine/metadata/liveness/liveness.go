@@ -1,0 +1,231 @@
+// Package liveness runs the state machines of package visibility in a member of a cluster: it keeps the lease of the process, grants
+// those of all processes while the node leads the metadata, and knows which changes of the catalogue have passed the barrier. It also
+// ends the transient objects that depend on leases and processes (reaper.go), and reports lost leases (loss.go). The hub calls it. The
+// package is internal to the broker.
+//
+// Each process reports to all the revision of the catalogue that it has installed: at once, and again with every tick. The leader of the
+// metadata adds its term, by which the others find it.
+//
+// Leases and changes are entries of the same log, so neither a new lease nor a barrier needs a ReadIndex:
+//
+//   - A process uses a lease when it has installed the entries before the one that began the lease.
+//   - A change has passed the barrier when this node has installed it, and the holder of each lease that this node lists has reported it.
+//     A lease that the node does not list has been fenced, or begins after the change.
+//
+// The changes of shards are in other logs. Package barrier waits for them, and catchup.go has the rules that it needs of a lease.
+package liveness
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// Timeout is how long a client waits for a cluster that cannot serve it.
+const Timeout = 10 * time.Second
+
+// releaseTimeout is how long a stop waits until its lease is fenced.
+const releaseTimeout = time.Second
+
+// inboxSize is how many messages wait for the keeper. Further ones are dropped: their senders repeat them.
+const inboxSize = 1024
+
+// Shards are the node's replicas of the shards; see shard.Store. Only CatchUpAll blocks.
+type Shards interface {
+	SetLease(number uint64)
+	FollowLeases(visibility.Leases)
+	Fenced(visibility.Lease) bool
+	LossOf(visibility.Lease) visibility.Loss
+	CatchUpAll(context.Context) error
+	Owed() visibility.Positions
+	AppliedIndex(shard int) uint64
+}
+
+// Options of New.
+type Options struct {
+	Peers    *replication.Node
+	Metadata *metadata.Store
+	Shards   Shards
+	Logger   *slog.Logger
+	Running  *crash.Group    // waits for the goroutines that the keeper starts
+	Closing  <-chan struct{} // closed when the broker begins to stop; ends all waits
+}
+
+// A Keeper keeps the lease of one process. Its methods are safe for concurrent use.
+type Keeper struct {
+	o     Options
+	self  visibility.Process
+	start time.Time // zero of the clock
+
+	inbox     chan message
+	probes    chan struct{} // see Probe
+	releasing chan struct{} // closed by Release
+
+	leaving        atomic.Bool   // see SetLeaving
+	leavingChanged chan struct{} // has room for one signal
+
+	// Written by Run.
+	state      atomic.Pointer[state]
+	changed    notify.Signal            // of state
+	validAt    atomic.Int64             // when the lease was last seen valid
+	responding atomic.Pointer[[]uint64] // the ids of the processes that may run, in order; see publishResponding
+
+	lostOwn, lostOthers atomic.Uint64 // see LostLeases
+}
+
+// state is what other goroutines may know of the keeper.
+type state struct {
+	validity visibility.Validity
+	lease    uint64 // the number of the lease when it was last looked at; zero for none
+	visible  uint64 // the newest revision that has passed the barrier
+	leader   Leader
+	obstacle obstacle // to a lease
+}
+
+// A Leader is the leader of the metadata, as its reports show it. The zero value is none.
+type Leader struct {
+	Member, Term uint64
+	Revision     uint64 // of the catalogue; it includes all changes of earlier terms
+}
+
+// New returns a keeper without a lease.
+func New(o Options) *Keeper {
+	k := &Keeper{
+		o: o, self: visibility.Process(o.Peers.Self()), start: time.Now(),
+		inbox: make(chan message, inboxSize), probes: make(chan struct{}), releasing: make(chan struct{}),
+		leavingChanged: make(chan struct{}, 1),
+	}
+	k.state.Store(&state{obstacle: noMajority})
+	k.responding.Store(&[]uint64{k.self.ID})
+	o.Peers.Handle(replication.Leases, func(from replication.Process, data []byte) {
+		if m, ok := decode(data); ok {
+			m.from = visibility.Process(from)
+			k.post(m)
+		}
+	})
+	return k
+}
+
+func (k *Keeper) post(m message) {
+	select {
+	case k.inbox <- m:
+	default:
+	}
+}
+
+// Probe returns when the goroutine of Run has responded, or stop is closed.
+func (k *Keeper) Probe(stop <-chan struct{}) {
+	select {
+	case k.probes <- struct{}{}:
+	case <-stop:
+	}
+}
+
+func (k *Keeper) now() time.Duration { return time.Since(k.start) }
+
+// Lease returns the number of the valid lease; zero for none. It takes no lock.
+func (k *Keeper) Lease() uint64 { return k.state.Load().validity.Number(k.now()) }
+
+// Leader returns the newest leader that has reported.
+func (k *Keeper) Leader() Leader { return k.state.Load().leader }
+
+// Changed returns a channel that is closed when the lease or the leader changes, or a change passes the barrier.
+func (k *Keeper) Changed() <-chan struct{} { return k.changed.Next() }
+
+// Outage returns for how long the process has had no valid lease, and why; zero and nil if it has one.
+func (k *Keeper) Outage() (time.Duration, error) {
+	if k.Lease() != 0 {
+		return 0, nil
+	}
+	return k.now() - time.Duration(k.validAt.Load()), k.errNoLease()
+}
+
+func (k *Keeper) errNoLease() error {
+	return errcode.Errorf(errcode.Unavailable, "this node has no lease: %s", k.state.Load().obstacle)
+}
+
+// AwaitLease returns at once, without lock or allocation, while the lease is valid. Otherwise it waits for one, until ended is closed or
+// for Timeout, and then fails with errcode.Unavailable.
+func (k *Keeper) AwaitLease(ended <-chan struct{}) error {
+	if k.Lease() != 0 {
+		return nil
+	}
+	return k.await(ended, func() bool { return k.Lease() != 0 }, k.errNoLease)
+}
+
+// AwaitVisible waits until this node and the holders of all leases have installed a revision of the catalogue. It fails like AwaitLease.
+func (k *Keeper) AwaitVisible(ctx context.Context, revision uint64) error {
+	visible := func() bool { return k.state.Load().visible >= revision }
+	if visible() {
+		return nil
+	}
+	return k.await(ctx.Done(), visible, func() error {
+		if k.Lease() == 0 {
+			return k.errNoLease()
+		}
+		return errcode.Errorf(errcode.Unavailable, "revision %d of the catalogue has not reached all members: check the members and their links", revision)
+	})
+}
+
+func (k *Keeper) await(ended <-chan struct{}, holds func() bool, failure func() error) error {
+	timeout := time.NewTimer(Timeout)
+	defer timeout.Stop()
+	for {
+		changed := k.Changed()
+		if holds() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-timeout.C:
+			return failure()
+		case <-ended:
+			return failure()
+		case <-k.o.Closing:
+			return errcode.ErrClosed
+		}
+	}
+}
+
+// Release gives the lease up for good, so that no barrier and no later process of the member waits for its end. It is called once. If
+// the lease was valid, it waits a moment for the fence, which the groups that this node leads must write, too.
+func (k *Keeper) Release() {
+	valid := k.Lease() != 0
+	close(k.releasing)
+	timeout := time.NewTimer(releaseTimeout)
+	defer timeout.Stop()
+	for valid {
+		progress := k.o.Metadata.Progress()
+		if _, listed := k.o.Metadata.Leases().Of(k.self); !listed {
+			return
+		}
+		select {
+		case <-progress:
+		case <-timeout.C:
+			return
+		}
+	}
+}
+
+// An obstacle is the reason why a process has no lease.
+type obstacle string
+
+const (
+	noMajority    obstacle = "it hears no majority of the members; they are down, cut off or overloaded"
+	silentLeader  obstacle = "no leader of the metadata reports, although a majority of the members responds; wait, or see their logs"
+	lowLevel      obstacle = "some members run an older version; upgrade them"
+	unfenced      obstacle = "its last lease is not fenced in every shard yet; each shard needs a leader"
+	behind        obstacle = "its copy of the catalogue is behind; wait, or see its log"
+	shardBehind   obstacle = "its copy of a shard is behind, or the shard has no leader; wait, or see its log"
+	notGranted    obstacle = "the leader of the metadata grants none; it is overloaded, or some members do not hear each other"
+	stopping      obstacle = "it is stopping"
+	leavesCluster obstacle = "it is being removed from its cluster; use another member"
+)

@@ -1,0 +1,85 @@
+// Package claim has the named locks of a cluster. A claim gives one node the right to serve an MQTT client id, a producer or a link, and
+// to change its state in the shards. It is an entry in the log of one shard, and lasts until its holder releases it or the holder's lease is
+// fenced. Package shard stores and forwards the records. The package is internal to the broker.
+//
+// The invariants:
+//
+//   - The log alone determines the holder of a claim (Table). A node holds it once its own replica shows that; the replica then has all that
+//     earlier holders have written to the shard.
+//   - The requests of a holder name its lease, and no shard takes one behind the fence of that lease.
+//   - A release is written when all requests of the holder have their outcomes. So none takes effect after the next holder has begun.
+//   - A process has at most one Claim of a name at a time, even if it has lost it.
+package claim
+
+import (
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// ErrLost is the error of a claim whose lease has ended, and of the requests under it. Another node may have continued the work.
+var ErrLost = errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members, which may serve the client now: connect again")
+
+// ErrHeld is the error of an attempt with Options.Try.
+var ErrHeld = errcode.Errorf(errcode.Locked, "another client is using the name")
+
+// Options of Keeper.Acquire.
+type Options struct {
+	// Yield asks the holder to release the claim: another caller wants it, or it is lost. It must not block. It may be called several
+	// times, before Acquire has returned, and after Release. Nil is for holders that release it soon anyway.
+	Yield func(lost bool)
+	// Try makes Acquire fail with ErrHeld instead of asking a holder to yield.
+	Try bool
+	// Serves and Origin describe the holder to other nodes; see record.Holder.
+	Serves bool
+	Origin uint64
+}
+
+// A Claim is one acquisition by this process. Its methods are safe for concurrent use. A nil claim is that of a single node: it is never lost.
+type Claim struct {
+	keeper *Keeper
+	log    Log
+	record record.Claim
+	yield  func(lost bool)
+
+	used     atomic.Uint64 // see Use
+	released atomic.Bool
+	gone     chan struct{} // guarded by keeper.mu; closed by Release; nil while no caller waits for that
+}
+
+// Lease returns the number of the lease under which the claim is held.
+func (c *Claim) Lease() uint64 { return c.record.Lease }
+
+// Err returns ErrLost if the process has a later lease than that of the claim.
+func (c *Claim) Err() error {
+	if c != nil && c.keeper.lease.Load() != c.record.Lease {
+		return ErrLost
+	}
+	return nil
+}
+
+// Use records that the holder sends requests to a shard.
+func (c *Claim) Use(shard int) {
+	if !c.Uses(shard) {
+		c.used.Or(1 << (shard % 64))
+	}
+}
+
+// Uses reports whether Use may have been called for a shard.
+func (c *Claim) Uses(shard int) bool { return c.used.Load()&(1<<(shard%64)) != 0 }
+
+// Release gives the claim up; the holder sends no request under it afterwards. It does not block, and is idempotent.
+func (c *Claim) Release() {
+	if c == nil || c.released.Swap(true) {
+		return
+	}
+	c.log.Release(c, &record.Release{Claim: c.record})
+	c.keeper.leave(c)
+}
+
+func (c *Claim) askToYield(lost bool) {
+	if c.yield != nil {
+		c.yield(lost)
+	}
+}

@@ -1,0 +1,154 @@
+package claim
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// askInterval is how often a holder is asked to yield: the question may be lost.
+const askInterval = 200 * time.Millisecond
+
+// A Log is the shard that has a claim.
+type Log interface {
+	// Table returns the claims of this node's replica.
+	Table() *Table
+	// Claim has the leader write a record under a claim, and returns when Table has applied it.
+	Claim(ctx context.Context, c *Claim, rec *record.Claim) error
+	// Release has the leader write a record when the requests under a claim have their outcomes. It must not block.
+	Release(c *Claim, rec *record.Release)
+}
+
+// A Keeper has the claims of one process. Its methods are safe for concurrent use.
+type Keeper struct {
+	member uint64
+	send   func(member uint64, data []byte)
+	done   <-chan struct{}
+
+	lease  atomic.Uint64 // the last valid one; set under mu
+	mu     sync.Mutex
+	tokens uint64                      // guarded by mu
+	claims map[record.ClaimName]*Claim // guarded by mu; from the beginning of Acquire until Release
+}
+
+// NewKeeper returns the keeper of a member's process. Send passes data to Receive on another member; it must not block, and may lose
+// them. All waits end when done is closed.
+func NewKeeper(member uint64, send func(member uint64, data []byte), done <-chan struct{}) *Keeper {
+	return &Keeper{member: member, send: send, done: done, claims: make(map[record.ClaimName]*Claim)}
+}
+
+// SetLease sets the number of the process's valid lease; zero while it has none. With another number, all claims are lost.
+func (k *Keeper) SetLease(number uint64) {
+	if number == 0 || number == k.lease.Load() {
+		return
+	}
+	k.mu.Lock()
+	k.lease.Store(number)
+	lost := make([]*Claim, 0, len(k.claims))
+	for _, c := range k.claims {
+		lost = append(lost, c)
+	}
+	k.mu.Unlock()
+	for _, c := range lost {
+		c.askToYield(true)
+	}
+}
+
+// Acquire returns a claim when its holder, if it has one, has released or lost it. It fails with errcode.Unavailable when ctx ends.
+func (k *Keeper) Acquire(ctx context.Context, log Log, name record.ClaimName, o Options) (*Claim, error) {
+	holder := record.Holder{Member: k.member, Origin: o.Origin, Serves: o.Serves}
+	c := &Claim{keeper: k, log: log, yield: o.Yield, record: record.Claim{ClaimName: name, Holder: holder}}
+	for other, gone := k.enter(c); other != nil; other, gone = k.enter(c) {
+		if o.Try {
+			return nil, ErrHeld
+		}
+		other.askToYield(false)
+		if err := k.await(ctx, gone, nil); err != nil {
+			return nil, err
+		}
+	}
+	if err := k.contend(ctx, c, o.Try); err != nil {
+		c.Release() // the record may still be written
+		return nil, err
+	}
+	return c, nil
+}
+
+// enter makes a claim the process's one of its name. If there is another, it returns that, and a channel that is closed when it is released.
+func (k *Keeper) enter(c *Claim) (other *Claim, gone <-chan struct{}) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if other = k.claims[c.record.ClaimName]; other != nil {
+		if other.gone == nil {
+			other.gone = make(chan struct{})
+		}
+		return other, other.gone
+	}
+	k.tokens++
+	c.record.Lease, c.record.Token = k.lease.Load(), k.tokens
+	k.claims[c.record.ClaimName] = c
+	return nil, nil
+}
+
+// leave is the reverse of enter.
+func (k *Keeper) leave(c *Claim) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.claims, c.record.ClaimName)
+	if c.gone != nil {
+		close(c.gone)
+	}
+}
+
+// contend returns when the log has given a claim to this process. The first attempt also brings the replica up to date.
+func (k *Keeper) contend(ctx context.Context, c *Claim, try bool) error {
+	name := c.record.ClaimName
+	err := c.log.Claim(ctx, c, &c.record)
+	for err == nil {
+		switch holder := c.log.Table().Holder(name); {
+		case holder == c.record.Holder:
+			return c.Err()
+		case holder == record.Holder{}:
+			err = c.log.Claim(ctx, c, &c.record)
+		case holder.Member == k.member: // its release or its fence is on the way
+			err = k.await(ctx, c.log.Table().watch(name, holder), nil)
+		case try:
+			return ErrHeld
+		default:
+			k.send(holder.Member, record.Append(nil, &record.Release{Claim: record.Claim{ClaimName: name, Holder: holder}}))
+			err = k.await(ctx, c.log.Table().watch(name, holder), time.After(askInterval))
+		}
+	}
+	return err
+}
+
+func (k *Keeper) await(ctx context.Context, changed <-chan struct{}, again <-chan time.Time) error {
+	select {
+	case <-changed:
+	case <-again:
+	case <-k.done:
+		return errcode.ErrClosed
+	case <-ctx.Done():
+		return errcode.Errorf(errcode.Unavailable, "the earlier connection of the client has not ended in time: check the members of the cluster")
+	}
+	return nil
+}
+
+// Receive takes the question of another member, which is the record that it wants this process to write.
+func (k *Keeper) Receive(data []byte) {
+	rec, _ := record.ReadAt(0, data) // nil after an error
+	wanted, ok := rec.(*record.Release)
+	if !ok {
+		return
+	}
+	k.mu.Lock()
+	c := k.claims[wanted.ClaimName]
+	k.mu.Unlock()
+	if c != nil && c.record.Holder == wanted.Holder {
+		c.askToYield(false)
+	}
+}

@@ -1,0 +1,105 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
+)
+
+// UpgradeMetadataCheckpoint makes a checkpoint of the metadata of a node without peers, unless it has one of the present format.
+func (st *Store) UpgradeMetadataCheckpoint() {
+	var write func(func(raftgroup.Checkpoint, error))
+	st.options.Metadata(func(g *raftgroup.Group) {
+		if !g.HasPeers() && !g.HasCurrentCheckpoint() {
+			write = g.Capture()
+		}
+	})
+	if write != nil {
+		st.compactor.Checkpoint(st.options.Metadata, write)
+	}
+}
+
+// NewScrubber returns a scrubber for the logs of the shards and of the metadata.
+func (st *Store) NewScrubber(totals *scrub.Totals) *scrub.Scrubber {
+	groups := []compaction.Owner{st.options.Metadata}
+	for _, s := range st.shards {
+		groups = append(groups, s.AskGroup)
+	}
+	return scrub.New(scrub.Options{Journal: st.Journal(), Log: st.Groups(), Compactor: st.compactor, Groups: groups, Logger: st.Logger(), Totals: totals})
+}
+
+var _ raftgroup.Digester = (*Shard)(nil)
+
+// CaptureDigest captures the shard's durable state. A leader's is ahead of its log while entries are on their way.
+func (s *Shard) CaptureDigest(leads bool) (sum func() []byte) {
+	if leads && !s.Quiesce() {
+		return nil
+	}
+	finish := s.snapshot()
+	return func() []byte { return []byte(finish().Digest().String()) }
+}
+
+// An Examined shard is one of a broker that does not run.
+type Examined struct {
+	Group *raftgroup.Group
+	// State lacks the messages that Dropped counts.
+	State    *checkpoint.State
+	Dropped  checkpoint.Dropped
+	Declared []uint64          // ids of the queues of the state that belong to no session, rising
+	Sessions map[uint64]string // descriptions by the ids of their queues
+}
+
+// Examine takes the place of Recover in a broker that will not start, and that has no catalogue: it recovers the shards, and reads
+// the bodies of all their messages. With onSkip, it passes over entries that cannot be applied.
+func (st *Store) Examine(onSkip func(group uint32, index uint64, cause any)) (all []Examined, err error) {
+	var groups []*raftgroup.Group
+	for _, s := range st.shards {
+		o := s.groupOptions()
+		if onSkip != nil {
+			o.Machine = raftgroup.Tolerant{Machine: s, OnSkip: func(index uint64, cause any) { onSkip(o.ID, index, cause) }}
+		}
+		if err := s.Join(st.Groups(), o); err != nil {
+			return nil, fmt.Errorf("recover shard %d: %w", s.number, err)
+		}
+		groups = append(groups, s.Group())
+	}
+	if err := st.Groups().Replay(groups...); err != nil {
+		return nil, fmt.Errorf("recover: %w", err)
+	}
+	for _, s := range st.shards {
+		all = append(all, s.examine())
+	}
+	return all, nil
+}
+
+func (s *Shard) examine() Examined {
+	g := s.Group()
+	defer g.EndRead()
+	x, entries := Examined{Group: g, State: s.snapshot()(), Sessions: make(map[uint64]string)}, make(map[uint64]func(uint32) bool)
+	x.Dropped = x.State.DropUnreadable(func(ref queue.Ref) bool {
+		has := entries[ref.Index]
+		if has == nil {
+			var err error
+			if has, err = g.Pieces(ref.Index); g.HasPeers() && (err == nil || errors.Is(err, raftgroup.ErrReleased)) {
+				has = func(uint32) bool { return true } // a follower lacks the bodies whose settlement it has yet to apply
+			}
+			entries[ref.Index] = has
+		}
+		return has(ref.At)
+	})
+	for id, q := range s.queues {
+		if q.session == nil {
+			x.Declared = append(x.Declared, id)
+		} else {
+			x.Sessions[id] = fmt.Sprintf("session %q in vhost %q", q.session.clientID, q.host.name)
+		}
+	}
+	slices.Sort(x.Declared)
+	return x
+}

@@ -1,0 +1,342 @@
+// Package deadletter tracks the dead letters of a queue until its dead-letter exchange has taken them. It neither routes them
+// nor owns a log. It is internal to the broker.
+package deadletter
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// Messages that die in a queue go to its dead-letter exchange. One of a durable queue is settled only when the
+// exchange's queues have it: a crash of a single node in between sends it twice, and never loses it. In a cluster both are one transaction.
+//
+// A dead letter may find no exchange, no queue, or only queues that are full. With the strategy at-most-once it is
+// dropped; with at-least-once it stays in its queue as a pending dead letter, which no consumer gets and which counts
+// against the queue's limits, and is sent again. Dead letters that the broker itself cannot store, because the disk
+// is full, stay with either strategy, and so do durable ones while transient messages fill their share of memory.
+//
+// On a single node the log has a dead letter as an item of its queue until an attempt fails. In a cluster it has it as pending from
+// its death on, or a new leader would deliver it again. During its first attempt it does not count against the limits in either case.
+//
+// The queue limits how many dead letters are on their way at a time: see queue.Queue.FinishDead.
+
+// Letter is a dead letter on its way to the exchange.
+type Letter struct {
+	queue.Dead
+	epoch  uint32   // of the backlog when it was sent
+	again  bool     // it was pending before this attempt
+	logged bool     // the log has it as pending
+	had    int      // how many queues had it before this attempt
+	Has    []string // the queues that have it, beginning with those
+	Err    error    // why it is pending after the attempt; nil when it is done with
+}
+
+// Postpone leaves the letter pending. The queues to which this attempt has sent it get it again.
+func (l *Letter) Postpone(why error) { l.Err, l.Has = why, l.Has[:l.had] }
+
+// MaxBatch is how many dead letters are sent at once, MaxProbe how many pending ones while none of
+// them can be delivered.
+const (
+	MaxBatch = 256
+	MaxProbe = 32
+)
+
+// RetryInterval is the time between two attempts while no pending dead letter can be delivered.
+const RetryInterval = 2 * time.Second
+
+// A Backlog has the dead letters of one queue that are not done with. It belongs to the queue's owner.
+type Backlog struct {
+	sent    map[uint64]sentLetter      // on their way to the exchange, by item; those in their first attempt only if durable
+	pending *queue.Queue               // a queue without consumers; nil until the first one. The priority of an item is the reason of its death
+	partly  map[uint64]partialDelivery // of pending ones
+	after   uint64                     // the item after which the next attempt begins
+	trying  int                        // how many pending ones are on their way
+	size    int64                      // of those
+	timer   *time.Timer                // of the next attempt; nil before the first
+	reason  string                     // of the newest warning
+	epoch   uint32                     // how often it was cleared
+}
+
+type sentLetter struct {
+	queue.Item
+	pending bool // the log has it as pending
+}
+
+// partialDelivery is the state of a pending dead letter beside its item.
+type partialDelivery struct {
+	has         []string // the queues that have it
+	annotations []byte   // annotations of an item that is not durable
+}
+
+// Add returns the queue's dead items as dead letters for the exchange. Durable items are kept in hand until the
+// exchange's queues have them.
+func (b *Backlog) Add(dead []queue.Dead) []Letter {
+	list := make([]Letter, len(dead))
+	for i := range dead {
+		list[i].Dead, list[i].epoch = dead[i], b.epoch
+		if dead[i].Durable {
+			b.send(dead[i].Item, false)
+		}
+	}
+	return list
+}
+
+// AddLogged is Add for dead letters that the log has as pending from their first attempt on. It also returns the durable ones, for
+// AppendPending.
+func (b *Backlog) AddLogged(dead []queue.Dead) (list []Letter, durable []*Letter) {
+	b.begin()
+	list = make([]Letter, len(dead))
+	for i := range dead {
+		l := &list[i]
+		l.Dead, l.epoch = dead[i], b.epoch
+		if l.Durable {
+			l.Priority, l.logged = uint8(l.Reason), true
+			b.send(l.Item, true)
+			durable = append(durable, l)
+		}
+	}
+	return list, durable
+}
+
+// Sent reports whether letters are on their way from the backlog as it is now: it was not cleared since.
+func (b *Backlog) Sent(letters []Letter) bool {
+	return !slices.ContainsFunc(letters, func(l Letter) bool { return l.epoch != b.epoch })
+}
+
+// Waiting returns how many dead letters are pending, including the current attempt's letters, and the size of their bodies.
+func (b *Backlog) Waiting() (n int, bytes int64) {
+	if b.pending == nil {
+		return 0, 0
+	}
+	return b.pending.Ready() + b.trying, b.pending.Bytes() + b.size
+}
+
+func (b *Backlog) send(it queue.Item, pending bool) {
+	if b.sent == nil {
+		b.sent = make(map[uint64]sentLetter)
+	}
+	b.sent[it.ID] = sentLetter{Item: it, pending: pending}
+}
+
+// Restore adds a pending dead letter.
+func (b *Backlog) Restore(it queue.Item, why queue.DeathReason) {
+	it.Priority = uint8(why)
+	b.begin().Restore(it)
+}
+
+func (b *Backlog) begin() *queue.Queue {
+	if b.pending == nil {
+		b.pending = queue.New(queue.Options{Overflow: queue.RejectPublish})
+	}
+	return b.pending
+}
+
+// Snapshot returns the durable pending dead letters; nil when there are none.
+func (b *Backlog) Snapshot() *queue.Snapshot {
+	if b.pending == nil {
+		return nil
+	}
+	var sent []queue.Item
+	for _, l := range b.sent {
+		if l.pending {
+			sent = append(sent, l.Item)
+		}
+	}
+	if b.pending.Ready()+len(sent) == 0 {
+		return nil
+	}
+	return b.pending.Snapshot(sent)
+}
+
+// A Result is the work that an attempt leaves for the queue's owner.
+type Result struct {
+	Settled        []queue.Item // durable items that are done with
+	Pending        []*Letter    // durable ones that the log does not yet have as pending
+	Received, Void []Receipt    // to add to the log, and to remove from it
+	Died, Finished int          // counts of those in their first attempt: the ones in Settled, and the others
+	Published      int          // how many reached a queue
+	FreedBytes     int64        // of durable bodies that left memory
+	Progress       bool         // a pending one is done with
+	NewReasons     []string     // reasons for pending ones, without repetitions of the last
+}
+
+// Finish handles the outcome of an attempt: dead letters with an error stay as pending.
+func (b *Backlog) Finish(batch []Letter) (r Result) {
+	for i := range batch {
+		l := &batch[i]
+		if l.Err == nil && len(l.Has) > 0 {
+			r.Published++
+		}
+		if l.ID == 0 {
+			continue // a full queue refused it: it never was in the queue
+		}
+		if l.epoch != b.epoch {
+			continue
+		}
+		delete(b.sent, l.ID)
+		if l.again {
+			b.trying--
+			b.size -= int64(l.BodySize())
+			r.Progress = r.Progress || l.Err == nil
+		}
+		switch {
+		case l.Err != nil:
+			b.keep(l, &r)
+			if l.Durable && !l.logged {
+				r.Pending = append(r.Pending, l)
+			}
+		case l.Durable:
+			r.Settled, r.Void = append(r.Settled, l.Item), appendReceipts(r.Void, l.ID, l.Has[:l.had])
+		}
+		switch {
+		case l.again:
+		case l.Durable && l.Err == nil:
+			r.Died++
+		default:
+			r.Finished++
+		}
+	}
+	return r
+}
+
+// keep keeps a dead letter as pending.
+func (b *Backlog) keep(l *Letter, r *Result) {
+	it := l.Item
+	if it.Durable && it.Message != nil {
+		r.FreedBytes += int64(it.Size)
+		it.Message = nil
+	}
+	b.Restore(it, l.Reason)
+	kept := partialDelivery{has: l.Has}
+	if it.Durable {
+		r.Received = appendReceipts(r.Received, l.ID, l.Has[l.had:])
+	} else {
+		kept.annotations = l.Annotations
+	}
+	if len(kept.has)+len(kept.annotations) > 0 {
+		b.setPartly(it.ID, kept)
+	}
+	if reason := l.Err.Error(); reason != b.reason {
+		b.reason = reason
+		r.NewReasons = append(r.NewReasons, reason)
+	}
+}
+
+func (b *Backlog) setPartly(item uint64, p partialDelivery) {
+	if b.partly == nil {
+		b.partly = make(map[uint64]partialDelivery)
+	}
+	b.partly[item] = p
+}
+
+// Retry returns the next pending dead letters, in turn: some of them may be deliverable while others are not.
+func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
+	if b.trying > 0 {
+		return nil
+	}
+	items := b.pending.TakeNext(b.after, n)
+	if len(items) == 0 {
+		items = b.pending.TakeNext(0, n)
+	}
+	if len(items) == 0 {
+		return nil
+	}
+	b.after, b.trying = items[len(items)-1].ID, len(items)
+	list := make([]Letter, len(items))
+	for i, it := range items {
+		kept := b.partly[it.ID]
+		delete(b.partly, it.ID)
+		list[i] = Letter{Dead: queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: kept.annotations}, epoch: b.epoch, again: true, logged: it.Durable}
+		list[i].had, list[i].Has = len(kept.has), kept.has
+		if it.Durable {
+			list[i].Annotations = source.Annotations(it.ID)
+		}
+		b.send(it, true)
+		b.size += int64(it.BodySize())
+	}
+	return list
+}
+
+// CanRetry reports whether dead letters are pending and no attempt is under way.
+func (b *Backlog) CanRetry() bool { return b.trying == 0 && b.pending != nil && b.pending.Ready() > 0 }
+
+// RetryLater has retry called after RetryInterval. It must be the same function in every call.
+func (b *Backlog) RetryLater(retry func()) {
+	if b.timer == nil {
+		b.timer = crash.AfterFunc(RetryInterval, retry)
+		return
+	}
+	b.timer.Reset(RetryInterval)
+}
+
+// Stop cancels RetryLater.
+func (b *Backlog) Stop() {
+	if b.timer != nil {
+		b.timer.Stop()
+	}
+}
+
+// Clear empties the backlog. Finish ignores the letters that are on their way.
+func (b *Backlog) Clear() {
+	b.Stop()
+	*b = Backlog{epoch: b.epoch + 1}
+}
+
+// Drop removes up to n pending dead letters. It returns the durable ones, and whether there may be more.
+func (b *Backlog) Drop(n int) (durable []queue.Item, more bool) {
+	items := b.pending.TakeNext(0, n)
+	more = len(items) == n
+	return slices.DeleteFunc(items, func(it queue.Item) bool { return !it.Durable }), more
+}
+
+// RestoreBlocks adds pending dead letters of a checkpoint, and calls fn for each.
+func (b *Backlog) RestoreBlocks(blocks [][]byte, fn func(*queue.Item)) error {
+	for _, block := range blocks {
+		if err := b.begin().RestoreBlock(block, fn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Pending returns the pending dead letters that are in no attempt; nil if there never was one.
+func (b *Backlog) Pending() *queue.Queue { return b.pending }
+
+// EachSent calls fn for the items that are on their way to the exchange.
+func (b *Backlog) EachSent(fn func(*queue.Item)) {
+	for _, l := range b.sent {
+		fn(&l.Item)
+	}
+}
+
+// FirstAttempts returns the durable items on their way to the exchange that the log still has in their queue.
+func (b *Backlog) FirstAttempts() (items []queue.Item) {
+	for _, id := range slices.Sorted(maps.Keys(b.sent)) {
+		if l := b.sent[id]; !l.pending {
+			items = append(items, l.Item)
+		}
+	}
+	return items
+}
+
+// AppendPending writes the records that make dead letters of a queue pending, one for each reason.
+func AppendPending(entry []byte, queueID uint64, dead []*Letter) []byte {
+	slices.SortFunc(dead, func(x, y *Letter) int {
+		return cmp.Or(cmp.Compare(x.Reason, y.Reason), cmp.Compare(x.ID, y.ID))
+	})
+	for len(dead) > 0 {
+		var items []queue.Item
+		why := dead[0].Reason
+		for ; len(dead) > 0 && dead[0].Reason == why; dead = dead[1:] {
+			items = append(items, dead[0].Item)
+		}
+		entry = record.AppendDead(entry, queueID, why, items)
+	}
+	return entry
+}

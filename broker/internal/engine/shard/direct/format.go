@@ -1,0 +1,145 @@
+package direct
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+)
+
+// A parcel has the following format. Fixed numbers are big-endian, the others unsigned LEB128.
+//
+//	parcel    = header | [count of messages | message… | run…]
+//	header    = kind u8 | offset u64 | total u64
+//	message   = as in the journal | origin
+//	run       = queue id u64 | reference… | 0
+//	reference = 2 × the number of a message, from 1; plus 1 if it comes by a shared subscription
+//
+// Only kindDeliveries has more than a header.
+
+// The kinds of parcels. The values never change.
+const (
+	kindDeliveries = 1 + iota
+	kindProbe      // asks for an acknowledgement
+	kindAck
+)
+
+const (
+	headerBytes = 17
+	// maxMessages is how many messages a parcel may have. A reference to one of them takes referenceBytes at most.
+	maxMessages    = 4096
+	referenceBytes = 2
+	runBytes       = 9 // without its references
+	// maxDeliveries is how many deliveries a session gets in one call.
+	maxDeliveries = 1024
+)
+
+var errMalformed = errors.New("a parcel with deliveries of QoS 0 is malformed")
+
+// A header has the position of a parcel among all from one process to one member, the parcel included. An acknowledgement
+// repeats the position of the last parcel that was delivered.
+type header struct {
+	kind   uint8
+	offset uint64 // the sum of their weights
+	total  uint64 // their deliveries
+}
+
+// put writes the header over the first bytes of a parcel, and returns that.
+func (h header) put(parcel []byte) []byte {
+	parcel[0] = h.kind
+	binary.BigEndian.PutUint64(parcel[1:], h.offset)
+	binary.BigEndian.PutUint64(parcel[9:], h.total)
+	return parcel
+}
+
+// decodeHeader reports whether a parcel has a header of a known kind.
+func decodeHeader(parcel []byte) (h header, ok bool) {
+	if len(parcel) < headerBytes {
+		return h, false
+	}
+	h = header{kind: parcel[0], offset: binary.BigEndian.Uint64(parcel[1:]), total: binary.BigEndian.Uint64(parcel[9:])}
+	return h, h.kind >= kindDeliveries && h.kind <= kindAck
+}
+
+// weight returns about how much memory a parcel holds on its way.
+func weight(parcel []byte) uint64 { return uint64(len(parcel)) + 256 }
+
+// messageBytes returns how many bytes appendMessage writes at most.
+func messageBytes(m *message.Message) int { return m.Size() + len(m.Exchange) + len(m.Publisher) + 44 }
+
+func appendMessage(dst []byte, m *message.Message) []byte {
+	return binary.AppendUvarint(m.Append(dst), m.Origin)
+}
+
+func appendReference(dst []byte, number uint32, shared bool) []byte {
+	reference := uint64(number) << 1
+	if shared {
+		reference |= 1
+	}
+	return binary.AppendUvarint(dst, reference)
+}
+
+// A decoder reads what follows the headers of parcels. Its messages alias the parcel.
+type decoder struct {
+	messages   []message.Message
+	deliveries []queue.Delivery
+	last       message.Message // the next message may share its strings
+}
+
+// decode passes the runs of a parcel to deliver, up to the first that is malformed. Ahead is by how many milliseconds the
+// sender's clock is ahead of this node's.
+func (d *decoder) decode(src []byte, ahead int64, deliver func(queueID uint64, ds []queue.Delivery)) error {
+	src, err := d.decodeMessages(src, ahead)
+	for err == nil && len(src) > 0 {
+		src, err = d.decodeRun(src, deliver)
+	}
+	clear(d.messages) // nothing keeps the parcel
+	d.last.Properties, d.last.Payload = nil, nil
+	return err
+}
+
+func (d *decoder) decodeMessages(src []byte, ahead int64) (rest []byte, err error) {
+	count, n := binary.Uvarint(src)
+	if n <= 0 || count > maxMessages {
+		return nil, errMalformed
+	}
+	src, d.messages = src[n:], slices.Grow(d.messages[:0], int(count))
+	for m := &d.last; count > 0; count-- {
+		if src, err = m.Decode(src); err != nil {
+			return nil, errMalformed
+		}
+		if m.Origin, n = binary.Uvarint(src); n <= 0 {
+			return nil, errMalformed
+		}
+		if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
+			m.Expiry = expiry
+		}
+		src, d.messages = src[n:], append(d.messages, *m)
+	}
+	return src, nil
+}
+
+func (d *decoder) decodeRun(src []byte, deliver func(uint64, []queue.Delivery)) (rest []byte, err error) {
+	if len(src) < runBytes {
+		return nil, errMalformed
+	}
+	queueID, src := binary.BigEndian.Uint64(src), src[8:]
+	for d.deliveries = d.deliveries[:0]; ; {
+		reference, n := binary.Uvarint(src)
+		if n <= 0 || reference == 1 || reference>>1 > uint64(len(d.messages)) {
+			return nil, errMalformed
+		}
+		if src = src[n:]; reference == 0 && len(d.deliveries) > 0 || len(d.deliveries) == maxDeliveries {
+			deliver(queueID, d.deliveries)
+			d.deliveries = d.deliveries[:0]
+		}
+		if reference == 0 {
+			return src, nil
+		}
+		d.deliveries = append(d.deliveries, queue.Delivery{})
+		record.InitItem(&d.deliveries[len(d.deliveries)-1].Item, &d.messages[reference>>1-1], uint8(reference&1)*record.FlagShared)
+	}
+}

@@ -1,0 +1,122 @@
+package shard_test
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// forwarding runs a test on a node at feature.Forwarding.
+func forwarding(t *testing.T, test func(*bench)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &bench{T: t, fs: vfs.NewMemory()}
+		b.open()
+		if err := b.hub.RaiseFeatureLevel(t.Context(), feature.Forwarding); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second) // the shards follow lazily
+		test(b)
+	})
+}
+
+// autoDelete declares a durable auto-delete queue.
+func (b *bench) autoDelete() *shard.Queue {
+	b.Helper()
+	q, err := b.host.DeclareQueue(b.Context(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, AutoDelete: true}, Origin: 1})
+	if err != nil {
+		b.Fatal(err)
+	}
+	return q
+}
+
+func (b *bench) propose(s *shard.Shard, records ...record.Record) {
+	b.Helper()
+	if err := shard.Propose(s, records...); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// everywhere calls expect with the state as applied, as rebuilt and as replayed, without and with a checkpoint.
+func (b *bench) everywhere(expect func(q *shard.Queue, when string)) {
+	expect(b.autoDelete(), "applied")
+	for _, from := range []string{"the log", "a checkpoint"} {
+		if err := shard.Rebuild(b.autoDelete().Shard()); err != nil {
+			b.Fatal(err)
+		}
+		expect(b.autoDelete(), "rebuilt from "+from)
+		b.reopen()
+		expect(b.autoDelete(), "recovered from "+from)
+		shard.StoreOf(b.autoDelete()).Checkpoint()
+	}
+}
+
+func TestWatermarksAndFencesLast(t *testing.T) {
+	forwarding(t, func(b *bench) {
+		q, origin := b.autoDelete(), sequence.Origin{Member: 2, Process: 77}
+		store, refusals := shard.StoreOf(q), []sequence.Refusal{{Request: 1, Token: 4, Reason: 1}, {Request: 2, Token: 5, Reason: 1}}
+		b.propose(q.Shard(), &record.Watermark{Watermark: sequence.Watermark{Origin: origin, Last: 2, Refusals: refusals}})
+		b.propose(q.Shard(), &record.Watermark{Watermark: sequence.Watermark{Origin: origin, Last: 3, Received: 1}})
+		ended, next := visibility.Lease{Number: 9}, visibility.Lease{Number: 10}
+		ended.Member, next.Member = 2, 2
+		for i, s := range store.Shards() {
+			if store.Fenced(ended) {
+				t.Errorf("the lease is fenced by %d shards", i)
+			}
+			b.propose(s, &record.Fence{Fence: sequence.Fence{Member: 2, Lease: 9}})
+		}
+		want := sequence.Watermark{Origin: origin, Last: 3, Received: 1, Refusals: refusals[1:]}
+		b.everywhere(func(q *shard.Queue, when string) {
+			if got := shard.WatermarkOf(q.Shard(), origin); !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: the watermark is %+v", when, got)
+			}
+			if store := shard.StoreOf(q); !store.Fenced(ended) || store.Fenced(next) {
+				t.Errorf("%s: the ended lease is not fenced, or the next one is", when)
+			}
+		})
+	})
+}
+
+func TestUseOfAnEmptyQueueLasts(t *testing.T) {
+	forwarding(t, func(b *bench) {
+		for _, used := range []bool{true, false} {
+			q := b.autoDelete()
+			b.propose(q.Shard(), &record.InUse{Queue: q.Identity(), Used: used})
+			b.everywhere(func(q *shard.Queue, when string) {
+				if shard.Used(q) != used {
+					t.Errorf("%s: used is not %t", when, used)
+				}
+			})
+		}
+	})
+}
+
+func TestMaybeDeliveredMarksThePresentItems(t *testing.T) {
+	forwarding(t, func(b *bench) {
+		q := b.autoDelete()
+		enqueue := func(id record.TransactionID) {
+			if err := errors.Join(shard.PrepareEnqueue(q, &message.Message{Encoding: message.AMQP091, Durable: true, QoS: 1}, id), shard.Resolve(q, id, true)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		enqueue(record.TransactionID{1})
+		b.propose(q.Shard(), &record.MaybeDelivered{})
+		enqueue(record.TransactionID{2})
+		b.everywhere(func(q *shard.Queue, when string) {
+			if first := shard.FirstUndelivered(q); first != 2 {
+				t.Errorf("%s: the items before %d may have been delivered", when, first)
+			}
+		})
+	})
+}

@@ -1,0 +1,163 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
+
+// A shard of a node with peers starts as a follower. A follower applies the leader's entries and nothing else: it refuses requests, has
+// no consumers, and lets nothing expire. It takes over when its group leads, the store serves and the catalogue is current.
+// When it is deposed, its state is ahead of its log, so it builds the state again from checkpoint and log.
+//
+// For the start of a single node see serve.go.
+
+// IsLeader reports whether this node leads the shard. It is safe for concurrent use.
+func (s *Shard) IsLeader() bool { return !s.following.Load() }
+
+// CheckLeader returns an error with errcode.Unavailable if this node does not lead the shard. It is safe for concurrent use.
+func (s *Shard) CheckLeader() error {
+	if s.following.Load() {
+		return s.errNotLeading()
+	}
+	return nil
+}
+
+func (s *Shard) errNotLeading() error {
+	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.number), raftgroup.ErrNotLeading)
+}
+
+// IsDeposed reports whether a request failed because this node does not lead its shard, or ceased to meanwhile.
+func IsDeposed(err error) bool {
+	return errors.Is(err, raftgroup.ErrNotLeading) || errors.Is(err, raftgroup.ErrUnknownOutcome)
+}
+
+// leading is raftgroup.GroupOptions.Leading.
+func (s *Shard) leading(elected bool) {
+	s.elected = elected
+	s.term++
+	switch {
+	case elected:
+		s.awaitCatalogue()
+	case !s.following.Load() && (s.Group().Err() == nil || s.Group().HasPeers()): // a single node ends with its journal
+		s.stepDown()
+	}
+}
+
+// awaitCatalogue has an elected follower take over when the node's catalogue has all that earlier leaders knew. With an older
+// one it would route dead letters by old bindings, and take a new queue or virtual host for a deleted one.
+func (s *Shard) awaitCatalogue() {
+	if !s.elected || !s.serving || !s.following.Load() || s.catchingUp {
+		return
+	}
+	s.catchingUp = true
+	term := s.term
+	caughtUp := func(s *Shard, now int64) {
+		if s.catchingUp = false; s.term == term {
+			s.takeOver(now)
+		} else {
+			s.awaitCatalogue()
+		}
+	}
+	s.store.running.Go(func() { // ends when the catalogue is current, or stops
+		if s.store.options.CatchUp() {
+			s.Post(localOp(caughtUp))
+		}
+	})
+}
+
+// takeOver makes a follower the leader. Wills stay as they are: their clients may be connected to another node.
+func (s *Shard) takeOver(now int64) {
+	s.followHosts()
+	s.following.Store(false)
+	s.delays.DropIndex()
+	s.followFeatureLevel(now)
+	s.dropDeleted(now)
+	s.beginService(now)
+	s.forgetCounts()
+	s.restoreReceipts()
+	for _, q := range s.queues {
+		q.takeOver(now)
+	}
+	s.expireOverdue(now)
+	s.announceDue()
+	s.reportLeadership()
+}
+
+// takeOver starts the work of a queue whose items come from another leader, which may have delivered them.
+func (q *Queue) takeOver(now int64) {
+	if !q.active() {
+		return
+	}
+	q.holdIfGathering()
+	if q.unconfigured {
+		configureQueue{}.handle(q, now)
+	}
+	if q.hadConsumer = q.used; q.shard.service == nil { // otherwise the nodes report their deliveries
+		q.state.EndRestore()
+	}
+	q.lease.Renew()
+	q.serve(now)
+}
+
+func (s *Shard) follow() {
+	s.following.Store(true)
+	s.announceDue()
+}
+
+// stepDown makes the leader a follower. Its pending proposals fail; those that the next leader commits arrive like its own.
+func (s *Shard) stepDown() {
+	s.follow()
+	s.endService()
+	s.FailAll(raftgroup.ErrUnknownOutcome)
+	for _, q := range s.queues {
+		q.revokeConsumers()
+	}
+	if s.Group().Err() != nil || bugs.KeepQueuesWhenDeposed {
+		return
+	}
+	s.Suspend(func() {
+		if err := s.rebuild(); err != nil {
+			s.store.Logger().Error("cannot rebuild a shard after the loss of its leadership", "shard", s.number, "error", err) // its group has ended
+		} else if s.check != nil {
+			s.check.compare()
+		}
+	})
+}
+
+// rebuildSlice is how many bytes of the log a rebuild applies before it serves its group again: less than a millisecond of work.
+const rebuildSlice = 64 << 10
+
+// rebuild builds the state anew from checkpoint and log. The layers above see only the result. The group goes on voting and storing
+// entries: a replica that is silent for a second has its node hand over all its leaderships, each of which needs a rebuild.
+func (s *Shard) rebuild() error {
+	replica := s.newReplica()
+	restore := func(r *raftgroup.CheckpointReader) error {
+		c, err := checkpoint.Read(r)
+		if err != nil {
+			return err
+		}
+		return replica.restore(c)
+	}
+	left := 0
+	apply := func(e raftgroup.Entry) {
+		replica.applyForeign(e)
+		if left -= len(e.Data) + journal.RecordOverhead; left <= 0 {
+			left = rebuildSlice
+			s.ServeGroup()
+		}
+	}
+	if err := s.Group().Reread(restore, apply); err != nil {
+		return err
+	}
+	state := replica.snapshot()().Pack()
+	s.ServeGroup()
+	s.Group().ResetLive()
+	must(s.replace(state))
+	return nil
+}

@@ -1,0 +1,362 @@
+package shardrpc
+
+import (
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// A Sink is the connection's side of a consumer. It is called under the client's lock, and must not call the client.
+type Sink interface {
+	// Deliver takes deliveries, and returns false if it has no room for more. Those on their way still arrive.
+	Deliver(ds []queue.Delivery) bool
+	Credit(queue.Credit)
+	Cancelled()
+	// Account returns the account in which deliveries are counted; nil for none.
+	Account() *budget.Account
+}
+
+// A Consumer stands for a consumer of the leader. It has all that another leader needs to continue it, and keeps to the
+// limits that the leader cannot see. Its methods are those of shard.Consumer.
+type Consumer struct {
+	client    *Client
+	id, queue uint64
+	promise   atomic.Pointer[promise] // see awaitMemory
+
+	// Guarded by client.mu.
+	sink     Sink
+	options  Options // with the prefetch limit of the connection
+	noAck    bool
+	flow     *queue.Flow
+	limit    int    // as the leader has it
+	order    uint64 // see Registration
+	listed   int    // its index in Client.byQueue
+	held     holdings
+	nextTag  uint64
+	progress queue.Progress
+	asks     uint64
+	refusals []sequence.Refusal // see carry
+
+	round    uint64 // rises when the deliveries on their way are void
+	received uint64 // bytes, in this round
+	window   uint64 // see Update
+	open     bool   // the sink has room
+
+	stopped, suspended bool
+	gone               bool  // the leader has cancelled it
+	err                error // of the last Get
+}
+
+// window is how many bytes may be on their way to a consumer. One delivery may be larger.
+const window = 256 << 10
+
+// Weight returns how many bytes a delivery takes of the window.
+func Weight(d *queue.Delivery) uint64 { return uint64(d.Size) + itemOverhead }
+
+var everything = queue.Range{From: 0, To: math.MaxUint64}
+
+// NewConsumer returns a consumer that has not joined its queue yet.
+func (c *Client) NewConsumer(queueID uint64, sink Sink, o Options, noAck bool, flow *queue.Flow) *Consumer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastID++
+	return &Consumer{client: c, id: c.lastID, queue: queueID, sink: sink, options: o, noAck: noAck, flow: flow, nextTag: 1}
+}
+
+// Join adds the consumer to its queue, paused.
+func (k *Consumer) Join() (Result, error) {
+	k.limit = k.wantedLimit()
+	r := k.newCall(Join)
+	r.Options = k.leaderOptions()
+	return k.client.call(r, func(r *Result) {
+		k.order = r.Order
+		k.client.addConsumer(k)
+		k.send(&Update{Uses: !k.options.Passive && !k.options.Browse})
+	})
+}
+
+func (k *Consumer) newCall(o Operation) Call {
+	return Call{Operation: o, Queue: k.queue, Consumer: k.id}
+}
+
+// wantedLimit returns how many unsettled deliveries the leader should allow.
+func (k *Consumer) wantedLimit() int {
+	shared := k.flow.Limit()
+	switch own := k.options.Limit; {
+	case k.noAck:
+		return 0
+	case shared > 0 && (own == 0 || shared < own):
+		return shared
+	default:
+		return own
+	}
+}
+
+func (k *Consumer) leaderOptions() Options {
+	o := k.options
+	o.Limit = k.limit
+	return o
+}
+
+func (k *Consumer) registration() Registration {
+	left := max(k.window, k.received) - k.received // for the deliveries that were on their way
+	k.round, k.received, k.window = k.round+1, 0, left
+	if k.open {
+		k.window = window
+	}
+	p := k.progress
+	p.Again, p.Marks = slices.Clone(p.Again), slices.Clone(p.Marks)
+	return Registration{
+		Settlement: k.settlement(k.held.runs(everything)), Options: k.leaderOptions(), Progress: p,
+		Order: k.order, Round: k.round, NextTag: k.nextTag, Window: k.window, Asks: k.asks, Stopped: k.stopped, Suspended: k.suspended,
+	}
+}
+
+func (k *Consumer) settlement(runs []queue.Run) Settlement {
+	return Settlement{Queue: k.queue, Consumer: k.id, Runs: runs}
+}
+
+// update sends the update that a function makes under the client's lock, unless that changes nothing.
+func (k *Consumer) update(change func(*Update)) {
+	k.client.mu.Lock()
+	defer k.client.mu.Unlock()
+	var u Update
+	change(&u)
+	k.send(&u)
+}
+
+// send sends a copy of an update unless it changes nothing; the client's lock is held.
+func (k *Consumer) send(u *Update) {
+	if u.Round != 0 || len(u.Runs) > 0 || u.Window != 0 || u.Change != nil || u.Uses {
+		sent := *u
+		sent.Queue, sent.Consumer = k.queue, k.id
+		k.client.add(&pending{request: &sent, of: k})
+	}
+}
+
+// rewind pauses the consumer, and has the leader take back the deliveries that have not reached the sink.
+func (k *Consumer) rewind(u *Update) {
+	k.round, k.received, k.window, k.open = k.round+1, 0, 0, false
+	u.Round, u.NextTag, u.Marks = k.round, k.nextTag, slices.Clone(k.progress.Marks)
+}
+
+// widen moves the window on, if the sink has room and a part of it is used.
+func (k *Consumer) widen(u *Update) {
+	if k.open && k.received+window >= k.window+window/4 {
+		k.window = k.received + window
+		u.Window = k.window
+	}
+}
+
+func (k *Consumer) followLimit(u *Update) {
+	if limit := k.wantedLimit(); limit != k.limit {
+		k.limit, u.Change = limit, queue.SetPrefetch{Limit: limit}
+	}
+}
+
+// Resume lets deliveries begin or continue.
+func (k *Consumer) Resume() {
+	k.update(func(u *Update) {
+		k.followLimit(u)
+		if k.flow.Open(k.noAck) { // otherwise the connection resumes it again when the flow has room
+			k.open = true
+			k.widen(u)
+		}
+	})
+}
+
+// SetLimit changes how many deliveries may be unsettled.
+func (k *Consumer) SetLimit(n int) {
+	k.update(func(u *Update) {
+		k.options.Limit = n
+		k.followLimit(u)
+	})
+}
+
+// SetFlow adds the consumer to a flow.
+func (k *Consumer) SetFlow(f *queue.Flow) {
+	k.update(func(u *Update) {
+		if k.flow == nil {
+			k.flow = f
+			f.Add(k.held.live)
+		}
+		if k.followLimit(u); k.open && !f.Open(true) { // it was stopped: other consumers get the messages
+			k.rewind(u)
+		}
+	})
+}
+
+// Keep sets whether new deliveries need settling, and calls a function between those of either kind.
+func (k *Consumer) Keep(keep bool, between func()) (there bool) {
+	k.update(func(u *Update) {
+		if there = !k.gone; there {
+			k.noAck = !keep
+			between()
+			k.followLimit(u)
+		}
+	})
+	return there
+}
+
+// Grant sets the consumer's credit.
+func (k *Consumer) Grant(g queue.GrantCredit) {
+	k.update(func(u *Update) {
+		k.progress.UpTo, k.progress.Drain, u.Change = g.UpTo, g.Drain, g
+		if g.Drain || g.Ask {
+			k.asks, k.progress.Ask = k.asks+1, true
+		}
+	})
+}
+
+// Settle ends deliveries. Annotations may be nil.
+func (k *Consumer) Settle(o queue.Outcome, annotations []byte, ranges ...queue.Range) {
+	k.update(func(u *Update) { u.Outcome, u.Annotations, u.Runs = o, annotations, k.held.take(ranges...) })
+}
+
+var errTooLate = errcode.Errorf(errcode.Unavailable, "a message has gone to another consumer while this node was cut off: it may be delivered again")
+
+// AwaitSettled calls done when the log has the settlements so far. It fails if the leader has refused one since the last call.
+func (k *Consumer) AwaitSettled(done func(error)) {
+	settled := func(refusals []sequence.Refusal, err error) {
+		if len(refusals) > 0 {
+			err = errTooLate
+		}
+		done(err)
+	}
+	k.client.send(&pending{request: &Update{Settlement: k.settlement(nil), Waits: true}, done: settled, expires: true, of: k})
+}
+
+// carry keeps the refusals of an update for which nobody waits, and returns them for the next one that has a caller. The client's
+// lock is held.
+func (k *Consumer) carry(refusals []sequence.Refusal, awaited bool) []sequence.Refusal {
+	if len(refusals) > 0 {
+		k.refusals = slices.Clone(refusals)
+	}
+	if awaited {
+		refusals, k.refusals = k.refusals, nil
+	}
+	return refusals
+}
+
+// Receive calls done when the log has that the client of a session has received deliveries.
+func (k *Consumer) Receive(ranges []queue.Range, done func(error)) {
+	k.client.Send(&Update{Settlement: k.Settlement(ranges), Receives: true, Waits: true}, func(_ []sequence.Refusal, err error) { done(err) })
+}
+
+// Settlement returns the deliveries in ranges, for a transaction. Withdraw follows when the leader has taken them.
+func (k *Consumer) Settlement(ranges []queue.Range) Settlement {
+	k.client.mu.Lock()
+	defer k.client.mu.Unlock()
+	return k.settlement(k.held.runs(ranges...))
+}
+
+// Withdraw forgets deliveries that a transaction has taken.
+func (k *Consumer) Withdraw(ranges []queue.Range) {
+	k.update(func(*Update) { k.held.take(ranges...) })
+}
+
+// Stop ends new deliveries. It waits for the leader.
+func (k *Consumer) Stop() {
+	k.update(func(u *Update) {
+		k.rewind(u)
+		k.stopped, u.Change = true, queue.StopConsumer{}
+	})
+	k.sync()
+}
+
+// Suspend is Stop until Reattach.
+func (k *Consumer) Suspend() {
+	k.update(func(u *Update) {
+		k.rewind(u)
+		k.stopped, k.suspended, u.Change = true, true, queue.SuspendConsumer{}
+		k.progress.Again, k.progress.OnlyAgain = nil, false
+	})
+	k.sync()
+}
+
+// Close ends the consumer, and gives its unsettled deliveries an outcome. It waits for the leader. In an outage a return does not count.
+func (k *Consumer) Close(o queue.Outcome) {
+	k.update(func(u *Update) {
+		if k.client.consumers[k.id] == k {
+			k.client.removeConsumer(k)
+			k.rewind(u)
+			if o == queue.Requeue && (k.client.unleased || k.client.failure != nil) {
+				o = queue.Release
+			}
+			u.Outcome, u.Runs, u.Change = o, k.held.take(everything), queue.RemoveConsumer{}
+		}
+	})
+	k.sync()
+}
+
+// sync waits until clients of other nodes see the consumer's updates. Without a leader there is nothing to see.
+func (k *Consumer) sync() { k.client.Call(Call{Operation: Sync}) } //nolint:errcheck // the updates take effect when there is one
+
+// Get takes the next message. Without one, Err says whether the leader has answered.
+func (k *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
+	r, err := k.client.call(k.newCall(Get), func(r *Result) {
+		if r.OK = r.OK && r.Delivery.Message != nil; r.OK {
+			var u Update
+			k.take(&r.Delivery, &u)
+			k.send(&u)
+		}
+	})
+	k.update(func(*Update) { k.err = err })
+	return r.Delivery, r.Ready, r.OK
+}
+
+// Err returns the error of the last Get.
+func (k *Consumer) Err() (err error) {
+	k.update(func(*Update) { err = k.err })
+	return err
+}
+
+// Reattach resumes a suspended consumer with another sink, paused and without credit.
+func (k *Consumer) Reattach(sink Sink, exclusive bool) (Result, error) {
+	r := k.newCall(Reattach)
+	r.Exclusive = exclusive
+	return k.client.call(r, func(*Result) {
+		k.sink, k.options.Exclusive, k.stopped, k.suspended = sink, exclusive, false, false
+		k.progress = queue.Progress{Marks: k.progress.Marks}
+	})
+}
+
+// Holdings returns the unsettled deliveries, in the order of their tags.
+func (k *Consumer) Holdings() (all []queue.Holding) {
+	k.update(func(*Update) {
+		for _, h := range k.held.list {
+			if !h.settled {
+				all = append(all, queue.Holding{Tag: h.tag, ID: h.id})
+			}
+		}
+	})
+	return all
+}
+
+// Rehold makes a call that changes which deliveries a paused consumer holds: Claim or CountLost.
+func (k *Consumer) Rehold(o Operation, numbers []uint64) {
+	r := k.newCall(o)
+	r.Numbers = numbers
+	k.client.call(r, func(r *Result) { //nolint:errcheck // the consumer then holds what it did before
+		if lengthOf(r.Runs) < k.nextTag+uint64(len(numbers)) { // each was delivered or claimed
+			k.held.replace(r.Runs)
+			k.nextTag = max(k.nextTag, r.NextTag)
+		}
+	})
+}
+
+// Redeliver has deliveries sent once more.
+func (k *Consumer) Redeliver(r queue.Redeliver) {
+	r.Tags = slices.Clone(r.Tags)
+	k.update(func(u *Update) {
+		if !k.suspended {
+			k.progress.Again, u.Change = append(k.progress.Again, r.Tags...), r
+			k.stopped, k.progress.OnlyAgain = k.stopped || r.Only, k.progress.OnlyAgain || r.Only
+		}
+	})
+}

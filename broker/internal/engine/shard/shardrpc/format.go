@@ -1,0 +1,462 @@
+package shardrpc
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+)
+
+// The wire format; docs/development/formats/requests.md describes it. The values of the kinds never change.
+
+const (
+	kindProbe uint8 = iota
+	kindEnqueue
+	kindRetain
+	kindPart
+	kindWrite
+	kindUpdate
+	kindRegister
+	kindCall
+	kindChange
+	kindLeased
+)
+
+func kindOf(r Request) uint8 {
+	switch r.(type) {
+	case *Enqueue:
+		return kindEnqueue
+	case *Retain:
+		return kindRetain
+	case *Part:
+		return kindPart
+	case *Write:
+		return kindWrite
+	case *Update:
+		return kindUpdate
+	case *Register:
+		return kindRegister
+	case *Call:
+		return kindCall
+	case *Change:
+		return kindChange
+	case *Leased:
+		return kindLeased
+	}
+	return kindProbe
+}
+
+func newRequest(kind uint8) Request {
+	switch kind {
+	case kindEnqueue:
+		return new(Enqueue)
+	case kindRetain:
+		return new(Retain)
+	case kindPart:
+		return new(Part)
+	case kindWrite:
+		return new(Write)
+	case kindUpdate:
+		return new(Update)
+	case kindRegister:
+		return new(Register)
+	case kindCall:
+		return new(Call)
+	case kindChange:
+		return new(Change)
+	case kindLeased:
+		return new(Leased)
+	}
+	return nil
+}
+
+// Encode returns the parcel with an envelope for a shard. It lacks the origin, which the link knows.
+func (e *Envelope) Encode(shard int) []byte {
+	var c codec
+	if e.Request != nil {
+		c.grow(e.Request.Size())
+	}
+	number(&c, &shard)
+	e.code(&c)
+	return c.data
+}
+
+// ShardOf returns the shard that a parcel with an envelope or with events is about; -1 if it names none.
+func ShardOf(data []byte) int {
+	if shard, n := binary.Uvarint(data); n > 0 && shard <= math.MaxInt32 {
+		return int(shard)
+	}
+	return -1
+}
+
+// Decode is the reverse of Encode. Ahead is by how many milliseconds the sender's clock is ahead. Nothing aliases the parcel.
+func (e *Envelope) Decode(data []byte, ahead int64) error {
+	c := codec{data: data, reads: true, ahead: ahead}
+	number(&c, new(int))
+	e.code(&c)
+	return c.err
+}
+
+func (e *Envelope) code(c *codec) {
+	numbers(c, &e.Number, &e.Received, &e.Term, &e.Lease, &e.Epoch)
+	kind := kindOf(e.Request)
+	if number(c, &kind); c.reads {
+		e.Request = newRequest(kind)
+		c.require(e.Request != nil || kind == kindProbe)
+	}
+	if e.Request != nil {
+		e.Request.code(c)
+	}
+}
+
+func (r *Leased) code(c *codec) {
+	kind := kindOf(r.Request)
+	number(c, &r.Lease)
+	if number(c, &kind); c.reads {
+		r.Request = newRequest(kind)
+	}
+	if c.require(r.Request != nil && kind != kindLeased); c.err == nil {
+		r.Request.code(c)
+	}
+}
+
+func (r *Change) code(c *codec) {
+	r.Host.code(c)
+	c.bytes(&r.Entry)
+	number(c, &r.Forwarded)
+	decides := r.Will != nil
+	if c.flags(&decides); !decides {
+		return
+	}
+	if c.reads {
+		r.Will = new(Will)
+	}
+	number(c, &r.Will.Queue)
+	number(c, &r.Will.Event)
+}
+
+func (h *Host) code(c *codec) {
+	c.text(&h.Name)
+	number(c, &h.Revision)
+}
+
+func (r *Enqueue) code(c *codec) {
+	r.Host.code(c)
+	var keeper message.Keeper
+	var last *message.Message
+	list(c, &r.Items, func(c *codec, it *Item) {
+		number(c, &it.Queue)
+		number(c, &it.QoS)
+		same, once, delayed := it.Message == last, it.Dedup != nil, it.Delay != nil
+		c.flags(&same, &once, &delayed)
+		c.require(last != nil || !same)
+		if !same {
+			c.message(it.Message)
+		}
+		if last = it.Message; c.reads {
+			last = readItem(c, r.Items, &keeper, same, once, delayed)
+		}
+		if once {
+			codeDedup(c, it)
+		}
+		if delayed {
+			c.time(&it.Delay.Due)
+			list(c, &it.Delay.ExtraKeys, (*codec).text)
+		}
+	})
+}
+
+// readItem completes the last of the items with its message, and makes its optional parts.
+func readItem(c *codec, items []Item, keeper *message.Keeper, same, once, delayed bool) *message.Message {
+	it := &items[len(items)-1]
+	if same && c.err == nil {
+		it.Message = items[len(items)-2].Message
+	} else {
+		it.Message = keeper.Clone(&c.last, max(1, cap(items)-len(items)+1))
+	}
+	if once {
+		it.Dedup = new(dedup.Message)
+	}
+	if delayed {
+		it.Delay = new(Delay)
+	}
+	return it.Message
+}
+
+func codeDedup(c *codec, it *Item) {
+	d := it.Dedup
+	number(c, &it.Share)
+	number(c, &d.Producer)
+	numbers(c, &d.Packet, &d.Shards)
+	c.text(&d.Tag)
+	c.flags(&d.Repeated)
+}
+
+func (r *Retain) code(c *codec) {
+	r.Host.code(c)
+	if c.message(r.Message); c.reads {
+		r.Message = c.last.Clone()
+	}
+	if r.Reports || c.reads && len(c.data) > 0 { // it ends its envelope, and earlier versions ignore what follows
+		c.flags(&r.Reports)
+	}
+}
+
+func (r *Part) code(c *codec) {
+	r.Enqueue.code(c)
+	list(c, &r.Settle, func(c *codec, s *Settlement) { s.code(c) })
+	rejects := len(r.Reject) > 0
+	if c.flags(&r.IsMove, &r.IgnoreLimits, &r.Prepares, &rejects); rejects {
+		list(c, &r.Reject, func(c *codec, s *Settlement) { s.code(c) })
+	}
+	for i := range r.ID {
+		number(c, &r.ID[i])
+	}
+	number(c, &r.Coordinator)
+}
+
+func (s *Settlement) code(c *codec) {
+	numbers(c, &s.Queue, &s.Consumer)
+	list(c, &s.Runs, codeRun)
+}
+
+// maxDeliveries bounds the deliveries of all runs in a parcel, and with that the work that a few bytes can ask for.
+const maxDeliveries = 1 << 26
+
+func codeRun(c *codec, r *queue.Run) {
+	numbers(c, &r.Tag, &r.ID)
+	numbers(c, &r.Length, &r.Count)
+	c.deliveries += uint64(r.Length)
+	c.require(r.Length > 0 && c.deliveries <= maxDeliveries && r.Tag > 0 && max(r.Tag, r.ID) <= math.MaxInt64-uint64(r.Length))
+}
+
+// code has the record as an entry of its own.
+func (r *Write) code(c *codec) {
+	var entry []byte
+	if !c.reads {
+		entry = record.Append(binary.AppendVarint(nil, 0), r.Record)
+	}
+	if c.bytes(&entry); !c.reads {
+		return
+	}
+	var in record.Reader
+	err := in.Reset(entry)
+	if c.require(err == nil && in.More()); c.err == nil {
+		r.Record, err = in.Next()
+		c.require(err == nil)
+	}
+}
+
+func (r *Update) code(c *codec) {
+	numbers(c, &r.Round, &r.NextTag, &r.Window)
+	codeMarks(c, &r.Marks)
+	r.Settlement.code(c)
+	codeOutcome(c, &r.Outcome)
+	c.bytes(&r.Annotations)
+	codeChange(c, &r.Change)
+	c.flags(&r.Waits, &r.Uses, &r.Receives)
+}
+
+func codeOutcome(c *codec, o *queue.Outcome) {
+	number(c, o)
+	c.require(*o <= queue.FailUndeliverable)
+}
+
+const (
+	changeNone uint8 = iota
+	changeStop
+	changeSuspend
+	changeRemove
+	changePrefetch
+	changeGrant
+	changeRedeliver
+)
+
+// changes has an empty change of each kind.
+var changes = [...]queue.Request{
+	changeStop: queue.StopConsumer{}, changeSuspend: queue.SuspendConsumer{}, changeRemove: queue.RemoveConsumer{},
+	changePrefetch: queue.SetPrefetch{}, changeGrant: queue.GrantCredit{}, changeRedeliver: queue.Redeliver{},
+}
+
+func kindOfChange(r queue.Request) uint8 {
+	switch r.(type) {
+	case queue.StopConsumer:
+		return changeStop
+	case queue.SuspendConsumer:
+		return changeSuspend
+	case queue.RemoveConsumer:
+		return changeRemove
+	case queue.SetPrefetch:
+		return changePrefetch
+	case queue.GrantCredit:
+		return changeGrant
+	case queue.Redeliver:
+		return changeRedeliver
+	}
+	return changeNone
+}
+
+func codeChange(c *codec, v *queue.Request) {
+	change, kind := *v, kindOfChange(*v)
+	number(c, &kind)
+	if c.require(int(kind) < len(changes)); c.reads && c.err == nil {
+		change = changes[kind]
+	}
+	switch r := change.(type) {
+	case queue.SetPrefetch:
+		number(c, &r.Limit)
+		change = r
+	case queue.GrantCredit:
+		number(c, &r.UpTo)
+		c.flags(&r.Drain, &r.Ask)
+		change = r
+	case queue.Redeliver:
+		list(c, &r.Tags, number[uint64])
+		c.flags(&r.Only)
+		change = r
+	}
+	if c.reads {
+		*v = change
+	}
+}
+
+func (r *Register) code(c *codec) {
+	number(c, &r.Epoch)
+	list(c, &r.Consumers, func(c *codec, r *Registration) {
+		r.Settlement.code(c)
+		r.Options.code(c)
+		numbers(c, &r.Order, &r.Round, &r.NextTag, &r.Window, &r.Asks)
+		c.require(r.NextTag > 0 && r.NextTag <= math.MaxInt64)
+		numbers(c, &r.Given, &r.UpTo)
+		c.flags(&r.Stopped, &r.Suspended, &r.Drain, &r.Ask, &r.OnlyAgain)
+		list(c, &r.Again, number[uint64])
+		codeMarks(c, &r.Marks)
+	})
+}
+
+func codeMarks(c *codec, marks *queue.Marks) {
+	list(c, (*[]queue.Mark)(marks), func(c *codec, m *queue.Mark) {
+		number(c, &m.Priority)
+		number(c, &m.ID)
+	})
+	c.require(len(*marks) <= 1+math.MaxUint8)
+}
+
+func (o *Options) code(c *codec) {
+	numbers(c, &o.Limit, &o.Priority)
+	leased := o.Lease != 0
+	c.flags(&o.Exclusive, &o.Credited, &o.Passive, &o.Discard, &o.Browse, &leased)
+	if c.bytes(&o.Selector); leased {
+		number(c, &o.Lease)
+	}
+}
+
+func (r *Call) code(c *codec) {
+	numbers(c, &r.Epoch, &r.ID, &r.Queue, &r.Consumer, &r.Before)
+	number(c, &r.Operation)
+	c.require(r.Operation < operations)
+	r.Options.code(c)
+	list(c, &r.Numbers, number[uint64])
+	number(c, &r.Without)
+	c.flags(&r.Unused, &r.On)
+}
+
+func (c *codec) stamp(shard *int, s *Stamp) {
+	number(c, shard)
+	numbers(c, &s.Term, &s.Epoch, &s.Sequence)
+}
+
+// event codes an event. Deliveries that were read lack their messages, which are in messages, in the same order.
+func (c *codec) event(e *Event, messages *[]message.Message) {
+	number(c, &e.Kind)
+	switch e.Kind {
+	case Done:
+		codeWatermark(c, &e.Watermark)
+	case Applied:
+		codeWatermark(c, &e.Watermark)
+		number(c, &e.Index)
+	case Resend:
+	case Delivered:
+		numbers(c, &e.Consumer, &e.Round)
+		list(c, &e.Deliveries, func(c *codec, d *queue.Delivery) {
+			if codeDelivery(c, d); c.reads {
+				*messages = append(*messages, c.last)
+			}
+		})
+	case Credited:
+		numbers(c, &e.Consumer, &e.Round, &e.Asks)
+		numbers(c, &e.Credit.Given, &e.Credit.Left, &e.Credit.Drained)
+		number(c, &e.Credit.Available)
+		c.flags(&e.Credit.Drain)
+	case Cancelled:
+		number(c, &e.Consumer)
+	case Counted:
+		backlogs := slices.ContainsFunc(e.Counts, func(n Counts) bool { return n.Backlog })
+		c.flags(&e.All, &backlogs)
+		list(c, &e.Counts, func(c *codec, n *Counts) {
+			numbers(c, &n.Queue, &n.Published, &n.Delivered, &n.Settled)
+			numbers(c, &n.Unacked, &n.Consumers)
+			c.require(n.Unacked >= 0 && n.Consumers >= 0)
+			if backlogs {
+				c.flags(&n.Backlog)
+			}
+		})
+	case Answered:
+		if number(c, &e.Call); c.reads {
+			e.Result = new(Result)
+		}
+		e.Result.code(c)
+	default:
+		c.require(false)
+	}
+}
+
+func codeWatermark(c *codec, w *sequence.Watermark) {
+	if !c.reads {
+		c.data = w.Append(c.data)
+		return
+	}
+	*w = sequence.Watermark{}
+	rest, err := w.Decode(c.data)
+	c.data = rest
+	c.require(err == nil)
+}
+
+func codeDelivery(c *codec, d *queue.Delivery) {
+	numbers(c, &d.Tag, &d.ID)
+	c.require(max(d.Tag, d.ID) < math.MaxInt64) // they come back in runs
+	numbers(c, &d.Count, &d.Size)
+	numbers(c, &d.Priority, &d.QoS)
+	c.time(&d.Expiry)
+	retained, shared := d.Has(queue.Retained), d.Has(queue.Shared)
+	c.flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received)
+	if c.reads {
+		d.SetFlag(queue.Retained, retained)
+		d.SetFlag(queue.Shared, shared)
+	}
+	c.bytes(&d.Annotations)
+	c.message(d.Message)
+}
+
+func (r *Result) code(c *codec) {
+	number(c, &r.Code)
+	c.text(&r.Text)
+	delivers := r.Delivery.Message != nil
+	c.flags(&r.Gone, &r.Busy, &r.OK, &delivers)
+	numbers(c, &r.Ready, &r.Unacked, &r.Consumers, &r.Removed, &r.Unreadable)
+	numbers(c, &r.Before, &r.Order, &r.NextTag)
+	c.require(r.NextTag <= math.MaxInt64)
+	list(c, &r.Runs, codeRun)
+	list(c, &r.Standby, number[uint64])
+	if !delivers {
+		return
+	}
+	if codeDelivery(c, &r.Delivery); c.reads {
+		r.Delivery.Message = c.last.Clone()
+	}
+}
