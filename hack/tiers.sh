@@ -151,19 +151,19 @@ step_unit() { ## unit tests and scenarios, with few random rounds and without th
 step_unit-long() { ## the same with all tests and rounds, and without the tag faults; the tests of the benchmark
   go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
   in_product ./broker/internal/cluster/inject
-  in_product ./broker/hub -run FoundAtOnce
+  in_product ./broker/internal/hub -run FoundAtOnce
   in_test ./bench/...
 }
 step_layers() { ## the order of imports, and the owners of goroutines
   in_test ./layers
 }
 step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package control
-  in_product -run 'Controls$' ./broker/internal/cluster/sim ./broker/hub
+  in_product -run 'Controls$' ./broker/internal/cluster/sim ./broker/internal/hub
 }
 step_race() { ## the race detector on storage, replication and the shards, without their slowest tests
   local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
   with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$' ./broker/{journal,commit,cluster,peer,outbox,watchdog}
-  with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/hub
+  with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/internal/hub
 }
 step_race-long() { ## the race detector on all packages with goroutines
   # State machines, codecs and generators have none. The race detector would only slow their random tests down.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // authorize reports whether a user may do something. It makes the same checks as for a client, and changes nothing.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // Publishers send the same basic.publish over and over, each time with another header and body. A method that equals the

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // replyTo is the queue name by which a client asks for direct replies: it consumes from it, publishes requests with it in

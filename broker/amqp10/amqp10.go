@@ -44,8 +44,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/idle"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // Endpoint serves AMQP 1.0 connections. Its methods are safe for concurrent use.

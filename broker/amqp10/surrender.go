@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // A link that attaches through another node of a cluster is stolen in two steps: its connection hands the terminus over as it does for

@@ -9,9 +9,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/usage"
 )
 
 var errSingleNode = errcode.Errorf(errcode.Precondition, "this node is not a member of a cluster: start it with a peer listener (--listen peer://HOST:PORT)")
@@ -50,8 +50,8 @@ func (s *Service) members(v membership.View) client.Members {
 	if _, err := s.hub.Outage(); err != nil {
 		holders = slices.DeleteFunc(holders, func(m uint64) bool { return m == own.Number })
 	}
-	clients := s.hub.Usage().ByPeer(usage.Key{Kind: usage.Clients})
-	clients[own.Number] = s.hub.Usage().Here(usage.Key{Kind: usage.Clients})
+	clients := s.hub.Usage().ByPeer(quota.Key{Kind: quota.Clients})
+	clients[own.Number] = s.hub.Usage().Here(quota.Key{Kind: quota.Clients})
 	for _, p := range v.Progress() {
 		m := client.Member{
 			Name: p.Name, Address: p.Address, Number: p.Member, State: string(p.State), Responds: p.Responds,

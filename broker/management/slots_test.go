@@ -5,7 +5,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
 

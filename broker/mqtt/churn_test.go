@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"

@@ -33,8 +33,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/idle"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // Endpoint serves MQTT connections. Its methods are safe for concurrent use.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"

@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/exporter"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // metricsScheme is that of the listeners that serve metrics and health checks without a login.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // Forced is the result of ForceNewCluster.

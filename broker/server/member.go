@@ -12,8 +12,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin"
 	link "github.com/turnstone-mq/turnstone/broker/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/hub"
-	"github.com/turnstone-mq/turnstone/broker/usage"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
 )
 
 // The topics below $SYS/broker have the broker's statistics, under the names that mosquitto(8) gives them. Counts of
@@ -133,7 +133,7 @@ type figure struct {
 	value uint64
 }
 
-func (f figure) key() usage.Key { return usage.Key{Kind: usage.Statistic, Name: f.topic} }
+func (f figure) key() quota.Key { return quota.Key{Kind: quota.Statistic, Name: f.topic} }
 
 // share reports figures to the other nodes.
 func (b *bulletin) share(figures ...figure) {

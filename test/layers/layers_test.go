@@ -33,15 +33,15 @@ var levels = [][]string{
 	{"broker/management", "broker/exporter", "broker/amqp10/filter", "broker/amqp10/management", "broker/amqp10/subscription", "broker/amqp10/terminus"},
 	{"broker/amqp10/node", "broker/amqp10/section", "broker/amqp10/dedup", "broker/amqp10/sasl"},
 	{"broker/amqp10/fault", "broker/amqp10/smallmap", "broker/endpoint/unacked"},
-	{"broker/hub", "broker/endpoint", "broker/internal/cluster/sim", "broker/backup/s3"},
-	{"broker/internal/engine/metadata/metarpc", "broker/publisher", "broker/migration"},
-	{"broker/session", "broker/producer", "broker/batch"},
-	{"broker/transaction", "broker/internal/engine/metadata/liveness"},
-	{"broker/internal/engine/shard", "broker/internal/engine/metadata", "broker/usage"},
+	{"broker/internal/hub", "broker/endpoint", "broker/internal/cluster/sim", "broker/backup/s3"},
+	{"broker/internal/engine/metadata/metarpc", "broker/internal/hub/publish", "broker/internal/hub/migration"},
+	{"broker/internal/hub/session", "broker/internal/hub/session/producer", "broker/internal/hub/publish/batch"},
+	{"broker/internal/hub/transaction", "broker/internal/engine/metadata/liveness"},
+	{"broker/internal/engine/shard", "broker/internal/engine/metadata", "broker/internal/hub/quota"},
 	{"broker/internal/engine/shard/direct", "broker/internal/engine/shard/divergence", "broker/internal/engine/shard/shardrpc", "broker/internal/cluster/inject"},
 	{"broker/internal/engine/checkpoint", "broker/internal/engine/shard/body", "broker/internal/engine/shard/dedup", "broker/internal/engine/shard/deadletter", "broker/internal/engine/shard/delay", "broker/internal/engine/node", "broker/internal/cluster/transport", "broker/internal/cluster/barrier", "broker/internal/engine/shard/claim"},
 	{"broker/internal/cluster/replication", "broker/internal/storage/scrub"},
-	{"broker/internal/cluster/membership", "broker/internal/engine/record", "broker/internal/storage/commit", "broker/internal/storage/compaction", "broker/internal/storage/alarm", "broker/internal/engine/node/shutdown", "broker/internal/engine/arguments", "broker/throttle"},
+	{"broker/internal/cluster/membership", "broker/internal/engine/record", "broker/internal/storage/commit", "broker/internal/storage/compaction", "broker/internal/storage/alarm", "broker/internal/engine/node/shutdown", "broker/internal/engine/arguments", "broker/internal/hub/publish/throttle"},
 	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/auth", "broker/internal/model/policy", "broker/definitions", "broker/mosquitto", "broker/internal/storage/raftgroup", "broker/mapping", "broker/backup"},
 	{"broker/internal/model/catalog", "broker/internal/model/events", "broker/internal/storage/journal", "broker/internal/model/message", "broker/config", "broker/metrics", "broker/admin/client"},
 	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/internal/engine/shard/lease", "broker/internal/platform/keylock", "broker/internal/platform/rate", "broker/outbox", "broker/internal/model/topic", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/idle", "broker/internal/platform/cgroup", "internal/textfile"},
@@ -63,20 +63,20 @@ type rule struct {
 }
 
 var rules = []rule{{
-	in:  []string{"broker/hub", "broker/publisher"},
+	in:  []string{"broker/internal/hub", "broker/internal/hub/publish"},
 	not: []string{module + "/broker/mqtt", module + "/broker/amqp091", module + "/broker/amqp10"},
 	why: "the hub is the broker without a protocol: protocol-specific functions are passed to it",
 }, {
 	in: []string{"broker/mqtt", "broker/amqp091", "broker/amqp10", "broker/admin", "broker/management", "broker/server"},
-	not: []string{module + "/broker/internal/engine/shard", module + "/broker/session", module + "/broker/internal/storage/commit", module + "/broker/internal/engine/record",
-		module + "/broker/publisher", module + "/broker/batch", module + "/broker/transaction", module + "/broker/producer", module + "/broker/internal/engine/node"},
+	not: []string{module + "/broker/internal/engine/shard", module + "/broker/internal/hub/session", module + "/broker/internal/storage/commit", module + "/broker/internal/engine/record",
+		module + "/broker/internal/hub/publish", module + "/broker/internal/hub/publish/batch", module + "/broker/internal/hub/transaction", module + "/broker/internal/hub/session/producer", module + "/broker/internal/engine/node"},
 	why: "endpoints know names and permissions; message storage is behind the hub",
 }, {
 	in:  []string{"broker/management"},
 	not: []string{"net", "github.com/coder/websocket"},
 	why: "one service decides for every HTTP API; their handlers are above it",
 }, {
-	in:  []string{"broker/internal/engine/shard", "broker/internal/storage/commit", "broker/batch", "broker/transaction", "broker/internal/engine/checkpoint", "broker/internal/engine/shard/dedup"},
+	in:  []string{"broker/internal/engine/shard", "broker/internal/storage/commit", "broker/internal/hub/publish/batch", "broker/internal/hub/transaction", "broker/internal/engine/checkpoint", "broker/internal/engine/shard/dedup"},
 	not: []string{module + "/broker/internal/model/policy", module + "/broker/internal/model/catalog", module + "/broker/internal/model/topic"},
 	why: "a shard knows ids, positions, bytes and time; names, permissions and connections are above it",
 }, {

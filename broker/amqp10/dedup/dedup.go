@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // A Set is the unsettled deliveries of one sender. It belongs to the owner of the link's terminus; only Entry.Decide and

@@ -6,7 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // A dynamic node is a queue that the broker creates and names for a link. With delete-on-close it is the connection's own,

@@ -3,7 +3,7 @@ package unacked
 import (
 	"math/bits"
 
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // maxRun is how many deliveries a run has at most: those of its bitmap.

@@ -2,7 +2,7 @@ package unacked
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
 // CheckInterval is the interval in seconds of the check for overdue deliveries, and the most by which a delivery may be

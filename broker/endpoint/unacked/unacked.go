@@ -7,7 +7,7 @@ package unacked
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 

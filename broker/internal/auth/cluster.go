@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 )
 
-// The authorities of a cluster share failed logins, verified passwords, the use of rates, and a secret. Package usage carries them.
+// The authorities of a cluster share failed logins, verified passwords, the use of rates, and a secret. Package quota carries them.
 
 // An Observer learns what the other nodes should know. Its functions must not block.
 type Observer struct {

@@ -1,0 +1,127 @@
+package hub
+
+import (
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// AuthorizationRequest asks whether a user may perform an operation.
+type AuthorizationRequest struct {
+	User, VirtualHost, ClientID string
+	Action                      auth.Action
+	// Target is the name of an exchange or queue, or the topic or filter of a publish or subscribe: of MQTT, or with
+	// Exchange a routing or binding key of AMQP.
+	Target   string
+	Exchange string
+}
+
+// Authorize returns the decision that the broker would make for the user, with the same checks in the same order.
+// Renamed is the topic or filter after topic policies have renamed it.
+func (h *Hub) Authorize(q AuthorizationRequest) (d auth.Decision, renamed string) {
+	i := h.authority.Inquire(q.User, q.VirtualHost, q.ClientID)
+	switch q.Action {
+	case auth.ActionConfigure:
+		i.Configure(q.Target)
+	case auth.ActionWrite:
+		i.Write(q.Target)
+	case auth.ActionRead:
+		i.Read(q.Target)
+	case auth.ActionPublish:
+		renamed = h.decidePublish(i, q)
+	case auth.ActionSubscribe:
+		renamed = h.decideSubscribe(i, q)
+	}
+	return i.Decision, renamed
+}
+
+func (h *Hub) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name string) {
+	name = q.Target
+	if q.Exchange == "" {
+		q.Exchange = h.Config().MQTT.Exchange
+		name = h.decideName(i, name, topic.CheckName, i.Access.RenameTopic)
+	} else {
+		name = h.mappingIn(q.VirtualHost).Topic(name)
+	}
+	if publish.IsBridgeState(name, q.ClientID) {
+		i.Allow("every client may say here whether it is connected, as bridges do")
+		return name
+	}
+	i.Write(q.Exchange)
+	byTopic := h.decideExchange(i, q, true)
+	if err := publish.CheckReserved(h.mappingIn(q.VirtualHost), name); err != nil {
+		i.Refuse(err)
+	}
+	if byTopic {
+		i.Publish(q.Exchange, name)
+	}
+	return name
+}
+
+func (h *Hub) decideSubscribe(i *auth.Inquiry, q AuthorizationRequest) (filter string) {
+	kind, rest, err := topic.Parse(q.Target)
+	switch {
+	case q.Exchange != "":
+		rest = h.mappingIn(q.VirtualHost).Topic(q.Target)
+	case err != nil:
+		i.Refuse(errcode.Errorf(errcode.BadTopic, "filter '%s' %v", q.Target, err))
+		return q.Target
+	case kind == topic.OfQueue:
+		i.Read(rest)
+		return q.Target
+	default:
+		q.Exchange = h.Config().MQTT.Exchange
+		i.Access = i.Access.OverMQTT()
+		rest = h.decideName(i, rest, topic.CheckFilter, i.Access.RenameFilter)
+	}
+	i.Read(q.Exchange)
+	byTopic := h.decideExchange(i, q, false)
+	if byTopic {
+		i.Subscribe(q.Exchange, rest)
+	}
+	return rest
+}
+
+// mappingIn returns the mapping of a virtual host; the default if it does not exist, which is refused anyway.
+func (h *Hub) mappingIn(vhost string) topic.Mapping {
+	v, err := h.VirtualHost(vhost)
+	if err != nil {
+		return topic.SwapDots
+	}
+	return v.mapping()
+}
+
+// decideName checks a topic or filter of MQTT, and renames it.
+func (h *Hub) decideName(i *auth.Inquiry, name string, check func(string, int) error, rename func(string) (string, error)) string {
+	if err := check(name, h.Config().Limits.TopicLevels); err != nil {
+		i.Refuse(errcode.Errorf(errcode.BadTopic, "'%s' %v", name, err))
+		return name
+	}
+	renamed, err := rename(name)
+	if err != nil {
+		i.Refuse(errcode.Errorf(errcode.BadTopic, "%v", err))
+		return name
+	}
+	return renamed
+}
+
+// decideExchange reports whether an exchange routes by topic. It refuses one that does not exist or accepts nothing from clients.
+func (h *Hub) decideExchange(i *auth.Inquiry, q AuthorizationRequest, publish bool) (byTopic bool) {
+	v, err := h.VirtualHost(q.VirtualHost)
+	if err != nil {
+		i.Refuse(fmt.Errorf("virtual host: %w", err))
+		return false
+	}
+	spec, ok := v.router.Exchange(q.Exchange)
+	switch {
+	case !ok:
+		i.Refuse(errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
+	case spec.Internal && publish:
+		i.Refuse(errcode.Errorf(errcode.Refused, "cannot publish to internal exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
+	}
+	return ok && spec.RoutesAs() == object.ExchangeTopic
+}

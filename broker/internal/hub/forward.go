@@ -1,0 +1,113 @@
+package hub
+
+import (
+	"cmp"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Messages reach an exchange without a publisher when they die in a queue, when an exchange with an alternate cannot
+// route them, and by bindings between exchanges. The user who declares such a path is responsible for it, and needs
+// the permissions of a publisher for every topic that it can carry. They are checked once, at the declaration, as in
+// RabbitMQ: the declaration stays in force when the user is deleted, or its permissions change.
+
+// everyTopic is the filter of messages whose routing keys are not known.
+const everyTopic = "#"
+
+// mayForward reports whether a user may have messages forwarded to an exchange; filter, in MQTT form, matches their topics.
+func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) error {
+	if err := access.Write(exchange); err != nil {
+		return err
+	}
+	if err := publish.CheckReserved(v.mapping(), filter); err != nil {
+		return err
+	}
+	// An exchange that does not exist yet may become a topic exchange.
+	if spec, ok := v.router.Exchange(exchange); ok && spec.RoutesAs() != object.ExchangeTopic {
+		return nil
+	}
+	return access.PublishAll(exchange, filter)
+}
+
+// mayDeadLetter reports whether a user may declare a queue with the dead-letter exchange that its arguments name, if any.
+func (v *VirtualHost) mayDeadLetter(access *auth.Access, name string, a object.Arguments) error {
+	exchange, ok, err := a.Text("x-dead-letter-exchange")
+	if err != nil || !ok {
+		return precondition(err)
+	}
+	if err := access.Read(name); err != nil {
+		return err
+	}
+	filter := everyTopic
+	if key, ok, _ := a.Text("x-dead-letter-routing-key"); ok {
+		filter = v.mapping().Topic(key)
+	}
+	return v.mayForward(access, exchange, filter)
+}
+
+// mayDivert reports whether a user may declare an exchange with the alternate exchange that its arguments name, if any.
+func (v *VirtualHost) mayDivert(access *auth.Access, name string, a object.Arguments) error {
+	alternate, ok, err := a.Text(object.AlternateExchange)
+	if err != nil || !ok {
+		return precondition(err)
+	}
+	if err := access.Read(name); err != nil {
+		return err
+	}
+	return v.mayForward(access, alternate, everyTopic)
+}
+
+// MayApplyPolicy reports whether a user may have the messages forwarded that a policy forwards, if any: it must be able to
+// declare the same for each queue and exchange that the policy matches now.
+func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error {
+	p, err := object.Decode[object.PolicySpec](o)
+	if err != nil {
+		return precondition(err)
+	}
+	names, err := pattern.Compile(p.Pattern)
+	if err != nil {
+		return precondition(err)
+	}
+	var errs []error
+	mayRead := func(name string) {
+		if names.Match(name) {
+			errs = append(errs, access.Read(name))
+		}
+	}
+	if exchange, ok, _ := p.Definition.Text("dead-letter-exchange"); ok || p.Definition["dead-letter-routing-key"] != nil {
+		errs = append(errs, v.mayForward(access, exchange, everyTopic))
+		for _, q := range v.AppendQueues(nil) {
+			mayRead(q.Name())
+		}
+	}
+	if alternate, ok, _ := p.Definition.Text(object.AlternateExchange); ok {
+		errs = append(errs, v.mayForward(access, alternate, everyTopic))
+		for _, x := range v.router.Exchanges() {
+			mayRead(x.Name)
+		}
+	}
+	return cmp.Or(errs...)
+}
+
+// mayBindExchange reports whether a user may have an exchange forward its messages to another one. The key of the binding
+// does not limit their topics: a message matches it by any key of CC and BCC, and continues with all of its keys.
+func (v *VirtualHost) mayBindExchange(access *auth.Access, b Binding) error {
+	source, _ := v.router.Exchange(b.Source)
+	if kind := source.RoutesAs(); kind == object.ExchangeTopic || kind == object.ExchangeDirect {
+		if err := v.mayForward(access, b.Destination, v.mapping().Topic(b.Key)); err != nil { // the broker's own topics
+			return err
+		}
+	}
+	return v.mayForward(access, b.Destination, everyTopic)
+}
+
+func precondition(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &errcode.Error{Code: errcode.Precondition, Text: err.Error()}
+}

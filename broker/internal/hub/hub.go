@@ -1,0 +1,423 @@
+// Package hub is the broker without a protocol: virtual hosts with exchanges, queues, sessions and retained messages;
+// publish, consume, settle, declare. Endpoints translate their protocol into its calls and its effects into frames.
+// The package is internal to the broker.
+//
+// # How a message travels
+//
+// A connection's reader parses all packets that one read of the socket returned. For each message it asks its
+// Publisher for the Route of (exchange, key), which is cached, and calls Publish; at the end it calls Submit once.
+// Submit hands every queue concerned its messages as one batch. A transient queue is guarded by a lock: the
+// publisher's own goroutine enqueues and delivers, and nothing is copied when a consumer takes the message at once.
+// A durable queue belongs to one shard: a goroutine with a raft group. The shard proposes the batch as one entry,
+// and when the entry is durable and committed, applies it: enqueue, deliver, and only then confirm.
+// After Submit the reader calls Wait, which blocks while memory, disk or a rate limit is exhausted.
+//
+// # The meaning of an acknowledgement
+//
+// PublisherOptions.Confirmed is called when every queue that a message was routed to has it: for durable messages in durable queues
+// and sessions after the fsync that covers them, otherwise when it is in memory. It is the same for MQTT PUBACK and AMQP confirms.
+//
+// # Call order and locks
+//
+// A Sink is called by the goroutine that owns the queue, with the queue's lock held: it appends to its connection's
+// outbox and returns. An endpoint therefore never calls the hub while it holds a lock that its Sink or its Confirmed
+// callback takes.
+package hub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/scatter"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node/shutdown"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// Options of Open.
+type Options struct {
+	Config config.Config
+	// FS and Dir are the location of the journal.
+	FS  vfs.FS
+	Dir string
+	// Incarnation identifies the data directory; the admin API returns it, so that a lost directory is noticed.
+	Incarnation string
+	Logger      *slog.Logger
+	// Fatal is called when the journal cannot continue (an fsync failed or does not end): the process must end, without a clean
+	// stop.
+	Fatal func(error)
+	// DeadLetter converts a message that died into the one for the dead-letter exchange. Nil passes it on unchanged.
+	DeadLetter func(*message.Message, Death) Dead
+	// Attributes returns the routing attributes of a delayed message, which is routed without its protocol's
+	// endpoint. Nil: it has none.
+	Attributes func(*message.Message) router.Attributes
+	// Group returns the group of a message, nil for none, and whether the message is the last one of it. Nil: there are no groups.
+	Group func(*message.Message) (id []byte, closes bool)
+	// Header returns a header of a message as text; nil when it has none of that name. Nil: no message has headers.
+	Header func(m *message.Message, name string) []byte
+	// Selector returns the filter of a ConsumerOptions.Selector, which it must not trust. Nil: selectors of other nodes are refused.
+	Selector func(encoded []byte) (queue.Filter, error)
+	// Annotate returns the annotations of a message with those added that a consumer leaves on it. It must change neither its
+	// arguments nor, later, its result. Nil: they are appended.
+	Annotate func(old, added []byte) []byte
+	// JSONProperties are the MQTT properties of the hub's own messages with a JSON payload.
+	JSONProperties []byte
+	// Now returns the time in milliseconds since 1970; nil is the real clock.
+	Now func() int64
+	// Peers connect the node with the other members of a cluster; nil for a single node.
+	Peers *Peers
+	// Version is that of the program, which the other members show.
+	Version string
+}
+
+func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
+	if o.Selector == nil {
+		return nil, errcode.Errorf(errcode.Precondition, "the node that leads the queue does not evaluate selectors")
+	}
+	return o.Selector(encoded)
+}
+
+func (o *Options) annotate(old, added []byte) []byte {
+	if o.Annotate == nil {
+		return slices.Concat(old, added)
+	}
+	return o.Annotate(old, added)
+}
+
+// ReasonRejected is the reason of a death by a consumer's rejection.
+const ReasonRejected = "rejected"
+
+// Hub is one running broker. Its methods are safe for concurrent use.
+type Hub struct {
+	store          *shard.Store
+	logger         *slog.Logger
+	now            func() int64 // milliseconds since 1970
+	incarnation    string
+	jsonProperties []byte
+	unknown        unknownArguments
+	deadLetter     func(*message.Message, Death) Dead
+	attributes     func(*message.Message) router.Attributes
+	authority      *auth.Authority
+	parameters     *budget.Account // of global parameters; it belongs to no virtual host
+	permissions    chan struct{}   // has room for one: permissions have changed
+	closing        chan struct{}   // closed by Close
+	origins        atomic.Uint64
+	lastHostSpec   atomic.Pointer[decodedHostSpec]
+
+	keeper  *liveness.Keeper // nil on a single node; see cluster.go
+	relay   *metarpc.Relay   // likewise
+	usage   *quota.Tracker   // likewise
+	scatter *scatter.Node    // likewise
+	joins   bool             // the member has started without the catalogue of its cluster; see AwaitCatalogue
+
+	metadata *metadata.Store
+	reserved []reservation           // while a change is made; see names.go
+	past     *migration.PastPolicies // nil until recovery meets an undecided record
+	events   *events.Queue[eventSource]
+	running  *crash.Group // of the store, whose Close waits for it
+
+	mu     sync.RWMutex
+	hosts  map[string]*VirtualHost // guarded by mu
+	closed atomic.Bool             // set under mu
+}
+
+// Open recovers the state from the journal in o.Dir and starts to serve it:
+//
+//  1. Scan the journal (node.Open).
+//  2. Replay the metadata, and install its virtual hosts, exchanges, queues and bindings.
+//  3. Restore each shard from its checkpoint and its log, and adopt its sessions and producers.
+//  4. Start the groups, and wait until all take proposals.
+//  5. Finish the transactions and deletions that a crash left open, and move retained messages to the shards of their slots.
+//  6. Start expiry, dead-lettering, delayed messages and wills.
+//  7. Move messages that an older version left in other shards, and create the virtual host "/" in a new directory.
+//  8. With Options.Peers: found a cluster unless there is one, and ask for a lease. Without: delete a cluster's transient objects.
+//
+// A member of a cluster whose data is damaged waits until it can join as a new member.
+func Open(o Options) (*Hub, error) {
+	h, err := open(o)
+	if p := o.Peers; p == nil || !p.Join || p.Rejoin || !node.IsDamage(err) {
+		return h, err
+	}
+	if o.Logger != nil {
+		o.Logger.Error("cannot use the data directory; the node joins again when the other members have a quorum", "error", err)
+	}
+	o.Peers = new(*o.Peers)
+	o.Peers.Rejoin = true
+	return open(o)
+}
+
+func open(o Options) (*Hub, error) {
+	h, err := newHub(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.recover(); err != nil {
+		h.closed.Store(true)
+		return nil, errors.Join(err, h.store.Journal().Close())
+	}
+	_, listed := h.metadata.Roster().Member(h.Member())
+	h.joins = !listed && !h.store.Founds()
+	h.running.Go(h.publishEvents) // ends when events is closed
+	if err := h.start(); err != nil {
+		return nil, errors.Join(err, h.Close(context.Background()))
+	}
+	h.running.Go(h.metadata.Follow)   // ends when Close stops the metadata
+	h.running.Go(h.followPermissions) // ends when the store stops
+	if err = h.ensureDefaults(); err == nil && h.keeper != nil {
+		err = h.startMember()
+	} else if err == nil {
+		err = h.deleteTransient()
+	}
+	if err != nil {
+		return nil, errors.Join(err, h.Close(context.Background()))
+	}
+	onOpen(h)
+	return h, nil
+}
+
+// onOpen gets each hub that is open. Only a build with the tag faults replaces it.
+var onOpen = func(*Hub) {}
+
+// wallClock is the default of Options.Now. Only a build with the tag faults replaces it.
+var wallClock = func() int64 { return time.Now().UnixMilli() }
+
+// newHub opens the journal, and returns a hub without objects and shards.
+func newHub(o Options) (*Hub, error) {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Now == nil {
+		o.Now = wallClock
+	}
+	h := &Hub{
+		logger:         o.Logger,
+		now:            o.Now,
+		incarnation:    o.Incarnation,
+		jsonProperties: o.JSONProperties,
+		deadLetter:     o.DeadLetter,
+		attributes:     o.Attributes,
+		hosts:          make(map[string]*VirtualHost),
+		events:         events.NewQueue[eventSource](),
+		permissions:    make(chan struct{}, 1),
+		closing:        make(chan struct{}),
+	}
+	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Logger: o.Logger}
+	if o.Peers != nil {
+		options.OnReceipt = func(r metadata.Receipt) { h.relay.HandleReceipt(r) }
+		options.OnSnapshot = func() { h.relay.HandleSnapshot() }
+	}
+	h.metadata = metadata.New(runtime{h}, options)
+	n, err := node.Open(node.Options{Config: o.Config, FS: o.FS, Dir: o.Dir, Logger: o.Logger, Now: o.Now, Fatal: o.Fatal, Incarnation: o.Incarnation, Peers: o.Peers})
+	if err != nil {
+		return nil, err
+	}
+	h.store = shard.NewStore(n, shard.Options{
+		Marker: shutdown.NewMarker(o.FS, o.Dir), Keys: arguments.KeyReaders{Group: o.Group, Header: o.Header},
+		CompileSelector: o.compileSelector, Annotate: o.annotate,
+		Metadata: h.metadata.Ask, FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
+		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
+		AwaitRevision: func(revision uint64) bool { return h.metadata.AwaitRevision(nil, revision) },
+		Settings:      func(q *shard.Queue) shard.Settings { return hostOf(q).settings(q) },
+	})
+	h.running = h.store.Running()
+	h.authority = auth.New(h.Configuration)
+	h.parameters = h.Budget().Open(budget.Objects, "")
+	if o.Peers != nil {
+		h.incarnation = n.Incarnation()
+		h.prepareMember()
+		h.trackUsage(o.Version)
+		h.connectManagement()
+	}
+	return h, nil
+}
+
+// startMetadata starts the group of the metadata.
+func (h *Hub) startMetadata() error {
+	if err := h.metadata.Start(); err != nil {
+		return err
+	}
+	h.running.Go(h.metadata.Run) // ends when Close closes it
+	return nil
+}
+
+// start starts the groups and the expiry of unused objects.
+func (h *Hub) start() error {
+	if err := h.startMetadata(); err != nil {
+		return err
+	}
+	if err := h.store.Start(h.metadata.Leads(), h.connect); err != nil {
+		return err
+	}
+	if err := transaction.Recover(h.store); err != nil {
+		return err
+	}
+	if err := migration.MoveRetained(h.store); err != nil {
+		return err
+	}
+	if err := h.store.Serve(); err != nil {
+		return err
+	}
+	if h.store.Replication() != nil {
+		h.running.Go(func() { transaction.RunResolver(h.store) }) // ends when the store stops
+	}
+	for _, v := range h.hosts {
+		v.serve()
+	}
+	if err := migration.MoveQueued(h.store); err != nil {
+		return err
+	}
+	h.store.BeginForwarding()
+	return nil
+}
+
+// serve starts the expiry of queues and sessions. The first may end while the last begin.
+func (v *VirtualHost) serve() {
+	v.mu.RLock()
+	queues := slices.Collect(maps.Values(v.queues))
+	v.mu.RUnlock()
+	for _, q := range queues {
+		q.BeginLease()
+	}
+	v.sessions.Serve()
+	v.producers.Serve()
+}
+
+// Methods of the store that callers of the hub need.
+
+// Config returns the current configuration.
+func (h *Hub) Config() config.Config { return h.store.Config() }
+
+// Configuration returns the current configuration without a copy. It is shared, and must not be changed.
+func (h *Hub) Configuration() *config.Config { return h.store.Configuration() }
+
+// Limits returns the current limits. They are shared, and must not be changed.
+func (h *Hub) Limits() *config.Limits { return h.store.Limits() }
+
+// Stats returns the hub's totals.
+func (h *Hub) Stats() *Stats { return h.store.Stats() }
+
+// Budget returns the account of all memory that clients cause.
+func (h *Hub) Budget() *budget.Budget { return h.store.Budget() }
+
+// BodyBytes returns how many bytes of durable messages queues hold in memory, MemoryBytes how many of transient ones
+// the broker holds.
+func (h *Hub) BodyBytes() int64   { return h.store.BodyBytes() }
+func (h *Hub) MemoryBytes() int64 { return h.store.Pressure().Memory.Used() }
+
+// Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
+func (h *Hub) Alarm() string { return h.store.Pressure().Alarm() }
+
+// Alarms reports whether memory and disk are short.
+func (h *Hub) Alarms() (memory, disk bool) { return h.store.Pressure().Alarms() }
+
+// JournalStats returns the journal's counters, JournalSegments how many segments it holds.
+func (h *Hub) JournalStats() journal.Stats { return h.store.Journal().Stats() }
+func (h *Hub) JournalSegments() int        { return len(h.store.Journal().Segments()) }
+
+// RaftProgress returns the progress of the raft groups: the metadata's, whose ID is zero, and then the shards'.
+func (h *Hub) RaftProgress() []raftgroup.Progress { return h.store.Groups().Progress() }
+
+// Image returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
+// before. Until the image was read or closed, the disk keeps files that are replaced meanwhile, and Close of the hub waits.
+func (h *Hub) Image() (*raftgroup.Image, error) { return h.store.Image() }
+
+// ensureDefaults makes the virtual host "/" in a new data directory.
+func (h *Hub) ensureDefaults() error {
+	if h.metadata.Revision() > 0 || !h.store.Founds() {
+		return nil
+	}
+	root, err := object.New(object.KindVirtualHost, "", object.DefaultVirtualHost, object.VirtualHostSpec{})
+	if err != nil {
+		return err
+	}
+	results, err := h.metadata.Apply(context.Background(), metadata.Request{Changes: []object.Change{{Object: root}}})
+	if err == nil && results[0].Outcome == object.Refused {
+		err = fmt.Errorf("create virtual host /: %s", results[0].Message)
+	}
+	return err
+}
+
+// Close stops the hub: it accepts nothing more, accepted operations become durable, then the journal is closed.
+// Connections should have been closed before. It is idempotent.
+func (h *Hub) Close(context.Context) error {
+	h.mu.Lock()
+	if h.closed.Load() {
+		h.mu.Unlock()
+		return nil
+	}
+	h.closed.Store(true)
+	hosts := slices.Collect(maps.Values(h.hosts))
+	h.mu.Unlock()
+	close(h.closing)
+	h.metadata.Stop()
+	h.events.Close() // while the shards still accept its messages
+	for _, v := range hosts {
+		v.sessions.Stop()
+		v.producers.Stop()
+	}
+	if h.keeper != nil {
+		h.store.EndForwarding()
+		h.keeper.Release()
+		h.relay.Close()
+	}
+	return h.store.Close(h.metadata.Close)
+}
+
+// Reconfigure applies the live keys of a configuration.
+func (h *Hub) Reconfigure(c config.Config) {
+	h.store.Reconfigure(c)
+	h.permissionsChanged() // of anonymous clients
+}
+
+func (h *Hub) stopping() bool { return h.closed.Load() }
+
+// Authority returns the authority, which authenticates and authorizes clients.
+func (h *Hub) Authority() *auth.Authority { return h.authority }
+
+// Incarnation returns the identifier of the data directory, or of the cluster.
+func (h *Hub) Incarnation() string { return h.incarnation }
+
+// NewOrigin returns a number for a connection, for no-local and exclusive queues. Numbers are never reused in a process,
+// and differ from those of other members.
+func (h *Hub) NewOrigin() uint64 { return h.origins.Add(1) }
+
+// VirtualHost returns a virtual host by name.
+func (h *Hub) VirtualHost(name string) (*VirtualHost, error) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if h.closed.Load() {
+		return nil, errcode.ErrClosed
+	}
+	v := h.hosts[name]
+	if v == nil {
+		return nil, errcode.Errorf(errcode.NotFound, "vhost %q not found", name)
+	}
+	return v, nil
+}

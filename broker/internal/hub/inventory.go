@@ -1,0 +1,103 @@
+package hub
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// The methods of this file show a virtual host to package management, which decides who may see it. They check no permission.
+
+// VirtualHosts returns the virtual hosts, sorted by name.
+func (h *Hub) VirtualHosts() []*VirtualHost {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return slices.SortedFunc(maps.Values(h.hosts), func(a, b *VirtualHost) int { return strings.Compare(a.Name(), b.Name()) })
+}
+
+// Object returns an object of the catalogue.
+func (h *Hub) Object(k object.Key) (object.Object, bool) { return h.metadata.Get(k) }
+
+// Spec returns the virtual host's spec.
+func (v *VirtualHost) Spec() object.VirtualHostSpec { return v.hub.hostSpec(v.Name()) }
+
+// AppendQueues appends the queues in any order, without those of MQTT sessions.
+func (v *VirtualHost) AppendQueues(dst []*Queue) []*Queue {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return append(dst, v.listed.all...)
+}
+
+// LookupQueue returns a queue, also an exclusive one; nil if there is none.
+func (v *VirtualHost) LookupQueue(name string) *Queue {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.queues[name]
+}
+
+// PoliciesOf returns a queue's arguments with the policies that apply to it.
+func (v *VirtualHost) PoliciesOf(q *Queue) policy.Applied { return v.applied(q) }
+
+// Policies returns the policies. The caller must not change them.
+func (v *VirtualHost) Policies() *policy.Set { return &v.policies }
+
+// Router returns the exchanges and bindings. The caller must not change them.
+func (v *VirtualHost) Router() *router.Table[*Queue] { return v.router }
+
+// Retained returns the retained messages. The caller must not change them.
+func (v *VirtualHost) Retained() *retain.Store { return v.state.Retained() }
+
+// LoadRetained replaces the stubs among retained messages by their messages; see shard.Host.LoadRetained.
+func (v *VirtualHost) LoadRetained(page []*message.Message) []*message.Message {
+	return v.state.LoadRetained(page)
+}
+
+// CatchUpRetained waits until Retained has the messages of a filter that are committed. It returns at once on a single node.
+func (v *VirtualHost) CatchUpRetained(ctx context.Context, filter string) error {
+	return v.state.CatchUpRetained(ctx, filter)
+}
+
+// Sessions returns the MQTT sessions.
+func (v *VirtualHost) Sessions() *session.Registry { return v.sessions }
+
+// TopicMapping returns how topics and routing keys are converted.
+func (v *VirtualHost) TopicMapping() topic.Mapping { return v.mapping() }
+
+// MessageCounts returns how many retained messages of clients and how many delayed messages there are.
+func (v *VirtualHost) MessageCounts() (retained, delayed int) {
+	return v.state.RetainedCount(), v.state.Delayed()
+}
+
+// Tap gives a sink the messages that match an MQTT topic filter, like a subscriber with QoS 0 that has no session, until
+// stop is called. The sink must always have room. The caller follows changes of the permission. In a cluster the sink
+// is cancelled when this node has lost its lease.
+func (v *VirtualHost) Tap(ctx context.Context, access *auth.Access, filter string, sink Sink) (stop func(), err error) {
+	if err := v.MaySubscribe(access, filter); err != nil {
+		return nil, err
+	}
+	if v.Clustered() {
+		return v.sessions.Tap(ctx, access, filter, sink)
+	}
+	q := v.state.NewTap()
+	c, err := q.Join(shard.ConsumerOptions{Sink: sink, NoAck: true})
+	if err != nil {
+		return nil, err
+	}
+	c.Resume()
+	if err := v.router.Subscribe(v.hub.Configuration().MQTT.Exchange, filter, q, router.Options{}); err != nil {
+		q.End()
+		return nil, routerError(err)
+	}
+	return func() { v.remove(q) }, nil
+}

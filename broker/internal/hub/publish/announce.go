@@ -1,0 +1,75 @@
+package publish
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+)
+
+// An Announcer publishes messages of the broker about itself. It belongs to one goroutine.
+type Announcer struct {
+	publisher *Publisher
+	exchange  string
+	own       map[string]bool // topics that it retains
+}
+
+// NewAnnouncer makes an Announcer for the virtual host.
+func (h *Host) NewAnnouncer() *Announcer {
+	return &Announcer{
+		publisher: h.NewPublisher(Options{Access: internal, Encoding: message.MQTT}),
+		exchange:  h.Node.Configuration().MQTT.Exchange, own: make(map[string]bool),
+	}
+}
+
+// Retain publishes the current state of a topic: connected subscribers get it with QoS 0, and later ones as a
+// retained message. It is in memory only: a restart ends the state that it describes.
+//
+// In a cluster every node announces the topic, so each sends it only to the destinations that it serves.
+func (a *Announcer) Retain(topic, payload string) {
+	m := &message.Message{Exchange: a.exchange, Key: topic, Encoding: message.MQTT, Retain: true, Owned: true, Payload: []byte(payload)}
+	a.publisher.host.State.Announce(topic, m)
+	a.own[topic] = true
+	a.send(topic, payload, nil, a.publisher.host.State.Store().Replication() != nil)
+}
+
+// Publish publishes an event to the current subscribers, on all nodes.
+func (a *Announcer) Publish(topic, payload string, properties []byte) {
+	a.send(topic, payload, properties, false)
+}
+
+func (a *Announcer) send(topic, payload string, properties []byte, ownShare bool) {
+	a.publisher.ownShare = ownShare
+	r, err := a.publisher.Route([]byte(a.exchange), []byte(topic))
+	if ownShare {
+		defer r.invalidate() // the router does not notice when a client or a leader moves
+	}
+	if err != nil || len(r.to) == 0 && !r.perMessage {
+		return // the exchange does not exist, or has no subscribers
+	}
+	m := message.Message{Exchange: r.Exchange, Key: r.Key, Encoding: message.MQTT, Properties: properties, Payload: []byte(payload)}
+	if _, err := a.publisher.Publish(r, &m, nil, 0); err == nil {
+		a.publisher.Submit()
+	}
+}
+
+// serves reports whether this node is the one member that announces to a destination: it has the client of a session, and
+// leads the shard of a queue or of a shared subscription's name.
+func (h *Host) serves(q *shard.Queue) bool {
+	store := h.State.Store()
+	switch {
+	case q.Shared() != nil:
+		return store.ShardFor(h.Name(), q.Name()).CheckLeader() == nil
+	case q.Shard() == nil:
+		return true
+	case q.IsSession():
+		return q.RemoteHolder() == 0
+	}
+	return q.Shard().CheckLeader() == nil
+}
+
+// Clear removes the messages that it retains.
+func (a *Announcer) Clear() {
+	for topic := range a.own {
+		a.publisher.host.State.EndAnnouncement(topic)
+	}
+	clear(a.own)
+}

@@ -1,0 +1,65 @@
+package batch
+
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+)
+
+// Delay makes a message wait until due. A durable one waits in the shard of its key, and in a cluster any.
+func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) error {
+	if err := b.host.AdmitDelayed(1); err != nil {
+		return err
+	}
+	b.SetToken(token)
+	if !m.Durable && b.host.Store().Replication() == nil {
+		d := delay.Message[*shard.Host]{Host: b.host, Message: m.Clone()}
+		if len(extraKeys) > 0 {
+			d.ExtraKeys = &extraKeys
+		}
+		b.transientDelays = append(b.transientDelays, shard.TransientDelay{Due: due, Value: d})
+		return nil
+	}
+	*b.addTo(b.shardEntries(b.delayShard(key))) = entry{
+		message: b.Add(m), dedup: b.once.tag, token: token, delay: &shard.Delay{Host: b.host, Due: due, ExtraKeys: slices.Clone(extraKeys)},
+	}
+	return nil
+}
+
+// delayShard returns the shard in which the current message waits. A repetition goes to the shard that has the deduplication
+// entry of its first copy, even if shards were added since.
+func (b *Batch) delayShard(key string) *shard.Shard {
+	store := b.host.Store()
+	if b.IsRepeated() {
+		for s := range store.ShardsEverFor(b.host.Name(), key) {
+			if slices.Contains(b.once.set.Shards(b.once.tag.MessageID), s) {
+				return s
+			}
+		}
+	}
+	return store.ShardFor(b.host.Name(), key)
+}
+
+// Move moves due messages from their shard to the durable queues that they go to, as one transaction. Submit handles
+// the rest of the batch.
+func (b *Batch) Move(from *shard.Shard, run []shard.DueMessage) error {
+	if err := b.RetainAll(); err != nil {
+		return err
+	}
+	var t transaction.Transaction
+	for _, s := range b.shard {
+		part := t.Part(s.shard)
+		part.Items, part.IsMove = b.keep(s.items), true
+		s.items = s.items[:0]
+	}
+	own := t.Part(from)
+	own.IsMove, own.Due = true, run
+	if err := t.Commit(); err != nil {
+		return err
+	}
+	b.shard = b.shard[:0]
+	return nil
+}

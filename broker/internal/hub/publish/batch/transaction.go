@@ -1,0 +1,130 @@
+package batch
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// heldMessages holds the messages of a batch for its next Commit.
+type heldMessages struct {
+	local           []shard.Enqueue
+	direct          heldDirect
+	parts           transaction.Transaction
+	transientDelays []shard.TransientDelay
+	delays          int64 // delayed messages, in memory and in shards
+	bytes           int64 // of the messages
+	memory          int64 // in the account: with the entries that Commit makes
+}
+
+// Hold keeps the batch for the next Commit, instead of handing it over. It fails when that becomes too much; then nothing is kept.
+func (b *Batch) Hold() error {
+	b.begin()
+	h, before, memory := &b.held, b.held.delays, b.heldCost()
+	if b.host.Store().Carrier() != nil {
+		b.holdDirect()
+	}
+	for _, l := range b.local {
+		for _, it := range l.items {
+			for m, end := it.messages(); m < end; m++ {
+				h.local = append(h.local, shard.Enqueue{Message: b.clone(m), Queue: l.queue, QoS: it.delivery()})
+			}
+		}
+		l.items = l.items[:0]
+	}
+	for _, s := range b.shard {
+		part := h.parts.Part(s.shard)
+		for _, it := range b.keep(s.items) {
+			if it.Delay != nil {
+				part.Delays = append(part.Delays, it)
+				h.delays++
+			} else {
+				part.Items = append(part.Items, it)
+			}
+		}
+		s.items = s.items[:0]
+	}
+	for i := range b.messages {
+		h.bytes += int64(b.messages[i].Size()) + 128
+	}
+	for _, f := range b.transientDelays {
+		h.bytes += f.Value.Size()
+	}
+	h.transientDelays = append(h.transientDelays, b.transientDelays...)
+	h.delays += int64(len(b.transientDelays))
+	b.host.CancelDelayed(h.delays - before) // Commit counts them again; without one nothing would uncount them
+	b.reset()
+	if limit := b.host.Store().Limits().MessageBytes; h.bytes > limit {
+		b.Rollback()
+		return errcode.Errorf(errcode.Precondition, "transaction of more than %d bytes: commit more often, or raise limits.messageBytes", limit)
+	}
+	if err := b.Account.Take(memory, "a transaction"); err != nil {
+		b.Rollback()
+		return err
+	}
+	h.memory += memory
+	return nil
+}
+
+// heldCost returns the memory that the batch needs until it is committed.
+func (b *Batch) heldCost() (n int64) {
+	for i := range b.messages {
+		n += int64(b.messages[i].Size()) + message.Overhead
+	}
+	for _, l := range b.local {
+		for i := range l.items {
+			n += (1 + int64(l.items[i].more)) * itemBytes
+		}
+	}
+	for _, s := range b.shard {
+		n += b.cost(s.items) * (copies - 1) / copies // the messages themselves are counted above
+	}
+	for _, f := range b.transientDelays {
+		n += f.Value.Size()
+	}
+	return n
+}
+
+// Rollback drops the messages that Hold kept.
+func (b *Batch) Rollback() {
+	b.Account.Add(-b.held.memory)
+	b.held = heldMessages{}
+}
+
+// Commit commits the messages that Hold kept together with settlements, and returns when that is durable and
+// visible. If it fails, none of it happened, and deliveries that it would have settled may be back in their queues.
+func (b *Batch) Commit(settlements []shard.Settlement) error {
+	h := b.held
+	b.held = heldMessages{}
+	defer b.Account.Add(-h.memory)
+	var after []shard.Settlement
+	for _, s := range settlements {
+		if !s.IsLogged() {
+			after = append(after, s)
+			continue
+		}
+		part := h.parts.Part(s.Consumer.Queue().Shard())
+		part.Settle = append(part.Settle, s)
+	}
+	local, err := shard.Reserve(h.local)
+	if err != nil {
+		return err
+	}
+	if err := b.host.AdmitDelayed(h.delays); err != nil {
+		local.Release()
+		return err
+	}
+	if err := h.parts.Commit(); err != nil {
+		b.host.CancelDelayed(int64(len(h.transientDelays))) // the shards have uncounted the others
+		local.Release()
+		return err
+	}
+	local.Commit()
+	b.commitDirect(&h.direct)
+	b.host.DelayTransient(h.transientDelays)
+	for _, s := range after {
+		s.Consumer.Settle(s.Outcome, s.Ranges...)
+	}
+	return nil
+}

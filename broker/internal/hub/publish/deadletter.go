@@ -1,0 +1,351 @@
+package publish
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Death describes how a message died, for the dead-letter header of the protocol.
+type Death struct {
+	Queue, Exchange, RoutingKey string // the queue where it died, and the exchange and key to which it had been published
+	Reason                      string // rejected, expired, maxlen, delivery_limit
+	At                          int64  // milliseconds since 1970
+	Rekeyed                     bool   // the queue's x-dead-letter-routing-key replaces the message's keys
+	Annotations                 []byte // left on the message by consumers, see queue.Delivery
+}
+
+// Dead is a message for a dead-letter exchange.
+type Dead struct {
+	Message    *message.Message
+	ExtraKeys  []string                // its further keys
+	Attributes router.Attributes       // nil: none
+	Cycle      func(queue string) bool // reports whether the message must not go to a queue again; nil: it may go to all
+}
+
+// deadLetter publishes the dead letters of a queue according to its arguments. It is replaced when these change.
+type deadLetter struct {
+	host        *Host
+	queue       *shard.Queue
+	exchange    string
+	key         string // replaces the message's own key if hasKey
+	hasKey      bool
+	atLeastOnce bool
+
+	mu      sync.Mutex
+	letters []deadletter.Letter // guarded by mu
+	working bool                // guarded by mu: a goroutine is publishing
+}
+
+// DeadLetterExchange returns the dead-letter exchange from a queue's arguments; nil when dead messages are dropped.
+func (h *Host) DeadLetterExchange(q *shard.Queue, a object.Arguments) shard.DeadLetterExchange {
+	exchange, ok, _ := a.Text("x-dead-letter-exchange")
+	if !ok {
+		return nil
+	}
+	d := &deadLetter{host: h, queue: q, exchange: exchange}
+	d.key, d.hasKey, _ = a.Text("x-dead-letter-routing-key")
+	strategy, _, _ := a.Text("x-dead-letter-strategy")
+	overflow, _, _ := a.Text("x-overflow")
+	d.atLeastOnce = strategy == "at-least-once" && overflow == "reject-publish" // otherwise dead letters would be dropped for lack of room
+	return d
+}
+
+func (d *deadLetter) Waiting() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.letters)
+}
+
+func (d *deadLetter) Name() string { return d.exchange }
+
+// Publish takes dead letters; it does not wait, because shards call it.
+func (d *deadLetter) Publish(dead []deadletter.Letter) {
+	d.host.State.Memory().AddTransient(refusedBytes(dead))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.letters = append(d.letters, dead...)
+	if !d.working {
+		d.working = true
+		d.host.Running.Go(d.work) // ends when no dead letter waits
+	}
+}
+
+// refusedBytes returns the size of the messages that a full queue refused, which no queue counts. Their publishers
+// wait while it is too much.
+func refusedBytes(letters []deadletter.Letter) (n int64) {
+	for i := range letters {
+		if letters[i].ID == 0 {
+			n += int64(letters[i].Size) + message.Overhead
+		}
+	}
+	return n
+}
+
+func (d *deadLetter) work() {
+	for {
+		moves := d.queue.MovesDeadLetters()
+		d.mu.Lock()
+		letters, bytes := firstBatch(d.letters, moves)
+		d.letters = d.letters[len(letters):]
+		if len(letters) == 0 {
+			d.working, d.letters = false, nil
+			d.mu.Unlock()
+			return
+		}
+		d.mu.Unlock()
+		d.send(letters, bytes, moves && letters[0].Durable)
+	}
+}
+
+const (
+	// maxMoved is the length of a batch that is a transaction. That takes three commits, so it takes more letters.
+	maxMoved = 4 * deadletter.MaxBatch
+	// maxBatchBytes bounds the messages of a batch, which are read into memory together, and must fit into an entry of the log.
+	maxBatchBytes = 1 << 20
+	// maxSendingBytes bounds the batches of all queues of a virtual host. One message can die in thousands of them at once.
+	maxSendingBytes = 8 * maxBatchBytes
+)
+
+// firstBatch returns the letters that are sent together, and the size of their messages. A transaction's letters are all durable.
+func firstBatch(letters []deadletter.Letter, moves bool) (batch []deadletter.Letter, bytes int64) {
+	most := deadletter.MaxBatch
+	if moves {
+		most = maxMoved
+	}
+	for i := range letters {
+		size := int64(letters[i].Size)
+		if i == most || i > 0 && (bytes+size > maxBatchBytes || moves && letters[i].Durable != letters[0].Durable) {
+			return letters[:i], bytes
+		}
+		bytes += size
+	}
+	return letters, bytes
+}
+
+// awaitTurn waits until the virtual host may send a batch of dead letters. A batch above maxSendingBytes goes alone.
+func (h *Host) awaitTurn(bytes int64) (done func()) {
+	h.newSending.Do(func() { h.sending = semaphore.NewWeighted(maxSendingBytes) })
+	bytes = min(bytes, maxSendingBytes)
+	h.sending.Acquire(context.Background(), bytes) //nolint:errcheck // the context does not end; other batches do, also when the node stops
+	return func() { h.sending.Release(bytes) }
+}
+
+// send publishes a batch, waits until it is in its queues, and reports the outcome. It does not wait for room in memory or on the disk:
+// consumers of the queue, which free space, may be waiting for expired messages to leave its head.
+func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) {
+	if err := d.host.awaitLease(); err != nil {
+		postpone(letters, err)
+		d.report(letters)
+		return
+	}
+	defer d.host.awaitTurn(bytes)()
+	dead, memoryFull := make([]Dead, len(letters)), d.host.State.Memory().Full()
+	for i, m := range d.queue.LoadDead(letters) {
+		switch {
+		case m == nil:
+		case memoryFull && letters[i].Durable: // transient ones already count in memory
+			letters[i].Err = errMemoryFull
+		default:
+			dead[i] = d.message(m, &letters[i].Dead)
+		}
+	}
+	letters, dead = byEncoding(letters, dead)
+	for len(letters) > 0 {
+		n, encoding := sameEncoding(dead)
+		if !moves || !d.move(letters[:n], dead[:n], encoding) {
+			d.submit(letters[:n], dead[:n], encoding)
+		}
+		letters, dead = letters[n:], dead[n:]
+	}
+}
+
+// byEncoding puts dead letters of one encoding together, so that they share a commit. One publisher's letters keep their order.
+func byEncoding(letters []deadletter.Letter, dead []Dead) ([]deadletter.Letter, []Dead) {
+	if n, _ := sameEncoding(dead); n == len(dead) {
+		return letters, dead
+	}
+	sortedLetters, sortedDead := make([]deadletter.Letter, 0, len(letters)), make([]Dead, 0, len(dead))
+	for _, e := range message.Encodings {
+		for i := range dead {
+			if m := dead[i].Message; m == nil && e == message.AMQP091 || m != nil && m.Encoding == e {
+				sortedLetters, sortedDead = append(sortedLetters, letters[i]), append(sortedDead, dead[i])
+			}
+		}
+	}
+	return sortedLetters, sortedDead
+}
+
+// sameEncoding returns how many of the first dead letters one publisher can take, and its encoding. Some may have no message.
+func sameEncoding(dead []Dead) (n int, e message.Encoding) {
+	var first *message.Message
+	for ; n < len(dead); n++ {
+		if m := dead[n].Message; m != nil {
+			if first = cmp.Or(first, m); m.Encoding != first.Encoding {
+				break
+			}
+		}
+	}
+	if first == nil {
+		return n, message.AMQP091
+	}
+	return n, first.Encoding
+}
+
+func (d *deadLetter) report(letters []deadletter.Letter) {
+	d.host.State.Memory().AddTransient(-refusedBytes(letters))
+	d.queue.SentDeadLetters(letters)
+}
+
+// routeAll returns a publisher whose batch has the dead letters. Confirmed may be nil.
+func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e message.Encoding, confirmed func(batch.Confirmation)) *Publisher {
+	p := d.host.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: confirmed})
+	p.batch.ReportEachRefusal()
+	for i := range letters {
+		if dead[i].Message == nil {
+			continue
+		}
+		token := uint64(i + 1)
+		if confirmed == nil {
+			token = 0
+		}
+		letters[i].Err = d.route(p, &letters[i], dead[i], token)
+	}
+	return p
+}
+
+// submit publishes dead letters as a client does. Their queue settles them afterwards.
+func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.Encoding) {
+	defer d.report(letters)
+	refused := make(chan []batch.Refusal, 1)
+	p := d.routeAll(letters, dead, e, func(c batch.Confirmation) { refused <- slices.Clone(c.Refused) })
+	if !p.batch.HasToken() {
+		return // a batch without tokens is not confirmed
+	}
+	if s := d.queue.Shard(); s != nil && s.CheckLeader() != nil {
+		postpone(letters, s.CheckLeader()) // the next leader has them
+		return
+	}
+	p.Submit()
+	for _, r := range <-refused { // is signalled also when the broker stops
+		d.refused(&letters[r.Token-1], r)
+	}
+}
+
+// move publishes and settles dead letters in one transaction. It returns false if that is refused for their size or for a full queue:
+// only submit can tell which queues take which letters then.
+func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
+	p, taken := d.routeAll(letters, dead, e, nil), false
+	err := p.batch.MoveDead(d.queue.Shard(), !d.atLeastOnce, func(id record.TransactionID, deadline time.Time) (err error) {
+		taken, err = d.queue.DecideMove(id, deadline, letters)
+		return err
+	})
+	if err == nil {
+		p.Submit()
+	}
+	if taken {
+		return true
+	}
+	if err != nil {
+		postpone(letters, err)
+	}
+	if errors.Is(err, journal.ErrTooLarge) || errcode.CodeOf(err) == errcode.Precondition {
+		return false
+	}
+	d.report(letters)
+	return true
+}
+
+// postpone leaves dead letters pending.
+func postpone(letters []deadletter.Letter, why error) {
+	for i := range letters {
+		letters[i].Postpone(why)
+	}
+}
+
+// Reasons why a dead letter is pending: the exchange routes it to no queue that may have it, or the target may be a transient queue.
+var (
+	errNoQueue    = errors.New("no queue is bound to the exchange for its key")
+	errCycle      = errors.New("the exchange routes it only to queues that have dead-lettered it before")
+	errMemoryFull = errors.New("the messages of the virtual host fill the memory that they may have")
+)
+
+// route adds a dead letter to the publisher's batch, for the queues that do not have it yet. The error is the reason
+// why it is pending.
+func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token uint64) error {
+	done, why := len(a.Has) > 0, errNoQueue
+	p.skip = func(queue string) bool {
+		switch {
+		case dead.Cycle != nil && dead.Cycle(queue):
+			why = errCycle
+			return true
+		case slices.Contains(a.Has, queue):
+			return true
+		}
+		a.Has = append(a.Has, queue)
+		return false
+	}
+	r, err := p.RouteKeys([]byte(d.exchange), []byte(dead.Message.Key), dead.ExtraKeys)
+	routed := 0
+	if err == nil {
+		routed, err = p.Publish(r, dead.Message, dead.Attributes, token)
+	}
+	switch {
+	case err == nil && (routed > 0 || done):
+		return nil
+	case !d.atLeastOnce:
+		return nil
+	case err == nil:
+		return why
+	}
+	return err
+}
+
+// refused records that a queue refused the dead letter.
+func (d *deadLetter) refused(a *deadletter.Letter, r batch.Refusal) {
+	if r.Queue == nil {
+		a.Postpone(a.Err) // it is not known which queues lack it
+	} else {
+		a.Has = slices.DeleteFunc(a.Has, func(name string) bool { return name == r.Queue.Name() })
+	}
+	if d.atLeastOnce || !errors.As(r.Err, new(shard.FullError)) {
+		a.Err = r.Err
+	}
+}
+
+// message returns the message for the dead-letter exchange.
+func (d *deadLetter) message(m *message.Message, dead *queue.Dead) (out Dead) {
+	h := d.host
+	out.Message = m
+	if h.DeadLetter != nil {
+		out = h.DeadLetter(m, Death{
+			Rekeyed: d.hasKey, Queue: d.queue.Name(), Exchange: m.Exchange, RoutingKey: m.RoutingKey(), Reason: dead.Reason.String(), At: h.Node.Now(), Annotations: dead.Annotations,
+		})
+	}
+	c := *out.Message
+	c.Exchange, c.Expiry, c.Retain = d.exchange, 0, false
+	if d.hasKey {
+		c.Key = d.key
+		if c.Encoding == message.MQTT {
+			c.Key = c.Mapping.Topic(d.key)
+		}
+	}
+	out.Message = &c
+	return out
+}

@@ -1,0 +1,161 @@
+package publish
+
+import (
+	"errors"
+	"reflect"
+	"strconv"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Delay delays the routing of the next message. Until then it counts against limits.delayedMessages, and its token
+// is confirmed when the delayed message is stored: durably, if it is durable. A message kept by Hold is stored at
+// the commit, with the same due time.
+func (p *Publisher) Delay(wait time.Duration) {
+	p.delayUntil = p.host.Node.Now() + wait.Milliseconds()
+}
+
+// delayAsHeader delays the next message as its header says; a time that is not in the future is ignored.
+func (p *Publisher) delayAsHeader(a router.Attributes) {
+	if a == nil {
+		return
+	}
+	v, ok := a.Header(object.DelayHeader)
+	if !ok {
+		return
+	}
+	if ms := milliseconds(v); ms > 0 {
+		p.Delay(time.Duration(min(ms, object.MaxMillis)) * time.Millisecond)
+	}
+}
+
+// milliseconds returns a number of any type that a header can have, or its text; zero for none.
+func milliseconds(v any) int64 {
+	switch v := v.(type) {
+	case string:
+		n, err := strconv.ParseInt(v, 10, 64)
+		if err == nil {
+			return n
+		}
+	case float32:
+		return int64(v)
+	case float64:
+		return int64(v)
+	default:
+		switch r := reflect.ValueOf(v); {
+		case r.CanInt():
+			return r.Int()
+		case r.CanUint():
+			return int64(min(r.Uint(), object.MaxMillis))
+		}
+	}
+	return 0
+}
+
+// publishDelayed publishes a delayed message.
+func (p *Publisher) publishDelayed(r *Route, m *message.Message, token uint64) (routed int, err error) {
+	due := p.delayUntil
+	p.delayUntil = 0
+	if err := p.limit(r, m); err != nil {
+		return 0, err
+	}
+	if err := p.batch.Delay(m, r.Key, due, r.extraKeys, token); err != nil {
+		return 0, err
+	}
+	return 1, nil
+}
+
+// retryInterval is the time before a failed move is tried again: there was no room, or the member of a shared
+// subscription left in between.
+const retryInterval = 100 * time.Millisecond
+
+// DeliverDue publishes delayed messages whose time has come; see shard.Hooks.
+func (h *Host) DeliverDue(from *shard.Shard, run []shard.DueMessage) {
+	for {
+		err := h.tryDue(from, run)
+		if err == nil {
+			return
+		}
+		if errors.Is(err, errcode.ErrClosed) || h.Node.Stopping() {
+			return // they are still in the log at the next start
+		}
+		if from != nil && (errors.Is(err, shard.ErrNotMoving) || from.CheckLeader() != nil) {
+			return // the leader of the shard takes them again
+		}
+		if n := len(run) / 2; n > 0 && errors.Is(err, journal.ErrTooLarge) {
+			h.DeliverDue(from, run[:n])
+			h.DeliverDue(from, run[n:])
+			return
+		}
+		h.Node.Logger().Debug("cannot deliver delayed messages, retrying", "vhost", h.Name(), "count", len(run), "error", err)
+		h.Node.Pressure().Disk.Wait(h.Closing, nil)
+		t := time.NewTimer(retryInterval)
+		select {
+		case <-t.C:
+		case <-h.Closing: // the stop waits for due messages, and the disk may stay full
+			t.Stop()
+			return
+		}
+	}
+}
+
+// tryDue is one attempt of DeliverDue.
+func (h *Host) tryDue(from *shard.Shard, run []shard.DueMessage) error {
+	if err := h.awaitLease(); err != nil {
+		return err
+	}
+	encoding := message.MQTT
+	for _, d := range run {
+		if d.Message != nil {
+			encoding = d.Message.Encoding
+		}
+	}
+	p := h.NewPublisher(Options{Access: internal, Encoding: encoding})
+	p.byClient = true
+	for i := range run {
+		p.publishDue(&run[i])
+	}
+	return p.commitDue(from, run)
+}
+
+// publishDue adds a due message to the batch. It is dropped when its user may not publish it, when it expired, or
+// when its exchange is gone.
+func (p *Publisher) publishDue(d *shard.DueMessage) {
+	h, m := p.host, d.Message
+	if m == nil || m.Expiry != 0 && m.Expiry <= h.Node.Now() {
+		return
+	}
+	if d.Lifetime > 0 {
+		c := *m
+		c.Expiry = h.Node.Now() + d.Lifetime
+		m = &c
+	}
+	r, err := p.RouteKeys([]byte(m.Exchange), []byte(m.Key), d.ExtraKeys)
+	if err == nil {
+		var a router.Attributes
+		if h.Attributes != nil {
+			a = h.Attributes(m)
+		}
+		_, err = p.Publish(r, m, a, 0)
+	}
+	if err != nil {
+		h.Node.Logger().Warn("cannot publish delayed message", "vhost", p.host.Name(), "exchange", m.Exchange, "key", m.Key, "error", err)
+	}
+}
+
+// commitDue commits a batch of due messages.
+func (p *Publisher) commitDue(from *shard.Shard, run []shard.DueMessage) error {
+	if from != nil {
+		if err := p.batch.Move(from, run); err != nil {
+			return err
+		}
+	}
+	p.Submit()
+	return nil
+}

@@ -1,0 +1,62 @@
+package publish
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// A Host is a virtual host as its publishers see it. The hub sets the exported fields before the first use.
+type Host struct {
+	Node       *node.Node
+	Running    *crash.Group // of the node
+	State      *shard.Host
+	Router     *router.Table[*shard.Queue]
+	Authority  *auth.Authority
+	DeadLetter func(*message.Message, Death) Dead       // see hub.Options
+	Attributes func(*message.Message) router.Attributes // see hub.Options
+	Closing    <-chan struct{}                          // closed when the hub begins to stop, before the node does
+	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
+	// it waits until ended is closed or for ten seconds, and fails with status.Unavailable. It is nil on a single node.
+	AwaitLease func(ended <-chan struct{}) error
+
+	keepsDots atomic.Bool
+
+	newSending sync.Once
+	sending    *semaphore.Weighted // bytes of dead letters; see awaitTurn
+}
+
+// Name returns the virtual host's name.
+func (h *Host) Name() string { return h.State.Name() }
+
+// Mapping returns how topics and routing keys are converted.
+func (h *Host) Mapping() topic.Mapping {
+	if h.keepsDots.Load() {
+		return topic.KeepDots
+	}
+	return topic.SwapDots
+}
+
+// SetKeepsDots sets whether the mapping is topic.KeepDots. A change invalidates all routes.
+func (h *Host) SetKeepsDots(keeps bool) {
+	if h.keepsDots.Swap(keeps) != keeps {
+		h.Router.Refresh()
+	}
+}
+
+// awaitLease is AwaitLease for the broker's own publishers.
+func (h *Host) awaitLease() error {
+	if h.AwaitLease == nil {
+		return nil
+	}
+	return h.AwaitLease(nil)
+}

@@ -1,0 +1,47 @@
+package publish
+
+import "unsafe"
+
+// Estimates of memory, in bytes.
+const (
+	routeBytes       = 256
+	destinationBytes = int(unsafe.Sizeof(destination{}))
+
+	// countStep is by how much the memory of a publisher may differ from its count.
+	countStep = 2 << 10
+)
+
+// countMemory counts what an empty publisher keeps to be fast: its routes and the room of its batch. It drops all of that when the
+// share of its connection is used up.
+func (p *Publisher) countMemory() {
+	kept := p.routes.bytes + p.batch.KeptBytes() + cap(p.match)*destinationBytes
+	more := kept - p.counted
+	if -countStep < more && more < countStep {
+		return
+	}
+	if !p.batch.Account.TryTake(int64(more)) {
+		p.forget()
+		return
+	}
+	p.counted = kept
+}
+
+func (p *Publisher) forget() {
+	p.routes.clear(&p.batch)
+	p.batch.Account.Add(int64(-p.counted))
+	p.counted, p.match = 0, nil
+}
+
+// Close rolls back what Hold keeps, and releases the publisher's memory. Its batch must be empty. Confirmations still come.
+// The publisher of an account that is closed needs no Close.
+func (p *Publisher) Close() {
+	p.batch.Rollback()
+	p.forget()
+}
+
+// TakeLoad is batch.Batch.TakeLoad. A reader submits its publishers when their loads add up to a limit.
+func (p *Publisher) TakeLoad() int { return p.batch.TakeLoad() }
+
+// MustWait reports whether the next Publish waits for memory. A reader first submits the settlements that it has collected, which may
+// be what frees that memory.
+func (p *Publisher) MustWait() bool { return p.batch.MustWait() }

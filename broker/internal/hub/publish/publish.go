@@ -1,0 +1,253 @@
+// Package publish routes messages: it finds their queues by exchange and key, checks permissions, limits and rates, and adds
+// them to a batch. It serves connections, which reach it through package hub, and the broker's own messages: dead letters,
+// delayed messages and announcements. It is internal to the broker.
+package publish
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// Publisher publishes for one connection or channel. It belongs to one goroutine, the connection's reader.
+type Publisher struct {
+	host     *Host
+	access   *auth.Access
+	origin   uint64
+	encoding message.Encoding
+
+	routes  cache
+	counted int // bytes in the account of the batch; see memory.go
+
+	batch       batch.Batch
+	counts      counts                       // of the batch, by Publish
+	skip        func(queue string) bool      // reports whether messages must not go to a queue; nil if they may go to all
+	onceFor     *session.Session             // the session whose messages of QoS 2 are in the batch; nil for none
+	rateLimiter *throttle.Limiter            // nil: there are no rate limits
+	delayUntil  int64                        // when the next message is routed; zero is at once
+	byClient    bool                         // no-local compares the client id of the message
+	ownShare    bool                         // messages go only to the destinations of this node; see Host.serves
+	match       []router.Match[*shard.Queue] // scratch
+	asked       router.Message               // scratch
+}
+
+// Options configure Host.NewPublisher.
+type Options struct {
+	Access   *auth.Access
+	Origin   uint64 // of Hub.NewOrigin
+	Encoding message.Encoding
+	// Confirmed is called with rising tokens, by the goroutine that calls Submit or by a shard's. It must not block and
+	// must not call the hub.
+	Confirmed func(batch.Confirmation)
+	// Ended is closed when the connection ends: a blocked Wait then returns. Nil is never.
+	Ended <-chan struct{}
+	// RateLimiter limits the publisher's rates; nil does not. It belongs to the publisher's goroutine.
+	RateLimiter *throttle.Limiter
+	// Blockage gets the alarm for which the publisher waits; it may be nil.
+	Blockage *counters.Blockage
+	// ReportsUnretained sets batch.Batch.ReportsUnretained.
+	ReportsUnretained bool
+	// Account counts the publisher's routes and transaction until Close; it may be nil.
+	Account *budget.Account
+}
+
+// internal is the access of the broker's own publishers: dead letters go to the exchange in the queue's arguments, on
+// behalf of the user who declared the queue.
+var internal = new(auth.Access)
+
+// NewPublisher makes a publisher in the virtual host.
+func (h *Host) NewPublisher(o Options) *Publisher {
+	p := &Publisher{
+		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, rateLimiter: o.RateLimiter,
+		batch: batch.New(h.State, o.Confirmed),
+	}
+	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account
+	p.batch.ReportsUnretained = o.ReportsUnretained
+	p.batch.OnLate = func(i int32, share *shard.Queue, token uint64) {
+		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
+	}
+	return p
+}
+
+// awaitLease waits until the routes of a member of a cluster have every change whose client has its answer. Once is enough for a batch:
+// its messages were all sent before the first is routed. The broker's own publishers wait before they begin.
+func (p *Publisher) awaitLease() error {
+	if p.host.AwaitLease == nil || !p.batch.Empty() || p.access == internal {
+		return nil
+	}
+	if err := p.host.AwaitLease(p.batch.Ended); err != nil {
+		return err
+	}
+	return p.batch.Claim.Err()
+}
+
+// Claim returns that of SetClaim.
+func (p *Publisher) Claim() *shard.Claim { return p.batch.Claim }
+
+// SetClaim makes the following messages those of a claim's holder: they are refused with shard.ErrClaimLost when another node may
+// have it. It submits the batch if that has messages under another claim, or under none.
+func (p *Publisher) SetClaim(c *shard.Claim) {
+	if c != p.batch.Claim && !p.batch.Empty() {
+		p.Submit()
+	}
+	p.batch.Claim = c
+}
+
+// Publish adds a message to the batch and returns how many queues it goes to. The message and its contents must stay
+// valid until the next Submit returns. Attributes may be nil. With a token other than zero, which must rise from call
+// to call, the message takes part in confirmations.
+func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, token uint64) (routed int, err error) {
+	if p.batch.Empty() && p.access != internal {
+		if err := p.batch.Admit(); err != nil {
+			p.delayUntil = 0
+			return 0, err
+		}
+	}
+	if r.Delays && p.delayUntil == 0 && !p.byClient { // a due message is published by client, and not delayed again
+		p.delayAsHeader(a)
+	}
+	if p.delayUntil != 0 {
+		return p.publishDelayed(r, m, token)
+	}
+	if err := p.limit(r, m); err != nil {
+		return 0, err
+	}
+	i := p.batch.Add(m)
+	published := p.batch.Message(i)
+	published.Origin, published.Mapping = p.origin, p.host.Mapping()
+	if m.Retain && !p.batch.IsRepeated() { // [MQTT-3.3.1-12]
+		p.batch.Stage(i, token) // before the bindings are read: a new subscriber gets the message in either way
+	}
+	if r.perMessage || m.Retain && r.version.router != p.host.Router.Generation() {
+		if err := p.find(r, a); err != nil {
+			p.batch.RemoveLast()
+			return 0, err
+		}
+	}
+	p.batch.SetToken(token)
+	for k := range r.to { // [MQTT-4.5.0-1]
+		routed += p.add(i, &r.to[k], token)
+	}
+	if ignored.MayBeInProperties(m.Properties) && a != nil {
+		noteIgnored(r, a)
+	}
+	if m.Retain && m.Encoding == message.MQTT {
+		p.counts.add(max(routed, 1)) // it waits for subscribers
+	} else {
+		p.counts.add(routed)
+	}
+	return routed, nil
+}
+
+func (p *Publisher) limit(r *Route, m *message.Message) error {
+	l := &r.Limits
+	if l.MaxPayloadBytes > 0 && int64(len(m.Payload)) > l.MaxPayloadBytes {
+		return errcode.Errorf(errcode.Invalid, "payload of %d bytes is more than the %d that its topic may have", len(m.Payload), l.MaxPayloadBytes)
+	}
+	if l.RetainForbidden {
+		m.Retain = false
+	}
+	if l.MessageExpiryMillis > 0 {
+		if at := p.host.Node.Now() + l.MessageExpiryMillis; m.Expiry == 0 || at < m.Expiry {
+			m.Expiry = at
+		}
+	}
+	if p.rateLimiter.Applies(r.meter) && !p.batch.IsRepeated() {
+		return p.rateLimiter.Count(r.meter, m)
+	}
+	return nil
+}
+
+// add adds message i of the batch for one destination; it returns 1 if the destination takes it.
+func (p *Publisher) add(i int32, d *destination, token uint64) int {
+	published, share := p.batch.Message(i), (*shard.Queue)(nil)
+	if d.Queue.Shared() != nil {
+		if share = d.Queue; p.batch.WasShared(share) { // [MQTT-4.3.3-2]
+			return 1
+		}
+		q, o, ok := share.Shared().(*session.Group).Pick(published)
+		if !ok {
+			return 0
+		}
+		d = new(p.destination(q, o))
+	}
+	if d.options.NoLocal && p.isOwn(published, d.Queue) { // [MQTT5-3.8.3-3]
+		return 0
+	}
+	if p.skip != nil && p.skip(d.Queue.Name()) {
+		return 0
+	}
+	qos := min(published.QoS, d.options.QoS) // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
+	p.batch.Enqueue(i, d.Target, share, qos, token)
+	return 1
+}
+
+// Confirm confirms a token without a message, in the order of confirmations.
+func (p *Publisher) Confirm(token uint64) { p.batch.SetToken(token) }
+
+// Refuse refuses the message of a token, which was not published, in the order of confirmations.
+func (p *Publisher) Refuse(token uint64, err error) {
+	p.batch.SetToken(token)
+	p.batch.Refuse(token, nil, err)
+}
+
+// Flush is Submit and then Wait.
+func (p *Publisher) Flush() {
+	p.Submit()
+	p.Wait()
+}
+
+// Wait blocks while the disk is full, while the messages of the virtual host fill their share of memory, or while the publisher is
+// over its rate: a reader that waits here does not read its socket. It returns at once if the last Submit or Hold
+// had no messages: consumers make room.
+func (p *Publisher) Wait() {
+	if p.batch.Wait() {
+		p.rateLimiter.Wait(p.host.Node.Done(), p.batch.Ended)
+	}
+}
+
+// Submit hands the batch to its queues. It blocks while a shard's inbox is full.
+func (p *Publisher) Submit() {
+	defer p.countMemory()
+	p.count()
+	if s := p.onceFor; s != nil {
+		p.onceFor = nil
+		if s.IfCurrent(p.batch.Submit) == nil {
+			return
+		}
+		p.batch.DropOnce()
+	}
+	p.batch.Submit()
+}
+
+// Retain makes messages of the batch the retained ones of their topics, before Submit. It fails if the log refused
+// one: for a message that only its topic keeps, there is no other sign of the loss.
+func (p *Publisher) Retain() error { return p.batch.RetainAll() }
+
+// AllConfirmed reports whether all published messages are confirmed.
+func (p *Publisher) AllConfirmed() bool { return p.batch.AllConfirmed() }
+
+// topicOf returns the topic that MQTT subscribers see for messages of a route.
+func (p *Publisher) topicOf(r *Route) string {
+	if p.encoding == message.MQTT {
+		return r.Key
+	}
+	return p.host.Mapping().Topic(r.Key)
+}
+
+// isOwn reports whether a message was published by the client of a queue's subscription.
+func (p *Publisher) isOwn(m *message.Message, q *shard.Queue) bool {
+	if p.byClient { // its connection may have ended long ago
+		s := session.Of(q)
+		return m.Publisher != "" && s != nil && s.ClientID() == m.Publisher
+	}
+	return p.origin != 0 && q.Origin() == p.origin
+}

@@ -1,0 +1,248 @@
+package publish
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A Route has the destinations of messages with one exchange and key. It belongs to its Publisher.
+type Route struct {
+	// Exchange and Key are interned copies of the requested ones, for use in the message. Topic policies may have renamed the key.
+	Exchange, Key string
+	// Limits are the limits of topic policies for the key.
+	Limits auth.PublishLimits
+	// Delays means that the exchange delays messages whose headers ask for it.
+	Delays bool
+
+	source     *source
+	asked      string // the requested key
+	clears     uint64 // clears of the cache when the route was made
+	version    version
+	err        error
+	extraKeys  []string        // further keys
+	meter      *throttle.Meter // rate of the topic policy; nil if it has none
+	perMessage bool            // matched again for each message, by attributes or at random
+	cached     bool
+	to         []destination
+}
+
+// A version identifies the bindings and permissions from which a route was made. The zero version is that of no state.
+type version struct{ router, authority uint64 }
+
+// version must be read before the data that it guards: a change in between causes one unnecessary resolve.
+func (h *Host) version() version { return version{h.Router.Generation(), h.Authority.Generation()} }
+
+// A source is the part of a route that is the same for all keys of an exchange.
+type source struct {
+	name    string
+	routes  map[string]*Route // the cached ones, by the requested key
+	version version
+	err     error // why the publisher may not use the exchange
+
+	delays, byTopic bool // the exchange's type
+	perMessage      bool // see Route
+	unrestricted    bool // no topic rule or policy applies to the publisher
+}
+
+// invalidate has the next use of the route resolve it.
+func (r *Route) invalidate() { r.version = version{} }
+
+// destination is one match of a route.
+type destination struct {
+	batch.Target
+	options router.Options
+}
+
+// Route returns the route of messages to an exchange with a key. It fails if the exchange does not exist, or the
+// user may not write. Exchange and key may alias a read buffer. The key is in the form of the publisher's encoding.
+func (p *Publisher) Route(exchange, key []byte) (*Route, error) {
+	return p.RouteAfter(nil, exchange, key)
+}
+
+// RouteAfter is Route for a caller that is done with an earlier route, whose memory may be used for the new one.
+func (p *Publisher) RouteAfter(done *Route, exchange, key []byte) (*Route, error) {
+	return p.fresh(p.routes.find(&p.batch, done, exchange, key))
+}
+
+// RouteAgain is Route for the exchange and the key of an earlier one, without the lookup.
+func (p *Publisher) RouteAgain(r *Route) (*Route, error) {
+	if r.clears != p.routes.clears { // its Targets are not valid any more
+		return p.Route([]byte(r.Exchange), []byte(r.asked))
+	}
+	return p.fresh(r)
+}
+
+// fresh returns an up-to-date version of a route.
+func (p *Publisher) fresh(r *Route) (*Route, error) {
+	if err := p.awaitLease(); err != nil {
+		return r, err
+	}
+	if now := p.host.version(); r.version != now {
+		p.resolve(r, now)
+	}
+	return r, r.err
+}
+
+// RouteKeys is Route for a message that has further keys: it goes once to each queue that any of them matches. The
+// route is valid until the next call of RouteKeys or Route.
+func (p *Publisher) RouteKeys(exchange, key []byte, also []string) (*Route, error) {
+	if len(also) == 0 {
+		return p.Route(exchange, key)
+	}
+	from := p.routes.source(exchange)
+	r := &Route{Exchange: from.name, source: from, asked: string(key), extraKeys: also}
+	if err := p.awaitLease(); err != nil {
+		return r, err
+	}
+	p.resolve(r, p.host.version())
+	for _, k := range also {
+		if r.err == nil {
+			r.err = p.allowed(&Route{Exchange: r.Exchange, source: from, Key: k})
+		}
+	}
+	return r, r.err
+}
+
+func (p *Publisher) form() topic.Form {
+	if p.encoding == message.MQTT {
+		return topic.MQTT
+	}
+	return topic.AMQP
+}
+
+func (p *Publisher) resolve(r *Route, now version) {
+	if r.source.version != now {
+		p.examine(r.source, now)
+	}
+	r.version, r.to = now, r.to[:0]
+	if r.Key, r.err = p.rename(r); r.err != nil {
+		return
+	}
+	if r.err = p.allowed(r); r.err != nil {
+		return
+	}
+	if r.perMessage = r.source.perMessage; !r.perMessage {
+		r.err = p.find(r, nil)
+	}
+}
+
+// examine brings a source up to date.
+func (p *Publisher) examine(s *source, now version) {
+	p.rateLimiter.Update(now.authority)
+	spec, err := p.exchange(s.name)
+	s.version, s.err = now, err
+	s.delays, s.byTopic = spec.Type == object.ExchangeDelayed, spec.RoutesAs() == object.ExchangeTopic
+	s.perMessage = !p.host.Router.Cacheable(s.name)
+	s.unrestricted = p.access == internal || p.access.PublishesFreely()
+}
+
+// rename returns the topic of a route as topic policies rename it. Keys of AMQP are not renamed.
+func (p *Publisher) rename(r *Route) (string, error) {
+	key := r.asked
+	if p.encoding != message.MQTT || r.source.unrestricted {
+		return key, nil
+	}
+	renamed, err := p.access.RenameTopic(key)
+	if maximum := p.host.Node.Configuration().Limits.TopicLevels; err == nil && renamed != key && 1+strings.Count(renamed, "/") > maximum {
+		err = fmt.Errorf("%q is renamed by a topic policy and then has more than %d levels", key, maximum)
+	}
+	if err != nil {
+		return key, &errcode.Error{Code: errcode.BadTopic, Text: err.Error()}
+	}
+	return renamed, nil
+}
+
+// MayWrite returns why the publisher may not use an exchange, for a client whose messages name their keys one by
+// one. Permission comes first: without it, a client cannot learn which exchanges exist.
+func (p *Publisher) MayWrite(exchange string) error {
+	_, err := p.exchange(exchange)
+	return err
+}
+
+func (p *Publisher) exchange(name string) (spec object.ExchangeSpec, err error) {
+	if p.access != internal {
+		if err := p.access.Write(name); err != nil {
+			return spec, err
+		}
+	}
+	spec, ok := p.host.Router.Exchange(name)
+	switch {
+	case !ok:
+		return spec, errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", name, p.host.Name())
+	case spec.Internal && p.access != internal: // only the broker publishes to internal exchanges: dead letters
+		return spec, errcode.Errorf(errcode.Refused, "cannot publish to internal exchange '%s' in vhost '%s'", name, p.host.Name())
+	}
+	return spec, nil
+}
+
+// allowed returns why the publisher may not use a route.
+func (p *Publisher) allowed(r *Route) error {
+	if p.encoding == message.MQTT && IsBridgeState(r.Key, p.access.ClientID()) {
+		r.Limits.MaxPayloadBytes = bridgeStateBytes
+		return nil
+	}
+	if r.source.err != nil {
+		return r.source.err
+	}
+	r.Delays, r.Limits, r.meter = r.source.delays, auth.PublishLimits{}, nil
+	if p.access == internal || r.source.unrestricted && !mayBeReserved(r.Key) {
+		return nil
+	}
+	name := p.topicOf(r)
+	if err := CheckReserved(p.host.Mapping(), name); err != nil {
+		return err
+	}
+	r.Limits = p.access.PublishLimits(name)
+	r.meter = p.rateLimiter.PolicyMeter(&r.Limits)
+	if r.source.byTopic {
+		return p.access.PublishTo(r.Exchange, name)
+	}
+	return nil
+}
+
+func (p *Publisher) find(r *Route, a router.Attributes) error {
+	p.asked = router.Message{Key: r.Key, ExtraKeys: r.extraKeys, Form: p.form(), Attributes: a, Mapping: p.host.Mapping()}
+	if r.perMessage {
+		p.asked.Random = rand.Uint64()
+	}
+	var err error
+	p.match, err = p.host.Router.Route(r.Exchange, &p.asked, p.match[:0])
+	p.asked.Attributes = nil
+	if err != nil {
+		return err
+	}
+	before := cap(r.to)
+	r.to = r.to[:0]
+	for _, m := range p.match {
+		if s := session.Of(m.Target); s != nil && s.Filtered() && !s.Takes(p.topicOf(r)) {
+			continue
+		}
+		if p.ownShare && !p.host.serves(m.Target) {
+			continue
+		}
+		r.to = append(r.to, p.destination(m.Target, m.Options))
+	}
+	if r.cached {
+		p.routes.bytes += (cap(r.to) - before) * destinationBytes
+	}
+	return nil
+}
+
+func (p *Publisher) destination(q *shard.Queue, o router.Options) destination {
+	if q.Shared() != nil { // a member is chosen for each message
+		return destination{Target: batch.Target{Queue: q}, options: o}
+	}
+	return destination{Target: p.batch.Target(q), options: o}
+}

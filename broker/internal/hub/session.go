@@ -1,0 +1,88 @@
+package hub
+
+import (
+	"context"
+	"crypto/rand"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// OpenProducer returns a user's producer of a name, and makes it if there is none. Expiry is for how many seconds it
+// is kept after a restart if it is not opened; session.Never is for ever. The caller ends it, or leaves it. A
+// producer of another user with that name ends. Yield is that of shard.ClaimOptions.
+func (v *VirtualHost) OpenProducer(ctx context.Context, owner auth.Identity, name string, expiry uint32, yield func(lost bool)) (*Producer, error) {
+	return v.producers.Open(ctx, owner, name, expiry, yield)
+}
+
+// Clustered reports whether the node is a member of a cluster, if only of one.
+func (v *VirtualHost) Clustered() bool { return v.state.Clustered() }
+
+// MayPublishWill reports whether the user of a session may still publish its will, as it could when the client
+// connected. For an unknown user, as in older logs, it returns true.
+func (v *VirtualHost) MayPublishWill(s *shard.Session, m *message.Message) bool {
+	owner := s.Identity()
+	return owner == "" || v.mayPublish(v.hub.authority.AccessOf(owner, v.Name(), s.Client()), m)
+}
+
+// mayPublish reports whether a client, nil for a deleted user, may publish a message.
+func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
+	switch {
+	case access == nil:
+		return false
+	case publish.IsBridgeState(m.Topic(), access.ClientID()):
+		return true
+	case access.Write(m.Exchange) != nil:
+		return false
+	}
+	spec, ok := v.router.Exchange(m.Exchange)
+	return !ok || spec.RoutesAs() != object.ExchangeTopic || access.PublishTo(m.Exchange, m.Topic()) == nil
+}
+
+// KeepWill keeps the will of a client until Release.
+func (v *VirtualHost) KeepWill(access *auth.Access, w *shard.Will) (*KeptWill, error) {
+	// The result in the log must be known, so no context ends this.
+	s, err := v.state.BeginSession(context.Background(), shard.SessionOptions{ClientID: shard.KeptWillID + rand.Text() + "\x00" + access.ClientID(), Owner: access.Identity()}, true)
+	if err != nil {
+		return nil, err
+	}
+	k := &KeptWill{s}
+	_, _, err = s.ReplaceWill(w)
+	if err == nil && v.state.Deleted() { // before its end dropped the shard's sessions, or after
+		err = errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", v.Name())
+	}
+	if err != nil {
+		k.Release() //nolint:errcheck // the first error is returned, and the next start ends the session
+		return nil, err
+	}
+	return k, nil
+}
+
+// OpenSession attaches a connection to the MQTT session of its client id, see session.Registry.Open.
+func (v *VirtualHost) OpenSession(ctx context.Context, o session.OpenOptions) (s *session.Session, present bool, err error) {
+	return v.sessions.Open(ctx, o)
+}
+
+// MaySubscribe returns why a client may not have a subscription of MQTT; nil when it may, perhaps for only a part of
+// the matching topics.
+func (v *VirtualHost) MaySubscribe(access *auth.Access, filter string) error {
+	return v.sessions.MaySubscribe(access, filter)
+}
+
+// A session that ends with its connection is not in the log. But a retained will corrects the client's state at its topic, and must
+// do so after a crash too, or a client that is gone stays online for ever. So the log has such a will in a session of its own, to
+// which no client connects. It is released when the connection has ended; the next start publishes wills that were not released.
+
+// KeptWill is the will of a connection whose session is not in the log.
+type KeptWill struct{ session *shard.Session }
+
+// Publish publishes the will from the log, as soon as the disk has room. Release follows.
+func (k *KeptWill) Publish() error { return k.session.PublishWill() }
+
+// Release drops the will: it was published, or the client has discarded it.
+func (k *KeptWill) Release() error { return k.session.WriteEnd(context.Background()) }

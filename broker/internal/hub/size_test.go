@@ -1,0 +1,103 @@
+package hub_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+func (b *bench) objectMemory() int64 { return b.hub.Budget().Kinds()[budget.Objects].Bytes }
+
+func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
+	const n = 300
+	fs := vfs.NewMemory()
+	b := open(t, fs, small())
+	binding := `{"source":%q,"destinationType":"queue","destination":"queue-#",%s}`
+	all := [][]object.Change{
+		wishes(n, object.KindQueue, "/", "queue-#", `{"durable":true}`),
+		wishes(n, object.KindQueue, "/", "limited-#", `{"durable":true,"arguments":{"x-max-length":1000,"x-dead-letter-exchange":"dead"}}`),
+		wishes(n, object.KindExchange, "/", "exchange-#", `{"type":"topic","durable":true}`),
+		wishes(n, object.KindBinding, "/", "", fmt.Sprintf(binding, "amq.topic", `"routingKey":"a.#.b.c"`)),
+		wishes(n, object.KindBinding, "/", "", fmt.Sprintf(binding, "amq.headers", `"arguments":{"x-match":"any","id":#,"t":[{"a":1},{"b":2}]}`)),
+		wishes(n, object.KindPolicy, "/", "policy-#", `{"pattern":"^tenant-#\\.(a|b)$","definition":{"max-length":1}}`),
+	}
+	for _, changes := range all {
+		heap, counted, written := liveHeap(), b.objectMemory(), b.hub.JournalStats().Bytes
+		b.outcomes(object.Created, changes...)
+		written = b.hub.JournalStats().Bytes - written // into memory
+		heap, counted = (liveHeap()-heap-int64(written))/n, (b.objectMemory()-counted)/n
+		t.Logf("%s %s: %d bytes, counted as %d", changes[0].Kind, changes[0].Spec, heap, counted)
+		if counted < heap*2/3 || counted > 4*heap {
+			t.Errorf("%s %s holds %d bytes, and counts as %d", changes[0].Kind, changes[0].Spec, heap, counted)
+		}
+	}
+	counted := b.objectMemory()
+	b.close()
+	if b = open(t, fs, small()); b.objectMemory() != counted {
+		t.Errorf("objects count as %d bytes, and as %d after a restart", counted, b.objectMemory())
+	}
+	b.outcomes(object.Updated, wish(object.KindQueue, "/", "limited-1", `{"durable":true}`))
+	for i := range all {
+		var deletions []object.Change
+		for _, c := range all[len(all)-1-i] {
+			deletions = append(deletions, undo(c))
+		}
+		b.outcomes(object.Deleted, deletions...)
+	}
+	if left := b.objectMemory(); left != 0 {
+		t.Errorf("%d bytes are left", left)
+	}
+}
+
+func TestFullBudgetRefusesOnlyNewObjects(t *testing.T) {
+	c := small()
+	c.Limits.MemoryBudgetBytes = 512 << 10
+	b := open(t, vfs.NewMemory(), c)
+	kept, bound := wish(object.KindQueue, "/", "kept", `{"durable":true}`), hub.Binding{Source: "amq.direct", Destination: "kept", Key: "k"}
+	b.outcomes(object.Created, kept)
+	if err := b.host.Bind(t.Context(), b.access, bound); err != nil {
+		t.Fatal(err)
+	}
+	before := b.objectMemory()
+	var err error
+	for i := 0; err == nil && i < 1000; i++ {
+		_, err = b.host.DeclareQueue(t.Context(), b.access, hub.QueueDeclaration{Exclusive: true, Origin: 7})
+	}
+	full := b.hub.Budget().Open(budget.Transient, "/")
+	full.Add(c.Limits.MemoryBudgetBytes)
+	_, ofReplies := b.host.ConsumeReplies(hub.ConsumerOptions{Sink: newSink(), NoAck: true, Origin: 7})
+	for i, err := range []error{
+		err, ofReplies,
+		b.host.DeclareExchange(t.Context(), b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "direct"}}),
+		b.host.Bind(t.Context(), b.access, hub.Binding{Source: "amq.direct", Destination: "kept", Key: "other"}),
+	} {
+		if !errors.Is(err, budget.ErrExhausted) || errcode.CodeOf(err) != errcode.TooMany {
+			t.Errorf("declaration %d: %v", i, err)
+		}
+	}
+	if r := b.outcomes(object.Refused, wish(object.KindPolicy, "/", "p", `{"pattern":"a","definition":{"max-length":1}}`))[0]; !strings.Contains(r.Message, "memoryBudgetBytes") {
+		t.Error(r.Message)
+	}
+	b.outcomes(object.Unchanged, kept)
+	b.queue("kept", object.QueueSpec{Durable: true})
+	if err := b.host.Bind(t.Context(), b.access, bound); err != nil {
+		t.Errorf("an existing binding: %v", err)
+	}
+	if b.host.RemoveExclusiveQueues(7); b.objectMemory() != before {
+		t.Errorf("%d bytes are counted after the connection, and %d before", b.objectMemory(), before)
+	}
+	b.outcomes(object.Deleted, undo(kept))
+	b.queue("few", object.QueueSpec{}) // messages have filled the budget
+	full.Close()
+	results, err := b.hub.Apply(t.Context(), "", append(wishes(300, object.KindQueue, "new", "q#", "{}"), wish(object.KindVirtualHost, "", "new", "{}")), hub.ApplyOptions{})
+	if used := b.hub.Budget().Used(); err != nil || results[0].Outcome != object.Created || used > c.Limits.MemoryBudgetBytes {
+		t.Errorf("one request has taken %d bytes: %v, %v", used, results[0], err)
+	}
+}

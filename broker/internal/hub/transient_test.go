@@ -1,0 +1,207 @@
+package hub_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// exclusive declares an exclusive queue for a new connection.
+func (n *failoverNode) exclusive(name string, gone func()) (origin uint64, err error) {
+	origin = n.hub.NewOrigin()
+	_, err = n.host.DeclareQueue(n.Context(), n.access, hub.QueueDeclaration{Name: name, Exclusive: true, Origin: origin, Gone: gone})
+	return origin, err
+}
+
+// transients declares the transient exchange "x" and the transient queue "q", and binds them.
+func (n *failoverNode) transients() {
+	spec := object.ExchangeSpec{Type: object.ExchangeFanout, AutoDelete: true}
+	check(n.T, n.host.DeclareExchange(n.Context(), n.access, hub.ExchangeDeclaration{Name: "x", Spec: spec}))
+	n.queue("q", object.QueueSpec{})
+	n.bind("x", "q", "")
+}
+
+func (f *failover) expectQueue(name string, want bool, nodes ...*failoverNode) {
+	f.Helper()
+	for _, n := range nodes {
+		if has := n.host.LookupQueue(name) != nil; has != want {
+			f.Errorf("node %d has queue %q: %t", n.number, name, has)
+		}
+	}
+}
+
+func TestExclusiveNameHasOneOwner(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		for range 10 {
+			var owners atomic.Int32
+			origins := make([]uint64, len(f.nodes))
+			for i, n := range f.nodes {
+				f.clients.Go(func() {
+					var err error
+					if origins[i], err = n.exclusive("mine", nil); err == nil {
+						owners.Add(1)
+					} else if errcode.CodeOf(err) != errcode.Locked {
+						f.Error(err)
+					}
+				})
+			}
+			if f.clients.Wait(); owners.Load() != 1 {
+				f.Fatalf("%d connections own the queue", owners.Load())
+			}
+			for i, n := range f.nodes {
+				n.host.RemoveExclusiveQueues(origins[i])
+			}
+			f.expectQueue("mine", false, f.nodes...)
+		}
+	})
+}
+
+func TestExclusiveQueueEndsWithItsLease(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		var gone atomic.Bool
+		_, err := f.nodes[2].exclusive("mine", func() { gone.Store(true) })
+		check(f.T, err)
+		f.isolate(2)
+		time.Sleep(3 * time.Second)
+		_, err = f.nodes[1].exclusive("mine", nil)
+		check(f.T, err)
+		f.heal()
+		if f.awaitLeases(); !gone.Load() {
+			f.Error("the first owner was not told")
+		}
+	})
+}
+
+// TestExclusiveQueueEndsAfterAnOutage ends a connection while no node has a quorum, and so no lease can end.
+func TestExclusiveQueueEndsAfterAnOutage(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		n := f.nodes[1]
+		origin, err := n.exclusive("mine", nil)
+		check(f.T, err)
+		f.isolate(0)
+		f.isolate(1)
+		f.takes(2200*time.Millisecond, "the end of a connection", func() { n.host.RemoveExclusiveQueues(origin) })
+		time.Sleep(15 * time.Second)
+		f.heal()
+		f.awaitLeases()
+		time.Sleep(2 * time.Second)
+		f.expectQueue("mine", false, f.nodes...)
+	})
+}
+
+// TestLateExclusiveQueueIsDeleted: a declaration takes effect after its connection has ended.
+func TestLateExclusiveQueueIsDeleted(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		n := f.nodes[1]
+		origin := n.hub.NewOrigin()
+		f.loseCalls(func(uint64) bool { return true })
+		f.clients.Go(func() {
+			_, err := n.host.DeclareQueue(f.Context(), n.access, hub.QueueDeclaration{Name: "mine", Exclusive: true, Origin: origin})
+			check(f.T, err)
+		})
+		synctest.Wait()
+		n.host.RemoveExclusiveQueues(origin)
+		f.loses.Store(nil)
+		f.clients.Wait()
+		synctest.Wait()
+		f.expectQueue("mine", false, f.nodes...)
+	})
+}
+
+func TestTransientObjectsAreHidden(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		n := f.nodes[1]
+		digests, revision, _ := n.hub.Digests("")
+		objects, _ := n.hub.Objects("", "")
+		f.nodes[0].transients()
+		if q := n.host.LookupQueue("q"); q == nil || q.Spec().Durable || len(n.host.BindingsOf("q")) != 1 {
+			f.Fatal("another node lacks the queue as declared")
+		}
+		after, _, _ := n.hub.Digests("")
+		listed, _ := n.hub.Objects("", "")
+		if len(listed) != len(objects) || after[object.KindQueue] != digests[object.KindQueue] || after[object.KindBinding] != digests[object.KindBinding] {
+			f.Errorf("objects %v, digests %v", listed, after)
+		}
+		clash, _ := n.put(object.KindQueue, "/", "q", object.QueueSpec{Durable: true})
+		spec := object.BindingSpec{Source: "amq.direct", DestinationType: object.DestinationQueue, Destination: "q"}
+		binding, _ := n.put(object.KindBinding, "/", spec.Name(), spec)
+		deleted, _ := n.change(deletion(object.KindExchange, "/", "x", object.DeleteAlways))
+		if !strings.Contains(clash.Message, "transient") || binding.Reason != object.ReasonMissing || deleted.Outcome != object.Unchanged {
+			f.Errorf("the admin API gets %+v, %+v and %+v", clash, binding, deleted)
+		}
+		_, err := n.put(object.KindExchange, "/", "durable", fanout)
+		check(f.T, err)
+		if changes, err := n.hub.Changes(f.Context(), revision); err != nil || len(changes) != 1 {
+			f.Errorf("a watch gets %d changes and %v", len(changes), err)
+		}
+	})
+}
+
+func TestTransientExchangeEndsWithItsLastBinding(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		f.nodes[0].transients()
+		n := f.nodes[1]
+		check(f.T, n.host.Unbind(f.Context(), n.access, hub.Binding{Source: "x", Destination: "q"}))
+		for _, n := range f.nodes {
+			if n.hasExchange("x") {
+				f.Errorf("node %d still has the exchange", n.number)
+			}
+		}
+	})
+}
+
+func TestTransientObjectsEndWithTheLastProcess(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		f.nodes[0].transients()
+		for i := range f.nodes {
+			f.expectQueue("q", true, f.nodes...)
+			f.nodes[i].hub.Checkpoint()
+			f.replace(f.nodes[i], f.powerOff(f.nodes[i])).enter()
+			f.awaitLeases()
+			time.Sleep(2 * time.Second)
+		}
+		f.expectQueue("q", false, f.nodes...)
+		if f.nodes[0].hasExchange("x") {
+			f.Error("the exchange is left")
+		}
+	})
+}
+
+func TestTransientObjectsEndWithASoleMember(t *testing.T) {
+	for name, how := range map[string][]startup{"with peers": nil, "without peers": {withoutPeers}} {
+		t.Run(name, func(t *testing.T) {
+			withMembers(t, 1, func(f *failover) {
+				n := f.nodes[0]
+				n.transients()
+				_, err := n.exclusive("mine", nil)
+				check(f.T, err)
+				n = f.replace(n, f.powerOff(n), how...)
+				if n.enter(); len(n.host.Queues()) > 0 || n.hasExchange("x") {
+					f.Errorf("left:\n%s", n.hub.Installed())
+				}
+				n.transients()
+			})
+		})
+	}
+}
+
+func TestReplyQueueIsOnAllNodes(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		n := f.nodes[0]
+		c, err := n.host.ConsumeReplies(hub.ConsumerOptions{Sink: newSink(), NoAck: true, Origin: n.hub.NewOrigin()})
+		check(f.T, err)
+		name := c.Queue().Name()
+		if !f.nodes[1].host.HasReplyQueue(name) {
+			f.Errorf("another node lacks %s", name)
+		}
+		c.Close()
+		synctest.Wait()
+		f.expectQueue(name, false, f.nodes...)
+	})
+}

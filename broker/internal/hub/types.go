@@ -1,0 +1,66 @@
+package hub
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/session/producer"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+)
+
+// Types of queues and consumers for endpoints, which import only this package.
+type (
+	Queue           = shard.Queue
+	QueueStats      = shard.QueueStats
+	Consumer        = shard.Consumer
+	ConsumerOptions = shard.ConsumerOptions
+	ConsumerInfo    = shard.ConsumerInfo
+	Located         = shard.Located
+	QueueMetrics    = shard.QueueMetrics
+	Sink            = shard.Sink
+	CreditSink      = shard.CreditSink
+	Range           = shard.Range
+	Settlement      = shard.Settlement
+	Confirmation    = batch.Confirmation
+	Refusal         = batch.Refusal
+	Subscription    = shard.Subscription
+	Producer        = producer.Producer
+	Will            = shard.Will
+	Stats           = counters.Totals
+)
+
+// Types of publishers for endpoints.
+type (
+	Publisher          = publish.Publisher
+	Route              = publish.Route
+	Announcer          = publish.Announcer
+	Death              = publish.Death
+	Dead               = publish.Dead
+	PublisherOptions   = publish.Options
+	Blockage           = counters.Blockage
+	RateLimiter        = throttle.Limiter
+	RateLimiterOptions = throttle.Options
+)
+
+// Types of MQTT sessions for endpoints.
+type (
+	Session        = session.Session
+	SessionClient  = session.Client
+	SessionOptions = session.OpenOptions
+	SessionSink    = session.Sink
+)
+
+// FullError is the error of a queue that has no room.
+type FullError = shard.FullError
+
+// NeverExpires is the expiry of a session or a producer that does not expire.
+const NeverExpires = session.Never
+
+// IsInDoubt reports whether a transaction may be committed although Publisher.Commit has returned an error.
+func IsInDoubt(err error) bool { return transaction.IsInDoubt(err) }
+
+// ErrClaimLost refuses the requests of a client that another node may serve by now. It must not be answered: the client repeats them there.
+var ErrClaimLost = shard.ErrClaimLost
