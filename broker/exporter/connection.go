@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // connectionTable has no total: a sum of bytes would fall whenever a connection ends. RabbitMQ, too, names a connection in

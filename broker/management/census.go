@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // A census has the totals of each virtual host. To take one, every queue and connection is read. It is immutable.

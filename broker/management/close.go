@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // maxReason is the bytes of a reason for closing a connection. The smallest frames of both AMQPs have room for it.

@@ -6,9 +6,9 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // visibleConnections returns the connections that the caller may see, of a query's virtual host, user and connection.

@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/mapping"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/mapping"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 

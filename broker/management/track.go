@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 const (

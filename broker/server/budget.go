@@ -3,8 +3,8 @@ package server
 import (
 	"net"
 
-	connection "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	connection "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 

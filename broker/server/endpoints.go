@@ -12,10 +12,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/admin/page"
-	"github.com/turnstone-mq/turnstone/broker/amqp091"
-	"github.com/turnstone-mq/turnstone/broker/amqp10"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/metrics"
-	"github.com/turnstone-mq/turnstone/broker/mqtt"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

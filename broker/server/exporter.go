@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // metricsScheme is that of the listeners that serve metrics and health checks without a login.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	connection "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	connection "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // A connection of HTTP belongs to no user, so the budget counts it as one before its login, with the header of its current request.

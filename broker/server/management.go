@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
+	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/management"
 )
 

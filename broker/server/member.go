@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin"
-	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 

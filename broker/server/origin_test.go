@@ -8,8 +8,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // fromBrowser returns a request of a browser on the broker's machine that has the certificate of root.

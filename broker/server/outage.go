@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	link "github.com/turnstone-mq/turnstone/broker/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 

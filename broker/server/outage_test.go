@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	link "github.com/turnstone-mq/turnstone/broker/endpoint"
+	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // A lateClient is a connection that has been told to end, and waits for a request.

@@ -8,12 +8,12 @@ import (
 	"net/http"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
-	"github.com/turnstone-mq/turnstone/broker/mapping"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

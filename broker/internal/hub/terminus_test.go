@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 

@@ -1,4 +1,4 @@
-// Package node has the resources that the shards and the metadata of one broker share: the journal with its raft groups, the
+// Package address has the resources that the shards and the metadata of one broker share: the journal with its raft groups, the
 // configuration, the clock, counters, alarms, and the goroutines that a stop waits for. It knows no queue or message. It is
 // internal to the broker.
 package node

@@ -1,0 +1,318 @@
+package amqp091
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+)
+
+// channel is one channel of a connection.
+type channel struct {
+	conn   *connection
+	number uint16
+	view   channelView
+
+	// Owned by the reader.
+	publisher  *hub.Publisher
+	last       lastPublish
+	content    content
+	message    message.Message // scratch of publish
+	attributes attributes      // scratch of publish
+	confirming bool
+	sends      bool // counted in conn.publishers
+	// transaction has the settlements that wait for tx.commit; nil before tx.select.
+	transaction *transaction
+	published   uint64      // messages since confirm.select
+	lastQueue   string      // declared last: an empty queue name means this one
+	prefetch    int         // of consumers to come; zero is no limit
+	shared      *queue.Flow // of all consumers; nil before it is needed
+	consumers   map[string]*consumer
+	getters     map[string]*consumer // of basic.get, by queue
+	leaving     map[*consumer]struct{}
+	replies     *consumer      // of direct replies; the last one that was
+	generated   int            // consumer tags that were made up
+	settling    []*consumer    // with deliveries settled since the last flush
+	taken       []settledRange // scratch of settle
+	counted     int64          // bytes in the connection's account, beside channelBytes and the content
+	touched     bool           // in conn.touched
+	batching    bool           // its publisher's batch surely has a message, so the next one does not wait
+	ending      bool           // channel.close was sent: everything but its answer is ignored
+
+	confirmed uint64 // guarded by the order of the publisher's confirmations
+
+	// Shared with the hub's callbacks.
+	mu      sync.Mutex
+	unacked deliveryTags // guarded by mu
+	full    []*consumer  // guarded by mu; paused because too much is unacknowledged
+	scratch []byte       // guarded by mu
+	closed  bool         // guarded by mu; nothing is sent any more
+}
+
+func newChannel(c *connection, number uint16) *channel {
+	ch := &channel{
+		conn:      c,
+		number:    number,
+		consumers: make(map[string]*consumer),
+		getters:   make(map[string]*consumer),
+		leaving:   make(map[*consumer]struct{}),
+	}
+	ch.publisher = c.host.NewPublisher(hub.PublisherOptions{Access: c.access, Origin: c.origin, Encoding: message.AMQP091, Confirmed: ch.confirm, Ended: c.end.Done(), RateLimiter: c.rateLimiter, Blockage: &c.blockage, Account: c.account})
+	return ch
+}
+
+// handle handles one frame of the channel.
+func (ch *channel) handle(f frame.Frame) error {
+	switch {
+	case ch.ending:
+		return ch.handleEnding(f)
+	case f.Type == frame.TypeHeader:
+		return ch.contentHeader(f.Payload)
+	case f.Type == frame.TypeBody:
+		return ch.contentBody(f.Payload)
+	case ch.content.awaited():
+		return errorf(frame.UnexpectedFrame, "expected content %s, got a %s frame instead", ch.content.next(), f.Type)
+	}
+	id, args, err := frame.CutID(f.Payload)
+	if err != nil {
+		return err
+	}
+	switch id { // without the allocation that decode needs
+	case frame.BasicPublishID:
+		return ch.handleBasicPublish(f)
+	case frame.BasicAckID:
+		var m frame.BasicAck
+		if err := m.Decode(args); err != nil {
+			return err
+		}
+		return ch.ack(&m)
+	}
+	m, err := decode(id, args)
+	if err != nil {
+		return err
+	}
+	return ch.handleMethod(m)
+}
+
+// handleMethod handles methods that are not batched; the batches collected before are flushed first, so that they take
+// effect.
+func (ch *channel) handleMethod(m frame.Method) error {
+	switch m := m.(type) {
+	case *frame.BasicNack:
+		return ch.nack(m)
+	case *frame.BasicReject:
+		return ch.reject(m)
+	}
+	ch.conn.flush()
+	defer ch.conn.in.Yield()
+	switch m := m.(type) {
+	case *frame.ChannelClose:
+		ch.end(&frame.ChannelCloseOk{})
+		ch.remove()
+		return nil
+	case *frame.ChannelFlow:
+		return ch.flow(m)
+	case *frame.ChannelFlowOk:
+		return nil
+	case *frame.ChannelOpen:
+		return errorf(frame.ChannelError, "second 'channel.open' seen")
+	case *frame.AccessRequest:
+		ch.send(&frame.AccessRequestOk{Ticket: 1}) // 0-9-1 has no tickets any more; RabbitMQ answers so too
+		return nil
+	case *frame.ConfirmSelect:
+		if ch.transaction != nil {
+			return errorf(frame.PreconditionFailed, "cannot switch from tx to confirm mode")
+		}
+		ch.confirming = true
+		ch.view.confirming.Store(true)
+		ch.reply(m.NoWait, &frame.ConfirmSelectOk{})
+		return nil
+	case *frame.TxSelect:
+		return ch.selectTx()
+	case *frame.TxCommit:
+		return ch.commitTx()
+	case *frame.TxRollback:
+		return ch.rollbackTx()
+	}
+	switch m.ID().Class() {
+	case frame.ExchangeDeclareID.Class():
+		return ch.handleExchange(m)
+	case frame.QueueDeclareID.Class():
+		return ch.handleQueue(m)
+	case frame.ClassBasic:
+		return ch.handleBasic(m)
+	}
+	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
+}
+
+func (ch *channel) handleBasic(m frame.Method) error {
+	switch m := m.(type) {
+	case *frame.BasicQos:
+		return ch.qos(m)
+	case *frame.BasicConsume:
+		return ch.consume(m)
+	case *frame.BasicCancel:
+		return ch.cancel(m)
+	case *frame.BasicCancelOk:
+		return nil // no caller waits for it
+	case *frame.BasicGet:
+		return ch.get(m)
+	case *frame.BasicRecover:
+		if err := ch.recover(m.Requeue); err != nil {
+			return err
+		}
+		ch.send(&frame.BasicRecoverOk{})
+		return nil
+	case *frame.BasicRecoverAsync:
+		return ch.recover(m.Requeue)
+	}
+	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
+}
+
+// flow stops the deliveries to all consumers of the channel, or lets them continue. basic.get is not concerned. §1.5.2.3
+func (ch *channel) flow(m *frame.ChannelFlow) error {
+	if m.Active {
+		if ch.shared != nil {
+			ch.shared.Start()
+			ch.resumeAll()
+		}
+	} else {
+		ch.share().Stop()
+		for _, s := range ch.consumers {
+			s.hub.SetFlow(ch.shared) // returns when nothing more is on its way
+		}
+	}
+	ch.send(&frame.ChannelFlowOk{Active: m.Active})
+	return nil
+}
+
+// share returns the flow that the channel's consumers share.
+func (ch *channel) share() *queue.Flow {
+	if ch.shared == nil {
+		ch.shared = &queue.Flow{}
+		ch.mu.Lock()
+		ch.unacked.returned = 0
+		ch.mu.Unlock()
+		for _, s := range ch.consumers {
+			s.hub.SetFlow(ch.shared)
+		}
+		for s := range ch.leaving {
+			s.hub.SetFlow(ch.shared)
+		}
+	}
+	return ch.shared
+}
+
+func (ch *channel) resumeAll() {
+	for _, s := range ch.consumers {
+		s.hub.Resume()
+	}
+}
+
+func (ch *channel) send(m frame.Method) { ch.conn.send(ch.number, m) }
+
+// reply sends the answer to a synchronous method unless the client does not wait for it.
+func (ch *channel) reply(noWait bool, m frame.Method) {
+	if !noWait {
+		ch.send(m)
+	}
+}
+
+// touch notes that the channel has something to flush.
+func (ch *channel) touch() {
+	if !ch.touched {
+		ch.touched = true
+		ch.conn.touched = append(ch.conn.touched, ch)
+	}
+}
+
+// flush submits settled deliveries and published messages to the hub.
+func (ch *channel) flush() {
+	ch.touched, ch.batching = false, false
+	ch.forgetMessage()
+	ch.flushSettled()
+	if ch.transaction != nil {
+		ch.hold()
+		return
+	}
+	ch.publisher.Submit()
+}
+
+// fail closes the channel for a reason. §1.5.2.5
+func (ch *channel) fail(e *Error) {
+	ch.conn.flush()
+	ch.ending = true
+	ch.end(&frame.ChannelClose{ReplyCode: uint16(e.Code), ReplyText: e.replyText(), ClassID: e.Method.Class(), MethodID: e.Method.Method()})
+}
+
+// handleEnding ignores everything but the end of a channel that the broker closed.
+func (ch *channel) handleEnding(f frame.Frame) error {
+	if f.Type != frame.TypeMethod {
+		return nil
+	}
+	switch id, _, _ := frame.CutID(f.Payload); id {
+	case frame.ChannelCloseID:
+		ch.send(&frame.ChannelCloseOk{})
+		ch.remove()
+	case frame.ChannelCloseOkID:
+		ch.remove()
+	}
+	return nil
+}
+
+func (ch *channel) remove() {
+	ch.conn.channelsMu.Lock()
+	delete(ch.conn.channels, ch.number)
+	ch.conn.channelsMu.Unlock()
+	ch.conn.current = nil
+	ch.conn.account.Add(-channelBytes)
+	ch.conn.channelCount.Add(-1)
+	if ch.sends {
+		ch.conn.publishers.Add(-1)
+	}
+	ch.conn.endpoint.hub.Stats().Churn.ChannelsClosed.Add(1)
+}
+
+// end ends the consumers, so that their deliveries are back in the queues before the client gets last, if there is one.
+// Nothing of the channel is sent after last. It may be called twice.
+func (ch *channel) end(last frame.Method) {
+	ch.mu.Lock()
+	again := ch.closed
+	ch.closed = true
+	ch.mu.Unlock()
+	if again {
+		return
+	}
+	ch.endContent()
+	ch.forgetMessage()
+	ch.publisher.Close()
+	ch.conn.account.Add(-ch.counted)
+	unacked := queue.Requeue
+	if errors.Is(ch.conn.end.Cause(), endpoint.ErrShutdown) { // that is not the messages' fault
+		unacked = queue.Release
+	}
+	for _, s := range ch.consumers {
+		s.hub.CloseWith(unacked)
+	}
+	for _, s := range ch.getters {
+		s.hub.CloseWith(unacked)
+	}
+	for s := range ch.leaving {
+		s.hub.CloseWith(unacked)
+	}
+	if last != nil {
+		for _, s := range ch.consumers {
+			s.hub.Queue().AwaitRemoval()
+		}
+	}
+	clear(ch.consumers)
+	clear(ch.getters)
+	clear(ch.leaving)
+	if last != nil {
+		ch.send(last)
+	}
+}

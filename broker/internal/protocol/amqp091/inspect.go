@@ -1,0 +1,67 @@
+package amqp091
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+)
+
+// channelView has copies of the reader's settings of a channel, for other goroutines.
+type channelView struct {
+	consumers, prefetch, globalPrefetch atomic.Int32
+	confirming, transactional           atomic.Bool
+}
+
+// AppendLive appends the authenticated connections.
+func (e *Endpoint) AppendLive(dst []endpoint.Inspectable) []endpoint.Inspectable {
+	return endpoint.AppendLive(dst, e.connections)
+}
+
+// Summary implements endpoint.Inspectable.
+func (c *connection) Summary() endpoint.Summary {
+	return endpoint.Summary{
+		ID: c.origin, VirtualHost: c.host.Name(), User: c.access.User(), Channels: int(c.channelCount.Load()),
+		Publishers: int(c.publishers.Load()), Received: c.in.BytesRead(), Sent: c.out.BytesWritten(),
+	}
+}
+
+// Describe implements endpoint.Inspectable.
+func (c *connection) Describe() client.Connection {
+	d := endpoint.Describe(c.State(), c.conn, &c.in.Buffer, c.out, &c.blockage)
+	d.Properties = frame.Table(c.properties.Value()).Map()
+	d.Name, _ = d.Properties["connection_name"].(string)
+	d.Mechanism, d.HeartbeatSeconds, d.FrameMax, d.ChannelMax = c.mechanism, int(c.heartbeat), c.frameMax, c.channelMax
+	return d
+}
+
+// ListChannels implements endpoint.Inspectable.
+func (c *connection) ListChannels() (all []client.Channel) {
+	c.channelsMu.Lock()
+	channels := slices.Collect(maps.Values(c.channels))
+	c.channelsMu.Unlock()
+	for _, ch := range channels {
+		if d, open := ch.describe(); open {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func (ch *channel) describe() (d client.Channel, open bool) {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	v := &ch.view
+	return client.Channel{
+		Number: int(ch.number), Consumers: int(v.consumers.Load()), Prefetch: int(v.prefetch.Load()), GlobalPrefetch: int(v.globalPrefetch.Load()),
+		Unacked: ch.unacked.set.Len(), Delivered: ch.unacked.set.Next(), Confirm: v.confirming.Load(), Transactional: v.transactional.Load(),
+	}, !ch.closed
+}
+
+// Location implements hub.Located.
+func (s *consumer) Location() (origin uint64, channel uint16) {
+	return s.channel.conn.origin, s.channel.number
+}

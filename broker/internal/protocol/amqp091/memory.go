@@ -1,0 +1,88 @@
+package amqp091
+
+import (
+	"bytes"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+)
+
+// Estimates of memory, in bytes.
+const (
+	channelBytes    = 3 << 10 // with its publisher
+	consumerBytes   = 1 << 10
+	settlementBytes = 24
+	// keptScratch is the largest buffer that a channel keeps for its next delivery.
+	keptScratch = 1 << 10
+)
+
+// openAccount moves the connection to the account of an owner; see endpoint.OpenAccount.
+func (c *connection) openAccount(owner string, handshake int) error {
+	a, err := endpoint.OpenAccount(c.endpoint.hub.Budget(), owner, endpoint.ReaderBytes+handshake, &c.in.Buffer, c.out)
+	if err == nil {
+		c.account = a
+	}
+	return err
+}
+
+// takeMemory counts memory that the channel holds until it calls releaseMemory, or ends.
+func (ch *channel) takeMemory(n int64, what string) error {
+	err := ch.conn.account.Take(n, what)
+	if err == nil {
+		ch.counted += n
+	}
+	return err
+}
+
+func (ch *channel) releaseMemory(n int64) {
+	if !ch.closed { // the reader writes it
+		ch.conn.account.Add(-n)
+		ch.counted -= n
+	}
+}
+
+// reserveContent takes the memory for a message that does not arrive whole, or whose body has several frames.
+func (ch *channel) reserveContent() error {
+	c := &ch.content
+	if c.reserved > 0 {
+		return nil
+	}
+	n := int64(c.size) + int64(len(c.properties))
+	if !ch.conn.account.TryTake(n) {
+		ch.conn.flush() // acknowledgements and messages before it do not wait, and may free memory
+		if err := endpoint.Reserve(ch.conn.account, n, "a message", &ch.conn.end); err != nil {
+			return &Error{Code: frame.ContentTooLarge, Text: err.Error(), Method: frame.BasicPublishID}
+		}
+	}
+	c.reserved = n
+	return nil
+}
+
+// submitBeforeWait precedes a message; see hub.Publisher.MustWait.
+func (ch *channel) submitBeforeWait() {
+	if !ch.batching && ch.publisher.MustWait() {
+		ch.conn.submit()
+	}
+}
+
+// endContent forgets the message that was arriving. Its memory is released when the batch that may have it is submitted.
+func (ch *channel) endContent() {
+	ch.conn.completed += ch.content.reserved
+	ch.content = content{listed: ch.content.listed}
+}
+
+// detachContent makes the received parts of a message independent of the read buffer.
+func (ch *channel) detachContent() {
+	c := &ch.content
+	if c.listed = false; c.step == body && !c.detached {
+		c.properties, c.detached = bytes.Clone(c.properties), true
+	}
+}
+
+// forgetMessage drops the references of the channel to its last message, and so to the buffer in which that came.
+func (ch *channel) forgetMessage() { ch.message, ch.attributes = message.Message{}, attributes{} }
+
+// Account returns the account in which deliveries are counted.
+func (s *consumer) Account() *budget.Account { return s.channel.conn.account }

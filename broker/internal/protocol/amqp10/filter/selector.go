@@ -1,0 +1,163 @@
+package filter
+
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+)
+
+// The descriptors of filters with a message selector, as registered for AMQP: docs/protocols/selectors.md.
+const (
+	selectorCode   = 0x0000468c00000004
+	selectorSymbol = "apache.org:selector-filter:string"
+)
+
+// addSelector adds a message selector. 3 §3.5.8/selector
+func (fs *Set) addSelector(v frame.Value) error {
+	text, isText := v.Bytes()
+	switch {
+	case fs.selector != nil:
+		return fault.Link(frame.InvalidField, "there are several message selectors: join them with AND")
+	case !isText || v.Kind() != frame.KindString:
+		return fault.Link(frame.InvalidField, "a message selector must be a string")
+	}
+	s, err := selector.Compile(string(text), selector.DefaultLimits)
+	if err != nil {
+		return fault.Link(frame.InvalidField, "%v", err)
+	}
+	fs.selector = s
+	return nil
+}
+
+// decoded returns the properties of the message.
+func (fs *Set) decoded() *frame.Properties {
+	if fs.read {
+		return &fs.properties
+	}
+	fs.read = true
+	if fs.properties = (frame.Properties{}); len(fs.sections.Properties) > 0 {
+		fs.properties.Decode(fs.sections.Properties) //nolint:errcheck // it was checked when the message was published
+	}
+	return &fs.properties
+}
+
+// Property implements selector.Properties.
+func (fs *Set) Property(name string) selector.Value {
+	v, ok := fs.lookUp(name)
+	if !ok {
+		return selector.Value{}
+	}
+	return operand(v)
+}
+
+// Header implements selector.Properties.
+func (fs *Set) Header(h selector.Header) selector.Value {
+	m := fs.item.Message
+	switch h {
+	case selector.Durable:
+		return selector.Bool(m.Durable)
+	case selector.Priority:
+		return selector.Int(int64(mapping.Priority(m)))
+	case selector.TTL:
+		if m.Expiry != 0 {
+			return selector.Int(max(m.Expiry-time.Now().UnixMilli(), 0))
+		}
+	case selector.FirstAcquirer:
+		return selector.Bool(!fs.item.Returned)
+	case selector.DeliveryCount:
+		return selector.Int(int64(fs.item.Count))
+	case selector.Deliveries:
+		return selector.Int(int64(fs.item.Count) + 1)
+	case selector.Redelivered:
+		return selector.Bool(fs.item.Count > 0)
+	case selector.DeliveryMode:
+		if m.Durable {
+			return selector.String("PERSISTENT")
+		}
+		return selector.String("NON_PERSISTENT")
+	case selector.MessageID:
+		return operand(fs.decoded().MessageID)
+	case selector.CorrelationID:
+		return operand(fs.decoded().CorrelationID)
+	case selector.AbsoluteExpiryTime:
+		return number(fs.decoded().AbsoluteExpiryTime)
+	case selector.CreationTime:
+		return number(fs.decoded().CreationTime)
+	case selector.GroupSequence:
+		return number(frame.Optional[int64]{Value: int64(fs.decoded().GroupSequence.Value), Present: fs.decoded().GroupSequence.Present})
+	default:
+		return textValue(fs.text(h))
+	}
+	return selector.Value{}
+}
+
+// text returns a header that is a string, a symbol or binary.
+func (fs *Set) text(h selector.Header) []byte {
+	p := fs.decoded()
+	switch h {
+	case selector.UserID:
+		return p.UserID
+	case selector.To:
+		return p.To
+	case selector.Subject:
+		return p.Subject
+	case selector.ReplyTo:
+		return p.ReplyTo
+	case selector.ContentType:
+		return p.ContentType
+	case selector.ContentEncoding:
+		return p.ContentEncoding
+	case selector.GroupID:
+		return p.GroupID
+	case selector.ReplyToGroupID:
+		return p.ReplyToGroupID
+	}
+	return nil
+}
+
+func textValue(b []byte) selector.Value {
+	if b == nil {
+		return selector.Value{}
+	}
+	return selector.Bytes(b)
+}
+
+func number(v frame.Optional[int64]) selector.Value {
+	if !v.Present {
+		return selector.Value{}
+	}
+	return selector.Int(v.Value)
+}
+
+// operand returns a value of AMQP 1.0 as selectors compare it; those that are no number, text or boolean are NULL.
+func operand(v frame.Value) selector.Value {
+	switch v.Kind() {
+	case frame.KindBoolean:
+		b, _ := v.Bool()
+		return selector.Bool(b)
+	case frame.KindString, frame.KindSymbol, frame.KindBinary:
+		b, _ := v.Bytes()
+		return selector.Bytes(b)
+	case frame.KindUUID:
+		return selector.String(mapping.MessageID(v))
+	case frame.KindChar:
+		r, _ := v.Char()
+		return selector.String(string(r))
+	}
+	if n, ok := v.Int(); ok {
+		return selector.Int(n)
+	}
+	if n, ok := v.Uint(); ok {
+		if n <= 1<<63-1 {
+			return selector.Int(int64(n))
+		}
+		return selector.Float(float64(n))
+	}
+	if f, ok := v.Float(); ok {
+		return selector.Float(f)
+	}
+	return selector.Value{}
+}

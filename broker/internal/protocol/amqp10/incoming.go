@@ -1,0 +1,518 @@
+package amqp10
+
+import (
+	"bytes"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+)
+
+// incoming is a link on which the peer sends. The reader owns it.
+type incoming struct {
+	link
+	node        address.Node
+	to          destination
+	count       uint32
+	credit      uint32
+	crediting   bool // in session.crediting
+	rejects     bool // the source of a coordinator link takes the outcome rejected
+	second      bool // the receiver, that is the broker, settles second
+	onlyResumes bool // no new delivery may come before the link is attached again
+	delivery    delivery
+	bodyBytes   int // that are counted for its body
+
+	unwatch func() // ends watchQueue; nil where no queue is watched
+
+	dedup *dedup.Set    // of deliveries that the sender has not settled; nil where none is kept
+	part  terminus.Part // of a delivery that may be resumed
+}
+
+// linkCredit is how many deliveries a peer may send ahead on one link.
+const linkCredit = 1000
+
+// destination is where the last message of a link went: the next one goes there too, mostly.
+type destination struct {
+	to            string // of an anonymous link, or the subject where that is the key
+	known         bool
+	exchange, key string
+	route         *hub.Route
+}
+
+// delivery is a message whose transfers are arriving. 2 §2.6.14
+type delivery struct {
+	begun     bool
+	settled   bool
+	id        uint32
+	body      []byte // of earlier transfers; owned
+	tag       [frame.MaxDeliveryTag]byte
+	tagged    uint8        // bytes of tag
+	carried   bool         // it was begun before the link was detached
+	duplicate bool         // its payload is ignored: the broker has it, or need not have it
+	entry     *dedup.Entry // nil for one that is new
+	state     frame.State  // at the sender, when it is terminal; owned
+
+	transactional bool
+	transaction   string // its id
+}
+
+// attachIncoming attaches a link to a target.
+func (s *session) attachIncoming(a *frame.Attach) error {
+	c := s.conn
+	switch {
+	case a.Coordinator != nil:
+		return s.attachCoordinator(a)
+	case a.Target == nil:
+		return fault.Link(frame.InvalidField, "attach of a sender without a target")
+	}
+	t, err := c.claim(a)
+	if err != nil {
+		return err
+	}
+	l := &incoming{link: link{session: s, handle: a.Handle, name: a.Name, terminus: t}, second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
+	target := *a.Target
+	if err := l.resolve(&target); err != nil {
+		l.releaseNode()
+		c.leaveTerminus(t, terminus.Detached)
+		return err
+	}
+	c.endpoint.termini.Attached(t)
+	reattached := t.Link.session == s && a.Unsettled == nil
+	if err = l.resume(a); err == nil {
+		err = l.watchQueue()
+	}
+	if err != nil {
+		l.leaveNode()
+		l.leave(terminus.Failed)
+		return err
+	}
+	l.transferNode()
+	reply := frame.Attach{
+		Name: a.Name, Handle: a.Handle, Role: frame.Receiver, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
+		Source: a.Source, Target: &target, MaxMessageSize: uint64(c.config.Limits.MessageBytes), Properties: paired(a),
+	}
+	s.incoming.Set(a.Handle, l)
+	c.links.incoming.Set(a.Name, l)
+	if !reattached {
+		l.describe(&reply, a.Unsettled, c.maxSent)
+	}
+	l.credit = l.maxCredit()
+	if !s.send(&reply) {
+		return fault.Session(frame.FrameSizeTooSmall, "the answer to an attach does not fit into a frame of %d bytes", c.maxSent)
+	}
+	s.sendFlow(l)
+	return nil
+}
+
+// resolve resolves a target to a node, creates the node if the target asks for that, and updates the target for the answer.
+func (l *incoming) resolve(t *frame.Target) (err error) {
+	s := l.session
+	c := s.conn
+	asked := terminus.Lifetime{Policy: t.ExpiryPolicy, Timeout: t.Timeout}
+	if t.Durable == frame.DurabilityUnsettledState && l.second && asked.Lasts() && !t.Dynamic && t.Address != address.ManagementAddress {
+		asked.Durable = t.Durable // a receiver that settles first does not remember deliveries that it settled
+	}
+	if t.Dynamic {
+		name, properties, err := l.createDynamic(t.DynamicNodeProperties)
+		if err != nil {
+			return err
+		}
+		t.Address, t.DynamicNodeProperties, l.node = address.QueueAddress(name), properties, address.Node{Kind: address.Queue, Queue: name}
+	}
+	if err := c.endpoint.termini.SetLifetime(l.terminus, c.client(), asked, l.owned != ""); err != nil {
+		return err
+	}
+	t.Durable, t.ExpiryPolicy, t.Timeout = l.terminus.Durable, l.terminus.Policy, l.terminus.Timeout
+	t.Capabilities = address.KnownCapabilities(t.Capabilities)
+	switch {
+	case t.Dynamic:
+	case t.Address == "":
+		l.node = address.Node{Kind: address.Anonymous}
+		return nil
+	default:
+		if l.node, err = c.nodes().Resolve(t.Address, t.Capabilities); err != nil {
+			return err
+		}
+	}
+	if l.node.Kind == address.Management {
+		return nil
+	}
+	if l.node.Kind == address.Queue {
+		if err := c.access.Write(""); err != nil { // before the result reveals whether the queue exists
+			return err
+		}
+		if err := c.nodes().EnsureQueue(l.node); err != nil {
+			return err
+		}
+		if err := l.joinNode(l.node.Queue); err != nil {
+			return err
+		}
+	}
+	if l.node.Kind == address.Exchange && !l.node.HasKey { // each message has its own
+		return s.publishing().MayWrite(l.node.Exchange)
+	}
+	exchange, key := l.node.Route("")
+	_, err = s.publishing().Route([]byte(exchange), []byte(key))
+	return err
+}
+
+// watchQueue lets the link end with the queue that is its target.
+func (l *incoming) watchQueue() error {
+	if l.node.Kind != address.Queue {
+		return nil
+	}
+	c := l.session.conn
+	stop, there := c.host.OnQueueRemoved(l.node.Queue, func() { c.runOnReader(l.onQueueDeleted) })
+	if !there {
+		return fault.Link(frame.ResourceDeleted, "the queue %q was deleted", l.node.Queue)
+	}
+	l.unwatch = stop
+	return nil
+}
+
+// onQueueDeleted detaches the link after the removal of its queue.
+func (l *incoming) onQueueDeleted() {
+	if l.terminus != nil { // else it has ended
+		l.fail(fault.Link(frame.ResourceDeleted, "the queue %q was deleted", l.node.Queue))
+	}
+}
+
+// fail detaches the link for a reason.
+func (l *incoming) fail(e *fault.Error) { l.endWith(e, terminus.Failed) }
+
+// stolen ends the link, whose terminus stays.
+func (l *incoming) stolen(e *fault.Error) { l.endWith(e, terminus.Stolen) }
+
+func (l *incoming) endWith(e *fault.Error, how terminus.Cause) {
+	l.session.conn.flush() // frames before it
+	l.leave(how)
+	l.sendDetach(e)
+}
+
+// leave ends the link on our side.
+func (l *incoming) leave(how terminus.Cause) {
+	c, t := l.session.conn, l.terminus
+	if c.links.incoming.Get(l.name) == l {
+		c.links.incoming.Delete(l.name)
+	}
+	if t == nil {
+		return
+	}
+	l.terminus = nil
+	if l.dedup != nil && t.IsMovable() {
+		c.submit() // before its claim is released
+	}
+	if l.unwatch != nil {
+		l.unwatch()
+		l.unwatch = nil
+	}
+	if how != terminus.Closed && how != terminus.Failed {
+		l.suspendPart(t)
+	} else if l.part.Tag != "" {
+		l.session.conn.endpoint.termini.DropPart(&l.part)
+	}
+	l.delivery = delivery{}
+	l.releaseBody()
+	if how == terminus.Detached {
+		t.Link.session = l.session
+	}
+	if l.node.Kind == address.Coordinator {
+		c.transactions.leave(l)
+	}
+	if l.owned != "" {
+		t.Queue = l.owned
+	}
+	c.leaveTerminus(t, how)
+}
+
+// flow applies the sender's link state. 2 §2.6.7
+func (l *incoming) flow(p *frame.Flow) {
+	if l.detached {
+		return
+	}
+	if p.DeliveryCount.Present { // it may have let some of its credit go
+		limit := l.count + l.credit
+		l.count = p.DeliveryCount.Value
+		l.credit = uint32(max(int32(limit-l.count), 0))
+		l.replenish()
+	}
+	if p.Echo {
+		l.session.sendFlow(l)
+	}
+}
+
+// replenish lets the sender continue after the flush, when half of its credit is used.
+func (l *incoming) replenish() {
+	if l.credit <= linkCredit/2 && !l.crediting {
+		l.crediting = true
+		l.session.crediting = append(l.session.crediting, l)
+		l.session.touch()
+	}
+}
+
+// maxCredit returns how many deliveries the sender may send ahead: those that are remembered are bounded.
+func (l *incoming) maxCredit() uint32 {
+	if l.dedup == nil {
+		return linkCredit
+	}
+	return uint32(l.unsettledRoom(min(max(l.session.conn.config.Limits.UnsettledPerLink-l.dedup.Len(), 0), linkCredit)))
+}
+
+// transfer takes a transfer, and with the last one of a delivery publishes its message. 2 §2.6.14
+func (l *incoming) transfer(t *frame.Transfer) error {
+	d := &l.delivery
+	if d.carried && t.DeliveryID.Present && t.DeliveryID.Value != d.id {
+		*d = delivery{} // the sender did not go on with it
+	}
+	d.carried = false
+	if !d.begun {
+		if err := l.begin(t); err != nil {
+			return err
+		}
+	} else if t.DeliveryID.Present && t.DeliveryID.Value != d.id {
+		return fault.Link(frame.InvalidField, "transfer of delivery %d before delivery %d is complete", t.DeliveryID.Value, d.id)
+	}
+	if t.State.Code == frame.CodeTransactionalState {
+		if err := d.join(t.State); err != nil {
+			return err
+		}
+	}
+	d.settled = d.settled || t.Settled
+	if d.entry != nil && t.State.IsOutcome() {
+		d.state = frame.State{Code: t.State.Code, Fields: bytes.Clone(t.State.Fields)}
+	}
+	if t.Aborted {
+		if d.entry != nil {
+			l.settle(d.entry)
+		}
+		*d = delivery{}
+		return nil
+	}
+	if d.duplicate {
+		if !t.More {
+			l.handleDuplicate(d)
+			*d = delivery{}
+		}
+		return nil
+	}
+	if size := int64(len(d.body) + len(t.Payload)); size > l.session.conn.config.Limits.MessageBytes {
+		return fault.Link(frame.MessageSizeExceeded, "message of more than %d bytes", l.session.conn.config.Limits.MessageBytes)
+	}
+	payload, owned := t.Payload, t.More || len(d.body) > 0
+	if owned {
+		if err := l.appendBody(t.Payload, !t.More); err != nil || t.More {
+			return err
+		}
+		payload = d.body
+	}
+	whole := *d
+	*d = delivery{}
+	return l.receive(&whole, payload, owned)
+}
+
+// begin takes the first transfer of a delivery.
+func (l *incoming) begin(t *frame.Transfer) error {
+	switch {
+	case !t.DeliveryID.Present:
+		return fault.Link(frame.InvalidField, "the first transfer of a delivery lacks the delivery-id")
+	case t.MessageFormat.Value != 0: // 2 §2.8.11
+		return fault.Link(frame.NotImplemented, "message-format %d is not known", t.MessageFormat.Value)
+	case l.credit == 0:
+		return fault.Link(frame.TransferLimitExceeded, "transfer without link-credit")
+	}
+	l.credit--
+	l.count++
+	l.replenish()
+	l.delivery = delivery{begun: true, id: t.DeliveryID.Value}
+	l.delivery.tagged = uint8(copy(l.delivery.tag[:], t.DeliveryTag))
+	if t.Resume || l.dedup != nil || l.part.Tag != "" {
+		return l.lookUp(t)
+	}
+	return nil
+}
+
+// receive publishes a complete message; owned means that it is not in the read buffer. An error of an unsettled delivery
+// alone is its outcome; a link on which deliveries are settled ends instead, since its peer would not learn of the error
+// otherwise.
+func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
+	s := l.session
+	id, settled := d.id, d.settled
+	if err := s.conn.scan.Scan(payload, s.conn.limits()); err != nil {
+		return err
+	}
+	kind := l.node.Kind
+	switch {
+	case d.transactional && (kind == address.Management || kind == address.Coordinator):
+		return fault.Link(frame.NotAllowed, "messages on this link cannot be part of a transaction")
+	case kind == address.Management:
+		return l.answer(id, settled)
+	case kind == address.Coordinator:
+		return l.coordinate(id, settled)
+	case d.transactional:
+		return l.post(d, payload, owned)
+	}
+	if r := l.record(d); r != nil {
+		return l.publishOnce(r, id, payload, owned)
+	}
+	var token uint64
+	if !settled {
+		s.published++
+		token = s.published
+	}
+	routed, err := l.publish(s.publishing(), payload, owned, token, nil)
+	s.conn.routed += int32(s.publisher.TakeLoad())
+	switch {
+	case errcode.CodeOf(err) == errcode.TooFast && settled:
+		return nil // dropped, and counted
+	case err != nil:
+		e := fault.From(err)
+		switch {
+		case settled || e.Scope != frame.ScopeLink:
+			return e
+		case l.isGone(err): // a released message may find the exchange when it is sent again
+			s.release(id, l.second)
+			return e
+		}
+		s.reject(id, l.second, e)
+	case settled:
+	case routed == 0:
+		s.release(id, l.second)
+	default:
+		s.await(token, id, l.second)
+	}
+	return nil
+}
+
+// isGone reports whether a message was not published because the exchange that is the target of the link does not exist any more.
+func (l *incoming) isGone(err error) bool {
+	return l.node.Kind == address.Exchange && errcode.CodeOf(err) == errcode.NotFound
+}
+
+// publishOnce publishes a message whose outcome is kept until its sender has settled it.
+func (l *incoming) publishOnce(r *dedup.Entry, id uint32, payload []byte, owned bool) error {
+	s := l.session
+	s.published++
+	s.pending.Add(s, r, id)
+	routed, err := l.publish(s.publishing(), payload, owned, s.published, r)
+	s.conn.routed += int32(s.publisher.TakeLoad())
+	outcome := frame.Released
+	var ends error
+	switch {
+	case err != nil:
+		e := fault.From(err)
+		if e.Scope != frame.ScopeLink {
+			r.Partial = true
+			return e
+		}
+		if l.isGone(err) {
+			ends = e
+		} else {
+			outcome = (&frame.Rejected{Error: e.Wire()}).State()
+		}
+	case routed > 0:
+		r.Partial = false
+		s.newAwaits = append(s.newAwaits, pendingOutcome{token: s.published, first: id, count: 1, second: true, entry: r})
+		return nil
+	}
+	r.Decide(outcome)
+	s.sendOutcome(deliveryIDs{first: id, last: id, second: true}, outcome)
+	return ends
+}
+
+// publish publishes the message that was scanned, with the session's publisher or that of a transaction.
+func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, token uint64, r *dedup.Entry) (routed int, err error) {
+	s := l.session
+	if !s.sends {
+		s.sends = true
+		s.conn.publishers.Add(1)
+	}
+	p := &s.conn.scan.Properties
+	if user := s.conn.access.User(); len(p.UserID) > 0 && string(p.UserID) != user {
+		return 0, fault.Link(frame.UnauthorizedAccess, "user-id is '%s', but the authenticated user is '%s'", p.UserID, user)
+	}
+	if held := r.Claim(); held != with.Claim() { // a batch has one claim, and its outcomes must be awaited when it is submitted
+		s.conn.submit()
+		s.touch()
+		with.SetClaim(held)
+	}
+	route, err := l.route(with)
+	if err != nil {
+		return 0, err
+	}
+	h := &s.conn.scan.Header
+	m := &s.conn.message
+	m.Exchange, m.Key, m.Encoding, m.Priority = route.Exchange, route.Key, message.AMQP10, h.Priority
+	m.Properties, m.Payload = section.Split(payload, &s.conn.scan.Sections)
+	m.Owned, m.Durable, m.QoS = owned, h.Durable, 0
+	if h.Durable {
+		m.QoS = 1
+	}
+	m.Expiry = section.Expiry(h, p)
+	if wait := section.Delay(s.conn.scan.Sections.MessageAnnotations.Map()); wait > 0 {
+		with.Delay(wait)
+	}
+	if r != nil {
+		if producer, tag := r.Producer(); producer != nil {
+			return with.PublishTagged(route, m, &s.conn.attributes, token, producer, tag)
+		}
+	}
+	return with.Publish(route, m, &s.conn.attributes, token)
+}
+
+// route returns where the message that was scanned goes.
+func (l *incoming) route(with *hub.Publisher) (r *hub.Route, err error) {
+	s := l.session
+	if err := l.updateDestination(); err != nil {
+		return nil, err
+	}
+	if also, err := section.ExtraKeys(s.conn.scan.Sections.MessageAnnotations.Map()); err != nil || len(also) > 0 {
+		if err != nil {
+			return nil, err
+		}
+		return with.RouteKeys([]byte(l.to.exchange), []byte(l.to.key), also)
+	}
+	if with != s.publisher {
+		return with.Route([]byte(l.to.exchange), []byte(l.to.key))
+	}
+	if l.to.route == nil {
+		l.to.route, err = s.publisher.Route([]byte(l.to.exchange), []byte(l.to.key))
+	} else {
+		l.to.route, err = s.publisher.RouteAgain(l.to.route)
+	}
+	return l.to.route, err
+}
+
+// updateDestination brings the destination up to date with the message.
+func (l *incoming) updateDestination() error {
+	p := &l.session.conn.scan.Properties
+	d := &l.to
+	by := p.To
+	switch {
+	case l.node.Kind == address.Anonymous:
+	case l.node.Kind == address.Exchange && !l.node.HasKey:
+		by = p.Subject
+	default:
+		by = nil
+	}
+	if d.known && d.to == string(by) && l.node.Kind != address.Anonymous || d.known && d.to == string(by) && len(by) > 0 {
+		return nil
+	}
+	n := l.node
+	if n.Kind == address.Anonymous {
+		var err error
+		if n, err = l.session.conn.nodes().Addressee(&l.session.conn.scan); err != nil {
+			d.known = false
+			return err
+		}
+	}
+	exchange, key := n.Route(string(p.Subject))
+	// The node of a plain address, and the key of one without a key, may be different next time.
+	*d = destination{to: string(by), known: l.node.Kind != address.Anonymous || !n.Ambiguous && (n.Kind == address.Queue || n.HasKey), exchange: exchange, key: key}
+	return nil
+}

@@ -1,0 +1,152 @@
+package amqp10
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/smallmap"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+)
+
+// link has the fields that links of both directions share.
+type link struct {
+	session  *session
+	handle   uint32
+	detached bool // our detach was sent: everything but the peer's is ignored; owned by the reader
+	creator  bool // the joined node was made for the link
+	name     string
+	owned    string   // a queue that is deleted with the link: that of a dynamic node; empty for none
+	terminus *linkEnd // nil for a link that was refused
+
+	joined *terminus.DynamicNode // that the link is attached to, until its terminus takes it over; nil for none
+}
+
+// links are those of a connection by name, one of a name in each direction. 2 §2.6.1 The reader owns them.
+type links struct {
+	incoming smallmap.Map[string, *incoming]
+	outgoing smallmap.Map[string, *outgoing]
+}
+
+// handleAttach attaches a link. 2 §2.6.3
+func (s *session) handleAttach(f *frame.Frame) error {
+	var a frame.Attach
+	if err := a.Decode(f.Body, s.conn.limits()); err != nil {
+		return err
+	}
+	switch {
+	case a.Handle >= s.maxHandles():
+		return fault.Connection(frame.FramingError, "handle %d is above the handle-max of %d", a.Handle, s.maxHandles()-1) // 2 §2.7.2
+	case s.incoming.Get(a.Handle) != nil || s.outgoing.Get(a.Handle) != nil:
+		return fault.Session(frame.HandleInUse, "handle %d is in use", a.Handle)
+	}
+	if err := s.conn.account.Take(handleBytes, "a link"); err != nil {
+		return exhausted(err)
+	}
+	defer func() {
+		if s.incoming.Get(a.Handle) == nil && s.outgoing.Get(a.Handle) == nil { // the session or connection ends
+			s.conn.account.Add(-handleBytes)
+		}
+	}()
+	s.conn.attachBytes = len(f.Body)
+	s.touch() // so that the route of a target is counted
+	var err error
+	if a.Role == frame.Sender {
+		err = s.attachIncoming(&a)
+	} else {
+		err = s.attachOutgoing(&a)
+	}
+	if err == nil {
+		return nil
+	}
+	if e := fault.From(err); e.Scope == frame.ScopeLink {
+		return s.refuse(&a, e)
+	}
+	return err
+}
+
+// refuse responds to an attach with one that has no terminus of ours, and detaches the link at once. 2 §2.6.3
+func (s *session) refuse(a *frame.Attach, e *fault.Error) error {
+	s.conn.endpoint.stats.LinkErrors.Add(1)
+	s.conn.log(slog.LevelDebug, "link refused", "channel", s.channel, "link", a.Name, "error", e)
+	reply := frame.Attach{Name: a.Name, Handle: a.Handle, Role: !a.Role, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode}
+	l := link{session: s, handle: a.Handle, detached: true}
+	if a.Role == frame.Sender {
+		s.incoming.Set(a.Handle, &incoming{link: l})
+	} else {
+		reply.InitialDeliveryCount = frame.Some[uint32](0)
+		s.outgoing.Set(a.Handle, &outgoing{link: l, gone: true})
+	}
+	if !s.send(&reply) {
+		return fault.Session(frame.FrameSizeTooSmall, "the name of a link does not fit into a frame of %d bytes", s.conn.maxSent)
+	}
+	s.send(&frame.Detach{Handle: a.Handle, Closed: true, Error: e.Wire()})
+	return nil
+}
+
+// handleDetach ends a link, or removes one that the broker has detached. 2 §2.6.5, 2 §2.6.6
+func (s *session) handleDetach(f *frame.Frame) error {
+	var p frame.Detach
+	if err := p.Decode(f.Body, s.conn.limits()); err != nil {
+		return err
+	}
+	if l := s.incoming.Get(p.Handle); l != nil {
+		s.incoming.Delete(p.Handle)
+		s.conn.account.Add(-handleBytes)
+		if !l.detached {
+			l.leave(detachCause(&p))
+			s.send(&frame.Detach{Handle: p.Handle, Closed: p.Closed})
+		}
+		return nil
+	}
+	if l := s.outgoing.Get(p.Handle); l != nil {
+		s.outgoing.Delete(p.Handle)
+		s.conn.account.Add(-handleBytes)
+		detachSent := l.detached || l.isGone()
+		l.leave(detachCause(&p))
+		if l.hub != nil {
+			l.hub.Queue().AwaitRemoval()
+		}
+		if !detachSent {
+			s.send(&frame.Detach{Handle: p.Handle, Closed: p.Closed})
+		}
+		return nil
+	}
+	return fault.Session(frame.UnattachedHandle, "detach of handle %d, which is not attached", p.Handle)
+}
+
+// detachCause returns how a link ends that its peer detaches.
+func detachCause(p *frame.Detach) terminus.Cause {
+	if p.Closed {
+		return terminus.Closed
+	}
+	return terminus.Detached
+}
+
+// sendDetach detaches the link with an error, and counts it.
+func (l *link) sendDetach(e *fault.Error) {
+	l.session.conn.endpoint.stats.LinkErrors.Add(1)
+	l.session.conn.log(slog.LevelDebug, "link detached", "channel", l.session.channel, "link", l.name, "error", e)
+	l.detached = true
+	l.session.send(&frame.Detach{Handle: l.handle, Closed: true, Error: e.Wire()})
+}
+
+// releaseNode deletes the queue that goes with the link, and leaves its dynamic node.
+func (l *link) releaseNode() {
+	l.leaveNode()
+	if l.owned == "" {
+		return
+	}
+	c := l.session.conn
+	if _, err := c.host.DeleteQueue(context.Background(), c.access, l.owned, c.origin, false, false); err != nil {
+		c.log(slog.LevelDebug, "cannot delete the queue of a link", "queue", l.owned, "error", err)
+	}
+	l.owned = ""
+}
+
+// nodes returns the resolver of the connection's addresses.
+func (c *connection) nodes() address.Resolver {
+	return address.Resolver{Host: c.host, Access: c.access, Origin: c.origin, TopicExchange: c.config.MQTT.Exchange}
+}

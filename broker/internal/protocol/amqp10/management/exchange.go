@@ -1,0 +1,56 @@
+package management
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+func (mn Node) performExchange(verb, name string, fields frame.Map) reply {
+	ctx := context.Background() // the catalogue needs milliseconds for a durable change
+	switch verb {
+	case "PUT":
+		kind := text(fields, "type")
+		if kind == "" {
+			kind = "direct"
+		}
+		if !slices.Contains(object.ExchangeTypes, kind) {
+			return badRequest("invalid exchange type '%s'; there are %s", kind, strings.Join(object.ExchangeTypes, ", "))
+		}
+		d := hub.ExchangeDeclaration{Name: name, Spec: object.ExchangeSpec{
+			Type: kind, Durable: flag(fields, "durable", true), AutoDelete: flag(fields, "auto_delete", false), Internal: flag(fields, "internal", false), Arguments: arguments(fields),
+		}}
+		if err := mn.Host.DeclareExchange(ctx, mn.Access, d); err != nil {
+			return refusal(err)
+		}
+	case "DELETE":
+		if err := mn.Host.DeleteExchange(ctx, mn.Access, name, false); err != nil {
+			return refusal(err)
+		}
+	case "GET":
+		return mn.describeExchange(name)
+	default:
+		return badRequest("%s on an exchange is not supported", verb)
+	}
+	return reply{status: statusNoContent}
+}
+
+func (mn Node) describeExchange(name string) reply {
+	spec, err := mn.Host.Exchange(mn.Access, name)
+	if err != nil {
+		return refusal(err)
+	}
+	var m frame.Map
+	m = frame.AppendString(frame.AppendString(m, "name"), mapping.Text(name))
+	m = frame.AppendString(frame.AppendString(m, "vhost"), mapping.Text(mn.Host.Name()))
+	m = frame.AppendString(frame.AppendString(m, "type"), spec.Type)
+	m = frame.AppendBool(frame.AppendString(m, "durable"), spec.Durable)
+	m = frame.AppendBool(frame.AppendString(m, "auto_delete"), spec.AutoDelete)
+	m = frame.AppendBool(frame.AppendString(m, "internal"), spec.Internal)
+	return reply{statusOK, frame.AppendMap(nil, appendArguments(m, spec.Arguments))}
+}

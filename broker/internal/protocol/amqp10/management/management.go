@@ -1,0 +1,167 @@
+// Package management is the AMQP 1.0 node /management, which takes requests about queues, exchanges and bindings like that
+// of RabbitMQ 4, whose client libraries declare through it. Requests and answers are messages:
+//
+//	request   message-id, to: a path, subject: a verb of HTTP, reply-to: $me; the body is a value
+//	answer    correlation-id: the request's message-id, subject: a status of HTTP; the body is a value
+//
+// The package is internal to the broker.
+package management
+
+import (
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// replyToMe is the reply-to of requests: the other link of the pair.
+const replyToMe = "$me"
+
+// A Node performs the requests of one connection, with the permissions of its user.
+type Node struct {
+	Hub    *hub.Hub
+	Host   *hub.VirtualHost
+	Access *auth.Access
+	Origin uint64 // the connection
+	Broker string // the name by which clients know this broker
+}
+
+// Answer performs a request and returns the answer, also for one that failed. An error means that it cannot be answered.
+func (mn Node) Answer(m *frame.Message) (*message.Message, error) {
+	switch {
+	case string(m.Properties.ReplyTo) != replyToMe:
+		return nil, fault.Link(frame.InvalidField, "reply-to of a request is %q, not %s", m.Properties.ReplyTo, replyToMe)
+	case m.Properties.MessageID.IsNull():
+		return nil, fault.Link(frame.InvalidField, "request has no message-id")
+	}
+	return mn.perform(string(m.Properties.Subject), string(m.Properties.To), m.Sections.Body.Value()).message(m.Properties.MessageID), nil
+}
+
+// The statuses of answers.
+const (
+	statusOK         = 200
+	statusCreated    = 201
+	statusNoContent  = 204
+	statusBadRequest = 400
+	statusForbidden  = 403
+	statusNotFound   = 404
+	statusConflict   = 409
+	statusFailed     = 500
+)
+
+// reply is an answer: a status, and a value that is still encoded.
+type reply struct {
+	status int
+	body   []byte
+}
+
+func (r reply) message(request frame.Value) *message.Message {
+	p := frame.Properties{CorrelationID: request, Subject: strconv.AppendInt(nil, int64(r.status), 10)}
+	version := frame.AppendString(frame.AppendString(nil, "http:response"), "1.1")
+	properties := frame.AppendMapSection(p.Append(nil), frame.CodeApplicationProperties, version)
+	if r.body == nil {
+		r.body = frame.AppendNull(nil)
+	}
+	v, _, err := frame.ReadValue(r.body, frame.Limits{Depth: 1 << 20, Elements: 1 << 30})
+	if err != nil {
+		panic("BUG: an answer of the broker's own: " + err.Error())
+	}
+	return &message.Message{Encoding: message.AMQP10, Priority: frame.DefaultPriority, Properties: properties, Payload: frame.AppendValue(nil, v), Owned: true}
+}
+
+// refusal returns the answer for an error, with its text.
+func refusal(err error) reply {
+	e := fault.From(err)
+	status := statusFailed
+	switch e.Condition {
+	case frame.NotFound:
+		status = statusNotFound
+	case frame.UnauthorizedAccess:
+		status = statusForbidden
+	case frame.PreconditionFailed:
+		status = statusConflict
+	case frame.InvalidField, frame.NotAllowed, frame.ResourceLocked, frame.NotImplemented:
+		status = statusBadRequest
+	}
+	return reply{status: status, body: frame.AppendString(nil, e.Text)}
+}
+
+func badRequest(format string, args ...any) reply {
+	return reply{status: statusBadRequest, body: frame.AppendString(nil, fmt.Sprintf(format, args...))}
+}
+
+// perform does one request.
+func (mn Node) perform(verb, target string, body frame.Value) reply {
+	path, query, _ := strings.Cut(target, "?")
+	if !strings.HasPrefix(path, "/") {
+		return badRequest("path %q does not begin with a slash", path)
+	}
+	parts := strings.Split(path[1:], "/")
+	for i, p := range parts {
+		decoded, err := url.PathUnescape(p)
+		if err != nil {
+			return badRequest("path %q: %v", path, err)
+		}
+		parts[i] = decoded
+	}
+	fields, isMap := body.Map()
+	switch parts[0] {
+	case "queues":
+		return mn.performQueue(verb, parts[1:], fields)
+	case "exchanges":
+		if len(parts) != 2 || parts[1] == "" {
+			return badRequest("path %q names no exchange", path)
+		}
+		return mn.performExchange(verb, parts[1], fields)
+	case "auth":
+		if verb == "PUT" && len(parts) == 2 && parts[1] == "tokens" {
+			return reply{status: statusNoContent} // a user of the broker's own stays logged in: no token expires
+		}
+	case "bindings":
+		if verb == "POST" && len(parts) == 1 && isMap {
+			return mn.bind(fields)
+		}
+		if verb == "GET" && len(parts) == 1 {
+			return mn.bindings(query)
+		}
+		if verb == "DELETE" && len(parts) == 2 {
+			return mn.unbind(path[len("/bindings/"):])
+		}
+	}
+	return badRequest("%s %s is not supported", verb, path)
+}
+
+// flag is a boolean of a request; otherwise is its value when the request lacks it.
+func flag(fields frame.Map, name string, otherwise bool) bool {
+	v, _ := fields.Lookup(name)
+	if b, ok := v.Bool(); ok {
+		return b
+	}
+	return otherwise
+}
+
+func text(fields frame.Map, name string) string {
+	v, _ := fields.Lookup(name)
+	b, _ := v.Bytes()
+	return string(b)
+}
+
+// arguments returns those of a request, as declarations of every protocol have them.
+func arguments(fields frame.Map) object.Arguments {
+	v, _ := fields.Lookup("arguments")
+	m, _ := v.Map()
+	return section.Arguments(m)
+}
+
+func appendArguments(m frame.Map, a object.Arguments) frame.Map {
+	return frame.AppendMap(frame.AppendString(m, "arguments"), mapping.MapOf(a))
+}

@@ -1,0 +1,144 @@
+package amqp10
+
+import (
+	"errors"
+	"log/slog"
+	"math"
+	"strings"
+	"time"
+	"unique"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+)
+
+// defaultVirtualHost is that of clients whose open names none.
+const defaultVirtualHost = "/"
+
+// virtualHost returns the virtual host of a hostname: vhost:NAME, as in RabbitMQ 4. Any other hostname is the name of a
+// machine.
+func virtualHost(hostname string) string {
+	if name, ok := strings.CutPrefix(hostname, "vhost:"); ok {
+		return name
+	}
+	return defaultVirtualHost
+}
+
+// minIdleTimeout is the shortest idle timeout, in milliseconds, that a check of the connections once a second can keep.
+const minIdleTimeout = 1000
+
+// handleOpen applies the peer's half of the negotiation and sends ours. 2 §2.4.1
+func (c *connection) handleOpen(f *frame.Frame) error {
+	if c.state != awaitOpen {
+		return fault.Connection(frame.NotAllowed, "second open")
+	}
+	var p frame.Open
+	if err := p.Decode(f.Body, c.limits()); err != nil {
+		return err
+	}
+	if f.Channel != 0 {
+		return fault.Connection(frame.NotAllowed, "open on channel %d", f.Channel)
+	}
+	c.container, c.properties = p.ContainerID, unique.Make(string(p.Properties))
+	c.maxSent = int(min(p.MaxFrameSize, uint32(c.config.AMQP.FrameMaxBytes))) // not more, so that links share the socket
+	c.channelMax = min(int(p.ChannelMax), c.maxChannels()-1)
+	c.peerIdleTimeout = int64(p.IdleTimeout)
+	c.idleTimeout = 2 * c.announcedIdle()
+	if c.peerIdleTimeout > 0 && c.peerIdleTimeout < minIdleTimeout { // 2 §2.4.5
+		return fault.Connection(frame.NotAllowed, "idle-time-out of %d ms is less than the least of %d", c.peerIdleTimeout, minIdleTimeout)
+	}
+	if err := c.enter(virtualHost(p.Hostname)); err != nil {
+		c.endpoint.stats.Refused.Add(1)
+		return err
+	}
+	c.rateLimiter = c.endpoint.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: c.mayDrop, Blockage: &c.blockage})
+	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
+		return fault.Connection(frame.InternalError, "%v", err)
+	}
+	c.out.Cork() // list the connection, and emit its event, before the client reads our open
+	c.sendOpen()
+	c.state = open
+	c.endpoint.stats.Opened.Add(1)
+	c.live.Store(true)
+	c.presence.Connect(c.host, c.State)
+	c.out.Uncork()
+	if c.end.Begun() {
+		c.interrupt() // stop may have come before the deadline was taken off
+	}
+	return nil
+}
+
+// maxChannels returns how many sessions there may be.
+func (c *connection) maxChannels() int {
+	return min(c.config.AMQP.ChannelMax, c.config.Limits.Channels, math.MaxUint16+1)
+}
+
+// announcedIdle returns the idle timeout that open announces, in milliseconds: half of the one that the broker applies.
+// 2 §2.4.5
+func (c *connection) announcedIdle() int64 { return int64(c.config.AMQP.HeartbeatSeconds) * 1000 }
+
+// enter connects to the virtual host. A client cannot learn whether one exists that it may not enter.
+func (c *connection) enter(name string) error {
+	if err := c.endpoint.connections.Admit(&c.end); err != nil {
+		return fault.Connection(frame.ConnectionForced, "%v", err)
+	}
+	access, err := c.access.In(name)
+	var host *hub.VirtualHost
+	if err == nil {
+		err = c.openAccount(access.Account(), 2*endpoint.ParkedBytes+len(c.container)+len(c.properties.Value()))
+	}
+	if err == nil {
+		host, err = c.endpoint.hub.Connect(access)
+	}
+	var denied *auth.Denied
+	switch code := errcode.CodeOf(err); {
+	case errors.As(err, &denied), code == errcode.NotFound:
+		c.log(slog.LevelWarn, "login refused", "user", c.access.User(), "error", auth.Reason(err))
+		return fault.Connection(frame.UnauthorizedAccess, "access to vhost '%s' refused for user '%s'", name, c.access.User())
+	case code == errcode.TooMany, code == errcode.TooFast:
+		return fault.Connection(frame.ResourceLimitExceeded, "%v", err)
+	case code == errcode.Unavailable:
+		return fault.Connection(frame.ConnectionForced, "%v", err)
+	case err != nil:
+		return fault.Connection(frame.InternalError, "%v", err)
+	}
+	c.access, c.host = access, host
+	return nil
+}
+
+// offered are the capabilities of the connection, as JMS clients look for them.
+var offered = []string{"ANONYMOUS-RELAY", "SHARED-SUBS", "DELAYED_DELIVERY"}
+
+// rabbitVersion is the release of RabbitMQ whose AMQP 1.0 clients may expect. RabbitMQ's own client libraries refuse to work with one
+// below 4.0, and use filters with which consumers select messages from 4.2 on.
+const rabbitVersion = "4.2.0"
+
+func (c *connection) sendOpen() {
+	c.opened = true
+	product, version := config.ProductRabbitMQ, rabbitVersion
+	if c.config.AMQP.Product == config.ProductTurnstone {
+		product, version = config.ProductTurnstone, c.endpoint.version
+	}
+	var properties frame.Map
+	for _, p := range [...][2]string{
+		{"product", product}, {"version", version}, {"turnstone_version", c.endpoint.version}, {"node", c.endpoint.node},
+		{"platform", "Go"}, {"information", "Licensed under the Apache License 2.0"},
+	} {
+		properties = frame.AppendString(frame.AppendSymbol(properties, p[0]), p[1])
+	}
+	c.send(0, &frame.Open{
+		ContainerID: "turnstone-" + c.endpoint.hub.Incarnation(), MaxFrameSize: uint32(c.config.AMQP.FrameMaxBytes),
+		ChannelMax: uint16(c.maxChannels() - 1), IdleTimeout: uint32(c.announcedIdle()),
+		OfferedCapabilities: offered, Properties: properties,
+	})
+}
+
+// mayDrop reports whether a message over a rate may be dropped: its sender gets the outcome, or has asked for none. One of
+// a transaction, which is committed as a whole, may not.
+func (c *connection) mayDrop(*message.Message) bool { return !c.transactions.posting }

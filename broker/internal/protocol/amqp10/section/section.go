@@ -1,0 +1,48 @@
+// Package section interprets the sections of AMQP 1.0 messages for the broker: expiry, delay and routing keys, the
+// attributes that exchanges route by, the annotations of dead letters, and positions at which a delivery is resumed. Package
+// frame encodes sections, and package mapping converts them for other protocols.
+//
+// The package is internal to the broker.
+package section
+
+import (
+	"math"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+)
+
+// storedLimits are for sections that were checked when they were published.
+var storedLimits = frame.Limits{Depth: 1 << 20, Elements: 1 << 30}
+
+// Split cuts the stored part of a message into the sections before the body, and the body with the footer.
+func Split(payload []byte, s *frame.Sections) (properties, body []byte) {
+	from := len(s.Header) + len(s.DeliveryAnnotations)
+	to := from + len(s.MessageAnnotations) + len(s.Properties) + len(s.ApplicationProperties)
+	return payload[from:to:to], payload[to:]
+}
+
+// Expiry returns when a message expires, in milliseconds since 1970; zero is never. 3 §3.2.1, 3 §3.2.4
+func Expiry(h *frame.Header, p *frame.Properties) (at int64) {
+	if p.AbsoluteExpiryTime.Present && p.AbsoluteExpiryTime.Value > 0 {
+		at = p.AbsoluteExpiryTime.Value
+	}
+	if h.TTL.Present {
+		if end := time.Now().UnixMilli() + int64(h.TTL.Value); at == 0 || end < at {
+			at = end
+		}
+	}
+	return at
+}
+
+// AppendHead writes the header, which is of the delivery, and the sections between it and the payload.
+func AppendHead(dst []byte, d *queue.Delivery) []byte {
+	m := d.Message
+	h := frame.Header{Durable: m.Durable, Priority: mapping.Priority(m), FirstAcquirer: !d.Returned, DeliveryCount: d.Count}
+	if m.Expiry != 0 {
+		h.TTL = frame.Some(uint32(min(max(m.Expiry-time.Now().UnixMilli(), 0), math.MaxUint32)))
+	}
+	return mapping.AppendAMQP10(h.Append(dst), m, frame.Map(d.Annotations))
+}

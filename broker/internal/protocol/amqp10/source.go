@@ -1,0 +1,223 @@
+package amqp10
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// attachOutgoing attaches a link to a source.
+func (s *session) attachOutgoing(a *frame.Attach) error {
+	c := s.conn
+	t, err := c.claim(a)
+	if err != nil {
+		return err
+	}
+	l := &outgoing{link: link{session: s, handle: a.Handle, name: a.Name, terminus: t}, settled: a.SenderSettleMode == frame.SenderSettled, maxMessageSize: a.MaxMessageSize}
+	source, err := l.resolve(a)
+	if err != nil {
+		l.releaseNode()
+		c.leaveTerminus(t, terminus.Detached)
+		return err
+	}
+	r, err := l.reconcile(a)
+	if err != nil {
+		l.leaveNode()
+		l.leave(terminus.Failed)
+		return err
+	}
+	mode := frame.SenderUnsettled
+	if l.settled {
+		mode = frame.SenderSettled
+	}
+	s.outgoing.Set(a.Handle, l)
+	c.links.outgoing.Set(a.Name, l)
+	reply := frame.Attach{
+		Name: a.Name, Handle: a.Handle, Role: frame.Sender, SenderSettleMode: mode, ReceiverSettleMode: a.ReceiverSettleMode,
+		Source: source, Target: a.Target, InitialDeliveryCount: frame.Some[uint32](0), Properties: paired(a),
+	}
+	t.Source = source
+	c.endpoint.termini.Attached(t)
+	l.transferNode()
+	r.describe(&reply, c.maxSent)
+	if !s.send(&reply) {
+		return fault.Session(frame.FrameSizeTooSmall, "the answer to an attach does not fit into a frame of %d bytes", c.maxSent)
+	}
+	s.mu.Lock()
+	l.attached, l.resuming = true, r.restarts
+	gone := l.gone
+	s.mu.Unlock()
+	if gone { // before the client knew of the link
+		s.send(l.deleted())
+		return nil
+	}
+	l.resume(r)
+	return nil
+}
+
+// paired returns the property by which RabbitMQ 4's clients mark the two links of a pair for requests, if the attach has it.
+func paired(a *frame.Attach) frame.Map {
+	if v, ok := a.Properties.Lookup("paired"); ok {
+		if yes, _ := v.Bool(); yes {
+			return frame.AppendBool(frame.AppendSymbol(nil, "paired"), true)
+		}
+	}
+	return nil
+}
+
+// outcomesKnown are the symbols of the outcomes that receivers may use. 3 §3.5.3
+var outcomesKnown = []string{"amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list"}
+
+// resolve finds or creates the node of a link's source, joins its queue, and returns the source for the answer.
+func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
+	c := l.session.conn
+	if a.Source == nil {
+		return l.recover(a)
+	}
+	wanted := a.Source
+	if err := checkSource(wanted); err != nil {
+		return nil, err
+	}
+	source := &frame.Source{Address: wanted.Address, ExpiryPolicy: frame.ExpireSessionEnd, DistributionMode: wanted.DistributionMode, DefaultOutcome: wanted.DefaultOutcome,
+		Outcomes: outcomesKnown, Capabilities: address.KnownCapabilities(wanted.Capabilities)}
+	source.DefaultOutcome.Fields = bytes.Clone(source.DefaultOutcome.Fields) // it aliases the read buffer, and the terminus keeps it
+	var err error
+	if source.Filter, l.filters, err = filter.Compile(wanted.Filter); err != nil {
+		return nil, err
+	}
+	l.browses = wanted.DistributionMode == frame.DistributionCopy
+	l.defaultOutcome = queue.Release
+	if wanted.DefaultOutcome.Code != 0 {
+		if l.defaultOutcome, _, err = outcomeOf(wanted.DefaultOutcome); err != nil {
+			return nil, err
+		}
+	}
+	if wanted.Dynamic {
+		name, properties, err := l.createDynamic(wanted.DynamicNodeProperties)
+		if err != nil {
+			return nil, err
+		}
+		source.Address, source.Dynamic, source.DynamicNodeProperties = address.QueueAddress(name), true, properties
+		if err := l.setLifetime(wanted, source, l.ownership(name)); err != nil {
+			return nil, err
+		}
+		return source, l.consume(name, a, false)
+	}
+	n, err := c.nodes().Resolve(wanted.Address, wanted.Capabilities)
+	if err != nil {
+		return nil, err
+	}
+	switch n.Kind {
+	case address.Management:
+		return source, l.consumeAnswers()
+	case address.Queue:
+		if err := c.access.Read(n.Queue); err != nil { // before the result reveals whether the queue exists
+			return nil, err
+		}
+		if err := c.nodes().EnsureQueue(n); err != nil {
+			return nil, err
+		}
+		if err := l.joinNode(n.Queue); err != nil {
+			return nil, err
+		}
+		l.filters.Restrict(source, n.Kind, true, c.origin)
+		if err := l.setLifetime(wanted, source, l.ownership(n.Queue)); err != nil {
+			return nil, err
+		}
+		return source, l.consume(n.Queue, a, false)
+	}
+	if l.browses {
+		return nil, fault.Link(frame.NotImplemented, "a subscription has its messages for itself: distribution-mode copy is for queues")
+	}
+	l.subscribes = true
+	if n, err = l.filters.Bind(c.nodes(), n); err != nil {
+		return nil, err
+	}
+	if slices.Contains(wanted.Capabilities, address.SharedCapability) {
+		return source, l.subscribeShared(n, a, source)
+	}
+	if err := l.setLifetime(wanted, source, nodeSubscription); err != nil {
+		return nil, err
+	}
+	l.filters.Restrict(source, n.Kind, l.terminus.Lasts(), c.origin)
+	if !l.terminus.Lasts() {
+		return source, l.subscribe(n, a)
+	}
+	return source, l.subscribeDurably(n, a, source)
+}
+
+// checkSource refuses a source that the broker cannot serve.
+func checkSource(s *frame.Source) error {
+	switch {
+	case s.DistributionMode != "" && s.DistributionMode != frame.DistributionMove && s.DistributionMode != frame.DistributionCopy:
+		return fault.Link(frame.InvalidField, "distribution-mode %s is not known", s.DistributionMode)
+	case !s.Dynamic && s.Address == "":
+		return fault.Link(frame.InvalidField, "source has no address")
+	}
+	return nil
+}
+
+// selects is the queue.Filter of the link. A message that cannot be examined ends the connection and stays in the queue, where a
+// subscription would discard one that is not selected.
+func (l *outgoing) selects(it *queue.Item) (matches bool, cost int) {
+	defer crash.ContainCallback(l.session.conn)
+	matches = true
+	return l.filters.Matches(it)
+}
+
+// consume joins a queue. Nothing is delivered before there is credit.
+func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err error) {
+	o := l.options()
+	o.Exclusive, o.Browse = exclusive, l.browses
+	if !l.filters.MatchesAll() {
+		o.Select, o.Selector, o.Discard = l.selects, l.filters.Append(nil), l.subscribes
+	}
+	if v, ok := a.Properties.Lookup("rabbitmq:priority"); ok {
+		n, isInt := v.Int()
+		if !isInt || n != int64(int32(n)) {
+			return fault.Link(frame.InvalidField, "link property rabbitmq:priority must be an int")
+		}
+		o.Priority = int(n)
+	}
+	if took, err := l.reuseConsumer(name, o); took || err != nil {
+		return err
+	}
+	l.hub, err = l.session.conn.host.Consume(l.session.conn.access, name, o)
+	l.terminus.Release() // of another source: not before, since it may be the last consumer of its queue
+	var e *errcode.Error
+	if errors.As(err, &e) && e.Code == errcode.Refused { // in exclusive use
+		return fault.Link(frame.ResourceLocked, "%s", e.Text)
+	}
+	return err
+}
+
+func (l *outgoing) options() hub.ConsumerOptions {
+	c := l.session.conn
+	return hub.ConsumerOptions{Tag: l.name, Sink: l, NoAck: l.settled, Credited: true, Limit: c.config.Limits.UnackedPerChannel, Origin: c.origin}
+}
+
+// recover attaches a link without a source to the one that its name has, or else to the durable subscription of its name, as
+// JMS clients do before they end one by closing the link. 2 §2.6.3
+func (l *outgoing) recover(a *frame.Attach) (*frame.Source, error) {
+	if known := l.terminus.Source; known != nil {
+		again, there := *a, *known
+		there.Dynamic, there.DynamicNodeProperties = false, nil // it was made
+		again.Source = &there
+		source, err := l.resolve(&again)
+		if err == nil {
+			source.Dynamic, source.DynamicNodeProperties = known.Dynamic, known.DynamicNodeProperties
+		}
+		return source, err
+	}
+	return l.recoverSubscription()
+}

@@ -1,0 +1,118 @@
+package amqp10
+
+import (
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+)
+
+// claim makes the connection the owner of the terminus of a link's name. If another link has that name, it ends. 2 §2.6.1
+func (c *connection) claim(a *frame.Attach) (*linkEnd, error) {
+	t, err := c.own(c.client().NameOf(c.container, a))
+	if err != nil {
+		return nil, err
+	}
+	if err = c.admitTerminus(t, a); err == nil {
+		err = c.endpoint.termini.Acquire(t, c.client(), a)
+	}
+	if err != nil {
+		c.leaveTerminus(t, terminus.Detached)
+		return nil, err
+	}
+	return t, nil
+}
+
+// own is claim among the connections of this node.
+func (c *connection) own(name terminus.Name) (*linkEnd, error) {
+	for {
+		t, other := c.endpoint.termini.Own(name, c)
+		switch {
+		case other != nil:
+			c.log(slog.LevelDebug, "link is stolen", "link", name.Link, "from", other.conn.RemoteAddr().String())
+			if err := c.steal(name, other); err != nil {
+				return nil, err
+			}
+		case !c.detachStolen(t): // it did not survive that its link was stolen
+		case c.endpoint.termini.RemoveIfDemanded(t):
+			t.Link.dropDeliveries()
+			c.endpoint.surrender(t)
+		default:
+			return t, nil
+		}
+	}
+}
+
+const (
+	// stealTimeout is how long a connection has to give up a link before it is ended: it waits for its peer, or for room
+	// that its own publishes need.
+	stealTimeout = time.Second
+	// stealGiveUpTimeout is how long it has altogether.
+	stealGiveUpTimeout = 5 * time.Second
+)
+
+var errStolen = errors.New("another connection took over a link of this one, which did not answer")
+
+// steal waits until another connection has given up a terminus. Meanwhile it runs the functions queued for this connection,
+// which may be the other one.
+func (c *connection) steal(name terminus.Name, other *connection) error {
+	done := make(chan struct{})
+	if !other.runOnReader(func() {
+		other.handOver(name)
+		close(done)
+	}) {
+		<-other.readerEnded.Done() // its reader has ended, and gives up all it has
+		return nil
+	}
+	end, slow := time.NewTimer(stealGiveUpTimeout), time.NewTimer(stealTimeout)
+	defer end.Stop()
+	defer slow.Stop()
+	asked, stopping := c.tasks.Ready(), c.end.Done()
+	for {
+		select {
+		case <-done:
+			return nil
+		case <-asked:
+			c.tasks.Run(c, false)
+		case <-slow.C:
+			other.Stop(errStolen)
+		case <-stopping:
+			return fault.Link(frame.ResourceLocked, "link %q is attached by another connection", name.Link)
+		case <-end.C:
+			return fault.Link(frame.ResourceLocked, "link %q is attached by another connection, which did not give it up within %v", name.Link, stealGiveUpTimeout)
+		}
+	}
+}
+
+// handOver gives up the terminus of a name, which another connection has asked for. The reader calls it.
+func (c *connection) handOver(name terminus.Name) {
+	t := c.endpoint.termini.Owned(name, c)
+	if t == nil || !c.detachStolen(t) {
+		return
+	}
+	t.Link.dropDeliveries()
+	t.Link = detachedLink{}
+	c.endpoint.termini.Suspend(t, terminus.Stolen, c.endpoint.now(), &c.config.Limits, true)
+}
+
+// detachStolen ends the link of a terminus of this connection; it returns false if the terminus is gone with it.
+func (c *connection) detachStolen(t *linkEnd) bool {
+	e := stolen(t.Name.Link)
+	if t.Name.Role == frame.Sender {
+		if l := c.links.incoming.Get(t.Name.Link); l != nil {
+			l.stolen(e)
+		}
+	} else if l := c.links.outgoing.Get(t.Name.Link); l != nil {
+		l.stolen(e)
+	}
+	delete(c.suspended, t)
+	return c.endpoint.termini.Owned(t.Name, c) == t
+}
+
+// stolen is why a link ends whose name is attached again. 2 §2.6.1
+func stolen(name string) *fault.Error {
+	return fault.Link(frame.Stolen, "link %q was attached again", name)
+}

@@ -1,0 +1,87 @@
+package amqp10
+
+import (
+	"log/slog"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/subscription"
+)
+
+// subscriber returns the link as package subscription needs it.
+func (l *outgoing) subscriber() subscription.Subscriber {
+	c := l.session.conn
+	return subscription.Subscriber{Resolver: c.nodes(), Authority: c.endpoint.hub.Authority(), Container: c.container, Link: l.name}
+}
+
+// subscribe gives the link a queue of its own that is bound to an exchange, and is deleted with the link.
+func (l *outgoing) subscribe(n address.Node, a *frame.Attach) (err error) {
+	if l.owned, err = l.session.conn.nodes().CreateExclusive(); err != nil {
+		return err
+	}
+	if err := l.subscriber().Bind(l.owned, n); err != nil {
+		return err
+	}
+	return l.consume(l.owned, a, false)
+}
+
+// subscribeDurably gives the link a queue that stays when the link is detached, and is deleted when it is closed.
+func (l *outgoing) subscribeDurably(n address.Node, a *frame.Attach, source *frame.Source) (err error) {
+	if l.durable, err = l.subscriber().EnsureDurable(n, source, l.terminus.Release); err != nil {
+		return err
+	}
+	return l.consume(l.durable, a, true)
+}
+
+// subscribeShared joins the queue of a shared subscription.
+func (l *outgoing) subscribeShared(n address.Node, a *frame.Attach, source *frame.Source) error {
+	lasts := a.Source.Durable != frame.DurabilityNone || a.Source.ExpiryPolicy == frame.ExpireNever
+	l.filters.Restrict(source, n.Kind, lasts, l.session.conn.origin)
+	if err := l.holdNothing(source); err != nil {
+		return err
+	}
+	if lasts {
+		source.Durable, source.ExpiryPolicy = a.Source.Durable, frame.ExpireNever
+	}
+	name, err := l.subscriber().JoinShared(n, source, lasts, func(queue string) error { return l.consume(queue, a, false) })
+	if err == nil && lasts {
+		l.shared = name
+	}
+	return err
+}
+
+// holdNothing makes the link return its unsettled deliveries when it is detached: other links can take them.
+func (l *outgoing) holdNothing(source *frame.Source) error {
+	return l.setLifetime(&frame.Source{ExpiryPolicy: frame.ExpireLinkDetach}, source, nodeShared)
+}
+
+// leaveShared ends a shared subscription that lasts when its last link is closed.
+func (l *outgoing) leaveShared(closed bool) {
+	if !closed || l.shared == "" {
+		return
+	}
+	if err := l.subscriber().LeaveShared(l.shared); err != nil {
+		l.session.conn.log(slog.LevelDebug, "cannot delete queue of shared subscription", "queue", l.shared, "error", err)
+	}
+}
+
+// recoverSubscription attaches a link without a source to the durable or shared subscription of its name.
+func (l *outgoing) recoverSubscription() (*frame.Source, error) {
+	s := l.subscriber()
+	if name, source := s.FindDurable(); source != nil {
+		l.durable, source.Outcomes = name, outcomesKnown
+		if err := l.setLifetime(source, source, nodeSubscription); err != nil {
+			return nil, err
+		}
+		return source, l.consume(name, &frame.Attach{}, true)
+	}
+	if name, source := s.FindShared(); source != nil {
+		l.shared, source.Outcomes = name, outcomesKnown
+		if err := l.holdNothing(&frame.Source{}); err != nil {
+			return nil, err
+		}
+		return source, l.consume(name, &frame.Attach{}, false)
+	}
+	return nil, fault.Link(frame.NotFound, "there is no durable subscription %q of container %q", s.Link, s.Container)
+}

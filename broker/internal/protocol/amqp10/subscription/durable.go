@@ -1,0 +1,102 @@
+package subscription
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// durableQueue returns the name of the queue of a durable subscription: that of the client and the link.
+func (s Subscriber) durableQueue() string {
+	return "amqp-subscription/" + url.PathEscape(s.Container) + "/" + url.PathEscape(s.Link)
+}
+
+// EnsureDurable returns the queue of a durable subscription with the lifetime of a source, bound to a node and to no other:
+// the client may have changed the subscription. It calls onReplace before it deletes a queue that cannot be used again.
+func (s Subscriber) EnsureDurable(n address.Node, source *frame.Source, onReplace func()) (queue string, err error) {
+	queue = s.durableQueue()
+	if err := s.declareDurable(queue, source, onReplace); err != nil {
+		return "", err
+	}
+	for _, b := range s.Host.BindingsOf(queue) {
+		if _, differ := b.Arguments.Differ(n.Arguments); b.Source != n.Exchange || b.Key != n.Key || differ {
+			b.Origin = s.Origin
+			if err := s.Host.Unbind(context.Background(), s.Access, b); err != nil {
+				return "", err
+			}
+		}
+	}
+	if err := s.Bind(queue, n); err != nil {
+		return "", err
+	}
+	return queue, nil
+}
+
+// FindDurable returns the queue and the source of the link's durable subscription; the source is nil if there is none that
+// the user may resume.
+func (s Subscriber) FindDurable() (queue string, source *frame.Source) {
+	queue = s.durableQueue()
+	bindings := s.Host.BindingsOf(queue)
+	if q, err := s.Host.Queue(queue, s.Origin); err != nil || len(bindings) == 0 || !s.mayResume(q) {
+		return "", nil
+	}
+	b := bindings[0]
+	if b.Source == s.TopicExchange {
+		return queue, durableSource(b.Key, address.TopicCapability)
+	}
+	return queue, durableSource("/exchanges/" + url.PathEscape(b.Source) + "/" + url.PathEscape(b.Key))
+}
+
+// declareDurable creates the queue of a subscription that outlives its link. It replaces one that was created for another
+// lifetime.
+func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace func()) error {
+	spec := object.QueueSpec{
+		Durable:   source.Durable != frame.DurabilityNone || source.ExpiryPolicy == frame.ExpireNever,
+		Arguments: object.Arguments{userArgument: string(s.Access.Identity())},
+	}
+	// After a restart, or the loss of its node in a cluster, only the queue's expiry ends the subscription.
+	if (spec.Durable || s.Host.HasClaims()) && source.ExpiryPolicy != frame.ExpireNever {
+		spec.Arguments["x-expires"] = max(int64(source.Timeout), 1) * 1000
+	}
+	q, err := s.Host.Queue(name, s.Origin)
+	if err == nil {
+		old := q.Spec()
+		had, _, _ := old.Arguments.Int("x-expires")
+		want, _, _ := spec.Arguments.Int("x-expires")
+		if old.Durable == spec.Durable && had == want && s.mayResume(q) {
+			return nil
+		}
+		onReplace()
+		_, err := s.Host.DeleteQueue(context.Background(), s.Access, name, s.Origin, true, false)
+		if errcode.CodeOf(err) == errcode.Precondition {
+			return fault.Link(frame.ResourceLocked, "the subscription %q of container %q is in use", s.Link, s.Container)
+		}
+		if err != nil {
+			return err
+		}
+	} else if errcode.CodeOf(err) != errcode.NotFound {
+		return err
+	}
+	_, err = s.Host.DeclareQueue(context.Background(), s.Access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin})
+	return err
+}
+
+// userArgument names the user of a subscription that outlives its link, in the arguments of its queue, to which it means nothing.
+const userArgument = "user"
+
+// mayResume reports whether the user of the connection may continue with a subscription that outlived its link: as its
+// user, or when that is gone, and only while it may read the sources of the queue's bindings.
+func (s Subscriber) mayResume(q *hub.Queue) bool {
+	user, _, _ := q.Spec().Arguments.Text(userArgument)
+	if as := auth.Identity(user); as != s.Access.Identity() && s.Authority.AccessOf(as, s.Host.Name(), "") != nil {
+		return false
+	}
+	return s.mayRead(q.Name())
+}

@@ -1,0 +1,38 @@
+// Package subscription names, creates and finds the queues behind AMQP 1.0 links whose source is an exchange: durable
+// subscriptions, which outlive their link, and shared ones, which several links consume from. It does not consume.
+//
+// The package is internal to the broker.
+package subscription
+
+import (
+	"context"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
+)
+
+// A Subscriber is a link whose source is an exchange. It acts with the permissions of its user.
+type Subscriber struct {
+	address.Resolver
+	Authority *auth.Authority
+	Container string // the peer's container-id
+	Link      string // the link's name
+}
+
+// Bind binds a queue to the exchange of a node.
+func (s Subscriber) Bind(queue string, n address.Node) error {
+	return s.Host.Bind(context.Background(), s.Access, hub.Binding{Source: n.Exchange, Destination: queue, Key: n.Key, Arguments: n.Arguments, Origin: s.Origin})
+}
+
+// mayRead reports whether the user of the connection may read all that a queue is bound to.
+func (s Subscriber) mayRead(queue string) bool {
+	return !slices.ContainsFunc(s.Host.BindingsOf(queue), func(b hub.Binding) bool { return s.Host.MayRead(s.Access, b) != nil })
+}
+
+// durableSource returns the source of a subscription that lasts until its link is closed.
+func durableSource(address string, capabilities ...string) *frame.Source {
+	return &frame.Source{Address: address, Durable: frame.DurabilityUnsettledState, ExpiryPolicy: frame.ExpireNever, Capabilities: capabilities}
+}

@@ -1,0 +1,368 @@
+// Package outbox holds the bytes on their way to one socket.
+//
+// Any goroutine may append frames. When the socket was quiet and takes them at once, the appending goroutine writes them,
+// which spares a second one where there is little to do; otherwise a writer goroutine does, which exists only while there
+// is something to write, and frames appended meanwhile go with its next write. Appending never blocks: a producer that must
+// not overfill a peer calls Full before it appends, and the drained callback runs when there is room again. Producers
+// decide which frames to drop. Buffers that wait for the writer are counted in the budget; see memory.go.
+//
+// The package is internal to the broker.
+package outbox
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/socket"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// ErrClosed is the error of a box that was closed by its owner.
+var ErrClosed = errors.New("connection is closed")
+
+// Outbox collects frames for one connection. Its methods are safe for concurrent use.
+type Outbox struct {
+	conn    net.Conn
+	limit   int           // bytes waiting from which the box counts as full
+	timeout time.Duration // one write may take this long
+	drained func()        // called by the writer when a box that was full is half empty
+	wrote   func(n int)   // called with the number of bytes that the socket took
+	failed  func(error)   // called when a write failed, or frames were dropped for lack of memory
+
+	raw     syscall.RawConn              // nil when the socket cannot be written to without blocking
+	attempt func(fd uintptr) (done bool) // writes moving into the socket as far as it goes, bound once
+	moving  []byte                       // of attempt: owned by the writer, or by the holder of mu while there is none
+	moved   int                          // by the last attempt
+
+	waiting atomic.Int64 // bytes appended and not yet written
+	wasFull atomic.Bool
+	short   atomic.Bool // the share of memory is used up, so the box is full with its first byte
+	refused atomic.Bool // frames were dropped for lack of memory, so only the last one may follow
+	written atomic.Uint64
+
+	mu      sync.Mutex
+	buf     []byte // frames appended since the writer last took them
+	spare   []byte // the writer's last buffer, for reuse
+	memory  memory
+	writing bool
+	held    bool      // appended frames wait for Uncork
+	ended   bool      // CloseWrite was called
+	last    time.Time // when the last write ended
+	err     error
+	idle    *sync.Cond // signalled when the writer ends; nil until Close waits for that
+}
+
+// Options of New. OnWritable and OnError may be nil; they are called without any lock of the box and must not block.
+type Options struct {
+	Limit        int           // bytes
+	WriteTimeout time.Duration // how long a peer may take for one write before the connection fails; zero is for ever
+	OnWritable   func()
+	OnError      func(error)
+	OnWrite      func(n int) // bytes that reached the socket; called with the box's lock held or not
+}
+
+// New returns a box for conn. It starts no goroutine.
+func New(conn net.Conn, o Options) *Outbox {
+	b := &Outbox{conn: conn, limit: o.Limit, timeout: o.WriteTimeout, drained: o.OnWritable, failed: o.OnError, wrote: o.OnWrite}
+	if s, ok := conn.(syscall.Conn); ok {
+		if raw, err := s.SyscallConn(); err == nil {
+			b.raw, b.attempt = raw, b.writeSocket
+		}
+	}
+	return b
+}
+
+// Append calls fill with the waiting bytes, to which fill appends whole frames; they will be written in order. Fill runs
+// under the box's lock: it encodes and returns. Append returns false when the connection is gone.
+func (b *Outbox) Append(fill func(dst []byte) []byte) bool {
+	ok, refusal := b.appendFrames(fill, false)
+	if refusal != nil && b.failed != nil {
+		b.failed(refusal)
+	}
+	return ok
+}
+
+// AppendLast is Append for the frame that closes the connection, which is also sent after others were refused for lack of memory.
+func (b *Outbox) AppendLast(fill func(dst []byte) []byte) bool {
+	ok, _ := b.appendFrames(fill, true) // the last frame is not refused
+	return ok
+}
+
+func (b *Outbox) appendFrames(fill func(dst []byte) []byte, last bool) (ok bool, refusal error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.err != nil || b.ended || b.refused.Load() && !last {
+		return false, nil
+	}
+	b.borrow()
+	before := len(b.buf)
+	b.buf = fill(b.buf)
+	if (b.writing || len(b.buf) > maxDirect) && !last {
+		refusal = b.admit(before)
+	}
+	b.added(len(b.buf) - before)
+	return refusal == nil, refusal
+}
+
+// Write appends one whole frame that is encoded already. It returns false when the connection is gone.
+func (b *Outbox) Write(frame []byte) bool {
+	return b.Append(func(dst []byte) []byte { return append(dst, frame...) })
+}
+
+// CloseWrite refuses further frames. Waiting ones are still written.
+func (b *Outbox) CloseWrite() {
+	b.mu.Lock()
+	b.ended = true
+	b.mu.Unlock()
+}
+
+// buffers are those of boxes that are idle now; a box that has something to write borrows one, so that a burst does not
+// have to grow its own.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// borrow takes a buffer unless there is one. The caller holds mu.
+func (b *Outbox) borrow() {
+	if b.buf == nil {
+		b.buf = (*buffers.Get().(*[]byte))[:0]
+	}
+}
+
+// releaseBuffer returns the buffers of an idle box. The caller holds mu.
+func (b *Outbox) releaseBuffer() {
+	for _, buf := range [...][]byte{b.buf, b.spare} {
+		if cap(buf) > 0 && cap(buf) <= biggestKept {
+			buffers.Put(new(buf)) // &buf would allocate for buffers that are not kept, too
+		}
+	}
+	b.buf, b.spare = nil, nil
+	b.uncount()
+}
+
+func (b *Outbox) added(n int) {
+	if n == 0 {
+		if !b.writing && len(b.buf) == 0 { // frames that wait for Uncork stay
+			b.releaseBuffer()
+		}
+		return
+	}
+	if b.waiting.Add(int64(n)) >= b.fullAt() {
+		b.wasFull.Store(true)
+	}
+	if !b.held {
+		b.begin()
+	}
+}
+
+// begin writes the waiting frames, or starts the writer. The caller holds mu.
+func (b *Outbox) begin() {
+	if !b.writing && !b.direct() {
+		b.writing = true
+		b.countBuffers()
+		go b.writeLoop() // ends when nothing waits or a write failed
+	}
+}
+
+// Cork makes frames wait for Uncork, so that the responses to many frames go with one write. The caller must not block for
+// long before Uncork. Only one goroutine at a time may cork a box.
+func (b *Outbox) Cork() {
+	b.mu.Lock()
+	b.held = true
+	b.mu.Unlock()
+}
+
+// Uncork ends Cork.
+func (b *Outbox) Uncork() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.held = false
+	if len(b.buf) > 0 && b.err == nil {
+		b.begin()
+	}
+}
+
+// UncorkLazily ends Cork, but leaves a few small frames for the next write, so that the responses to a run of requests share one
+// without holding up the frames of other goroutines. The caller must call Uncork before it waits for the peer.
+func (b *Outbox) UncorkLazily() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.held = false
+	if (len(b.buf) > maxLazy || b.wasFull.Load()) && len(b.buf) > 0 && b.err == nil {
+		b.begin()
+	}
+}
+
+const (
+	// maxLazy bounds the bytes that UncorkLazily leaves.
+	maxLazy = 256
+	// quiet is the time without a write after which the appending goroutine writes: with less, collecting is better.
+	quiet = 100 * time.Microsecond
+	// maxDirect bounds the bytes that an appending goroutine writes.
+	maxDirect = 64 << 10
+)
+
+// direct writes the waiting frames if the socket was quiet and takes all of them at once. The caller holds mu.
+func (b *Outbox) direct() bool {
+	if b.raw == nil || len(b.buf) > maxDirect || b.wasFull.Load() {
+		return false
+	}
+	now := time.Now()
+	if now.Sub(b.last) < quiet {
+		return false
+	}
+	b.last = now
+	n := b.try(b.buf)
+	if n == 0 {
+		return false // the writer gets the same error, if it is one, and reports it
+	}
+	b.count(n)
+	b.waiting.Add(-int64(n))
+	if n < len(b.buf) {
+		b.buf = b.buf[:copy(b.buf, b.buf[n:])]
+		return false
+	}
+	b.buf = b.buf[:0]
+	b.releaseBuffer()
+	return true
+}
+
+// try writes as much as the socket takes at once, and returns how many bytes that was.
+func (b *Outbox) try(out []byte) int {
+	b.moving, b.moved = out, 0
+	err := b.raw.Write(b.attempt)
+	b.moving = nil
+	if err != nil {
+		return 0
+	}
+	return b.moved
+}
+
+// writeSocket is attempt.
+func (b *Outbox) writeSocket(fd uintptr) bool {
+	if n, err := socket.Write(fd, b.moving); err == nil {
+		b.moved = n
+	}
+	return true // also after an error: no goroutine waits here
+}
+
+// Full reports whether limit bytes or more wait to be written, or any while memory is short. A caller that pauses then is woken through OnWritable.
+func (b *Outbox) Full() bool {
+	if b.waiting.Load() < b.fullAt() {
+		return false
+	}
+	b.wasFull.Store(true)
+	return b.waiting.Load() >= b.fullAt() // else the writer may have passed the mark before it was set
+}
+
+func (b *Outbox) count(n int) {
+	b.written.Add(uint64(n))
+	if b.wrote != nil && n > 0 {
+		b.wrote(n)
+	}
+}
+
+// BytesWritten returns the count of bytes that reached the socket.
+func (b *Outbox) BytesWritten() uint64 { return b.written.Load() }
+
+// biggestKept is the largest buffer that a box keeps for reuse while it writes.
+const biggestKept = 4 << 20
+
+// writer is the box as the crash owner of the writer's goroutine: the transport and the callbacks.
+type writer Outbox
+
+// Stop ends the box after a panic of the writer.
+func (w *writer) Stop(cause error) {
+	w.mu.Lock()
+	if w.err == nil {
+		w.err = cause
+	}
+	w.writing = false
+	if w.idle != nil {
+		w.idle.Broadcast()
+	}
+	w.mu.Unlock()
+	if w.failed != nil {
+		w.failed(cause)
+	}
+}
+
+func (b *Outbox) writeLoop() {
+	defer crash.Contain((*writer)(b))
+	for {
+		b.mu.Lock()
+		if len(b.buf) == 0 || b.err != nil {
+			b.writing, b.last = false, time.Now()
+			b.releaseBuffer() // an idle connection holds no buffer
+			if b.idle != nil {
+				b.idle.Broadcast()
+			}
+			b.mu.Unlock()
+			return
+		}
+		out := b.buf
+		b.buf, b.spare, b.memory.flushing = b.spare[:0], nil, cap(out)
+		b.mu.Unlock()
+
+		err := b.flush(out)
+
+		b.mu.Lock()
+		if b.memory.flushing = 0; cap(out) <= biggestKept && !b.short.Load() {
+			b.spare = out[:0]
+		} else {
+			b.uncount()
+		}
+		if err != nil && b.err == nil {
+			b.err = err
+		} else {
+			err = nil // closed by its owner meanwhile: no error to report
+		}
+		b.mu.Unlock()
+		if err != nil && b.failed != nil {
+			b.failed(err)
+		}
+	}
+}
+
+func (b *Outbox) flush(out []byte) error {
+	const maxChunk = 256 << 10 // one write, so that OnWritable comes while a big box empties
+	for len(out) > 0 {
+		chunk := out[:min(len(out), maxChunk)]
+		n, err := b.put(chunk)
+		b.count(n)
+		left := b.waiting.Add(-int64(n))
+		if left <= b.fullAt()/2 && b.wasFull.CompareAndSwap(true, false) && b.drained != nil {
+			b.drained()
+		}
+		if err != nil {
+			return err
+		}
+		out = out[n:]
+	}
+	return nil
+}
+
+// put writes a chunk: as much as the socket takes at once, and then, within the timeout, the rest.
+func (b *Outbox) put(chunk []byte) (n int, err error) {
+	if b.raw != nil {
+		if n = b.try(chunk); n == len(chunk) {
+			return n, nil
+		}
+	}
+	if b.timeout > 0 {
+		if err := b.conn.SetWriteDeadline(time.Now().Add(b.timeout)); err != nil {
+			return n, err
+		}
+	}
+	more, err := b.conn.Write(chunk[n:])
+	if n += more; err == nil && n < len(chunk) {
+		err = io.ErrShortWrite
+	}
+	if b.raw != nil && b.timeout > 0 && err == nil {
+		err = b.conn.SetWriteDeadline(time.Time{}) // try must not meet it
+	}
+	return n, err
+}

@@ -1,0 +1,304 @@
+package mqtt
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/base32"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+)
+
+// accept reads CONNECT and responds to it. When it returns nil, the connection is live.
+func (c *connection) accept() error {
+	if err := c.openAccount(budget.Unauthenticated, endpoint.ReaderBytes); err != nil {
+		return err
+	}
+	deadline := c.since().Add(c.limits.ConnectTimeout())
+	if err := c.conn.SetReadDeadline(deadline); err != nil {
+		return fmt.Errorf("set deadline: %w", err)
+	}
+	if c.end.Begun() { // before the deadline was set, which took back that of stop
+		return c.end.Cause()
+	}
+	p, err := c.readConnect()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	ack := packet.Connack{}
+	if err := c.connect(ctx, p, &ack); err != nil {
+		return c.refuse(p.Version, err)
+	}
+	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
+		return fmt.Errorf("clear deadline: %w", err)
+	}
+	if c.end.Begun() { // the deadline that was cleared may have been that of stop
+		return c.end.Cause()
+	}
+	c.endpoint.stats.Connects.Add(1)
+	c.emitConnected(events.Connected{
+		CleanStart: p.CleanStart, SessionPresent: ack.SessionPresent, SessionExpirySeconds: c.expiry, KeepAliveSeconds: p.KeepAlive,
+	})
+	c.out.Cork()
+	c.send(&ack) // [MQTT-3.1.4-4], [MQTT-3.2.2-1 to 3], [MQTT5-3.2.0-2]
+	c.live.Store(true)
+	if c.lostAccess() { // while the connection was not live, and endRevoked skipped it
+		c.out.Uncork()
+		return endpoint.ErrRevoked
+	}
+	c.in.trusted = true
+	c.endpoint.keepAlives.add(c)
+	c.autoSubscribe() // in force before the client reads CONNACK
+	c.session.Resume()
+	c.resumeQueues()
+	c.out.Uncork()
+	return nil
+}
+
+// readConnect waits for the first packet, which is CONNECT. [MQTT-3.1.0-1]
+func (c *connection) readConnect() (*packet.Connect, error) {
+	frame, err := c.await(c.limits.PacketBytes, func(first []byte) error {
+		if other := endpoint.Foreign(first); other != "" {
+			return protocolError("client speaks " + other + ", and this listener plain MQTT")
+		}
+		if packet.TypeOf(first) != packet.TypeConnect {
+			return protocolError("first packet is not CONNECT")
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, c.refuseUnread(err)
+	}
+	p := new(packet.Connect)
+	if err := p.Decode(frame, 0); err != nil {
+		return nil, c.refuseMalformed(p.Version, err)
+	}
+	if _, ok := p.Properties.Get(packet.AuthMethod); ok { // more is read before CONNECT is done with
+		return p, p.Decode(bytes.Clone(frame), 0)
+	}
+	return p, nil
+}
+
+// refuseUnread responds to a CONNECT that is larger than the broker takes, if the received part includes its version.
+func (c *connection) refuseUnread(err error) error {
+	v := packet.ConnectVersion(c.in.Unread())
+	switch {
+	case v == 0:
+		return err
+	case errors.Is(err, budget.ErrExhausted):
+		return c.refuse(v, &refusal{packet.ServerBusy, err})
+	}
+	return c.refuseMalformed(v, err)
+}
+
+// await reads the next packet, of up to limit bytes, of a peer that is not authenticated. It calls fits with the received part
+// after each read. The packet is valid until the next fill.
+func (c *connection) await(limit int, fits func(first []byte) error) ([]byte, error) {
+	for {
+		if rest := c.in.Unread(); len(rest) > 0 {
+			if err := fits(rest); err != nil {
+				return nil, err
+			}
+		}
+		if frame, err := c.in.next(limit); frame != nil || err != nil {
+			return frame, err
+		}
+		if err := c.in.fill(&c.end); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// refusal is a CONNECT that is answered with an error.
+type refusal struct {
+	reason packet.ReasonCode
+	err    error
+}
+
+func (r *refusal) Error() string { return r.err.Error() }
+func (r *refusal) Unwrap() error { return r.err }
+
+// refuseMalformed responds to a CONNECT that cannot be read: one of an unknown version in the oldest form that has a code
+// for that, one of version 5 with the reason. Others are not answered. [MQTT-3.1.4-1], [MQTT5-3.1.4-1]
+func (c *connection) refuseMalformed(v packet.Version, err error) error {
+	var e *packet.Error
+	if !errors.As(err, &e) {
+		return err
+	}
+	switch {
+	case e.Code == packet.UnsupportedVersion: // [MQTT-3.1.2-2]
+		if v > packet.V5 && v < 0x80 { // bridges, which set the highest bit, are older
+			v = packet.V5
+		} else {
+			v = packet.V311
+		}
+	case v != packet.V5:
+		return err
+	}
+	return c.refuse(v, &refusal{e.Code, err})
+}
+
+// refused is the end of a connection whose login was refused. The reason is logged before the client gets it, since another
+// end of the connection meanwhile, such as a shutdown, would replace it.
+type refused struct{ error }
+
+func (r refused) Unwrap() error { return r.error }
+
+// refuse sends CONNACK with an error, after which the connection ends and nothing more is read, unless the client ended it.
+// [MQTT-3.2.2-5], [MQTT-3.1.4-5], [MQTT5-4.13.2-1]
+func (c *connection) refuse(v packet.Version, err error) error {
+	if errors.Is(err, errEnd) || gone(err) || errors.As(err, new(*net.OpError)) {
+		return err
+	}
+	c.endpoint.stats.Refused.Add(1)
+	c.version = v
+	if !errors.Is(err, errMoved) && !errors.Is(err, endpoint.ErrUnavailable) && !errors.As(err, new(*packet.Error)) {
+		c.log(slog.LevelWarn, "login refused", err)
+		err = refused{err}
+	}
+	ack := packet.Connack{}
+	ack.Reason, ack.Properties = c.closingReason(packet.TypeConnack, err)
+	if ack.Reason == packet.UnsupportedVersion { // such a client may not understand properties
+		ack.Properties = nil
+	}
+	c.send(&ack)
+	return fmt.Errorf("refuse CONNECT: %w", err)
+}
+
+// connect authenticates the client and attaches it to its session, and fills in the answer.
+func (c *connection) connect(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
+	c.version, c.bridge, c.hadWill = p.Version, p.Bridge, p.Will != nil
+	if c.endpoint.hub.Configuration().MQTT.ServerMoved {
+		return errMoved
+	}
+	if err := c.negotiate(p, ack); err != nil {
+		return err
+	}
+	if err := c.endpoint.connections.Admit(&c.end); err != nil {
+		return err
+	}
+	if err := c.authenticate(ctx, p, ack); err != nil { // [MQTT5-3.1.4-2]
+		return err
+	}
+	if err := c.openAccount(c.access.Account(), connectBytes(p)); err != nil {
+		return err
+	}
+	c.host, err = c.endpoint.hub.Connect(c.access)
+	if errcode.CodeOf(err) == errcode.TooFast {
+		return &refusal{packet.ConnectionRateExceeded, err}
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.acceptWill(p.Will); err != nil {
+		return err
+	}
+	loggedWill := c.loggedWill()
+	c.session, ack.SessionPresent, err = c.host.OpenSession(ctx, hub.SessionOptions{
+		ClientID: c.clientID, Clean: p.CleanStart, Expiry: c.expiry, Access: c.access, Sink: c, Origin: c.origin,
+		Limit: int(c.inFlight), Will: loggedWill, Yield: c.yield, Account: c.account,
+	})
+	if err != nil {
+		return err
+	}
+	if c.incoming != nil { // for its will
+		c.publisher.SetClaim(c.session.Claim())
+	}
+	if denied := c.session.Suspended(); len(denied) > 0 { // version 5 has a field for it
+		why := fmt.Errorf("subscriptions are suspended, since the user may not have them: %s", strings.Join(denied, ", "))
+		ack.Properties = append(ack.Properties, c.fitting(c.reasonText(why, true), len(ack.Properties))...)
+	}
+	c.awaitPreviousWills(ctx)
+	c.keepWill(loggedWill)
+	c.shrinkWill()
+	if c.version == packet.V5 {
+		c.outgoing.follow(c.session.Subscriptions())
+	}
+	c.rejoinQueues(slog.LevelWarn)
+	return nil
+}
+
+// negotiate applies the settings in CONNECT and puts into CONNACK those that differ, and the broker's own.
+func (c *connection) negotiate(p *packet.Connect, ack *packet.Connack) error {
+	if err := c.identify(p); err != nil {
+		return err
+	}
+	settings := c.endpoint.hub.Configuration().MQTT
+	c.inFlight = int32(min(c.limits.InFlight, int(p.Properties.Number(packet.ReceiveMaximum, maxPacketIDs)))) // [MQTT5-3.3.4-9], [MQTT5-4.9.0-1]
+	longest := uint32(settings.MaxSessionExpirySeconds)
+	c.maxSilence = silenceOf(p.KeepAlive)
+	if c.version != packet.V5 {
+		if !p.CleanStart {
+			c.expiry = longest
+		}
+		return nil
+	}
+	if method, ok := p.Properties.Get(packet.AuthMethod); ok {
+		c.authentication.method = string(method.Bytes)
+	}
+	wanted := p.Properties.Number(packet.SessionExpiry, 0)
+	c.expiry = min(wanted, longest)
+	c.noProblemInfo = p.Properties.Number(packet.RequestProblemInfo, 1) == 0
+	c.outgoing.maxPacket = int(p.Properties.Number(packet.MaximumPacketSize, 0))
+	c.outgoing.aliases.limit = min(c.limits.TopicAliases, int(p.Properties.Number(packet.TopicAliasMaximum, 0))) // [MQTT5-3.1.2-26], [MQTT5-3.1.2-27]
+	a := packet.Properties(nil)
+	if c.expiry != wanted {
+		a = a.AppendNumber(packet.SessionExpiry, c.expiry)
+	}
+	a = a.AppendNumber(packet.ReceiveMaximum, uint32(c.limits.InFlight))
+	a = a.AppendNumber(packet.MaximumPacketSize, uint32(c.limits.PacketBytes))
+	if p.ClientID == "" {
+		a = a.AppendText(packet.AssignedClientID, c.clientID) // [MQTT5-3.2.2-16]
+	}
+	a = a.AppendNumber(packet.TopicAliasMaximum, uint32(c.limits.TopicAliases))
+	if limit := uint16(settings.MaxKeepAliveSeconds); limit > 0 && (p.KeepAlive == 0 || p.KeepAlive > limit) {
+		c.maxSilence = silenceOf(limit)
+		a = a.AppendNumber(packet.ServerKeepAlive, uint32(limit)) // [MQTT5-3.2.2-22]
+	}
+	ack.Properties = a
+	if !c.outgoing.fits(len(ack.Append(nil, c.version))) {
+		return &refusal{packet.PacketTooLarge, errors.New("maximum packet size is less than CONNACK has")}
+	}
+	return nil
+}
+
+// identify uses the client id, which may be any string, or generates one. [MQTT-3.1.3-5]
+func (c *connection) identify(p *packet.Connect) error {
+	c.clientID = p.ClientID
+	switch {
+	case p.ClientID != "":
+		return nil
+	case p.Version == packet.V31 || p.Version == packet.V311 && !p.CleanStart: // [MQTT-3.1.3-7], [MQTT-3.1.3-8]
+		return &refusal{packet.ClientIDNotValid, errors.New("client id is empty")} // [MQTT-3.1.3-9]
+	}
+	c.clientID = "auto-" + randomID() // [MQTT-3.1.3-6], [MQTT5-3.1.3-7]
+	return nil
+}
+
+func randomID() string {
+	var b [15]byte
+	rand.Read(b[:])
+	return strings.ToLower(base32.StdEncoding.EncodeToString(b[:]))
+}
+
+// changeExpiry applies the session expiry of DISCONNECT. [MQTT 5 §3.14.2.2.2]
+func (c *connection) changeExpiry(seconds uint32) error {
+	if c.expiry == 0 && seconds > 0 {
+		return protocolError("session expiry was zero and must stay so")
+	}
+	longest := uint32(c.endpoint.hub.Configuration().MQTT.MaxSessionExpirySeconds)
+	return c.session.SetExpiry(context.Background(), min(seconds, longest, hub.NeverExpires))
+}

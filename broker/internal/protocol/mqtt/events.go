@@ -1,0 +1,119 @@
+package mqtt
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// presence orders the events of a connection: connected, then its subscriptions, then disconnected, once. A client that
+// connects again ends its former connection from another goroutine, and that event is published before the new one's: the
+// last event of a connected client is never that it disconnected.
+type presence struct {
+	mu        sync.Mutex
+	connected bool // guarded by mu
+}
+
+// emitConnected publishes the event that the client is connected.
+func (c *connection) emitConnected(d events.Connected) {
+	c.presence.mu.Lock()
+	defer c.presence.mu.Unlock()
+	if c.end.Begun() { // it was taken over, and no event may follow that of its end
+		return
+	}
+	c.presence.connected = true
+	c.emit(object.EventConnected, func(e *events.Event) { e.Connected = &d })
+}
+
+// emitDisconnected publishes the event that the client is disconnected, the first time it is called.
+func (c *connection) emitDisconnected(err error) {
+	c.presence.mu.Lock()
+	defer c.presence.mu.Unlock()
+	if !c.presence.connected {
+		return
+	}
+	c.presence.connected = false
+	c.emit(object.EventDisconnected, func(e *events.Event) { e.Disconnected = c.disconnected(err) })
+}
+
+func (c *connection) emitSubscribed(filter string, qos uint8) {
+	c.emitSubscription(object.EventSubscribed, events.Subscribed{Filter: filter, QoS: &qos})
+}
+
+func (c *connection) emitUnsubscribed(filter string) {
+	c.emitSubscription(object.EventUnsubscribed, events.Subscribed{Filter: filter})
+}
+
+func (c *connection) emitSubscription(kind object.EventKind, s events.Subscribed) {
+	c.presence.mu.Lock()
+	defer c.presence.mu.Unlock()
+	if c.presence.connected {
+		c.emit(kind, func(e *events.Event) { e.Subscribed = &s })
+	}
+}
+
+// emit publishes an event if the virtual host has that kind enabled; presence is locked.
+func (c *connection) emit(kind object.EventKind, fill func(*events.Event)) {
+	if !c.host.EventEnabled(kind) {
+		return
+	}
+	e := events.Event{
+		Kind: kind, ClientID: c.clientID, User: c.access.User(), Protocol: protocolName(c.version), Address: address(c.conn),
+		Connection: c.origin,
+	}
+	fill(&e)
+	c.host.PublishSessionEvent(c.session, e)
+}
+
+// disconnected returns the event's details of how the connection ended.
+func (c *connection) disconnected(err error) *events.Disconnected {
+	d := &events.Disconnected{Reason: eventReason(err), Code: int(reasonOf(err))}
+	switch d.Reason {
+	case events.ByClient:
+		said := cmp.Or(c.clientReason, new(disconnectReason))
+		d.Code, d.Text = int(said.reason), said.text
+	case events.ConnectionLost:
+		d.Code = int(packet.Failure)
+	default:
+		d.Text = err.Error()
+	}
+	return d
+}
+
+// disconnectReason is the reason in the client's DISCONNECT.
+type disconnectReason struct {
+	reason packet.ReasonCode
+	text   string
+}
+
+// eventReason is why a connection ended.
+func eventReason(err error) events.Reason {
+	var malformed *packet.Error
+	switch {
+	case errors.Is(err, errEnd):
+		return events.ByClient
+	case errors.Is(err, errKeepAlive):
+		return events.KeepAlive
+	case errors.Is(err, errTakenOver):
+		return events.TakenOver
+	case errors.Is(err, endpoint.ErrShutdown):
+		return events.Stopping
+	case errors.Is(err, endpoint.ErrForced):
+		return events.Forced
+	case errors.Is(err, endpoint.ErrRevoked):
+		return events.Revoked
+	case errcode.CodeOf(err) == errcode.Excess:
+		return events.OverRate
+	case errors.As(err, &malformed), errcode.CodeOf(err) == errcode.Refused, errcode.CodeOf(err) == errcode.Invalid:
+		return events.ProtocolError
+	case gone(err):
+		return events.ConnectionLost
+	}
+	return events.Failed
+}

@@ -1,0 +1,61 @@
+package mqtt
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+)
+
+const (
+	// incomingBytes estimates the memory that a connection needs to publish.
+	incomingBytes = 2 << 10
+	// keptBytes is the size of the largest topic or scratch buffer that a connection keeps without counting it.
+	keptBytes = 1 << 10
+	// smallDeliveries is the size of a batch of QoS 0 that is sent however short memory is.
+	smallDeliveries = 8 << 10
+)
+
+// openAccount moves the connection to the account of an owner; see endpoint.OpenAccount.
+func (c *connection) openAccount(owner string, size int) error {
+	a, err := endpoint.OpenAccount(c.endpoint.hub.Budget(), owner, size, &c.in.Buffer, c.out)
+	if err == nil {
+		c.account = a
+	}
+	return err
+}
+
+// connectBytes estimates the memory of a connection with what it keeps of CONNECT. Its session may keep the will as well.
+func connectBytes(p *packet.Connect) int {
+	n := endpoint.ParkedBytes + len(p.ClientID)
+	if w := p.Will; w != nil {
+		n += len(w.Topic) + len(w.Properties) + len(w.Payload)
+	}
+	return n
+}
+
+// forgetPacket drops the references to the last PUBLISH, and so to the buffer in which it came.
+func (in *incoming) forgetPacket() {
+	known := in.publish.Known
+	if cap(known) > keptBytes {
+		known, in.last = nil, nil
+	}
+	in.publish, in.message, in.attributes = packet.Publish{Known: known}, message.Message{}, mapping.Attributes{}
+}
+
+// hasMemoryFor reports whether the outbox may have deliveries. If not, deliveries of QoS 0 are dropped, to spare the connection.
+func (c *connection) hasMemoryFor(ds []queue.Delivery) bool {
+	n := 0
+	for i := range ds {
+		n += int(ds[i].Size)
+	}
+	return n <= smallDeliveries || c.account.Fits(int64(n+n/4)) // a buffer grows by a quarter
+}
+
+// Account returns the account in which deliveries are counted.
+func (c *connection) Account() *budget.Account { return c.account }
+
+// Account returns the account of the consumer's connection.
+func (q *queueConsumer) Account() *budget.Account { return q.connection.account }
