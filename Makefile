@@ -9,7 +9,7 @@ build: ## Compile the broker, the operator and the kubectl plugin into bin/
 	hack/build
 
 .PHONY: ui
-ui: ## Build the web page from ui/ into broker/admin/page/built; needs Node.js
+ui: ## Build the web page from ui/ into broker/internal/admin/page/built; needs Node.js
 	hack/ui
 
 .PHONY: images

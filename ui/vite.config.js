@@ -3,7 +3,7 @@ import { defineConfig } from "vite";
 export default defineConfig({
   base: "./",
   build: {
-    outDir: "../broker/admin/page/built",
+    outDir: "../broker/internal/admin/page/built",
     emptyOutDir: true,
     assetsInlineLimit: 0, // the content security policy forbids data: URLs
     modulePreload: false,

@@ -1,7 +1,7 @@
 // Package backup writes and reads archives of data directories. An archive is a tar file, compressed with zstd, that has the
 // files of the directory under their own names, between a manifest and a list of checksums (docs/development/formats/backup.md).
 //
-// It does not know the content of the files. The broker writes archives (broker/admin), the command restore reads
+// It does not know the content of the files. The broker writes archives (broker/internal/admin/httpapi), the command restore reads
 // them (broker/server).
 //
 // The package is internal to the broker.

@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -31,7 +31,7 @@ const (
 // A Broker is a standalone node with its admin API and without listeners.
 type Broker struct {
 	hub *hub.Hub
-	api *admin.Server
+	api *httpapi.Server
 }
 
 // Start opens a broker on disk, which may be empty or hold the data of a stopped Broker. The admin API logs to log.
@@ -47,7 +47,7 @@ func Start(t testing.TB, disk *vfs.Memory, log io.Writer) *Broker {
 	if err := b.declare(context.Background(), object.KindUser, "", object.UserSpec{Password: Password, Tags: []string{"administrator"}}); err != nil {
 		t.Fatal(err)
 	}
-	b.api = admin.New(admin.Options{
+	b.api = httpapi.New(httpapi.Options{
 		Hub: h, Version: "test", Logger: slog.New(slog.NewTextHandler(log, nil)),
 		Connections: func() []client.ConnectionState { return nil },
 		Pending:     func() ([]string, string, error) { return nil, "", nil },

@@ -18,8 +18,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
-	"github.com/turnstone-mq/turnstone/broker/backup/s3"
 	"github.com/turnstone-mq/turnstone/broker/cli/manage"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/s3"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 

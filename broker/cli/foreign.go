@@ -13,9 +13,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/mosquitto"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/mosquitto"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitmq"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/broker/rabbitmq"
 	"github.com/turnstone-mq/turnstone/broker/server"
 )
 

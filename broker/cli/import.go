@@ -13,7 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
-	"github.com/turnstone-mq/turnstone/broker/mosquitto"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/mosquitto"
 )
 
 func importCommand(b Build, stdout io.Writer) *cobra.Command {

@@ -3,9 +3,9 @@ package server
 import (
 	"net"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	connection "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/metrics"
 )
 
 // admitArrival counts the memory of a connection until its endpoint does. It closes a connection for which there is none.

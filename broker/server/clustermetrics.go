@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 )
 
 // exposeCluster registers the metrics that only a member of a cluster has.

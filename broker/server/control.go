@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 )
 
 // The control socket serves the admin API without a login, and stops the broker on request. Its directory admits only the user as
@@ -27,11 +27,11 @@ func (s *Server) listenControl(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("control socket %s: %w: set TURNSTONE_CONTROL_SOCKET to a path in a new directory", path, err)
 	}
-	s.api.Set(admin.Starting(s.options.Version))
+	s.api.Set(httpapi.Starting(s.options.Version))
 	server := &http.Server{
-		Handler: containRequests(s.logger, http.HandlerFunc(s.serveControl)), ReadHeaderTimeout: admin.HeaderTimeout, MaxHeaderBytes: admin.HeaderBytes,
+		Handler: containRequests(s.logger, http.HandlerFunc(s.serveControl)), ReadHeaderTimeout: httpapi.HeaderTimeout, MaxHeaderBytes: httpapi.HeaderBytes,
 		ErrorLog:    log.New(quiet{s.logger, "control"}, "", 0),
-		BaseContext: func(net.Listener) context.Context { return admin.WithLocalPeer(context.Background()) },
+		BaseContext: func(net.Listener) context.Context { return httpapi.WithLocalPeer(context.Background()) },
 	}
 	s.running.Go(func() { // ends when the server is closed
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/admin/page"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/page"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
-	"github.com/turnstone-mq/turnstone/broker/metrics"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -91,7 +91,7 @@ func (s *Server) serveAdmin(context.Context) error {
 	s.expose()
 	exporter := s.newExporter()
 	s.metrics.Collector(exporter)
-	s.admin = admin.New(admin.Options{
+	s.admin = httpapi.New(httpapi.Options{
 		Hub: s.hub, Version: s.options.Version, Logger: s.logger, Management: s.management,
 		Connections: s.connections, Count: s.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.takeConfig,
 		Problems: s.problems, Dead: s.dead, Stuck: s.isStuck,

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/exporter"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )

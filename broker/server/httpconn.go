@@ -7,8 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	connection "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
@@ -95,7 +95,7 @@ func (c *countedConn) countHeader(read int) error {
 	if c.account == nil || c.parsed.Load() {
 		return nil
 	}
-	more := min(int64(read)*headerFactor, admin.HeaderBytes*headerFactor-c.header)
+	more := min(int64(read)*headerFactor, httpapi.HeaderBytes*headerFactor-c.header)
 	err := c.account.Take(more, "a header")
 	if err == nil {
 		c.header += more

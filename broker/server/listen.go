@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -46,8 +46,8 @@ func answersHealth(scheme string) bool { return administrative(scheme) || scheme
 
 // listenAdmin opens the listeners of the admin API and of metrics, so that health is answered while the broker recovers.
 func (s *Server) listenAdmin(ctx context.Context) error {
-	s.api.Set(admin.Starting(s.options.Version))
-	s.metricsOnly.Set(admin.Starting(s.options.Version))
+	s.api.Set(httpapi.Starting(s.options.Version))
+	s.metricsOnly.Set(httpapi.Starting(s.options.Version))
 	return s.listen(ctx, answersHealth)
 }
 
@@ -111,7 +111,7 @@ func (s *Server) serve(ctx context.Context, scheme string, l net.Listener) {
 // serveHTTP runs an HTTP server until stop, which lets requests end.
 func (s *Server) serveHTTP(scheme string, l net.Listener, h http.Handler, protocols ...string) {
 	server := &http.Server{
-		Handler: containRequests(s.logger, s.trusted.forwarded(h)), ReadHeaderTimeout: admin.HeaderTimeout, MaxHeaderBytes: admin.HeaderBytes, IdleTimeout: 2 * time.Minute,
+		Handler: containRequests(s.logger, s.trusted.forwarded(h)), ReadHeaderTimeout: httpapi.HeaderTimeout, MaxHeaderBytes: httpapi.HeaderBytes, IdleTimeout: 2 * time.Minute,
 		ErrorLog: log.New(quiet{s.logger, scheme}, "", 0), ConnState: followState,
 	}
 	counted := &countedListener{&proxyListener{l, s.trusted, s.options.Config.Limits.ConnectTimeout()}, &s.traffic, scheme}

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -81,18 +81,18 @@ func (s *Server) announceWait(rejoins bool) {
 	why := "node waits until a cluster adds it: if it replaces a member at the same address, that happens by itself; otherwise, on a member, run " +
 		add + " with all other new nodes"
 	const byItself = "it sets them aside and joins again by itself when the other members have a quorum"
-	handler := admin.Waiting
+	handler := httpapi.Waiting
 	switch e := s.expelled; {
 	case e == nil && rejoins: // the start has found damage, and logged it
 		why = "node cannot use its data; " + byItself
 	case e == nil:
 	case e.removed():
-		why, handler = "node was removed from its cluster: stop it, or add it again with "+add, admin.Removed
+		why, handler = "node was removed from its cluster: stop it, or add it again with "+add, httpapi.Removed
 	default:
 		why = fmt.Sprintf("node cannot use its data (%v); %s", e, byItself)
 	}
 	s.api.Set(handler(s.options.Version, why))
-	s.metricsOnly.Set(admin.NotReady(s.options.Version, why))
+	s.metricsOnly.Set(httpapi.NotReady(s.options.Version, why))
 	s.notify(true)
 	s.logger.Info("waiting to join a cluster", append([]any{"reason", why}, s.addresses()...)...)
 }
@@ -108,7 +108,7 @@ func (s *Server) awaitRoster(ctx context.Context) error {
 		return fmt.Errorf("data directory %s belongs to cluster %s, and cluster.id is %s: correct that key, or start with an empty directory", s.options.Config.DataDir, id, c.ID)
 	}
 	s.peers.setCluster(id)
-	s.api.Set(admin.NotReady(s.options.Version, "node is starting: it waits for the metadata of its cluster"))
+	s.api.Set(httpapi.NotReady(s.options.Version, "node is starting: it waits for the metadata of its cluster"))
 	if err := s.hub.AwaitCatalogue(ctx); err != nil {
 		return err
 	}

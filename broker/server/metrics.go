@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

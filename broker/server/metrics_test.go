@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 )
 
 const operations = "../../docs/operate/monitoring.md"

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/rabbitapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitapi"
 )
 
 // rabbitAPI returns RabbitMQ's management API of this broker.

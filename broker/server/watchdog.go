@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
-	"github.com/turnstone-mq/turnstone/broker/metrics"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
-	"github.com/turnstone-mq/turnstone/broker/admin/rabbitapi"
-	"github.com/turnstone-mq/turnstone/broker/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitapi"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -28,7 +28,7 @@ func (n *failoverNode) request(line string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, path, nil), httptest.NewRecorder()
 	r.RemoteAddr = "127.0.0.1:1"
 	r.SetBasicAuth("guest", "guest")
-	admin.New(admin.Options{Hub: n.hub, Logger: logger, Management: service, API: api}).ServeHTTP(w, r)
+	httpapi.New(httpapi.Options{Hub: n.hub, Logger: logger, Management: service, API: api}).ServeHTTP(w, r)
 	return w
 }
 

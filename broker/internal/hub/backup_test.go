@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin"
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
@@ -20,7 +20,7 @@ func (n *failoverNode) backUp() (w *httptest.ResponseRecorder, m backup.Manifest
 	r, w := httptest.NewRequest(http.MethodGet, "/v1/backup", nil), httptest.NewRecorder()
 	r.RemoteAddr = "127.0.0.1:1"
 	r.SetBasicAuth("guest", "guest")
-	admin.New(admin.Options{Hub: n.hub, Logger: slog.New(slog.DiscardHandler), Free: func() int64 { return -1 }}).ServeHTTP(w, r)
+	httpapi.New(httpapi.Options{Hub: n.hub, Logger: slog.New(slog.DiscardHandler), Free: func() int64 { return -1 }}).ServeHTTP(w, r)
 	if w.Code != http.StatusOK {
 		return w, m, ""
 	}

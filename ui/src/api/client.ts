@@ -1,4 +1,4 @@
-// The admin API. Paths, parameters, bodies and results have the types of broker/admin/openapi.json.
+// The admin API. Paths, parameters, bodies and results have the types of broker/internal/admin/httpapi/openapi.json.
 
 import { parseAnswer } from "../lib/json";
 import type { components, paths } from "./schema";

@@ -1,0 +1,321 @@
+// Package httpapi serves the broker's HTTP API: declared objects, live state, health checks and metrics.
+// openapi.json beside this file describes it, and a test compares the two.
+//
+// It translates requests into calls of the hub and of package management, which decides what a user may do. Package object
+// defines objects; package catalog decides about changes of them.
+//
+// The package is internal to the broker.
+package httpapi
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+)
+
+// Options of New. Each is needed but Management, API, Page, Drain, Dead and BookmarkEvery.
+type Options struct {
+	Hub     *hub.Hub
+	Version string
+	Logger  *slog.Logger
+	// Management is the service of the hub; nil is one without connections and rates.
+	Management *management.Service
+	// API serves /api; Page serves / and /ui without a login. Without them these paths do not exist.
+	API  API
+	Page http.Handler
+	// Connections lists the authenticated connections of every endpoint, Count returns how many there are.
+	Connections func() []client.ConnectionState
+	Count       func() int
+	// Pending returns the keys of the configuration that wait for a restart, the content of its file that is in force,
+	// empty if none is as a whole, and the error in the file.
+	Pending func() (keys []string, content string, problem error)
+	// TakeConfig applies the text of a configuration file. If keys in it need a restart to change, it returns them and
+	// changes nothing. The error describes a faulty text.
+	TakeConfig func(text string) (restart []string, err error)
+	// Storage returns how much of the data directory's file system is used, and how large it is.
+	Storage func() (used, size int64)
+	// Free returns how many bytes the data directory's file system has left; negative when that is unknown.
+	Free func() int64
+	// Files returns the files of the data directory beside the journal that belong into a backup, by name; nil: there are none.
+	Files func() (map[string]string, error)
+	// Problems returns why the broker does not serve now; none when it does.
+	Problems func() []string
+	// Dead returns why the process needs a restart; none while it does not. Neither it nor Problems may block.
+	Dead func() []string
+	// Stuck reports whether a component makes no progress; nil is never.
+	Stuck func() bool
+	// Drain refuses new clients and asks connected ones to leave, or accepts clients again. Without it there are none.
+	Drain func(on bool)
+	// Metrics serves the default metrics, QueueMetrics those by queue.
+	Metrics, QueueMetrics http.Handler
+	// ObjectMetrics serves those of every object under RabbitMQ's names, DetailedMetrics a choice of them.
+	ObjectMetrics, DetailedMetrics http.Handler
+	// BookmarkEvery is how often a watch without changes sends a sign of life; zero is every 10 seconds.
+	BookmarkEvery time.Duration
+}
+
+// Server is the handler of the API.
+type Server struct {
+	Options
+	routes map[string]map[string]route // path, method
+
+	drain    draining
+	watches  chan struct{} // a slot for each open watch
+	backups  chan struct{} // a slot for the backup that is under way
+	stopOnce sync.Once
+	stopping chan struct{} // closed by Stop
+}
+
+// Bounds of requests, beside those that Serve's http.Server has.
+const (
+	maxChanges    = 20_000
+	maxWatches    = 256
+	bodyTimeout   = time.Minute
+	answerTimeout = time.Minute
+)
+
+// HeaderBytes bounds the header of a request, and HeaderTimeout how long it may take; the http.Server sees to both.
+const (
+	HeaderBytes   = 16 << 10
+	HeaderTimeout = 10 * time.Second
+)
+
+// need is the tag that a user needs to call a route.
+type need = management.Tag
+
+const (
+	nothing       need = "" // not even a name
+	anyTag             = management.Management
+	policymaker        = management.Policymaker
+	monitoring         = management.Monitoring
+	administrator      = management.Administrator
+)
+
+type route struct {
+	method, path string
+	need         need
+	query        []string // known parameters
+	serve        func(w http.ResponseWriter, r *http.Request) error
+}
+
+// New makes the handler.
+func New(o Options) *Server {
+	if o.BookmarkEvery == 0 {
+		o.BookmarkEvery = 10 * time.Second
+	}
+	if o.Management == nil {
+		o.Management = management.New(management.Options{Hub: o.Hub, Logger: o.Logger, Version: o.Version})
+	}
+	s := &Server{Options: o, routes: make(map[string]map[string]route), watches: make(chan struct{}, maxWatches), backups: make(chan struct{}, 1), stopping: make(chan struct{})}
+	for _, r := range s.table() {
+		if s.routes[r.path] == nil {
+			s.routes[r.path] = make(map[string]route)
+		}
+		s.routes[r.path][r.method] = r
+	}
+	return s
+}
+
+func (s *Server) table() []route {
+	return slices.Concat(s.profileRoutes(), s.managementRoutes(), []route{
+		{http.MethodGet, "/healthz", nothing, nil, s.health},
+		{http.MethodGet, "/readyz", nothing, nil, s.ready},
+		{http.MethodGet, "/v1/openapi.json", nothing, nil, s.openAPI},
+		{http.MethodPost, "/v1/apply", policymaker, []string{"dryRun"}, s.apply},
+		{http.MethodGet, "/v1/objects", monitoring, []string{"owner", "kind", "buckets", "revision"}, s.objects},
+		{http.MethodGet, "/v1/digest", monitoring, []string{"owner", "kind", "revision"}, s.digest},
+		{http.MethodGet, "/v1/watch", monitoring, []string{"since"}, s.watch},
+		{http.MethodGet, "/v1/queues", monitoring, []string{"vhost"}, s.queues},
+		{http.MethodGet, "/v1/connections", monitoring, nil, s.connections},
+		{http.MethodGet, "/v1/definitions", administrator, []string{"vhost"}, s.exportDefinitions},
+		{http.MethodPost, "/v1/definitions", administrator, []string{"vhost", "dryRun", "strict"}, s.importDefinitions},
+		{http.MethodGet, "/api/definitions", administrator, nil, s.exportDefinitions},
+		{http.MethodPost, "/api/definitions", administrator, nil, s.importDefinitions},
+		{http.MethodGet, definitionsOf + "{vhost}", administrator, nil, s.exportDefinitions},
+		{http.MethodPost, definitionsOf + "{vhost}", administrator, nil, s.importDefinitions},
+		{http.MethodGet, "/v1/backup", administrator, nil, s.backup},
+		{http.MethodGet, "/v1/overview", monitoring, nil, s.overview},
+		{http.MethodGet, "/v1/config", monitoring, nil, s.config},
+		{http.MethodPut, "/v1/config", administrator, nil, s.takeConfig},
+		{http.MethodGet, "/v1/safe-to-stop", monitoring, nil, s.safeToStop},
+		{http.MethodPost, "/v1/authorize", monitoring, nil, s.authorize},
+		{http.MethodPost, "/v1/drain", administrator, nil, s.startDrain},
+		{http.MethodDelete, "/v1/drain", administrator, nil, s.endDrain},
+		{http.MethodGet, "/v1/goroutines", monitoring, nil, s.goroutines},
+		{http.MethodGet, "/metrics", monitoring, nil, handler(s.Metrics)},
+		{http.MethodGet, "/metrics/queues", monitoring, nil, handler(s.QueueMetrics)},
+		{http.MethodGet, "/metrics/per-object", monitoring, nil, handler(s.ObjectMetrics)},
+		{http.MethodGet, "/metrics/detailed", monitoring, []string{"family", "vhost"}, handler(s.DetailedMetrics)},
+	})
+}
+
+func handler(h http.Handler) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		h.ServeHTTP(w, r)
+		return nil
+	}
+}
+
+// Stop ends watches and live views, so that the http.Server can shut down. It is idempotent.
+func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
+
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	runtime.Gosched() // a client with many requests in its socket never waits for the next; see package turn
+	discardRest := awaitBody(w, r)
+	s.refuse(w, r, s.dispatch(w, r))
+	discardRest()
+}
+
+var errInternal = errors.New("internal error; see the broker's log")
+
+// refuse responds with an error, unless it is nil.
+func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	if err == nil {
+		return
+	}
+	code := StatusOf(err)
+	switch code {
+	case http.StatusInternalServerError:
+		s.Logger.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "error", err)
+		err = errInternal
+	case http.StatusUnauthorized:
+		s.challenge(w, r)
+	}
+	if s.API != nil && below(r.URL.Path, "/api") {
+		s.API.Refuse(w, r, code, err)
+		return
+	}
+	answer(w, code, client.Error{Message: err.Error()}) //nolint:errcheck // the peer is gone
+}
+
+func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
+	// Deadlines are those of the connection: an earlier request may have left one.
+	deadline(w, answerTimeout)
+	byMethod, ok := s.routes[r.URL.Path]
+	if vhost, of := strings.CutPrefix(r.URL.Path, definitionsOf); !ok && of {
+		if strings.HasSuffix(r.URL.EscapedPath(), "/") { // a trailing slash, and not one of the name
+			vhost = strings.TrimSuffix(vhost, "/")
+		}
+		r.SetPathValue("vhost", vhost)
+		byMethod, ok = s.routes[definitionsOf+"{vhost}"]
+	}
+	if !ok {
+		if s.serveMounted(w, r) {
+			return nil
+		}
+		return failf(http.StatusNotFound, "%s does not exist; /v1/openapi.json lists what does", r.URL.Path)
+	}
+	method := r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	rt, ok := byMethod[method]
+	if !ok {
+		allowed := strings.Join(slices.Sorted(maps.Keys(byMethod)), ", ")
+		w.Header().Set("Allow", allowed)
+		return failf(http.StatusMethodNotAllowed, "%s takes %s", r.URL.Path, allowed)
+	}
+	if err := checkOrigin(r, method); err != nil {
+		return err
+	}
+	r, end, err := s.admit(w, r, rt.need)
+	if err != nil {
+		return err
+	}
+	defer end()
+	for name := range r.URL.Query() {
+		if !slices.Contains(rt.query, name) && !below(rt.path, "/metrics") && !below(rt.path, "/api") { // RabbitMQ ignores unknown parameters
+			return failf(http.StatusBadRequest, "%s has no parameter %q; it has %v", r.URL.Path, name, rt.query)
+		}
+	}
+	if isLocal(rt.path) {
+		return rt.serve(w, r)
+	}
+	s.serveLinearizably(w, r, func(w http.ResponseWriter) { s.refuse(w, r, rt.serve(w, r)) })
+	return nil
+}
+
+// credentials returns the user and password of the request, or else the client's certificate.
+func credentials(r *http.Request) auth.Credentials {
+	c := auth.Credentials{Peer: peerOf(r)}
+	c.User, c.Password, _ = r.BasicAuth()
+	if r.TLS != nil && checkOrigin(r, http.MethodPost) == nil { // a browser presents it for every page, also in a GET
+		c.Certificate = auth.PeerCertificate(*r.TLS)
+	}
+	return c
+}
+
+func peerOf(r *http.Request) netip.Addr {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return netip.Addr{}
+	}
+	a, err := netip.ParseAddr(host)
+	if err != nil {
+		return netip.Addr{} // counts as an address of its own and is not loopback
+	}
+	return a
+}
+
+// failure is an answer other than 200.
+type failure struct {
+	status int
+	text   string
+}
+
+func (f *failure) Error() string { return f.text }
+
+func failf(status int, format string, args ...any) error {
+	return &failure{status, fmt.Sprintf(format, args...)}
+}
+
+// answer writes JSON. An error of the write is ignored: the peer is gone.
+func answer(w http.ResponseWriter, status int, body any) error {
+	b, err := json.Marshal(body)
+	if err != nil {
+		return fmt.Errorf("encode response: %w", err)
+	}
+	setJSON(w)
+	w.Header().Set("Content-Length", strconv.Itoa(len(b)+1))
+	w.WriteHeader(status)
+	w.Write(append(b, '\n')) //nolint:errcheck // the peer is gone: no one can get the error
+	return nil
+}
+
+// setJSON prepares a response in JSON.
+func setJSON(w http.ResponseWriter) {
+	deadline(w, answerTimeout) // a peer that does not read its answer must not keep it here for ever
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+}
+
+func deadline(w http.ResponseWriter, timeout time.Duration) {
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout)) //nolint:errcheck // recorders of tests have none
+}
+
+// keys returns those of the configuration as the API shows them.
+func keys() []client.ConfigKey {
+	var out []client.ConfigKey
+	for _, k := range config.Keys() {
+		out = append(out, client.ConfigKey{Name: k.Name, Live: k.Live})
+	}
+	return out
+}

@@ -1,0 +1,134 @@
+package httpapi
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"unsafe"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// parameters reads the parameters of a request, and keeps the first error.
+type parameters struct {
+	url.Values
+	err error
+}
+
+func parametersOf(r *http.Request) *parameters { return &parameters{Values: r.URL.Query()} }
+
+// flag returns a parameter that is true or false; false if it is missing.
+func (p *parameters) flag(name string) bool {
+	text := p.Get(name)
+	if text != "" && text != "true" && text != "false" && p.err == nil {
+		p.err = failf(http.StatusBadRequest, "%s: %q is neither true nor false", name, text)
+	}
+	return text == "true"
+}
+
+// id returns a parameter that is the ID of a connection; zero if it is missing.
+func (p *parameters) id(name string) uint64 { return p.upTo(name, math.MaxUint64) }
+
+// number returns a parameter that is not negative; zero if it is missing.
+func (p *parameters) number(name string) int { return int(p.upTo(name, math.MaxInt32)) }
+
+func (p *parameters) upTo(name string, limit uint64) uint64 {
+	text := p.Get(name)
+	n, err := strconv.ParseUint(text, 10, 64)
+	if text != "" && (err != nil || n > limit) && p.err == nil {
+		p.err = failf(http.StatusBadRequest, "%s: %q is not a number from 0 to %d", name, text, limit)
+	}
+	return n
+}
+
+// query is the reverse of client.Query.Values.
+func (p *parameters) query() management.Query {
+	return management.Query{
+		VirtualHost: p.Get("vhost"), Name: p.Get("name"), Regex: p.flag("regex"), Sort: p.Get("sort"), Reverse: p.flag("reverse"),
+		Page: p.number("page"), PageSize: p.number("pageSize"), User: p.Get("user"), Connection: p.id("connection"),
+		Queue: p.Get("queue"), Source: p.Get("source"), Exchange: p.Get("exchange"), Sessions: p.flag("sessions"), History: p.flag("history"),
+		Kind: object.Kind(p.Get("kind")), Filter: p.Get("filter"), Truncate: p.number("truncate"),
+	}
+}
+
+// listRoute returns the route of a list, which has the parameters of all lists and some of its own.
+func listRoute[T any](name string, list func(*management.Caller, management.Query) (management.List[T], error), own ...string) route {
+	known := append([]string{"vhost", "name", "regex", "sort", "reverse", "page", "pageSize"}, own...)
+	return route{http.MethodGet, "/v1/list/" + name, anyTag, known, func(w http.ResponseWriter, r *http.Request) error {
+		p := parametersOf(r)
+		q := p.query()
+		if p.err != nil {
+			return p.err
+		}
+		l, err := list(callerOf(r), q)
+		if err != nil {
+			return err
+		}
+		return answerItems(w, client.Page[T]{Paging: l.Paging, Items: []T{}}, l.Items)
+	}}
+}
+
+// listPaths are the routes, and the folders of routes, whose responses grow with the number of objects or clients.
+var listPaths = []string{
+	"/v1/list", "/v1/objects", "/v1/queues", "/v1/queue", "/v1/connections", "/v1/definitions", "/api",
+	"/metrics/queues", "/metrics/per-object", "/metrics/detailed",
+}
+
+func readsList(r *http.Request) bool {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return reads && slices.ContainsFunc(listPaths, func(folder string) bool { return below(r.URL.Path, folder) })
+}
+
+// answerItems writes a value whose JSON ends in an empty list, with items in that list. It writes them one by one, so that the
+// JSON of a long list is never in memory as a whole. After an error the JSON stays incomplete.
+func answerItems[T any](w http.ResponseWriter, empty any, items iter.Seq[T]) error {
+	frame, err := json.Marshal(empty)
+	if err != nil {
+		return fmt.Errorf("encode response: %w", err)
+	}
+	setJSON(w)
+	const bufferSize = 32 << 10
+	out, end := bufio.NewWriterSize(w, bufferSize), bytes.LastIndexByte(frame, ']') // out keeps its first error, which Encode returns
+	fmt.Fprintf(out, "%s", frame[:end])
+	encoder, separator := json.NewEncoder(out), ""
+	work := turn.Begin()
+	for item := range items {
+		work.Yield()
+		fmt.Fprint(out, separator)
+		if encoder.Encode(item) != nil {
+			return nil // the peer is gone
+		}
+		separator = ","
+	}
+	fmt.Fprintf(out, "%s\n", frame[end:])
+	out.Flush() //nolint:errcheck // the peer is gone: no one can get the error
+	return nil
+}
+
+// answerSlice writes a list that is in memory, and counts it while the client reads.
+func answerSlice[T any](w http.ResponseWriter, r *http.Request, items []T) error {
+	if err := callerOf(r).Reserve(int64(len(items))*int64(unsafe.Sizeof(*new(T))), "a list"); err != nil {
+		return err
+	}
+	return answerItems(w, []T{}, slices.Values(items))
+}
+
+// listObjects is Service.Objects without the hashes of passwords, which /v1 returns only in definitions.
+func (s *Server) listObjects(c *management.Caller, q management.Query) (management.List[object.Object], error) {
+	l, err := s.Management.Objects(c, q)
+	items := l.Items
+	l.Items = func(yield func(object.Object) bool) {
+		items(func(o object.Object) bool { return yield(management.WithoutPasswords(o)) })
+	}
+	return l, err
+}

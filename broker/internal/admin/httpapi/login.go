@@ -1,0 +1,178 @@
+package httpapi
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+)
+
+const loginPath = "/v1/login"
+
+// callerKey is the key of the caller in the context of a request that was admitted.
+type callerKey struct{}
+
+func callerOf(r *http.Request) *management.Caller {
+	return r.Context().Value(callerKey{}).(*management.Caller)
+}
+
+// admit returns the request with its caller, if that has the tag of a route. The caller counts the request's memory until end.
+func (s *Server) admit(w http.ResponseWriter, r *http.Request, n need) (_ *http.Request, end func(), err error) {
+	if n == nothing {
+		return r, func() {}, nil
+	}
+	c, err := s.require(r, n)
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.begin(w, r, c)
+}
+
+// require returns the user of a request, if that has a tag.
+func (s *Server) require(r *http.Request, n need) (*management.Caller, error) {
+	c, err := s.identify(r)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.Require(n)
+}
+
+// begin gives a request its caller. A request for a list waits for its turn.
+func (s *Server) begin(w http.ResponseWriter, r *http.Request, c *management.Caller) (_ *http.Request, end func(), err error) {
+	c, release, err := s.Management.Begin(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
+	if !readsList(r) {
+		return r, release, nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
+	defer cancel()
+	done, err := c.AwaitTurn(ctx)
+	deadline(w, answerTimeout)
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return r, func() { done(); release() }, nil
+}
+
+// identify returns the user of a request: by its cookie, or else by its password or its certificate.
+func (s *Server) identify(r *http.Request) (*management.Caller, error) {
+	if hasLocalPeer(r.Context()) {
+		return management.Local(), nil
+	}
+	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
+		if c, err := s.Management.Resume(cookie.Value); err == nil || r.Header.Get("Authorization") == "" {
+			return c, err
+		}
+	}
+	return s.authenticate(r, credentials(r))
+}
+
+func (s *Server) authenticate(r *http.Request, c auth.Credentials) (*management.Caller, error) {
+	if c.User == "" && c.Password == "" && c.Certificate == nil { // it asks whether it has to log in, which is no failed attempt
+		return nil, failf(http.StatusUnauthorized, "%v", auth.ErrCredentials)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), s.Hub.Limits().ConnectTimeout())
+	defer cancel()
+	caller, err := s.Management.Authenticate(ctx, c)
+	if err != nil {
+		s.Logger.Warn("login refused", "protocol", "http", "peer", r.RemoteAddr, "user", c.User, "error", auth.Reason(err))
+	}
+	switch {
+	case errors.Is(err, auth.ErrBusy):
+		return nil, err
+	case err != nil:
+		return nil, failf(http.StatusUnauthorized, "%v", err)
+	}
+	return caller, nil
+}
+
+// challenge asks for a password, unless the request is one of the page: its browser would open a dialog.
+func (s *Server) challenge(w http.ResponseWriter, r *http.Request) {
+	_, noCookie := r.Cookie(s.cookieName(r))
+	mode := r.Header.Get("Sec-Fetch-Mode") // browsers send it only to secure origins and to localhost
+	script := mode != "" && mode != "navigate" && strings.HasPrefix(r.URL.Path, "/v1/")
+	if noCookie == nil || script || r.URL.Path == loginPath || r.Header.Get("X-Requested-With") != "" || isUpgrade(r) {
+		return
+	}
+	if below(r.URL.Path, "/api") { // scripts keep their password for this realm, and some parse nothing behind it
+		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
+		return
+	}
+	w.Header().Set("WWW-Authenticate", `Basic realm="turnstone", charset="UTF-8"`)
+}
+
+// cookieName returns a name for this broker at this address. Cookies do not know ports, so two brokers of one host would
+// overwrite a cookie of the same name.
+func (s *Server) cookieName(r *http.Request) string {
+	sum := sha256.Sum256([]byte(s.Hub.Incarnation() + " " + r.Host))
+	return "turnstone-" + hex.EncodeToString(sum[:6])
+}
+
+// setCookie sets the cookie of a login. It has no path, so that browsers give it the folder of the request as they see it:
+// /v1 behind any prefix.
+func (s *Server) setCookie(w http.ResponseWriter, r *http.Request, token string, maxAge int) {
+	http.SetCookie(w, &http.Cookie{
+		Name: s.cookieName(r), Value: token, MaxAge: maxAge, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://"), // a proxy may have ended TLS
+	})
+}
+
+func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
+	var given client.Credentials
+	if err := loginBody.decode(r, &given); err != nil {
+		return err
+	}
+	caller, err := s.authenticate(r, auth.Credentials{User: given.User, Password: given.Password, Peer: peerOf(r)})
+	if err != nil {
+		return err
+	}
+	token, caller, err := s.Management.Login(caller)
+	if err != nil {
+		return err
+	}
+	s.endLogin(r)
+	identity := caller.Identity()
+	s.setCookie(w, r, token, int(time.Until(identity.Expires).Seconds()))
+	return answer(w, http.StatusOK, identity)
+}
+
+func (s *Server) identity(w http.ResponseWriter, r *http.Request) error {
+	return answer(w, http.StatusOK, callerOf(r).Identity())
+}
+
+func (s *Server) logout(w http.ResponseWriter, r *http.Request) error {
+	const deleted = -1
+	s.endLogin(r)
+	s.setCookie(w, r, "", deleted)
+	return answer(w, http.StatusOK, struct{}{})
+}
+
+// endLogin ends the login of the request's cookie, if it has one.
+func (s *Server) endLogin(r *http.Request) {
+	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
+		s.Management.Logout(cookie.Value)
+	}
+}
+
+// checkOrigin refuses a request with an unsafe method that a browser sends for a page of another origin.
+func checkOrigin(r *http.Request, method string) error {
+	probe := http.Request{Method: method, URL: r.URL, Header: r.Header, Host: r.Host}
+	if host := r.Header.Get("X-Forwarded-Host"); host != "" { // no page can send this header to another origin
+		probe.Host, _, _ = strings.Cut(host, ",")
+	}
+	if err := new(http.CrossOriginProtection).Check(&probe); err != nil {
+		return failf(http.StatusForbidden, "requests from web pages of other origins are refused; a proxy must keep the header Host or set X-Forwarded-Host")
+	}
+	return nil
+}

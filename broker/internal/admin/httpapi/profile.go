@@ -1,0 +1,41 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/http/pprof"
+	"strconv"
+	"time"
+)
+
+// profiles are the profiles of the process under /debug/pprof/, as "go tool pprof" and "go tool trace" ask for them.
+var profiles = map[string]http.Handler{
+	"profile":   http.HandlerFunc(pprof.Profile),
+	"trace":     http.HandlerFunc(pprof.Trace),
+	"heap":      pprof.Handler("heap"),
+	"allocs":    pprof.Handler("allocs"),
+	"goroutine": pprof.Handler("goroutine"),
+}
+
+// maxProfileSeconds is how long a profile may take: it costs a few per cent of the CPU.
+const maxProfileSeconds = 300
+
+func (s *Server) profileRoutes() (routes []route) {
+	for name, h := range profiles {
+		routes = append(routes, route{http.MethodGet, "/debug/pprof/" + name, administrator, []string{"seconds", "debug", "gc"}, profile(h)})
+	}
+	return routes
+}
+
+func profile(h http.Handler) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if text := r.URL.Query().Get("seconds"); text != "" {
+			seconds, err := strconv.Atoi(text)
+			if err != nil || seconds < 1 || seconds > maxProfileSeconds {
+				return failf(http.StatusBadRequest, "seconds is %q; want a number from 1 to %d", text, maxProfileSeconds)
+			}
+			deadline(w, time.Duration(seconds)*time.Second+answerTimeout)
+		}
+		h.ServeHTTP(w, r)
+		return nil
+	}
+}

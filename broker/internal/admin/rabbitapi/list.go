@@ -1,0 +1,177 @@
+package rabbitapi
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
+)
+
+// RabbitMQ's sizes of a page.
+const (
+	defaultPageSize = 100
+	maxPageSize     = 500
+)
+
+// itemBytes is about the memory of an item that is kept until its list is complete.
+const itemBytes = 1 << 10
+
+// listQuery returns the request's scope with the parameters of lists. Page is zero for a list without pages, in which
+// RabbitMQ ignores the name.
+func (r *request) listQuery() (q management.Query, err error) {
+	q = r.scope()
+	q.Sort, q.Reverse = r.query.Get("sort"), r.flag("sort_reverse")
+	if r.query.Get("page") == "" {
+		return q, nil
+	}
+	var badSize error
+	q.Page, err = strconv.Atoi(r.query.Get("page"))
+	q.PageSize, badSize = strconv.Atoi(cmp.Or(r.query.Get("page_size"), strconv.Itoa(defaultPageSize)))
+	if err != nil || badSize != nil {
+		return q, badRequest("page and page_size must be numbers")
+	}
+	if q.Page < 1 || q.PageSize < 1 || q.PageSize > maxPageSize {
+		return q, &failure{code: http.StatusBadRequest, kind: "invalid_pagination_parameters", reason: fmt.Sprintf("page must be 1 or more, and page_size from 1 to %d", maxPageSize)}
+	}
+	if q.Name = r.query.Get("name"); q.Name != "" && r.flag("use_regex") {
+		q.Name, q.Regex = "(?i)"+q.Name, true
+	}
+	return q, nil
+}
+
+// A source is a list of the service with items of type S, which responses have as type T.
+type source[S, T any] struct {
+	list    func(*management.Caller, management.Query) (management.List[S], error)
+	convert func(S) T
+	// sorts has the service's names of the fields by which it sorts.
+	sorts map[string]string
+}
+
+// serve responds with the list. The service filters, sorts and pages it if it can, so that only the items of the page are
+// built; for other orders all items are.
+func (s source[S, T]) serve(r *request) error {
+	q, err := r.listQuery()
+	if err != nil {
+		return err
+	}
+	if field, known := s.sorts[q.Sort]; known || q.Sort == "" {
+		q.Sort = field
+		l, err := s.list(r.caller, q)
+		if err != nil {
+			return err
+		}
+		return writeList(r, q, l.Paging, converted(l.Items, s.convert))
+	}
+	l, err := s.list(r.caller, r.scope())
+	if err != nil {
+		return err
+	}
+	return serveList(r, converted(l.Items, s.convert))
+}
+
+func converted[S, T any](items iter.Seq[S], convert func(S) T) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		items(func(item S) bool { return yield(convert(item)) })
+	}
+}
+
+// serveList responds with items, after it has filtered, sorted and paged them by their fields.
+func serveList[T any](r *request, items iter.Seq[T]) error {
+	q, err := r.listQuery()
+	if err != nil {
+		return err
+	}
+	if q.Page == 0 && q.Sort == "" && !q.Reverse {
+		return writeList(r, q, client.Paging{}, items)
+	}
+	matches, err := nameFilter(q)
+	if err != nil {
+		return err
+	}
+	type row struct {
+		key  sortKey
+		item *T
+	}
+	var rows []row
+	var p client.Paging
+	for item := range items {
+		if p.Total++; matches(sortKeyOf(&item, "name").text) {
+			if err := r.caller.Reserve(itemBytes, "a sorted list"); err != nil {
+				return err
+			}
+			rows = append(rows, row{sortKeyOf(&item, q.Sort), &item})
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return a.key.compare(b.key) })
+	if q.Reverse {
+		slices.Reverse(rows)
+	}
+	if p.Filtered = len(rows); q.Page > 0 {
+		p.PageCount = (len(rows) + q.PageSize - 1) / q.PageSize
+		from := min(min(q.Page-1, p.PageCount)*q.PageSize, len(rows))
+		rows = rows[from:min(from+q.PageSize, len(rows))]
+	}
+	return writeList(r, q, p, converted(slices.Values(rows), func(r row) *T { return r.item }))
+}
+
+func nameFilter(q management.Query) (func(string) bool, error) {
+	if !q.Regex {
+		part := strings.ToLower(q.Name)
+		return func(name string) bool { return strings.Contains(strings.ToLower(name), part) }, nil
+	}
+	names, err := pattern.Compile(q.Name)
+	if err != nil {
+		return nil, badRequest("name %v", err)
+	}
+	return names.Match, nil
+}
+
+// writeList writes a list or a page item by item, so that its JSON is never in memory as a whole. After an error the JSON
+// stays incomplete.
+func writeList[T any](r *request, q management.Query, p client.Paging, items iter.Seq[T]) error {
+	paged := q.Page > 0
+	if p.PageCount > 0 && q.Page > p.PageCount {
+		return &failure{code: http.StatusBadRequest, kind: "page_out_of_range", reason: fmt.Sprintf("the last page is %d", p.PageCount)}
+	}
+	setJSON(r.w)
+	const bufferSize = 32 << 10
+	out := bufio.NewWriterSize(r.w, bufferSize) // keeps its first error, which Encode returns
+	if paged {
+		fmt.Fprintf(out, `{"page":%d,"page_size":%d,"page_count":%d,"filtered_count":%d,"total_count":%d,"items":`, q.Page, q.PageSize, p.PageCount, p.Filtered, p.Total)
+	}
+	fmt.Fprint(out, "[")
+	encoder, selected, count := json.NewEncoder(out), columnsOf(r.query.Get("columns")), 0
+	for item := range items {
+		if count++; count > 1 {
+			fmt.Fprint(out, ",")
+		}
+		if encoder.Encode(selected.project(item)) != nil {
+			return nil // the peer is gone
+		}
+	}
+	fmt.Fprint(out, "]")
+	if paged {
+		fmt.Fprintf(out, `,"item_count":%d}`, count)
+	}
+	out.Flush() //nolint:errcheck // the peer is gone: no one can get the error
+	return nil
+}
+
+// find returns the first item that matches, or errNotFound.
+func find[T any](items iter.Seq[T], matches func(T) bool) (none T, err error) {
+	for item := range items {
+		if matches(item) {
+			return item, nil
+		}
+	}
+	return none, errNotFound
+}

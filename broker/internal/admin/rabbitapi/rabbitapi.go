@@ -1,0 +1,95 @@
+// Package rabbitapi serves RabbitMQ's management HTTP API below /api, so that tools made for RabbitMQ work unchanged.
+// docs/reference/rabbitmq-api.md lists its paths and the differences.
+//
+// It translates requests into calls of package management, which decides what a user may see and do. Package httpapi
+// authenticates the user, refuses other origins, and serves /api/definitions. A figure that the broker does not have is
+// omitted, or zero where a client requires the field.
+//
+// The package is internal to the broker.
+package rabbitapi
+
+import (
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+)
+
+// rabbitVersion is the version by which clients choose their requests. Quorum queues have the default delivery limit of
+// RabbitMQ 4, and NServiceBus lifts it only from that version on.
+const rabbitVersion = "4.2.0"
+
+// Options configure New. All are needed.
+type Options struct {
+	Management *management.Service
+	Logger     *slog.Logger
+	// Version is the broker's own, and Node is its name in RabbitMQ's form.
+	Version, Node string
+	// Members returns the names of the nodes of the cluster, and of those that respond; none for a single node.
+	Members func() (all, online []string)
+	// FullNodes returns the names of the members whose disk is full.
+	FullNodes func() []string
+	// Draining reports whether the broker refuses clients.
+	Draining func() bool
+	// ConsumerTimeoutMillis returns the consumer timeout of queues that have none of their own.
+	ConsumerTimeoutMillis func() int64
+	// CertificateExpiries returns when the certificates of the listeners expire.
+	CertificateExpiries func() []time.Time
+}
+
+// An API implements admin.API. It is safe for concurrent use.
+type API struct {
+	options Options
+	service *management.Service
+	routes  []route
+
+	// editing is held from reading an object to applying it. Several paths write parts of one object, and tools such as
+	// Terraform call them at the same time.
+	editing sync.Mutex
+}
+
+// New returns the API of a broker.
+func New(o Options) *API {
+	a := &API{options: o, service: o.Management}
+	a.routes = a.table()
+	return a
+}
+
+// Serve implements admin.API.
+func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) {
+	err := a.dispatch(&request{Request: r, w: w, caller: c, query: r.URL.Query()})
+	if err == nil {
+		return
+	}
+	code := statusOf(err)
+	if code == http.StatusInternalServerError {
+		a.options.Logger.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "error", err)
+		err = errors.New("internal error; see the broker's log")
+	}
+	writeError(w, code, err)
+}
+
+// IsLocal implements admin.API.
+func (a *API) IsLocal(path string) bool {
+	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/api/"), "/")
+	switch first {
+	case "overview", "cluster-name", "nodes", "whoami", "auth", "aliveness-test", "healthchecks", "health", "connections", "channels":
+		return true
+	}
+	return false
+}
+
+// Refuse implements admin.API.
+func (a *API) Refuse(w http.ResponseWriter, _ *http.Request, code int, err error) {
+	switch code {
+	case http.StatusUnauthorized:
+		err = &failure{code: code, kind: "not_authorized", reason: "Not_Authorized", detail: err.Error()} // only here with a z
+	case http.StatusNotFound: // the virtual host of an export
+		code, err = http.StatusBadRequest, refusal(hostNotFound, "%v", err)
+	}
+	writeError(w, asRabbitMQ(code), err)
+}

@@ -1,0 +1,138 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+func userKey(name string) object.Key { return object.Key{Kind: object.KindUser, Name: name} }
+
+func userOf(u entry[object.UserSpec]) fields {
+	algorithm, hash := definitions.ExportedHash(u.spec.PasswordHash)
+	return fields{
+		"name": u.Name, "tags": append([]string{}, u.spec.Tags...), "password_hash": hash, "hashing_algorithm": algorithm,
+		"limits": fieldsOf(definitions.UserLimits(u.spec)),
+	}
+}
+
+func whoami(r *request) error {
+	return r.reply(fields{"name": r.caller.User(), "tags": r.caller.Tags(), "auth_backend": "rabbit_auth_backend_internal", "is_internal_user": true})
+}
+
+func (a *API) listUsers(r *request) error {
+	users, err := entries[object.UserSpec](a, r, object.KindUser)
+	if err != nil {
+		return err
+	}
+	return serveList(r, converted(slices.Values(users), userOf))
+}
+
+func (a *API) listUsersWithoutPermissions(r *request) error {
+	users, err := entries[object.UserSpec](a, r, object.KindUser)
+	if err != nil {
+		return err
+	}
+	permissions, err := a.permissions(r)
+	if err != nil {
+		return err
+	}
+	permitted := make(map[string]bool)
+	for _, p := range permissions {
+		permitted[p.Name] = true
+	}
+	users = slices.DeleteFunc(users, func(u entry[object.UserSpec]) bool { return permitted[u.Name] })
+	return serveList(r, converted(slices.Values(users), userOf))
+}
+
+func (a *API) getUser(r *request) error {
+	u, err := lookup[object.UserSpec](a, r, userKey(r.path["user"]))
+	if err != nil {
+		return err
+	}
+	return r.reply(userOf(u))
+}
+
+// userSettings are the body of a PUT. A field that is missing leaves its setting as it is.
+type userSettings struct {
+	Password  *string           `json:"password"`
+	Hash      *string           `json:"password_hash"`
+	Algorithm string            `json:"hashing_algorithm"`
+	Tags      *definitions.Tags `json:"tags"`
+	// Administrator stands for that tag in old scripts, which send no tags.
+	Administrator boolean     `json:"administrator"`
+	Limits        limitValues `json:"limits"`
+}
+
+func (a *API) putUser(r *request) error {
+	var body userSettings
+	if err := r.decode(r.administrator(), &body); err != nil {
+		return err
+	}
+	return r.stored(edit(a, r, userKey(r.path["user"]), func(spec *object.UserSpec, exists bool) error {
+		if body.Tags != nil {
+			spec.Tags = *body.Tags
+		} else if body.Administrator {
+			spec.Tags = []string{string(management.Administrator)}
+		}
+		for name, value := range body.Limits {
+			if err := limitUser(spec, name, value); err != nil {
+				return err
+			}
+		}
+		return body.setPassword(spec, exists)
+	}))
+}
+
+// setPassword turns a stored spec into a request with the password of the settings. An empty one removes the password.
+func (s *userSettings) setPassword(spec *object.UserSpec, exists bool) (err error) {
+	stored := spec.PasswordHash
+	keepPassword(spec)
+	password, hash := *cmp.Or(s.Password, new("")), *cmp.Or(s.Hash, new(""))
+	switch {
+	case password != "" && hash != "":
+		return refusal("both_password_and_password_hash_are_provided", "password and password_hash exclude each other")
+	case password != "":
+		spec.Password = password
+	case hash == "":
+		spec.NoPassword = !exists || s.Password != nil || s.Hash != nil
+	case strings.HasPrefix(hash, "$"): // in this broker's form, which base64 never is
+		spec.PasswordHash = hash
+	default:
+		if spec.PasswordHash, err = definitions.StoredHash(s.Algorithm, hash); err != nil {
+			return badRequest("password_hash: %v", err)
+		}
+	}
+	if spec.PasswordHash == stored {
+		spec.PasswordHash = "" // the keys of SCRAM stay
+	}
+	return nil
+}
+
+// keepPassword turns a stored spec into a request that does not change the password.
+func keepPassword(spec *object.UserSpec) { spec.PasswordHash, spec.Scram, spec.Previous = "", nil, nil }
+
+func (a *API) deleteUser(r *request) error { return a.remove(r, userKey(r.path["user"])) }
+
+// deleteUsers ignores users that do not exist.
+func (a *API) deleteUsers(r *request) error {
+	var body struct {
+		Users []string `json:"users"`
+	}
+	if err := r.decode(r.administrator(), &body); err != nil {
+		return err
+	}
+	slices.Sort(body.Users)
+	var changes []object.Change
+	for _, name := range slices.Compact(body.Users) {
+		changes = append(changes, deletionOf(userKey(name)))
+	}
+	a.editing.Lock()
+	defer a.editing.Unlock()
+	_, err := a.apply(r, changes...)
+	return r.done(err)
+}
