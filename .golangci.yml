@@ -1,7 +1,7 @@
 # Linter rules for all Go code, tests too: hack/lint, or golangci-lint run.
 version: "2"
 run:
-  build-tags: [faults]  # adds broker/internal/cluster/inject and the tests of injected bugs; removes only the constants of package control
+  build-tags: [faults]  # adds broker/internal/cluster/inject and the tests of injected bugs; removes only the constants of package bugs
 linters:
   default: none
   enable:

@@ -157,7 +157,7 @@ step_unit-long() { ## the same with all tests and rounds, and without the tag fa
 step_layers() { ## the order of imports, and the owners of goroutines
   in_test ./layers
 }
-step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package control
+step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package bugs
   in_product -run 'Controls$' ./broker/internal/cluster/sim ./broker/internal/hub
 }
 step_race() { ## the race detector on storage, replication and the shards, without their slowest tests

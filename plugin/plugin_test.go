@@ -507,7 +507,7 @@ var _ = Describe("debug-bundle", func() {
 		files := unpack(file)
 		for _, name := range []string{
 			"README.txt", "broker.yaml", "objects/user.yaml", "objects/virtualhost.yaml", "kubernetes/pods.yaml", "kubernetes/secrets.txt", "kubernetes/events.txt",
-			"broker/config.json", "broker/queues.json", "broker/connections.json", "broker/objects.json", "broker/internal/admin/metrics.txt", "broker/goroutines.txt", "broker/safe-to-stop.json",
+			"broker/config.json", "broker/queues.json", "broker/connections.json", "broker/objects.json", "broker/metrics.txt", "broker/goroutines.txt", "broker/safe-to-stop.json",
 		} {
 			Expect(files).To(HaveKey(name))
 			Expect(files[name]).NotTo(BeEmpty(), name)

@@ -3,8 +3,6 @@
 //
 // It does not know the content of the files. The broker writes archives (broker/internal/admin/httpapi), the command restore reads
 // them (broker/server).
-//
-// The package is internal to the broker.
 package backup
 
 import (

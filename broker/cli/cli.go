@@ -1,7 +1,5 @@
 // Package cli is the command line of the broker, turnstone: it serves, checks configuration files, moves definitions, backs data up and
 // restores them. Package manage has the commands that inspect and change a running broker.
-//
-// The package is internal to the broker.
 package cli
 
 import (

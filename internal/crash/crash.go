@@ -10,8 +10,6 @@
 //
 // Every goroutine and timer of the broker is started by this package, or by a function that defers Contain. test/layers
 // enforces it.
-//
-// The package is internal to the broker.
 package crash
 
 import (

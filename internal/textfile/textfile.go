@@ -1,7 +1,5 @@
 // Package textfile decodes hand-edited text files: with a byte-order mark, in UTF-16 as PowerShell's ">" writes it, cut off, or
 // with comments in JSON. The result is that of a clean file, or an error that names the line and the remedy. It opens no files.
-//
-// The package is internal to the broker.
 package textfile
 
 import (

@@ -111,7 +111,7 @@ spec: {brokerRef: {name: main}, durable: false}
 			Expect(says(ctx, 0, "debug-bundle", p.broker, "-o", file)).To(Equal(file + "\n"))
 			content, err := untar(file)
 			Expect(err).NotTo(HaveOccurred())
-			for _, name := range []string{"README.txt", "broker.yaml", "objects/user.yaml", "kubernetes/pods.yaml", "kubernetes/events.txt", "logs/main-0.broker.log", "broker/queues.json", "broker/internal/admin/metrics.txt"} {
+			for _, name := range []string{"README.txt", "broker.yaml", "objects/user.yaml", "kubernetes/pods.yaml", "kubernetes/events.txt", "logs/main-0.broker.log", "broker/queues.json", "broker/metrics.txt"} {
 				Expect(content).To(HaveKeyWithValue(name, Not(BeEmpty())))
 			}
 			Expect(content).To(HaveKey(HavePrefix("operator/")), "the operator's log")

@@ -1,8 +1,6 @@
 // Package rabbitctl has the commands of rabbitmqctl, rabbitmq-diagnostics and rabbitmq-plugins that health checks and set-up
 // scripts of containers use, with their flags, output and exit codes. They call the admin API on the control socket of the local
 // broker, and so need no password. Package cli runs them when the program has one of these names.
-//
-// The package is internal to the broker.
 package rabbitctl
 
 import (

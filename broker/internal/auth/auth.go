@@ -5,8 +5,6 @@
 // changes: a revoked right is refused from then on.
 //
 // Answers hold until Authority.Generation changes, so that a publisher asks once per destination and not per message.
-//
-// The package is internal to the broker.
 package auth
 
 import (

@@ -1,6 +1,5 @@
-// Package hub is the broker without a protocol: virtual hosts with exchanges, queues, sessions and retained messages;
-// publish, consume, settle, declare. Endpoints translate their protocol into its calls and its effects into frames.
-// The package is internal to the broker.
+// Package hub is the broker without a protocol: virtual hosts with exchanges, queues, sessions and retained messages; publish,
+// consume, settle, declare. Endpoints translate their protocol into its calls and its effects into frames.
 //
 // # How a message travels
 //

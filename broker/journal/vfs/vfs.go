@@ -1,7 +1,5 @@
 // Package vfs is the small part of a file system that the journal needs, so that tests can replace the real one by
 // memory, a power loss or a failing disk.
-//
-// The package is internal to the broker.
 package vfs
 
 import "io"

@@ -251,7 +251,7 @@ func TestSteadyClusterCausesNoWrites(t *testing.T) {
 			c.Eventually(func() int { return len(c.callsSince(before, "/v1/overview")) }).Should(BeNumerically(">", reconciles))
 		}
 		writes := slices.DeleteFunc(c.callsSince(before, ""), func(call string) bool { return strings.HasPrefix(call, "GET ") })
-		c.Expect(writes).To(Or(BeEmpty(), HaveEach(HaveSuffix("/messagebrokers/broker/internal/platform/errcode"))))
+		c.Expect(writes).To(Or(BeEmpty(), HaveEach(HaveSuffix("/messagebrokers/broker/status"))))
 		return writes
 	}).Should(BeEmpty())
 	c.Expect(c.startedPods()).To(HaveLen(3))

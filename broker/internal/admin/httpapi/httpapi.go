@@ -3,8 +3,6 @@
 //
 // It translates requests into calls of the hub and of package management, which decides what a user may do. Package object
 // defines objects; package catalog decides about changes of them.
-//
-// The package is internal to the broker.
 package httpapi
 
 import (

@@ -4,8 +4,6 @@
 // It has no HTTP in it. Its values are the JSON types of package client, and its errors have a status.Code. An action that
 // exists in AMQP or MQTT calls the hub as an endpoint does, with the user's auth.Access, so a tag never replaces a
 // permission. In a request about one object, an empty virtual host is "/".
-//
-// The package is internal to the broker.
 package management
 
 import (

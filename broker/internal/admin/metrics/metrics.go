@@ -2,8 +2,6 @@
 //
 // Hot paths count in a Counter, or keep counters of their own; a Registry reads them only when it is scraped. Our names begin
 // with turnstone_, and the number of label values does not grow with the actions of clients. docs/operate/monitoring.md lists the names.
-//
-// The package is internal to the broker.
 package metrics
 
 import (

@@ -2,8 +2,6 @@
 // them, and converts it to the configuration of this broker and the objects of its users. Options without a counterpart are
 // reported with the consequence; where that is a restriction, nothing is allowed in its place. docs/migrate/mosquitto.md
 // has the table.
-//
-// The package is internal to the broker.
 package mosquitto
 
 import (

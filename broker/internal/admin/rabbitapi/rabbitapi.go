@@ -4,8 +4,6 @@
 // It translates requests into calls of package management, which decides what a user may see and do. Package httpapi
 // authenticates the user, refuses other origins, and serves /api/definitions. A figure that the broker does not have is
 // omitted, or zero where a client requires the field.
-//
-// The package is internal to the broker.
 package rabbitapi
 
 import (

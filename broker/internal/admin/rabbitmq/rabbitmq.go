@@ -2,8 +2,6 @@
 // broker's configuration. Each setting is applied or reported; one that restricts access and cannot be applied is an error.
 // Reports and errors name settings by place and key, never by value, which may be a password. The command line calls the package,
 // and docs/migrate/rabbitmq.md has the table.
-//
-// The package is internal to the broker.
 package rabbitmq
 
 import (

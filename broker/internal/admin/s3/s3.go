@@ -2,8 +2,6 @@
 // and restore use it.
 //
 // Names are sortable: the newest backup is the last one. Objects with other names are left alone.
-//
-// The package is internal to the broker.
 package s3
 
 import (

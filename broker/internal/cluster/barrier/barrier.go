@@ -1,6 +1,6 @@
 // Package barrier makes the changes of shards visible on all members of a cluster before their clients get an answer. It runs a
-// visibility.Barrier over parcels, on demand; package liveness does the same for the catalogue. It has no goroutine, and package shard
-// calls it. The package is internal to the broker.
+// visibility.Barrier over parcels, on demand; package liveness does the same for the catalogue. It has no goroutine, and package
+// shard calls it.
 //
 // A node has one round under way, for all callers that came before it began:
 //

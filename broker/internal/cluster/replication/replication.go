@@ -1,6 +1,6 @@
 // Package replication connects the raft groups of one node with those of its peers. It decides whose messages the groups may get,
-// gives them their ticks, and takes the steps that package membership plans. It knows no entry's meaning, and has no
-// goroutine, socket or timer: its caller passes in ticks and messages, so the simulator runs the same code. The package is internal to the broker.
+// gives them their ticks, and takes the steps that package membership plans. It knows no entry's meaning, and has no goroutine,
+// socket or timer: its caller passes in ticks and messages, so the simulator runs the same code.
 //
 // Every tick, a node sends a Heartbeat to each peer. The first one of a process is its handshake: a node takes no other message from a
 // process before it has accepted a heartbeat of it. See check for the reasons to refuse one.

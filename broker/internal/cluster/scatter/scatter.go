@@ -1,6 +1,6 @@
 // Package scatter sends a request to all other nodes of a cluster and gathers their responses, for actions of administrators on
-// things that only one node has. It does not know what a request says. A request is sent once, and takes effect at most once on each
-// node. The hub calls it. The package is internal to the broker.
+// things that only one node has. It does not know what a request says. A request is sent once, and takes effect at most once on
+// each node. The hub calls it.
 //
 //	kind u8 | number of the request u64, big-endian | body
 package scatter

@@ -1,7 +1,6 @@
-// Package sequence makes the requests of a node to a shard take effect once and in order, whichever replica leads and however often
-// they are sent. It has three state machines without goroutine, lock or clock: the Sender at the node, the Admission at the shard's
-// leader, and the Watermarks in the shard's replicated state. It does not know what a request says or how it travels. The package is
-// internal to the broker.
+// Package sequence makes the requests of a node to a shard take effect once and in order, whichever replica leads and however
+// often they are sent. It has three state machines without goroutine, lock or clock: the Sender at the node, the Admission at the
+// shard's leader, and the Watermarks in the shard's replicated state. It does not know what a request says or how it travels.
 //
 // A process numbers its requests to a shard from 1 on, and sends them again until it has their outcome. The invariants:
 //

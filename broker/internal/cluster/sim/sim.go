@@ -1,6 +1,6 @@
 // Package sim runs the core of a cluster under one seed, in one goroutine: packages journal, cluster, compaction, membership and
 // replication as the broker has them, on virtual disks, a virtual network and virtual clocks. A run that finds a violation is
-// repeated by its seed. The package is internal to the broker.
+// repeated by its seed.
 //
 // An operator (operator.go) takes the cluster through its sizes while a workload runs on it, and storms of faults (fault.go,
 // disk.go) alternate with calm. docs/development/simulator.md lists the invariants and the controls.

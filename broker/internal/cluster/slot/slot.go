@@ -1,6 +1,6 @@
-// Package slot assigns names to shards. The hash of a name selects one of a fixed number of slots, and a table gives the shard
-// of each slot. So shards can be added to existing data: only the slots that the new shards take change their shard.
-// The package does no I/O, and is internal to the broker.
+// Package slot assigns names to shards. The hash of a name selects one of a fixed number of slots, and a table gives the shard of
+// each slot. So shards can be added to existing data: only the slots that the new shards take change their shard. The package
+// does no I/O.
 package slot
 
 import (

@@ -1,6 +1,5 @@
 // Package arguments turns the arguments of a queue, such as x-max-length, into the options of its state machine, its durability
-// and the keys of its messages. Package catalog validates them, and package policy merges them with policies. It is internal to
-// the broker.
+// and the keys of its messages. Package catalog validates them, and package policy merges them with policies.
 package arguments
 
 import (

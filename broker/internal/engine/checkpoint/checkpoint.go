@@ -1,6 +1,6 @@
-// Package checkpoint is the durable state of a shard as plain data, with its file format
-// (docs/development/formats/checkpoint.md) and its digest. A checkpoint holds positions of messages, never bodies. Package
-// shard captures and restores the state, and package raftgroup owns the files. It is internal to the broker.
+// Package checkpoint is the durable state of a shard as plain data, with its file format (docs/development/formats/checkpoint.md)
+// and its digest. A checkpoint holds positions of messages, never bodies. Package shard captures and restores the state, and
+// package raftgroup owns the files.
 package checkpoint
 
 import (

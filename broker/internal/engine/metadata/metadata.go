@@ -1,7 +1,6 @@
-// Package metadata keeps the declared objects of a broker: virtual hosts, users, permissions, exchanges, queues,
-// bindings and policies. The state machine of package catalog plans the changes; this package has its log, applies
-// changes to the running broker, and publishes them to watches.
-// The package is internal to the broker.
+// Package metadata keeps the declared objects of a broker: virtual hosts, users, permissions, exchanges, queues, bindings and
+// policies. The state machine of package catalog plans the changes; this package has its log, applies changes to the running
+// broker, and publishes them to watches.
 //
 //	Apply ─ waits its turn ─ Runtime.Lock ─ plan ─ log, fsync ─ Runtime.Install ─ watches
 //

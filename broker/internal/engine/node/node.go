@@ -1,6 +1,5 @@
-// Package address has the resources that the shards and the metadata of one broker share: the journal with its raft groups, the
-// configuration, the clock, counters, alarms, and the goroutines that a stop waits for. It knows no queue or message. It is
-// internal to the broker.
+// Package node has the resources that the shards and the metadata of one broker share: the journal with its raft groups, the
+// configuration, the clock, counters, alarms, and the goroutines that a stop waits for. It knows no queue or message.
 package node
 
 import (

@@ -1,6 +1,5 @@
-// Package record is the encoding of a shard's log. An entry of the log is the time of its proposal and a list of records, each
-// of which is one change of the shard's state. Package shard writes them, and applies them again when it replays the log.
-// The package is internal to the broker.
+// Package record is the encoding of a shard's log. An entry of the log is the time of its proposal and a list of records, each of
+// which is one change of the shard's state. Package shard writes them, and applies them again when it replays the log.
 //
 // An Append function writes each kind of record, and a Reader returns it as a value:
 //

@@ -1,6 +1,5 @@
-// Package shard stores queues, MQTT sessions and messages in shards, each with one goroutine and one log. Names,
-// permissions and connections belong to the packages above it; a shard calls them only through Hooks and Options. It is
-// internal to the broker.
+// Package shard stores queues, MQTT sessions and messages in shards, each with one goroutine and one log. Names, permissions and
+// connections belong to the packages above it; a shard calls them only through Hooks and Options.
 //
 // # How a message passes through a shard
 //

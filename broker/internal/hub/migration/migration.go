@@ -1,5 +1,5 @@
-// Package migration brings a data directory up to date at a start, before clients are admitted: after an older version
-// wrote it, or shards were added. It is internal to the broker.
+// Package migration brings a data directory up to date at a start, before clients are admitted: after an older version wrote it,
+// or shards were added.
 package migration
 
 import (

@@ -1,6 +1,6 @@
-// Package publish routes messages: it finds their queues by exchange and key, checks permissions, limits and rates, and adds
-// them to a batch. It serves connections, which reach it through package hub, and the broker's own messages: dead letters,
-// delayed messages and announcements. It is internal to the broker.
+// Package publish routes messages: it finds their queues by exchange and key, checks permissions, limits and rates, and adds them
+// to a batch. It serves connections, which reach it through package hub, and the broker's own messages: dead letters, delayed
+// messages and announcements.
 package publish
 
 import (

@@ -1,7 +1,7 @@
-// Package quota makes limits hold for a whole cluster. The nodes report to each other how many connections they have, how much of each
-// user's rates they have used, which logins have failed, and which passwords they have verified. Nothing is written to disk, and no
-// node asks another for permission: a limit can be exceeded by what other nodes admit while their reports are on the way. The hub calls
-// it. The package is internal to the broker.
+// Package quota makes limits hold for a whole cluster. The nodes report to each other how many connections they have, how much of
+// each user's rates they have used, which logins have failed, and which passwords they have verified. Nothing is written to disk,
+// and no node asks another for permission: a limit can be exceeded by what other nodes admit while their reports are on the way.
+// The hub calls it.
 //
 // A report has only what has changed, so idle users cost no traffic. Reports are numbered, and a node that misses one asks for all counts.
 package quota

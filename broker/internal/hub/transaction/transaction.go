@@ -1,5 +1,5 @@
 // Package transaction is the coordinator of the two-phase commit over several shards. It sends requests to shards and has no
-// durable state of its own. It is internal to the broker.
+// durable state of its own.
 package transaction
 
 import (

@@ -4,8 +4,6 @@
 // Plan decides about a list of requested changes and encodes the difference as a command; Apply changes the state by a
 // command, the same way on every node and at every replay: no clock, no randomness, no I/O. The owner of the state
 // (package metadata) writes the command to its log between the two. The package does not know how an object is served.
-//
-// The package is internal to the broker.
 package catalog
 
 import (

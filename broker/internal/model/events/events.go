@@ -1,7 +1,5 @@
 // Package events has the broker's events about its clients, the topics on which they are published, and the queue in which
 // they wait for that.
-//
-// The package is internal to the broker.
 package events
 
 import (

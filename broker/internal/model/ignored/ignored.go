@@ -1,5 +1,5 @@
-// Package ignored knows the headers and arguments that change the delivery of messages in other brokers, and have no effect in this one.
-// The hub logs them and the management API shows them, so that users do not rely on them by mistake. It is internal to the broker.
+// Package ignored knows the headers and arguments that change the delivery of messages in other brokers, and have no effect in
+// this one. The hub logs them and the management API shows them, so that users do not rely on them by mistake.
 package ignored
 
 import (

@@ -2,8 +2,6 @@
 //
 // A message keeps the encoding in which it arrived: its properties are raw bytes of that protocol, its key is in that
 // protocol's form. It is converted only when a consumer of another protocol reads it, by that consumer's endpoint.
-//
-// The package is internal to the broker.
 package message
 
 import (

@@ -3,8 +3,6 @@
 //
 // One policy applies to a name, and one operator policy beside it: of those that match, the one of the highest priority,
 // and of several of that priority the one whose name comes first.
-//
-// The package is internal to the broker.
 package policy
 
 import (

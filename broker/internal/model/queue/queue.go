@@ -1,6 +1,5 @@
-// Package queue is one queue as a state machine: its ready items, its consumers with their deliveries, and the
-// choice of the next consumer.
-// The package is internal to the broker.
+// Package queue is one queue as a state machine: its ready items, its consumers with their deliveries, and the choice of the next
+// consumer.
 //
 // A Queue is a value with methods: no goroutine, no lock, no clock, no I/O. Its owner (a shard, or a lock in package
 // shard) calls one method at a time and afterwards takes the effects: deliveries by consumer, items that are gone

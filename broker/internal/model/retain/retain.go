@@ -1,6 +1,5 @@
-// Package retain holds the retained messages of one virtual host and returns those that match a topic filter, page by page,
-// so that a filter that matches a million of them neither blocks other callers nor fills the memory.
-// The package is internal to the broker.
+// Package retain holds the retained messages of one virtual host and returns those that match a topic filter, page by page, so
+// that a filter that matches a million of them neither blocks other callers nor fills the memory.
 //
 // It has no goroutine, no clock and no I/O: expiry takes the time as an argument, and package shard, which calls it, makes
 // its messages durable, and reads those that are not in memory (memory.go).

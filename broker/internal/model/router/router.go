@@ -3,8 +3,6 @@
 //
 // It returns the targets of a message by its exchange and key; their type is the choice of its caller, package hub. It has
 // no goroutine, no clock and no I/O, and nothing in it is durable: the hub adds the exchanges and bindings.
-//
-// The package is internal to the broker.
 package router
 
 import (

@@ -4,8 +4,6 @@
 // A selector is compiled once, within limits, and then evaluated for many messages. It knows no message: the caller passes
 // Properties, which return the values of names. It never fails on a message: values that cannot be compared or computed are
 // unknown, and unknown does not match. Its time is linear in the selector and in the texts that it reads.
-//
-// The package is internal to the broker.
 package selector
 
 // Selector is a compiled selector. It is immutable and safe for concurrent use.

@@ -4,8 +4,6 @@
 // topic filter of MQTT and the binding key of a topic exchange are two dialects of patterns over that name. Tree matches
 // both at once. The package knows no exchange, no subscription and no permission; router, retain, auth and the endpoints
 // call it.
-//
-// The package is internal to the broker.
 package topic
 
 import (

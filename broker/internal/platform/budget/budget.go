@@ -1,4 +1,4 @@
-// Package budget counts the memory that clients cause, and decides who may have more. It is internal to the broker.
+// Package budget counts the memory that clients cause, and decides who may have more.
 //
 // Whatever holds memory for a client has an Account. Each account belongs to an owner: a user for what a connection, session or
 // request holds, and a virtual host for what is stored in it.

@@ -1,6 +1,4 @@
 // Package capacity releases the memory of slices and maps that were large once. The broker's lists and queues call it after a removal.
-//
-// The package is internal to the broker.
 package capacity
 
 import "maps"

@@ -1,7 +1,5 @@
 // Package cgroup reads how much memory the control groups of this process allow it, as containers and systemd set it. It
 // reads versions 1 and 2 of the interface (https://docs.kernel.org/admin-guide/cgroup-v2.html, …/cgroup-v1/memory.html).
-//
-// The package is internal to the broker.
 package cgroup
 
 import (

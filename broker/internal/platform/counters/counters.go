@@ -1,5 +1,4 @@
-// Package counters has the counters of a running broker, to which shards, sessions, publishers and rate limiters add. It is
-// internal to the broker.
+// Package counters has the counters of a running broker, to which shards, sessions, publishers and rate limiters add.
 package counters
 
 import "sync/atomic"

@@ -1,7 +1,5 @@
 // Package errcode has the errors of the broker's calls: a code, which endpoints map to their protocol's, and a text
 // that is fit for a client.
-//
-// The package is internal to the broker.
 package errcode
 
 import (

@@ -1,6 +1,5 @@
-// Package feature numbers the generations of stored formats. A cluster writes the record kinds of a level only after all
-// its members can read them, so that an upgrade can proceed node by node, and can be undone until the level is raised.
-// The package is internal to the broker.
+// Package feature numbers the generations of stored formats. A cluster writes the record kinds of a level only after all its
+// members can read them, so that an upgrade can proceed node by node, and can be undone until the level is raised.
 package feature
 
 import (

@@ -1,4 +1,4 @@
-// Package keylock provides a mutex for each name, such as a client id. It is internal to the broker.
+// Package keylock provides a mutex for each name, such as a client id.
 package keylock
 
 import "sync"

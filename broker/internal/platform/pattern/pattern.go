@@ -1,6 +1,5 @@
-// Package pattern compiles the regular expressions that clients supply in policies, permissions and filters of lists. No
-// other package does. A short expression can stand for a huge program, so its size is computed from its syntax before it is
-// compiled. The package is internal to the broker.
+// Package pattern compiles the regular expressions that clients supply in policies, permissions and filters of lists. No other
+// package does. A short expression can stand for a huge program, so its size is computed from its syntax before it is compiled.
 package pattern
 
 import (

@@ -1,5 +1,4 @@
 // Package rate has the token buckets of rate limits. The caller decides how to treat a sender that is over its rate.
-// The package is internal to the broker.
 //
 // A Limiter counts the messages of one sender, or of all those who share it. It has no rates of its own: they come with
 // each call, so that they may change at any time.

@@ -1,6 +1,5 @@
 // Package schedule keeps values in the order of the times at which they are due, those of the same time in the order in which
 // they were added. A Schedule is a value with methods: no goroutine, no clock; time is an argument, in milliseconds since 1970.
-// The package is internal to the broker.
 //
 // It is a heap: the values are small and many, the earliest one is read all the time, and few are removed before
 // they are due. A removed value stays in the heap, marked, until it is first or until half of the heap is marked.

@@ -1,5 +1,5 @@
 // Package watchdog notices when a component of the broker makes no progress: a loop that never returns, or a lock that is never
-// released. Package hub lists the components, and package server acts on the verdict. The package is internal to the broker.
+// released. Package hub lists the components, and package server acts on the verdict.
 //
 // At each check, every component without an outstanding probe gets one: a call that passes through the component's real lock or
 // loop. A component is stuck when its probe has waited for a threshold, and it has finished no other work meanwhile. Only time in

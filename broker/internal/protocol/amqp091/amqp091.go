@@ -13,8 +13,6 @@
 // The fields of connections and channels that belong to the reader need no lock. State that the hub's callbacks share with
 // the reader (delivery tags, whether the channel is closed) is guarded by channel.mu, which also makes the order of
 // delivery tags that of the frames. No goroutine holds channel.mu while it calls the hub.
-//
-// The package is internal to the broker.
 package amqp091
 
 import (

@@ -30,8 +30,6 @@
 // the order of transfer-ids that of the frames. No goroutine holds session.mu while it calls the hub.
 //
 // Clauses are cited as in package frame: 2 §2.5.6 is part 2 of the standard, transport.
-//
-// The package is internal to the broker.
 package amqp10
 
 import (

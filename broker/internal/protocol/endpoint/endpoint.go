@@ -1,8 +1,6 @@
 // Package endpoint keeps the connections of one protocol: it accepts them until the protocol is shut down, lists them, and
 // ends them, and it has the parts that connections share: their read and write sides, their end on demand, backpressure,
 // heartbeats, tasks for the reader and client events. Their frames are the protocols' concern.
-//
-// The package is internal to the broker.
 package endpoint
 
 import (

@@ -4,8 +4,6 @@
 // The conversions of the others are the table in docs/protocols/mapping.md, which this package implements. A property that has no
 // place in the other protocol gets a name there that finds its way back, so that a message that crosses twice is unchanged,
 // as far as both protocols can hold it.
-//
-// The package is internal to the broker.
 package mapping
 
 // The headers of AMQP with the MQTT fields of a message. Their numbers are of type int8, which every client library of AMQP

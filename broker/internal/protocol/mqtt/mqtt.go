@@ -18,8 +18,6 @@
 // The fields of a connection that its reader owns need no lock. The hub's callbacks (Deliver, Displaced, the publisher's
 // Confirmed) take only the locks of pendingAcks, of outgoing and of the outbox, none of which is held while the hub
 // is called.
-//
-// The package is internal to the broker.
 package mqtt
 
 import (

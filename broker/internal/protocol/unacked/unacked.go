@@ -1,7 +1,5 @@
 // Package unacked tracks the deliveries that an AMQP 0-9-1 channel or an AMQP 1.0 session has sent and its peer has not
 // settled. It translates the ids on the wire to the hub's tags, and finds deliveries whose consumer timeout has passed.
-//
-// The package is internal to the broker.
 package unacked
 
 import (

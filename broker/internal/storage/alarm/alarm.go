@@ -1,6 +1,5 @@
-// Package alarm blocks publishers while the broker is short of disk space (Gate) or memory (Memory). Their
-// connections are not read meanwhile, so the publishers' sockets fill.
-// The package is internal to the broker.
+// Package alarm blocks publishers while the broker is short of disk space (Gate) or memory (Memory). Their connections are not
+// read meanwhile, so the publishers' sockets fill.
 package alarm
 
 import (

@@ -1,6 +1,5 @@
-// Package commit is the commit pipeline of a shard or the metadata: it runs operations and makes their records durable,
-// in batches. A Pipeline has a goroutine, a raft group and a state, which only that goroutine touches.
-// The package is internal to the broker.
+// Package commit is the commit pipeline of a shard or the metadata: it runs operations and makes their records durable, in
+// batches. A Pipeline has a goroutine, a raft group and a state, which only that goroutine touches.
 //
 //	Post ─ inbox ─ Op.Run ─ Write ─ entry ─ raft group, journal, fsync ─ Action.Commit
 //

@@ -1,8 +1,7 @@
-// Package compaction frees disk space that a log no longer needs. A group whose recovery begins far back makes a
-// checkpoint; segments without live entries are released, in any order; and when the log holds more than twice the
-// live bytes, the live entries of the sparsest segment are moved. So space stays within about twice the live bytes,
-// and a queue that keeps up never causes a second write.
-// The package is internal to the broker.
+// Package compaction frees disk space that a log no longer needs. A group whose recovery begins far back makes a checkpoint;
+// segments without live entries are released, in any order; and when the log holds more than twice the live bytes, the live
+// entries of the sparsest segment are moved. So space stays within about twice the live bytes, and a queue that keeps up never
+// causes a second write.
 package compaction
 
 import (

@@ -16,8 +16,6 @@
 // append fails, and the process has to end. A disk without space is not fatal: segments are made ahead of need, and
 // CheckSpace returns ErrFull from when the next one cannot be made until it can. Further appends use the reserve,
 // and then wait for space; releases overtake them. Damage is never repaired by deleting; see Open.
-//
-// The package is internal to the broker.
 package journal
 
 import (

@@ -21,8 +21,6 @@
 // The layers above identify an entry by its index: it is the same on every replica. Only this package knows its position
 // in the journal (places), so the compactor can move live entries of an old segment without notifying the layers above. A
 // segment is released when no group needs it: each of its entries is in a durable checkpoint, and it has no live bytes.
-//
-// The package is internal to the broker.
 package raftgroup
 
 import (

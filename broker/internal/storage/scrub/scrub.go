@@ -1,5 +1,5 @@
 // Package scrub finds damage while a broker runs, before a consumer or the next start does. It reads all segments and checkpoints
-// slowly, and has the replicas of each group compare their digests (compare.go). The package is internal to the broker.
+// slowly, and has the replicas of each group compare their digests (compare.go).
 //
 // It repairs nothing itself. A damaged checkpoint is written again from memory. A damaged segment is evacuated by the compactor: new
 // checkpoints make its log unnecessary, its live entries are moved, those that cannot be read come from a peer, and the file is released.

@@ -1,5 +1,5 @@
 // Package wire is the format of the link between two nodes: the hello, frames, and the encoding of a replication.Message.
-// docs/development/formats/peer.md describes it. The package has no socket, goroutine or clock, and is internal to the broker.
+// docs/development/formats/peer.md describes it. The package has no socket, goroutine or clock.
 //
 // A message is encoded as a head and bodies. The bodies are its large byte strings, such as the data of entries. The sender
 // does not copy them, and the receiver gives each one its own memory, so that a body that is kept pins nothing else.

@@ -1,7 +1,7 @@
-// Package liveness runs the state machines of package visibility in a member of a cluster: it keeps the lease of the process, grants
-// those of all processes while the node leads the metadata, and knows which changes of the catalogue have passed the barrier. It also
-// ends the transient objects that depend on leases and processes (reaper.go), and reports lost leases (loss.go). The hub calls it. The
-// package is internal to the broker.
+// Package liveness runs the state machines of package visibility in a member of a cluster: it keeps the lease of the process,
+// grants those of all processes while the node leads the metadata, and knows which changes of the catalogue have passed the
+// barrier. It also ends the transient objects that depend on leases and processes (reaper.go), and reports lost leases (loss.go).
+// The hub calls it.
 //
 // Each process reports to all the revision of the catalogue that it has installed: at once, and again with every tick. The leader of the
 // metadata adds its term, by which the others find it.

@@ -1,5 +1,4 @@
-// Package shutdown reads and writes the file by which a start distinguishes an orderly stop from a crash. It is internal to the
-// broker.
+// Package shutdown reads and writes the file by which a start distinguishes an orderly stop from a crash.
 package shutdown
 
 import (

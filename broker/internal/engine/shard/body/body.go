@@ -1,4 +1,4 @@
-// Package body reads the bodies of stored messages back from a shard's log, by their references. It is internal to the broker.
+// Package body reads the bodies of stored messages back from a shard's log, by their references.
 //
 // An entry of the log has many messages and one checksum. A Reader therefore reads an entry whole, and caches the last few. That
 // suits a backlog whose messages lie side by side. Where most of an entry was not wanted, as when many queues were filled in turn or

@@ -1,6 +1,6 @@
-// Package claim has the named locks of a cluster. A claim gives one node the right to serve an MQTT client id, a producer or a link, and
-// to change its state in the shards. It is an entry in the log of one shard, and lasts until its holder releases it or the holder's lease is
-// fenced. Package shard stores and forwards the records. The package is internal to the broker.
+// Package claim has the named locks of a cluster. A claim gives one node the right to serve an MQTT client id, a producer or a
+// link, and to change its state in the shards. It is an entry in the log of one shard, and lasts until its holder releases it or
+// the holder's lease is fenced. Package shard stores and forwards the records.
 //
 // The invariants:
 //

@@ -1,5 +1,5 @@
-// Package deadletter tracks the dead letters of a queue until its dead-letter exchange has taken them. It neither routes them
-// nor owns a log. It is internal to the broker.
+// Package deadletter tracks the dead letters of a queue until its dead-letter exchange has taken them. It neither routes them nor
+// owns a log.
 package deadletter
 
 import (

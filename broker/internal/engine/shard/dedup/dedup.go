@@ -1,5 +1,5 @@
-// Package dedup has the deduplication entries by which a repeated message is stored once: a Set has those of one publisher in
-// all shards, and a Table those of all publishers in one shard. It is internal to the broker.
+// Package dedup has the deduplication entries by which a repeated message is stored once: a Set has those of one publisher in all
+// shards, and a Table those of all publishers in one shard.
 package dedup
 
 import (

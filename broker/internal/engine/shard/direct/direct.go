@@ -1,6 +1,6 @@
-// Package direct carries deliveries of QoS 0 from the node of their publisher to the nodes that serve their sessions. They
-// bypass queues and logs, and arrive in the order of their publisher, or not at all. Package batch sends them; package shard knows
-// the sessions. The package is internal to the broker.
+// Package direct carries deliveries of QoS 0 from the node of their publisher to the nodes that serve their sessions. They bypass
+// queues and logs, and arrive in the order of their publisher, or not at all. Package batch sends them; package shard knows the
+// sessions.
 //
 // A receiver acknowledges what it has delivered. That bounds the memory at both ends, and slows publishers down to the pace of a
 // busy peer. docs/development/formats/direct.md describes the format.

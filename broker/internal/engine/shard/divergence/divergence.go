@@ -1,5 +1,5 @@
-// Package divergence chooses the parts of a shard's state that are compared with those of a replica after an entry. Package
-// shard does the comparison, in tests only. It is internal to the broker.
+// Package divergence chooses the parts of a shard's state that are compared with those of a replica after an entry. Package shard
+// does the comparison, in tests only.
 package divergence
 
 import (

@@ -1,4 +1,4 @@
-// Package lease is the timer that expires an unused queue. It is internal to the broker.
+// Package lease is the timer that expires an unused queue.
 package lease
 
 import (

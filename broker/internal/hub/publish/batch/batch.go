@@ -1,5 +1,5 @@
-// Package batch gathers the routed messages of one publisher, hands them to transient queues and to shards, and confirms them
-// in order. It runs on the publisher's goroutine and knows no exchanges or permissions. It is internal to the broker.
+// Package batch gathers the routed messages of one publisher, hands them to transient queues and to shards, and confirms them in
+// order. It runs on the publisher's goroutine and knows no exchanges or permissions.
 package batch
 
 import (

@@ -1,5 +1,5 @@
 // Package throttle applies the rate limits of clients, users and topic policies to the messages of one connection: it slows the
-// connection down, drops messages or ends it. Package rate has the token buckets. It is internal to the broker.
+// connection down, drops messages or ends it. Package rate has the token buckets.
 package throttle
 
 import (

@@ -1,5 +1,5 @@
-// Package producer opens, expires and ends producers: named senders whose messages are deduplicated.
-// Their durable state is in the shards. It is internal to the broker.
+// Package producer opens, expires and ends producers: named senders whose messages are deduplicated. Their durable state is in
+// the shards.
 package producer
 
 import (

@@ -1,7 +1,5 @@
 // Package dedup keeps the tags and outcomes of deliveries that an AMQP 1.0 sender has not settled, so that a message which
 // it resumes on another link is published once.
-//
-// The package is internal to the broker.
 package dedup
 
 import (

@@ -1,7 +1,5 @@
 // Package fault has the errors that the AMQP 1.0 endpoint sends to its peers: a condition, a text, and the scope that the
 // error ends. It converts the errors of the codec, the hub and the permissions to them.
-//
-// The package is internal to the broker.
 package fault
 
 import (

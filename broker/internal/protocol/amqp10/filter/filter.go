@@ -1,7 +1,5 @@
 // Package filter compiles the filters of an AMQP 1.0 source and evaluates them on messages: message selectors, property
 // filters, no-local and binding filters. Package selector has the language of selectors.
-//
-// The package is internal to the broker.
 package filter
 
 import (

@@ -3,8 +3,6 @@
 //
 //	request   message-id, to: a path, subject: a verb of HTTP, reply-to: $me; the body is a value
 //	answer    correlation-id: the request's message-id, subject: a status of HTTP; the body is a value
-//
-// The package is internal to the broker.
 package management
 
 import (

@@ -1,7 +1,5 @@
 // Package sasl selects and runs the mechanism by which an AMQP 1.0 client logs in: EXTERNAL, ANONYMOUS, or one of package
 // auth. The endpoint reads and writes the frames.
-//
-// The package is internal to the broker.
 package sasl
 
 import (

@@ -1,8 +1,6 @@
 // Package section interprets the sections of AMQP 1.0 messages for the broker: expiry, delay and routing keys, the
 // attributes that exchanges route by, the annotations of dead letters, and positions at which a delivery is resumed. Package
 // frame encodes sections, and package mapping converts them for other protocols.
-//
-// The package is internal to the broker.
 package section
 
 import (

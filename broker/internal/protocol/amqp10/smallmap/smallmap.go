@@ -1,6 +1,4 @@
 // Package smallmap is a map for a handful of entries, such as the sessions of a connection and the links of a session.
-//
-// The package is internal to the broker.
 package smallmap
 
 import "iter"

@@ -1,7 +1,5 @@
 // Package subscription names, creates and finds the queues behind AMQP 1.0 links whose source is an exchange: durable
 // subscriptions, which outlive their link, and shared ones, which several links consume from. It does not consume.
-//
-// The package is internal to the broker.
 package subscription
 
 import (

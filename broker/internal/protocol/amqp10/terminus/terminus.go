@@ -4,8 +4,6 @@
 //
 // A terminus has one owner, which alone reads and changes it: the reader of the connection on which its link is or was
 // last, and when that has ended, the goroutine that takes it out of the Registry.
-//
-// The package is internal to the broker.
 package terminus
 
 import (

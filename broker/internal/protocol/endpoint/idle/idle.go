@@ -3,8 +3,6 @@
 // Go's own poller wakes a goroutine that waits, with its stack of several kilobytes. A Poller has a poller of its own,
 // which calls a method of the connection instead; the connection starts a goroutine when there is something to do for it.
 // The socket stays with Go's poller as well: connections with a goroutine read and write as usual.
-//
-// The package is internal to the broker.
 package idle
 
 // Waker is a parked connection.

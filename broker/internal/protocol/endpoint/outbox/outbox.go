@@ -5,8 +5,6 @@
 // is something to write, and frames appended meanwhile go with its next write. Appending never blocks: a producer that must
 // not overfill a peer calls Full before it appends, and the drained callback runs when there is room again. Producers
 // decide which frames to drop. Buffers that wait for the writer are counted in the budget; see memory.go.
-//
-// The package is internal to the broker.
 package outbox
 
 import (

@@ -7,8 +7,6 @@
 //
 // The descriptors are those that syscall.RawConn passes to its callbacks: a socket of package net is in non-blocking mode
 // and stays open during the callback.
-//
-// The package is internal to the broker.
 package socket
 
 import "syscall"
