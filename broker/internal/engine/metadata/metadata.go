@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -37,7 +37,7 @@ type Store struct {
 	stop     chan struct{}      // closed by Stop
 	leads    chan struct{}      // closed when the group first takes proposals
 	lead     sync.Once
-	progress notify.Signal // see Progress
+	progress syncs.Signal // see Progress
 
 	change     longMutex     // held from the plan of a change until it is in force
 	plannedIn  uint64        // the tenure in which the current change began; guarded by change

@@ -6,7 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/keylock"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 )
 
@@ -16,8 +16,8 @@ type Host struct {
 	name     string
 	Hooks    Hooks
 	retained *retain.Store
-	memory   *alarm.Host   // nil in a detached store
-	opening  keylock.Locks // by MQTT client id, and by the names of producers
+	memory   *alarm.Host // nil in a detached store
+	opening  syncs.KeyLocks // by MQTT client id, and by the names of producers
 
 	observers atomic.Pointer[observers] // nil until Declare
 	deleted   atomic.Bool               // nothing more is written for it

@@ -13,8 +13,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A node reports every reportInterval, and when a count has changed, but at most every minReportInterval.
@@ -42,7 +42,7 @@ type Options struct {
 type Tracker struct {
 	o        Options
 	changed  chan struct{} // has room for one: some counts are not reported yet
-	reported notify.Signal // a peer's counts have changed
+	reported syncs.Signal  // a peer's counts have changed
 
 	mu       sync.Mutex
 	counts   map[Key]uint64           // guarded by mu; none is zero

@@ -25,7 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/notify"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -74,7 +74,7 @@ type Keeper struct {
 
 	// Written by Run.
 	state      atomic.Pointer[state]
-	changed    notify.Signal            // of state
+	changed    syncs.Signal             // of state
 	validAt    atomic.Int64             // when the lease was last seen valid
 	responding atomic.Pointer[[]uint64] // the ids of the processes that may run, in order; see publishResponding
 

@@ -1,5 +1,4 @@
-// Package notify has a condition variable whose waits are channels, so that they can be part of a select.
-package notify
+package syncs
 
 import "sync"
 

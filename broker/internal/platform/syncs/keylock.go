@@ -1,21 +1,20 @@
-// Package keylock provides a mutex for each name, such as a client id.
-package keylock
+package syncs
 
 import "sync"
 
-// Locks has a lock for each key that is in use. The zero value is ready for use.
-type Locks struct {
+// KeyLocks has a lock for each key that is in use. The zero value is ready for use.
+type KeyLocks struct {
 	mu   sync.Mutex
 	held map[string]*keyLock
 }
 
 type keyLock struct {
 	free  chan struct{} // has an element while no goroutine holds the key
-	users int           // guarded by Locks.mu
+	users int           // guarded by KeyLocks.mu
 }
 
 // Lock waits until no other goroutine holds the key.
-func (l *Locks) Lock(key string) {
+func (l *KeyLocks) Lock(key string) {
 	l.mu.Lock()
 	if l.held == nil {
 		l.held = make(map[string]*keyLock)
@@ -32,7 +31,7 @@ func (l *Locks) Lock(key string) {
 }
 
 // Unlock gives the key to the next goroutine that waits for it.
-func (l *Locks) Unlock(key string) {
+func (l *KeyLocks) Unlock(key string) {
 	l.mu.Lock()
 	k := l.held[key]
 	if k.users--; k.users == 0 {
