@@ -146,7 +146,7 @@ step_unit() { ## unit tests and scenarios, with few random rounds and without th
   # The slowest packages come first. With one thread each, the packages spend less time on waking threads.
   local slow='LostMajority|EmptiedFounderDoesNotServeAlone|ForceARunningSurvivor|OnlyTheFounder(Founds|Restores)|PasswordFileOfAMember'
   slow+='|DefinitionsWaitForAQuorum|OldCopyJoinsAgain|CloseConnectionsOfAllNodes|StopSpreadsDisconnects|PowerLossWhileShardsAreAdded'
-  in_product -short -p 4 -cpu 1 -parallel 4 -skip "Controls\$|^Test($slow)\$" ./broker/{hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
+  in_product -short -p 4 -cpu 1 -parallel 4 -skip "Controls\$|^Test($slow)\$" ./broker/{internal/hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
 }
 step_unit-long() { ## the same with all tests and rounds, and without the tag faults; the tests of the benchmark
   go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
@@ -162,12 +162,13 @@ step_injected-bugs() { ## the simulator and the hub's tests notice each bug of p
 }
 step_race() { ## the race detector on storage, replication and the shards, without their slowest tests
   local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
-  with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$' ./broker/{journal,commit,cluster,peer,outbox,watchdog}
+  with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$' \
+    ./broker/internal/{storage/{journal,commit,raftgroup},cluster/transport,protocol/endpoint/outbox,platform/watchdog}
   with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/internal/hub
 }
 step_race-long() { ## the race detector on all packages with goroutines
   # State machines, codecs and generators have none. The race detector would only slow their random tests down.
-  local sequential='queue|catalog|topic|schedule|cluster/sim|mqtt/packet|amqp091/frame|amqp10/frame' concurrent
+  local sequential='internal/(model/(queue|catalog|topic)|platform/schedule|cluster/sim)|mqtt/packet|amqp091/frame|amqp10/frame' concurrent
   mapfile -t concurrent < <(go list ./broker/... ./internal/... | grep -vE "^$product/broker/($sequential)$")
   with_race -run=. "${concurrent[@]}"
 }

@@ -18,9 +18,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
-	"github.com/turnstone-mq/turnstone/broker/cli/manage"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/s3"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // archived is the result of a backup or a restore, as --result writes it.

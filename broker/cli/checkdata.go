@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/turnstone-mq/turnstone/broker/cli/manage"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // checkProgressInterval is the least time before a line of progress.

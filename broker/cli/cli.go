@@ -16,12 +16,12 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
-	"github.com/turnstone-mq/turnstone/broker/cli/manage"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // Build is the version and the commit of the program.

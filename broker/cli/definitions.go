@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/cli/remote"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // requestTimeout bounds how long a command waits for a broker.
@@ -20,7 +20,7 @@ const requestTimeout = 5 * time.Minute
 
 // running is a running broker, and the virtual host to which a command is limited.
 type running struct {
-	target remote.Target
+	target manage.Target
 	vhost  string
 }
 

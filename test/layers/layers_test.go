@@ -19,39 +19,33 @@ import (
 
 const module = "github.com/turnstone-mq/turnstone"
 
-// levels is DESIGN's picture of the broker, top to bottom: a package imports only from lines below its own. A package that
-// is not listed has the level of the nearest listed folder above it. A package may always import from its own folder.
-var levels = [][]string{
-	{"broker"},
-	{"broker/cli"},
-	{"broker/cli/manage", "broker/cli/rabbitctl"},
-	{"broker/cli/remote", "internal/console/top"},
-	{"internal/console"},
-	{"broker/server", "broker/internal/admin/rabbitmq"},
-	{"broker/internal/admin/rabbitapi"},
-	{"broker/internal/protocol/mqtt", "broker/internal/protocol/amqp091", "broker/internal/protocol/amqp10", "broker/internal/admin/httpapi"},
-	{"broker/internal/admin/management", "broker/internal/admin/exporter", "broker/internal/protocol/amqp10/filter", "broker/internal/protocol/amqp10/management", "broker/internal/protocol/amqp10/subscription", "broker/internal/protocol/amqp10/terminus"},
-	{"broker/internal/protocol/amqp10/address", "broker/internal/protocol/amqp10/section", "broker/internal/protocol/amqp10/dedup", "broker/internal/protocol/amqp10/sasl"},
-	{"broker/internal/protocol/amqp10/fault", "broker/internal/protocol/amqp10/smallmap", "broker/internal/protocol/unacked"},
-	{"broker/internal/hub", "broker/internal/protocol/endpoint", "broker/internal/cluster/sim", "broker/internal/admin/s3"},
-	{"broker/internal/engine/metadata/metarpc", "broker/internal/hub/publish", "broker/internal/hub/migration"},
-	{"broker/internal/hub/session", "broker/internal/hub/session/producer", "broker/internal/hub/publish/batch"},
-	{"broker/internal/hub/transaction", "broker/internal/engine/metadata/liveness"},
-	{"broker/internal/engine/shard", "broker/internal/engine/metadata", "broker/internal/hub/quota"},
-	{"broker/internal/engine/shard/direct", "broker/internal/engine/shard/divergence", "broker/internal/engine/shard/shardrpc", "broker/internal/cluster/inject"},
-	{"broker/internal/engine/checkpoint", "broker/internal/engine/shard/body", "broker/internal/engine/shard/dedup", "broker/internal/engine/shard/deadletter", "broker/internal/engine/shard/delay", "broker/internal/engine/node", "broker/internal/cluster/transport", "broker/internal/cluster/barrier", "broker/internal/engine/shard/claim"},
-	{"broker/internal/cluster/replication", "broker/internal/storage/scrub"},
-	{"broker/internal/cluster/membership", "broker/internal/engine/record", "broker/internal/storage/commit", "broker/internal/storage/compaction", "broker/internal/storage/alarm", "broker/internal/engine/node/shutdown", "broker/internal/engine/arguments", "broker/internal/hub/publish/throttle"},
-	{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/auth", "broker/internal/model/policy", "broker/definitions", "broker/internal/admin/mosquitto", "broker/internal/storage/raftgroup", "broker/internal/protocol/mapping", "broker/backup"},
-	{"broker/internal/model/catalog", "broker/internal/model/events", "broker/internal/storage/journal", "broker/internal/model/message", "broker/config", "broker/internal/admin/metrics", "broker/admin/client"},
-	{"broker/object", "broker/internal/platform/watchdog", "broker/internal/platform/counters", "broker/internal/engine/shard/lease", "broker/internal/platform/syncs", "broker/internal/platform/rate", "broker/internal/protocol/endpoint/outbox", "broker/internal/model/topic", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/journal/vfs", "broker/internal/protocol/endpoint/idle", "broker/internal/platform/cgroup", "internal/textfile"},
-	{"broker/internal/platform/budget", "broker/internal/platform/pattern"},
-	{"broker/internal/protocol/endpoint/socket", "internal/crash", "broker/internal/platform/errcode", "broker/internal/admin/page", "broker/internal/platform/bugs", "broker/internal/platform/syncs", "broker/internal/platform/feature", "broker/internal/cluster/slot", "broker/internal/cluster/sequence", "broker/internal/cluster/scatter", "broker/internal/cluster/visibility", "broker/internal/platform/turn"},
-	{"broker/internal/platform/capacity", "broker/internal/model/ignored"},
+const internal = "broker/internal/"
+
+// layers are the folders of broker/internal, from the top. A package imports from its own layer and from the layers below it.
+var layers = []string{"admin", "service", "protocol", "hub", "engine", "cluster", "storage", "auth", "model", "platform"}
+
+// assembly are the packages that put the layers together. No layer imports them.
+var assembly = []string{"broker/cli", "broker/server", "broker/brokertest"}
+
+// inside returns the folders of broker/internal with the given names.
+func inside(names ...string) []string {
+	folders := make([]string, len(names))
+	for i, name := range names {
+		folders[i] = internal + name
+	}
+	return folders
 }
 
-// sideways are the imports inside a level, each with its reason.
-var sideways = map[string]string{}
+// ours returns the import paths of folders.
+func ours(folders ...string) []string {
+	paths := make([]string, len(folders))
+	for i, folder := range folders {
+		paths[i] = module + "/" + folder
+	}
+	return paths
+}
+
+var codecs = []string{"broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"}
 
 // rule forbids imports. A package is ruled when it is one of in or lies below one of them; every import that starts with
 // one of not is a violation, unless it starts with one of but.
@@ -63,21 +57,20 @@ type rule struct {
 }
 
 var rules = []rule{{
-	in:  []string{"broker/internal/hub", "broker/internal/hub/publish"},
-	not: []string{module + "/broker/internal/protocol/mqtt", module + "/broker/internal/protocol/amqp091", module + "/broker/internal/protocol/amqp10"},
+	in:  inside("hub", "engine", "cluster", "storage"),
+	not: ours(codecs...),
 	why: "the hub is the broker without a protocol: protocol-specific functions are passed to it",
 }, {
-	in: []string{"broker/internal/protocol/mqtt", "broker/internal/protocol/amqp091", "broker/internal/protocol/amqp10", "broker/internal/admin/httpapi", "broker/internal/admin/management", "broker/server"},
-	not: []string{module + "/broker/internal/engine/shard", module + "/broker/internal/hub/session", module + "/broker/internal/storage/commit", module + "/broker/internal/engine/record",
-		module + "/broker/internal/hub/publish", module + "/broker/internal/hub/publish/batch", module + "/broker/internal/hub/transaction", module + "/broker/internal/hub/session/producer", module + "/broker/internal/engine/node"},
-	why: "endpoints know names and permissions; message storage is behind the hub",
+	in:  append(inside("protocol", "admin"), "broker/server"),
+	not: ours(inside("engine/shard", "engine/record", "engine/node", "storage/commit", "hub/session", "hub/publish", "hub/transaction")...),
+	why: "front ends know names and permissions; message storage is behind the hub",
 }, {
-	in:  []string{"broker/internal/admin/management"},
+	in:  inside("admin/management"),
 	not: []string{"net", "github.com/coder/websocket"},
 	why: "one service decides for every HTTP API; their handlers are above it",
 }, {
-	in:  []string{"broker/internal/engine/shard", "broker/internal/storage/commit", "broker/internal/hub/publish/batch", "broker/internal/hub/transaction", "broker/internal/engine/checkpoint", "broker/internal/engine/shard/dedup"},
-	not: []string{module + "/broker/internal/model/policy", module + "/broker/internal/model/catalog", module + "/broker/internal/model/topic"},
+	in:  inside("engine/shard", "engine/checkpoint", "storage/commit", "hub/publish/batch", "hub/transaction"),
+	not: ours(inside("model/policy", "model/catalog", "model/topic")...),
 	why: "a shard knows ids, positions, bytes and time; names, permissions and connections are above it",
 }, {
 	in:  []string{"broker"},
@@ -85,83 +78,88 @@ var rules = []rule{{
 	but: []string{"sigs.k8s.io/yaml"},
 	why: "the broker runs without Kubernetes, and its binary stays small",
 }, {
-	in:  []string{"broker"},
-	not: []string{module + "/controllers", module + "/api", module + "/test"},
+	in:  []string{"broker", "internal"},
+	not: ours("controllers", "api", "test"),
 	why: "the operator knows the broker, never the other way round",
 }, {
-	in:  []string{"broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"},
+	in:  codecs,
 	not: []string{module + "/"},
-	but: []string{module + "/broker/mqtt/packet", module + "/broker/amqp091/frame", module + "/broker/amqp10/frame"},
+	but: ours(codecs...),
 	why: "a codec is pure: bytes to a packet and back; a packet's meaning is decided above it",
 }, {
-	in:  []string{"broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"},
+	in:  codecs,
 	not: []string{"net", "os", "log", "sync"},
 	why: "a codec has no I/O, no pool and no log",
 }, {
-	in:  []string{"broker/internal/model/selector"},
+	in:  inside("model/selector"),
 	not: []string{module + "/", "net", "os", "log", "sync", "time", "regexp"},
 	why: "a selector is asked about any message by any protocol, and nothing in it goes back or waits",
 }, {
-	in:  []string{"broker/internal/storage/journal", "broker/internal/storage/raftgroup"},
-	not: []string{module + "/broker/internal/model/message", module + "/broker/object", module + "/broker/internal/model/topic"},
+	in:  inside("storage/journal", "storage/raftgroup"),
+	not: ours(append(inside("model/message", "model/topic"), "broker/object")...),
 	why: "the log and its replication know bytes and positions; everything above is an encoding",
 }, {
-	in:  []string{"broker/internal/engine/record", "broker/internal/engine/checkpoint", "broker/internal/engine/shard/dedup", "broker/internal/model/router", "broker/internal/model/queue", "broker/internal/platform/schedule", "broker/internal/model/retain", "broker/internal/model/policy", "broker/definitions"},
+	in: append(inside("engine/record", "engine/checkpoint", "engine/shard/dedup", "model/router", "model/queue", "model/retain",
+		"model/policy", "platform/schedule"), "broker/definitions"),
 	not: []string{"net", "os", "log", "math/rand", "io/fs"},
 	why: "a state machine has input and effects, no I/O and no chance, so that every replica computes the same",
 }, {
 	in:  []string{"broker/admin/client"},
 	not: []string{module + "/"},
-	but: []string{module + "/broker/object", module + "/broker/admin/client"},
+	but: ours("broker/object", "broker/admin/client"),
 	why: "external users of the admin API import the client and the objects, not the broker",
 }, {
 	in:  []string{"controllers", "api", "main.go"},
-	not: []string{module + "/broker"},
-	but: []string{module + "/broker/config", module + "/broker/admin/client", module + "/broker/object", module + "/internal/textfile"},
-	why: "the operator renders the broker's configuration, reads texts of people as it does and talks to its API; it never is the broker",
+	not: ours("broker"),
+	but: ours("broker/config", "broker/admin/client", "broker/object"),
+	why: "the operator renders the broker's configuration and talks to its API; it never is the broker",
 }, {
 	in:  []string{"api"},
 	not: []string{module + "/"},
-	but: []string{module + "/api"},
+	but: ours("api"),
 	why: "an importer of the Go types of the CRDs gets the types alone",
 }, {
 	in:  []string{"plugin", "cmd/kubectl-turnstone"},
-	not: []string{module + "/broker"},
-	but: []string{module + "/broker/admin/client", module + "/broker/object", module + "/broker/definitions", module + "/internal/textfile", module + "/internal/console"},
+	not: ours("broker"),
+	but: ours("broker/admin/client", "broker/object", "broker/definitions"),
 	why: "the kubectl plugin talks to brokers like any client: by their API and their protocols",
 }, {
-	in:  []string{"internal/console", "broker/cli/manage", "broker/cli/remote"},
-	not: []string{module + "/"},
-	but: []string{module + "/broker/admin/client", module + "/broker/object", module + "/internal/textfile", module + "/internal/crash", module + "/internal/console", module + "/broker/cli/remote"},
-	why: "management commands are clients of the admin API, and the kubectl plugin shares their output without linking the broker",
+	in:  []string{"internal"},
+	not: ours("broker"),
+	but: ours("broker/admin/client", "broker/object"),
+	why: "management commands are clients of the admin API, and the kubectl plugin shares them without linking the broker",
 }, {
 	in:  []string{"plugin/messages", "plugin/difference", "plugin/logline", "plugin/loopback"},
-	not: []string{"k8s.io/", "sigs.k8s.io/", module + "/api", module + "/controllers"},
+	not: append(ours("api", "controllers"), "k8s.io/", "sigs.k8s.io/"),
 	why: "code that sends, computes and formats needs no Kubernetes, and no cluster to be tested",
 }, {
-	in:  []string{"broker", "controllers", "api", "main.go"},
-	not: []string{module + "/plugin", module + "/cmd"},
+	in:  []string{"broker", "internal", "controllers", "api", "main.go"},
+	not: ours("plugin", "cmd"),
 	why: "the plugin knows broker and operator, never the other way round",
 }, {
 	in:  []string{"test"},
 	not: []string{module + "/"},
-	but: []string{module + "/api", module + "/broker/admin/client", module + "/broker/object", module + "/broker/amqp10/frame", module + "/broker/mqtt/packet", module + "/test", module + "/internal"},
+	but: ours("api", "broker/admin/client", "broker/object", "broker/amqp10/frame", "broker/mqtt/packet", "test", "internal"),
 	why: "test/ holds black-box tests: they have the user's view; frames that no client library sends are written with the codec",
 }, {
-	in:  []string{"broker", "controllers", "api", "main.go"},
-	not: []string{module + "/internal", "testing", "github.com/onsi/", "github.com/eclipse/", "github.com/rabbitmq/", "github.com/Azure/", "sigs.k8s.io/controller-runtime/pkg/envtest"},
+	in: []string{"broker", "internal", "controllers", "api", "main.go"},
+	not: append(ours(fixtures...), "testing", "github.com/onsi/", "github.com/eclipse/", "github.com/rabbitmq/", "github.com/Azure/",
+		"sigs.k8s.io/controller-runtime/pkg/envtest"),
 	why: "fixtures and the clients of tests stay out of the product",
 }}
+
+// fixtures are the packages that exist for tests. No release contains them, and no rule applies to them.
+var fixtures = append(inside("cluster/inject", "cluster/memnet", "cluster/sim"), "internal/testkit", "broker/brokertest")
 
 func TestImportsFollowTheRules(t *testing.T) {
 	files := production(sources(t))
 	for _, r := range rules {
 		for _, f := range files {
-			if !slices.ContainsFunc(r.in, f.within) {
+			if !slices.ContainsFunc(r.in, f.within) || slices.ContainsFunc(fixtures, f.within) {
 				continue
 			}
 			for _, imported := range f.imports {
-				if matches(r.not, imported) && !matches(r.but, imported) {
+				if matches(r.not, imported) && !matches(r.but, imported) && !f.injectsFaults(t) {
 					t.Errorf("%s imports %q: %s", f.path, imported, r.why)
 				}
 			}
@@ -171,33 +169,24 @@ func TestImportsFollowTheRules(t *testing.T) {
 
 func TestImportsPointDownwards(t *testing.T) {
 	for _, f := range production(sources(t)) {
-		from, listed := level(f.folder())
-		if !listed {
+		if !strings.HasPrefix(f.path, internal) {
 			continue
 		}
+		from := layer(f.folder())
+		if from < 0 {
+			t.Errorf("%s is in none of the layers %v", f.path, layers)
+		}
 		for _, imported := range f.imports {
-			target, ours := strings.CutPrefix(imported, module+"/")
-			to, listed := level(target)
-			if !ours || !listed || ownFolder(f.folder(), target) {
-				continue
-			}
-			if _, excepted := sideways[f.folder()+" → "+target]; to == from && excepted {
-				continue
-			}
-			if to <= from {
-				t.Errorf("%s imports %s, which is not below it (broker levels %d and %d from the top)", f.path, target, from, to)
+			target := strings.TrimPrefix(imported, module+"/")
+			if to := layer(target); to >= 0 && to < from || matches(assembly, target) {
+				t.Errorf("%s imports %s, which is above it", f.path, target)
 			}
 		}
 	}
 }
 
-// ownFolder: target lies in the package's folder. The root folder of the broker holds everything, so it does not count.
-func ownFolder(folder, target string) bool {
-	return folder != "broker" && strings.HasPrefix(target, folder+"/")
-}
-
 func TestStateMachinesHaveNoGoroutineAndNoClock(t *testing.T) {
-	machines := []string{"broker/internal/model/router", "broker/internal/model/queue", "broker/internal/engine/record", "broker/internal/model/retain", "broker/internal/model/selector", "broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"}
+	machines := append(inside("model/router", "model/queue", "model/retain", "model/selector", "engine/record"), codecs...)
 	clock := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 	for _, f := range production(sources(t)) {
 		if !slices.ContainsFunc(machines, f.within) {
@@ -273,7 +262,7 @@ func TestNoPackageIsCalledNothing(t *testing.T) {
 }
 
 // The rules themselves are wrong if they name a path that no longer exists.
-func TestRulesNameFoldersThatMayExist(t *testing.T) {
+func TestRulesNameFoldersThatExist(t *testing.T) {
 	for _, r := range rules {
 		if r.why == "" || len(r.in) == 0 || len(r.not) == 0 {
 			t.Errorf("rule %v is incomplete", r)
@@ -281,6 +270,12 @@ func TestRulesNameFoldersThatMayExist(t *testing.T) {
 		for _, b := range r.but {
 			if !matches(r.not, b) {
 				t.Errorf("rule %q excepts %s, which it does not forbid", r.why, b)
+			}
+		}
+		for _, name := range slices.Concat(r.in, r.not, r.but) {
+			folder, isOurs := strings.CutPrefix(name, module+"/")
+			if _, err := os.Stat(filepath.Join(root, folder)); err != nil && (isOurs || slices.Contains(r.in, name)) {
+				t.Errorf("rule %q names %s, which does not exist", r.why, name)
 			}
 		}
 	}
@@ -379,14 +374,14 @@ func matches(names []string, imported string) bool {
 	})
 }
 
-// level of a folder, counted from the top, by its nearest listed ancestor.
-func level(folder string) (int, bool) {
-	for ; folder != "." && folder != "/"; folder = path.Dir(folder) {
-		for i, names := range levels {
-			if slices.Contains(names, folder) {
-				return i, true
-			}
-		}
-	}
-	return 0, false
+// layer returns the index in layers of a folder, or -1.
+func layer(folder string) int {
+	return slices.IndexFunc(layers, func(name string) bool { return matches([]string{internal + name}, folder) })
+}
+
+// injectsFaults reports whether the file is compiled only with the build tag faults, which no release has.
+func (f file) injectsFaults(t *testing.T) bool {
+	t.Helper()
+	comments := f.parse(t, parser.PackageClauseOnly|parser.ParseComments).Comments
+	return len(comments) > 0 && comments[0].List[0].Text == "//go:build faults"
 }

@@ -30,7 +30,7 @@ var groups = map[string]string{
 // leave a panic to the runtime.
 func TestEveryPanicHasAnEnd(t *testing.T) {
 	for folder, files := range packages(production(sources(t))) {
-		if !(file{path: folder + "/x"}).within("broker") || folder == "internal/crash" || folder == "broker/internal/cluster/sim" {
+		if !matches([]string{"broker", "internal"}, folder) || matches([]string{"internal/crash", "internal/testkit", internal + "cluster/sim", internal + "cluster/memnet"}, folder) {
 			continue
 		}
 		p := newStarts(t, files)

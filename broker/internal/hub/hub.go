@@ -42,7 +42,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/node/shutdown"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
@@ -238,7 +237,7 @@ func newHub(o Options) (*Hub, error) {
 		return nil, err
 	}
 	h.store = shard.NewStore(n, shard.Options{
-		Marker: shutdown.NewMarker(o.FS, o.Dir), Keys: arguments.KeyReaders{Group: o.Group, Header: o.Header},
+		Marker: node.NewShutdownMarker(o.FS, o.Dir), Keys: arguments.KeyReaders{Group: o.Group, Header: o.Header},
 		CompileSelector: o.compileSelector, Annotate: o.annotate,
 		Metadata: h.metadata.Ask, FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,

@@ -150,7 +150,7 @@ func (c *remoteCall) changeConsumer(q *Queue, now int64) {
 	}
 	switch c.Operation {
 	case shardrpc.Get:
-		q.lease.Renew()
+		q.expiry.Renew()
 		next := get{consumer: k}
 		next.handle(q, now)
 		r.Delivery, r.Ready, r.OK = next.delivery, next.remaining, next.ok

@@ -147,7 +147,7 @@ func (c *Consumer) SettleAnnotated(o queue.Outcome, r Range, annotations []byte)
 
 // Get takes the next message, for basic.get. The body is owned by the delivery.
 func (c *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
-	c.queue.lease.Renew()
+	c.queue.expiry.Renew()
 	r := &get{consumer: c}
 	if k := c.proxy(); k != nil {
 		r.delivery, r.remaining, r.ok = k.Get()

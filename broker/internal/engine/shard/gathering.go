@@ -131,7 +131,7 @@ func (v *service) resumeIfGathered(now int64) {
 		if q.state.OnHold() {
 			q.state.Hold(false)
 			q.expired = false
-			q.lease.Renew()
+			q.expiry.Renew()
 			q.state.KeepOrder(marksOf)
 			s.resume(q, now)
 		}

@@ -16,7 +16,7 @@ type Host struct {
 	name     string
 	Hooks    Hooks
 	retained *retain.Store
-	memory   *alarm.Host // nil in a detached store
+	memory   *alarm.Host    // nil in a detached store
 	opening  syncs.KeyLocks // by MQTT client id, and by the names of producers
 
 	observers atomic.Pointer[observers] // nil until Declare

@@ -101,7 +101,7 @@ func (q *Queue) takeOver(now int64) {
 	if q.hadConsumer = q.used; q.shard.service == nil { // otherwise the nodes report their deliveries
 		q.state.EndRestore()
 	}
-	q.lease.Renew()
+	q.expiry.Renew()
 	q.serve(now)
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/lease"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -36,7 +35,7 @@ type Queue struct {
 	ended        atomic.Bool   // see End
 	origin       atomic.Uint64 // the connection that its subscription belongs to, for no-local
 	recheckBelow atomic.Uint64 // of a session's queue: the user's permission for items before this one is checked at delivery
-	lease        lease.Lease   // x-expires
+	expiry       unusedTimer   // x-expires
 	live         liveState
 	mu           sync.Mutex // the owner of a transient queue holds it; that of a durable queue is its shard's goroutine
 

@@ -124,7 +124,7 @@ func (q *Queue) drop() {
 		q.timer.Stop()
 	}
 	q.dead.Stop()
-	q.lease.Set(0)
+	q.expiry.Set(0)
 	q.cancelConsumers()
 	if q.shard != nil {
 		q.shard.dropQueue(q)
@@ -265,7 +265,7 @@ func (q *Queue) PostponeRemoval() {
 // BeginLease starts the queue's lease, if its store serves.
 func (q *Queue) BeginLease() {
 	if q.host.store.serving {
-		q.lease.Begin(leaseHolder{q})
+		q.expiry.Begin(leaseHolder{q})
 	}
 }
 
@@ -276,6 +276,6 @@ func (st leaseHolder) InUse() bool { return st.queue.live.consumers.Load() > 0 }
 
 func (st leaseHolder) Expire() {
 	st.queue.later(func(q *Queue, _ int64) {
-		q.expired = q.consumerCount() == 0 && !q.mayHaveAbsentConsumers() && q.lease.Expired()
+		q.expired = q.consumerCount() == 0 && !q.mayHaveAbsentConsumers() && q.expiry.Expired()
 	})
 }

@@ -288,7 +288,7 @@ func (configureQueue) handle(q *Queue, now int64) {
 }
 
 func (redeclareQueue) handle(q *Queue, _ int64) {
-	q.lease.Renew()
+	q.expiry.Renew()
 	if q.consumerCount() == 0 {
 		q.setHadConsumer(false)
 		q.expired = false

@@ -79,5 +79,5 @@ func (q *Queue) Owner() uint64 { return q.exclusive }
 func (q *Queue) apply(s Settings) {
 	q.deadLetter, q.keySource, q.durability = s.DeadLetter, s.KeySource, s.Durability
 	q.live.timeout.Store(s.Timeout)
-	q.lease.Set(s.Expires)
+	q.expiry.Set(s.Expires)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/node/shutdown"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/body"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -50,7 +49,7 @@ type Store struct {
 
 // Options of NewStore.
 type Options struct {
-	Marker shutdown.Marker
+	Marker node.ShutdownMarker
 	Keys   arguments.KeyReaders
 	// CompileSelector returns the filter of a ConsumerOptions.Selector, which may come from another node. The filter belongs
 	// to one consumer.

@@ -13,7 +13,7 @@ func (t task) run(q *Queue, now int64) {
 	if t.request != nil {
 		t.request.handle(q, now)
 	} else if q.state.Handle(now, t.consumer.state, t.change, q.host.store.options.Annotate) {
-		q.lease.Renew()
+		q.expiry.Renew()
 	}
 }
 

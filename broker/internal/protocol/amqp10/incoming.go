@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
@@ -30,8 +29,8 @@ type incoming struct {
 
 	unwatch func() // ends watchQueue; nil where no queue is watched
 
-	dedup *dedup.Set    // of deliveries that the sender has not settled; nil where none is kept
-	part  terminus.Part // of a delivery that may be resumed
+	dedup *terminus.Deliveries // of deliveries that the sender has not settled; nil where none is kept
+	part  terminus.Part        // of a delivery that may be resumed
 }
 
 // linkCredit is how many deliveries a peer may send ahead on one link.
@@ -52,11 +51,11 @@ type delivery struct {
 	id        uint32
 	body      []byte // of earlier transfers; owned
 	tag       [frame.MaxDeliveryTag]byte
-	tagged    uint8        // bytes of tag
-	carried   bool         // it was begun before the link was detached
-	duplicate bool         // its payload is ignored: the broker has it, or need not have it
-	entry     *dedup.Entry // nil for one that is new
-	state     frame.State  // at the sender, when it is terminal; owned
+	tagged    uint8              // bytes of tag
+	carried   bool               // it was begun before the link was detached
+	duplicate bool               // its payload is ignored: the broker has it, or need not have it
+	entry     *terminus.Delivery // nil for one that is new
+	state     frame.State        // at the sender, when it is terminal; owned
 
 	transactional bool
 	transaction   string // its id
@@ -395,7 +394,7 @@ func (l *incoming) isGone(err error) bool {
 }
 
 // publishOnce publishes a message whose outcome is kept until its sender has settled it.
-func (l *incoming) publishOnce(r *dedup.Entry, id uint32, payload []byte, owned bool) error {
+func (l *incoming) publishOnce(r *terminus.Delivery, id uint32, payload []byte, owned bool) error {
 	s := l.session
 	s.published++
 	s.pending.Add(s, r, id)
@@ -426,7 +425,7 @@ func (l *incoming) publishOnce(r *dedup.Entry, id uint32, payload []byte, owned 
 }
 
 // publish publishes the message that was scanned, with the session's publisher or that of a transaction.
-func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, token uint64, r *dedup.Entry) (routed int, err error) {
+func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, token uint64, r *terminus.Delivery) (routed int, err error) {
 	s := l.session
 	if !s.sends {
 		s.sends = true

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 )
 

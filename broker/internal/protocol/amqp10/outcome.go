@@ -8,8 +8,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -23,7 +23,7 @@ type pendingOutcome struct {
 	count  uint32
 	second bool // the receiver settles second: the disposition has the outcome alone. 2 §2.8.3
 
-	entry *dedup.Entry // of a single delivery, whose sender may wait in another session now; nil for others
+	entry *terminus.Delivery // of a single delivery, whose sender may wait in another session now; nil for others
 }
 
 // deliveryIDs are deliveries next to one another.
@@ -100,14 +100,14 @@ func (s *session) confirm(c hub.Confirmation) {
 	}
 }
 
-// OnOutcome implements dedup.Session.
+// OnOutcome implements terminus.Session.
 func (s *session) OnOutcome(id uint32, state frame.State) {
 	s.sendOutcome(deliveryIDs{first: id, last: id, second: true}, state)
 }
 
 // movedOutcome is the outcome of a delivery whose link was resumed in another session.
 type movedOutcome struct {
-	session dedup.Session
+	session terminus.Session
 	id      uint32
 	state   frame.State
 }
@@ -174,7 +174,7 @@ func (s *session) appendRecorded(dst []byte, upTo uint64, others *[]movedOutcome
 }
 
 // decide gives a remembered delivery its outcome; here is false if its sender does not wait for it in this session.
-func (s *session) decide(r *dedup.Entry, state frame.State, others *[]movedOutcome) (id uint32, here bool) {
+func (s *session) decide(r *terminus.Delivery, state frame.State, others *[]movedOutcome) (id uint32, here bool) {
 	waiter, id := r.Decide(state)
 	if here = waiter == s; !here && waiter != nil {
 		*others = append(*others, movedOutcome{session: waiter, id: id, state: state})

@@ -3,7 +3,6 @@ package amqp10
 import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
@@ -188,7 +187,7 @@ func (l *incoming) handleDuplicate(d *delivery) {
 }
 
 // record remembers a delivery that is published now; nil where it is not.
-func (l *incoming) record(d *delivery) *dedup.Entry {
+func (l *incoming) record(d *delivery) *terminus.Delivery {
 	m := l.dedup
 	switch {
 	case m == nil || d.settled || d.transactional:
@@ -200,7 +199,7 @@ func (l *incoming) record(d *delivery) *dedup.Entry {
 }
 
 // settle settles a delivery.
-func (l *incoming) settle(r *dedup.Entry) {
+func (l *incoming) settle(r *terminus.Delivery) {
 	l.session.conn.submit() // the log must have its message first
 	r.Settle()
 	l.replenish()

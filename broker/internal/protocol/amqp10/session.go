@@ -9,9 +9,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -37,7 +36,7 @@ type session struct {
 	newAwaits    []pendingOutcome            // since the last flush
 	unrouted     []deliveryIDs               // likewise
 	settling     []*outgoing                 // with deliveries settled since the last flush
-	pending      dedup.Pending               // deliveries of the peer that it has not settled, by their ids; nil for none
+	pending      terminus.Pending            // deliveries of the peer that it has not settled, by their ids; nil for none
 	taken        []unacked.Settled[outgoing] // scratch of settle
 	exact        []*outgoing                 // likewise: of those, whose outcomes are settled when they are durable
 	crediting    []*incoming                 // that may send more after the flush

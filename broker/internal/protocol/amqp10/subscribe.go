@@ -6,13 +6,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/subscription"
 )
 
 // subscriber returns the link as package subscription needs it.
-func (l *outgoing) subscriber() subscription.Subscriber {
+func (l *outgoing) subscriber() address.Subscriber {
 	c := l.session.conn
-	return subscription.Subscriber{Resolver: c.nodes(), Authority: c.endpoint.hub.Authority(), Container: c.container, Link: l.name}
+	return address.Subscriber{Resolver: c.nodes(), Authority: c.endpoint.hub.Authority(), Container: c.container, Link: l.name}
 }
 
 // subscribe gives the link a queue of its own that is bound to an exchange, and is deleted with the link.

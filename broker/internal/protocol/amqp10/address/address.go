@@ -1,5 +1,6 @@
 // Package address resolves the addresses of AMQP 1.0 links and messages to queues and exchanges, and creates those that an
-// address asks for. It reads the spellings of RabbitMQ, Artemis, Qpid, JMS and Service Bus.
+// address asks for. It reads the spellings of RabbitMQ, Artemis, Qpid, JMS and Service Bus. For a link whose source is an exchange,
+// a Subscriber finds or creates the queue of the durable or shared subscription.
 package address
 
 import (

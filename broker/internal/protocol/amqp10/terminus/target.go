@@ -7,7 +7,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/dedup"
 )
 
 // Part is the beginning of a delivery whose link ended in the middle of it.
@@ -50,7 +49,7 @@ func (r *Registry[C, L]) OpenDedup(t *Terminus[C, L]) error {
 	}
 	if !durable {
 		if t.Dedup == nil {
-			t.Dedup = dedup.New()
+			t.Dedup = NewDeliveries()
 		}
 		return nil
 	}
@@ -63,7 +62,7 @@ func (r *Registry[C, L]) OpenDedup(t *Terminus[C, L]) error {
 	}
 	producer, err := t.host.OpenProducer(context.Background(), t.access.Identity(), t.Name.producerName(), expiry, r.yieldOf(t))
 	if err == nil {
-		t.Dedup = dedup.Load(producer)
+		t.Dedup = LoadDeliveries(producer)
 	}
 	return err
 }

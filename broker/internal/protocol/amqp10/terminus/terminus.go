@@ -15,7 +15,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 )
 
@@ -39,8 +38,8 @@ type Terminus[C, L any] struct {
 	Holding
 
 	// Of a target.
-	Dedup *dedup.Set // of deliveries that the sender has not settled; nil where none is kept
-	Part  Part       // of a delivery that can be resumed
+	Dedup *Deliveries // of deliveries that the sender has not settled; nil where none is kept
+	Part  Part        // of a delivery that can be resumed
 
 	// Account counts its memory until it is removed; Counted is the part for its attach. The owner sets both.
 	Account *budget.Account

@@ -1,5 +1,4 @@
-// Package shutdown reads and writes the file by which a start distinguishes an orderly stop from a crash.
-package shutdown
+package node
 
 import (
 	"encoding/json"
@@ -12,25 +11,25 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
-// Marker is the file that an orderly stop leaves. Deliveries are not in the log: when the process is killed, any
+// ShutdownMarker is the file that an orderly stop leaves. Deliveries are not in the log: when the process is killed, any
 // message of a queue may have been delivered, so after a start without the file all waiting messages count as
 // redelivered. Deliveries that an orderly stop takes back are in the log.
-type Marker struct {
+type ShutdownMarker struct {
 	fs   vfs.FS
 	path string
 	// Unsure has, by queue id, the first item that was surely not delivered before an earlier kill.
 	Unsure map[uint64]uint64 `json:"unsure,omitempty"`
 }
 
-const fileName = "stopped.json"
+const shutdownFile = "stopped.json"
 
-// NewMarker returns the marker of a data directory.
-func NewMarker(files vfs.FS, dir string) Marker {
-	return Marker{fs: files, path: filepath.Join(dir, fileName)}
+// NewShutdownMarker returns the marker of a data directory.
+func NewShutdownMarker(files vfs.FS, dir string) ShutdownMarker {
+	return ShutdownMarker{fs: files, path: filepath.Join(dir, shutdownFile)}
 }
 
 // Take reads and removes the file, and reports whether the broker was stopped in order.
-func (m *Marker) Take() (orderly bool, err error) {
+func (m *ShutdownMarker) Take() (orderly bool, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%s: %w", m.path, err)
@@ -55,7 +54,7 @@ func (m *Marker) Take() (orderly bool, err error) {
 }
 
 // Write writes the file. The journal is closed by then.
-func (m *Marker) Write() error {
+func (m *ShutdownMarker) Write() error {
 	content, err := json.Marshal(m)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package subscription
+package address
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -40,8 +39,8 @@ const maxAttempts = 10
 
 // JoinShared calls consume with the queue of a shared subscription, which it creates when the link is the first. All of its
 // links have one address and one set of filters. One that lasts stays until LeaveShared, another goes with its last link.
-func (s Subscriber) JoinShared(n address.Node, source *frame.Source, lasts bool, consume func(queue string) error) (queue string, err error) {
-	queue = s.sharedQueue(slices.Contains(source.Capabilities, address.GlobalCapability), lasts)
+func (s Subscriber) JoinShared(n Node, source *frame.Source, lasts bool, consume func(queue string) error) (queue string, err error) {
+	queue = s.sharedQueue(slices.Contains(source.Capabilities, GlobalCapability), lasts)
 	spec := object.QueueSpec{Durable: lasts, AutoDelete: !lasts, Arguments: sharedArguments(n, source.Filter)}
 	for range maxAttempts {
 		if err = s.ensureShared(queue, n, spec); err == nil {
@@ -55,7 +54,7 @@ func (s Subscriber) JoinShared(n address.Node, source *frame.Source, lasts bool,
 }
 
 // sharedArguments distinguish two subscriptions of one name. They are the queue's own, and have no effect on it.
-func sharedArguments(n address.Node, filters frame.Map) object.Arguments {
+func sharedArguments(n Node, filters frame.Map) object.Arguments {
 	a := object.Arguments{"exchange": n.Exchange, "key": n.Key}
 	if len(filters) > 0 {
 		sum := sha256.Sum256(filters)
@@ -65,7 +64,7 @@ func sharedArguments(n address.Node, filters frame.Map) object.Arguments {
 }
 
 // ensureShared creates the queue and its binding where they are missing.
-func (s Subscriber) ensureShared(name string, n address.Node, spec object.QueueSpec) error {
+func (s Subscriber) ensureShared(name string, n Node, spec object.QueueSpec) error {
 	d := hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin}
 	q, err := s.Host.Queue(name, s.Origin)
 	if err == nil {
@@ -103,9 +102,9 @@ func (s Subscriber) LeaveShared(queue string) error {
 // there is none that the user may read.
 func (s Subscriber) FindShared() (queue string, source *frame.Source) {
 	_, kind, _ := strings.Cut(s.Link, shareDelimiter)
-	queue = s.sharedQueue(strings.HasPrefix(kind, address.GlobalCapability), true)
+	queue = s.sharedQueue(strings.HasPrefix(kind, GlobalCapability), true)
 	if _, err := s.Host.Queue(queue, s.Origin); err != nil || !s.mayRead(queue) {
 		return "", nil
 	}
-	return queue, durableSource(address.QueueAddress(queue), address.TopicCapability, address.SharedCapability)
+	return queue, durableSource(QueueAddress(queue), TopicCapability, SharedCapability)
 }

@@ -1,6 +1,4 @@
-// Package remote determines the broker and the user of a command from flags, variables and the context file, and reads
-// passwords. Every command that calls the admin API uses it. It makes no requests itself.
-package remote
+package manage
 
 import (
 	"cmp"

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/cli/remote"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -93,11 +92,11 @@ func (p *newPassword) read(c *call, args []string) (password string, err error) 
 	case given:
 		return args[1], nil
 	case p.file != "":
-		password, err = remote.ReadPassword(p.file, c.cmd.InOrStdin())
-	case remote.CanPrompt(c.cmd):
+		password, err = ReadPassword(p.file, c.cmd.InOrStdin())
+	case CanPrompt(c.cmd):
 		password, err = promptTwice(c.cmd, args[0])
 	default:
-		password, err = remote.ReadPassword("-", c.cmd.InOrStdin())
+		password, err = ReadPassword("-", c.cmd.InOrStdin())
 	}
 	if err != nil {
 		return "", &ExitError{exitUsage, err}
@@ -106,11 +105,11 @@ func (p *newPassword) read(c *call, args []string) (password string, err error) 
 }
 
 func promptTwice(cmd *cobra.Command, user string) (string, error) {
-	first, err := remote.Prompt(cmd, fmt.Sprintf("New password of %q: ", user))
+	first, err := Prompt(cmd, fmt.Sprintf("New password of %q: ", user))
 	if err != nil {
 		return "", err
 	}
-	second, err := remote.Prompt(cmd, "Repeat it: ")
+	second, err := Prompt(cmd, "Repeat it: ")
 	if err == nil && first != second {
 		err = fmt.Errorf("the two passwords of %q differ", user)
 	}

@@ -1,6 +1,4 @@
-// Package subscription names, creates and finds the queues behind AMQP 1.0 links whose source is an exchange: durable
-// subscriptions, which outlive their link, and shared ones, which several links consume from. It does not consume.
-package subscription
+package address
 
 import (
 	"context"
@@ -9,19 +7,18 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 )
 
 // A Subscriber is a link whose source is an exchange. It acts with the permissions of its user.
 type Subscriber struct {
-	address.Resolver
+	Resolver
 	Authority *auth.Authority
 	Container string // the peer's container-id
 	Link      string // the link's name
 }
 
 // Bind binds a queue to the exchange of a node.
-func (s Subscriber) Bind(queue string, n address.Node) error {
+func (s Subscriber) Bind(queue string, n Node) error {
 	return s.Host.Bind(context.Background(), s.Access, hub.Binding{Source: n.Exchange, Destination: queue, Key: n.Key, Arguments: n.Arguments, Origin: s.Origin})
 }
 

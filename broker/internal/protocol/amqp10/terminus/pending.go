@@ -1,4 +1,4 @@
-package dedup
+package terminus
 
 import (
 	"slices"
@@ -13,10 +13,10 @@ type Session interface {
 }
 
 // Pending is the entries of one session's links by delivery-id. The session's reader owns it; the zero value is empty.
-type Pending map[uint32]*Entry
+type Pending map[uint32]*Delivery
 
 // Add records that the sender waits for the outcome of a delivery in a session, and returns the outcome if it is known.
-func (p *Pending) Add(in Session, e *Entry, id uint32) frame.State {
+func (p *Pending) Add(in Session, e *Delivery, id uint32) frame.State {
 	if *p == nil {
 		*p = make(Pending)
 	}
@@ -29,7 +29,7 @@ func (p *Pending) Add(in Session, e *Entry, id uint32) frame.State {
 
 // Settle removes the deliveries of a range, from their sets, too.
 func (p Pending) Settle(in Session, first, last uint32) {
-	var list []*Entry
+	var list []*Delivery
 	take := func(id uint32) {
 		if e := p[id]; e != nil {
 			delete(p, id)
@@ -50,7 +50,7 @@ func (p Pending) Settle(in Session, first, last uint32) {
 	for len(list) > 0 {
 		s := list[0].set
 		tags := make(map[string]bool)
-		list = slices.DeleteFunc(list, func(e *Entry) bool {
+		list = slices.DeleteFunc(list, func(e *Delivery) bool {
 			if e.set == s {
 				tags[e.tag] = true
 			}
@@ -61,7 +61,7 @@ func (p Pending) Settle(in Session, first, last uint32) {
 }
 
 // settleIn removes some deliveries of a session, except those whose link was resumed elsewhere.
-func (s *Set) settleIn(in Session, tags map[string]bool) {
+func (s *Deliveries) settleIn(in Session, tags map[string]bool) {
 	list := make([]string, 0, len(tags))
 	s.mu.Lock()
 	for tag := range tags {

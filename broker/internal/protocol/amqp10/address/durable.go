@@ -1,4 +1,4 @@
-package subscription
+package address
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -20,7 +19,7 @@ func (s Subscriber) durableQueue() string {
 
 // EnsureDurable returns the queue of a durable subscription with the lifetime of a source, bound to a node and to no other:
 // the client may have changed the subscription. It calls onReplace before it deletes a queue that cannot be used again.
-func (s Subscriber) EnsureDurable(n address.Node, source *frame.Source, onReplace func()) (queue string, err error) {
+func (s Subscriber) EnsureDurable(n Node, source *frame.Source, onReplace func()) (queue string, err error) {
 	queue = s.durableQueue()
 	if err := s.declareDurable(queue, source, onReplace); err != nil {
 		return "", err
@@ -49,7 +48,7 @@ func (s Subscriber) FindDurable() (queue string, source *frame.Source) {
 	}
 	b := bindings[0]
 	if b.Source == s.TopicExchange {
-		return queue, durableSource(b.Key, address.TopicCapability)
+		return queue, durableSource(b.Key, TopicCapability)
 	}
 	return queue, durableSource("/exchanges/" + url.PathEscape(b.Source) + "/" + url.PathEscape(b.Key))
 }

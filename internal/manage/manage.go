@@ -19,7 +19,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/cli/remote"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -76,7 +75,7 @@ type verb struct {
 
 // A call is one run of a verb.
 type call struct {
-	remote.Broker // VirtualHost is that of --vhost, if it is given
+	Broker // VirtualHost is that of --vhost, if it is given
 	printer
 	cmd *cobra.Command
 }
@@ -88,7 +87,7 @@ func (c *call) given(flag string) bool { return c.cmd.Flags().Changed(flag) }
 
 // options are the flags that all verbs have.
 type options struct {
-	target  remote.Target
+	target  Target
 	vhost   string
 	format  format
 	timeout time.Duration

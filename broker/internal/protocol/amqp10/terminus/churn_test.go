@@ -1,4 +1,4 @@
-package dedup
+package terminus
 
 import (
 	"strconv"
@@ -16,7 +16,7 @@ func (session) OnOutcome(uint32, frame.State) {}
 func TestSetChurn(t *testing.T) {
 	o := churn.Options{Returns: true, FixedBytes: 128, BytesPerKey: 256, Peak: 5000, Replacements: 100_000}
 	churn.Run(t, o, func(t *testing.T) churn.Structure {
-		s := New()
+		s := NewDeliveries()
 		var p Pending
 		return churn.Structure{
 			Value: []any{s, &p},

@@ -1,6 +1,4 @@
-// Package dedup keeps the tags and outcomes of deliveries that an AMQP 1.0 sender has not settled, so that a message which
-// it resumes on another link is published once.
-package dedup
+package terminus
 
 import (
 	"context"
@@ -10,18 +8,19 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
-// A Set is the unsettled deliveries of one sender. It belongs to the owner of the link's terminus; only Entry.Decide and
-// Pending are used by other goroutines.
-type Set struct {
+// Deliveries holds the tags and outcomes of the deliveries that one sender has not settled, so that a message which the sender
+// resumes on another link is published once. It belongs to the owner of the link's terminus; other goroutines use only
+// Delivery.Decide and Pending.
+type Deliveries struct {
 	producer *hub.Producer // has the tags in the log, too; nil where they are kept in memory alone
 
 	mu      sync.Mutex
-	entries map[string]*Entry // guarded by mu; by delivery-tag
+	entries map[string]*Delivery // guarded by mu; by delivery-tag
 }
 
-// An Entry is one delivery.
-type Entry struct {
-	set *Set
+// A Delivery is one unsettled delivery of a sender.
+type Delivery struct {
+	set *Deliveries
 	tag string
 
 	// Guarded by set.mu.
@@ -34,15 +33,15 @@ type Entry struct {
 	Partial bool
 }
 
-// New returns an empty set that is kept in memory alone.
-func New() *Set { return &Set{entries: make(map[string]*Entry)} }
+// NewDeliveries returns an empty set that is kept in memory alone.
+func NewDeliveries() *Deliveries { return &Deliveries{entries: make(map[string]*Delivery)} }
 
-// Load returns the set that the log has of a producer.
-func Load(p *hub.Producer) *Set {
-	s := New()
+// LoadDeliveries returns the set that the log has of a producer.
+func LoadDeliveries(p *hub.Producer) *Deliveries {
+	s := NewDeliveries()
 	s.producer = p
 	p.Tags(func(tag string, whole bool) {
-		e := &Entry{set: s, tag: tag, Partial: !whole}
+		e := &Delivery{set: s, tag: tag, Partial: !whole}
 		if whole {
 			e.state = frame.Accepted
 		}
@@ -52,30 +51,30 @@ func Load(p *hub.Producer) *Set {
 }
 
 // SetExpiry sets that of a durable set, in seconds.
-func (s *Set) SetExpiry(expiry uint32) error {
+func (s *Deliveries) SetExpiry(expiry uint32) error {
 	return s.producer.SetExpiry(context.Background(), expiry)
 }
 
 // Durable reports whether the set is in the log.
-func (s *Set) Durable() bool { return s.producer != nil }
+func (s *Deliveries) Durable() bool { return s.producer != nil }
 
 // Leave empties the set, and leaves the tags in the log to its next owner.
-func (s *Set) Leave() {
+func (s *Deliveries) Leave() {
 	if s.drop(func(string) bool { return true }); s.producer != nil {
 		s.producer.Leave()
 	}
 }
 
 // Close deletes the set, in the log, too.
-func (s *Set) Close() {
+func (s *Deliveries) Close() {
 	if s.drop(func(string) bool { return true }); s.producer != nil {
 		s.producer.End(context.Background()) //nolint:errcheck // the log does not take it: it is there after the next start
 	}
 }
 
 // Add adds a delivery without an outcome.
-func (s *Set) Add(tag string) *Entry {
-	e := &Entry{set: s, tag: tag}
+func (s *Deliveries) Add(tag string) *Delivery {
+	e := &Delivery{set: s, tag: tag}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.entries[tag] = e
@@ -83,21 +82,21 @@ func (s *Set) Add(tag string) *Entry {
 }
 
 // Find returns the delivery with a tag; nil if there is none.
-func (s *Set) Find(tag string) *Entry {
+func (s *Deliveries) Find(tag string) *Delivery {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.entries[tag]
 }
 
 // Len returns the number of deliveries.
-func (s *Set) Len() int {
+func (s *Deliveries) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.entries)
 }
 
 // Detach records that the sender waits for outcomes nowhere: it resumes the deliveries whose outcome it needs.
-func (s *Set) Detach() {
+func (s *Deliveries) Detach() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.entries {
@@ -106,13 +105,13 @@ func (s *Set) Detach() {
 }
 
 // SettleFunc removes the deliveries whose tags which selects.
-func (s *Set) SettleFunc(which func(tag string) bool) {
+func (s *Deliveries) SettleFunc(which func(tag string) bool) {
 	if tags := s.drop(which); s.producer != nil && len(tags) > 0 {
 		s.producer.Settle(tags)
 	}
 }
 
-func (s *Set) drop(which func(tag string) bool) (tags []string) {
+func (s *Deliveries) drop(which func(tag string) bool) (tags []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tag, e := range s.entries {
@@ -126,7 +125,7 @@ func (s *Set) drop(which func(tag string) bool) (tags []string) {
 }
 
 // Each calls fn for every delivery with its outcome.
-func (s *Set) Each(fn func(tag string, state frame.State)) {
+func (s *Deliveries) Each(fn func(tag string, state frame.State)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tag, e := range s.entries {
@@ -135,10 +134,10 @@ func (s *Set) Each(fn func(tag string, state frame.State)) {
 }
 
 // Producer returns the producer and the tag with which the message is published; nil if the set is not durable.
-func (e *Entry) Producer() (p *hub.Producer, tag string) { return e.set.producer, e.tag }
+func (e *Delivery) Producer() (p *hub.Producer, tag string) { return e.set.producer, e.tag }
 
 // Claim returns the claim under which the message is published; nil for none, and for a nil entry.
-func (e *Entry) Claim() *hub.Claim {
+func (e *Delivery) Claim() *hub.Claim {
 	if e == nil || e.set.producer == nil {
 		return nil
 	}
@@ -147,7 +146,7 @@ func (e *Entry) Claim() *hub.Claim {
 
 // Decide gives the delivery its outcome. It returns the session in which the sender waits for that, and the delivery-id
 // there; nil if it waits nowhere.
-func (e *Entry) Decide(state frame.State) (waiter Session, id uint32) {
+func (e *Delivery) Decide(state frame.State) (waiter Session, id uint32) {
 	e.set.mu.Lock()
 	defer e.set.mu.Unlock()
 	if e.state = state; e.settled {
@@ -157,7 +156,7 @@ func (e *Entry) Decide(state frame.State) (waiter Session, id uint32) {
 }
 
 // Settle removes the delivery from its set.
-func (e *Entry) Settle() {
+func (e *Delivery) Settle() {
 	s := e.set
 	s.mu.Lock()
 	found := s.entries[e.tag]

@@ -1,5 +1,4 @@
-// Package lease is the timer that expires an unused queue.
-package lease
+package shard
 
 import (
 	"sync"
@@ -9,41 +8,41 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// A Holder is the queue of a lease.
-type Holder interface {
+// An unusedQueue is the queue that an unusedTimer expires.
+type unusedQueue interface {
 	// InUse reports whether it has consumers. It must not block.
 	InUse() bool
-	// Expire is called when the lease has run out. The lease may be renewed meanwhile: see Expired.
+	// Expire is called when the timer has run out. The timer may be renewed meanwhile: see Expired.
 	Expire()
 }
 
-// A Lease is a queue's x-expires: the queue is removed when it was unused for that long. A consumer uses it as long as
+// An unusedTimer is a queue's x-expires: the queue is removed when it was unused for that long. A consumer uses it as long as
 // the consumer exists; a declaration and basic.get use it at that moment.
-type Lease struct {
-	used atomic.Int64 // nanoseconds since epoch
+type unusedTimer struct {
+	used atomic.Int64 // nanoseconds since processStart
 
 	mu     sync.Mutex
 	after  time.Duration // guarded by mu; zero: the queue does not expire
-	holder Holder        // guarded by mu; nil until Begin
-	timer  *time.Timer   // guarded by mu; nil unless after is set and the lease has begun
+	holder unusedQueue   // guarded by mu; nil until Begin
+	timer  *time.Timer   // guarded by mu; nil unless after is set and the timer has begun
 }
 
-// epoch is the zero of lease times, on the monotonic clock: the time of day may be set.
-var epoch = time.Now()
+// processStart is the zero of unusedTimer.used, on the monotonic clock: the time of day may be set.
+var processStart = time.Now()
 
 // Renew records a use of the queue.
-func (l *Lease) Renew() { l.used.Store(int64(time.Since(epoch))) }
+func (l *unusedTimer) Renew() { l.used.Store(int64(time.Since(processStart))) }
 
-// Begin starts the lease. The queue must be in its virtual host already: its owner may be asked to remove it from now on.
-func (l *Lease) Begin(h Holder) {
+// Begin starts the timer. The queue must be in its virtual host already: its owner may be asked to remove it from now on.
+func (l *unusedTimer) Begin(h unusedQueue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.holder = h
 	l.restartLocked()
 }
 
-// Set changes the length of the lease; zero ends it.
-func (l *Lease) Set(after time.Duration) {
+// Set changes how long the queue may be unused; zero stops the timer.
+func (l *unusedTimer) Set(after time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if after == l.after {
@@ -53,7 +52,7 @@ func (l *Lease) Set(after time.Duration) {
 	l.restartLocked()
 }
 
-func (l *Lease) restartLocked() {
+func (l *unusedTimer) restartLocked() {
 	if l.timer != nil {
 		l.timer.Stop()
 		l.timer = nil
@@ -65,19 +64,19 @@ func (l *Lease) restartLocked() {
 }
 
 // Expired reports whether the queue was unused for the length of the lease.
-func (l *Lease) Expired() bool {
+func (l *unusedTimer) Expired() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.timer != nil && l.leftLocked() <= 0
 }
 
 // leftLocked returns the rest of the lease; mu is held.
-func (l *Lease) leftLocked() time.Duration {
-	return l.after - (time.Since(epoch) - time.Duration(l.used.Load()))
+func (l *unusedTimer) leftLocked() time.Duration {
+	return l.after - (time.Since(processStart) - time.Duration(l.used.Load()))
 }
 
 // check notifies the holder if the lease is over, or else sets the timer again.
-func (l *Lease) check() {
+func (l *unusedTimer) check() {
 	l.mu.Lock()
 	if l.timer == nil {
 		l.mu.Unlock()

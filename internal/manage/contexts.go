@@ -6,15 +6,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/turnstone-mq/turnstone/broker/cli/remote"
 )
 
 // A savedContext is a context as it is listed: without its password.
 type savedContext struct {
 	Name    string `json:"name"`
 	Current bool   `json:"current"`
-	remote.Context
+	Context
 }
 
 var contextTable = layout[savedContext]{
@@ -28,16 +26,16 @@ func contexts() *cobra.Command {
 	cmd.Long = cmd.Short + ". Commands use the current context unless --url or --context names another broker.\n" +
 		"The file is $TURNSTONE_CONTEXT_FILE, or turnstone/contexts.yaml in the user's configuration directory."
 	cmd.AddCommand(listContexts(), setContext(),
-		changeContexts("use NAME", "Make a context the current one", func(file *remote.Contexts, args []string) (string, error) {
+		changeContexts("use NAME", "Make a context the current one", func(file *Contexts, args []string) (string, error) {
 			c, err := file.Lookup(args[0])
 			file.Current = args[0]
 			return fmt.Sprintf("the current context is %q: %s", args[0], c.URL), err
 		}),
-		changeContexts("unset", "Use no context by default", func(file *remote.Contexts, _ []string) (string, error) {
+		changeContexts("unset", "Use no context by default", func(file *Contexts, _ []string) (string, error) {
 			file.Current = ""
 			return "there is no current context", nil
 		}),
-		changeContexts("delete NAME", "Delete a context", func(file *remote.Contexts, args []string) (string, error) {
+		changeContexts("delete NAME", "Delete a context", func(file *Contexts, args []string) (string, error) {
 			_, err := file.Lookup(args[0])
 			if delete(file.ByName, args[0]); file.Current == args[0] {
 				file.Current = ""
@@ -52,7 +50,7 @@ func listContexts() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the contexts", Aliases: []string{"ls"}, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			file, err := remote.LoadContexts()
+			file, err := LoadContexts()
 			if err != nil {
 				return &ExitError{exitUsage, err}
 			}
@@ -76,11 +74,11 @@ func listContexts() *cobra.Command {
 }
 
 // changeContexts returns a command that changes the file, saves it unless change fails, and prints the result.
-func changeContexts(use, short string, change func(*remote.Contexts, []string) (string, error)) *cobra.Command {
+func changeContexts(use, short string, change func(*Contexts, []string) (string, error)) *cobra.Command {
 	return &cobra.Command{
-		Use: use, Short: short, Args: argumentsOf(use), ValidArgsFunction: remote.CompleteContexts,
+		Use: use, Short: short, Args: argumentsOf(use), ValidArgsFunction: CompleteContexts,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := remote.LoadContexts()
+			file, err := LoadContexts()
 			if err != nil {
 				return &ExitError{exitUsage, err}
 			}
@@ -98,9 +96,9 @@ func changeContexts(use, short string, change func(*remote.Contexts, []string) (
 
 func setContext() *cobra.Command {
 	var cmd *cobra.Command
-	var given remote.Context
+	var given Context
 	var ask bool
-	cmd = changeContexts("set NAME", "Create a context, or change the fields that flags name", func(file *remote.Contexts, args []string) (string, error) {
+	cmd = changeContexts("set NAME", "Create a context, or change the fields that flags name", func(file *Contexts, args []string) (string, error) {
 		name := args[0]
 		if name == "" {
 			return "", fmt.Errorf("NAME is empty: want %s NAME", cmd.CommandPath())
@@ -109,8 +107,8 @@ func setContext() *cobra.Command {
 		if err != nil {
 			return "", err
 		}
-		if c.User != "" && c.Password == "" && c.PasswordFile == "" && !ask && remote.CanPrompt(cmd) {
-			if c.Password, err = remote.Prompt(cmd, fmt.Sprintf("Password of %q: ", c.User)); err != nil {
+		if c.User != "" && c.Password == "" && c.PasswordFile == "" && !ask && CanPrompt(cmd) {
+			if c.Password, err = Prompt(cmd, fmt.Sprintf("Password of %q: ", c.User)); err != nil {
 				return "", err
 			}
 		}
@@ -130,7 +128,7 @@ func setContext() *cobra.Command {
 	cmd.Long = cmd.Short + ". The first context becomes the current one. A new URL or user drops the saved password."
 	cmd.Example = "  turnstone context set prod --url https://broker.example.com:15671 --user alice --ca ca.pem"
 	set := cmd.Flags()
-	set.StringVar(&given.URL, "url", remote.DefaultURL, "`URL` of the broker's admin API")
+	set.StringVar(&given.URL, "url", DefaultURL, "`URL` of the broker's admin API")
 	set.StringVar(&given.User, "user", "", "`NAME[:PASSWORD]`; without a password, a terminal prompts for it")
 	set.StringVar(&given.PasswordFile, "password-file", "", "`FILE` from which each command reads the password; - saves the password on standard input")
 	set.BoolVar(&ask, "ask-password", false, "save no password, so that each command prompts for it")
@@ -140,10 +138,10 @@ func setContext() *cobra.Command {
 }
 
 // updatedContext returns c with the fields whose flags are given.
-func updatedContext(cmd *cobra.Command, c, given remote.Context) (_ remote.Context, err error) {
+func updatedContext(cmd *cobra.Command, c, given Context) (_ Context, err error) {
 	changed := cmd.Flags().Changed
 	if c.URL == "" || changed("url") && given.URL != c.URL {
-		u, err := remote.ParseURL(given.URL)
+		u, err := ParseURL(given.URL)
 		if err != nil {
 			return c, err
 		}
@@ -170,7 +168,7 @@ func updatedContext(cmd *cobra.Command, c, given remote.Context) (_ remote.Conte
 		err = usagef("--password-file needs --user")
 	case given.PasswordFile == "-":
 		c.PasswordFile = ""
-		c.Password, err = remote.ReadPassword("-", cmd.InOrStdin())
+		c.Password, err = ReadPassword("-", cmd.InOrStdin())
 	default:
 		c.Password = ""
 		c.PasswordFile, err = absolute(given.PasswordFile)
