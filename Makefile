@@ -12,6 +12,10 @@ build: ## Compile the broker, the operator and the kubectl plugin into bin/
 ui: ## Build the web page from ui/ into broker/admin/page/built; needs Node.js
 	hack/ui
 
+.PHONY: docs
+docs: ## Build the manual as a site in .build/site; needs mdBook 0.5 or micromamba
+	hack/docs
+
 .PHONY: images
 images: build ## Make both container images in .build/images (REGISTRY=... pushes them there instead)
 	hack/images $(REGISTRY)

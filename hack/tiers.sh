@@ -21,7 +21,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   await
   beside lint
   beside operator kubernetes
-  beside topology operator-replicas manifests lint-new api web-page
+  beside topology operator-replicas manifests lint-new api web-page docs
   run unit layers injected-bugs race
   await
   beside cluster-clients health kills   # these and the clients mostly wait, and need about one core each
@@ -32,7 +32,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
 
 tier_long() { ## everything, with a new seed; installs packages, needs root
   new_seed
-  run downloads programs build generated compile lint lint-new lint-long api manifests web-page
+  run downloads programs build generated compile lint lint-new lint-long api manifests web-page docs
   tier_long-unit
   tier_long-clients
   tier_long-operator
@@ -138,6 +138,10 @@ step_manifests() { ## the chart, the alerts and the other manifests
 }
 step_web-page() { ## the types of the web page, and that the embedded files match its sources
   hack/ui check
+}
+step_docs() { ## the links of the manual and to it, and the build of its site
+  in_product -count=1 ./hack/links
+  hack/docs
 }
 
 # The broker in one process
