@@ -81,14 +81,20 @@ func contain(o Owner, step func()) {
 
 func newPanic(v any, o Owner) *Panic { return &Panic{Value: v, Stack: debug.Stack(), Owner: o} }
 
-const broker = "github.com/turnstone-mq/turnstone/broker/"
+const (
+	broker = "github.com/turnstone-mq/turnstone/broker/"
+	layers = broker + "internal/"
+)
 
 var (
 	// shared has the prefixes of the functions through which connections change the shared state. Package hub has aliases
 	// of types of the others, so their methods are called without a function of the hub on the stack.
-	shared = []string{broker + "hub.", broker + "batch.", broker + "producer.", broker + "session.", broker + "shard."}
+	shared = []string{
+		layers + "hub.", layers + "hub/publish/batch.", layers + "hub/session.", layers + "hub/session/producer.",
+		layers + "engine/shard.", layers + "engine/shard/client.", layers + "engine/shard/service.", layers + "engine/shard/state.",
+	}
 	// callback has the prefixes of the functions that the shared state calls.
-	callback = []string{broker + "mqtt", broker + "amqp091", broker + "amqp10", broker + "endpoint", broker + "management", broker + "outbox", broker + "server"}
+	callback = []string{layers + "protocol/", layers + "service/", layers + "admin/management", broker + "mqtt/", broker + "amqp091/", broker + "amqp10/", broker + "server"}
 )
 
 // inSharedState reports whether a function of the shared state is on the stack of the panic, above any function whose name

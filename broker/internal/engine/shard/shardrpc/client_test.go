@@ -115,7 +115,7 @@ func (s *stage) expect(want ...string) (requests []Request) {
 			s.stamp.Epoch, s.stamp.Sequence = r.Epoch, 0
 		}
 		if e.Request != nil {
-			requests, types = append(requests, e.Request), append(types, strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*remote."))
+			requests, types = append(requests, e.Request), append(types, strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*shardrpc."))
 		}
 	}
 	if s.sent = nil; !slices.Equal(types, want) {
