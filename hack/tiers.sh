@@ -61,7 +61,7 @@ in_product() { with_more_memory go test -tags faults -vet=off -timeout 20m "$@";
 in_test() { go test -C test -tags faults -vet=off -timeout 20m -count=1 "$@"; }
 with_race() { # with_race FLAG PACKAGE...
   packages gcc=gcc /usr/include/stdio.h=libc6-dev
-  CGO_ENABLED=1 with_more_memory go test -race -short -vet=off -timeout 30m "$@"
+  CGO_ENABLED=1 with_more_memory go test -race -short -tags invariants -vet=off -timeout 30m "$@"
 }
 with_api_server() {
   KUBEBUILDER_ASSETS=$(hack/localcluster/localcluster assets)
@@ -153,7 +153,7 @@ step_unit() { ## unit tests and scenarios, with few random rounds and without th
   in_product -short -p 4 -cpu 1 -parallel 4 -skip "Controls\$|^Test($slow)\$" ./broker/{internal/hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
 }
 step_unit-long() { ## the same with all tests and rounds, and without the tag faults; the tests of the benchmark
-  go test -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
+  go test -tags invariants -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
   in_product ./broker/internal/cluster/inject
   in_product ./broker/internal/hub -run FoundAtOnce
   in_test ./bench/...

@@ -91,6 +91,7 @@ var (
 	// of types of the others, so their methods are called without a function of the hub on the stack.
 	shared = []string{
 		layers + "hub.", layers + "hub/publish/batch.", layers + "hub/session.", layers + "hub/session/producer.",
+		layers + "engine/lifecycle.",
 		layers + "engine/shard.", layers + "engine/shard/client.", layers + "engine/shard/service.", layers + "engine/shard/state.",
 	}
 	// callback has the prefixes of the functions that the shared state calls.

@@ -62,7 +62,7 @@ var rules = []rule{{
 	why: "the hub is the broker without a protocol: protocol-specific functions are passed to it",
 }, {
 	in:  append(inside("protocol", "admin"), "broker/server"),
-	not: ours(inside("engine/shard", "engine/record", "engine/node", "storage/commit", "hub/session", "hub/publish", "hub/transaction")...),
+	not: ours(inside("engine/shard", "engine/lifecycle", "engine/record", "engine/node", "storage/commit", "hub/session", "hub/publish", "hub/transaction")...),
 	why: "front ends know names and permissions; message storage is behind the hub",
 }, {
 	in:  inside("admin/management"),
@@ -99,7 +99,7 @@ var rules = []rule{{
 	not: ours(append(inside("model/message", "model/topic"), "broker/object")...),
 	why: "the log and its replication know bytes and positions; everything above is an encoding",
 }, {
-	in: append(inside("engine/record", "engine/checkpoint", "engine/shard/dedup", "model/router", "model/queue", "model/retain",
+	in: append(inside("engine/record", "engine/checkpoint", "engine/shard/state", "engine/shard/dedup", "model/router", "model/queue", "model/retain",
 		"model/policy", "platform/schedule"), "broker/definitions"),
 	not: []string{"net", "os", "log", "math/rand", "io/fs"},
 	why: "a state machine has input and effects, no I/O and no chance, so that every replica computes the same",
@@ -149,7 +149,7 @@ var rules = []rule{{
 }}
 
 // fixtures are the packages that exist for tests. No release contains them, and no rule applies to them.
-var fixtures = append(inside("cluster/inject", "cluster/memnet", "cluster/sim"), "internal/testkit", "broker/brokertest")
+var fixtures = append(inside("engine/shard/check", "cluster/inject", "cluster/memnet", "cluster/sim"), "internal/testkit", "broker/brokertest")
 
 func TestImportsFollowTheRules(t *testing.T) {
 	files := production(sources(t))
@@ -186,7 +186,7 @@ func TestImportsPointDownwards(t *testing.T) {
 }
 
 func TestStateMachinesHaveNoGoroutineAndNoClock(t *testing.T) {
-	machines := append(inside("model/router", "model/queue", "model/retain", "model/selector", "engine/record"), codecs...)
+	machines := append(inside("model/router", "model/queue", "model/retain", "model/selector", "engine/record", "engine/shard/state"), codecs...)
 	clock := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 	for _, f := range production(sources(t)) {
 		if !slices.ContainsFunc(machines, f.within) {
@@ -379,9 +379,9 @@ func layer(folder string) int {
 	return slices.IndexFunc(layers, func(name string) bool { return matches([]string{internal + name}, folder) })
 }
 
-// injectsFaults reports whether the file is compiled only with the build tag faults, which no release has.
+// injectsFaults reports whether the file is compiled only with the build tag faults or invariants, which no release has.
 func (f file) injectsFaults(t *testing.T) bool {
 	t.Helper()
 	comments := f.parse(t, parser.PackageClauseOnly|parser.ParseComments).Comments
-	return len(comments) > 0 && comments[0].List[0].Text == "//go:build faults"
+	return len(comments) > 0 && strings.HasPrefix(comments[0].List[0].Text, "//go:build faults")
 }

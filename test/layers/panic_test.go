@@ -7,6 +7,7 @@ import (
 	"go/types"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -104,6 +105,8 @@ func (p *starts) visit(n ast.Node) bool {
 			p.found(n, called, endsProcess)
 		case called.Sel.Name == "AfterFunc":
 			p.found(n, called, "")
+		case strings.HasSuffix(name, ".Running().Go"): // the crash.Group of the node
+			p.found(n, called, endsProcess)
 		case called.Sel.Name == "Go":
 			end, known := groups[p.types[last(called.X)]]
 			if known && end == "" {
@@ -153,7 +156,7 @@ func (p *starts) callback(f *ast.FuncDecl) {
 	if f.Recv == nil || !slices.Contains(sink, f.Name.Name) || len(f.Body.List) == 0 {
 		return
 	}
-	if name := p.files[0].Name.Name; slices.Contains([]string{"migration", "session", "shard", "terminus"}, name) { // their own sinks run no code of a connection
+	if name := p.files[0].Name.Name; slices.Contains([]string{"migration", "session", "client", "service", "terminus"}, name) { // their own sinks run no code of a connection
 		return
 	}
 	end := ""

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -24,7 +24,7 @@ import (
 const maxBarrier = 3 * time.Second
 
 // shardOf returns the node's replica of the shard of a topic.
-func (n *failoverNode) shardOf(topic string) *shard.Shard {
+func (n *failoverNode) shardOf(topic string) *client.Shard {
 	return hub.StateOf(n.host).Store().ShardFor("/", topic)
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -63,7 +63,7 @@ func (v *VirtualHost) Bind(ctx context.Context, access *auth.Access, b Binding) 
 }
 
 // has reports whether a queue was not removed.
-func (v *VirtualHost) has(q *shard.Queue) bool {
+func (v *VirtualHost) has(q *client.Queue) bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	return v.queues[q.Name()] == q
@@ -191,7 +191,7 @@ func (b Binding) spec() object.BindingSpec {
 
 // ends checks the permissions on both ends of a binding (write on the destination, read on the source), then the
 // ends themselves, and reports whether both are objects of the catalogue.
-func (v *VirtualHost) ends(ctx context.Context, access *auth.Access, b Binding) (q *shard.Queue, declared bool, err error) {
+func (v *VirtualHost) ends(ctx context.Context, access *auth.Access, b Binding) (q *client.Queue, declared bool, err error) {
 	if b.Source == "" || b.ToExchange && b.Destination == "" {
 		return nil, false, errcode.Errorf(errcode.Refused, "operation not permitted on the default exchange")
 	}

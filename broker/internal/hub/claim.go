@@ -3,14 +3,14 @@ package hub
 import (
 	"context"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // Types of claims for endpoints.
 type (
-	Claim        = shard.Claim
-	ClaimOptions = shard.ClaimOptions
+	Claim        = client.Claim
+	ClaimOptions = client.ClaimOptions
 )
 
 // HasClaims reports whether the node is a member of a cluster whose feature level has claims.
@@ -24,13 +24,13 @@ func (v *VirtualHost) HasLease() bool {
 	return err == nil
 }
 
-// IsOutage is shard.Host.IsOutage.
+// IsOutage is client.Host.IsOutage.
 func (v *VirtualHost) IsOutage(err error) bool { return v.state.IsOutage(err) }
 
-// Claim is shard.Host.Claim.
+// Claim is client.Host.Claim.
 func (v *VirtualHost) Claim(ctx context.Context, name string, o ClaimOptions) (*Claim, error) {
 	return v.state.Claim(ctx, name, o)
 }
 
-// Holder is shard.Host.Holder.
+// Holder is client.Host.Holder.
 func (v *VirtualHost) Holder(name string) uint64 { return v.state.Holder(name) }

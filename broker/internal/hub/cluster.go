@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
@@ -22,7 +22,7 @@ func (h *Hub) prepareMember() {
 		Peers: peers, Metadata: h.metadata, Shards: h.store, Logger: h.logger, Running: h.running, Closing: h.closing,
 	})
 	h.relay = metarpc.New(metarpc.Options{Peers: peers, Metadata: h.metadata, Keeper: h.keeper, AwaitDropped: h.store.AwaitDropped, Closing: h.closing})
-	h.origins.Store(shard.FirstOrigin(peers.Member(), h.store.Starts()))
+	h.origins.Store(client.FirstOrigin(peers.Member(), h.store.Starts()))
 }
 
 // startMember begins to keep a lease. The sole member of a cluster has one afterwards; others do not wait for their peers.

@@ -103,7 +103,7 @@ func (v *VirtualHost) probeQueues() {
 	v.mu.RUnlock()
 	v.probedQueues += len(next)
 	for _, q := range next {
-		q.Probe()
+		q.Unwrap().Probe()
 	}
 }
 

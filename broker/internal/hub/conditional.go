@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -14,7 +15,7 @@ import (
 
 // A premise is a queue whose condition must hold until the catalogue has decided about its deletion.
 type premise struct {
-	queue     *shard.Queue
+	queue     *client.Queue
 	condition shard.Condition
 }
 
@@ -49,8 +50,8 @@ func (h *Hub) submitIf(ctx context.Context, r metadata.Request, premises []premi
 	return results, err
 }
 
-func claimDeletions(ctx context.Context, premises []premise) ([]*shard.DeletionClaim, error) {
-	claims := make([]*shard.DeletionClaim, len(premises))
+func claimDeletions(ctx context.Context, premises []premise) ([]*client.DeletionClaim, error) {
+	claims := make([]*client.DeletionClaim, len(premises))
 	errs := make([]error, min(len(premises), maxClaiming))
 	var claiming crash.Group
 	for first := range errs {
@@ -64,15 +65,15 @@ func claimDeletions(ctx context.Context, premises []premise) ([]*shard.DeletionC
 	return claims, cmp.Or(errs...)
 }
 
-func release(claims []*shard.DeletionClaim) {
+func release(claims []*client.DeletionClaim) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
-	shard.ReleaseDeletions(ctx, claims...)
+	client.ReleaseDeletions(ctx, claims...)
 }
 
 // releaseAfterOutcome releases the claims of a request that may still take effect, in the background. It has, or never will, once a
 // later request has had its turn.
-func (h *Hub) releaseAfterOutcome(claims []*shard.DeletionClaim) {
+func (h *Hub) releaseAfterOutcome(claims []*client.DeletionClaim) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if h.closed.Load() {

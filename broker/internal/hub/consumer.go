@@ -4,12 +4,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // Consume adds a consumer to a queue; deliveries begin at once, possibly before Consume returns unless Paused is set.
-func (v *VirtualHost) Consume(access *auth.Access, name string, o shard.ConsumerOptions) (*shard.Consumer, error) {
+func (v *VirtualHost) Consume(access *auth.Access, name string, o client.ConsumerOptions) (*client.Consumer, error) {
 	if err := access.Read(name); err != nil {
 		return nil, err
 	}
@@ -30,7 +31,7 @@ func refusesGet(a object.Arguments) bool {
 }
 
 // CountQueue returns the counts of a queue; zeros for a user without any permission on it.
-func CountQueue(access *auth.Access, q *shard.Queue) shard.QueueStats {
+func CountQueue(access *auth.Access, q *client.Queue) shard.QueueStats {
 	if access.See(q.Name()) != nil {
 		return shard.QueueStats{}
 	}

@@ -51,7 +51,7 @@ func openCounting(t *testing.T, fs vfs.FS, name string) (b *bench, peak func() i
 	count := func() {
 		if v := host.Load(); v != nil {
 			if q, err := v.Queue(name, 1); err == nil {
-				highest.Store(max(highest.Load(), int64(q.DeadInHand())))
+				highest.Store(max(highest.Load(), int64(q.Unwrap().DeadLetters().InHand())))
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -18,7 +19,7 @@ type deletionLocks struct {
 	kept     []object.Change              // those that are left to plan, in order
 	refused  map[object.Key]object.Result // changes whose condition does not hold
 	losses   map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
-	locked   []*shard.Queue
+	locked   []*client.Queue
 	premises []premise // of the kept changes
 	dryRun   bool      // check conditions, but lock nothing
 	silence  error     // why the leader of a shard gave no answer; no further one is asked
@@ -96,7 +97,7 @@ func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
 
 // ask is Queue.LockForDeletion. In a cluster it notes when the leader of the queue's shard gives no answer, which only a
 // condition needs.
-func (l *deletionLocks) ask(q *shard.Queue, c shard.Condition, lock bool, messages *int) (asked shard.LockResult, err error) {
+func (l *deletionLocks) ask(q *client.Queue, c shard.Condition, lock bool, messages *int) (asked client.LockResult, err error) {
 	if l.silence == nil {
 		asked, err = q.LockForDeletion(c, lock, messages)
 		if l.hub.keeper == nil || errcode.CodeOf(err) != errcode.Unavailable && !errors.Is(err, errcode.ErrClosed) {
@@ -105,14 +106,14 @@ func (l *deletionLocks) ask(q *shard.Queue, c shard.Condition, lock bool, messag
 		l.silence = err
 	}
 	if c == (shard.Condition{}) {
-		return shard.LockResult{}, nil
+		return client.LockResult{}, nil
 	}
 	l.failure = l.silence
-	return shard.LockResult{}, l.failure
+	return client.LockResult{}, l.failure
 }
 
 // add records a queue that is locked on a condition. A queue that another caller has locked is that caller's to unlock.
-func (l *deletionLocks) add(q *shard.Queue, c shard.Condition, asked shard.LockResult) {
+func (l *deletionLocks) add(q *client.Queue, c shard.Condition, asked client.LockResult) {
 	l.premises = append(l.premises, premise{q, c})
 	if asked.Mine {
 		l.locked = append(l.locked, q)
@@ -253,7 +254,7 @@ func (h *Hub) policyUses(policy object.Key) (n int) {
 	return n
 }
 
-func (h *Hub) queueOf(k object.Key) (*VirtualHost, *shard.Queue) {
+func (h *Hub) queueOf(k object.Key) (*VirtualHost, *client.Queue) {
 	if k.Kind != object.KindQueue {
 		return nil, nil
 	}

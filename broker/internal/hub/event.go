@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -17,7 +17,7 @@ import (
 // An eventSource is where an event has happened.
 type eventSource struct {
 	host  *VirtualHost
-	claim *shard.Claim // of the client id; nil for none
+	claim *client.Claim // of the client id; nil for none
 }
 
 // EventEnabled reports whether events of a kind are published in the virtual host.

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // Audit compares the hub's counters with its contents. No operation may be in flight.
 func (h *Hub) Audit() error {
-	var queues []*shard.Queue
+	var queues []*client.Queue
 	for _, v := range h.hosts {
 		queues = append(queues, v.Queues()...)
 	}
@@ -20,7 +21,7 @@ func (h *Hub) Audit() error {
 }
 
 // StateOf returns the shards' state of a virtual host.
-func StateOf(v *VirtualHost) *shard.Host { return v.state }
+func StateOf(v *VirtualHost) *client.Host { return v.state }
 
 // Review reviews the subscriptions of all sessions, as after a change of permissions.
 func Review(v *VirtualHost) { v.hub.review() }
@@ -57,7 +58,7 @@ func (v *VirtualHost) Contents() string {
 
 // LeadsAll reports whether the node takes requests for the metadata and for every shard.
 func (h *Hub) LeadsAll() bool {
-	return h.metadata.IsLeader() && !slices.ContainsFunc(h.store.Shards(), func(s *shard.Shard) bool { return s.CheckLeader() != nil })
+	return h.metadata.IsLeader() && !slices.ContainsFunc(h.store.Shards(), func(s *client.Shard) bool { return s.CheckLeader() != nil })
 }
 
 // Lost tells the node that the process at an address has ended.

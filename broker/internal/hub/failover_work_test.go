@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -211,17 +212,17 @@ func (f *failover) commit() {
 // commitSlowly is a transaction whose node stalls before the decision.
 func (f *failover) commitSlowly() {
 	n, id := f.nodeFor(failoverQueues[0]), record.TransactionID{1, byte(f.bodies), byte(f.bodies >> 8)}
-	var parts []*shard.Part
+	var parts []*client.Part
 	var copies []copyOf
 	for _, name := range failoverQueues {
 		q, err := n.host.Queue(name, 1)
 		check(f.T, err)
-		if slices.ContainsFunc(parts, func(p *shard.Part) bool { return p.Shard == q.Shard() }) {
+		if slices.ContainsFunc(parts, func(p *client.Part) bool { return p.Shard == q.Shard() }) {
 			continue
 		}
 		c, m := f.message(name)
 		m.Encoding, m.Owned = message.AMQP091, true
-		parts, copies = append(parts, &shard.Part{Shard: q.Shard(), Items: []shard.Enqueue{{Message: &m, Queue: q}}}), append(copies, c)
+		parts, copies = append(parts, &client.Part{Shard: q.Shard(), Part: shard.Part{Items: []shard.Enqueue{{Message: &m, Queue: q.Unwrap()}}}}), append(copies, c)
 	}
 	f.whole = append(f.whole, copies)
 	h, coordinator, stall := n.hub, parts[0].Shard, time.Duration(4000+f.rng.IntN(5000))*time.Millisecond

@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session/producer"
@@ -30,7 +31,7 @@ import (
 // Durable ones are objects of the catalogue and change through Hub.Apply; others (exclusive and transient queues,
 // transient exchanges and their bindings) exist here only and end with the process. For those of a cluster see transient.go.
 type VirtualHost struct {
-	state      *shard.Host
+	state      *client.Host
 	hub        *Hub
 	sessions   *session.Registry // MQTT
 	producers  *producer.Registry
@@ -49,34 +50,33 @@ type VirtualHost struct {
 
 	mu        sync.RWMutex
 	reserved  map[object.Key]struct{} // names that a change of the catalogue is creating; see names.go
-	queues    map[string]*shard.Queue
-	listed    queueList                              // the same queues
-	exclusive map[uint64]map[*shard.Queue]struct{}   // the exclusive ones among them, by their connection
-	watchers  map[*shard.Queue]map[*watcher]struct{} // see OnQueueRemoved; only queues that have any
-	owners    map[uint64]struct{}                    // in a cluster: the open connections that have declared an exclusive queue
-	replies   int                                    // number of queues for direct replies
+	queues    map[string]*client.Queue
+	listed    queueList                               // the same queues
+	exclusive map[uint64]map[*client.Queue]struct{}   // the exclusive ones among them, by their connection
+	watchers  map[*client.Queue]map[*watcher]struct{} // see OnQueueRemoved; only queues that have any
+	owners    map[uint64]struct{}                     // in a cluster: the open connections that have declared an exclusive queue
+	replies   int                                     // number of queues for direct replies
 }
 
-type routerTable = router.Table[*shard.Queue]
+type routerTable = router.Table[*client.Queue]
 
-var _ shard.Hooks = (*VirtualHost)(nil)
+var _ client.Hooks = (*VirtualHost)(nil)
 
 func (h *Hub) newHost(name string) *VirtualHost {
 	v := &VirtualHost{
-		state:     h.store.AddHost(name),
 		hub:       h,
-		router:    router.New[*shard.Queue](),
+		router:    router.New[*client.Queue](),
 		objects:   h.Budget().Open(budget.Objects, name),
-		exclusive: make(map[uint64]map[*shard.Queue]struct{}),
-		queues:    make(map[string]*shard.Queue),
-		watchers:  make(map[*shard.Queue]map[*watcher]struct{}),
+		exclusive: make(map[uint64]map[*client.Queue]struct{}),
+		queues:    make(map[string]*client.Queue),
+		watchers:  make(map[*client.Queue]map[*watcher]struct{}),
 	}
 	v.router.CountIn(v.objects)
 	if h.keeper != nil {
 		v.router.KeepAbandoned()
 		v.owners = make(map[uint64]struct{})
 	}
-	v.state.Hooks = v
+	v.state = h.store.AddHost(name, v)
 	v.publishers = &publish.Host{
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
 		DeadLetter: h.deadLetter, Attributes: h.attributes, Closing: h.closing,
@@ -111,8 +111,8 @@ func (v *VirtualHost) NewPublisher(o PublisherOptions) *Publisher {
 // NewAnnouncer makes a publisher for the broker's messages about itself.
 func (v *VirtualHost) NewAnnouncer() *Announcer { return v.publishers.NewAnnouncer() }
 
-// DeliverDue publishes delayed messages whose time has come; see shard.Hooks.
-func (v *VirtualHost) DeliverDue(from *shard.Shard, run []shard.DueMessage) {
+// DeliverDue publishes delayed messages whose time has come; see client.Hooks.
+func (v *VirtualHost) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 	v.publishers.DeliverDue(from, run)
 }
 
@@ -264,7 +264,7 @@ const declareAttempts = 100
 
 // DeclareQueue creates a queue unless it exists as declared, and returns it. One that is about to be removed counts
 // as gone, so that the returned queue stays until there is another reason to remove it.
-func (v *VirtualHost) DeclareQueue(ctx context.Context, access *auth.Access, d QueueDeclaration) (*shard.Queue, error) {
+func (v *VirtualHost) DeclareQueue(ctx context.Context, access *auth.Access, d QueueDeclaration) (*client.Queue, error) {
 	d.Spec.Arguments = catalog.WithoutUndefinedType(d.Spec.Arguments)
 	generated := !d.Passive && d.Name == ""
 	if generated {
@@ -316,7 +316,7 @@ func (v *VirtualHost) roomForQueue(name string) error {
 }
 
 // declared returns the queue of a declaration, and renews its lease.
-func (v *VirtualHost) declared(ctx context.Context, access *auth.Access, d QueueDeclaration) (*shard.Queue, error) {
+func (v *VirtualHost) declared(ctx context.Context, access *auth.Access, d QueueDeclaration) (*client.Queue, error) {
 	compare := v.equivalence()
 	if d.Passive {
 		if err := maySeeQueue(access, d.Name); err != nil {
@@ -350,7 +350,7 @@ func (v *VirtualHost) declared(ctx context.Context, access *auth.Access, d Queue
 }
 
 // makeQueue makes a queue unless there is one of its name. If it returns neither a queue nor an error, the caller looks for it.
-func (v *VirtualHost) makeQueue(ctx context.Context, d QueueDeclaration) (*shard.Queue, error) {
+func (v *VirtualHost) makeQueue(ctx context.Context, d QueueDeclaration) (*client.Queue, error) {
 	if d.Spec.Durable && !d.Exclusive {
 		d.Spec.Arguments = catalog.WithDefaultType(d.Spec, v.hub.hostSpec(v.Name()).DefaultQueueType)
 	}
@@ -389,7 +389,7 @@ func (v *VirtualHost) makeOwnQueue(ctx context.Context, d QueueDeclaration) erro
 	}
 	v.catchUpPolicies(q, seen)
 	v.router.AddQueue(d.Name, q)
-	q.BeginLease()
+	q.Unwrap().Removal().BeginExpiry()
 	return nil
 }
 
@@ -412,13 +412,13 @@ func locked(queue, vhost string) error {
 
 // Queue returns a queue that the connection may use. It checks no permission: FindQueue does, for requests about a
 // queue's existence.
-func (v *VirtualHost) Queue(name string, origin uint64) (*shard.Queue, error) {
+func (v *VirtualHost) Queue(name string, origin uint64) (*client.Queue, error) {
 	return v.queueFor(name, origin)
 }
 
 // FindQueue returns a queue that the connection may use. A user without any permission on that name is refused, whether the
 // queue exists or not. Publishers to the default exchange may learn of every queue, since mandatory messages reveal them.
-func (v *VirtualHost) FindQueue(access *auth.Access, name string, origin uint64) (*shard.Queue, error) {
+func (v *VirtualHost) FindQueue(access *auth.Access, name string, origin uint64) (*client.Queue, error) {
 	if err := maySeeQueue(access, name); err != nil {
 		return nil, err
 	}
@@ -433,7 +433,7 @@ func maySeeQueue(access *auth.Access, name string) error {
 }
 
 // queueFor is findQueue for a caller that goes on to use the queue, and so learns whether it exists. Only a refusal may wait.
-func (v *VirtualHost) queueFor(name string, origin uint64) (*shard.Queue, error) {
+func (v *VirtualHost) queueFor(name string, origin uint64) (*client.Queue, error) {
 	if q := v.LookupQueue(name); q != nil && q.MayUse(origin) {
 		return q, nil
 	}
@@ -441,7 +441,7 @@ func (v *VirtualHost) queueFor(name string, origin uint64) (*shard.Queue, error)
 }
 
 // findQueue returns a queue that a connection may use. In a cluster no node contradicts the result afterwards.
-func (v *VirtualHost) findQueue(ctx context.Context, name string, origin uint64) (*shard.Queue, error) {
+func (v *VirtualHost) findQueue(ctx context.Context, name string, origin uint64) (*client.Queue, error) {
 	if err := v.hub.AwaitLease(ctx); err != nil {
 		return nil, err
 	}
@@ -462,12 +462,12 @@ func (v *VirtualHost) findQueue(ctx context.Context, name string, origin uint64)
 }
 
 // Queues returns the queues, sorted by name, including those of MQTT sessions.
-func (v *VirtualHost) Queues() []*shard.Queue {
+func (v *VirtualHost) Queues() []*client.Queue {
 	v.mu.RLock()
 	out := slices.Collect(maps.Values(v.queues))
 	v.mu.RUnlock()
 	out = append(out, v.sessions.Queues()...)
-	slices.SortFunc(out, func(a, b *shard.Queue) int { return strings.Compare(a.Name(), b.Name()) })
+	slices.SortFunc(out, func(a, b *client.Queue) int { return strings.Compare(a.Name(), b.Name()) })
 	return out
 }
 

@@ -38,11 +38,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/scatter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
@@ -114,7 +116,7 @@ const ReasonRejected = "rejected"
 
 // Hub is one running broker. Its methods are safe for concurrent use.
 type Hub struct {
-	store          *shard.Store
+	store          *lifecycle.Store
 	logger         *slog.Logger
 	now            func() int64 // milliseconds since 1970
 	incarnation    string
@@ -236,14 +238,14 @@ func newHub(o Options) (*Hub, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.store = shard.NewStore(n, shard.Options{
-		Marker: node.NewShutdownMarker(o.FS, o.Dir), Keys: arguments.KeyReaders{Group: o.Group, Header: o.Header},
+	h.store = lifecycle.New(n, shard.Options{
+		Keys:            arguments.KeyReaders{Group: o.Group, Header: o.Header},
 		CompileSelector: o.compileSelector, Annotate: o.annotate,
-		Metadata: h.metadata.Ask, FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
+		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
 		AwaitRevision: func(revision uint64) bool { return h.metadata.AwaitRevision(nil, revision) },
-		Settings:      func(q *shard.Queue) shard.Settings { return hostOf(q).settings(q) },
-	})
+		Settings:      func(q *shard.Queue) shard.Settings { return hostOf(client.QueueOf(q)).settings(client.QueueOf(q)) },
+	}, h.metadata.Ask, node.NewShutdownMarker(o.FS, o.Dir))
 	h.running = h.store.Running()
 	h.authority = auth.New(h.Configuration)
 	h.parameters = h.Budget().Open(budget.Objects, "")
@@ -273,22 +275,22 @@ func (h *Hub) start() error {
 	if err := h.store.Start(h.metadata.Leads(), h.connect); err != nil {
 		return err
 	}
-	if err := transaction.Recover(h.store); err != nil {
+	if err := transaction.Recover(h.store.Store); err != nil {
 		return err
 	}
-	if err := migration.MoveRetained(h.store); err != nil {
+	if err := migration.MoveRetained(h.store.Store); err != nil {
 		return err
 	}
 	if err := h.store.Serve(); err != nil {
 		return err
 	}
 	if h.store.Replication() != nil {
-		h.running.Go(func() { transaction.RunResolver(h.store) }) // ends when the store stops
+		h.running.Go(func() { transaction.RunResolver(h.store.Store) }) // ends when the store stops
 	}
 	for _, v := range h.hosts {
 		v.serve()
 	}
-	if err := migration.MoveQueued(h.store); err != nil {
+	if err := migration.MoveQueued(h.store.Store); err != nil {
 		return err
 	}
 	h.store.BeginForwarding()
@@ -301,7 +303,7 @@ func (v *VirtualHost) serve() {
 	queues := slices.Collect(maps.Values(v.queues))
 	v.mu.RUnlock()
 	for _, q := range queues {
-		q.BeginLease()
+		q.Unwrap().Removal().BeginExpiry()
 	}
 	v.sessions.Serve()
 	v.producers.Serve()

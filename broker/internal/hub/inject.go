@@ -44,7 +44,7 @@ func (v *VirtualHost) holdTransientQueue(f func()) {
 	v.mu.RLock()
 	q := v.listed.all[len(v.listed.all)-1]
 	v.mu.RUnlock()
-	if locked, ok := q.LockTransient(); ok {
+	if locked, ok := q.Unwrap().LockTransient(); ok {
 		defer locked.Unlock()
 		f()
 	}

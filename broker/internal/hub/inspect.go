@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -53,12 +53,12 @@ type QueueTotals struct {
 }
 
 // Totals returns the sums over all queues, without a list of them.
-func (h *Hub) Totals() QueueTotals { return h.sum(func(*shard.Queue) bool { return true }) }
+func (h *Hub) Totals() QueueTotals { return h.sum(func(*client.Queue) bool { return true }) }
 
 // LedTotals is Totals for the queues that this node leads: those of all nodes add up to the cluster's.
 func (h *Hub) LedTotals() QueueTotals { return h.sum(h.Leads) }
 
-func (h *Hub) sum(counts func(*shard.Queue) bool) (t QueueTotals) {
+func (h *Hub) sum(counts func(*client.Queue) bool) (t QueueTotals) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for _, v := range h.hosts {
@@ -79,7 +79,7 @@ func (h *Hub) sum(counts func(*shard.Queue) bool) (t QueueTotals) {
 	return t
 }
 
-func (t *QueueTotals) add(q *shard.Queue) {
+func (t *QueueTotals) add(q *client.Queue) {
 	m := q.Metrics()
 	t.Queues++
 	t.Ready += m.Ready

@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -18,7 +19,7 @@ import (
 )
 
 // hostOf returns the virtual host of a queue.
-func hostOf(q *shard.Queue) *VirtualHost { return q.Hooks().(*VirtualHost) }
+func hostOf(q *client.Queue) *VirtualHost { return q.Hooks().(*VirtualHost) }
 
 // install applies changes of the catalogue to the running broker.
 func (h *Hub) install(changes []catalog.Change) {
@@ -105,7 +106,7 @@ func (h *Hub) removeHost(name string) error {
 		return nil
 	}
 	v.objects.Close()
-	h.store.RemoveHost(v.state)
+	v.state.Remove()
 	err := v.state.Drop()() // a new host of the name waits for metadata.Store.change, like all changes of the metadata
 	h.running.Go(v.end)     // ends when its queues and sessions are gone
 	return err
@@ -170,14 +171,14 @@ func (v *VirtualHost) installQueue(c catalog.Change, o *object.Object) error {
 		before := queueSize(q)
 		q.SetSpec(spec)
 		v.objects.Add(queueSize(q) - before)
-		q.Reconfigure()
+		q.Unwrap().Reconfigure()
 	}
 	return nil
 }
 
 // addDeclared makes the running queue of an object. In a cluster each lives in a shard, and stays there when the node starts
 // without peers: the log of the shard has its id.
-func (v *VirtualHost) addDeclared(o *object.Object, spec object.QueueSpec, life *catalog.Lifetime) *shard.Queue {
+func (v *VirtualHost) addDeclared(o *object.Object, spec object.QueueSpec, life *catalog.Lifetime) *client.Queue {
 	logged := spec.Durable || v.hub.keeper != nil || v.hub.FeatureLevel() >= feature.Forwarding
 	identity := shard.Identity{Declared: true, ID: o.ID, Durable: logged}
 	if life != nil {
@@ -188,7 +189,7 @@ func (v *VirtualHost) addDeclared(o *object.Object, spec object.QueueSpec, life 
 	v.addLocked(q)
 	v.mu.Unlock()
 	v.router.Post(func(r *routerTable) { r.AddQueue(o.Name, q) })
-	q.BeginLease() // or VirtualHost.serve does
+	q.Unwrap().Removal().BeginExpiry() // or VirtualHost.serve does
 	return q
 }
 
@@ -248,14 +249,14 @@ func deletion(kind object.Kind, vhost, name string, d object.Deletion) object.Ch
 }
 
 // undeclareQueue deletes the object of a queue, but not a later one of the same name. The queue is locked, unless there is no condition.
-func (h *Hub) undeclareQueue(ctx context.Context, q *shard.Queue, c shard.Condition) error {
+func (h *Hub) undeclareQueue(ctx context.Context, q *client.Queue, c shard.Condition) error {
 	if c == (shard.Condition{}) {
 		return h.applyOne(ctx, deletionOfQueue(q))
 	}
 	return outcome(h.submitIf(ctx, h.clientRequest(deletionOfQueue(q)), []premise{{q, c}}))
 }
 
-func deletionOfQueue(q *shard.Queue) object.Change {
+func deletionOfQueue(q *client.Queue) object.Change {
 	c := deletion(object.KindQueue, q.VirtualHost(), q.Name(), object.DeleteAlways)
 	c.ID = q.Identity()
 	return c

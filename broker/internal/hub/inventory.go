@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
@@ -58,7 +58,7 @@ func (v *VirtualHost) Router() *router.Table[*Queue] { return v.router }
 // Retained returns the retained messages. The caller must not change them.
 func (v *VirtualHost) Retained() *retain.Store { return v.state.Retained() }
 
-// LoadRetained replaces the stubs among retained messages by their messages; see shard.Host.LoadRetained.
+// LoadRetained replaces the stubs among retained messages by their messages; see client.Host.LoadRetained.
 func (v *VirtualHost) LoadRetained(page []*message.Message) []*message.Message {
 	return v.state.LoadRetained(page)
 }
@@ -89,8 +89,8 @@ func (v *VirtualHost) Tap(ctx context.Context, access *auth.Access, filter strin
 	if v.Clustered() {
 		return v.sessions.Tap(ctx, access, filter, sink)
 	}
-	q := v.state.NewTap()
-	c, err := q.Join(shard.ConsumerOptions{Sink: sink, NoAck: true})
+	q := v.state.NewPlaceholder("", nil)
+	c, err := q.Join(client.ConsumerOptions{Sink: sink, NoAck: true})
 	if err != nil {
 		return nil, err
 	}

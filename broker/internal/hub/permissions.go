@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
@@ -55,6 +55,6 @@ func (h *Hub) review() {
 }
 
 // Withhold returns the deliveries that the user of a session may have.
-func (v *VirtualHost) Withhold(q *shard.Queue, c *shard.Consumer, ds []queue.Delivery) []queue.Delivery {
+func (v *VirtualHost) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Delivery) []queue.Delivery {
 	return v.sessions.Withhold(q, c, ds)
 }

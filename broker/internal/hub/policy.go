@@ -24,7 +24,7 @@ func (v *VirtualHost) followPolicies(changes []catalog.Change) {
 	v.policyChanges.Add(1) // first: a queue that the list lacks finds the number changed
 	for _, q := range v.AppendQueues(nil) {
 		if effect.Queue(q.Name(), q.Spec().Arguments) {
-			q.Configure(v.settings(q))
+			q.Unwrap().Configure(v.settings(q))
 		}
 		v.hub.metadata.CountChangeStep()
 	}
@@ -38,7 +38,7 @@ func (v *VirtualHost) followPolicies(changes []catalog.Change) {
 // catchUpPolicies follows the addition of a queue that is no object. Seen is policyChanges before the queue was made.
 func (v *VirtualHost) catchUpPolicies(q *Queue, seen uint64) {
 	if v.policyChanges.Load() != seen {
-		q.Reconfigure()
+		q.Unwrap().Reconfigure()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
@@ -12,7 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-func (v *VirtualHost) newQueue(name string, spec object.QueueSpec, i shard.Identity) *shard.Queue {
+func (v *VirtualHost) newQueue(name string, spec object.QueueSpec, i shard.Identity) *client.Queue {
 	v.hub.unknown.warn(v.hub.logger, catalog.UnknownQueueArguments(spec.Arguments), "vhost", v.Name(), "queue", name)
 	v.hub.Stats().Churn.QueuesCreated.Add(1)
 	q := v.state.NewQueue(name, spec, i)
@@ -21,7 +22,7 @@ func (v *VirtualHost) newQueue(name string, spec object.QueueSpec, i shard.Ident
 }
 
 // settings returns the current settings of a queue.
-func (v *VirtualHost) settings(q *shard.Queue) shard.Settings {
+func (v *VirtualHost) settings(q *client.Queue) shard.Settings {
 	a := v.applied(q).Arguments
 	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, v.hub.Configuration()), Timeout: -1}
 	s.DeadLetter = v.publishers.DeadLetterExchange(q, a)
@@ -34,13 +35,13 @@ func (v *VirtualHost) settings(q *shard.Queue) shard.Settings {
 }
 
 // applied returns a queue's arguments with the policies that apply to it; those of topic policies are defaults.
-func (v *VirtualHost) applied(q *shard.Queue) policy.Applied {
+func (v *VirtualHost) applied(q *client.Queue) policy.Applied {
 	defaults := v.hub.authority.QueueArguments(v.Name(), q.Name())
 	return v.policies.Queue(q.Name(), q.Spec().Arguments, defaults)
 }
 
 // equivalent compares a declaration with the queue, by RabbitMQ's rules and with its error texts.
-func equivalent(q *shard.Queue, d QueueDeclaration, compare catalog.Equivalence) error {
+func equivalent(q *client.Queue, d QueueDeclaration, compare catalog.Equivalence) error {
 	spec := q.Spec()
 	differ := func(field string, want, have any) error {
 		return errcode.Errorf(errcode.Precondition, "inequivalent arg '%s' for queue '%s' in vhost '%s': received '%v' but current is '%v'", field, q.Name(), q.VirtualHost(), want, have)
@@ -60,7 +61,7 @@ func equivalent(q *shard.Queue, d QueueDeclaration, compare catalog.Equivalence)
 }
 
 // DeadLetterQueue returns the queue that gets a queue's dead letters through the default exchange; empty for none.
-func (v *VirtualHost) DeadLetterQueue(q *shard.Queue) string {
+func (v *VirtualHost) DeadLetterQueue(q *client.Queue) string {
 	a := v.applied(q).Arguments
 	key, _, _ := a.Text("x-dead-letter-routing-key")
 	if exchange, has, _ := a.Text("x-dead-letter-exchange"); has && exchange == "" {
@@ -69,7 +70,7 @@ func (v *VirtualHost) DeadLetterQueue(q *shard.Queue) string {
 	return ""
 }
 
-func (v *VirtualHost) info(q *shard.Queue) QueueInfo {
+func (v *VirtualHost) info(q *client.Queue) QueueInfo {
 	m := q.Metrics()
 	info := QueueInfo{
 		VirtualHost: v.Name(), Name: q.Name(), Spec: q.Spec(), Exclusive: q.Exclusive(), Session: q.IsSession(), Leader: v.hub.LeaderOf(q), Led: v.hub.Leads(q),

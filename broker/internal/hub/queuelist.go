@@ -18,7 +18,7 @@ func (v *VirtualHost) addLocked(q *Queue) {
 	if isReplyQueue(q.Name()) {
 		v.replies++
 	}
-	if origin := q.Owner(); origin != 0 {
+	if origin := q.ExclusiveTo(); origin != 0 {
 		if v.exclusive[origin] == nil {
 			v.exclusive[origin] = make(map[*Queue]struct{})
 		}
@@ -37,8 +37,8 @@ func (v *VirtualHost) removeLocked(q *Queue) {
 	if isReplyQueue(q.Name()) {
 		v.replies--
 	}
-	if delete(v.exclusive[q.Owner()], q); len(v.exclusive[q.Owner()]) == 0 {
-		delete(v.exclusive, q.Owner())
+	if delete(v.exclusive[q.ExclusiveTo()], q); len(v.exclusive[q.ExclusiveTo()]) == 0 {
+		delete(v.exclusive, q.ExclusiveTo())
 	}
 	v.listed.remove(q)
 	v.objects.Add(-queueSize(q))

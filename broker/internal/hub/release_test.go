@@ -204,7 +204,7 @@ func (b *bench) storeTransactions(name func(string) string) {
 			m := amqpMessage(outcome)
 			m.Key, m.Encoding = key, message.AMQP091
 			part := parts.Part(host.Store().ShardFor("/", key))
-			part.Delays = append(part.Delays, shard.Enqueue{Message: &m, Delay: &shard.Delay{Host: host, Due: time.Now().Add(240 * time.Hour).UnixMilli()}})
+			part.Delays = append(part.Delays, shard.Enqueue{Message: &m, Delay: &shard.Delay{Host: host.State(), Due: time.Now().Add(240 * time.Hour).UnixMilli()}})
 		}
 		for _, part := range parts {
 			check(b.T, <-part.Prepare(id, parts[0].Shard))

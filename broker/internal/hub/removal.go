@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -37,7 +38,7 @@ func (v *VirtualHost) ExpireQueue(ctx context.Context, access *auth.Access, name
 	return err
 }
 
-func (v *VirtualHost) lockAndDelete(ctx context.Context, q *shard.Queue, ifUnused, ifEmpty bool) (messages int, err error) {
+func (v *VirtualHost) lockAndDelete(ctx context.Context, q *client.Queue, ifUnused, ifEmpty bool) (messages int, err error) {
 	c := shard.Condition{Unused: ifUnused}
 	if ifEmpty {
 		c.Without = shard.WaitingMessages
@@ -64,7 +65,7 @@ func (v *VirtualHost) lockAndDelete(ctx context.Context, q *shard.Queue, ifUnuse
 }
 
 // deleteLockedQueue removes a queue that is locked for deletion. After an error it still exists, and is still locked.
-func (v *VirtualHost) deleteLockedQueue(ctx context.Context, q *shard.Queue, c shard.Condition) error {
+func (v *VirtualHost) deleteLockedQueue(ctx context.Context, q *client.Queue, c shard.Condition) error {
 	if q.Durable() {
 		if err := v.hub.undeclareQueue(ctx, q, c); err != nil {
 			return err
@@ -74,12 +75,12 @@ func (v *VirtualHost) deleteLockedQueue(ctx context.Context, q *shard.Queue, c s
 	return nil
 }
 
-// Remove deletes a transient queue; see shard.Hooks.
-func (v *VirtualHost) Remove(q *shard.Queue) { v.removeTransient(q) }
+// Remove deletes a transient queue; see client.Hooks.
+func (v *VirtualHost) Remove(q *client.Queue) { v.removeTransient(q) }
 
 // removeTransient deletes transient queues. In a cluster without a quorum it returns before they are gone.
-func (v *VirtualHost) removeTransient(queues ...*shard.Queue) {
-	var shared []*shard.Queue
+func (v *VirtualHost) removeTransient(queues ...*client.Queue) {
+	var shared []*client.Queue
 	for _, q := range queues {
 		if v.hub.keeper != nil && q.Declared() {
 			shared = append(shared, q)
@@ -93,7 +94,7 @@ func (v *VirtualHost) removeTransient(queues ...*shard.Queue) {
 }
 
 // remove removes a queue from the virtual host: first its bindings, then its consumers, which are notified.
-func (v *VirtualHost) remove(q *shard.Queue) {
+func (v *VirtualHost) remove(q *client.Queue) {
 	v.mu.Lock()
 	v.removeLocked(q)
 	watchers := v.watchers[q]
@@ -131,7 +132,7 @@ func (v *VirtualHost) OnQueueRemoved(name string, removed func()) (stop func(), 
 	}, true
 }
 
-func (v *VirtualHost) watchLocked(q *shard.Queue, removed func()) *watcher {
+func (v *VirtualHost) watchLocked(q *client.Queue, removed func()) *watcher {
 	w := &watcher{removed}
 	if v.watchers[q] == nil {
 		v.watchers[q] = make(map[*watcher]struct{})
@@ -142,14 +143,14 @@ func (v *VirtualHost) watchLocked(q *shard.Queue, removed func()) *watcher {
 
 // RemoveUnused removes an unused queue that is locked for deletion. If that cannot be stored, clients may use the
 // queue until the next attempt.
-func (v *VirtualHost) RemoveUnused(q *shard.Queue) {
+func (v *VirtualHost) RemoveUnused(q *client.Queue) {
 	// No other connection can begin to use an exclusive queue, so its removal needs no claim.
 	err := v.deleteLockedQueue(context.Background(), q, shard.Condition{Unused: !q.Exclusive()})
 	if err == nil || errors.Is(err, errcode.ErrClosed) {
 		return
 	}
 	v.hub.logger.Warn("cannot remove unused queue, retrying", "vhost", v.Name(), "queue", q.Name(), "error", err)
-	q.PostponeRemoval()
+	q.Unwrap().Removal().PostponeRemoval()
 }
 
 // RemoveExclusiveQueues removes the exclusive queues of a connection. The connection's endpoint calls it when the

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -14,7 +15,7 @@ const ReplyTo = catalog.ReplyTo
 
 // ConsumeReplies makes a queue for replies and its only consumer; the queue ends with the consumer. Its name, which
 // cannot be guessed, is the permission to publish to it.
-func (v *VirtualHost) ConsumeReplies(o shard.ConsumerOptions) (*shard.Consumer, error) {
+func (v *VirtualHost) ConsumeReplies(o client.ConsumerOptions) (*client.Consumer, error) {
 	if v.hub.keeper == nil {
 		return v.ConsumeLocalReplies(o)
 	}
@@ -34,7 +35,7 @@ func replyQueue(origin uint64) QueueDeclaration {
 }
 
 // ConsumeLocalReplies is ConsumeReplies for replies that only this node publishes.
-func (v *VirtualHost) ConsumeLocalReplies(o shard.ConsumerOptions) (*shard.Consumer, error) {
+func (v *VirtualHost) ConsumeLocalReplies(o client.ConsumerOptions) (*client.Consumer, error) {
 	d := replyQueue(o.Origin)
 	if err := v.admit(object.KindQueue, d.Name, nil); err != nil {
 		return nil, err
@@ -46,7 +47,7 @@ func (v *VirtualHost) ConsumeLocalReplies(o shard.ConsumerOptions) (*shard.Consu
 	v.mu.Unlock()
 	v.catchUpPolicies(q, seen)
 	v.router.AddQueue(q.Name(), q)
-	q.BeginLease()
+	q.Unwrap().Removal().BeginExpiry()
 	return q.Join(o)
 }
 

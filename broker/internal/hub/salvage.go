@@ -11,8 +11,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -162,7 +162,7 @@ func (x *examiner) listQueues(h *Hub) {
 }
 
 // nameOf describes a queue of a shard; it is empty for one that was deleted.
-func (x *examiner) nameOf(s shard.Examined, id uint64) string {
+func (x *examiner) nameOf(s lifecycle.Examined, id uint64) string {
 	if name := cmp.Or(s.Sessions[id], x.names[id]); name != "" || id <= x.trusted {
 		return name
 	}
@@ -173,7 +173,7 @@ func (x *examiner) nameOf(s shard.Examined, id uint64) string {
 const maxNamed = 20
 
 // report lists what a shard has lost.
-func (x *examiner) report(s shard.Examined) {
+func (x *examiner) report(s lifecycle.Examined) {
 	if id := int(s.Group.ID()); id < len(x.groups) && x.groups[id].Sound != math.MaxUint64 {
 		var names []string
 		for _, q := range s.Declared {
@@ -199,7 +199,7 @@ func (x *examiner) report(s shard.Examined) {
 	}
 }
 
-func (x *examiner) loseQueued(s shard.Examined, counts map[uint64]int) {
+func (x *examiner) loseQueued(s lifecycle.Examined, counts map[uint64]int) {
 	for _, id := range slices.Sorted(maps.Keys(counts)) {
 		if name := x.nameOf(s, id); name != "" && counts[id] > 0 {
 			x.lose("%s of %s", counted(counts[id], "message", "messages"), name)
@@ -220,7 +220,7 @@ func lengthOf(items *queue.Snapshot) (n int) {
 }
 
 // save makes the salvaged states the checkpoints of their groups, so that no start meets the gaps.
-func (x *examiner) save(h *Hub, shards []shard.Examined) error {
+func (x *examiner) save(h *Hub, shards []lifecycle.Examined) error {
 	unknown := make(map[uint64]int) // numbers of messages by queue id
 	for _, s := range shards {
 		for _, q := range s.State.Queues {
@@ -277,7 +277,7 @@ func (x *examiner) saveMetadata(h *Hub, unknown map[uint64]int) (ids map[uint64]
 	return ids, err
 }
 
-func (x *examiner) count(h *Hub, shards []shard.Examined) {
+func (x *examiner) count(h *Hub, shards []lifecycle.Examined) {
 	x.Objects = len(h.metadata.All(""))
 	for _, s := range shards {
 		for _, q := range slices.Concat(s.State.Queues, s.State.DeadLetters) {

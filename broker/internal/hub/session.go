@@ -5,17 +5,18 @@ import (
 	"crypto/rand"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // OpenProducer returns a user's producer of a name, and makes it if there is none. Expiry is for how many seconds it
 // is kept after a restart if it is not opened; session.Never is for ever. The caller ends it, or leaves it. A
-// producer of another user with that name ends. Yield is that of shard.ClaimOptions.
+// producer of another user with that name ends. Yield is that of client.ClaimOptions.
 func (v *VirtualHost) OpenProducer(ctx context.Context, owner auth.Identity, name string, expiry uint32, yield func(lost bool)) (*Producer, error) {
 	return v.producers.Open(ctx, owner, name, expiry, yield)
 }
@@ -25,9 +26,9 @@ func (v *VirtualHost) Clustered() bool { return v.state.Clustered() }
 
 // MayPublishWill reports whether the user of a session may still publish its will, as it could when the client
 // connected. For an unknown user, as in older logs, it returns true.
-func (v *VirtualHost) MayPublishWill(s *shard.Session, m *message.Message) bool {
+func (v *VirtualHost) MayPublishWill(s *state.Session, m *message.Message) bool {
 	owner := s.Identity()
-	return owner == "" || v.mayPublish(v.hub.authority.AccessOf(owner, v.Name(), s.Client()), m)
+	return owner == "" || v.mayPublish(v.hub.authority.AccessOf(owner, v.Name(), state.ClientOf(s.ClientID())), m)
 }
 
 // mayPublish reports whether a client, nil for a deleted user, may publish a message.
@@ -45,16 +46,16 @@ func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 }
 
 // KeepWill keeps the will of a client until Release.
-func (v *VirtualHost) KeepWill(access *auth.Access, w *shard.Will) (*KeptWill, error) {
+func (v *VirtualHost) KeepWill(access *auth.Access, w *record.Will) (*KeptWill, error) {
 	// The result in the log must be known, so no context ends this.
-	s, err := v.state.BeginSession(context.Background(), shard.SessionOptions{ClientID: shard.KeptWillID + rand.Text() + "\x00" + access.ClientID(), Owner: access.Identity()}, true)
+	s, err := v.state.BeginSession(context.Background(), nil, client.SessionOptions{ClientID: state.KeptWillID + rand.Text() + "\x00" + access.ClientID(), Owner: access.Identity(), Durable: true})
 	if err != nil {
 		return nil, err
 	}
 	k := &KeptWill{s}
 	_, _, err = s.ReplaceWill(w)
 	if err == nil && v.state.Deleted() { // before its end dropped the shard's sessions, or after
-		err = errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", v.Name())
+		err = v.state.ErrDeleted()
 	}
 	if err != nil {
 		k.Release() //nolint:errcheck // the first error is returned, and the next start ends the session
@@ -79,7 +80,7 @@ func (v *VirtualHost) MaySubscribe(access *auth.Access, filter string) error {
 // which no client connects. It is released when the connection has ended; the next start publishes wills that were not released.
 
 // KeptWill is the will of a connection whose session is not in the log.
-type KeptWill struct{ session *shard.Session }
+type KeptWill struct{ session client.Session }
 
 // Publish publishes the will from the log, as soon as the disk has room. Release follows.
 func (k *KeptWill) Publish() error { return k.session.PublishWill() }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -192,7 +193,7 @@ func TestDeletedQueueReleasesPreparedMessages(t *testing.T) {
 	check(t, err)
 	m := durable("prepared")
 	m.Encoding, m.Owned = message.AMQP091, true
-	part := shard.Part{Shard: q.Shard(), Items: []shard.Enqueue{{Message: &m, Queue: q}}}
+	part := client.Part{Shard: q.Shard(), Part: shard.Part{Items: []shard.Enqueue{{Message: &m, Queue: q.Unwrap()}}}}
 	check(t, <-part.Prepare(record.TransactionID{1}, part.Shard))
 	b.apply(deletion(object.KindQueue, "/", "q", object.DeleteAlways), false)
 	check(t, b.hub.Audit())

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -22,7 +23,7 @@ import (
 const discardInterval = time.Second
 
 // makeSharedQueue is makeQueue in a cluster, for a queue of any kind.
-func (v *VirtualHost) makeSharedQueue(ctx context.Context, d QueueDeclaration) (*shard.Queue, error) {
+func (v *VirtualHost) makeSharedQueue(ctx context.Context, d QueueDeclaration) (*client.Queue, error) {
 	o, err := object.New(object.KindQueue, v.Name(), d.Name, d.Spec)
 	if err != nil {
 		return nil, err
@@ -48,7 +49,7 @@ func (v *VirtualHost) makeSharedQueue(ctx context.Context, d QueueDeclaration) (
 
 // created returns the queue with an id, which a declaration has made. If another client has deleted it already, it returns one
 // that has ended: making it again would let one declaration take effect twice.
-func (v *VirtualHost) created(d QueueDeclaration, id uint64) *shard.Queue {
+func (v *VirtualHost) created(d QueueDeclaration, id uint64) *client.Queue {
 	v.mu.Lock()
 	q := v.queues[d.Name]
 	exists := q != nil && q.Identity() == id
@@ -64,7 +65,7 @@ func (v *VirtualHost) created(d QueueDeclaration, id uint64) *shard.Queue {
 }
 
 // discardIfAbandoned deletes a new exclusive queue of this process whose connection has ended: its declaration took effect late.
-func (v *VirtualHost) discardIfAbandoned(q *shard.Queue, life *catalog.Lifetime) {
+func (v *VirtualHost) discardIfAbandoned(q *client.Queue, life *catalog.Lifetime) {
 	if v.hub.keeper == nil || life == nil || life.Origin == 0 || !slices.Contains(life.Processes, v.hub.store.Replication().Self().ID) {
 		return
 	}
@@ -77,7 +78,7 @@ func (v *VirtualHost) discardIfAbandoned(q *shard.Queue, life *catalog.Lifetime)
 }
 
 // discard deletes queues of the catalogue in the background, and closes the channel when they are gone or the broker stops.
-func (h *Hub) discard(queues ...*shard.Queue) <-chan struct{} {
+func (h *Hub) discard(queues ...*client.Queue) <-chan struct{} {
 	done := make(chan struct{})
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -100,7 +101,7 @@ func (h *Hub) discard(queues ...*shard.Queue) <-chan struct{} {
 }
 
 // tryToDiscard reports whether no further attempt is needed.
-func (h *Hub) tryToDiscard(queues []*shard.Queue) bool {
+func (h *Hub) tryToDiscard(queues []*client.Queue) bool {
 	changes := make([]object.Change, len(queues))
 	for i, q := range queues {
 		changes[i] = deletionOfQueue(q)
@@ -125,7 +126,7 @@ func (h *Hub) awaitDiscard(done <-chan struct{}) {
 }
 
 // awaitCatalogue lets a member's catalogue advance, when a shard has deleted a queue that the node still lists.
-func (v *VirtualHost) awaitCatalogue(q *shard.Queue) {
+func (v *VirtualHost) awaitCatalogue(q *client.Queue) {
 	if progress := v.hub.metadata.Progress(); v.has(q) {
 		select {
 		case <-progress:

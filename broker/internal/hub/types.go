@@ -1,7 +1,10 @@
 package hub
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
@@ -13,22 +16,22 @@ import (
 
 // Types of queues and consumers for endpoints, which import only this package.
 type (
-	Queue           = shard.Queue
+	Queue           = client.Queue
 	QueueStats      = shard.QueueStats
-	Consumer        = shard.Consumer
-	ConsumerOptions = shard.ConsumerOptions
-	ConsumerInfo    = shard.ConsumerInfo
-	Located         = shard.Located
+	Consumer        = client.Consumer
+	ConsumerOptions = client.ConsumerOptions
+	ConsumerInfo    = client.ConsumerInfo
+	Located         = client.Located
 	QueueMetrics    = shard.QueueMetrics
-	Sink            = shard.Sink
-	CreditSink      = shard.CreditSink
-	Range           = shard.Range
-	Settlement      = shard.Settlement
+	Sink            = client.Sink
+	CreditSink      = client.CreditSink
+	Range           = client.Range
+	Settlement      = client.Settlement
 	Confirmation    = batch.Confirmation
 	Refusal         = batch.Refusal
-	Subscription    = shard.Subscription
+	Subscription    = state.Subscription
 	Producer        = producer.Producer
-	Will            = shard.Will
+	Will            = record.Will
 	Stats           = counters.Totals
 )
 
@@ -63,4 +66,4 @@ const NeverExpires = session.Never
 func IsInDoubt(err error) bool { return transaction.IsInDoubt(err) }
 
 // ErrClaimLost refuses the requests of a client that another node may serve by now. It must not be answered: the client repeats them there.
-var ErrClaimLost = shard.ErrClaimLost
+var ErrClaimLost = client.ErrClaimLost

@@ -49,7 +49,7 @@ func describeSession(r sessionRow) client.Session {
 	m := r.Queue().Metrics()
 	out := client.Session{
 		VirtualHost: r.Queue().VirtualHost(), ClientID: r.ClientID(), User: r.Identity().User(), Connection: r.Origin(),
-		Persistent: r.IsPersistent(), ExpirySeconds: r.Expires(), Ready: m.Ready, Unacked: m.Unacked, Bytes: m.Bytes,
+		Persistent: r.IsPersistent(), ExpirySeconds: r.Expiry(), Ready: m.Ready, Unacked: m.Unacked, Bytes: m.Bytes,
 		Subscriptions: []client.Subscription{},
 	}
 	for _, sub := range r.List() {

@@ -98,3 +98,15 @@ func (l *Layout) Grow(shards int, revision uint64) (*Layout, error) {
 	}
 	return &Layout{tables: append(slices.Clip(l.tables), next)}, nil
 }
+
+// Hash spreads names over shards; it is part of the format of a data directory, so it is FNV-1a and not maphash.
+func Hash(parts ...string) uint64 {
+	h := uint64(14695981039346656037)
+	for _, p := range parts {
+		for i := range len(p) {
+			h = (h ^ uint64(p[i])) * 1099511628211
+		}
+		h = (h ^ 0xff) * 1099511628211
+	}
+	return h
+}

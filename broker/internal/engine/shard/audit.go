@@ -5,46 +5,37 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
-
-// Checkpoint makes a checkpoint of every group, even while entries are on their way to the log.
-func (st *Store) Checkpoint() {
-	st.compactor.CheckpointAll()
-}
 
 // Audit compares the store's counters with the contents of the store and its queues, of which it knows only durable
 // ones. No operation may be under way.
 func (st *Store) Audit(queues []*Queue) error {
 	var errs []error
-	waiting := make(map[*Host]int64)
+	waiting := make(map[*state.Host]int64)
 	for _, s := range st.shards {
 		s.Ask(func(s *Shard) {
 			if err := s.Group().Audit(); err != nil {
-				errs = append(errs, fmt.Errorf("shard %d: %w", s.number, err))
+				errs = append(errs, fmt.Errorf("shard %d: %w", s.Number(), err))
 			}
-			s.eachDelayed(func(d delayed) { waiting[d.host]++ })
-			for _, w := range s.wills {
-				if w.due == never {
-					waiting[w.host]--
-				}
-			}
+			s.Replica.Delays.Each(func(d state.Delayed) { waiting[d.Host]++ })
 		})
 	}
 	memory, bodies := int64(0), int64(0)
 	st.transientDelays.Each(func(f delay.Message[*Host]) {
-		waiting[f.Host]++
+		waiting[f.Host.Host]++
 		memory += f.Size()
 	})
-	for _, h := range st.hosts {
-		if n := h.delayed.Load(); n != waiting[h] {
-			errs = append(errs, fmt.Errorf("vhost %q counts %d delayed messages and has %d", h.name, n, waiting[h]))
+	for _, h := range st.replicas.Hosts() {
+		if n := int64(h.Delayed()); n != waiting[h] {
+			errs = append(errs, fmt.Errorf("vhost %q counts %d delayed messages and has %d", h.Name(), n, waiting[h]))
 		}
 	}
 	for _, q := range queues {
 		q.send(localStep(func(q *Queue, _ int64) {
-			inMemory, inCache := q.bodyBytes()
+			inMemory, inCache := bodyBytes(q)
 			if inMemory != q.held {
 				errs = append(errs, fmt.Errorf("queue %q counts %d bytes in memory and has %d", q.name, q.held, inMemory))
 			}
@@ -62,7 +53,7 @@ func (st *Store) Audit(queues []*Queue) error {
 
 // bodyBytes returns the size of the messages that are in memory only, with their annotations, and of the durable
 // ones that are in memory as well.
-func (q *Queue) bodyBytes() (inMemory, inCache int64) {
+func bodyBytes(q *Queue) (inMemory, inCache int64) {
 	add := func(it *queue.Item) {
 		switch {
 		case !it.Durable:
@@ -71,30 +62,18 @@ func (q *Queue) bodyBytes() (inMemory, inCache int64) {
 			inCache += int64(it.Size)
 		}
 	}
-	q.state.Each(add)
-	q.state.EachAnnotation(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
-	if q.dead.Pending() != nil {
-		q.dead.Pending().Each(add)
+	q.Items().Each(add)
+	q.Items().EachAnnotation(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
+	if q.log.Dead.Pending() != nil {
+		q.log.Dead.Pending().Each(add)
 	}
 	return inMemory, inCache
-}
-
-// DeadInHand returns how many dead items the queue keeps, on their way to the exchange or until their settlement is in the log.
-func (q *Queue) DeadInHand() (n int) {
-	q.do(func(q *Queue, _ int64) {
-		n = len(q.settling.Items())
-		q.dead.EachSent(func(*queue.Item) { n++ })
-		if q.deadLetter != nil {
-			n = max(n, q.deadLetter.Waiting())
-		}
-	})
-	return n
 }
 
 // DedupEntries returns how many deduplication entries the shards have.
 func (st *Store) DedupEntries() (n int) {
 	for _, s := range st.shards {
-		s.Ask(func(s *Shard) { n += len(s.dedup) })
+		s.Ask(func(s *Shard) { n += len(s.Replica.Dedup.Table) })
 	}
 	return n
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/body"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
@@ -18,7 +20,7 @@ func (s *Shard) load(q *Queue, ds []queue.Delivery) (first error) {
 		if err == nil {
 			ds[i].Message = m
 		} else if first == nil {
-			first = fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.name, ds[i].ID, err)
+			first = fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.Name(), ds[i].ID, err)
 		}
 	}
 	return first
@@ -31,20 +33,20 @@ func (s *Shard) load(q *Queue, ds []queue.Delivery) (first error) {
 func (s *Shard) repaired(index uint64) {
 	now := s.store.Now()
 	s.bodies.Reset()
-	for _, q := range s.queues {
-		n := len(q.unreadable)
-		q.unreadable = slices.DeleteFunc(q.unreadable, func(it queue.Item) bool {
+	for q := range s.Queues {
+		n := len(q.log.Unreadable)
+		q.log.Unreadable = slices.DeleteFunc(q.log.Unreadable, func(it queue.Item) bool {
 			if it.Ref.Index == index {
-				q.state.Restore(it)
+				q.Items().Restore(it)
 			}
 			return it.Ref.Index == index
 		})
-		if len(q.unreadable) < n {
-			s.resume(q, now)
+		if len(q.log.Unreadable) < n {
+			q.Resume(now)
 		}
 	}
-	s.unpark(func(d delayed) bool { return d.ref.Index == index })
-	s.readUnread(func(ref queue.Ref) bool { return ref.Index == index })
+	s.Replica.Delays.Unpark(func(d state.Delayed) bool { return d.Ref.Index == index })
+	s.Replica.Retained.ReadUnread(func(ref queue.Ref) bool { return ref.Index == index })
 }
 
 // damaged reports that the log lacks a message that the shard refers to.
@@ -67,9 +69,18 @@ func (q *Queue) readable(c *queue.Consumer, ds []queue.Delivery) []queue.Deliver
 		if d.Message != nil {
 			return false
 		}
-		if it, ok := q.state.Reclaim(c, &d); ok {
-			q.unreadable = append(q.unreadable, it)
+		if it, ok := q.Items().Reclaim(c, &d); ok {
+			q.log.Unreadable = append(q.log.Unreadable, it)
 		}
 		return true
 	})
+}
+
+// ReadStored reads a message from the log, on the shard's goroutine. It logs a failure, with the description that what returns.
+func (s *Shard) ReadStored(ref queue.Ref, what func() string) (body.Stored, error) {
+	stored, err := s.bodies.ReadStored(ref)
+	if err != nil {
+		s.damaged(fmt.Errorf("%s: %w", what(), err))
+	}
+	return stored, err
 }

@@ -1,212 +1,103 @@
 package shard
 
 import (
-	"context"
-	"time"
+	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
-	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// A remoteCall is a call of a client at the leader. It is dropped when its epoch ends before it is answered: the client repeats it.
-type remoteCall struct {
-	*shardrpc.Call
-	agent  *agent
-	result shardrpc.Result
-	made   bool // it waits for its records
-}
+// MaxPurged is the largest number of ready messages that leave a queue together.
+const MaxPurged = 1 << 16
 
-func (c *remoteCall) void() bool { return c.agent.service.ended() || c.agent.outlet.Epoch() != c.Epoch }
-
-// ordered reports whether the call must follow the messages that were published before it.
-func (c *remoteCall) ordered() bool {
+// Answer makes a call about the queue itself. Both ways of a request end here: Call on this node, and package service for any node.
+func (q *Queue) Answer(now int64, c *shardrpc.Call, r *shardrpc.Result) {
+	items := q.Items()
 	switch c.Operation {
-	case shardrpc.Get, shardrpc.Count, shardrpc.Purge, shardrpc.Lock:
-		return true
-	}
-	return false
-}
-
-func (c *remoteCall) run(now int64) {
-	switch v := c.agent.service; {
-	case c.void() && !v.ended() && c.agent.outlet.Epoch() == 0:
-		c.agent.outlet.Send(nil) // the client learns that it was given up
-	case v.gathering != nil:
-		v.gathering.deferred = append(v.gathering.deferred, c)
-	case c.ordered() && v.shard.Enqueuing():
-		v.shard.OnCommit(c)
-	default:
-		c.Commit(v.shard, now, 0)
-	}
-}
-
-// Commit makes a call whose turn has come, or answers one whose records are committed.
-func (c *remoteCall) Commit(s *Shard, now int64, _ uint64) {
-	if c.void() {
-		return
-	}
-	if c.made || c.Operation == shardrpc.Sync {
-		c.answer()
-		return
-	}
-	if c.Operation == shardrpc.AwaitWills {
-		c.awaitWills(s)
-		return
-	}
-	q := s.liveQueue(c.Queue)
-	if c.result.Gone = q == nil; q == nil {
-		c.answer()
-		return
-	}
-	c.make(q, now)
-	if c.made = c.result.Removed+c.result.Unreadable > 0; !c.made {
-		c.answer() // before the deliveries that follow from it
-	}
-	if q.finishStep(); c.made {
-		s.OnCommit(c)
-	}
-}
-
-func (c *remoteCall) Fail(s *Shard, err error) {
-	switch {
-	case !c.made:
-		c.Commit(s, s.store.Now(), 0)
-	case commit.Repeats(err):
-		s.OnCommit(c)
-	}
-}
-
-// willTimeout limits the wait for due wills: they are not published while the disk is full.
-const willTimeout = 3 * time.Second
-
-// awaitWills responds once the shard's due messages are published.
-func (c *remoteCall) awaitWills(s *Shard) {
-	if due, some := s.delays.Next(); len(s.moving) == 0 && len(s.prepared) == 0 && (!some || due > s.store.Now()) {
-		c.answer()
-		return
-	}
-	c.made = true
-	s.store.running.Go(func() { // ends within willTimeout
-		ctx, cancel := context.WithTimeout(context.Background(), willTimeout)
-		defer cancel()
-		s.nextDue.Await(ctx)
-		s.Post(localOp(func(s *Shard, now int64) { c.Commit(s, now, 0) }))
-	})
-}
-
-func (c *remoteCall) answer() {
-	c.agent.outlet.Send(&shardrpc.Event{Kind: shardrpc.Answered, Call: c.ID, Result: &c.result})
-}
-
-// make makes a call about a queue.
-func (c *remoteCall) make(q *Queue, now int64) {
-	r := &c.result
-	switch c.Operation {
-	case shardrpc.Join, shardrpc.Exists, shardrpc.Redeclare:
-		if r.Busy = q.deleting != nil; !r.Busy {
-			c.use(q, now)
-		}
 	case shardrpc.Count:
-		r.Ready, r.Unacked, r.Consumers = q.state.Ready(), q.state.Unacked(), q.state.Active()
-		r.Before = q.state.NextID()
-	case shardrpc.Standby:
-		c.listStandby(q)
-	case shardrpc.Purge:
-		purge := purgeQueue{before: c.Before}
-		purge.handle(q, now)
-		r.Before, r.Removed, r.Unreadable = purge.before, purge.removed, purge.unreadable
+		r.Ready, r.Unacked, r.Consumers, r.Before = items.Ready(), items.Unacked(), items.Active(), items.NextID()
+	case shardrpc.Purge: // it is repeated with the Before of the last result, so that messages that come meanwhile stay
+		if r.Before = c.Before; r.Before == 0 {
+			r.Before, r.Unreadable = items.NextID(), q.forgetUnreadable()
+		}
+		r.Removed = items.Purge(r.Before, MaxPurged)
 	case shardrpc.Lock:
-		c.lock(q, now)
+		q.Removal().lock(Condition{Unused: c.Unused, Without: Contents(c.Without)}, c.On, r)
 	case shardrpc.Unlock:
-		c.agent.service.unlock(q, c.agent.service.locks[q])
+		q.Removal().Unlock()
 	case shardrpc.DiscardWhenEmpty:
-		discard := setDiscardWhenEmpty{on: c.On}
-		discard.handle(q, now)
-		r.OK = discard.stays
-	default:
-		c.changeConsumer(q, now)
+		q.discardWhenEmpty = c.On && q.deleting == nil
+		r.OK = q.deleting == nil && !q.Removal().drained()
+	default: // Exists, Redeclare and Join wait for the outcome of a deletion
+		if r.Busy = q.deleting != nil; !r.Busy && c.Operation == shardrpc.Redeclare {
+			q.Removal().redeclare()
+		}
 	}
 }
 
-// use makes a call that a deletion of the queue would hold up.
-func (c *remoteCall) use(q *Queue, now int64) {
-	switch v := c.agent.service; c.Operation {
-	case shardrpc.Join:
-		v.joins++
-		c.result.Order = v.term<<32 + v.joins
-		_, err := c.agent.addConsumer(q, c.Consumer, c.result.Order, c.Options, false)
-		c.result.Fail(err)
-	case shardrpc.Redeclare:
-		redeclareQueue{}.handle(q, now)
+// A Result answers a call.
+type Result struct {
+	shardrpc.Result
+	// Unlocked is closed when it is worth repeating a call that is Busy.
+	Unlocked <-chan struct{}
+}
+
+// Call sends a call to the queue's owner on this node, and waits for the result. The error is also that of the result.
+func (q *Queue) Call(c shardrpc.Call) (Result, error) { return (&call{Call: c}).send(q) }
+
+// A call is a request of Queue.Call, or of Queue.Join with a consumer.
+type call struct {
+	shardrpc.Call
+	consumer *Consumer
+	options  ConsumerOptions
+
+	result Result
+	term   uint64 // of the shard
+	err    error
+}
+
+func (c *call) send(q *Queue) (Result, error) {
+	mode := wait
+	if c.Operation.IsOrdered() {
+		mode = waitInOrder
+	}
+	r := &c.result
+	r.Gone = !q.send(c, mode)
+	switch {
+	case r.Gone && c.Operation.AwaitsDeletion() && q.host.store.Stopping():
+		return *r, errcode.ErrClosed
+	case r.Busy && c.Operation.AwaitsDeletion():
+		if err := q.host.store.Await(r.Unlocked); err != nil {
+			return *r, err
+		}
+		*r = Result{}
+		return c.send(q)
+	case r.Removed > 0 && q.shard != nil:
+		c.err = <-q.shard.flush(c.term)
+	case c.Operation == shardrpc.DiscardWhenEmpty && !r.OK:
+		q.Removal().removeIfDrained()
+	}
+	return *r, cmp.Or(c.err, r.Err())
+}
+
+func (c *call) handle(q *Queue, now int64) {
+	if q.Answer(now, &c.Call, &c.result.Result); c.consumer != nil && !c.result.Busy {
+		c.err = q.AddConsumer(c.consumer, c.options)
+	}
+	if c.result.Busy {
+		c.result.Unlocked = q.deleting
+	}
+	if q.shard != nil {
+		c.term = q.shard.term
 	}
 }
 
-func (c *remoteCall) changeConsumer(q *Queue, now int64) {
-	r, k := &c.result, c.agent.consumers[c.Consumer]
-	if r.Gone = k == nil || k.queue != q; r.Gone {
-		return
-	}
+func (c *call) follow(q *Queue, _ int64, err error) {
 	switch c.Operation {
-	case shardrpc.Get:
-		q.expiry.Renew()
-		next := get{consumer: k}
-		next.handle(q, now)
-		r.Delivery, r.Ready, r.OK = next.delivery, next.remaining, next.ok
-		if r.OK {
-			sinkOf(k.state).marks.Add(&r.Delivery.Item)
-		}
-	case shardrpc.Reattach:
-		reattach := reattachConsumer{consumer: k, sink: k.sink, exclusive: c.Exclusive}
-		reattach.handle(q, now)
-		r.Fail(reattach.err)
-		q.state.KeepOrder(marksOf) // deliveries may have been undone while it was suspended
-	case shardrpc.Claim:
-		q.state.Claim(k.state, c.Numbers)
-		r.Runs, r.NextTag = k.state.Runs()
-	case shardrpc.CountLost:
-		task{consumer: k, change: queue.CountLost{Tags: c.Numbers}}.run(q, now)
-		r.Runs, r.NextTag = k.state.Runs()
-	}
-}
-
-func (c *remoteCall) listStandby(q *Queue) {
-	q.state.Inspect(func(k *queue.Consumer, s queue.ConsumerState) {
-		if sink := sinkOf(k); sink.agent == c.agent && s.Standby {
-			c.result.Standby = append(c.result.Standby, sink.id)
-		}
-	})
-}
-
-// lockTimeout is after how long a lock for deletion ends by itself: the node that has taken it may be lost.
-const lockTimeout = 5 * time.Second
-
-func (c *remoteCall) lock(q *Queue, now int64) {
-	r, v := &c.result, c.agent.service
-	lock := lockQueue{condition: Condition{Unused: c.Unused, Without: contents(c.Without)}, lock: c.On}
-	lock.handle(q, now)
-	r.Fail(lock.err)
-	r.Ready, r.OK, r.Busy = lock.messages, lock.result.Mine, lock.result.Others != nil
-	if !r.OK {
-		return
-	}
-	mine := q.deleting
-	v.locks[q] = mine
-	crash.AfterFunc(lockTimeout, func() {
-		q.shard.Post(localOp(func(*Shard, int64) {
-			v.unlock(q, mine)
-			q.finishStep()
-		}))
-	})
-}
-
-// unlock ends a lock that a call has taken, unless it has ended.
-func (v *service) unlock(q *Queue, lock chan struct{}) {
-	if v.locks[q] == lock {
-		delete(v.locks, q)
-	}
-	if q.deleting == lock {
-		q.endDeletion()
+	case shardrpc.Exists, shardrpc.Redeclare, shardrpc.DiscardWhenEmpty:
+	case shardrpc.Unlock:
+		q.Removal().Unlock()
+	default:
+		c.err = err
 	}
 }

@@ -4,260 +4,228 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 )
 
-// Sink is a connection's side of a consumer.
-type Sink interface {
-	// Deliver encodes deliveries into the connection's outbox; it must not block and must not call the hub. The
-	// slice and messages that are not Owned are valid during the call. It returns false when the outbox is now full
-	// (it has taken the deliveries all the same): the queue then pauses until Consumer.Resume.
-	Deliver(c *Consumer, ds []queue.Delivery) bool
-	// Cancelled is called when the queue was deleted, and the consumer with it, or has another leader. It must not call the hub.
-	Cancelled(c *Consumer)
-}
-
-// CreditSink is the Sink of a consumer that counts its credit.
-type CreditSink interface {
-	Sink
-	// Credit is the response to Grant, after the deliveries that the grant led to. The rules of Deliver apply.
-	Credit(c *Consumer, s queue.Credit)
-}
-
-// Consumer takes messages from one queue for one connection.
+// A Consumer takes messages from a queue whose owner is on this node. It belongs to a connection of this node, or stands for a
+// shardrpc.Consumer. Its methods send requests to the queue's owner, like the methods of a shardrpc.Consumer.
 type Consumer struct {
-	// Tag is the endpoint's own name for the consumer.
-	Tag string
-
-	queue      *Queue
-	sink       Sink
-	state      *queue.Consumer // belongs to the queue's owner, except for Revoked
-	attachment any             // see ConsumerOptions, and proxy.go
+	queue *Queue
+	sink  shardrpc.Sink
+	state *queue.Consumer // belongs to the queue's owner, except for Revoked
 }
 
-var errRevoked = errcode.Errorf(errcode.Unavailable, "the leader of the queue has changed: its messages will be delivered again")
-
-// ConsumerOptions of VirtualHost.Consume.
+// ConsumerOptions are the options of a consumer that concern its queue.
 type ConsumerOptions struct {
-	Tag       string
-	Sink      Sink
-	NoAck     bool
-	Exclusive bool
-	Limit     int // deliveries that may be unsettled; zero is no limit
-	Priority  int
-	// Flow is a prefetch limit shared with other consumers of the connection; nil for none.
-	Flow *queue.Flow
-	// Credited consumers get as many messages as they have credit for, see Grant; their Sink is a CreditSink.
-	Credited bool
-	// Passive consumers take messages by Get alone.
-	Passive bool
-	// Select decides whether the consumer takes a message, wherever it waits; nil selects all. The queue's owner
-	// calls it, with the item's message loaded, and it must not retain the item.
+	shardrpc.Options
+	Sink   shardrpc.Sink
+	NoAck  bool
+	Flow   *queue.Flow
 	Select queue.Filter
-	// Selector is Select as data, for a queue that another node leads; see Options.CompileSelector. It is set if Select is.
-	Selector []byte
-	// Discard accepts the messages that Select rejects: the queue has no other consumer for them.
-	Discard bool
-	// Browse shows the consumer the waiting messages and leaves them in the queue: its deliveries have the tag zero
-	// and are not settled.
-	Browse bool
-	// Attachment is a value by which the caller recognizes the consumer.
-	Attachment any
-	// Origin is the connection, which must own an exclusive queue.
-	Origin uint64
+	// Tentative keeps the consumer from counting for auto-delete; see shardrpc.Update.Uses.
+	Tentative bool
 }
 
-// Range is a range of delivery tags, both ends included.
-type Range = queue.Range
+// ErrRevoked is the error of a consumer whose queue has had another leader since it joined.
+var ErrRevoked = errcode.Errorf(errcode.Unavailable, "the leader of the queue has changed: its messages will be delivered again")
 
-// Join adds a consumer, paused.
-func (q *Queue) Join(o ConsumerOptions) (*Consumer, error) {
-	c := &Consumer{Tag: o.Tag, queue: q, sink: o.Sink}
-	join := q.joinLocally
-	if q.forwards() {
-		join = q.joinRemotely
-	}
-	there, err := join(c, o)
-	switch {
-	case err != nil:
-		return nil, err
-	case !there:
-		return nil, errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.name, q.host.name)
-	}
-	return c, nil
+// SinkOf returns the sink of a consumer in a queue's state.
+func SinkOf(c *queue.Consumer) shardrpc.Sink { return c.Owner.(*room).sink }
+
+// Join sends a request that adds c to the queue, paused. It returns false if the queue is gone.
+func (q *Queue) Join(c *Consumer, o ConsumerOptions) (there bool, err error) {
+	r, err := (&call{Call: shardrpc.Call{Operation: shardrpc.Join}, consumer: c, options: o}).send(q)
+	return !r.Gone, err
 }
 
-func (q *Queue) joinLocally(c *Consumer, o ConsumerOptions) (there bool, err error) {
-	r := &addConsumer{consumer: c, options: o}
-	there, err = q.sendUnlessDeleting(r)
-	return there, cmp.Or(err, r.err)
-}
-
-// admits reports whether a new consumer may join.
-func (q *Queue) admits(o ConsumerOptions) error {
-	if o.Passive || o.Browse {
-		return nil
+// AddConsumer adds c to the queue, paused: a front end first confirms the consumer to its client.
+func (q *Queue) AddConsumer(c *Consumer, o ConsumerOptions) error {
+	if !o.Passive && !o.Browse {
+		if err := q.admit(o.Exclusive, !o.Tentative); err != nil {
+			return err
+		}
 	}
-	if (q.exclusiveConsumer || o.Exclusive) && q.state.HasActiveConsumer() {
-		return errcode.Errorf(errcode.Refused, "queue '%s' in vhost '%s' in exclusive use", q.name, q.host.name)
-	}
+	c.add(q, o.Sink, queue.ConsumerOptions{
+		NoAck: o.NoAck, Passive: o.Passive, Limit: o.Limit, Priority: o.Priority, Flow: o.Flow, Credited: o.Credited,
+		Filter: q.selection().filter(o.Select), Discard: o.Discard, Browse: o.Browse,
+	})
 	return nil
 }
 
-// Resume begins deliveries after Consume, and again when the connection's outbox has room after Deliver returned false.
-func (c *Consumer) Resume() { c.post(queue.ResumeConsumer{}) }
+func (c *Consumer) add(q *Queue, sink shardrpc.Sink, o queue.ConsumerOptions) {
+	c.queue, c.sink, o.Owner = q, sink, (*room)(c)
+	c.state = q.Items().AddConsumer(o)
+	c.state.Pause(true)
+}
 
-// Keep sets whether a consumer with NoAck holds deliveries until they are settled, from now on, and runs a function of the endpoint
-// between the deliveries of either kind. That must not call the hub. It returns false if the queue is gone; then nothing ran.
-func (c *Consumer) Keep(keep bool, between func()) bool {
-	if k := c.proxy(); k != nil {
-		return k.Keep(keep, between)
+// admit lets a further consumer take messages, unless the queue or the consumer is for exclusive use.
+func (q *Queue) admit(exclusive, uses bool) error {
+	if (q.exclusiveConsumer || exclusive) && q.Items().HasActiveConsumer() {
+		return errcode.Errorf(errcode.Refused, "queue '%s' in vhost '%s' in exclusive use", q.name, q.host.Name())
 	}
-	return c.send(keepDeliveries{consumer: c, keep: keep, onChange: between}, wait)
-}
-
-// SetLimit changes how many deliveries may be unsettled; zero is no limit.
-func (c *Consumer) SetLimit(n int) { c.post(queue.SetPrefetch{Limit: n}) }
-
-// Grant sets up to which count of deliveries the consumer accepts them, by serial arithmetic, counted from the first.
-// With drain, credit that cannot be used at once is given up. The sink gets the resulting state if drain or ask is set.
-func (c *Consumer) Grant(upTo uint32, drain, ask bool) {
-	c.post(queue.GrantCredit{UpTo: upTo, Drain: drain, Ask: ask})
-}
-
-// SetFlow adds the consumer to a flow. No delivery that the flow forbids arrives after SetFlow has returned.
-func (c *Consumer) SetFlow(f *queue.Flow) { c.call(queue.JoinFlow{Flow: f}) }
-
-// Settle ends deliveries and ignores tags that the consumer does not hold. The ranges are copied if need be.
-func (c *Consumer) Settle(o queue.Outcome, ranges ...Range) {
-	if c.queue.shard != nil {
-		ranges = slices.Clone(ranges)
-	}
-	c.post(queue.Settle{Outcome: o, Ranges: ranges})
-}
-
-// SettleAnnotated is Settle for one range, with annotations for the next consumer of the messages: see
-// queue.Delivery. It keeps the slice, which must not change; see Options.Annotate.
-func (c *Consumer) SettleAnnotated(o queue.Outcome, r Range, annotations []byte) {
-	c.post(queue.SettleAnnotated{Outcome: o, Range: r, Annotations: annotations})
-}
-
-// Get takes the next message, for basic.get. The body is owned by the delivery.
-func (c *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
-	c.queue.expiry.Renew()
-	r := &get{consumer: c}
-	if k := c.proxy(); k != nil {
-		r.delivery, r.remaining, r.ok = k.Get()
-	} else {
-		c.send(r, waitInOrder)
-	}
-	c.queue.countGet(r)
-	return r.delivery, r.remaining, r.ok
-}
-
-// GetError returns why the last Get has no message although the queue may have one: its leader has not answered.
-func (c *Consumer) GetError() error {
-	if k := c.proxy(); k != nil {
-		return k.Err()
-	}
+	q.Removal().SetHadConsumer(q.hadConsumer || uses)
+	q.exclusiveConsumer = exclusive
 	return nil
 }
 
-// Stop ends new deliveries (basic.cancel); the consumer keeps its unsettled deliveries until they are settled or
-// Close is called. No delivery arrives after Stop has returned.
-func (c *Consumer) Stop() { c.call(queue.StopConsumer{}) }
+// Inspect sends a request that calls fn for the consumers that get messages without Get.
+func (q *Queue) Inspect(fn func(sink shardrpc.Sink, exclusive bool, s queue.ConsumerState)) {
+	q.do(func(q *Queue, _ int64) {
+		q.Items().Inspect(func(c *queue.Consumer, s queue.ConsumerState) { fn(SinkOf(c), q.exclusiveConsumer, s) })
+	})
+}
 
-// Close ends the consumer; its unsettled deliveries return to their old places in the queue.
-func (c *Consumer) Close() { c.CloseWith(queue.Release) }
-
-// CloseWith is Close with an outcome for the unsettled deliveries. Requeue is for a consumer whose connection is
-// lost or whose channel is closed: a message that makes its consumers crash reaches its queue's delivery limit.
-func (c *Consumer) CloseWith(o queue.Outcome) { c.call(queue.RemoveConsumer{Outcome: o}) }
-
-// Revoked reports whether the queue's shard has lost its leadership since the consumer joined. Its deliveries are void
-// then, and it gets no more.
-func (c *Consumer) Revoked() bool { return c.state != nil && c.state.Revoked.Load() }
-
-// Attachment returns the Attachment of the consumer's ConsumerOptions.
-func (c *Consumer) Attachment() any {
-	if p, ok := c.attachment.(*proxyAttachment); ok {
-		return p.callers
-	}
-	return c.attachment
+func (q *Queue) cancelConsumers() {
+	q.Items().EachConsumer(func(c *queue.Consumer) {
+		if c.Active() && !q.IsSession() {
+			SinkOf(c).Cancelled()
+		}
+	})
 }
 
 // Queue returns the queue that the consumer takes from.
 func (c *Consumer) Queue() *Queue { return c.queue }
 
-// Put gives a message to a consumer of ConsumeReplies, by way of its queue.
-func (c *Consumer) Put(m *message.Message) { c.queue.send(putReply{m}, noWait) }
+// State returns the consumer in its queue's state, for the queue's owner.
+func (c *Consumer) State() *queue.Consumer { return c.state }
 
-// A consumer can outlive its connection: it is suspended, keeps its unacked deliveries under the same tags, and is
-// resumed with another sink.
+// Revoked reports whether the queue's shard has lost its leadership since the consumer joined. Its deliveries are void then.
+func (c *Consumer) Revoked() bool { return c.state != nil && c.state.Revoked.Load() }
 
-// Suspend ends deliveries; the consumer keeps the unacked ones. No delivery arrives after Suspend has returned.
-func (c *Consumer) Suspend() { c.call(queue.SuspendConsumer{}) }
-
-// Reattach gives a suspended consumer a new sink. It is paused, as after Consume, and its credit is counted from
-// zero. It returns false if its queue is gone, and an error if the consumer may not resume now.
-func (c *Consumer) Reattach(sink Sink, exclusive bool) (ok bool, err error) {
-	if k := c.proxy(); k != nil {
-		r, err := k.Reattach(proxySink{c, sink}, exclusive)
-		return !r.Gone, err
+// Change changes the consumer. It waits for the owner where later requests or the end of deliveries depend on the change.
+func (c *Consumer) Change(r queue.Request) {
+	mode := wait
+	switch r.(type) {
+	case queue.Settle, queue.SettleAnnotated, queue.GrantCredit, queue.SetPrefetch, queue.ResumeConsumer:
+		mode = noWait
 	}
-	r := &reattachConsumer{consumer: c, sink: sink, exclusive: exclusive}
-	ok = c.send(r, wait)
-	return ok, r.err
+	c.queue.submit(task{consumer: c, change: r}, mode)
 }
 
-// Holdings returns the deliveries that the consumer holds, in the order in which they were made.
-func (c *Consumer) Holdings() []queue.Holding {
-	if k := c.proxy(); k != nil {
-		return k.Holdings()
+// ChangeNow is Change for the queue's owner.
+func (c *Consumer) ChangeNow(now int64, r queue.Request) {
+	if q := c.queue; q.Items().Handle(now, c.state, r, q.host.store.Options.Annotate) {
+		q.expiry.Renew()
 	}
-	r := &listHoldings{consumer: c}
-	c.send(r, wait)
-	return r.holdings
 }
 
-// Claim gives the consumer ready messages of its durable queue that it held before the broker was started: see
-// queue.Delivery for their IDs. Messages that are no longer ready are skipped.
-func (c *Consumer) Claim(ids []uint64) { c.call(queue.Claim{IDs: ids}) }
-
-// CountLost counts deliveries that the client lost in a failure towards the queue's delivery limit; see queue.Queue.CountLost.
-func (c *Consumer) CountLost(tags []uint64) { c.call(queue.CountLost{Tags: tags}) }
-
-// Redeliver sends deliveries that the consumer holds once more, before new ones, when it has credit and is resumed.
-// With only, it gets nothing new until it was suspended again.
-func (c *Consumer) Redeliver(tags []uint64, only bool) {
-	c.call(queue.Redeliver{Tags: tags, Only: only})
+// do has the queue's owner run a function for the consumer, and returns false if it did not run.
+func (c *Consumer) do(f step, mode waitMode) bool {
+	return c.queue.submit(task{consumer: c, request: f}, mode)
 }
 
-// SettleDurably is Settle, and calls done when the log has it, if the queue is durable. The rules for done are those
-// of a Sink.
-func (c *Consumer) SettleDurably(o queue.Outcome, done func(error), ranges ...Range) {
-	c.Settle(o, ranges...)
-	switch k := c.proxy(); {
-	case k != nil:
-		k.AwaitSettled(done)
-	case c.queue.shard == nil:
+// Keep sets whether a consumer with NoAck holds its deliveries, and calls a function between the deliveries of either kind.
+func (c *Consumer) Keep(keep bool, between func()) bool {
+	return c.do(func(q *Queue, now int64) {
+		c.state.Keep(keep)
+		between()
+		q.Items().Pump(now)
+	}, wait)
+}
+
+// Holdings returns the deliveries that the consumer holds.
+func (c *Consumer) Holdings() (all []queue.Holding) {
+	c.do(func(*Queue, int64) { all = c.state.Holdings() }, wait)
+	return all
+}
+
+// Get takes the next message.
+func (c *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
+	r := &get{consumer: c}
+	c.queue.submit(task{consumer: c, request: r}, waitInOrder)
+	return r.delivery, r.remaining, r.ok
+}
+
+// Err returns nil: the owner of the queue always answers a Get.
+func (*Consumer) Err() error { return nil }
+
+// get is the request of Get. It is a type, so that a Get needs only one allocation.
+type get struct {
+	consumer  *Consumer
+	delivery  queue.Delivery
+	remaining int
+	ok        bool
+}
+
+func (r *get) handle(_ *Queue, now int64) { r.delivery, r.remaining, r.ok = r.consumer.GetNow(now) }
+
+// GetNow is Get for the queue's owner. It skips messages that cannot be read.
+func (c *Consumer) GetNow(now int64) (d queue.Delivery, remaining int, ok bool) {
+	q := c.queue
+	for q.expiry.Renew(); ; {
+		if d, remaining, ok = q.Items().Get(now, c.state); !ok || q.shard == nil {
+			return d, remaining, ok
+		}
+		if one := q.readable(c.state, []queue.Delivery{d}); len(one) > 0 {
+			return one[0], remaining, true
+		}
+	}
+}
+
+// Reattach gives a suspended consumer a new sink. It returns false if the queue is gone.
+func (c *Consumer) Reattach(sink shardrpc.Sink, exclusive bool) (ok bool, err error) {
+	ok = c.queue.submit(task{consumer: c, request: &leaderStep{
+		step: func(*Queue, int64) { err = c.ReattachNow(sink, exclusive) }, refused: func(why error) { err = why },
+	}}, wait)
+	return ok, err
+}
+
+// ReattachNow is Reattach for the queue's owner.
+func (c *Consumer) ReattachNow(sink shardrpc.Sink, exclusive bool) error {
+	if err := c.queue.admit(exclusive, true); err != nil {
+		return err
+	}
+	c.sink = sink
+	c.queue.Items().Reattach(c.state)
+	return nil
+}
+
+// Receive records that the client of a session has received deliveries, and calls done when that is as durable as the deliveries are.
+func (c *Consumer) Receive(ranges []queue.Range, done func(error)) {
+	if c.queue.shard != nil {
+		ranges = slices.Clone(ranges)
+	}
+	c.queue.submit(task{consumer: c, request: &receive{consumer: c, ranges: ranges, done: done}}, noWait)
+}
+
+// receive is the request of Receive.
+type receive struct {
+	consumer *Consumer
+	ranges   []queue.Range
+	done     func(error)
+}
+
+func (r *receive) handle(q *Queue, now int64) {
+	for _, tags := range r.ranges {
+		q.Items().Receive(r.consumer.state, tags.From, tags.To)
+	}
+	q.SessionQueue().WriteReceived(now, r.done)
+}
+
+func (r *receive) follow(_ *Queue, _ int64, err error) { r.done(err) }
+
+// AwaitSettled calls done when the log has the settlements so far, or at once for a transient queue.
+func (c *Consumer) AwaitSettled(done func(error)) {
+	if c.queue.shard == nil {
 		done(nil)
-	default:
-		c.queue.shard.Post(&settledOp{consumer: c, done: done})
+		return
 	}
+	c.queue.shard.Post(&settledOp{consumer: c, done: done})
 }
 
-// settledOp waits until the log has the settlements of a consumer. Unlike a recordOp it needs no closure for its check.
+// settledOp waits until the log has the settlements of a consumer. Unlike a RecordOp it needs no closure for its check.
 type settledOp struct {
 	consumer *Consumer
 	done     func(error)
 }
 
-func (o *settledOp) Size() int64                  { return 0 }
-func (o *settledOp) Abandon()                     { o.done(errcode.ErrClosed) }
+func (o *settledOp) Size() int64 { return 0 }
+
+func (o *settledOp) Abandon() { o.done(errcode.ErrClosed) }
+
 func (o *settledOp) Commit(*Shard, int64, uint64) { o.done(nil) }
 
 func (o *settledOp) Run(s *Shard, now int64) {
@@ -274,13 +242,13 @@ func (o *settledOp) Fail(s *Shard, err error) {
 		o.Run(s, s.store.Now())
 		return
 	}
-	o.done(unavailable(err))
+	o.done(Unavailable(err))
 }
 
 // check returns why the consumer can settle nothing; nil if it can.
 func (c *Consumer) check() error {
 	if c.Revoked() {
-		return errRevoked
+		return ErrRevoked
 	}
 	return nil
 }

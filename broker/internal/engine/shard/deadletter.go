@@ -5,26 +5,34 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 )
 
-// logsDeaths reports whether the entry of the step in which an item dies makes it a pending dead letter.
-func (q *Queue) logsDeaths() bool { return q.shard != nil && q.shard.level >= feature.Forwarding }
+// DeadLetters has the methods by which a queue hands its dead letters to their exchange.
+type DeadLetters struct{ *Queue }
 
-// writeDead records dead items as pending dead letters, and sends them to the exchange when the log has that. Those of a leader
+// DeadLetters returns the queue's methods for its dead letters.
+func (q *Queue) DeadLetters() DeadLetters { return DeadLetters{q} }
+
+// logged reports whether the entry of the step in which an item dies makes it a pending dead letter.
+func (q DeadLetters) logged() bool { return q.shard != nil && q.shard.Level() >= feature.Forwarding }
+
+// write records dead items as pending dead letters, and sends them to the exchange when the log has that. Those of a leader
 // that is deposed before are still in their queue, and must not be in the exchange's queues too.
-func (s *Shard) writeDead(q *Queue, dead []queue.Dead) {
+func (q DeadLetters) write(dead []queue.Dead) {
+	s := q.shard
 	for i := range dead {
-		q.state.RecordAnnotations(&dead[i])
+		q.Items().RecordAnnotations(&dead[i])
 	}
-	s.writeReturned(q)
-	letters, durable := q.dead.AddLogged(dead)
+	q.writeReturned()
+	letters, durable := q.log.Dead.AddLogged(dead)
 	if len(durable) > 0 {
 		entry, _ := s.Write(s.store.Now(), q.durability)
-		*entry = deadletter.AppendPending(*entry, q.id, durable)
+		*entry = deadletter.AppendPending(*entry, q.log.ID, durable)
 	}
 	s.OnCommit(&deadAction{letters: letters, to: q.deadLetter})
 }
@@ -46,13 +54,13 @@ func (a *deadAction) Fail(s *Shard, err error) {
 	}
 }
 
-// SentDeadLetters handles the outcome of an attempt: it settles the dead letters that are done with and keeps the others as pending.
-func (q *Queue) SentDeadLetters(batch []deadletter.Letter) {
-	q.later(func(q *Queue, now int64) { q.finishDeadLetters(now, batch) })
+// Sent handles the outcome of an attempt: it settles the dead letters that are done with and keeps the others as pending.
+func (q DeadLetters) Sent(batch []deadletter.Letter) {
+	q.later(func(_ *Queue, now int64) { q.finish(now, batch) })
 }
 
-func (q *Queue) finishDeadLetters(now int64, batch []deadletter.Letter) {
-	r, store := q.dead.Finish(batch), q.host.store
+func (q DeadLetters) finish(now int64, batch []deadletter.Letter) {
+	r, store := q.log.Dead.Finish(batch), q.host.store
 	store.Stats().DeadLettered.Add(uint64(r.Published))
 	store.bodies.Add(-r.FreedBytes)
 	for _, reason := range r.NewReasons {
@@ -60,29 +68,29 @@ func (q *Queue) finishDeadLetters(now int64, batch []deadletter.Letter) {
 		if q.deadLetter != nil {
 			exchange = q.deadLetter.Name()
 		}
-		store.Logger().Warn("cannot publish dead letters, retrying", "vhost", q.host.name, "queue", q.name, "exchange", exchange, "reason", reason)
+		store.Logger().Warn("cannot publish dead letters, retrying", "vhost", q.host.Name(), "queue", q.name, "exchange", exchange, "reason", reason)
 	}
 	if len(r.Settled) > 0 {
-		q.shard.writeSettled(q, r.Settled, r.Died)
+		q.writeSettled(r.Settled, r.Died)
 	}
 	if len(r.Pending) > 0 { // no caller waits for the record
 		entry, _ := q.shard.Write(store.Now(), q.durability)
-		*entry = deadletter.AppendPending(*entry, q.id, r.Pending)
+		*entry = deadletter.AppendPending(*entry, q.log.ID, r.Pending)
 	}
 	q.addReceipts(r.Received)
-	q.shard.removeReceipts(q.id, r.Void)
-	q.tryDeadLetters(r.Progress)
-	if q.state.FinishDead(r.Finished) {
-		q.state.Pump(now)
+	q.shard.removeReceipts(q.log.ID, r.Void)
+	q.try(r.Progress)
+	if q.Items().FinishDead(r.Finished) {
+		q.Items().Pump(now)
 	}
 }
 
 // addReceipts has the log record which queues have pending dead letters, so that these do not get them again after a restart.
-func (q *Queue) addReceipts(receipts []deadletter.Receipt) {
+func (q DeadLetters) addReceipts(receipts []deadletter.Receipt) {
 	for some := range slices.Chunk(receipts, deadletter.MaxBatch) {
-		o := &recordOp{durability: q.durability}
+		o := &RecordOp{Durability: q.durability}
 		for _, r := range some {
-			o.records = append(o.records, &record.Dedup{DedupKey: record.DedupKey{Producer: q.id, MessageID: r}})
+			o.Records = append(o.Records, &record.Dedup{DedupKey: record.DedupKey{Producer: q.log.ID, MessageID: r}})
 		}
 		q.shard.Post(o)
 	}
@@ -94,21 +102,18 @@ func (s *Shard) removeReceipts(queueID uint64, receipts []deadletter.Receipt) {
 		return
 	}
 	for some := range slices.Chunk(receipts, deadletter.MaxBatch) {
-		s.Post(&recordOp{records: []record.Record{&record.Complete{Producer: queueID, Messages: some}}, durability: s.store.durability()})
+		s.Post(&RecordOp{Records: []record.Record{&record.Complete{Producer: queueID, Messages: some}}, Durability: s.store.Durability()})
 	}
 }
-
-// isReceipt reports whether a deduplication entry is a deadletter.Receipt: declared queues publish nothing else.
-func isReceipt(k record.DedupKey) bool { return k.Producer&sessionQueueBit == 0 }
 
 // restoreReceipts gives a new leader's queues their receipts, and removes those whose dead letters are gone.
 func (s *Shard) restoreReceipts() {
 	void := make(map[uint64][]deadletter.Receipt)
-	for k := range s.dedup {
-		if !isReceipt(k) {
+	for k := range s.Replica.Dedup.Table {
+		if !state.IsReceipt(k) {
 			continue
 		}
-		if q := s.queues[k.Producer]; q == nil || !q.dead.RestoreReceipt(k.MessageID) {
+		if q := s.Replica.Queues.Get(k.Producer); q == nil || !q.Dead.RestoreReceipt(k.MessageID) {
 			void[k.Producer] = append(void[k.Producer], k.MessageID)
 		}
 	}
@@ -117,44 +122,44 @@ func (s *Shard) restoreReceipts() {
 	}
 }
 
-// tryDeadLetters sends pending dead letters to the exchange: at once, or after deadletter.RetryInterval.
-func (q *Queue) tryDeadLetters(now bool) {
+// try sends pending dead letters to the exchange: at once, or after deadletter.RetryInterval.
+func (q DeadLetters) try(now bool) {
 	switch {
-	case !q.dead.CanRetry():
+	case !q.log.Dead.CanRetry():
 	case q.deadLetter == nil: // the queue has no dead-letter exchange any more
-		q.dropDeadLetters()
+		q.drop()
 	case now:
 		q.sendPending(deadletter.MaxBatch)
 	default:
-		q.dead.RetryLater(func() { q.later(func(q *Queue, _ int64) { q.sendPending(deadletter.MaxProbe) }) })
+		q.log.Dead.RetryLater(func() { q.later(func(*Queue, int64) { q.sendPending(deadletter.MaxProbe) }) })
 	}
 }
 
-func (q *Queue) sendPending(n int) {
-	if q.deadLetter != nil && q.dead.CanRetry() {
-		q.deadLetter.Publish(q.dead.Retry(n, q.state))
+func (q DeadLetters) sendPending(n int) {
+	if q.deadLetter != nil && q.log.Dead.CanRetry() {
+		q.deadLetter.Publish(q.log.Dead.Retry(n, q.Items()))
 	}
 }
 
-// dropDeadLetters settles the pending dead letters, maxPurged at a time.
-func (q *Queue) dropDeadLetters() {
-	q.shard.removeReceipts(q.id, q.dead.TakeReceipts())
+// drop settles the pending dead letters, MaxPurged at a time.
+func (q DeadLetters) drop() {
+	q.shard.removeReceipts(q.log.ID, q.log.Dead.TakeReceipts())
 	for left := true; left; {
 		var items []queue.Item
-		if items, left = q.dead.Drop(maxPurged); len(items) == 0 {
+		if items, left = q.log.Dead.Drop(MaxPurged); len(items) == 0 {
 			continue
 		}
-		q.shard.writeSettled(q, items, 0)
+		q.writeSettled(items, 0)
 		if left {
-			q.later(func(q *Queue, _ int64) { q.tryDeadLetters(true) })
+			q.later(func(*Queue, int64) { q.try(true) })
 			return
 		}
 	}
 }
 
-// LoadDead returns the messages of a batch. One is nil if it cannot be read from the log, and is then pending, or if
+// Load returns the messages of a batch. One is nil if it cannot be read from the log, and is then pending, or if
 // the queue is gone. A deposed leader gets no durable ones: the next leader sends them.
-func (q *Queue) LoadDead(batch []deadletter.Letter) []*message.Message {
+func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
 	bodies := make([]*message.Message, len(batch))
 	if q.shard != nil && q.shard.following.Load() {
 		for i := range batch {
@@ -174,7 +179,7 @@ func (q *Queue) LoadDead(batch []deadletter.Letter) []*message.Message {
 		return bodies
 	}
 	var unreadable error
-	if !q.do(func(q *Queue, _ int64) { unreadable = q.shard.load(q, stored) }) {
+	if !q.do(func(*Queue, int64) { unreadable = q.shard.load(q.Queue, stored) }) {
 		return bodies
 	}
 	for i := range batch {
@@ -186,4 +191,16 @@ func (q *Queue) LoadDead(batch []deadletter.Letter) []*message.Message {
 		}
 	}
 	return bodies
+}
+
+// InHand returns how many dead items the queue keeps, on their way to the exchange or until their settlement is in the log.
+func (q DeadLetters) InHand() (n int) {
+	q.do(func(*Queue, int64) {
+		n = len(q.log.Settling.Items())
+		q.log.Dead.EachSent(func(*queue.Item) { n++ })
+		if q.deadLetter != nil {
+			n = max(n, q.deadLetter.Waiting())
+		}
+	})
+	return n
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -16,25 +15,18 @@ import (
 // predecessor has published and not settled. Their own shard is the coordinator. It has no part: the entry with its decision also settles
 // them. A part of its own would have to return them as pending dead letters in a rollback, which the records of parts cannot say.
 
-// MovesDeadLetters reports whether the queue's dead letters leave it in transactions.
-func (q *Queue) MovesDeadLetters() bool {
-	return q.forwards() && q.shard.store.FeatureLevel() >= feature.Claims
-}
-
-// DecideMove commits the transaction that has prepared dead letters in their queues, and is SentDeadLetters in the same entry of the log.
+// DecideMove commits the transaction that has prepared dead letters in their queues, and is Sent in the same entry of the log.
 // It fails after a deadline, and if the shard has had another leader since it gave the letters out. Taken reports whether the queue has
-// handled the letters; otherwise the caller still owes SentDeadLetters.
-func (q *Queue) DecideMove(id record.TransactionID, deadline time.Time, letters []deadletter.Letter) (taken bool, err error) {
+// handled the letters; otherwise the caller still owes Sent.
+func (q DeadLetters) DecideMove(id record.TransactionID, deadline time.Time, letters []deadletter.Letter) (taken bool, err error) {
 	o := &decideMoveOp{queue: q, decide: record.Decide{ID: id}, deadline: deadline, letters: letters, done: make(chan error, 1)}
 	q.shard.Post(o)
-	if err = <-o.done; errors.Is(err, ErrUnknownOutcome) {
-		q.shard.GiveUp(id) // the next leader need not wait for a decision that its log lacks
-	}
+	err = <-o.done
 	return o.taken, err
 }
 
 type decideMoveOp struct {
-	queue    *Queue
+	queue    DeadLetters
 	decide   record.Decide
 	deadline time.Time
 	letters  []deadletter.Letter
@@ -48,8 +40,8 @@ func (o *decideMoveOp) Abandon()    { o.done <- errcode.ErrClosed }
 
 // admit checks that no abort precedes the decision. One that was written is not forgotten before the deadline.
 func (o *decideMoveOp) admit(s *Shard) error {
-	if id := o.decide.ID; s.aborting[id] || s.aborted[id] || time.Now().After(o.deadline) || !o.queue.dead.Sent(o.letters) {
-		return errAborted
+	if id := o.decide.ID; s.Replica.Transactions.IsAborted(id) || time.Now().After(o.deadline) || !o.queue.log.Dead.Sent(o.letters) {
+		return ErrAborted
 	}
 	return s.CheckLeader()
 }
@@ -60,17 +52,17 @@ func (o *decideMoveOp) Run(s *Shard, now int64) {
 		o.done <- err
 		return
 	}
-	s.writeRecord(now, journal.Always, &o.decide)
+	s.WriteRecord(now, journal.Always, &o.decide)
 	s.OnCommit(o)
-	if o.taken = true; !o.queue.closed { // the dead letters of a queue that was deleted meanwhile still arrive
-		o.queue.finishDeadLetters(now, o.letters)
-		s.touch(o.queue)
+	if o.taken = true; !o.queue.log.Closed { // the dead letters of a queue that was deleted meanwhile still arrive
+		o.queue.finish(now, o.letters)
+		o.queue.Touch()
 	}
 	s.Propose(now)
 }
 
 func (o *decideMoveOp) Commit(s *Shard, now int64, index uint64) {
-	s.applyProposed(now, index, nil, &o.decide)
+	s.Replica.ApplyProposed(now, index, nil, &o.decide)
 	o.done <- nil
 }
 
@@ -78,5 +70,5 @@ func (o *decideMoveOp) Fail(_ *Shard, err error) {
 	if !errors.Is(err, raftgroup.ErrNotLeading) {
 		err = errors.Join(err, ErrUnknownOutcome)
 	}
-	o.done <- unavailable(err)
+	o.done <- Unavailable(err)
 }

@@ -3,13 +3,14 @@ package shard
 import (
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -32,92 +33,87 @@ type Reply interface {
 	Done()
 }
 
-// noReply is the Reply of a request for which no publisher waits.
-type noReply struct{}
+// NoReply is the Reply of a request for which no publisher waits.
+type NoReply struct{}
 
-func (noReply) Refuse(*Queue, uint64, error) {}
-func (noReply) Done()                        {}
+// Refuse does nothing.
+func (NoReply) Refuse(*Queue, uint64, error) {}
 
-// Enqueue puts messages into queues of the shard. The items of one message must be adjacent.
-// It blocks while the shard's inbox is full. With a claim, the messages are refused when that is lost.
-func (s *Shard) Enqueue(c *Claim, items []Enqueue, reply Reply) {
-	if s.forwards() && len(items) > 0 {
-		s.forwardEnqueue(c, items, reply)
-		return
-	}
-	s.Post(&enqueueOp{reply: reply, items: items})
+// Done does nothing.
+func (NoReply) Done() {}
+
+// An EnqueueOp is the part of a publisher's batch for one shard.
+type EnqueueOp struct {
+	Reply Reply
+	Items []Enqueue // the items of one message must be adjacent
+	Whole bool      // it is a forwarded request: one entry has all its messages, and its refusals are known when that is written
 }
 
-// enqueueOp is the part of a publisher's batch for one shard.
-type enqueueOp struct {
-	reply Reply
-	items []Enqueue
-	whole bool // it is a forwarded request: one entry has all its messages, and its refusals are known when that is written
-}
-
-func (o *enqueueOp) Size() (n int64) {
-	for i := range o.items {
-		n += int64(o.items[i].Message.Size()) + 64
+// Size returns the bytes of the messages: they fill the inbox of the shard.
+func (o *EnqueueOp) Size() (n int64) {
+	for i := range o.Items {
+		n += int64(o.Items[i].Message.Size()) + 64
 	}
 	return max(n, 1)
 }
 
-func (o *enqueueOp) Abandon() { o.refuse(errcode.ErrClosed) }
+// Abandon refuses the messages, as the shard stops.
+func (o *EnqueueOp) Abandon() { o.refuse(errcode.ErrClosed) }
 
-func (o *enqueueOp) refuse(err error) {
-	for i := range o.items {
-		if d := o.items[i].Delay; d != nil {
-			d.Host.delayed.Add(-1)
+func (o *EnqueueOp) refuse(err error) {
+	for i := range o.Items {
+		if d := o.Items[i].Delay; d != nil {
+			d.Host.CountDelayed(-1)
 		}
-		o.reply.Refuse(nil, o.items[i].Token, err)
+		o.Reply.Refuse(nil, o.Items[i].Token, err)
 	}
-	o.reply.Done()
+	o.Reply.Done()
 }
 
 // Run writes the messages into the pipeline's open entry. They reach their queues in enqueueAction.Commit.
-func (o *enqueueOp) Run(s *Shard, now int64) {
+func (o *EnqueueOp) Run(s *Shard, now int64) {
 	if err := s.CheckLeader(); err != nil {
 		o.refuse(err)
 		return
 	}
-	a := &enqueueAction{reply: o.reply, items: make([]proposedItem, 0, len(o.items))}
-	for i := 0; i < len(o.items); {
+	a := &enqueueAction{reply: o.Reply, items: make([]state.ProposedItem, 0, len(o.Items))}
+	for i := 0; i < len(o.Items); {
 		n := 1
-		for i+n < len(o.items) && o.items[i+n].Message == o.items[i].Message {
+		for i+n < len(o.Items) && o.Items[i+n].Message == o.Items[i].Message {
 			n++
 		}
-		s.proposeMessage(now, a, o.items[i:i+n])
-		if s.Full() && !o.whole {
+		a.proposeMessage(s, now, o.Items[i:i+n])
+		if s.Full() && !o.Whole {
 			// The entry is full: the messages gathered so far are committed with it, the rest of the batch with the next one.
 			a.partial = true
 			s.OnEnqueue(a)
-			a = &enqueueAction{reply: o.reply, items: a.items[len(a.items):]}
+			a = &enqueueAction{reply: o.Reply, items: a.items[len(a.items):]}
 			s.Propose(now)
 		}
 		i += n
 	}
-	if o.whole {
+	if o.Whole {
 		a.refuseRepeated(s)
 	}
 	s.OnEnqueue(a)
 }
 
 // proposeMessage writes one message for those of its queues in this shard that have room.
-func (s *Shard) proposeMessage(now int64, a *enqueueAction, items []Enqueue) {
+func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 	m := items[0].Message
 	if items[0].Dedup != nil {
-		if items = s.deduplicate(now, a, items); len(items) == 0 {
+		if items = a.deduplicate(s, now, items); len(items) == 0 {
 			return
 		}
-		s.writeShares(now, a, items)
+		a.writeShares(s, now, items)
 	}
 	if p := items[0].Delay; p != nil {
-		if p.Host.deleted.Load() {
-			p.Host.delayed.Add(-1)
+		if p.Host.Deleted() {
+			p.Host.CountDelayed(-1)
 			return
 		}
-		rec := s.writeDelay(now, s.store.durability(), items[0])
-		a.delayed = append(a.delayed, pendingDelay{record: rec, host: p.Host, token: items[0].Token})
+		rec := s.writeDelay(now, s.store.Durability(), items[0])
+		a.delayed = append(a.delayed, state.ProposedDelay{Record: rec, Host: p.Host, Token: items[0].Token})
 		return
 	}
 	first, d := len(a.items), journal.None
@@ -125,12 +121,12 @@ func (s *Shard) proposeMessage(now int64, a *enqueueAction, items []Enqueue) {
 		q := it.Queue
 		if q == nil || !accepts(it) {
 			if it.QoS&record.FlagShared != 0 { // another member can get the message when the publisher repeats it
-				a.reply.Refuse(q, it.Token, errMemberLeft)
+				a.reply.Refuse(q, it.Token, ErrMemberLeft)
 			}
 			continue // the queue was deleted after the message was routed: as if it had not been there
 		}
-		if q.full(m) {
-			s.refuse(q, it, a)
+		if q.limits().full(m) {
+			a.refuse(it)
 			continue
 		}
 		d = min(d, q.durability)
@@ -141,33 +137,31 @@ func (s *Shard) proposeMessage(now int64, a *enqueueAction, items []Enqueue) {
 	}
 }
 
-var errMemberLeft = errcode.Errorf(errcode.Unavailable, "the member of a shared subscription has just left")
+// ErrMemberLeft refuses a message of a shared subscription for a session that has ended.
+var ErrMemberLeft = errcode.Errorf(errcode.Unavailable, "the member of a shared subscription has just left")
 
 // logs reports whether a message is written to the log. In a cluster all are: a change of leader must lose none.
-func (s *Shard) logs(m *message.Message) bool { return m.Durable || s.client != nil }
+func (s *Shard) logs(m *message.Message) bool { return m.Durable || s.store.Clustered() }
 
 // beginEnqueue appends the item of a message on its way to its queue, with an ID of its own.
-func beginEnqueue(items []proposedItem, now int64, e *Enqueue) []proposedItem {
-	items = append(items, proposedItem{queue: e.Queue, token: e.Token})
-	q, it := e.Queue, &items[len(items)-1].item
+func beginEnqueue(items []state.ProposedItem, now int64, e *Enqueue) []state.ProposedItem {
+	items = append(items, state.ProposedItem{Queue: &e.Queue.log, Token: e.Token})
+	q, it := e.Queue, &items[len(items)-1].Item
 	q.initItem(it, now, e.Message, e.QoS)
-	q.lastID = max(q.lastID, q.state.NextID()-1) + 1
-	it.ID = q.lastID
-	q.addInFlight(it.Key, it.BodySize())
+	q.log.LastID = max(q.log.LastID, q.Items().NextID()-1) + 1
+	it.ID = q.log.LastID
+	q.limits().addInFlight(it.Key, it.BodySize())
 	return items
 }
 
-// endEnqueue is the reverse of beginEnqueue, whether the item was committed or not.
-func (q *Queue) endEnqueue(it *queue.Item) { q.removeInFlight(it.Key, it.BodySize()) }
-
 // writeEnqueue writes a message with the queues that it goes to.
-func (s *Shard) writeEnqueue(now int64, d journal.Durability, m *message.Message, to []proposedItem) {
+func (s *Shard) writeEnqueue(now int64, d journal.Durability, m *message.Message, to []state.ProposedItem) {
 	entry, at := s.Write(now, d)
 	ref := queue.Ref{At: at, Share: record.Share(uint32(m.Size()), len(to))}
 	*entry = record.BeginEnqueue(*entry, len(to))
 	for i := range to {
-		it := &to[i].item
-		*entry = record.AppendItem(*entry, to[i].queue.id, it, m)
+		it := &to[i].Item
+		*entry = record.AppendItem(*entry, to[i].Queue.ID, it, m)
 		it.Durable, it.Ref = true, ref
 	}
 	*entry = m.Append(*entry)
@@ -175,106 +169,60 @@ func (s *Shard) writeEnqueue(now int64, d journal.Durability, m *message.Message
 }
 
 // refuseAll refuses a message that no queue of the shard has room for, and notifies its publisher.
-func (s *Shard) refuseAll(a *enqueueAction, items []Enqueue) bool {
+func (a *enqueueAction) refuseAll(items []Enqueue) bool {
 	for _, it := range items {
 		q := it.Queue
-		if q == nil || it.Delay != nil || q.closed || !q.sealed && !q.overflows() {
+		if q == nil || it.Delay != nil || q.log.Closed || !q.sealed && !q.limits().overflows() {
 			return false
 		}
 	}
 	for _, it := range items {
-		s.refuse(it.Queue, it, a)
+		a.refuse(it)
 	}
 	return true
-}
-
-func (s *Shard) refuse(q *Queue, it Enqueue, a *enqueueAction) {
-	a.reply.Refuse(q, it.Token, q.refuse(it.Message, it.QoS))
-}
-
-// proposedItem is an item between proposal and commit. Until then its reference lacks the index of the entry.
-type proposedItem struct {
-	queue *Queue
-	token uint64
-	item  queue.Item
 }
 
 // enqueueAction puts messages into their queues and confirms them to the publisher.
 type enqueueAction struct {
 	reply    Reply
 	partial  bool // the rest of the batch follows in another entry
-	items    []proposedItem
+	items    []state.ProposedItem
 	dedup    []record.Dedup // deduplication entries in the log entry
 	shares   []record.DedupShare
 	repeated []repeatedMessage
-	delayed  []pendingDelay
+	delayed  []state.ProposedDelay
 }
 
-// Commit runs when the entry is applied. The applier passes each item to put; then the batch is confirmed.
+// Commit runs when the entry is applied. The replica passes each item to queueOwner.Enqueue; then the batch is confirmed.
 func (a *enqueueAction) Commit(s *Shard, now int64, index uint64) {
 	a.commitDedup(s, now, index)
-	entry := applier{shard: s, index: index, now: now, proposed: true}
-	entry.enqueueAll(a.items)
+	s.Replica.Queues.Enqueue(now, index, a.items)
 	for i := range a.delayed {
-		s.applyProposed(now, index, a.delayed[i].host, &a.delayed[i].record)
+		s.Replica.ApplyProposed(now, index, a.delayed[i].Host, &a.delayed[i].Record)
 	}
 	if !a.partial {
 		a.reply.Done()
 	}
-}
-
-// put adds a committed item to its queue. If this process proposed it, consumers get it and the queue's limits apply.
-func (s *Shard) put(now int64, f *proposedItem, proposed bool) {
-	q, it := f.queue, &f.item
-	if proposed {
-		q.endEnqueue(it)
-	}
-	if s.level > feature.Base && s.level < feature.Parameters {
-		it.Head = 0 // an older replica counts all of it, and as the next leader would drop what seems over the limit
-	}
-	switch {
-	case q.closed:
-	case !proposed:
-		q.state.Restore(*it)
-		s.resume(q, now)
-	default:
-		if it.Durable && !s.store.keepBody(q, int64(it.Size)) {
-			it.Message = nil
-		}
-		q.state.Enqueue(now, it)
-		s.touch(q)
-	}
-}
-
-// resume follows up on a change of a queue by a record that was not proposed in this term.
-func (s *Shard) resume(q *Queue, now int64) {
-	if !s.serving {
-		return
-	}
-	if q.active() {
-		q.state.Pump(now)
-	}
-	s.touch(q)
 }
 
 func (a *enqueueAction) Fail(s *Shard, err error) {
 	a.failDedup(s)
 	for i := range a.items {
 		f := &a.items[i]
-		f.queue.endEnqueue(&f.item)
-		a.reply.Refuse(f.queue, f.token, unavailable(err))
+		f.Queue.Owner.EndEnqueue(&f.Item)
+		a.reply.Refuse(QueueOf(f.Queue), f.Token, Unavailable(err))
 	}
 	for _, d := range a.delayed {
-		d.host.delayed.Add(-1)
-		a.reply.Refuse(nil, d.token, unavailable(err))
+		d.Host.CountDelayed(-1)
+		a.reply.Refuse(nil, d.Token, Unavailable(err))
 	}
 	if !a.partial {
 		a.reply.Done()
 	}
 }
 
-// unavailable returns the client's error for a journal that does not accept more.
-func unavailable(err error) error {
+// Unavailable returns the client's error for a journal that does not accept more.
+func Unavailable(err error) error {
 	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("message could not be stored: %v", err), err)
 }
 
@@ -282,7 +230,7 @@ func unavailable(err error) error {
 // the queue's arguments do.
 func (q *Queue) initItem(it *queue.Item, now int64, m *message.Message, delivery uint8) {
 	record.InitItem(it, m, delivery)
-	it.Expiry = q.state.Expiry(now, m.Expiry)
+	it.Expiry = q.Items().Expiry(now, m.Expiry)
 	if q.keySource != (arguments.KeySource{}) {
 		q.host.store.setKey(it, q.keySource, m)
 	}
@@ -297,9 +245,13 @@ func (st *Store) setKey(it *queue.Item, source arguments.KeySource, m *message.M
 
 // key returns the key that a message has in the items of a queue; zero for none.
 func (st *Store) key(source arguments.KeySource, m *message.Message) (key uint64, closes bool) {
-	text, closes := source.Key(&st.options.Keys, m)
+	text, closes := source.Key(&st.Options.Keys, m)
 	if text == nil {
 		return 0, false
 	}
-	return max(Hash(string(text)), 1), closes
+	return max(slot.Hash(string(text)), 1), closes
+}
+
+func (a *enqueueAction) refuse(it Enqueue) {
+	a.reply.Refuse(it.Queue, it.Token, it.Queue.limits().refuse(it.Message, it.QoS))
 }

@@ -2,13 +2,17 @@ package shard
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -17,14 +21,12 @@ const HungSync = alarm.SyncTimeout
 
 // BreakReplay lets every record panic that has some bytes when it is replayed, until restore is called.
 func BreakReplay(at string) (restore func()) {
-	before := applyReplayed
-	applyReplayed = func(r *applier, rec record.Record, data []byte) {
+	state.BeforeReplay = func(data []byte) {
 		if bytes.Contains(data, []byte(at)) {
 			panic("a bug")
 		}
-		before(r, rec, data)
 	}
-	return func() { applyReplayed = before }
+	return func() { state.BeforeReplay = nil }
 }
 
 // Spare sets whether the removal of an unused queue is postponed, as after a removal that could not be stored.
@@ -43,23 +45,19 @@ func Block(q *Queue) (resume func()) {
 
 // HasSession reports whether the session of a client id is in the shard of a queue.
 func HasSession(q *Queue, clientID string) bool {
-	return q.host.store.ShardFor(q.host.name, clientID) == q.shard
+	return q.host.store.ShardFor(q.host.Name(), clientID) == q.shard
 }
 
 // CountLive adds to the bytes that the log counts for each item of a queue.
 func CountLive(q *Queue, n int64) {
-	q.shard.Ask(func(s *Shard) { q.state.Each(func(it *queue.Item) { s.Group().AddLive(it.Ref.Index, n) }) })
+	q.shard.Ask(func(s *Shard) { q.Items().Each(func(it *queue.Item) { s.Group().AddLive(it.Ref.Index, n) }) })
 }
 
 // NewestSegment returns the number of the segment that the log is at.
 func NewestSegment(q *Queue) uint64 { return q.host.store.Journal().Newest() }
 
-// HostOf returns the virtual host of a queue, and StoreOf the store.
-func HostOf(q *Queue) *Host   { return q.host }
-func StoreOf(q *Queue) *Store { return q.host.store }
-
 // during runs an operation and makes a checkpoint before the entry with it is written.
-func (s *Shard) during(o op) error {
+func (s *Shard) during(o commit.Op[*Shard]) error {
 	var write func(func(raftgroup.Checkpoint, error))
 	s.Ask(func(s *Shard) {
 		o.Run(s, s.store.Now())
@@ -68,41 +66,33 @@ func (s *Shard) during(o op) error {
 	if write == nil {
 		return errors.New("there is nothing to write")
 	}
-	s.store.compactor.Checkpoint(s.AskGroup, write)
+	compactorOf(s.store).Checkpoint(s.AskGroup, write)
 	return nil
 }
 
 // PrepareSettlement prepares the part of a transaction that settles a delivery, with a checkpoint before the log has it.
 func PrepareSettlement(c *Consumer, tag uint64, id record.TransactionID) error {
 	s, done := c.queue.shard, make(chan error, 1)
-	part := &Part{Shard: s, Settle: []Settlement{{Consumer: c, Ranges: []Range{{From: tag, To: tag}}}}}
-	err := s.during(&partOp{part: part, prepare: &preparedPart{id: id, coordinator: s.number}, done: done})
+	settle := []Settlement{c.Settlement(queue.Accept, []queue.Range{{From: tag, To: tag}})}
+	err := s.during(&PartOp{Part: new(Part), Settle: settle, Prepare: &state.Part{ID: id, Coordinator: s.Number()}, Done: done})
 	return errors.Join(err, <-done)
 }
 
 // PrepareEnqueue prepares the part of a transaction that brings a message to a queue.
 func PrepareEnqueue(q *Queue, m *message.Message, id record.TransactionID) error {
 	done := make(chan error, 1)
-	part := &Part{Shard: q.shard, Items: []Enqueue{{Message: m, Queue: q, QoS: m.QoS}}}
-	q.shard.Post(&partOp{part: part, prepare: &preparedPart{id: id, coordinator: q.shard.number}, done: done})
+	part := &Part{Items: []Enqueue{{Message: m, Queue: q, QoS: m.QoS}}}
+	q.shard.Post(&PartOp{Part: part, Prepare: &state.Part{ID: id, Coordinator: q.shard.Number()}, Done: done})
 	return <-done
-}
-
-// Decide decides that a transaction is committed whose coordinator is the shard of a queue.
-func Decide(q *Queue, id record.TransactionID) error { return <-q.shard.Decide(id) }
-
-// Resolve ends the part of a transaction in the shard of a queue.
-func Resolve(q *Queue, id record.TransactionID, commits bool) error {
-	return <-q.shard.Resolve(id, commits)
 }
 
 // MoveDue moves the delayed messages of a key that are due at a time to a queue, with a checkpoint before the log has that.
 func MoveDue(q *Queue, key string, at int64) error {
-	s, done := q.host.store.ShardFor(q.host.name, key), make(chan error, 1)
+	s, done := q.host.store.ShardFor(q.host.Name(), key), make(chan error, 1)
 	var batch []DueMessage
-	s.Ask(func(s *Shard) { batch = s.takeDue(at) })
-	part := &Part{Shard: s, IsMove: true, Items: []Enqueue{{Message: batch[0].Message, Queue: q, QoS: 1}}, Due: batch[:1]}
-	err := s.during(&partOp{part: part, done: done})
+	s.Ask(func(s *Shard) { batch = mover{s}.take(at) })
+	part := &Part{IsMove: true, Items: []Enqueue{{Message: batch[0].Message, Queue: q, QoS: 1}}, Due: batch[:1]}
+	err := s.during(&PartOp{Part: part, Done: done})
 	return errors.Join(err, <-done)
 }
 
@@ -110,30 +100,50 @@ func MoveDue(q *Queue, key string, at int64) error {
 func Waiting(h *Host) (delayed, prepared int) {
 	for _, s := range h.store.shards {
 		s.Ask(func(s *Shard) {
-			delayed += s.delays.Len()
-			prepared += len(s.prepared)
+			delayed += s.Replica.Delays.Len()
+			prepared += len(s.Replica.Transactions.Prepared)
 		})
 	}
 	return delayed, prepared
 }
 
 // DelayedSize is how many bytes a delayed message takes in memory.
-const DelayedSize = unsafe.Sizeof(delayedEntry{})
+const DelayedSize = unsafe.Sizeof(state.DelayedEntry{})
 
 // ReplaceState replaces the state of a session's shard by itself, and calls meanwhile when it has restored the session.
-func ReplaceState(sess *Session, meanwhile func()) {
-	o := sess.host.observers.Load()
-	defer sess.host.observers.Store(o)
-	sess.host.observers.Store(&observers{onChange{o.SessionObserver, meanwhile}, o.ProducerObserver})
-	sess.queue.shard.Ask(func(s *Shard) {
+func ReplaceState(sess *state.Session, meanwhile func()) {
+	h := sess.Queue().Host
+	o := h.Observers()
+	defer h.Observe(o)
+	h.Observe(&state.Observers{SessionObserver: onChange{o.SessionObserver, meanwhile}, ProducerObserver: o.ProducerObserver})
+	QueueOf(sess.Queue()).shard.Ask(func(s *Shard) {
 		s.Group().ResetLive()
-		must(s.replace(s.snapshot()().Pack()))
+		must(s.Replica.Replace(s.Replica.Snapshot()().Pack()))
 	})
 }
 
 type onChange struct {
-	SessionObserver
+	state.SessionObserver
 	call func()
 }
 
-func (o onChange) SessionChanged(*Session, []string) { o.call() }
+func (o onChange) SessionChanged(*state.Session, []string) { o.call() }
+
+// FirstConsumer returns the consumer that has joined a queue first.
+func FirstConsumer(q *Queue) (c *Consumer) {
+	q.do(func(q *Queue, _ int64) {
+		q.Items().EachConsumer(func(k *queue.Consumer) { c = cmp.Or(c, (*Consumer)(k.Owner.(*room))) })
+	})
+	return c
+}
+
+func compactorOf(st *Store) *compaction.Compactor {
+	o := compaction.Options{Journal: st.Journal(), Log: st.Groups(), Logger: st.Logger()}
+	for _, s := range st.shards {
+		o.Groups = append(o.Groups, s.AskGroup)
+	}
+	return compaction.New(o)
+}
+
+// Checkpoint makes a checkpoint of every shard.
+func Checkpoint(st *Store) { compactorOf(st).CheckpointAll() }

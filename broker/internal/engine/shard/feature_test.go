@@ -4,19 +4,20 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
 func TestNothingAboveTheFeatureLevelIsWritten(t *testing.T) {
-	s := &Shard{store: &Store{options: Options{FeatureLevel: func() feature.Level { return feature.Base }}}}
+	s := &Shard{store: &Store{Options: Options{FeatureLevel: func() feature.Level { return feature.Base }}}, Replica: new(state.Replica)}
 	s.Pipeline = commit.New(s, nil, nil)
-	s.writeRecord(0, journal.Always, &record.Forget{})
+	s.WriteRecord(0, journal.Always, &record.Forget{})
 	defer func() {
 		if recover() == nil {
 			t.Error("a record of a higher level was written")
 		}
 	}()
-	s.writeRecord(0, journal.Always, &record.FeatureLevel{Level: feature.Replication})
+	s.WriteRecord(0, journal.Always, &record.FeatureLevel{Level: feature.Replication})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
@@ -32,7 +33,7 @@ func forwarding(t *testing.T, test func(*bench)) {
 }
 
 // autoDelete declares a durable auto-delete queue.
-func (b *bench) autoDelete() *shard.Queue {
+func (b *bench) autoDelete() *client.Queue {
 	b.Helper()
 	q, err := b.host.DeclareQueue(b.Context(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, AutoDelete: true}, Origin: 1})
 	if err != nil {
@@ -41,31 +42,31 @@ func (b *bench) autoDelete() *shard.Queue {
 	return q
 }
 
-func (b *bench) propose(s *shard.Shard, records ...record.Record) {
+func (b *bench) propose(s *client.Shard, records ...record.Record) {
 	b.Helper()
-	if err := shard.Propose(s, records...); err != nil {
+	if err := shard.Propose(s.Shard, records...); err != nil {
 		b.Fatal(err)
 	}
 }
 
 // everywhere calls expect with the state as applied, as rebuilt and as replayed, without and with a checkpoint.
-func (b *bench) everywhere(expect func(q *shard.Queue, when string)) {
+func (b *bench) everywhere(expect func(q *client.Queue, when string)) {
 	expect(b.autoDelete(), "applied")
 	for _, from := range []string{"the log", "a checkpoint"} {
-		if err := shard.Rebuild(b.autoDelete().Shard()); err != nil {
+		if err := shard.Rebuild(b.autoDelete().Shard().Shard); err != nil {
 			b.Fatal(err)
 		}
 		expect(b.autoDelete(), "rebuilt from "+from)
 		b.reopen()
 		expect(b.autoDelete(), "recovered from "+from)
-		shard.StoreOf(b.autoDelete()).Checkpoint()
+		shard.Checkpoint(b.autoDelete().Shard().Shard.Store())
 	}
 }
 
 func TestWatermarksAndFencesLast(t *testing.T) {
 	forwarding(t, func(b *bench) {
 		q, origin := b.autoDelete(), sequence.Origin{Member: 2, Process: 77}
-		store, refusals := shard.StoreOf(q), []sequence.Refusal{{Request: 1, Token: 4, Reason: 1}, {Request: 2, Token: 5, Reason: 1}}
+		store, refusals := q.Shard().Store(), []sequence.Refusal{{Request: 1, Token: 4, Reason: 1}, {Request: 2, Token: 5, Reason: 1}}
 		b.propose(q.Shard(), &record.Watermark{Watermark: sequence.Watermark{Origin: origin, Last: 2, Refusals: refusals}})
 		b.propose(q.Shard(), &record.Watermark{Watermark: sequence.Watermark{Origin: origin, Last: 3, Received: 1}})
 		ended, next := visibility.Lease{Number: 9}, visibility.Lease{Number: 10}
@@ -77,11 +78,11 @@ func TestWatermarksAndFencesLast(t *testing.T) {
 			b.propose(s, &record.Fence{Fence: sequence.Fence{Member: 2, Lease: 9}})
 		}
 		want := sequence.Watermark{Origin: origin, Last: 3, Received: 1, Refusals: refusals[1:]}
-		b.everywhere(func(q *shard.Queue, when string) {
-			if got := shard.WatermarkOf(q.Shard(), origin); !reflect.DeepEqual(got, want) {
+		b.everywhere(func(q *client.Queue, when string) {
+			if got := shard.WatermarkOf(q.Shard().Shard, origin); !reflect.DeepEqual(got, want) {
 				t.Errorf("%s: the watermark is %+v", when, got)
 			}
-			if store := shard.StoreOf(q); !store.Fenced(ended) || store.Fenced(next) {
+			if store := q.Shard().Store(); !store.Fenced(ended) || store.Fenced(next) {
 				t.Errorf("%s: the ended lease is not fenced, or the next one is", when)
 			}
 		})
@@ -93,8 +94,8 @@ func TestUseOfAnEmptyQueueLasts(t *testing.T) {
 		for _, used := range []bool{true, false} {
 			q := b.autoDelete()
 			b.propose(q.Shard(), &record.InUse{Queue: q.Identity(), Used: used})
-			b.everywhere(func(q *shard.Queue, when string) {
-				if shard.Used(q) != used {
+			b.everywhere(func(q *client.Queue, when string) {
+				if shard.Used(q.Unwrap()) != used {
 					t.Errorf("%s: used is not %t", when, used)
 				}
 			})
@@ -106,15 +107,15 @@ func TestMaybeDeliveredMarksThePresentItems(t *testing.T) {
 	forwarding(t, func(b *bench) {
 		q := b.autoDelete()
 		enqueue := func(id record.TransactionID) {
-			if err := errors.Join(shard.PrepareEnqueue(q, &message.Message{Encoding: message.AMQP091, Durable: true, QoS: 1}, id), shard.Resolve(q, id, true)); err != nil {
+			if err := errors.Join(shard.PrepareEnqueue(q.Unwrap(), &message.Message{Encoding: message.AMQP091, Durable: true, QoS: 1}, id), <-q.Shard().Resolve(id, true)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		enqueue(record.TransactionID{1})
 		b.propose(q.Shard(), &record.MaybeDelivered{})
 		enqueue(record.TransactionID{2})
-		b.everywhere(func(q *shard.Queue, when string) {
-			if first := shard.FirstUndelivered(q); first != 2 {
+		b.everywhere(func(q *client.Queue, when string) {
+			if first := shard.FirstUndelivered(q.Unwrap()); first != 2 {
 				t.Errorf("%s: the items before %d may have been delivered", when, first)
 			}
 		})

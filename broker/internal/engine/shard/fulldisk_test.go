@@ -10,6 +10,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -48,21 +50,21 @@ func TestFullDiskKeepsSettlementsAndDecisions(t *testing.T) {
 		q := b.queue("q", nil)
 		b.queue("filler", nil)
 		b.publish("q", "settled", 0)
-		c, err := b.host.Consume(b.access, "q", shard.ConsumerOptions{Sink: noSink{}, Passive: true})
+		c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		d, _, _ := c.Get()
 		m := &message.Message{Key: "q", Encoding: message.AMQP091, Durable: true, QoS: 1, Payload: []byte("committed")}
 		id := record.TransactionID{1}
-		if err := errors.Join(shard.PrepareEnqueue(q, m, id), shard.Decide(q, id)); err != nil {
+		if err := errors.Join(shard.PrepareEnqueue(q.Unwrap(), m, id), <-q.Shard().Decide(id)); err != nil {
 			t.Fatal(err)
 		}
 		b.fill(disk, "filler")
-		done, resume := make(chan error, 1), shard.Block(q)
+		done, resume := make(chan error, 1), shard.Block(q.Unwrap())
 		b.submit("q")
-		c.Settle(queue.Accept, shard.Range{From: d.Tag, To: d.Tag})
-		go func() { done <- shard.Resolve(q, id, true) }() // ends when the shard has it
+		c.Settle(queue.Accept, client.Range{From: d.Tag, To: d.Tag})
+		go func() { done <- <-q.Shard().Resolve(id, true) }() // ends when the shard has it
 		synctest.Wait()
 		resume()
 		if err := <-done; err != nil {
@@ -92,9 +94,9 @@ func (b *bench) submit(queue string) {
 }
 
 // clientBeside returns a client id whose session is in the shard of a queue.
-func clientBeside(q *shard.Queue) string {
+func clientBeside(q *client.Queue) string {
 	client := "c"
-	for !shard.HasSession(q, client) {
+	for !shard.HasSession(q.Unwrap(), client) {
 		client += "c"
 	}
 	return client
@@ -112,7 +114,7 @@ func TestFullDiskEndsSessions(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.fill(disk, "filler")
-		resume, done := shard.Block(q), make(chan error, 1)
+		resume, done := shard.Block(q.Unwrap()), make(chan error, 1)
 		b.submit("filler")
 		go func() { // ends when the shard has ended the session
 			clean := options
@@ -146,12 +148,12 @@ func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 		b.queue("filler", nil)
 		b.makeHost("gone")
 		b.publish("q", "returned", 0)
-		c, err := b.host.Consume(b.access, "q", shard.ConsumerOptions{Sink: noSink{}, Passive: true})
+		c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		d, _, _ := c.Get()
-		will := &shard.Will{Message: &message.Message{Exchange: "amq.topic", Key: "gone", Encoding: message.MQTT, Retain: true, Payload: []byte("x")}}
+		will := &record.Will{Message: &message.Message{Exchange: "amq.topic", Key: "gone", Encoding: message.MQTT, Retain: true, Payload: []byte("x")}}
 		s, _, err := b.host.OpenSession(t.Context(), session.OpenOptions{
 			ClientID: clientBeside(q), Expiry: record.NeverExpires, Access: b.access, Sink: noSession{}, Origin: b.hub.NewOrigin(), Limit: 100, Will: will,
 		})
@@ -159,9 +161,9 @@ func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.fill(disk, "filler")
-		done, resume := make(chan error, 2), shard.Block(q)
+		done, resume := make(chan error, 2), shard.Block(q.Unwrap())
 		b.submit("q")
-		c.Settle(queue.Requeue, shard.Range{From: d.Tag, To: d.Tag})
+		c.Settle(queue.Requeue, client.Range{From: d.Tag, To: d.Tag})
 		go func() { done <- s.DiscardWill() }()      // ends when the shard has it
 		go func() { done <- b.deleteHost("gone") }() // likewise
 		synctest.Wait()
@@ -182,7 +184,7 @@ func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 			t.Errorf("the message that came back: %v", err)
 		}
 		time.Sleep(time.Minute)
-		if shard.HostOf(q).Retained().Has("gone") {
+		if q.Host().Retained().Has("gone") {
 			t.Error("the will was published that its client has taken back")
 		}
 	})
@@ -206,7 +208,7 @@ func TestFullDiskKeepsRetainedMessagesThatAreDue(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.Flush()
-		k, err := b.host.KeepWill(b.access, &shard.Will{Message: &message.Message{Exchange: r.Exchange, Key: "will", Encoding: message.MQTT, Retain: true, Payload: []byte("x")}})
+		k, err := b.host.KeepWill(b.access, &record.Will{Message: &message.Message{Exchange: r.Exchange, Key: "will", Encoding: message.MQTT, Retain: true, Payload: []byte("x")}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +222,7 @@ func TestFullDiskKeepsRetainedMessagesThatAreDue(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		for _, topic := range []string{"state", "will"} {
-			if !shard.HostOf(q).Retained().Has(topic) {
+			if !q.Host().Retained().Has(topic) {
 				t.Errorf("the message of %s is lost", topic)
 			}
 		}
@@ -245,7 +247,7 @@ func TestFullDiskKeepsMessagesOfSharedSubscriptions(t *testing.T) {
 			return s
 		}
 		join := func(s *session.Session) {
-			if _, err := s.Subscribe(t.Context(), []shard.Subscription{{Filter: "$share/g/a", Options: router.Options{QoS: 1}}}); err != nil {
+			if _, err := s.Subscribe(t.Context(), []state.Subscription{{Filter: "$share/g/a", Options: router.Options{QoS: 1}}}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -1,98 +1,81 @@
 package shard
 
 import (
-	"sync/atomic"
-
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 )
 
-// Host is the shards' state of a virtual host.
+// A Host is a virtual host as the shards see it.
 type Host struct {
-	store    *Store
-	name     string
-	Hooks    Hooks
-	retained *retain.Store
-	memory   *alarm.Host    // nil in a detached store
-	opening  syncs.KeyLocks // by MQTT client id, and by the names of producers
-
-	observers atomic.Pointer[observers] // nil until Declare
-	deleted   atomic.Bool               // nothing more is written for it
-	delayed   delayedCount              // messages that wait for their time
-	announced atomic.Int64              // retained messages of the broker itself, which do not count against the limit
-
-	// The sessions and producers in the log, by their names; the hub takes them over after recovery.
-	Sessions  map[string]*Session
-	Producers map[string]*Producer
+	*state.Host
+	// Hooks are nil until the catalogue has declared the host.
+	Hooks  Hooks
+	store  *Store
+	memory *alarm.Host
 }
 
-// Hooks are the functions that the shards need from the layer that knows names and permissions. All but Withhold may
-// wait for shards.
+// Hooks are the functions that the shards need from the layer that knows names and permissions. They may wait for shards.
 type Hooks interface {
 	// Remove takes a queue out of its virtual host.
 	Remove(q *Queue)
 	// RemoveUnused removes an unused queue that is locked for deletion.
 	RemoveUnused(q *Queue)
-	// Withhold returns the deliveries that the user of a session is permitted to get. It must not wait.
-	Withhold(q *Queue, c *Consumer, ds []queue.Delivery) []queue.Delivery
 	// MayPublishWill reports whether the user of a session may publish its will.
-	MayPublishWill(s *Session, m *message.Message) bool
+	MayPublishWill(s *state.Session, m *message.Message) bool
 	// DeliverDue publishes messages whose time has come. From is the shard that they waited in; nil when they waited in memory.
 	DeliverDue(from *Shard, run []DueMessage)
 }
 
-func newHost(st *Store, name string) *Host {
-	h := &Host{
-		store: st, name: name, retained: st.newRetained(),
-		Producers: make(map[string]*Producer), Sessions: make(map[string]*Session),
+// HostOf returns the virtual host that a state belongs to.
+func HostOf(h *state.Host) *Host { return h.Owner.(*Host) }
+
+// newHost makes a virtual host. On a standalone node subscribers see a retained message as soon as it is staged, and in a cluster when
+// it is committed.
+func (st *Store) newHost(name string) *state.Host {
+	retained, accounts := retain.New, st.Budget()
+	if st.Replication() != nil {
+		retained = retain.NewReplica
 	}
-	if !st.detached() {
-		h.memory = st.Pressure().Memory.NewHost(name)
+	if name == "" { // it has only orphaned queues
+		accounts = nil
 	}
-	return h
+	h := &Host{Host: state.NewHost(name, retained(), accounts), store: st, memory: st.Pressure().Memory.NewHost(name)}
+	h.Owner = h
+	return h.Host
+}
+
+// Host returns a virtual host of the catalogue; nil if there is none.
+func (st *Store) Host(name string) *state.Host { return st.replicas.Host(name) }
+
+// AddHost returns a new virtual host, with the data that the logs have for it. Host.Declare follows.
+func (st *Store) AddHost(name string) *Host { return HostOf(st.replicas.AddHost(name)) }
+
+// Declare completes a virtual host of AddHost. The observers get the clients that the shards have already.
+func (h *Host) Declare(o *state.Observers) {
+	h.Observe(o)
+	for _, s := range h.store.shards {
+		if !s.started.Load() {
+			continue
+		}
+		s.Later(func(s *Shard, _ int64) {
+			if !s.IsLeader() {
+				leadership{s}.followHosts()
+			}
+			s.Replica.AdoptHost(h.Host)
+		})
+	}
+}
+
+// Remove forgets the virtual host.
+func (h *Host) Remove() {
+	h.store.replicas.RemoveHost(h.Host)
+	h.memory.Close()
 }
 
 // Memory returns the memory of the virtual host's messages.
 func (h *Host) Memory() *alarm.Host { return h.memory }
 
-// Name returns the virtual host's name.
-func (h *Host) Name() string { return h.name }
-
-// Deleted reports whether the virtual host was deleted: nothing more is written for it.
-func (h *Host) Deleted() bool { return h.deleted.Load() }
-
-// Delayed returns how many messages wait for their time.
-func (h *Host) Delayed() int { return int(h.delayed.Load()) }
-
-// RetainedCount returns how many retained messages there are, without the broker's own.
-func (h *Host) RetainedCount() int { return h.retained.Len() - int(h.announced.Load()) }
-
-// Retained returns the retained messages.
-func (h *Host) Retained() *retain.Store { return h.retained }
-
-// Announce makes a message the retained one of its topic, in memory only.
-func (h *Host) Announce(topic string, m *message.Message) {
-	if _, existed := h.retained.Set(topic, m, retain.Position{}); !existed {
-		h.announced.Add(1)
-	}
-}
-
-// EndAnnouncement is the reverse of Announce.
-func (h *Host) EndAnnouncement(topic string) {
-	if _, existed := h.retained.Clear(topic); existed {
-		h.announced.Add(-1)
-	}
-}
-
-// DropTransientDelays drops the delayed messages that are in memory only.
-func (h *Host) DropTransientDelays() { h.delayed.Add(-int64(h.store.transientDelays.Drop(h))) }
-
-// Lock gives the caller the exclusive right to open and end the session of a client id, until Unlock.
-func (h *Host) Lock(clientID string)   { h.opening.Lock(clientID) }
-func (h *Host) Unlock(clientID string) { h.opening.Unlock(clientID) }
-
-// Store returns the store of a virtual host.
+// Store returns the store of the virtual host.
 func (h *Host) Store() *Store { return h.store }

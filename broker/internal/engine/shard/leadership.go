@@ -15,7 +15,7 @@ import (
 // no consumers, and lets nothing expire. It takes over when its group leads, the store serves and the catalogue is current.
 // When it is deposed, its state is ahead of its log, so it builds the state again from checkpoint and log.
 //
-// For the start of a single node see serve.go.
+// For the start of a standalone node see start.go.
 
 // IsLeader reports whether this node leads the shard. It is safe for concurrent use.
 func (s *Shard) IsLeader() bool { return !s.following.Load() }
@@ -29,7 +29,7 @@ func (s *Shard) CheckLeader() error {
 }
 
 func (s *Shard) errNotLeading() error {
-	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.number), raftgroup.ErrNotLeading)
+	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.Number()), raftgroup.ErrNotLeading)
 }
 
 // IsDeposed reports whether a request failed because this node does not lead its shard, or ceased to meanwhile.
@@ -37,56 +37,59 @@ func IsDeposed(err error) bool {
 	return errors.Is(err, raftgroup.ErrNotLeading) || errors.Is(err, raftgroup.ErrUnknownOutcome)
 }
 
+// leadership has the methods by which a shard changes between leader and follower.
+type leadership struct{ *Shard }
+
 // leading is raftgroup.GroupOptions.Leading.
-func (s *Shard) leading(elected bool) {
+func (s leadership) leading(elected bool) {
 	s.elected = elected
 	s.term++
 	switch {
 	case elected:
 		s.awaitCatalogue()
-	case !s.following.Load() && (s.Group().Err() == nil || s.Group().HasPeers()): // a single node ends with its journal
+	case s.IsLeader() && (s.Group().Err() == nil || s.Group().HasPeers()): // a standalone node ends with its journal
 		s.stepDown()
 	}
 }
 
 // awaitCatalogue has an elected follower take over when the node's catalogue has all that earlier leaders knew. With an older
 // one it would route dead letters by old bindings, and take a new queue or virtual host for a deleted one.
-func (s *Shard) awaitCatalogue() {
-	if !s.elected || !s.serving || !s.following.Load() || s.catchingUp {
+func (s leadership) awaitCatalogue() {
+	if !s.elected || !s.serving || s.IsLeader() || s.catchingUp {
 		return
 	}
 	s.catchingUp = true
 	term := s.term
-	caughtUp := func(s *Shard, now int64) {
+	caughtUp := func(_ *Shard, now int64) {
 		if s.catchingUp = false; s.term == term {
 			s.takeOver(now)
 		} else {
 			s.awaitCatalogue()
 		}
 	}
-	s.store.running.Go(func() { // ends when the catalogue is current, or stops
-		if s.store.options.CatchUp() {
+	s.store.Running().Go(func() { // ends when the catalogue is current, or stops
+		if s.store.Options.CatchUp() {
 			s.Post(localOp(caughtUp))
 		}
 	})
 }
 
 // takeOver makes a follower the leader. Wills stay as they are: their clients may be connected to another node.
-func (s *Shard) takeOver(now int64) {
+func (s leadership) takeOver(now int64) {
 	s.followHosts()
 	s.following.Store(false)
-	s.delays.DropIndex()
+	s.Replica.Delays.DropIndex()
 	s.followFeatureLevel(now)
 	s.dropDeleted(now)
 	s.beginService(now)
 	s.forgetCounts()
 	s.restoreReceipts()
-	for _, q := range s.queues {
+	for q := range s.Queues {
 		q.takeOver(now)
 	}
 	s.expireOverdue(now)
-	s.announceDue()
-	s.reportLeadership()
+	mover(s).announce()
+	s.Replica.Clients.ReportLeadership()
 }
 
 // takeOver starts the work of a queue whose items come from another leader, which may have delivered them.
@@ -94,38 +97,40 @@ func (q *Queue) takeOver(now int64) {
 	if !q.active() {
 		return
 	}
-	q.holdIfGathering()
-	if q.unconfigured {
-		configureQueue{}.handle(q, now)
+	if v := q.service(); v != nil && v.Gathering() {
+		q.Items().Hold(true)
 	}
-	if q.hadConsumer = q.used; q.shard.service == nil { // otherwise the nodes report their deliveries
-		q.state.EndRestore()
+	if q.unconfigured {
+		q.reconfigure(now)
+	}
+	if q.hadConsumer = q.log.Used; q.shard.service == nil { // otherwise the nodes report their deliveries
+		q.Items().EndRestore()
 	}
 	q.expiry.Renew()
 	q.serve(now)
 }
 
-func (s *Shard) follow() {
+func (s leadership) follow() {
 	s.following.Store(true)
-	s.announceDue()
+	mover(s).announce()
 }
 
 // stepDown makes the leader a follower. Its pending proposals fail; those that the next leader commits arrive like its own.
-func (s *Shard) stepDown() {
+func (s leadership) stepDown() {
 	s.follow()
 	s.endService()
 	s.FailAll(raftgroup.ErrUnknownOutcome)
-	for _, q := range s.queues {
-		q.revokeConsumers()
+	for q := range s.Queues {
+		q.Removal().revokeConsumers()
 	}
 	if s.Group().Err() != nil || bugs.KeepQueuesWhenDeposed {
 		return
 	}
 	s.Suspend(func() {
 		if err := s.rebuild(); err != nil {
-			s.store.Logger().Error("cannot rebuild a shard after the loss of its leadership", "shard", s.number, "error", err) // its group has ended
-		} else if s.check != nil {
-			s.check.compare()
+			s.store.Logger().Error("cannot rebuild a shard after the loss of its leadership", "shard", s.Number(), "error", err) // its group has ended
+		} else {
+			s.check.Compare()
 		}
 	})
 }
@@ -135,18 +140,18 @@ const rebuildSlice = 64 << 10
 
 // rebuild builds the state anew from checkpoint and log. The layers above see only the result. The group goes on voting and storing
 // entries: a replica that is silent for a second has its node hand over all its leaderships, each of which needs a rebuild.
-func (s *Shard) rebuild() error {
-	replica := s.newReplica()
+func (s leadership) rebuild() error {
+	replica := s.Replica.Detached()
 	restore := func(r *raftgroup.CheckpointReader) error {
 		c, err := checkpoint.Read(r)
 		if err != nil {
 			return err
 		}
-		return replica.restore(c)
+		return replica.Restore(c)
 	}
 	left := 0
 	apply := func(e raftgroup.Entry) {
-		replica.applyForeign(e)
+		replica.Replay(e)
 		if left -= len(e.Data) + journal.RecordOverhead; left <= 0 {
 			left = rebuildSlice
 			s.ServeGroup()
@@ -155,9 +160,18 @@ func (s *Shard) rebuild() error {
 	if err := s.Group().Reread(restore, apply); err != nil {
 		return err
 	}
-	state := replica.snapshot()().Pack()
+	rebuilt := replica.Snapshot()().Pack()
 	s.ServeGroup()
 	s.Group().ResetLive()
-	must(s.replace(state))
+	must(s.Replica.Replace(rebuilt))
 	return nil
+}
+
+// followHosts gives the data of superseded virtual hosts to their successors, on a follower. If the data is from before the
+// deletion, a later entry drops it.
+func (s leadership) followHosts() {
+	if s.Replica.HasSupersededHosts() {
+		s.Group().ResetLive()
+		must(s.Replica.Replace(s.Replica.Snapshot()().Pack()))
+	}
 }

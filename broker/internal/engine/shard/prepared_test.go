@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -27,7 +28,7 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 	c := config.Default()
 	c.Storage.Shards = 4
 	fs := vfs.NewMemory()
-	start := func() (*hub.Hub, *shard.Host) {
+	start := func() (*hub.Hub, *client.Host) {
 		h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), Fatal: func(err error) { t.Errorf("journal: %v", err) }})
 		if err != nil {
 			t.Fatal(err)
@@ -36,11 +37,11 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q, err := v.ConsumeReplies(shard.ConsumerOptions{Sink: noSink{}})
+		q, err := v.ConsumeReplies(client.ConsumerOptions{Sink: noSink{}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return h, shard.HostOf(q.Queue())
+		return h, q.Queue().Host()
 	}
 	h, v := start()
 	due := time.Now().Add(time.Hour).UnixMilli()
@@ -52,7 +53,7 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 				t.Fatal(err)
 			}
 			p := parts.Part(v.Store().ShardFor("/", key))
-			p.Delays = append(p.Delays, shard.Enqueue{Message: m, Delay: &shard.Delay{Host: v, Due: due}})
+			p.Delays = append(p.Delays, shard.Enqueue{Message: m, Delay: &shard.Delay{Host: v.State(), Due: due}})
 		}
 		var err error
 		id := record.TransactionID{byte(i)}
@@ -66,7 +67,7 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 			t.Fatalf("%d parts: %v", len(parts), err)
 		}
 	}
-	v.Store().Checkpoint()
+	shard.Checkpoint(v.Store().Store)
 	for range 2 {
 		if err := h.Close(context.Background()); err != nil {
 			t.Fatal(err)
@@ -78,7 +79,7 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 		if n := v.Delayed(); n != 8 {
 			t.Errorf("%d messages wait", n)
 		}
-		if delayed, prepared := shard.Waiting(v); delayed != 8 || prepared != 0 {
+		if delayed, prepared := shard.Waiting(v.Host); delayed != 8 || prepared != 0 {
 			t.Errorf("%d messages wait in the shards, and %d parts of transactions are open", delayed, prepared)
 		}
 	}
@@ -96,18 +97,18 @@ func TestDelaysOfAPartCountOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	c, err := b.host.ConsumeReplies(shard.ConsumerOptions{Sink: noSink{}})
+	c, err := b.host.ConsumeReplies(client.ConsumerOptions{Sink: noSink{}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := shard.HostOf(c.Queue())
+	v := c.Queue().Host()
 	s := v.Store().ShardFor("/", "key")
-	part := func(size int) *shard.Part {
+	part := func(size int) *client.Part {
 		if err := v.AdmitDelayed(1); err != nil {
 			t.Fatal(err)
 		}
 		m := &message.Message{Key: "key", Encoding: message.AMQP091, Durable: true, QoS: 1, Payload: make([]byte, size)}
-		return &shard.Part{Shard: s, Delays: []shard.Enqueue{{Message: m, Delay: &shard.Delay{Host: v, Due: time.Now().Add(time.Hour).UnixMilli()}}}}
+		return &client.Part{Shard: s, Part: shard.Part{Delays: []shard.Enqueue{{Message: m, Delay: &shard.Delay{Host: v.State(), Due: time.Now().Add(time.Hour).UnixMilli()}}}}}
 	}
 	expect := func(when string, done <-chan error, fails bool, want int) {
 		t.Helper()

@@ -15,7 +15,7 @@ func TestRebuildServesTheGroup(t *testing.T) {
 		for range count {
 			b.publish("q", strings.Repeat("x", size), 0)
 		}
-		longest, total, err := shard.WaitsInRebuild(q.Shard())
+		longest, total, err := shard.WaitsInRebuild(q.Shard().Shard)
 		if err != nil || total < count*size || longest > total/2 {
 			t.Errorf("the group has waited for %d of %d bytes: %v", longest, total, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -17,8 +18,8 @@ func TestDeclareQueueWhoseRemovalFailed(t *testing.T) {
 			b.open()
 			spec := object.QueueSpec{Durable: durable, AutoDelete: true}
 			q := b.declare("q", spec)
-			shard.Spare(q, true)
-			c, err := b.host.Consume(b.access, "q", shard.ConsumerOptions{Sink: noSink{}})
+			shard.Spare(q.Unwrap(), true)
+			c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -27,7 +28,7 @@ func TestDeclareQueueWhoseRemovalFailed(t *testing.T) {
 			if again && b.declare("q", spec) != q {
 				t.Error("the queue went although its removal waits")
 			}
-			shard.Spare(q, false)
+			shard.Spare(q.Unwrap(), false)
 			q.AwaitRemoval()
 			if _, err := b.host.Queue("q", 1); (err == nil) != again {
 				t.Errorf("durable %v, declared again %v: %v", durable, again, err)

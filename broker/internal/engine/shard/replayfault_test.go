@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
@@ -31,7 +32,7 @@ func TestReplayFaultLosesNothing(t *testing.T) {
 	}
 	restore()
 	b.open()
-	c, err := b.host.Consume(b.access, "q", shard.ConsumerOptions{Sink: noSink{}, Passive: true})
+	c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,60 +16,71 @@ import (
 // An examiner has the queues of one virtual host in a shard take turns at examining. The shard's goroutine owns it.
 type examiner struct {
 	effort  queue.Effort
-	working bool     // it is in Shard.working
+	working bool     // it is in examiners.working
 	waiting []*Queue // those that are to be examined; an operation is posted while there are any
 }
 
-// examinerOf returns the examiner of a virtual host.
-func (s *Shard) examinerOf(h *Host) *examiner {
-	if e := s.examiners[h]; e != nil {
-		return e
-	}
-	if s.examiners == nil {
-		s.examiners = make(map[*Host]*examiner)
-	}
-	maps.DeleteFunc(s.examiners, func(h *Host, _ *examiner) bool { return h.Deleted() })
-	s.examiners[h] = new(examiner)
-	return s.examiners[h]
+// examiners has the examiners of a shard.
+type examiners struct {
+	byHost  map[*Host]*examiner
+	working []*examiner // their filters have run in this round
 }
 
-// renewEfforts ends a round.
-func (s *Shard) renewEfforts() {
-	for _, e := range s.working {
+// of returns the examiner of a virtual host.
+func (es *examiners) of(h *Host) *examiner {
+	if e := es.byHost[h]; e != nil {
+		return e
+	}
+	if es.byHost == nil {
+		es.byHost = make(map[*Host]*examiner)
+	}
+	maps.DeleteFunc(es.byHost, func(h *Host, _ *examiner) bool { return h.Deleted() })
+	es.byHost[h] = new(examiner)
+	return es.byHost[h]
+}
+
+// endRound renews the efforts.
+func (es *examiners) endRound() {
+	for _, e := range es.working {
 		e.effort.Renew()
 		e.working = false
 	}
-	s.working = nil
+	es.working = nil
 }
+
+// selection has the methods by which a queue runs the filters of its consumers.
+type selection struct{ *Queue }
+
+func (q *Queue) selection() selection { return selection{q} }
 
 // readPerStep is how many bytes of a stored message count as one step of a queue.Effort.
 const readPerStep = 8
 
 // filter returns sel for the queue's items, some of which have their bodies only in the log.
-func (q *Queue) filter(sel queue.Filter) queue.Filter {
+func (q selection) filter(sel queue.Filter) queue.Filter {
 	if sel == nil {
 		return nil
 	}
 	sel = q.reporting(sel)
 	s := q.shard
 	if s == nil {
-		q.state.ShareEffort(new(queue.Effort))
+		q.Items().ShareEffort(new(queue.Effort))
 		return sel
 	}
-	e := s.examinerOf(q.host)
-	q.state.ShareEffort(&e.effort)
+	e := s.examiners.of(q.host)
+	q.Items().ShareEffort(&e.effort)
 	var whole queue.Item  // shared by all calls, which avoids an allocation
 	var m message.Message // likewise
 	return func(it *queue.Item) (matches bool, cost int) {
 		if !e.working {
-			e.working, s.working = true, append(s.working, e)
+			e.working, s.examiners.working = true, append(s.examiners.working, e)
 		}
 		if it.Message != nil {
 			return sel(it)
 		}
 		e.effort.Add(int(it.Size) / readPerStep)
 		if err := s.bodies.ReadInto(&m, it.Ref); err != nil {
-			s.damaged(fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.name, it.ID, err))
+			s.damaged(fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.Name(), it.ID, err))
 			return false, queue.MaxCost + 1 // a subscription must not discard it
 		}
 		whole = *it
@@ -81,42 +92,42 @@ func (q *Queue) filter(sel queue.Filter) queue.Filter {
 }
 
 // reporting returns sel with a warning, now and then, when it gives up.
-func (q *Queue) reporting(sel queue.Filter) queue.Filter {
+func (q selection) reporting(sel queue.Filter) queue.Filter {
 	st := q.host.store
 	return func(it *queue.Item) (matches bool, cost int) {
 		if matches, cost = sel(it); cost > queue.MaxCost && st.unexamined.due(st.Now()) {
 			st.Logger().Warn("a selector takes too long for a message, which stays in its queue or goes to its subscription unselected: "+
-				"use fewer LIKE terms or shorter properties", "vhost", q.host.name, "queue", q.name)
+				"use fewer LIKE terms or shorter properties", "vhost", q.host.Name(), "queue", q.name)
 		}
 		return matches, cost
 	}
 }
 
 // toExamine ends a step of the queue, and reports whether Examine must be called and no call is scheduled.
-func (q *Queue) toExamine() bool {
+func (q selection) toExamine() bool {
 	if q.shard == nil {
-		q.state.Effort().Renew()
+		q.Items().Effort().Renew()
 	}
-	if q.examining || !q.state.Examining() {
+	if q.examining || !q.Items().Examining() {
 		return false
 	}
 	q.examining = true
 	return true
 }
 
-func (q *Queue) examine(now int64) {
+func examine(q *Queue, now int64) {
 	q.examining = false
-	q.state.Examine(now)
+	q.Items().Examine(now)
 }
 
 // examineLater continues to examine the queue after its owner's other work.
-func (q *Queue) examineLater() {
+func (q selection) examineLater() {
 	if q.shard == nil {
-		crash.Go(func() { q.later((*Queue).examine) }) // ends after one slice
+		crash.Go(func() { q.later(examine) }) // ends after one slice
 		return
 	}
-	e := q.shard.examinerOf(q.host)
-	if e.waiting = append(e.waiting, q); len(e.waiting) == 1 {
+	e := q.shard.examiners.of(q.host)
+	if e.waiting = append(e.waiting, q.Queue); len(e.waiting) == 1 {
 		q.shard.Post(localOp(e.run))
 	}
 }
@@ -126,7 +137,7 @@ func (e *examiner) run(s *Shard, now int64) {
 	e.effort.Renew()
 	done := 0
 	for n := len(e.waiting); done < n && !e.effort.Spent(); done++ {
-		(&taskOp{queue: e.waiting[done], task: task{request: step((*Queue).examine)}}).Run(s, now)
+		(&taskOp{queue: e.waiting[done], task: task{request: step(examine)}}).Run(s, now)
 	}
 	clear(e.waiting[:done])
 	if e.waiting = e.waiting[done:]; len(e.waiting) > 0 {

@@ -1,376 +1,81 @@
 package shard
 
 import (
-	"cmp"
-	"slices"
-	"time"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
-	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
-// A service is the leader's side of package shardrpc, for one term. The shard's goroutine owns it; it is nil while the shard follows.
-//
-// All records of a request are in one entry, which ends with the watermark of its agent. A request without records needs none.
-// Its outcome is sent when the entries before it are committed, like that of any other.
-type service struct {
-	shard     *Shard
-	term      uint64 // of raft
-	admission *sequence.Admission
-	agents    []*agent           // at most one for each member
-	proposed  []*watermarkAction // of the entry that is being proposed
-	joins     uint64             // counts the consumers that have joined
+// A Service takes the requests of all nodes at a leader in a cluster, for one term; see package service. The shard's goroutine calls it.
+type Service interface {
+	// Begin is called when the service has become the shard's, and End when the shard is deposed.
+	Begin(now int64)
+	End()
+	// LevelRaised reports that the shard has a higher feature level.
+	LevelRaised()
+	// Proposing, Refused and Flush follow the methods of commit.State.
+	Proposing(now int64)
+	Refused(err error)
+	Flush()
 
-	repeating int       // watermarks of a refused entry that are not written again yet; requests are dropped meanwhile
-	fullSince time.Time // see handsOver
-
-	revision uint64 // up to which the shard has the queues of the catalogue
-	awaits   bool   // a goroutine waits for a later one
-
-	gathering *gathering
-	absences  []*absence
-	changed   map[*Queue]totals        // the queues whose counts were not reported yet, with the totals that were
-	locks     map[*Queue]chan struct{} // the locks for deletion that calls have taken
+	// NoteCounts is called before the counts of a queue change.
+	NoteCounts(q *Queue)
+	// Gathering reports whether the leader still waits for the nodes to register their consumers. Its queues are on hold meanwhile.
+	Gathering() bool
+	// Unregistered estimates how many items of a queue on hold are with consumers that have not registered yet.
+	Unregistered(q *Queue) int
+	// AbsentConsumers reports whether a queue has consumers that the leader has given up and that may return, and whether it may have
+	// any consumers that the leader lacks.
+	AbsentConsumers(q *Queue) (has, may bool)
 }
 
-// An agent acts for the client of one process.
-type agent struct {
-	service   *service
-	outlet    *shardrpc.Outlet
-	consumers map[uint64]*Consumer // by the client's ids
-
-	watermark sequence.Watermark // of the requests in the entry that is being built
-	unwritten bool               // there are some
-	stores    []uint64           // those of them that bring messages
-	done      uint64             // the newest request whose entry is committed
-	responds  bool               // the client must be told of done
-	beyondGap uint64             // the last request, if it came behind a lost one
-	dropped   bool               // a request came that the shard could not take yet
-}
+// Service returns the shard's present service; nil on a standalone node, and on a follower. The shard's goroutine calls it.
+func (s *Shard) Service() Service { return s.service }
 
 // beginService has a leader serve the clients of all nodes, as soon as its feature level allows.
 func (s *Shard) beginService(now int64) {
-	if s.service != nil {
-		s.service.askAgain() // for the requests that needed a higher level
-		return
+	switch {
+	case s.service != nil:
+		s.service.LevelRaised()
+	case s.store.Clustered() && s.Level() >= feature.Forwarding && s.serving && s.IsLeader():
+		s.service = s.store.member.NewService(s)
+		s.service.Begin(now)
 	}
-	if s.client == nil || s.level < feature.Forwarding || !s.serving || s.following.Load() {
-		return
-	}
-	term := s.Group().Term()
-	s.service = &service{
-		shard: s, term: term, admission: sequence.NewAdmission(term, &s.watermarks),
-		changed: make(map[*Queue]totals), locks: make(map[*Queue]chan struct{}),
-	}
-	s.service.gather(now)
 }
 
-// endService ends the service of a deposed leader. Its clients learn of that from the next one.
+// endService ends the service of a deposed leader. Its clients learn of that from the next leader.
 func (s *Shard) endService() {
-	s.service = nil
-	s.gathers.Store(false)
-}
-
-func (v *service) ended() bool { return v.shard.service != v }
-
-func (v *service) newOutlet(member uint64) *shardrpc.Outlet {
-	s := v.shard
-	n := s.store.forwarding.node
-	if member == n.Member() {
-		return s.client.Outlet(v.term)
-	}
-	return shardrpc.NewOutlet(s.number, v.term, func(data []byte) { n.SendParcel(member, replication.Events, data) })
-}
-
-// agentOf returns the agent of a process; nil if it has none.
-func (v *service) agentOf(o sequence.Origin) *agent {
-	for _, a := range v.agents {
-		if a.watermark.Origin == o {
-			return a
-		}
-	}
-	return nil
-}
-
-// addAgent returns the agent of a process that is not fenced. The member's earlier process is, and has no consumers left.
-func (v *service) addAgent(o sequence.Origin) *agent {
-	a := v.agentOf(o)
-	if a == nil {
-		a = &agent{
-			service: v, outlet: v.newOutlet(o.Member), consumers: make(map[uint64]*Consumer),
-			watermark: sequence.Watermark{Origin: o}, done: v.shard.watermarks.Of(o).Last,
-		}
-		v.agents = append(slices.DeleteFunc(v.agents, func(old *agent) bool { return old.watermark.Member == o.Member }), a)
-	}
-	return a
-}
-
-// announce tells a process who leads, and where its events are.
-func (v *service) announce(o sequence.Origin) {
-	if a := v.agentOf(o); a != nil {
-		a.outlet.Send(nil)
-		return
-	}
-	outlet := v.newOutlet(o.Member)
-	outlet.Send(nil)
-	outlet.Flush()
-}
-
-// envelopeOp is a request of a client, or its probe. The window of the client bounds them, not the inbox.
-type envelopeOp struct {
-	shardrpc.Envelope
-	bytes int64 // counted in Shard.received
-}
-
-func (*envelopeOp) Size() int64 { return 0 }
-func (*envelopeOp) Abandon()    {}
-
-func (o *envelopeOp) Run(s *Shard, now int64) {
-	s.received.Add(-o.bytes)
-	v := s.service
-	switch {
-	case v == nil:
-	case o.Request == nil:
-		v.announce(o.Origin)
-	case !v.admission.Current(o.Header):
-	default:
-		v.addAgent(o.Origin).admit(now, &o.Envelope)
+	if s.service != nil {
+		s.service.End()
+		s.service = nil
 	}
 }
 
-func (a *agent) admit(now int64, e *shardrpc.Envelope) {
-	v := a.service
-	if revision := v.lacks(e.Request); revision != 0 {
-		a.dropped = true
-		v.awaitRevision(revision)
-		return
+// service returns the service of the queue's shard, or nil.
+func (q *Queue) service() Service {
+	if q.shard == nil {
+		return nil
 	}
-	if _, leased := e.Request.(*shardrpc.Leased); leased && v.shard.level < feature.Claims {
-		a.dropped = true // the record of the level is on its way
-		return
-	}
-	alone := needsOwnEntry(e.Request)
-	if alone {
-		v.shard.Propose(now)
-	} else if _, changes := shardrpc.Unwrap(e.Request).(*shardrpc.Change); changes || shardrpc.Stores(e.Request) {
-		v.shard.MakeRoom(now, e.Request.Size())
-	}
-	if v.repeating > 0 || shardrpc.Stores(e.Request) && v.handsOver() {
-		a.dropped = true
-		return
-	}
-	switch v.admission.Admit(e.Header) {
-	case sequence.Duplicate:
-		a.responds = true
-	case sequence.Dropped:
-		a.reportGap(e.Number)
-	case sequence.Admitted:
-		a.beyondGap = 0
-		if shardrpc.Stores(e.Request) {
-			a.stores = append(a.stores, e.Number)
-		}
-		a.watermark.Last, a.watermark.Received = e.Number, e.Received
-		a.mark()
-		if a.carryOut(now, e); alone || v.shard.Full() {
-			v.shard.Propose(now)
-		}
-	}
+	return q.shard.service
 }
 
-// needsOwnEntry reports whether a request shares its entry with no other. A decide would otherwise be refused with their messages on a
-// full disk, and an abort could precede its repetition.
-func needsOwnEntry(r shardrpc.Request) bool {
-	r = shardrpc.Unwrap(r)
-	if w, ok := r.(*shardrpc.Write); ok {
-		_, decides := w.Record.(*record.Decide)
-		return decides
-	}
-	_, isPart := r.(*shardrpc.Part)
-	return isPart
+// A Member is the node's side of a cluster, as far as its shards need it; see package client.
+type Member interface {
+	// NewService returns the service for a shard that has begun to lead.
+	NewService(s *Shard) Service
+	// Applying is called before a shard applies an entry, and Applied after each round of its operations.
+	Applying(s *Shard, index uint64)
+	Applied(s *Shard)
+	// Fenced reports a fence in a shard, and the claims that it has freed, before the observers learn of these.
+	Fenced(s *Shard, f sequence.Fence, freed []record.Claim)
+	// CatchUp waits until this node's replica of a shard has applied all that was committed before the call.
+	CatchUp(s *Shard) error
 }
 
-// reportGap asks for lost requests, once each time that the client sends its window.
-func (a *agent) reportGap(number uint64) {
-	if !a.dropped && (a.beyondGap == 0 || number <= a.beyondGap) {
-		a.outlet.Send(&shardrpc.Event{Kind: shardrpc.Resend})
-	}
-	a.beyondGap = number
-}
-
-// mark has the entry that is being built end with the agent's watermark.
-func (a *agent) mark() {
-	a.unwritten = true
-	a.service.shard.Open()
-}
-
-// refuse records that an item of the current request, or all of it, is refused.
-func (a *agent) refuse(token uint64, why reason) {
-	a.watermark.Refusals = append(a.watermark.Refusals, sequence.Refusal{Request: a.watermark.Last, Token: token, Reason: why})
-	a.service.shard.Hurry()
-}
-
-// lacks returns the revision of the catalogue that a request needs, if the shard may not have all its queues and its virtual host yet; zero
-// otherwise. The id of a queue is the revision that has made it.
-func (v *service) lacks(r shardrpc.Request) (revision uint64) {
-	host := shardrpc.Needs(r, func(id uint64) {
-		if id > v.revision && id&sessionQueueBit == 0 && v.shard.liveQueue(id) == nil {
-			revision = max(revision, id)
-		}
-	})
-	if host.Revision > v.revision {
-		revision = max(revision, host.Revision)
-	}
-	return revision
-}
-
-// liveQueue returns a queue that takes requests; nil if it is gone, or not declared yet.
-func (s *Shard) liveQueue(id uint64) *Queue {
-	if q := s.queues[id]; q != nil && !q.isOrphan() {
-		return q
-	}
-	return nil
-}
-
-// awaitRevision has the clients send their dropped requests again when the node has installed a revision.
-func (v *service) awaitRevision(revision uint64) {
-	if v.awaits {
-		return
-	}
-	v.awaits = true
-	s := v.shard
-	s.store.running.Go(func() { // ends when the catalogue has the revision, or stops
-		if !s.store.options.AwaitRevision(revision) {
-			return
-		}
-		s.Post(localOp(func(*Shard, int64) { // behind the adoption of its queues
-			v.revision, v.awaits = max(v.revision, revision), false
-			v.askAgain()
-		}))
-	})
-}
-
-// askAgain has the clients repeat the requests that were dropped.
-func (v *service) askAgain() {
-	for _, a := range v.agents {
-		if a.dropped && !v.ended() {
-			a.dropped = false
-			a.outlet.Send(&shardrpc.Event{Kind: shardrpc.Resend})
-		}
-	}
-}
-
-// handOverTimeout is for how long a leader with a full disk leaves messages to its successor, before it refuses them.
-const handOverTimeout = 3 * time.Second
-
-// handsOver reports whether the node's disk has just become full, while a majority has room.
-func (v *service) handsOver() bool {
-	st := v.shard.store
-	if st.Journal().CheckSpace() == nil || st.Groups().Shortage() || !v.shard.Group().HasPeers() {
-		v.fullSince = time.Time{}
-		return false
-	}
-	if v.fullSince.IsZero() {
-		v.fullSince = time.Now()
-	}
-	return time.Since(v.fullSince) < handOverTimeout
-}
-
-// Proposing ends the entry that is being built with the watermarks of its requests.
-func (s *Shard) Proposing(now int64) {
-	v := s.service
-	if v == nil {
-		return
-	}
-	clear(v.proposed)
-	v.proposed = v.proposed[:0]
-	for _, a := range v.agents {
-		if !a.unwritten {
-			continue
-		}
-		w := &watermarkAction{agent: a, record: record.Watermark{Watermark: a.watermark}, stores: a.stores}
-		a.unwritten, a.watermark.Refusals, a.stores = false, nil, nil
-		if w.written = s.HasRecords() || len(w.record.Refusals) > 0; w.written {
-			s.writeRecord(now, journal.None, &w.record)
-		}
-		s.OnLazyCommit(w)
-		v.proposed = append(v.proposed, w)
-	}
-}
-
-// refused is called when the log has refused an entry. If that is for its messages, its actions write its other records again, but
-// only when the entries before it are committed, and no later watermark may overtake them. Otherwise see Dropped.
-func (v *service) refused(err error) {
-	switch {
-	case v == nil:
-	case commit.Repeats(err):
-		v.repeating += len(v.proposed)
-	case IsDeposed(err):
-		v.shard.endService()
-	}
-}
-
-// Dropped fails a proposal that did not become an entry. The service ends first, though the group has yet to report that it is deposed:
-// the failed actions put settled items back.
-func (s *Shard) Dropped(proposed any, err error) {
-	s.endService()
-	s.Pipeline.Dropped(proposed, err)
-}
-
-// watermarkAction gives requests their outcomes.
-type watermarkAction struct {
-	agent   *agent
-	record  record.Watermark
-	written bool
-	stores  []uint64
-}
-
-func (w *watermarkAction) Commit(s *Shard, now int64, index uint64) {
-	if w.written {
-		s.applyProposed(now, index, nil, &w.record)
-	}
-	w.agent.done, w.agent.responds = w.record.Last, true
-}
-
-// Fail moves the watermark to the next entry, with the refusals of its messages; or it leaves the requests to the next leader.
-func (w *watermarkAction) Fail(s *Shard, err error) {
-	a, refusals := w.agent, w.record.Refusals
-	if a.service.ended() || !commit.Repeats(err) {
-		return
-	}
-	for _, request := range w.stores {
-		refusals = append(refusals, sequence.Refusal{Request: request, Token: wholeRequest, Reason: reasonOf(nil, err)})
-	}
-	slices.SortStableFunc(refusals, func(a, b sequence.Refusal) int { return cmp.Compare(a.Request, b.Request) })
-	a.watermark.Refusals = refusals
-	a.mark()
-	s.Hurry()
-	if a.service.repeating--; a.service.repeating == 0 {
-		a.service.askAgain()
-	}
-}
-
-// Flush ends a round of operations, and sends their outcomes and events.
-func (s *Shard) Flush() {
-	s.publishApplied()
-	s.bodies.End()
-	s.renewEfforts()
-	if s.service == nil {
-		return
-	}
-	for _, a := range s.service.agents {
-		if a.responds {
-			e := shardrpc.Event{Kind: shardrpc.Done, Watermark: s.watermarks.Of(a.watermark.Origin)}
-			if s.level >= feature.Claims {
-				e.Kind, e.Index = shardrpc.Applied, s.Group().Applied()
-			}
-			a.responds, e.Watermark.Last = false, a.done
-			a.outlet.Send(&e)
-		}
-		a.outlet.Flush()
+// AnnounceCommit has a leader tell its followers its commit index at once. It is safe for concurrent use.
+func (s *Shard) AnnounceCommit() {
+	if s.started.Load() && s.IsLeader() {
+		s.PostToGroup((*raftgroup.Group).AnnounceCommit)
 	}
 }

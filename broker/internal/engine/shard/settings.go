@@ -3,8 +3,11 @@ package shard
 import (
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -25,7 +28,7 @@ type DeadLetterExchange interface {
 	Name() string
 	// Waiting returns how many dead letters wait to be published.
 	Waiting() int
-	// Publish takes dead letters. It must not wait. It reports the outcome of each to the queue with SentDeadLetters.
+	// Publish takes dead letters. It must not wait. It reports the outcome of each to the queue with DeadLetters.Sent.
 	Publish(dead []deadletter.Letter)
 }
 
@@ -40,44 +43,92 @@ type Identity struct {
 
 // NewQueue makes a queue.
 func (h *Host) NewQueue(name string, spec object.QueueSpec, i Identity) *Queue {
-	q := &Queue{host: h, name: name, auto: spec.AutoDelete, declared: i.Declared, id: i.ID, exclusive: i.Exclusive, onRemoved: i.OnRemoved}
+	q := h.newQueue(name)
+	q.log.Declared, q.log.ID = i.Declared, i.ID
+	q.auto, q.exclusive, q.onRemoved = spec.AutoDelete, i.Exclusive, i.OnRemoved
 	q.SetSpec(spec)
-	s := h.store.options.Settings(q)
-	q.state = queue.New(s.Options)
+	s := h.store.Options.Settings(q)
+	q.log.Items = queue.New(s.Options)
 	q.apply(s)
 	if i.Durable {
-		q.shard = h.store.shardOfQueue(h.name, name, i.ID)
-		q.shard.adopt(q)
+		q.shard = h.store.shards[h.store.slots.ShardAt(slot.Hash(h.Name(), name), i.ID)] // the id is the revision that created it
+		q.adopt()
 	}
 	return q
 }
 
-// SetSpec sets the queue's declared spec. Reconfigure brings it into force.
-func (q *Queue) SetSpec(spec object.QueueSpec) { q.live.spec.Store(&spec) }
+// Reconfigure sends a request that has the queue take its current settings, which its owner reads when it is its turn. The number of
+// its priorities stays.
+func (q *Queue) Reconfigure() { q.configure((*Queue).reconfigure) }
 
-// Reconfigure has the queue take its current settings, which its owner reads when it is its turn. The number of its priorities stays.
-func (q *Queue) Reconfigure() { q.send(configureQueue{}, noWait) }
+func (q *Queue) reconfigure(now int64) { q.setSettings(now, q.host.store.Options.Settings(q)) }
 
 // Configure is Reconfigure with settings that the caller has computed, to spare the owner that work. Calls must not overlap.
-func (q *Queue) Configure(s Settings) { q.send((*setSettings)(&s), noWait) }
-
-// setSettings is configureQueue with given settings.
-type setSettings Settings
-
-func (r *setSettings) handle(q *Queue, now int64) {
-	q.unconfigured = false
-	q.state.Configure(r.Options)
-	q.apply(Settings(*r))
-	q.state.Pump(now)
+func (q *Queue) Configure(s Settings) {
+	q.configure(func(q *Queue, now int64) { q.setSettings(now, s) })
 }
 
-func (*setSettings) follow(q *Queue, _ int64, _ error) { q.unconfigured = true }
+// configure submits a change of the settings. A follower catches up on it when it takes over.
+func (q *Queue) configure(change step) {
+	q.send(&leaderStep{change, func(error) { q.unconfigured = true }}, noWait)
+}
 
-// Owner returns the origin of the only connection that may use the queue; zero unless it is exclusive.
-func (q *Queue) Owner() uint64 { return q.exclusive }
+func (q *Queue) setSettings(now int64, s Settings) {
+	q.unconfigured = false
+	q.Items().Configure(s.Options)
+	q.apply(s)
+	q.Items().Pump(now)
+}
 
 func (q *Queue) apply(s Settings) {
 	q.deadLetter, q.keySource, q.durability = s.DeadLetter, s.KeySource, s.Durability
 	q.live.timeout.Store(s.Timeout)
 	q.expiry.Set(s.Expires)
+}
+
+func (h *Host) newQueue(name string) *Queue {
+	q := &Queue{view: view{host: h, name: name}}
+	q.log.Host, q.log.Owner = h.Host, queueOwner{q}
+	return q
+}
+
+// newBareQueue makes a queue to which no policy applies. The queue of a session is bounded, and drops its oldest message when full.
+func (h *Host) newBareQueue(s *state.Session) *Queue {
+	q, o := h.newQueue(""), state.QueueOptions(s)
+	if s != nil {
+		limits := h.store.Limits()
+		o.MaxLength, o.HasMaxLength = int64(limits.SessionQueueMessages), true
+		o.MaxBytes, o.HasMaxBytes = limits.SessionQueueBytes, true
+		q.log.Session, q.name, q.durability = s, "mqtt-subscription-"+s.ClientID(), h.store.Durability()
+	}
+	q.log.Items = queue.New(o)
+	return q
+}
+
+// NewPlaceholder makes a transient queue to which no policy applies. It represents a shared subscription among the targets of
+// exchanges, and holds nothing; or, without a name and a subscription, it is for a consumer that takes every message at once.
+func (h *Host) NewPlaceholder(name string, shared any) *Queue {
+	q := h.newBareQueue(nil)
+	q.name, q.shared = name, shared
+	return q
+}
+
+// NewTransientSession makes a session that belongs to no shard.
+func (h *Host) NewTransientSession(clientID string, owner auth.Identity, expiry uint32) *state.Session {
+	return state.NewTransientSession(clientID, owner, expiry, func(s *state.Session) *state.Queue { return &h.newBareQueue(s).log })
+}
+
+// adopt gives a declared queue to its shard. During recovery there is no goroutine yet; later the shard's goroutine does it, before
+// messages for the queue reach the shard.
+func (q *Queue) adopt() {
+	if !q.shard.started.Load() {
+		q.shard.Replica.Queues.Add(&q.log)
+		return
+	}
+	q.send(localStep(func(q *Queue, now int64) {
+		if orphan := q.shard.Replica.Queues.Add(&q.log); orphan != nil {
+			q.held = QueueOf(orphan).held
+			q.takeOver(now)
+		}
+	}), noWait)
 }

@@ -12,9 +12,19 @@ type task struct {
 func (t task) run(q *Queue, now int64) {
 	if t.request != nil {
 		t.request.handle(q, now)
-	} else if q.state.Handle(now, t.consumer.state, t.change, q.host.store.options.Annotate) {
-		q.expiry.Renew()
+	} else {
+		t.consumer.ChangeNow(now, t.change)
 	}
+}
+
+// A request is work for the owner of a queue.
+type request interface{ handle(q *Queue, now int64) }
+
+// A followerRequest is also handled by a follower, or for a revoked consumer: most take the error as their result. Other requests
+// are dropped there.
+type followerRequest interface {
+	request
+	follow(q *Queue, now int64, err error)
 }
 
 // runDurable runs a task for a durable queue, unless it needs a leader that the shard is not, or is not any more. It reports
@@ -23,7 +33,7 @@ func (t task) runDurable(q *Queue, now int64) bool {
 	var err error
 	switch {
 	case t.consumer != nil && t.consumer.Revoked():
-		err = errRevoked
+		err = ErrRevoked
 	case q.shard.following.Load():
 		err = q.shard.errNotLeading()
 	default:
@@ -37,27 +47,10 @@ func (t task) runDurable(q *Queue, now int64) bool {
 	return ok
 }
 
-// post sends a request; call also waits until it was handled.
-func (c *Consumer) post(r queue.Request) { c.change(r, noWait) }
-func (c *Consumer) call(r queue.Request) { c.change(r, wait) }
-
-func (c *Consumer) change(r queue.Request, mode waitMode) {
-	if k := c.proxy(); k != nil {
-		forwardChange(k, r)
-		return
-	}
-	c.queue.submit(task{consumer: c, change: r}, mode)
-}
-
-// send submits a request about the consumer's use of its queue.
-func (c *Consumer) send(r request, mode waitMode) bool {
-	return c.queue.submit(task{consumer: c, request: r}, mode)
-}
-
 // send submits a request about the queue.
 func (q *Queue) send(r request, mode waitMode) bool { return q.submit(task{request: r}, mode) }
 
-// A step is a function that runs as the queue's owner. It is for work that begins on the queue's own node, such as timers.
+// A step is a function that runs as the queue's owner.
 type step func(q *Queue, now int64)
 
 func (f step) handle(q *Queue, now int64) { f(q, now) }
@@ -67,6 +60,14 @@ type localStep step
 
 func (f localStep) handle(q *Queue, now int64)          { f(q, now) }
 func (f localStep) follow(q *Queue, now int64, _ error) { f(q, now) }
+
+// A leaderStep is a step with a function for the case that it cannot run.
+type leaderStep struct {
+	step
+	refused func(error)
+}
+
+func (f *leaderStep) follow(_ *Queue, _ int64, err error) { f.refused(err) }
 
 // later submits a step; do also waits for it.
 func (q *Queue) later(f step)   { q.send(f, noWait) }
@@ -96,7 +97,7 @@ func (q *Queue) submit(t task, mode waitMode) bool {
 
 func (q *Queue) runTransient(t task) bool {
 	q.mu.Lock()
-	if q.closed {
+	if q.log.Closed {
 		q.mu.Unlock()
 		return false
 	}
@@ -142,11 +143,11 @@ func (o *taskOp) Commit(_ *Shard, now int64, _ uint64) { o.execute(now) }
 func (o *taskOp) Fail(s *Shard, _ error) { o.execute(s.store.Now()) }
 
 func (o *taskOp) execute(now int64) {
-	if o.queue.closed {
+	if o.queue.log.Closed {
 		o.reply(false)
 		return
 	}
 	ran := o.task.runDurable(o.queue, now)
-	o.queue.finishStep()
+	o.queue.FinishStep()
 	o.reply(ran)
 }

@@ -5,34 +5,31 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A Settlement ends deliveries with a transaction.
 type Settlement struct {
-	Consumer *Consumer
+	Queue    *Queue
+	Consumer *queue.Consumer
 	Outcome  queue.Outcome
-	Ranges   []Range
+	Ranges   []queue.Range
 }
 
-// IsLogged reports whether the settlement is part of the transaction: in a shard it accepts, or in a cluster it rejects. Others follow
-// the commit.
-func (s Settlement) IsLogged() bool {
-	q := s.Consumer.queue
-	if s.Outcome == queue.Reject {
-		return q.forwards() && q.shard.store.FeatureLevel() >= feature.Claims
-	}
-	return q.shard != nil && s.Outcome == queue.Accept
+// Settlement returns the settlement of some of the consumer's deliveries.
+func (c *Consumer) Settlement(o queue.Outcome, ranges []queue.Range) Settlement {
+	return Settlement{Queue: c.queue, Consumer: c.state, Outcome: o, Ranges: ranges}
 }
 
 // Part is the part of a transaction in one shard.
 type Part struct {
-	Shard  *Shard
 	Items  []Enqueue
-	Settle []Settlement
 	Delays []Enqueue    // messages that wait in the shard for their time; it takes over their count, whatever the outcome
 	Due    []DueMessage // delayed messages of the shard that are due
 	// IsMove: the part moves delayed messages. Messages that a full queue refuses are left out, and the rest continues.
@@ -41,172 +38,142 @@ type Part struct {
 	IgnoreLimits bool
 }
 
-// Commit commits a transaction that has one part. Like the following requests it returns a channel that gets the outcome,
-// also when the store stops.
-func (p *Part) Commit() <-chan error { return p.send(nil) }
-
-// Prepare writes the part and keeps it aside until Resolve.
-func (p *Part) Prepare(id record.TransactionID, coordinator *Shard) <-chan error {
-	return p.send(&preparedPart{id: id, coordinator: coordinator.number})
+// A PartOp writes a part of a transaction, or the whole transaction if it has one part.
+type PartOp struct {
+	Part    *Part
+	Settle  []Settlement
+	Prepare *state.Part  // with the transaction's id and coordinator; nil when the part is the whole transaction
+	Done    chan<- error // gets the outcome, also when the store stops
 }
 
-func (p *Part) send(prepare *preparedPart) <-chan error {
-	done := make(chan error, 1)
-	if p.forwards() {
-		p.forward(prepare, done)
-	} else {
-		p.Shard.Post(&partOp{part: p, prepare: prepare, done: done})
+// Size is above zero, so that the part waits while the inbox is full.
+func (o *PartOp) Size() int64 { return 1 }
+
+// Abandon fails the part, as the shard stops.
+func (o *PartOp) Abandon() { o.Refuse(errcode.ErrClosed) }
+
+// Refuse fails a part that was not written.
+func (o *PartOp) Refuse(err error) {
+	for _, it := range o.Part.Delays {
+		it.Delay.Host.CountDelayed(-1)
 	}
-	return done
+	o.Done <- err
 }
 
-// preparedPart is a part of a transaction that waits for its decision.
-type preparedPart struct {
-	id          record.TransactionID
-	coordinator int // number of the shard that decides
-	enqueues    []proposedItem
-	settled     []settledItem
-	delays      []delayedEntry // delayed messages, scheduled when the part takes effect
-	due         []delayedEntry
-	live        bool // enqueues count in their queues' inFlight
-	abandoned   bool // see ResolveAbandoned
-}
-
-// settledItem is an item that the transaction settles.
-type settledItem struct {
-	queue    *Queue
-	item     queue.Item
-	rejected bool // it becomes a pending dead letter
-}
-
-// partOp writes a part of a transaction, or the whole transaction if it has one part.
-type partOp struct {
-	part    *Part
-	prepare *preparedPart // nil when the part is the whole transaction
-	done    chan error
-}
-
-func (o *partOp) Size() int64 { return 1 }
-func (o *partOp) Abandon()    { o.refuse(errcode.ErrClosed) }
-
-func (o *partOp) refuse(err error) {
-	for _, it := range o.part.Delays {
-		it.Delay.Host.CancelDelayed(1)
-	}
-	o.done <- err
-}
-
-func (o *partOp) Run(s *Shard, now int64) {
-	if err := o.admit(s); err != nil {
-		o.refuse(err)
+// Run writes the part as an entry of its own.
+func (o *PartOp) Run(s *Shard, now int64) {
+	if err := o.Admit(s); err != nil {
+		o.Refuse(err)
 		return
 	}
-	s.Propose(now) // the part is an entry of its own
-	o.write(s, now)
+	s.Propose(now)
+	o.Write(s, now)
 }
 
-// write proposes an admitted part.
-func (o *partOp) write(s *Shard, now int64) {
-	p := o.prepare
+// Write proposes an admitted part.
+func (o *PartOp) Write(s *Shard, now int64) {
+	p := o.Prepare
 	if p == nil {
-		p = &preparedPart{}
+		p = &state.Part{}
 	}
-	p.live = true
-	for _, d := range o.part.Due {
-		if !d.host.deleted.Load() {
-			p.due = append(p.due, d.delayedEntry)
+	p.Proposed = true
+	for _, d := range o.Part.Due {
+		if !d.host.Deleted() {
+			p.Due = append(p.Due, d.entry)
 		}
 	}
 	o.dropDeletedDelays()
 	o.settle(s, p)
 	entry, _ := s.Write(now, journal.Always)
-	if o.prepare != nil {
-		*entry = record.AppendPrepare(*entry, p.id, p.coordinator, o.countRecords(p))
+	if o.Prepare != nil {
+		*entry = record.AppendPrepare(*entry, p.ID, p.Coordinator, o.countRecords(s, p))
 	}
 	o.writeSettled(s, now, p)
 	o.writeEnqueues(s, now, p)
-	a := &prepareAction{part: p, prepare: o.prepare != nil, done: o.done}
-	for _, it := range o.part.Delays {
-		a.delayed = append(a.delayed, pendingDelay{record: s.writeDelay(now, journal.Always, it), host: it.Delay.Host})
+	a := &prepareAction{part: p, prepare: o.Prepare != nil, done: o.Done}
+	for _, it := range o.Part.Delays {
+		a.delayed = append(a.delayed, state.ProposedDelay{Record: s.writeDelay(now, journal.Always, it), Host: it.Delay.Host})
 	}
 	s.OnEnqueue(a)
 	s.Propose(now)
 }
 
 // dropDeletedDelays leaves out the delayed messages of a deleted virtual host.
-func (o *partOp) dropDeletedDelays() {
-	o.part.Delays = slices.DeleteFunc(o.part.Delays, func(it Enqueue) bool {
-		deleted := it.Delay.Host.deleted.Load()
+func (o *PartOp) dropDeletedDelays() {
+	o.Part.Delays = slices.DeleteFunc(o.Part.Delays, func(it Enqueue) bool {
+		deleted := it.Delay.Host.Deleted()
 		if deleted {
-			it.Delay.Host.CancelDelayed(1)
+			it.Delay.Host.CountDelayed(-1)
 		}
 		return deleted
 	})
 }
 
 // checkLeader checks that the shard leads, and has done so since the caller got the deliveries and due messages of the part.
-func (o *partOp) checkLeader(s *Shard) error {
-	for _, d := range o.part.Due {
-		if _, moves := s.moving[d.Value]; !moves && !d.host.deleted.Load() {
+func (o *PartOp) checkLeader(s *Shard) error {
+	for _, d := range o.Part.Due {
+		if !s.Replica.Delays.IsMoving(d.entry.Value) && !d.host.Deleted() {
 			return ErrNotMoving
 		}
 	}
 	err := s.CheckLeader()
-	for _, settlement := range o.part.Settle {
-		err = cmp.Or(err, settlement.Consumer.check())
+	for _, settlement := range o.Settle {
+		if err == nil && settlement.Consumer.Revoked.Load() {
+			err = ErrRevoked
+		}
 	}
 	return err
 }
 
-// admit checks whether the shard can write the part, and whether the queues have room.
-func (o *partOp) admit(s *Shard) error {
+// Admit checks whether the shard can write the part, and whether the queues have room.
+func (o *PartOp) Admit(s *Shard) error {
 	if err := o.checkLeader(s); err != nil {
 		return err
 	}
-	if o.part.IgnoreLimits {
+	if o.Part.IgnoreLimits {
 		return nil
 	}
-	if o.part.IsMove {
-		return o.admitMove(s)
+	if o.Part.IsMove {
+		return o.admitMove()
 	}
 	room := 0 // how many items fit
-	for ; room < len(o.part.Items); room++ {
-		it := o.part.Items[room]
-		if accepts(it) && it.Queue.full(it.Message) {
+	for ; room < len(o.Part.Items); room++ {
+		it := o.Part.Items[room]
+		if accepts(it) && it.Queue.limits().full(it.Message) {
 			break
 		}
 		it.addInFlight()
 	}
-	for _, it := range o.part.Items[:room] {
+	for _, it := range o.Part.Items[:room] {
 		it.removeInFlight()
 	}
-	if room < len(o.part.Items) {
-		q := o.part.Items[room].Queue
-		return errFull(q, q.sealed)
+	if room < len(o.Part.Items) {
+		q := o.Part.Items[room].Queue
+		return ErrTransactionFull(q, q.sealed)
 	}
 	return nil
 }
 
 // admitMove leaves out messages that full queues refuse.
-func (o *partOp) admitMove(s *Shard) error {
-	for _, it := range o.part.Items {
+func (o *PartOp) admitMove() error {
+	for _, it := range o.Part.Items {
 		if !accepts(it) && it.QoS&record.FlagShared != 0 {
-			return errMemberLeft // another member may have it
+			return ErrMemberLeft // another member may have it
 		}
 		if it.Queue.sealed { // the move is tried again when the outcome is known
 			return errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", it.Queue.name)
 		}
 	}
-	o.part.Items = slices.DeleteFunc(o.part.Items, func(it Enqueue) bool {
+	o.Part.Items = slices.DeleteFunc(o.Part.Items, func(it Enqueue) bool {
 		q := it.Queue
-		if accepts(it) && q.full(it.Message) {
-			s.refuse(q, it, &enqueueAction{reply: noReply{}})
+		if accepts(it) && q.limits().full(it.Message) {
+			q.limits().refuse(it.Message, it.QoS) //nolint:errcheck // no publisher waits
 			return true
 		}
 		it.addInFlight()
 		return false
 	})
-	for _, it := range o.part.Items {
+	for _, it := range o.Part.Items {
 		it.removeInFlight()
 	}
 	return nil
@@ -214,83 +181,67 @@ func (o *partOp) admitMove(s *Shard) error {
 
 // settle withdraws the deliveries from their consumers. Durable ones stay in their queues' settling until the log
 // has the entry: a checkpoint before that holds them.
-func (o *partOp) settle(s *Shard, p *preparedPart) {
-	for _, sess := range o.part.Settle {
-		q := sess.Consumer.queue
-		if q.closed {
+func (o *PartOp) settle(s *Shard, p *state.Part) {
+	for _, settlement := range o.Settle {
+		q := settlement.Queue
+		if q.log.Closed {
 			continue
 		}
-		for _, r := range sess.Ranges {
-			for _, it := range q.state.Withdraw(sess.Consumer.state, r.From, r.To) {
+		for _, r := range settlement.Ranges {
+			for _, it := range q.Items().Withdraw(settlement.Consumer, r.From, r.To) {
 				if it.Durable && it.Message != nil {
 					s.store.bodies.Add(-int64(it.Size))
 					it.Message = nil
 				}
-				p.settled = append(p.settled, settledItem{queue: q, item: it, rejected: sess.Outcome == queue.Reject})
+				p.Settled = append(p.Settled, state.SettledItem{Queue: &q.log, Item: it, Rejected: settlement.Outcome == queue.Reject})
 			}
 		}
-		s.touch(q)
+		q.Touch()
 	}
-	slices.SortFunc(p.settled, func(a, b settledItem) int {
-		return cmp.Or(cmp.Compare(a.queue.id, b.queue.id), cmp.Compare(a.item.ID, b.item.ID))
+	slices.SortFunc(p.Settled, func(a, b state.SettledItem) int {
+		return cmp.Or(cmp.Compare(a.Queue.ID, b.Queue.ID), cmp.Compare(a.Item.ID, b.Item.ID))
 	})
-	p.eachRecord(func(q *Queue, items []queue.Item, _ bool) { q.settling.Add(items) })
-}
-
-// eachRecord calls fn for the durable settled items of each queue, and again where they change between accepted and rejected.
-func (p *preparedPart) eachRecord(fn func(q *Queue, items []queue.Item, rejected bool)) {
-	for i := 0; i < len(p.settled); {
-		var items []queue.Item
-		q, rejected := p.settled[i].queue, p.settled[i].rejected
-		for ; i < len(p.settled) && p.settled[i].queue == q && p.settled[i].rejected == rejected; i++ {
-			if p.settled[i].item.Durable {
-				items = append(items, p.settled[i].item)
-			}
-		}
-		if len(items) > 0 {
-			fn(q, items, rejected)
-		}
-	}
+	p.EachSettlement(func(q *state.Queue, items []queue.Item, _ bool) { q.Settling.Add(items) })
 }
 
 // countRecords returns how many records the part has.
-func (o *partOp) countRecords(p *preparedPart) (n int) {
-	p.eachRecord(func(*Queue, []queue.Item, bool) { n++ })
-	o.eachMessage(func([]Enqueue) { n++ })
-	n += len(o.part.Delays)
-	if len(p.due) > 0 {
+func (o *PartOp) countRecords(s *Shard, p *state.Part) (n int) {
+	p.EachSettlement(func(*state.Queue, []queue.Item, bool) { n++ })
+	o.eachMessage(s, func([]Enqueue) { n++ })
+	n += len(o.Part.Delays)
+	if len(p.Due) > 0 {
 		n++
 	}
 	return n
 }
 
-func (o *partOp) writeSettled(s *Shard, now int64, p *preparedPart) {
-	p.eachRecord(func(q *Queue, items []queue.Item, rejected bool) {
+func (o *PartOp) writeSettled(s *Shard, now int64, p *state.Part) {
+	p.EachSettlement(func(q *state.Queue, items []queue.Item, rejected bool) {
 		entry, _ := s.Write(now, journal.Always)
 		if rejected {
-			*entry = record.AppendReject(*entry, q.id, items)
+			*entry = record.AppendReject(*entry, q.ID, items)
 		} else {
-			*entry = record.AppendSettle(*entry, q.id, items)
+			*entry = record.AppendSettle(*entry, q.ID, items)
 		}
 	})
-	if len(p.due) > 0 {
+	if len(p.Due) > 0 {
 		entry, _ := s.Write(now, journal.Always)
-		*entry = record.BeginDue(*entry, p.due[0].Value.host.name, len(p.due))
-		for _, e := range p.due {
-			*entry = record.AppendDelayed(*entry, e.Due, e.Value.ref)
+		*entry = record.BeginDue(*entry, p.Due[0].Value.Host.Name(), len(p.Due))
+		for _, e := range p.Due {
+			*entry = record.AppendDelayed(*entry, e.Due, e.Value.Ref)
 		}
 	}
 }
 
 // eachMessage calls fn for each durable message, with the queues that take it.
-func (o *partOp) eachMessage(fn func([]Enqueue)) {
-	items := o.part.Items
+func (o *PartOp) eachMessage(s *Shard, fn func([]Enqueue)) {
+	items := o.Part.Items
 	for i := 0; i < len(items); {
 		n := 1
 		for i+n < len(items) && items[i+n].Message == items[i].Message {
 			n++
 		}
-		if o.part.Shard.logs(items[i].Message) && slices.ContainsFunc(items[i:i+n], accepts) {
+		if s.logs(items[i].Message) && slices.ContainsFunc(items[i:i+n], accepts) {
 			fn(items[i : i+n])
 		}
 		i += n
@@ -298,165 +249,66 @@ func (o *partOp) eachMessage(fn func([]Enqueue)) {
 }
 
 // accepts reports whether the queue takes messages; a deleted queue counts as one that never existed.
-func accepts(it Enqueue) bool { return !it.Queue.closed && !it.Queue.ending }
+func accepts(it Enqueue) bool { return !it.Queue.log.Closed && !it.Queue.log.Ending }
 
-func (o *partOp) writeEnqueues(s *Shard, now int64, p *preparedPart) {
-	for _, it := range o.part.Items {
+func (o *PartOp) writeEnqueues(s *Shard, now int64, p *state.Part) {
+	for _, it := range o.Part.Items {
 		if !s.logs(it.Message) && accepts(it) {
-			p.enqueues = beginEnqueue(p.enqueues, now, &it)
+			p.Enqueues = beginEnqueue(p.Enqueues, now, &it)
 		}
 	}
-	o.eachMessage(func(items []Enqueue) {
-		first := len(p.enqueues)
+	o.eachMessage(s, func(items []Enqueue) {
+		first := len(p.Enqueues)
 		for _, it := range items {
 			if accepts(it) {
-				p.enqueues = beginEnqueue(p.enqueues, now, &it)
+				p.Enqueues = beginEnqueue(p.Enqueues, now, &it)
 			}
 		}
-		s.writeEnqueue(now, journal.Always, items[0].Message, p.enqueues[first:])
+		s.writeEnqueue(now, journal.Always, items[0].Message, p.Enqueues[first:])
 	})
 }
 
 // prepareAction keeps a part until its decision, or commits it when it is the whole transaction.
 type prepareAction struct {
-	part    *preparedPart
-	delayed []pendingDelay
+	part    *state.Part
+	delayed []state.ProposedDelay
 	prepare bool
-	done    chan error
+	done    chan<- error
 }
 
 func (a *prepareAction) Commit(s *Shard, now int64, index uint64) {
-	p := a.part
-	a.written(s)
-	entry, items := applier{shard: s, index: index, now: now, proposed: true, part: p}, p.enqueues
-	p.enqueues = items[:0]
-	entry.enqueueAll(items)
-	for i := range a.delayed {
-		entry.host = a.delayed[i].host
-		entry.apply(&a.delayed[i].record)
-	}
-	if a.prepare {
-		entry.apply(&record.Prepared{})
-	} else {
-		s.commitPart(now, p)
-	}
+	s.Replica.Transactions.ApplyProposed(now, index, a.part, a.delayed, a.prepare)
 	a.done <- nil
 }
 
 func (a *prepareAction) Fail(s *Shard, err error) {
-	a.written(s)
-	s.rollbackPart(s.store.Now(), a.part, false)
+	s.Replica.Transactions.Withdraw(s.store.Now(), a.part)
 	for i := range a.delayed {
-		a.delayed[i].host.CancelDelayed(1)
+		a.delayed[i].Host.CountDelayed(-1)
 	}
-	a.done <- unavailable(err)
+	a.done <- Unavailable(err)
 }
 
-// written removes the part's settled items and due messages from those on their way to the log.
-func (a *prepareAction) written(s *Shard) {
-	a.part.eachRecord(func(q *Queue, items []queue.Item, _ bool) { q.settling.Take(len(items)) })
-	for _, e := range a.part.due {
-		delete(s.moving, e.Value)
+// ErrUnknownOutcome is in the error of a request whose records another leader may still commit.
+var ErrUnknownOutcome = raftgroup.ErrUnknownOutcome
+
+// ErrAborted is the error of a transaction that was aborted before its decision.
+var ErrAborted = errcode.Errorf(errcode.Unavailable, "transaction took too long and was rolled back")
+
+// AdmitDecision checks that no abort precedes a decide that is written now. An abort is forgotten some time after the shard's own part
+// was rolled back.
+func (s *Shard) AdmitDecision(id record.TransactionID) error {
+	if p := s.Replica.Transactions.Prepared[id]; s.Level() >= feature.Replication && (p == nil || s.Replica.Transactions.IsAborted(id)) && !bugs.DecideAfterAbort {
+		return ErrAborted
 	}
+	return nil
 }
 
-// commitPart makes a part's messages visible and finishes the items that it settled.
-func (s *Shard) commitPart(now int64, p *preparedPart) {
-	for i := range p.enqueues {
-		s.put(now, &p.enqueues[i], p.live)
+// AdmitAbort lets an abort be written, and has it precede any later decision.
+func (s *Shard) AdmitAbort(id record.TransactionID) error {
+	if s.Level() < feature.Replication {
+		return errcode.Errorf(errcode.Unavailable, "shard %d is below feature level %d", s.Number(), feature.Replication)
 	}
-	s.finishSettled(now, p.settled)
-	for _, e := range p.delays {
-		s.delays.Add(e.Due, e.Value)
-	}
-	if len(p.delays) > 0 {
-		s.announceDue()
-	}
-	for _, e := range p.due {
-		s.undelay(e.Value)
-	}
-}
-
-// finishSettled removes the items that a committed part settles, or makes them pending dead letters.
-func (s *Shard) finishSettled(now int64, settled []settledItem) {
-	var rejecting *Queue // the last one that has got dead letters
-	for i := range settled {
-		g, q := &settled[i], settled[i].queue
-		switch {
-		case q.closed:
-			continue
-		case g.rejected:
-			q.dead.Restore(g.item, queue.Rejected)
-		case g.item.Durable:
-			s.removeLive(g.item.Ref)
-		}
-		q.state.FinishWithdrawn(&g.item, g.rejected)
-		s.resume(q, now)
-		if g.rejected && q != rejecting && s.serving && q.active() {
-			rejecting = q
-			q.later(func(q *Queue, _ int64) { q.tryDeadLetters(true) })
-		}
-	}
-}
-
-// reject applies a Reject, which is in a prepared part or in an entry that is the whole transaction.
-func (a *applier) reject(rec *record.Reject) {
-	if a.part == nil {
-		a.dead(&record.Dead{Settle: record.Settle(*rec), Reason: queue.Rejected})
-		return
-	}
-	before := len(a.part.settled)
-	a.settle((*record.Settle)(rec))
-	for i := before; i < len(a.part.settled); i++ {
-		a.part.settled[i].rejected = true
-	}
-}
-
-// rollbackPart drops a part. Applied means that the log has it.
-func (s *Shard) rollbackPart(now int64, p *preparedPart, applied bool) {
-	for i := range p.enqueues {
-		f := &p.enqueues[i]
-		if p.live {
-			f.queue.endEnqueue(&f.item)
-		}
-		if applied && f.item.Durable && !f.queue.closed {
-			s.removeLive(f.item.Ref)
-		}
-	}
-	for _, e := range p.delays {
-		s.undelay(e.Value)
-	}
-	for _, e := range p.due {
-		if p.live && !p.abandoned { // the goroutine that moves them tries again
-			s.moving[e.Value] = e
-		} else {
-			s.delays.Add(e.Due, e.Value)
-			s.announceDue()
-		}
-	}
-	for _, g := range p.settled {
-		if g.queue.closed {
-			continue
-		}
-		if applied { // a replay of the log sees that it was returned
-			g.item.Returned = true
-			g.queue.state.Restore(g.item)
-		} else {
-			g.queue.state.UndoSettle(g.item)
-		}
-		s.resume(g.queue, now)
-	}
-}
-
-func (s *Shard) resolvePart(now int64, id record.TransactionID, commits bool) {
-	p := s.prepared[id]
-	if p == nil {
-		return
-	}
-	delete(s.prepared, id)
-	if commits {
-		s.commitPart(now, p)
-	} else {
-		s.rollbackPart(now, p, true)
-	}
+	s.Replica.Transactions.Aborting[id] = true
+	return nil
 }

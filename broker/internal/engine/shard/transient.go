@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
@@ -11,7 +13,7 @@ type LockedQueue struct{ queue *Queue }
 // LockTransient locks a transient queue until Unlock. It returns false if the queue is gone.
 func (q *Queue) LockTransient() (LockedQueue, bool) {
 	q.mu.Lock()
-	if q.closed {
+	if q.log.Closed {
 		q.mu.Unlock()
 		return LockedQueue{}, false
 	}
@@ -27,16 +29,16 @@ func (q *Queue) Probe() {
 }
 
 // Full reports whether the queue has no room for a message.
-func (l LockedQueue) Full(m *message.Message) bool { return l.queue.full(m) }
+func (l LockedQueue) Full(m *message.Message) bool { return l.queue.limits().full(m) }
 
 // Refuse handles a message for which the queue is Full, and returns the error for its publisher. It keeps the message.
 func (l LockedQueue) Refuse(m *message.Message, delivery uint8) error {
-	return l.queue.refuse(m, delivery)
+	return l.queue.limits().refuse(m, delivery)
 }
 
 // WouldKeep reports whether the next message, which is shared or not, must stay valid after Unlock.
 func (l LockedQueue) WouldKeep(m *message.Message, shared bool) bool {
-	return l.queue.state.WouldKeep(uint32(m.Size()), shared)
+	return l.queue.Items().WouldKeep(uint32(m.Size()), shared)
 }
 
 // PassOn gives a message to the queue's only consumer if the queue need not keep it, and reports whether it did. The message must
@@ -44,14 +46,14 @@ func (l LockedQueue) WouldKeep(m *message.Message, shared bool) bool {
 func (l LockedQueue) PassOn(now int64, m *message.Message, delivery uint8) bool {
 	var it queue.Item
 	l.queue.initItem(&it, now, m, delivery)
-	return l.queue.state.PassOn(&it)
+	return l.queue.Items().PassOn(&it)
 }
 
 // Enqueue adds a message.
 func (l LockedQueue) Enqueue(now int64, m *message.Message, delivery uint8) {
 	var it queue.Item
 	l.queue.initItem(&it, now, m, delivery)
-	l.queue.state.Enqueue(now, &it)
+	l.queue.Items().Enqueue(now, &it)
 }
 
 // Unlock delivers messages to consumers and unlocks the queue.
@@ -62,7 +64,7 @@ func (l LockedQueue) Unlock() {
 }
 
 // A Reservation is room in transient queues. Commit or Release ends it.
-type Reservation []proposedItem
+type Reservation []state.ProposedItem
 
 // Reserve takes room in transient queues for the messages that a transaction publishes to them. It fails if one is
 // full; no room is taken then. Queues that are gone take nothing.
@@ -71,11 +73,11 @@ func Reserve(items []Enqueue) (r Reservation, err error) {
 		it.Queue.do(func(q *Queue, now int64) {
 			switch {
 			case !accepts(it):
-			case q.full(it.Message):
-				err = errFull(q, q.sealed)
+			case q.limits().full(it.Message):
+				err = ErrTransactionFull(q, q.sealed)
 			default:
 				r = beginEnqueue(r, now, &it)
-				r[len(r)-1].item.ID = 0 // it gets its place behind messages published meanwhile
+				r[len(r)-1].Item.ID = 0 // it gets its place behind messages published meanwhile
 			}
 		})
 		if err != nil {
@@ -89,16 +91,25 @@ func Reserve(items []Enqueue) (r Reservation, err error) {
 // Release gives the room back.
 func (r Reservation) Release() {
 	for i := range r {
-		r[i].queue.do(func(q *Queue, _ int64) { q.endEnqueue(&r[i].item) })
+		QueueOf(r[i].Queue).do(func(q *Queue, _ int64) { q.log.Owner.EndEnqueue(&r[i].Item) })
 	}
 }
 
 // Commit puts the messages into their queues.
 func (r Reservation) Commit() {
 	for i := range r {
-		r[i].queue.do(func(q *Queue, now int64) {
-			q.endEnqueue(&r[i].item)
-			q.state.Enqueue(now, &r[i].item)
+		QueueOf(r[i].Queue).do(func(q *Queue, now int64) {
+			q.log.Owner.EndEnqueue(&r[i].Item)
+			q.Items().Enqueue(now, &r[i].Item)
 		})
 	}
+}
+
+// Put sends a request that adds messages to a transient queue, whatever its limits. Each has the QoS and the flags that delivery returns.
+func (q *Queue) Put(delivery func(*message.Message) uint8, messages ...*message.Message) {
+	q.later(func(q *Queue, now int64) {
+		for _, m := range messages {
+			q.Items().Enqueue(now, new(record.NewItem(m, delivery(m))))
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -74,18 +75,18 @@ func (b *bench) audit() {
 	b.Helper()
 	synctest.Wait()
 	if all := b.host.Queues(); len(all) > 0 {
-		if err := shard.StoreOf(all[0]).Audit(all); err != nil {
+		if err := all[0].Shard().Store().Audit(all); err != nil {
 			b.Error(err)
 		}
 	}
 }
 
-func (b *bench) queue(name string, a object.Arguments) *shard.Queue {
+func (b *bench) queue(name string, a object.Arguments) *client.Queue {
 	b.Helper()
 	return b.declare(name, object.QueueSpec{Durable: true, Arguments: a})
 }
 
-func (b *bench) declare(name string, spec object.QueueSpec) *shard.Queue {
+func (b *bench) declare(name string, spec object.QueueSpec) *client.Queue {
 	b.Helper()
 	q, err := b.host.DeclareQueue(context.Background(), b.access, hub.QueueDeclaration{Name: name, Spec: spec})
 	if err != nil {
@@ -126,8 +127,8 @@ func (b *bench) expect(queue string, ready int) {
 // noSink is that of consumers that get messages one by one.
 type noSink struct{}
 
-func (noSink) Deliver(*shard.Consumer, []queue.Delivery) bool { return true }
-func (noSink) Cancelled(*shard.Consumer)                      {}
+func (noSink) Deliver(*client.Consumer, []queue.Delivery) bool { return true }
+func (noSink) Cancelled(*client.Consumer)                      {}
 
 // TestTransactionOnItsWayIsInCheckpoints makes a checkpoint between the moment when a transaction takes messages out of a queue
 // and the one when the log has that.
@@ -141,13 +142,13 @@ func TestTransactionOnItsWayIsInCheckpoints(t *testing.T) {
 				for i := range 3 {
 					b.publish("q", fmt.Sprint(i), 0)
 				}
-				c, err := b.host.Consume(b.access, "q", shard.ConsumerOptions{Sink: noSink{}, Passive: true})
+				c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 				if err != nil {
 					t.Fatal(err)
 				}
 				d, _, _ := c.Get()
 				id := record.TransactionID{1}
-				if err := errors.Join(shard.PrepareSettlement(c, d.Tag, id), shard.Resolve(q, id, commits)); err != nil {
+				if err := errors.Join(shard.PrepareSettlement(shard.FirstConsumer(c.Queue().Unwrap()), d.Tag, id), <-q.Shard().Resolve(id, commits)); err != nil {
 					t.Fatal(err)
 				}
 				b.audit()
@@ -171,7 +172,7 @@ func TestDelayedMessageOnItsWayIsInCheckpoints(t *testing.T) {
 		b.open()
 		q := b.queue("q", nil)
 		b.publish("q", "x", time.Hour)
-		if err := shard.MoveDue(q, "q", time.Now().Add(2*time.Hour).UnixMilli()); err != nil {
+		if err := shard.MoveDue(q.Unwrap(), "q", time.Now().Add(2*time.Hour).UnixMilli()); err != nil {
 			t.Fatal(err)
 		}
 		b.audit()
@@ -199,11 +200,11 @@ func TestCompactionEnds(t *testing.T) {
 						b.publish("busy", body, 0)
 					}
 				}
-				shard.CountLive(q, wrong)
+				shard.CountLive(q.Unwrap(), wrong)
 				time.Sleep(10 * time.Second)
-				before := shard.NewestSegment(q)
+				before := shard.NewestSegment(q.Unwrap())
 				time.Sleep(time.Hour)
-				if n := shard.NewestSegment(q) - before; n > 1 {
+				if n := shard.NewestSegment(q.Unwrap()) - before; n > 1 {
 					t.Errorf("%d segments were written in an hour without messages", n)
 				}
 				b.expect("q", kept)

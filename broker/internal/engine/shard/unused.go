@@ -8,90 +8,75 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// An unusedQueue is the queue that an unusedTimer expires.
-type unusedQueue interface {
-	// InUse reports whether it has consumers. It must not block.
-	InUse() bool
-	// Expire is called when the timer has run out. The timer may be renewed meanwhile: see Expired.
-	Expire()
-}
-
 // An unusedTimer is a queue's x-expires: the queue is removed when it was unused for that long. A consumer uses it as long as
-// the consumer exists; a declaration and basic.get use it at that moment.
+// the consumer exists; a declaration and basic.get use it at that moment. It is safe for concurrent use.
 type unusedTimer struct {
 	used atomic.Int64 // nanoseconds since processStart
 
-	mu     sync.Mutex
-	after  time.Duration // guarded by mu; zero: the queue does not expire
-	holder unusedQueue   // guarded by mu; nil until Begin
-	timer  *time.Timer   // guarded by mu; nil unless after is set and the timer has begun
+	mu    sync.Mutex
+	after time.Duration // guarded by mu; zero: the queue does not expire
+	queue *Queue        // guarded by mu; nil until Begin
+	timer *time.Timer   // guarded by mu; nil unless after and queue are set
 }
 
 // processStart is the zero of unusedTimer.used, on the monotonic clock: the time of day may be set.
 var processStart = time.Now()
 
 // Renew records a use of the queue.
-func (l *unusedTimer) Renew() { l.used.Store(int64(time.Since(processStart))) }
+func (t *unusedTimer) Renew() { t.used.Store(int64(time.Since(processStart))) }
 
 // Begin starts the timer. The queue must be in its virtual host already: its owner may be asked to remove it from now on.
-func (l *unusedTimer) Begin(h unusedQueue) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.holder = h
-	l.restartLocked()
+func (t *unusedTimer) Begin(q *Queue) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.queue = q
+	t.restartLocked()
 }
 
 // Set changes how long the queue may be unused; zero stops the timer.
-func (l *unusedTimer) Set(after time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if after == l.after {
-		return
-	}
-	l.after = after
-	l.restartLocked()
-}
-
-func (l *unusedTimer) restartLocked() {
-	if l.timer != nil {
-		l.timer.Stop()
-		l.timer = nil
-	}
-	if l.holder != nil && l.after > 0 {
-		l.Renew()
-		l.timer = crash.AfterFunc(l.after, l.check)
+func (t *unusedTimer) Set(after time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if after != t.after {
+		t.after = after
+		t.restartLocked()
 	}
 }
 
-// Expired reports whether the queue was unused for the length of the lease.
-func (l *unusedTimer) Expired() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.timer != nil && l.leftLocked() <= 0
+func (t *unusedTimer) restartLocked() {
+	if t.timer != nil {
+		t.timer.Stop()
+		t.timer = nil
+	}
+	if t.queue != nil && t.after > 0 {
+		t.Renew()
+		t.timer = crash.AfterFunc(t.after, t.fire)
+	}
 }
 
-// leftLocked returns the rest of the lease; mu is held.
-func (l *unusedTimer) leftLocked() time.Duration {
-	return l.after - (time.Since(processStart) - time.Duration(l.used.Load()))
+// fire has the queue's owner look at the queue if its time is over. The queue may be used again until then.
+func (t *unusedTimer) fire() {
+	if q := t.overdue(); q != nil {
+		q.later(func(q *Queue, _ int64) {
+			q.expired = q.Removal().consumerCount() == 0 && !q.Removal().mayHaveAbsentConsumers() && t.overdue() != nil
+		})
+	}
 }
 
-// check notifies the holder if the lease is over, or else sets the timer again.
-func (l *unusedTimer) check() {
-	l.mu.Lock()
-	if l.timer == nil {
-		l.mu.Unlock()
-		return
+// overdue returns the queue if it was unused for long enough. It sets the timer for the next look.
+func (t *unusedTimer) overdue() *Queue {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timer == nil {
+		return nil
 	}
-	if l.holder.InUse() {
-		l.Renew()
+	if t.queue.live.consumers.Load() > 0 {
+		t.Renew()
 	}
-	if left := l.leftLocked(); left > 0 {
-		l.timer.Reset(left)
-		l.mu.Unlock()
-		return
+	if left := t.after - (time.Since(processStart) - time.Duration(t.used.Load())); left > 0 {
+		t.timer.Reset(left)
+		return nil
 	}
-	l.timer.Reset(l.after) // in case the queue is being used just now
-	holder := l.holder
-	l.mu.Unlock()
-	holder.Expire()
+	t.timer.Reset(t.after) // in case the queue is being used just now
+	return t.queue
 }

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
@@ -16,17 +18,17 @@ func TestWillOfDroppedVirtualHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{T: t, fs: vfs.NewMemory()}
 		b.open()
-		host := shard.HostOf(b.queue("q", nil))
-		s, err := host.BeginSession(t.Context(), shard.SessionOptions{ClientID: "c", Owner: b.access.Identity(), Expiry: 60}, true)
+		host := b.queue("q", nil).Host()
+		s, err := host.BeginSession(t.Context(), nil, client.SessionOptions{ClientID: "c", Owner: b.access.Identity(), Expiry: 60, Durable: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		m := &message.Message{Exchange: "amq.topic", Key: "gone", Encoding: message.MQTT, Payload: []byte("x")}
-		will, _, err := s.ReplaceWill(&shard.Will{Message: m, Delay: 1000})
+		will, _, err := s.ReplaceWill(&record.Will{Message: m, Delay: 1000})
 		if err != nil {
 			t.Fatal(err)
 		}
-		resume := shard.Block(s.Queue())
+		resume := shard.Block(s.Queue().Unwrap())
 		dropped, triggered := host.Drop(), make(chan error, 1)
 		go func() { triggered <- s.TriggerWill(will) }() // ends when the shard has applied the decision
 		synctest.Wait()
@@ -47,16 +49,16 @@ func TestWillDuringARebuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{T: t, fs: vfs.NewMemory()}
 		b.open()
-		s, err := shard.HostOf(b.queue("q", nil)).BeginSession(t.Context(), shard.SessionOptions{ClientID: "c", Owner: b.access.Identity()}, true)
+		s, err := b.queue("q", nil).Host().BeginSession(t.Context(), nil, client.SessionOptions{ClientID: "c", Owner: b.access.Identity(), Durable: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		m := &message.Message{Exchange: "amq.topic", Key: "gone", Encoding: message.MQTT, Payload: []byte("x")}
-		if _, _, err := s.ReplaceWill(&shard.Will{Message: m}); err != nil {
+		if _, _, err := s.ReplaceWill(&record.Will{Message: m}); err != nil {
 			t.Fatal(err)
 		}
 		during := false
-		if shard.ReplaceState(s, func() { during = s.HasWill() }); !during || !s.HasWill() {
+		if shard.ReplaceState(s.Session, func() { during = s.HasWill() }); !during || !s.HasWill() {
 			t.Errorf("has a will meanwhile: %t, afterwards: %t", during, s.HasWill())
 		}
 	})

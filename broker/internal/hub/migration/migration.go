@@ -3,22 +3,37 @@
 package migration
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/body"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// MoveRetained moves retained messages to the shards of their topics; see shard.Misplaced. It is called before the shards
-// serve: a will or a delayed message that clears a topic must find its message.
-func MoveRetained(store *shard.Store) error {
+// MoveRetained moves retained messages to the shards of their topics. It is called before the shards serve: a will or a delayed message
+// that clears a topic must find its message. The messages of orphaned virtual hosts stay, until Serve drops them.
+func MoveRetained(store *client.Store) error {
 	for _, s := range store.Shards() {
-		for host, topics := range s.Misplaced().Retained {
+		byHost := make(map[*state.Host][]state.Topic)
+		s.Ask(func(s *shard.Shard) {
+			for t := range s.Replica.Retained.Misplaced() {
+				if t.Host.Declared() {
+					byHost[t.Host] = append(byHost[t.Host], t)
+				}
+			}
+		})
+		for host, topics := range byHost {
 			for some := range slices.Chunk(topics, maxMoved) {
-				if err := s.MoveRetained(host, some); err != nil {
+				if err := moveTopics(s, some); err != nil {
 					return fmt.Errorf("move retained messages of vhost %q to their shards: %w", host.Name(), err)
 				}
 			}
@@ -28,10 +43,50 @@ func MoveRetained(store *shard.Store) error {
 	return nil
 }
 
-// MoveQueued moves queued messages to the shards of their queues; see shard.Misplaced.
-func MoveQueued(store *shard.Store) error {
+// moveTopics retains misplaced messages in the shards of their topics, unless those have newer messages, and then removes them
+// from their shard. After a crash in between, the next start finds the copies. The copies ignore limits.retainedMessages.
+func moveTopics(from *client.Shard, topics []state.Topic) error {
+	retain := func(in *client.Shard, h *state.Host, m *message.Message) <-chan error {
+		return in.Send(&shard.RecordOp{Host: h, Records: []record.Record{&record.Retain{VirtualHost: h.Name(), Message: m}}, Stores: len(m.Payload) > 0})
+	}
+	var copies, removals []<-chan error
+	for _, t := range topics {
+		if t.Host.Retained().Has(t.Name) {
+			continue
+		}
+		stored, err := body.Stored{}, error(errcode.ErrClosed)
+		from.Ask(func(s *shard.Shard) {
+			stored, err = s.ReadStored(s.Replica.Retained.Misplaced()[t], func() string { return "misplaced retained message" })
+		})
+		if err != nil {
+			return fmt.Errorf("topic %q: %w", t.Name, err)
+		}
+		copies = append(copies, retain(from.Store().ShardFor(t.Host.Name(), t.Name), t.Host, stored.Message))
+	}
+	if err := firstError(copies); err != nil {
+		return err
+	}
+	for _, t := range topics {
+		removals = append(removals, retain(from, t.Host, &message.Message{Encoding: message.MQTT, Key: t.Name, Durable: true, Retain: true}))
+	}
+	return firstError(removals)
+}
+
+// firstError waits for all outcomes, and returns the first error.
+func firstError(outcomes []<-chan error) (err error) {
+	for _, done := range outcomes {
+		err = cmp.Or(err, <-done)
+	}
+	return err
+}
+
+// MoveQueued moves queued messages to the shards of their queues.
+func MoveQueued(store *client.Store) error {
 	for _, s := range store.Shards() {
-		for q, declared := range s.Misplaced().Queues {
+		var homes map[*state.Queue]*state.Queue
+		s.Ask(func(s *shard.Shard) { homes = s.Replica.Queues.Misplaced() })
+		for misplaced, home := range homes {
+			q, declared := client.QueueOf(shard.QueueOf(misplaced)), client.QueueOf(shard.QueueOf(home))
 			if q.Stats().Ready > 0 {
 				// Messages in the declared queue are newer: they are first moved behind the others.
 				if err := errors.Join(moveMessages(store, declared, q), moveMessages(store, q, declared)); err != nil {
@@ -49,8 +104,8 @@ func MoveQueued(store *shard.Store) error {
 const maxMoved = 256
 
 // moveMessages moves all messages of a queue to the end of another one, in their order.
-func moveMessages(store *shard.Store, q, to *shard.Queue) error {
-	c, err := q.Join(shard.ConsumerOptions{Passive: true, Sink: discardSink{}})
+func moveMessages(store *client.Store, q, to *client.Queue) error {
+	c, err := q.Join(client.ConsumerOptions{Passive: true, Sink: discardSink{}})
 	if err != nil {
 		return err
 	}
@@ -66,8 +121,8 @@ func moveMessages(store *shard.Store, q, to *shard.Queue) error {
 				break
 			}
 			bytes += d.Message.Size()
-			put.Items = append(put.Items, shard.Enqueue{Message: d.Message, Queue: to, QoS: d.QoS})
-			settled.Settle = append(settled.Settle, shard.Settlement{Consumer: c, Outcome: queue.Accept, Ranges: []shard.Range{{From: d.Tag, To: d.Tag}}})
+			put.Items = append(put.Items, shard.Enqueue{Message: d.Message, Queue: to.Unwrap(), QoS: d.QoS})
+			settled.Settle = append(settled.Settle, client.Settlement{Consumer: c, Outcome: queue.Accept, Ranges: []client.Range{{From: d.Tag, To: d.Tag}}})
 		}
 		if len(put.Items) == 0 {
 			return nil
@@ -81,6 +136,6 @@ func moveMessages(store *shard.Store, q, to *shard.Queue) error {
 // discardSink is the sink of consumers that take messages by Get only.
 type discardSink struct{}
 
-func (discardSink) Deliver(*shard.Consumer, []queue.Delivery) bool { return true }
+func (discardSink) Deliver(*client.Consumer, []queue.Delivery) bool { return true }
 
-func (discardSink) Cancelled(*shard.Consumer) {}
+func (discardSink) Cancelled(*client.Consumer) {}

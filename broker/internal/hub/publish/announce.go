@@ -1,7 +1,7 @@
 package publish
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
@@ -53,7 +53,7 @@ func (a *Announcer) send(topic, payload string, properties []byte, ownShare bool
 
 // serves reports whether this node is the one member that announces to a destination: it has the client of a session, and
 // leads the shard of a queue or of a shared subscription's name.
-func (h *Host) serves(q *shard.Queue) bool {
+func (h *Host) serves(q *client.Queue) bool {
 	store := h.State.Store()
 	switch {
 	case q.Shared() != nil:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -42,7 +43,7 @@ type Dead struct {
 // deadLetter publishes the dead letters of a queue according to its arguments. It is replaced when these change.
 type deadLetter struct {
 	host        *Host
-	queue       *shard.Queue
+	queue       *client.Queue
 	exchange    string
 	key         string // replaces the message's own key if hasKey
 	hasKey      bool
@@ -54,7 +55,7 @@ type deadLetter struct {
 }
 
 // DeadLetterExchange returns the dead-letter exchange from a queue's arguments; nil when dead messages are dropped.
-func (h *Host) DeadLetterExchange(q *shard.Queue, a object.Arguments) shard.DeadLetterExchange {
+func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments) shard.DeadLetterExchange {
 	exchange, ok, _ := a.Text("x-dead-letter-exchange")
 	if !ok {
 		return nil
@@ -157,7 +158,7 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	}
 	defer d.host.awaitTurn(bytes)()
 	dead, memoryFull := make([]Dead, len(letters)), d.host.State.Memory().Full()
-	for i, m := range d.queue.LoadDead(letters) {
+	for i, m := range d.queue.Unwrap().DeadLetters().Load(letters) {
 		switch {
 		case m == nil:
 		case memoryFull && letters[i].Durable: // transient ones already count in memory
@@ -210,7 +211,7 @@ func sameEncoding(dead []Dead) (n int, e message.Encoding) {
 
 func (d *deadLetter) report(letters []deadletter.Letter) {
 	d.host.State.Memory().AddTransient(-refusedBytes(letters))
-	d.queue.SentDeadLetters(letters)
+	d.queue.Unwrap().DeadLetters().Sent(letters)
 }
 
 // routeAll returns a publisher whose batch has the dead letters. Confirmed may be nil.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -75,8 +76,8 @@ func (p *Publisher) publishDelayed(r *Route, m *message.Message, token uint64) (
 // subscription left in between.
 const retryInterval = 100 * time.Millisecond
 
-// DeliverDue publishes delayed messages whose time has come; see shard.Hooks.
-func (h *Host) DeliverDue(from *shard.Shard, run []shard.DueMessage) {
+// DeliverDue publishes delayed messages whose time has come; see client.Hooks.
+func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 	for {
 		err := h.tryDue(from, run)
 		if err == nil {
@@ -106,7 +107,7 @@ func (h *Host) DeliverDue(from *shard.Shard, run []shard.DueMessage) {
 }
 
 // tryDue is one attempt of DeliverDue.
-func (h *Host) tryDue(from *shard.Shard, run []shard.DueMessage) error {
+func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
 	if err := h.awaitLease(); err != nil {
 		return err
 	}
@@ -150,7 +151,7 @@ func (p *Publisher) publishDue(d *shard.DueMessage) {
 }
 
 // commitDue commits a batch of due messages.
-func (p *Publisher) commitDue(from *shard.Shard, run []shard.DueMessage) error {
+func (p *Publisher) commitDue(from *client.Shard, run []shard.DueMessage) error {
 	if from != nil {
 		if err := p.batch.Move(from, run); err != nil {
 			return err

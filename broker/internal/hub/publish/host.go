@@ -8,7 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -19,8 +19,8 @@ import (
 type Host struct {
 	Node       *node.Node
 	Running    *crash.Group // of the node
-	State      *shard.Host
-	Router     *router.Table[*shard.Queue]
+	State      *client.Host
+	Router     *router.Table[*client.Queue]
 	Authority  *auth.Authority
 	DeadLetter func(*message.Message, Death) Dead       // see hub.Options
 	Attributes func(*message.Message) router.Attributes // see hub.Options

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session/producer"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -49,7 +48,7 @@ func (p *Publisher) PublishTagged(r *Route, m *message.Message, a router.Attribu
 }
 
 // NewWill makes a will from a message, within the topic policies of its route. The message must stay valid.
-func (p *Publisher) NewWill(r *Route, m *message.Message, delay, wait, lifetime time.Duration) (*shard.Will, error) {
+func (p *Publisher) NewWill(r *Route, m *message.Message, delay, wait, lifetime time.Duration) (*record.Will, error) {
 	now := p.host.Node.Now()
 	if lifetime > 0 {
 		m.Expiry = now + lifetime.Milliseconds()
@@ -57,7 +56,7 @@ func (p *Publisher) NewWill(r *Route, m *message.Message, delay, wait, lifetime 
 	if err := p.limit(r, m); err != nil {
 		return nil, err
 	}
-	w := &shard.Will{Message: m, Delay: delay.Milliseconds(), Wait: wait.Milliseconds()}
+	w := &record.Will{Message: m, Delay: delay.Milliseconds(), Wait: wait.Milliseconds()}
 	if m.Expiry > 0 {
 		w.Lifetime = max(m.Expiry-now, 1)
 		m.Expiry = 0

@@ -5,7 +5,7 @@ package publish
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
@@ -28,15 +28,15 @@ type Publisher struct {
 	counted int // bytes in the account of the batch; see memory.go
 
 	batch       batch.Batch
-	counts      counts                       // of the batch, by Publish
-	skip        func(queue string) bool      // reports whether messages must not go to a queue; nil if they may go to all
-	onceFor     *session.Session             // the session whose messages of QoS 2 are in the batch; nil for none
-	rateLimiter *throttle.Limiter            // nil: there are no rate limits
-	delayUntil  int64                        // when the next message is routed; zero is at once
-	byClient    bool                         // no-local compares the client id of the message
-	ownShare    bool                         // messages go only to the destinations of this node; see Host.serves
-	match       []router.Match[*shard.Queue] // scratch
-	asked       router.Message               // scratch
+	counts      counts                        // of the batch, by Publish
+	skip        func(queue string) bool       // reports whether messages must not go to a queue; nil if they may go to all
+	onceFor     *session.Session              // the session whose messages of QoS 2 are in the batch; nil for none
+	rateLimiter *throttle.Limiter             // nil: there are no rate limits
+	delayUntil  int64                         // when the next message is routed; zero is at once
+	byClient    bool                          // no-local compares the client id of the message
+	ownShare    bool                          // messages go only to the destinations of this node; see Host.serves
+	match       []router.Match[*client.Queue] // scratch
+	asked       router.Message                // scratch
 }
 
 // Options configure Host.NewPublisher.
@@ -71,7 +71,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 	}
 	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account
 	p.batch.ReportsUnretained = o.ReportsUnretained
-	p.batch.OnLate = func(i int32, share *shard.Queue, token uint64) {
+	p.batch.OnLate = func(i int32, share *client.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
 	}
 	return p
@@ -90,11 +90,11 @@ func (p *Publisher) awaitLease() error {
 }
 
 // Claim returns that of SetClaim.
-func (p *Publisher) Claim() *shard.Claim { return p.batch.Claim }
+func (p *Publisher) Claim() *client.Claim { return p.batch.Claim }
 
-// SetClaim makes the following messages those of a claim's holder: they are refused with shard.ErrClaimLost when another node may
+// SetClaim makes the following messages those of a claim's holder: they are refused with client.ErrClaimLost when another node may
 // have it. It submits the batch if that has messages under another claim, or under none.
-func (p *Publisher) SetClaim(c *shard.Claim) {
+func (p *Publisher) SetClaim(c *client.Claim) {
 	if c != p.batch.Claim && !p.batch.Empty() {
 		p.Submit()
 	}
@@ -168,7 +168,7 @@ func (p *Publisher) limit(r *Route, m *message.Message) error {
 
 // add adds message i of the batch for one destination; it returns 1 if the destination takes it.
 func (p *Publisher) add(i int32, d *destination, token uint64) int {
-	published, share := p.batch.Message(i), (*shard.Queue)(nil)
+	published, share := p.batch.Message(i), (*client.Queue)(nil)
 	if d.Queue.Shared() != nil {
 		if share = d.Queue; p.batch.WasShared(share) { // [MQTT-4.3.3-2]
 			return 1
@@ -244,7 +244,7 @@ func (p *Publisher) topicOf(r *Route) string {
 }
 
 // isOwn reports whether a message was published by the client of a queue's subscription.
-func (p *Publisher) isOwn(m *message.Message, q *shard.Queue) bool {
+func (p *Publisher) isOwn(m *message.Message, q *client.Queue) bool {
 	if p.byClient { // its connection may have ended long ago
 		s := session.Of(q)
 		return m.Publisher != "" && s != nil && s.ClientID() == m.Publisher

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
@@ -240,7 +240,7 @@ func (p *Publisher) find(r *Route, a router.Attributes) error {
 	return nil
 }
 
-func (p *Publisher) destination(q *shard.Queue, o router.Options) destination {
+func (p *Publisher) destination(q *client.Queue, o router.Options) destination {
 	if q.Shared() != nil { // a member is chosen for each message
 		return destination{Target: batch.Target{Queue: q}, options: o}
 	}

@@ -3,7 +3,7 @@ package publish
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -11,7 +11,7 @@ import (
 
 // Forward publishes messages to members of shared subscriptions, each to a member of the group that group returns,
 // and returns those that a member has refused, and those for which there was no member.
-func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *shard.Queue) (refused, unplaced []queue.Delivery) {
+func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused, unplaced []queue.Delivery) {
 	for _, e := range message.Encodings {
 		done := make(chan []batch.Refusal, 1)
 		p := h.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: func(c batch.Confirmation) { done <- slices.Clone(c.Refused) }})
@@ -34,7 +34,7 @@ func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *shar
 }
 
 // forward adds a message for one member of the shared subscription whose queue is share, and reports whether there is one.
-func (p *Publisher) forward(m *message.Message, share *shard.Queue, token uint64) bool {
+func (p *Publisher) forward(m *message.Message, share *client.Queue, token uint64) bool {
 	p.batch.SetToken(token)
 	return p.add(p.batch.Add(m), &destination{Target: batch.Target{Queue: share}}, token) > 0
 }

@@ -1,6 +1,6 @@
 package publish
 
-import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 
 // Hold keeps the messages published since the last Submit or Hold for the next Commit, instead of handing them over.
 // It fails when they are too many bytes; then nothing is kept.
@@ -18,7 +18,7 @@ func (p *Publisher) Rollback() { p.batch.Rollback() }
 
 // Commit commits the messages that Hold kept together with settlements, and returns when that is durable and
 // visible. If it fails, none of it happened, and deliveries that it would have settled may be back in their queues.
-func (p *Publisher) Commit(settlements []shard.Settlement) error {
+func (p *Publisher) Commit(settlements []client.Settlement) error {
 	if err := p.Hold(); err != nil {
 		return err
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 
@@ -12,7 +12,7 @@ import (
 // claim of its client id from Open until Release. A takeover asks it to end, on whichever node it is, and waits for that.
 
 // Claim returns the claim under which the connection publishes; nil on a single node.
-func (s *Session) Claim() *shard.Claim { return s.state.Claim() }
+func (s *Session) Claim() *client.Claim { return s.state.Claim() }
 
 // Release lets the client's next connection have the session. It follows Close and the decision about the will.
 func (s *Session) Release() {
@@ -26,7 +26,7 @@ func (s *Session) Release() {
 // withClaim runs a short task on a session that no connection holds meanwhile. Try leaves one alone that another caller holds.
 func (c *Client) withClaim(ctx context.Context, try bool, task func() error) error {
 	host := c.host.o.Host
-	held, err := host.Claim(ctx, c.ClientID(), shard.ClaimOptions{Try: try})
+	held, err := host.Claim(ctx, c.ClientID(), client.ClaimOptions{Try: try})
 	if err != nil {
 		return err
 	}
@@ -39,19 +39,6 @@ func (c *Client) withClaim(ctx context.Context, try bool, task func() error) err
 		}
 	}
 	return task()
-}
-
-// newClaimed is newSession in a cluster.
-func (r *Registry) newClaimed(ctx context.Context, o shard.SessionOptions, held *shard.Claim) (*Client, error) {
-	if err := r.o.Host.WriteSession(ctx, held, o); err != nil {
-		return nil, err
-	}
-	c := r.session(o.ClientID)
-	if c == nil {
-		return nil, r.o.Host.ErrEnded()
-	}
-	c.Adopt(held)
-	return c, nil
 }
 
 // endClaimed is end in a cluster; SessionEnded does the rest. After an error the next holder continues.
@@ -72,8 +59,8 @@ func (c *Client) endClaimed(ctx context.Context) error {
 	if err := c.AwaitVisible(ctx); err != nil { // a message that comes behind the end is refused
 		return err
 	}
-	for next, err := uint64(0), shard.ErrUnforwarded; ; {
-		if !errors.Is(err, shard.ErrUnforwarded) {
+	for next, err := uint64(0), client.ErrUnforwarded; ; {
+		if !errors.Is(err, client.ErrUnforwarded) {
 			return err
 		}
 		if next, err = c.redistribute(shares, next); err == nil {
@@ -91,14 +78,14 @@ func (s *Session) lockFilter(filter string) error {
 	if !host.Clustered() || s.filterClaims[filter] != nil || s.Subscribes(topic.ExclusivePrefix+filter) {
 		return nil
 	}
-	held, err := host.Claim(context.Background(), exclusiveClaim+filter, shard.ClaimOptions{Try: true})
+	held, err := host.Claim(context.Background(), exclusiveClaim+filter, client.ClaimOptions{Try: true})
 	switch {
-	case errors.Is(err, shard.ErrClaimed):
+	case errors.Is(err, client.ErrClaimed):
 		return errExclusive(filter)
 	case err != nil:
 		return err
 	case s.filterClaims == nil:
-		s.filterClaims = make(map[string]*shard.Claim)
+		s.filterClaims = make(map[string]*client.Claim)
 	}
 	s.filterClaims[filter] = held
 	held.Use(s.state.Queue().Shard().Number()) // a subscription without an outcome holds the release back

@@ -2,7 +2,7 @@ package session
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 )
 
 // IfCurrent runs a function that changes exchanges of QoS 2, unless another connection has taken over the session.
@@ -60,7 +60,7 @@ func (s *Session) Complete(packets []uint16, done func(error)) {
 
 // Receive records that the session's client has received deliveries of QoS 2 (PUBREC), and calls done when that is
 // as durable as the deliveries are: they are then never sent to it again. The rules for done are those of Complete.
-func (s *Session) Receive(done func(error), ranges ...shard.Range) {
+func (s *Session) Receive(done func(error), ranges ...client.Range) {
 	if !s.resumable && s.Claim() != nil { // no other connection gets the deliveries
 		done(nil)
 		return

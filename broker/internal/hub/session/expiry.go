@@ -17,7 +17,7 @@ func (s *Session) SetExpiry(ctx context.Context, seconds uint32) error {
 // awaitEnd starts the timer that ends a session without a connection. After a restart, the time begins anew.
 // [MQTT5-3.1.2-23], [MQTT5-4.1.0-2]
 func (c *Client) awaitEnd() {
-	expiry := c.Expires()
+	expiry := c.Expiry()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current == nil && !c.closed && expiry != record.NeverExpires && c.Holder() == 0 {
@@ -76,7 +76,7 @@ func (c *Client) expire(timer **time.Timer) {
 }
 
 func (c *Client) endExpired() error {
-	r, outlived := c.host, c.Expires() > 0 || c.Claim() == nil
+	r, outlived := c.host, c.Expiry() > 0 || c.Claim() == nil
 	err := c.end(context.Background())
 	if err == nil && outlived {
 		r.o.Stats.Expired.Add(1)

@@ -35,7 +35,7 @@ func (r *Registry) End(ctx context.Context, c *Client) error {
 
 // IsPersistent reports whether the session can outlive its connection.
 func (c *Client) IsPersistent() bool {
-	return c.Durable() && (c.Expires() > 0 || !c.host.o.Host.Clustered())
+	return c.Durable() && (c.Expiry() > 0 || !c.host.o.Host.Clustered())
 }
 
 // Origin returns the connection that is attached, on any node; zero for none.

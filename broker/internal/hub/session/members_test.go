@@ -4,7 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -12,7 +13,7 @@ import (
 func TestMembersAgainstMap(t *testing.T) {
 	random, clients := seed.Rand(t), make([]*Client, 50)
 	for i := range clients {
-		clients[i] = &Client{Session: new(shard.Session)}
+		clients[i] = &Client{Session: client.Session{Session: new(state.Session)}}
 	}
 	var ms members
 	model := make(map[*Client]router.Options)

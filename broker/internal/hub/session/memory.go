@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
@@ -33,11 +33,11 @@ func (c *Client) countMemory() *budget.Account {
 }
 
 // admitSubscriptions returns an error if the user has no memory for the new ones among subscriptions.
-func (c *Client) admitSubscriptions(subs []shard.Subscription, existed []bool) error {
+func (c *Client) admitSubscriptions(subs []state.Subscription, existed []bool) error {
 	bytes := 0
 	for i, sub := range subs {
 		if !existed[i] {
-			bytes += shard.SubscriptionBytes(sub.Filter)
+			bytes += state.SubscriptionBytes(sub.Filter)
 		}
 	}
 	if bytes == 0 {

@@ -1,12 +1,15 @@
 package session
 
-import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+)
 
-var _ shard.SessionObserver = (*Registry)(nil)
+var _ client.SessionObserver = (*Registry)(nil)
 
 // SessionChanged takes over a session of the log, and updates the router for some of its filters.
-func (r *Registry) SessionChanged(state *shard.Session, filters []string) {
-	c := r.clientOf(state)
+func (r *Registry) SessionChanged(saved *state.Session, filters []string) {
+	c := r.clientOf(saved)
 	if c.connection() == nil { // otherwise Open and Review do it, with the connection's access
 		c.review(c.ownerAccess()) //nolint:errcheck // there is no connection to tell
 	}
@@ -15,15 +18,15 @@ func (r *Registry) SessionChanged(state *shard.Session, filters []string) {
 }
 
 // SessionEnded removes a session that the log has ended.
-func (r *Registry) SessionEnded(state *shard.Session) {
-	c := r.clientOf(state)
+func (r *Registry) SessionEnded(saved *state.Session) {
+	c := r.clientOf(saved)
 	c.close()
 	c.leave()
 	r.remove(c)
 }
 
 // SessionLed does what was left to the leader of a session.
-func (r *Registry) SessionLed(state *shard.Session) { r.sweeper.add(r.clientOf(state)) }
+func (r *Registry) SessionLed(saved *state.Session) { r.sweeper.add(r.clientOf(saved)) }
 
 // ClaimChanged follows the holder of a session.
 func (r *Registry) ClaimChanged(clientID string, fenced bool) {
@@ -31,4 +34,12 @@ func (r *Registry) ClaimChanged(clientID string, fenced bool) {
 		c.lost.Store(fenced && c.IsLed() && !c.isTap() && r.o.ReportsLost())
 		c.followHolder(true)
 	}
+}
+
+// SessionOf returns the state of a client's session; nil if there is none.
+func (r *Registry) SessionOf(clientID string) *state.Session {
+	if c := r.session(clientID); c != nil {
+		return c.Session.Session
+	}
+	return nil
 }

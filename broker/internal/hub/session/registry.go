@@ -10,7 +10,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -46,8 +47,8 @@ type Registry struct {
 
 // Options of New.
 type Options struct {
-	Host      *shard.Host
-	Router    *router.Table[*shard.Queue]
+	Host      *client.Host
+	Router    *router.Table[*client.Queue]
 	Authority *auth.Authority
 	Config    func() *config.Config
 	Stats     *counters.Totals
@@ -62,7 +63,7 @@ type Options struct {
 	ReportsLost func() bool
 	// Forward publishes deliveries to members of the shared subscriptions that group returns, nil for none, and
 	// returns those that a member has refused, and those for which there was no member.
-	Forward func(left []queue.Delivery, group func(*message.Message) *shard.Queue) (refused, unplaced []queue.Delivery)
+	Forward func(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused, unplaced []queue.Delivery)
 }
 
 // New returns an empty registry for a virtual host.
@@ -84,9 +85,9 @@ func (r *Registry) list() []*Client {
 }
 
 // Queues returns the queues of the sessions, in any order.
-func (r *Registry) Queues() []*shard.Queue {
+func (r *Registry) Queues() []*client.Queue {
 	all := r.Clients()
-	queues := make([]*shard.Queue, len(all))
+	queues := make([]*client.Queue, len(all))
 	for i, s := range all {
 		queues[i] = s.Queue()
 	}
@@ -115,9 +116,9 @@ func (r *Registry) SubscriptionCount() (all, shared, suspended int) {
 }
 
 // Adopt takes over the sessions in the log, and adds their subscriptions to the router.
-func (r *Registry) Adopt(states map[string]*shard.Session) {
-	for _, state := range states {
-		c := r.clientOf(state)
+func (r *Registry) Adopt(states map[string]*state.Session) {
+	for _, saved := range states {
+		c := r.clientOf(saved)
 		c.enforcement.rules = c.ownerAccess().Rules()
 		c.install(c.Filters())
 		c.FollowHolder()

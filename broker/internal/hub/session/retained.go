@@ -28,7 +28,7 @@ func (s *Session) RetainedBytes(page []*message.Message) int64 {
 	return s.state.host.o.Host.Retained().LoadedBytes(page)
 }
 
-// LoadRetained replaces the stubs in a page of Retained by their messages; see shard.Host.LoadRetained.
+// LoadRetained replaces the stubs in a page of Retained by their messages; see client.Host.LoadRetained.
 func (s *Session) LoadRetained(page []*message.Message) []*message.Message {
 	return s.state.host.o.Host.LoadRetained(page)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
@@ -19,7 +19,7 @@ func (c *Client) follow() {
 	current, owner := c.connection(), c.Identity()
 	access := c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID())
 	if access == nil && current != nil { // the connection is about to be closed, and must gain nothing until then
-		c.Queue().Recheck()
+		c.Recheck()
 		return
 	}
 	if current != nil {
@@ -31,7 +31,7 @@ func (c *Client) follow() {
 		return
 	}
 	if c.host.mayWithhold(access) {
-		c.Queue().Recheck()
+		c.Recheck()
 	}
 	if denied != nil {
 		current.sink.Denied(denied)
@@ -72,7 +72,7 @@ func (c *Client) forwardStranded() error {
 		return nil
 	}
 	reads := access.Read(c.host.o.Config().MQTT.Exchange) == nil
-	left, _ := c.Queue().ListShared(0)
+	left, _ := c.ListShared(0)
 	left = slices.DeleteFunc(left, func(d queue.Delivery) bool {
 		if d.Message == nil || reads && c.mayHave(access, d.Message.Topic()) {
 			return true
@@ -92,20 +92,20 @@ func (c *Client) forwardStranded() error {
 	}
 	left = slices.DeleteFunc(left, func(d queue.Delivery) bool { return unplaced[d.ID] }) // their member has left meanwhile
 	c.host.o.Stats.Withheld.Add(uint64(len(left)))
-	c.Queue().SettleForwarded(left)
+	c.SettleForwarded(left)
 	return nil
 }
 
 // Withhold returns the deliveries that the user of a session may have. The others are settled, and those of shared
 // subscriptions go to other members. For a message of QoS 2 that the client may have seen, the exchange is completed
 // without the message. A user who may not even connect gets nothing, and its session keeps all messages.
-func (r *Registry) Withhold(q *shard.Queue, c *shard.Consumer, ds []queue.Delivery) (allowed []queue.Delivery) {
+func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Delivery) (allowed []queue.Delivery) {
 	held := c.Attachment().(*Session)
 	if held.access.Revoked() {
 		return nil
 	}
 	var shared []queue.Delivery
-	var tags []shard.Range
+	var tags []client.Range
 	reads := held.access.Read(r.o.Config().MQTT.Exchange) == nil
 	allowed = ds[:0]
 	for _, d := range ds {
@@ -116,7 +116,7 @@ func (r *Registry) Withhold(q *shard.Queue, c *shard.Consumer, ds []queue.Delive
 			d.Received = true
 			allowed = append(allowed, d)
 		default:
-			tags = append(tags, shard.Range{From: d.Tag, To: d.Tag})
+			tags = append(tags, client.Range{From: d.Tag, To: d.Tag})
 			if d.Has(queue.Shared) {
 				shared = append(shared, d)
 			}

@@ -12,19 +12,20 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // A Client is the state of one MQTT client that outlives its connections: its subscriptions and its queue. The queue
 // and record of a persistent session belong to a shard and its log; those of a clean session to its connection,
 // except in a cluster (cluster.go).
 type Client struct {
-	*shard.Session
+	client.Session
 	host     *Registry
 	attached atomic.Bool // a connection is attached
 	full     atomic.Bool // the connection's outbox is full, as far as is known
@@ -51,12 +52,12 @@ type Session struct {
 	state        *Client
 	sink         Sink
 	access       *auth.Access
-	consumer     *shard.Consumer
-	will         *shard.StoredWill       // this connection's will in the log; nil for none
-	replaced     bool                    // the will replaced a scheduled one, or that of a connection that this one displaced
-	followsWill  bool                    // see FollowsWill
-	resumable    bool                    // see Resumable
-	filterClaims map[string]*shard.Claim // see lockFilter; the connection's reader owns it
+	consumer     *client.Consumer
+	will         *state.Will              // this connection's will in the log; nil for none
+	replaced     bool                     // the will replaced a scheduled one, or that of a connection that this one displaced
+	followsWill  bool                     // see FollowsWill
+	resumable    bool                     // see Resumable
+	filterClaims map[string]*client.Claim // see lockFilter; the connection's reader owns it
 
 	exchanging sync.Mutex  // see IfCurrent
 	displaced  atomic.Bool // another connection has the session; set while exchanging is held
@@ -65,7 +66,7 @@ type Session struct {
 
 // Sink is the connection's side of a session. Deliveries with Tag zero need no acknowledgement (QoS 0).
 type Sink interface {
-	shard.Sink
+	client.Sink
 	// Displaced is called when another connection took over the session: this one must end. It must not block.
 	Displaced()
 	// Denied is called when the user may no longer have a subscription, with the reason. It must not block, and must
@@ -87,19 +88,19 @@ type OpenOptions struct {
 	Origin uint64
 	// Account is the connection's. A new session is refused if its user has no memory for it.
 	Account *budget.Account
-	// Yield is Sink.Displaced in a cluster: the connection must end, and call Release. See shard.ClaimOptions.
+	// Yield is Sink.Displaced in a cluster: the connection must end, and call Release. See client.ClaimOptions.
 	Yield func(lost bool)
 	// Limit is the maximum of unsettled deliveries.
 	Limit int
 	// Will is the client's will; nil for none. A session that is not persistent does not keep it; see Session.HasWill.
-	Will *shard.Will
+	Will *record.Will
 }
 
 // Open attaches a connection to the session of its client id and displaces the connection that has it. Present
 // reports whether a session was continued; one of another user is not. Deliveries begin with Resume. [MQTT-3.1.2-4],
 // [MQTT5-3.1.2-5], [MQTT5-3.1.2-6], [MQTT-3.1.3-2], [MQTT-3.1.4-3]
 func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present bool, err error) {
-	held, err := r.o.Host.Claim(ctx, o.ClientID, shard.ClaimOptions{Yield: o.Yield, Serves: true, Origin: o.Origin})
+	held, err := r.o.Host.Claim(ctx, o.ClientID, client.ClaimOptions{Yield: o.Yield, Serves: true, Origin: o.Origin})
 	if err != nil {
 		return nil, false, err
 	}
@@ -109,7 +110,7 @@ func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present
 	return s, present, err
 }
 
-func (r *Registry) open(ctx context.Context, o OpenOptions, held *shard.Claim) (s *Session, present bool, err error) {
+func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) (s *Session, present bool, err error) {
 	ctx = context.WithoutCancel(ctx) // the state of the session in the log must be known: a slow disk delays this, a hung one ends the process
 	r.o.Host.Lock(o.ClientID)
 	defer r.o.Host.Unlock(o.ClientID)
@@ -125,7 +126,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *shard.Claim) (
 				displaced.awaitEnd()
 			}
 		}(old)
-		if o.Clean || !old.Durable() || old.Expires() == 0 || old.ended() || !old.continues(o.Access) {
+		if o.Clean || !old.Durable() || old.Expiry() == 0 || old.ended() || !old.continues(o.Access) {
 			if err := old.end(ctx); err != nil {
 				return nil, false, err
 			}
@@ -147,7 +148,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *shard.Claim) (
 	s.followsWill, s.resumable = hadWill, old != nil || o.Expiry > 0
 	changed, _ := st.review(o.Access) // Suspended returns the denied subscriptions
 	if changed && old != nil && r.mayWithhold(o.Access) {
-		st.Queue().Recheck() // for messages that came between attach and review
+		st.Recheck() // for messages that came between attach and review
 	}
 	if old != nil && st.SubscriptionCount() > 0 {
 		err = st.AwaitVisible(ctx) // so that QoS 0 reaches the client here
@@ -164,7 +165,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *shard.Claim) (
 func (c *Client) attach(o OpenOptions) (*Session, error) {
 	held := &Session{state: c, sink: o.Sink, access: o.Access}
 	var err error
-	held.consumer, err = c.Queue().Attach(shard.ConsumerOptions{Tag: o.ClientID, Sink: o.Sink, Attachment: held, Origin: o.Origin, Limit: o.Limit}, func() bool {
+	held.consumer, err = c.Attach(client.ConsumerOptions{Tag: o.ClientID, Sink: o.Sink, Attachment: held, Origin: o.Origin, Limit: o.Limit}, func() bool {
 		return c.host.mayWithhold(o.Access)
 	})
 	if err != nil {
@@ -211,7 +212,7 @@ func (c *Client) DeliverNow(ds []queue.Delivery) {
 }
 
 // State returns the shard's state of the session.
-func (s *Session) State() *shard.Session { return s.state.Session }
+func (s *Session) State() client.Session { return s.state.Session }
 
 // Resumable reports whether the connection's exchanges of QoS 2 may be those of another connection: the log must then have them.
 func (s *Session) Resumable() bool { return s.resumable }
@@ -226,7 +227,7 @@ func (s *Session) Resume() {
 func (s *Session) SetFlow(f *queue.Flow) { s.consumer.SetFlow(f) }
 
 // Settle ends deliveries by their tags.
-func (s *Session) Settle(o queue.Outcome, ranges ...shard.Range) { s.consumer.Settle(o, ranges...) }
+func (s *Session) Settle(o queue.Outcome, ranges ...client.Range) { s.consumer.Settle(o, ranges...) }
 
 // Retained returns a page of the retained messages that match a filter; none when the user may no longer have them.
 func (s *Session) Retained(filter string, after retain.Cursor, limit int) (page []*message.Message, next retain.Cursor, more bool) {
@@ -265,7 +266,7 @@ func (s *Session) closeLocked(ctx context.Context) error {
 	s.endExchanges()
 	s.consumer.Close()
 	st.full.Store(false)
-	if st.Durable() && st.Expires() > 0 {
+	if st.Durable() && st.Expiry() > 0 {
 		st.awaitEnd()
 		st.host.sweeper.add(st)
 		return nil
@@ -331,48 +332,45 @@ func (r *Registry) session(clientID string) *Client {
 }
 
 // Of returns the session that a queue belongs to; nil for other queues.
-func Of(q *shard.Queue) *Client {
+func Of(q *client.Queue) *Client {
 	s, _ := q.Subscriber().(*Client)
 	return s
 }
 
-// clientOf returns the session for a state of the shards, and adds it if the registry lacks it. One in an older shard does not replace
-// its successor: this node's replica of that shard may be behind.
-func (r *Registry) clientOf(state *shard.Session) *Client {
+// clientOf returns the session for a state of the shards, and adds it if the registry lacks it. A session in an older shard does not
+// replace its successor: this node's replica of that shard may be behind.
+func (r *Registry) clientOf(saved *state.Session) *Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := Of(state.Queue())
+	s, _ := saved.Subscriber.(*Client)
 	if s == nil {
-		s = &Client{Session: state, host: r}
-		state.SetSubscriber(s)
+		s = &Client{Session: client.Session{Session: saved}, host: r}
+		s.SetSubscriber(s)
 	}
-	if listed := r.sessions[state.ClientID()]; !state.Ended() && (listed == nil || !state.IsMisplaced()) {
+	if listed := r.sessions[s.ClientID()]; !s.Ended() && (listed == nil || !s.IsMisplaced()) {
 		if s.isTap() && listed == nil {
 			r.taps++
 		}
-		r.sessions[state.ClientID()] = s
+		r.sessions[s.ClientID()] = s
 	}
 	return s
 }
 
-func (r *Registry) newSession(ctx context.Context, o OpenOptions, held *shard.Claim) (*Client, error) {
-	if err := o.Account.Check(int64(shard.SessionBytes(o.ClientID)), "a session"); err != nil {
+func (r *Registry) newSession(ctx context.Context, o OpenOptions, held *client.Claim) (*Client, error) {
+	if err := o.Account.Check(int64(state.SessionBytes(o.ClientID)), "a session"); err != nil {
 		return nil, err
 	}
-	options := shard.SessionOptions{ClientID: o.ClientID, Owner: o.Access.Identity(), Expiry: o.Expiry}
-	if held != nil {
-		return r.newClaimed(ctx, options, held)
-	}
-	state, err := r.o.Host.BeginSession(ctx, options, o.Expiry > 0)
+	options := client.SessionOptions{ClientID: o.ClientID, Owner: o.Access.Identity(), Expiry: o.Expiry, Durable: o.Expiry > 0}
+	made, err := r.o.Host.BeginSession(ctx, held, options)
 	if err != nil {
 		return nil, err
 	}
-	s := r.clientOf(state)
+	s := r.clientOf(made.Session)
 	if r.o.Host.Deleted() { // before end listed the sessions, or after
 		if err := s.end(ctx); err != nil {
 			return nil, err
 		}
-		return nil, errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", r.o.Host.Name())
+		return nil, r.o.Host.ErrDeleted()
 	}
 	return s, nil
 }
@@ -395,7 +393,7 @@ func (r *Registry) remove(s *Client) {
 // Replay puts retained messages into the session's queue, to be delivered with QoS qos at most and the RETAIN flag.
 // Those of QoS 0 do not go through the queue.
 func (s *Session) Replay(messages []*message.Message, qos uint8) {
-	s.state.Queue().Replay(messages, qos)
+	s.state.Replay(messages, qos)
 }
 
 // AwaitReplay returns when the messages of Replay are in the queue, and delivered as far as the connection has room.

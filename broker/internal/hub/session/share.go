@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -22,7 +23,7 @@ import (
 // a member's queue when its session ends go to other members.
 type Group struct {
 	host  *Registry
-	queue *shard.Queue
+	queue *client.Queue
 	share string // $share/NAME/FILTER
 
 	members members
@@ -66,7 +67,7 @@ func (r *Registry) unshare(share string, s *Client) {
 }
 
 // Pick returns the queue and the options of the member that gets a message; false if no member can.
-func (g *Group) Pick(m *message.Message) (q *shard.Queue, o router.Options, ok bool) {
+func (g *Group) Pick(m *message.Message) (q *client.Queue, o router.Options, ok bool) {
 	to := g.pickMember(m)
 	if to == nil {
 		return nil, o, false
@@ -126,7 +127,7 @@ func (g *Group) each(ms []member, m *message.Message, try func(i int) bool) {
 func eachByHash(ms []member, key string, try func(i int) bool) {
 	owner, highest := 0, uint64(0)
 	for i := range ms {
-		if h := shard.Hash(key, ms[i].session.ClientID()); h >= highest {
+		if h := slot.Hash(key, ms[i].session.ClientID()); h >= highest {
 			owner, highest = i, h
 		}
 	}
@@ -153,7 +154,7 @@ const (
 
 func (c *Client) standing(qos uint8) standing {
 	switch {
-	case !c.IsConnected() && (qos == 0 || c.Expires() == 0):
+	case !c.IsConnected() && (qos == 0 || c.Expiry() == 0):
 		return none
 	case !c.IsConnected():
 		return away
@@ -171,7 +172,7 @@ func (c *Client) redistribute(shares []string, from uint64) (next uint64, err er
 	if len(shares) == 0 && !forgets {
 		return from, nil
 	}
-	left, next := c.Queue().ListShared(from)
+	left, next := c.ListShared(from)
 	slices.SortFunc(left, compareIDs)
 	if err := c.forward(shares, left); err != nil || !forgets {
 		return next, err
@@ -243,7 +244,7 @@ func (c *Client) forward(shares []string, left []queue.Delivery) error {
 func (c *Client) tryForward(shares []string, left []queue.Delivery) (unplaced map[uint64]bool, err error) {
 	r, unplaced := c.host, make(map[uint64]bool)
 	for {
-		refused, without := r.o.Forward(left, func(m *message.Message) *shard.Queue { return r.groupFor(shares, m) })
+		refused, without := r.o.Forward(left, func(m *message.Message) *client.Queue { return r.groupFor(shares, m) })
 		for i := range without {
 			unplaced[without[i].ID] = true
 		}
@@ -266,7 +267,7 @@ const retryForwarding = 100 * time.Millisecond
 
 // groupFor returns the queue of the first of the given shared subscriptions that has members and matches a message;
 // nil if there is none.
-func (r *Registry) groupFor(shares []string, m *message.Message) *shard.Queue {
+func (r *Registry) groupFor(shares []string, m *message.Message) *client.Queue {
 	r.sharing.Lock()
 	defer r.sharing.Unlock()
 	for _, share := range shares {

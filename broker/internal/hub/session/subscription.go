@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -25,11 +25,11 @@ type enforcement struct {
 }
 
 // Subscriptions returns the client's subscriptions, in the order of their filters.
-func (s *Session) Subscriptions() []shard.Subscription { return s.state.List() }
+func (s *Session) Subscriptions() []state.Subscription { return s.state.List() }
 
 // Subscribe adds or replaces subscriptions and returns for each whether one with its filter existed. When it returns,
 // they are in force, and durable if the session is persistent. The caller has checked its Access; filters are valid.
-func (s *Session) Subscribe(ctx context.Context, subs []shard.Subscription) (existed []bool, err error) {
+func (s *Session) Subscribe(ctx context.Context, subs []state.Subscription) (existed []bool, err error) {
 	st := s.state
 	defer s.unlockFilters()
 	if st.connection() != s {

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 )
 
 // In a cluster a tap is a clean session with one subscription of QoS 0: so every node routes to it, and it ends with its node. Lists
@@ -21,7 +22,7 @@ func (c *Client) isTap() bool { return isTap(c.ClientID()) }
 
 // Tap gives a sink the messages that match a plain filter and are published through any node, until stop is called. The sink
 // is cancelled, without a consumer, when the node has lost the tap with its lease.
-func (r *Registry) Tap(ctx context.Context, access *auth.Access, filter string, sink shard.Sink) (stop func(), err error) {
+func (r *Registry) Tap(ctx context.Context, access *auth.Access, filter string, sink client.Sink) (stop func(), err error) {
 	t := tapSink{sink}
 	s, _, err := r.Open(ctx, OpenOptions{ClientID: tapID + rand.Text(), Access: access, Sink: t, Yield: func(bool) { t.Displaced() }})
 	if err != nil {
@@ -31,7 +32,7 @@ func (r *Registry) Tap(ctx context.Context, access *auth.Access, filter string, 
 		defer s.Release()
 		s.Close(context.Background()) //nolint:errcheck // the leader ends a clean session without a holder
 	}
-	if _, err := s.Subscribe(ctx, []shard.Subscription{{Filter: filter}}); err != nil {
+	if _, err := s.Subscribe(ctx, []state.Subscription{{Filter: filter}}); err != nil {
 		stop()
 		return nil, err
 	}
@@ -39,7 +40,7 @@ func (r *Registry) Tap(ctx context.Context, access *auth.Access, filter string, 
 }
 
 // A tapSink is the Sink of a tap's session. The owner of the tap follows changes of its permission.
-type tapSink struct{ shard.Sink }
+type tapSink struct{ client.Sink }
 
 func (t tapSink) Displaced() { t.Cancelled(nil) }
 func (tapSink) Denied(error) {}

@@ -1,8 +1,6 @@
 package session
 
-import (
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
-)
+import "github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 
 // HasWill reports whether the session keeps the will of this connection, until TriggerWill or DiscardWill.
 func (s *Session) HasWill() bool { return s.will != nil }
@@ -11,7 +9,7 @@ func (s *Session) HasWill() bool { return s.will != nil }
 func (s *Session) FollowsWill() bool { return s.followsWill }
 
 // makeWill replaces the session's will.
-func (s *Session) makeWill(w *shard.Will) (err error) {
+func (s *Session) makeWill(w *record.Will) (err error) {
 	if s.state.Durable() {
 		s.will, s.replaced, err = s.state.ReplaceWill(w)
 	}

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // Recover ends the transactions that a crash left open: parts whose transaction was decided take effect, the others are
 // rolled back. It is called when the shards take proposals, before clients are admitted. With peers a transaction may
 // be running on another node, so Recover leaves them all to RunResolver.
-func Recover(store *shard.Store) error {
+func Recover(store *client.Store) error {
 	if store.StartedWithPeers() {
 		return nil
 	}
@@ -46,8 +46,8 @@ func Recover(store *shard.Store) error {
 	return nil
 }
 
-func list(shards []*shard.Shard) []shard.Transactions {
-	all := make([]shard.Transactions, len(shards))
+func list(shards []*client.Shard) []client.Transactions {
+	all := make([]client.Transactions, len(shards))
 	for i, s := range shards {
 		all[i] = s.Transactions()
 	}
@@ -69,7 +69,7 @@ const (
 // RunResolver ends the transactions that the loss of a node left open, until the store stops. Every node runs it on its own
 // replicas, and writes to the shards that it leads: the leader of a coordinator aborts a transaction whose node is lost or
 // that stays undecided, and the leader of each part resolves it when the node's replica of the coordinator has the outcome.
-func RunResolver(store *shard.Store) {
+func RunResolver(store *client.Store) {
 	r := resolver{store: store, shards: store.Shards()}
 	next := time.NewTimer(resolveInterval)
 	defer next.Stop()
@@ -88,8 +88,8 @@ func RunResolver(store *shard.Store) {
 }
 
 type resolver struct {
-	store  *shard.Store
-	shards []*shard.Shard
+	store  *client.Store
+	shards []*client.Shard
 	since  map[record.TransactionID]time.Time // when the transactions of the last round were first seen
 }
 
@@ -120,7 +120,7 @@ func (r *resolver) age(id record.TransactionID) (time.Duration, bool) {
 	return 0, false
 }
 
-func (r *resolver) remember(all []shard.Transactions) {
+func (r *resolver) remember(all []client.Transactions) {
 	since, now := make(map[record.TransactionID]time.Time), time.Now()
 	for _, t := range all {
 		for _, ids := range []iter.Seq[record.TransactionID]{maps.Keys(t.Prepared), maps.Keys(t.Decided), maps.Keys(t.Aborted)} {
@@ -133,7 +133,7 @@ func (r *resolver) remember(all []shard.Transactions) {
 }
 
 // advance takes the next step for the part of a transaction in a shard.
-func (r *resolver) advance(id record.TransactionID, age time.Duration, part, coordinator int, all []shard.Transactions) {
+func (r *resolver) advance(id record.TransactionID, age time.Duration, part, coordinator int, all []client.Transactions) {
 	decided, aborted := all[coordinator].Decided[id], all[coordinator].Aborted[id]
 	switch {
 	case decided || aborted:
@@ -155,7 +155,7 @@ func (r *resolver) timeout() time.Duration {
 }
 
 // forgetAborts removes old aborts of transactions without parts. A part that this node does not see yet is aborted again.
-func (r *resolver) forgetAborts(all []shard.Transactions) {
+func (r *resolver) forgetAborts(all []client.Transactions) {
 	for i, t := range all {
 		for id := range t.Aborted {
 			if age, _ := r.age(id); t.Current && age >= forgetTimeout && !hasParts(all, id) {
@@ -167,8 +167,8 @@ func (r *resolver) forgetAborts(all []shard.Transactions) {
 
 // forgetDecisions removes the decisions of transactions whose parts are all resolved. All parts were committed before the decision,
 // so replicas that catch up after it was seen have each part, unless it is resolved.
-func (r *resolver) forgetDecisions(all []shard.Transactions) {
-	coordinators := make(map[record.TransactionID]*shard.Shard)
+func (r *resolver) forgetDecisions(all []client.Transactions) {
+	coordinators := make(map[record.TransactionID]*client.Shard)
 	for i, t := range all {
 		for id := range t.Decided {
 			if _, known := r.age(id); known && t.Current && !hasParts(all, id) {
@@ -194,8 +194,8 @@ func (r *resolver) catchUp() bool {
 	return r.store.CatchUp(ctx, r.shards...) == nil
 }
 
-func hasParts(all []shard.Transactions, id record.TransactionID) bool {
-	return slices.ContainsFunc(all, func(t shard.Transactions) bool {
+func hasParts(all []client.Transactions, id record.TransactionID) bool {
+	return slices.ContainsFunc(all, func(t client.Transactions) bool {
 		_, has := t.Prepared[id]
 		return has
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -21,16 +22,16 @@ import (
 // After a change of leader the transaction may still be running, so the first shard writes abort before parts are rolled back.
 
 // A Transaction has one part for each shard that it touches. The zero value is empty.
-type Transaction []*shard.Part
+type Transaction []*client.Part
 
 // Part returns the part of a shard, for the caller to add to.
-func (t *Transaction) Part(s *shard.Shard) *shard.Part {
+func (t *Transaction) Part(s *client.Shard) *client.Part {
 	for _, p := range *t {
 		if p.Shard == s {
 			return p
 		}
 	}
-	p := &shard.Part{Shard: s}
+	p := &client.Part{Shard: s}
 	*t = append(*t, p)
 	return p
 }
@@ -59,7 +60,7 @@ func (t Transaction) Commit() error {
 type Decision func(id record.TransactionID, deadline time.Time) error
 
 // CommitBy is Commit in two phases with any shard as the coordinator.
-func (t Transaction) CommitBy(coordinator *shard.Shard, decide Decision) error {
+func (t Transaction) CommitBy(coordinator *client.Shard, decide Decision) error {
 	id, deadline := coordinator.Store().NewTransactionID(), time.Now().Add(prepareTimeout)
 	err := t.prepare(id, coordinator)
 	if err == nil {
@@ -67,7 +68,7 @@ func (t Transaction) CommitBy(coordinator *shard.Shard, decide Decision) error {
 			return err // only the log of the coordinator can tell; see Recover and RunResolver
 		}
 	}
-	resolved := t.waitFor(func(p *shard.Part) <-chan error { return p.Resolve(id, err == nil) })
+	resolved := t.waitFor(func(p *client.Part) <-chan error { return p.Resolve(id, err == nil) })
 	switch {
 	case err == nil && resolved == nil:
 		coordinator.Forget(id)
@@ -78,9 +79,9 @@ func (t Transaction) CommitBy(coordinator *shard.Shard, decide Decision) error {
 }
 
 // prepare has all parts written. In a cluster it fails if that took so long that an abort may be forgotten before the last part came.
-func (t Transaction) prepare(id record.TransactionID, coordinator *shard.Shard) error {
+func (t Transaction) prepare(id record.TransactionID, coordinator *client.Shard) error {
 	began := time.Now()
-	err := t.waitFor(func(p *shard.Part) <-chan error { return p.Prepare(id, coordinator) })
+	err := t.waitFor(func(p *client.Part) <-chan error { return p.Prepare(id, coordinator) })
 	if err == nil && coordinator.Store().Replication() != nil && time.Since(began) >= prepareTimeout {
 		return errcode.Errorf(errcode.Unavailable, "transaction took more than %v and was rolled back: try again", prepareTimeout)
 	}
@@ -88,7 +89,7 @@ func (t Transaction) prepare(id record.TransactionID, coordinator *shard.Shard) 
 }
 
 // waitFor sends a request to the shard of every part and waits for all of them. It returns the first error.
-func (t Transaction) waitFor(send func(*shard.Part) <-chan error) error {
+func (t Transaction) waitFor(send func(*client.Part) <-chan error) error {
 	waiting := make([]<-chan error, len(t))
 	for i, p := range t {
 		waiting[i] = send(p)

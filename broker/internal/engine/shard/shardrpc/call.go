@@ -51,7 +51,7 @@ func (c *Client) answer(id uint64, r *Result) {
 		return
 	}
 	delete(c.calls, id)
-	if k.result, k.err = *r, r.err(); k.err == nil && !r.Gone && !r.Busy && k.apply != nil {
+	if k.result, k.err = *r, r.Err(); k.err == nil && !r.Gone && !r.Busy && k.apply != nil {
 		k.apply(&k.result)
 	}
 	close(k.done)

@@ -317,13 +317,14 @@ func (k *Consumer) Err() (err error) {
 }
 
 // Reattach resumes a suspended consumer with another sink, paused and without credit.
-func (k *Consumer) Reattach(sink Sink, exclusive bool) (Result, error) {
+func (k *Consumer) Reattach(sink Sink, exclusive bool) (there bool, err error) {
 	r := k.newCall(Reattach)
 	r.Exclusive = exclusive
-	return k.client.call(r, func(*Result) {
+	result, err := k.client.call(r, func(*Result) {
 		k.sink, k.options.Exclusive, k.stopped, k.suspended = sink, exclusive, false, false
 		k.progress = queue.Progress{Marks: k.progress.Marks}
 	})
+	return !result.Gone, err
 }
 
 // Holdings returns the unsettled deliveries, in the order of their tags.
@@ -359,4 +360,34 @@ func (k *Consumer) Redeliver(r queue.Redeliver) {
 			k.stopped, k.progress.OnlyAgain = k.stopped || r.Only, k.progress.OnlyAgain || r.Only
 		}
 	})
+}
+
+// Change makes any change of a consumer.
+func (k *Consumer) Change(change queue.Request) {
+	switch r := change.(type) {
+	case queue.Settle:
+		k.Settle(r.Outcome, nil, r.Ranges...)
+	case queue.SettleAnnotated:
+		k.Settle(r.Outcome, r.Annotations, r.Range)
+	case queue.GrantCredit:
+		k.Grant(r)
+	case queue.SetPrefetch:
+		k.SetLimit(r.Limit)
+	case queue.Redeliver:
+		k.Redeliver(r)
+	case queue.CountLost:
+		k.Rehold(CountLost, r.Tags)
+	case queue.Claim:
+		k.Rehold(Claim, r.IDs)
+	case queue.ResumeConsumer:
+		k.Resume()
+	case queue.StopConsumer:
+		k.Stop()
+	case queue.SuspendConsumer:
+		k.Suspend()
+	case queue.RemoveConsumer:
+		k.Close(r.Outcome)
+	case queue.JoinFlow:
+		k.SetFlow(r.Flow)
+	}
 }

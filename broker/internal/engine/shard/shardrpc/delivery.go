@@ -82,7 +82,7 @@ func (k *Consumer) take(d *queue.Delivery, u *Update) {
 
 // Inspect calls fn for the consumers of a queue on this node that get messages without Get, under the client's lock. If there are
 // any, it asks the leader which of them stand by.
-func (c *Client) Inspect(queueID uint64, fn func(Sink, Options, queue.ConsumerState)) {
+func (c *Client) Inspect(queueID uint64, fn func(sink Sink, exclusive bool, s queue.ConsumerState)) {
 	all := c.activeIn(queueID)
 	if len(all) == 0 {
 		return
@@ -100,7 +100,7 @@ func (c *Client) Inspect(queueID uint64, fn func(Sink, Options, queue.ConsumerSt
 		if s.Credited {
 			s.Credit = uint32(max(int32(k.progress.UpTo-k.progress.Given), 0))
 		}
-		fn(k.sink, k.options, s)
+		fn(k.sink, k.options.Exclusive, s)
 	}
 }
 

@@ -83,7 +83,8 @@ func (r *Result) Fail(err error) {
 	}
 }
 
-func (r *Result) err() error {
+// Err returns the error of Fail.
+func (r *Result) Err() error {
 	if r.Code == 0 {
 		return nil
 	}

@@ -297,3 +297,9 @@ func Stores(r Request) bool {
 	}
 	return false
 }
+
+// IsOrdered reports whether a call must follow the messages that were published before it.
+func (o Operation) IsOrdered() bool { return o == Get || o == Count || o == Purge || o == Lock }
+
+// AwaitsDeletion reports whether a call is repeated until a deletion of its queue has an outcome.
+func (o Operation) AwaitsDeletion() bool { return o == Join || o == Exists || o == Redeclare }

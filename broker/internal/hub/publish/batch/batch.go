@@ -11,7 +11,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -21,11 +23,11 @@ import (
 // A Batch gathers messages with the queues that they go to, and hands them over: with Submit, or as one transaction
 // with Hold and Commit. It belongs to one goroutine, that of a publisher.
 type Batch struct {
-	host  *shard.Host
+	host  *client.Host
 	order confirmOrder
 	// OnLate routes a message of a shared subscription again, because the member that it went to has just left;
 	// share is the subscription's queue.
-	OnLate func(message int32, share *shard.Queue, token uint64)
+	OnLate func(message int32, share *client.Queue, token uint64)
 	// Blockage gets the alarm for which Wait waits; it may be nil.
 	Blockage *counters.Blockage
 	// Ended is closed when the connection ends: the batch then waits for nothing. Nil is never.
@@ -35,7 +37,7 @@ type Batch struct {
 	// ReportsUnretained refuses a message that is not retained because of a limit. Its queues get it all the same.
 	ReportsUnretained bool
 	// Claim is the one under which Submit hands the batch to shards; nil for none.
-	Claim *shard.Claim
+	Claim *client.Claim
 
 	messages []message.Message  // they alias the buffer of the connection's reader
 	clones   []*message.Message // copies of the messages that are kept; nil for the others
@@ -43,7 +45,7 @@ type Batch struct {
 	refused  []Refusal
 	upTo     uint64 // the newest token of the batch; zero when no message has one
 
-	locals map[*shard.Queue]*localEntries
+	locals map[*client.Queue]*localEntries
 	parts  []*shardEntries // by shard number, made when first needed
 	local  []*localEntries // those that have entries
 	shard  []*shardEntries // likewise
@@ -64,7 +66,7 @@ type Batch struct {
 
 // New returns the batch of a publisher. It calls confirmed with the outcome of messages; nil if the publisher
 // wants no confirmations.
-func New(v *shard.Host, confirmed func(Confirmation)) Batch {
+func New(v *client.Host, confirmed func(Confirmation)) Batch {
 	return Batch{
 		host: v, order: confirmOrder{confirmed: confirmed, totals: &v.Store().Stats().Messages},
 		parts: make([]*shardEntries, len(v.Store().Shards())),
@@ -76,22 +78,22 @@ func (b *Batch) ReportEachRefusal() { b.order.eachRefusal = true }
 
 // localEntries are the batch's messages for one transient queue, or for the connection of a session.
 type localEntries struct {
-	queue *shard.Queue
+	queue *client.Queue
 	items []entry
 }
 
 // shardEntries are the batch's messages for the queues of one shard, in order.
 type shardEntries struct {
-	shard *shard.Shard
+	shard *client.Shard
 	items []entry
 }
 
 // entry is a message of a batch on its way to one queue.
 type entry struct {
-	message int32        // index in the batch
-	shareID uint32       // see shard.Enqueue.Share
-	queue   *shard.Queue // nil: the entry only records the message for deduplication
-	share   *shard.Queue // queue of the shared subscription by which the message comes; nil for none
+	message int32         // index in the batch
+	shareID uint32        // see shard.Enqueue.Share
+	queue   *client.Queue // nil: the entry only records the message for deduplication
+	share   *client.Queue // queue of the shared subscription by which the message comes; nil for none
 	qos     uint8
 	more    uint16         // following messages of the batch that go the same way; only of QoS 0 for a session
 	dedup   *dedup.Message // nil: the message needs no deduplication
@@ -113,13 +115,13 @@ func (e *entry) messages() (first, end int32) { return e.message, e.message + 1 
 
 // A Target is a queue with its part of the batch. It is valid until Forget.
 type Target struct {
-	Queue *shard.Queue
+	Queue *client.Queue
 	local *localEntries // the queue is transient, or the session takes QoS 0 directly
 	shard *shardEntries // the queue is durable
 }
 
 // Target returns the part of the batch for a queue.
-func (b *Batch) Target(q *shard.Queue) Target {
+func (b *Batch) Target(q *client.Queue) Target {
 	t := Target{Queue: q}
 	if q.Shard() != nil {
 		t.shard = b.shardEntries(q.Shard())
@@ -127,7 +129,7 @@ func (b *Batch) Target(q *shard.Queue) Target {
 	if q.Shard() == nil || q.IsSession() {
 		if t.local = b.locals[q]; t.local == nil {
 			if b.locals == nil {
-				b.locals = make(map[*shard.Queue]*localEntries)
+				b.locals = make(map[*client.Queue]*localEntries)
 			}
 			t.local = &localEntries{queue: q}
 			b.locals[q] = t.local
@@ -136,7 +138,7 @@ func (b *Batch) Target(q *shard.Queue) Target {
 	return t
 }
 
-func (b *Batch) shardEntries(s *shard.Shard) *shardEntries {
+func (b *Batch) shardEntries(s *client.Shard) *shardEntries {
 	if b.parts[s.Number()] == nil {
 		b.parts[s.Number()] = &shardEntries{shard: s}
 	}
@@ -183,7 +185,7 @@ func (b *Batch) SetToken(token uint64) {
 }
 
 // Enqueue adds message i for a queue. Share is the queue of the shared subscription by which it comes; nil for none.
-func (b *Batch) Enqueue(i int32, t Target, share *shard.Queue, qos uint8, token uint64) {
+func (b *Batch) Enqueue(i int32, t Target, share *client.Queue, qos uint8, token uint64) {
 	var id uint32
 	if share != nil && b.once.tag != nil {
 		id = shareID(share)
@@ -193,7 +195,7 @@ func (b *Batch) Enqueue(i int32, t Target, share *shard.Queue, qos uint8, token 
 	case t.local == nil || t.shard != nil && qos > 0:
 		it = b.addTo(t.shard)
 	case id != 0: // the member has no log, so the publisher's shard records the delivery
-		*b.addTo(b.shardEntries(b.once.shard)) = entry{message: i, shareID: id, dedup: b.once.tag, token: token}
+		*b.addTo(b.shardEntries(b.once.by.Shard)) = entry{message: i, shareID: id, dedup: b.once.tag, token: token}
 		it = b.addLocal(t.local)
 	case b.IsRepeated():
 		return // it was delivered the first time
@@ -237,7 +239,7 @@ func (b *Batch) addTo(s *shardEntries) *entry {
 }
 
 // Refuse records that a message is refused. Without a token its publisher is not notified.
-func (b *Batch) Refuse(token uint64, q *shard.Queue, err error) {
+func (b *Batch) Refuse(token uint64, q *client.Queue, err error) {
 	if token != 0 {
 		b.refused = append(b.refused, Refusal{Token: token, Err: err, Queue: q})
 	}
@@ -258,7 +260,7 @@ func (b *Batch) clone(i int32) *message.Message {
 func (b *Batch) keep(entries []entry) []shard.Enqueue {
 	out := make([]shard.Enqueue, len(entries))
 	for i, it := range entries {
-		out[i] = shard.Enqueue{Message: b.clone(it.message), Queue: it.queue, QoS: it.delivery(), Share: it.shareID, Dedup: it.dedup, Token: it.token, Delay: it.delay}
+		out[i] = shard.Enqueue{Message: b.clone(it.message), Queue: it.queue.Unwrap(), QoS: it.delivery(), Share: it.shareID, Dedup: it.dedup, Token: it.token, Delay: it.delay}
 	}
 	return out
 }
@@ -321,8 +323,8 @@ func (b *Batch) submitLocal(now int64) {
 
 // enqueueTransient adds entries to a transient queue. It returns those of shared subscriptions whose member has just left:
 // they need another member.
-func (b *Batch) enqueueTransient(now int64, to *shard.Queue, items []entry) (late []entry) {
-	q, ok := to.LockTransient()
+func (b *Batch) enqueueTransient(now int64, to *client.Queue, items []entry) (late []entry) {
+	q, ok := to.Unwrap().LockTransient()
 	if !ok {
 		return slices.DeleteFunc(slices.Clone(items), func(it entry) bool { return it.share == nil })
 	}
@@ -350,7 +352,7 @@ func (b *Batch) enqueueTransient(now int64, to *shard.Queue, items []entry) (lat
 var deliveries = sync.Pool{New: func() any { return new([]queue.Delivery) }}
 
 // deliverNow gives messages of QoS 0 to the connection of a session and returns the others.
-func (b *Batch) deliverNow(s shard.Subscriber, items []entry) (rest []entry) {
+func (b *Batch) deliverNow(s state.Subscriber, items []entry) (rest []entry) {
 	first := 0
 	for first < len(items) && items[first].qos > 0 {
 		first++
@@ -419,7 +421,7 @@ type Confirmation struct {
 type Refusal struct {
 	Token uint64
 	Err   error
-	Queue *shard.Queue // nil when all queues refused it, or when the message was routed to none
+	Queue *client.Queue // nil when all queues refused it, or when the message was routed to none
 }
 
 // submission is a submitted batch: it is done when each shard that it goes to has finished its part.
@@ -434,7 +436,8 @@ type submission struct {
 }
 
 // Refuse records a message that was not stored. The receiver may be nil if the token is zero.
-func (s *submission) Refuse(q *shard.Queue, token uint64, err error) {
+func (s *submission) Refuse(refuser *shard.Queue, token uint64, err error) {
+	q := client.QueueOf(refuser)
 	if token == 0 {
 		return
 	}

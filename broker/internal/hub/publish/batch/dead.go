@@ -1,13 +1,13 @@
 package batch
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 )
 
 // MoveDead puts the batch's dead letters into their durable queues as one transaction, which their own shard decides. With lossy a full queue
 // does not get them; otherwise it fails the transaction. After an error the batch is void; otherwise Submit handles its rest.
-func (b *Batch) MoveDead(from *shard.Shard, lossy bool, decide transaction.Decision) error {
+func (b *Batch) MoveDead(from *client.Shard, lossy bool, decide transaction.Decision) error {
 	if len(b.shard) == 0 {
 		return nil
 	}

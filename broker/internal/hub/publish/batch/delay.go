@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -16,7 +17,7 @@ func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []str
 	}
 	b.SetToken(token)
 	if !m.Durable && b.host.Store().Replication() == nil {
-		d := delay.Message[*shard.Host]{Host: b.host, Message: m.Clone()}
+		d := delay.Message[*shard.Host]{Host: b.host.Host, Message: m.Clone()}
 		if len(extraKeys) > 0 {
 			d.ExtraKeys = &extraKeys
 		}
@@ -24,18 +25,18 @@ func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []str
 		return nil
 	}
 	*b.addTo(b.shardEntries(b.delayShard(key))) = entry{
-		message: b.Add(m), dedup: b.once.tag, token: token, delay: &shard.Delay{Host: b.host, Due: due, ExtraKeys: slices.Clone(extraKeys)},
+		message: b.Add(m), dedup: b.once.tag, token: token, delay: &shard.Delay{Host: b.host.State(), Due: due, ExtraKeys: slices.Clone(extraKeys)},
 	}
 	return nil
 }
 
 // delayShard returns the shard in which the current message waits. A repetition goes to the shard that has the deduplication
 // entry of its first copy, even if shards were added since.
-func (b *Batch) delayShard(key string) *shard.Shard {
+func (b *Batch) delayShard(key string) *client.Shard {
 	store := b.host.Store()
 	if b.IsRepeated() {
 		for s := range store.ShardsEverFor(b.host.Name(), key) {
-			if slices.Contains(b.once.set.Shards(b.once.tag.MessageID), s) {
+			if slices.Contains(b.once.by.Shards(b.once.tag.MessageID), s.Replica) {
 				return s
 			}
 		}
@@ -45,7 +46,7 @@ func (b *Batch) delayShard(key string) *shard.Shard {
 
 // Move moves due messages from their shard to the durable queues that they go to, as one transaction. Submit handles
 // the rest of the batch.
-func (b *Batch) Move(from *shard.Shard, run []shard.DueMessage) error {
+func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
 	if err := b.RetainAll(); err != nil {
 		return err
 	}

@@ -3,36 +3,37 @@ package batch
 import (
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 )
 
 // onceMessage is the state of a message that is published once, while it is added to a batch: see package dedup.
 type onceMessage struct {
-	tag   *dedup.Message // nil for messages without deduplication
-	set   *dedup.Set[*shard.Shard]
-	shard *shard.Shard // has the deduplication entry of a message that no other shard takes
+	tag *dedup.Message // nil for messages without deduplication
+	by  client.Dedup   // its Shard has the deduplication entry of a message that no other shard takes
 
 	spare []dedup.Message // for the next messages, allocated together
 }
 
 // BeginOnce makes the next message one that is published once: by a durable session with a packet identifier, or by a
 // producer with a tag.
-func (b *Batch) BeginOnce(by shard.Dedup, id record.MessageID) {
+func (b *Batch) BeginOnce(by client.Dedup, id record.MessageID) {
 	o := &b.once
 	if len(o.spare) == 0 {
 		o.spare = make([]dedup.Message, 16)
 	}
-	o.tag, o.set, o.shard = &o.spare[0], by.Set, by.Shard
+	o.tag, o.by = &o.spare[0], by
 	o.spare = o.spare[1:]
 	*o.tag = dedup.Message{DedupKey: record.DedupKey{Producer: by.Producer, MessageID: id}, Repeated: by.Has(id)}
 }
 
 // EndOnce ends BeginOnce, when the message is in the batch or was refused.
 func (b *Batch) EndOnce(routed int, err error, token uint64) {
-	tag, set, own := b.once.tag, b.once.set, b.once.shard
-	b.once.tag, b.once.set, b.once.shard = nil, nil, nil
+	tag, set, own := b.once.tag, b.once.by.Set, b.once.by.Shard
+	b.once.tag, b.once.by = nil, client.Dedup{}
 	if err != nil || tag.Tag != "" && routed == 0 { // the producer learns that no queue took it
 		return
 	}
@@ -40,7 +41,7 @@ func (b *Batch) EndOnce(routed int, err error, token uint64) {
 	if !b.stored(tag, set) {
 		tag.Shards = 1
 		*b.addTo(b.shardEntries(own)) = entry{message: int32(len(b.messages) - 1), dedup: tag, token: token}
-		set.Add(tag.MessageID, own)
+		set.Add(tag.MessageID, own.Replica)
 	}
 	if tag.Repeated { // earlier attempts may have reached other shards
 		tag.Shards = uint16(len(set.Shards(tag.MessageID)))
@@ -48,12 +49,12 @@ func (b *Batch) EndOnce(routed int, err error, token uint64) {
 }
 
 // stored records which shards take the message that was just added; it returns false if none does.
-func (b *Batch) stored(tag *dedup.Message, set *dedup.Set[*shard.Shard]) bool {
+func (b *Batch) stored(tag *dedup.Message, set *dedup.Set[*state.Replica]) bool {
 	newest := len(b.messages) - 1
 	for _, to := range b.shard {
 		if n := len(to.items); n > 0 && int(to.items[n-1].message) == newest {
 			tag.Shards++
-			set.Add(tag.MessageID, to.shard)
+			set.Add(tag.MessageID, to.shard.Replica)
 		}
 	}
 	return tag.Shards > 0
@@ -63,16 +64,17 @@ func (b *Batch) stored(tag *dedup.Message, set *dedup.Set[*shard.Shard]) bool {
 func (b *Batch) IsRepeated() bool { return b.once.tag != nil && b.once.tag.Repeated }
 
 // shareID returns the number by which the log knows a shared subscription.
-func shareID(share *shard.Queue) uint32 { return max(uint32(shard.Hash(share.Name())), 1) }
+func shareID(share *client.Queue) uint32 { return max(uint32(slot.Hash(share.Name())), 1) }
 
 // WasShared reports whether the current message is a repetition that a member of a shared subscription has already.
-func (b *Batch) WasShared(share *shard.Queue) bool {
+func (b *Batch) WasShared(share *client.Queue) bool {
 	if !b.IsRepeated() {
 		return false
 	}
 	key, id := b.once.tag.DedupKey, shareID(share)
 	same := func(it entry) bool { return it.shareID == id && it.dedup.DedupKey == key }
-	return slices.ContainsFunc(b.once.set.Shards(key.MessageID), func(s *shard.Shard) bool {
+	return slices.ContainsFunc(b.once.by.Shards(key.MessageID), func(r *state.Replica) bool {
+		s := b.once.by.ShardOf(r)
 		return slices.ContainsFunc(b.shardEntries(s).items, same) || s.HasShare(b.Claim, key, id)
 	})
 }

@@ -1,15 +1,18 @@
 package batch
 
-import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+)
 
 // retaining is a message of a batch that becomes the retained one of its topic.
 type retaining struct {
 	message int32 // index in the batch
 	token   uint64
-	staging shard.Staging
+	staging client.Staging
 }
 
-// Stage has message i of the batch become the retained one of its topic; see shard.Host.Stage.
+// Stage has message i of the batch become the retained one of its topic; see client.Host.Stage.
 func (b *Batch) Stage(i int32, token uint64) {
 	m := &b.messages[i]
 	b.retain = append(b.retain, retaining{message: i, token: token, staging: b.host.Stage(m, b.ReportsUnretained)})

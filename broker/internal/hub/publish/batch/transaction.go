@@ -2,6 +2,7 @@ package batch
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -28,7 +29,7 @@ func (b *Batch) Hold() error {
 	for _, l := range b.local {
 		for _, it := range l.items {
 			for m, end := it.messages(); m < end; m++ {
-				h.local = append(h.local, shard.Enqueue{Message: b.clone(m), Queue: l.queue, QoS: it.delivery()})
+				h.local = append(h.local, shard.Enqueue{Message: b.clone(m), Queue: l.queue.Unwrap(), QoS: it.delivery()})
 			}
 		}
 		l.items = l.items[:0]
@@ -94,11 +95,11 @@ func (b *Batch) Rollback() {
 
 // Commit commits the messages that Hold kept together with settlements, and returns when that is durable and
 // visible. If it fails, none of it happened, and deliveries that it would have settled may be back in their queues.
-func (b *Batch) Commit(settlements []shard.Settlement) error {
+func (b *Batch) Commit(settlements []client.Settlement) error {
 	h := b.held
 	b.held = heldMessages{}
 	defer b.Account.Add(-h.memory)
-	var after []shard.Settlement
+	var after []client.Settlement
 	for _, s := range settlements {
 		if !s.IsLogged() {
 			after = append(after, s)

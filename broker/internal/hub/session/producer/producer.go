@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -18,7 +19,7 @@ import (
 type Producer struct {
 	registry *Registry
 	name     string
-	state    *shard.Producer
+	state    client.Producer
 
 	mu     sync.Mutex
 	used   bool        // guarded by mu; a connection uses it
@@ -27,17 +28,17 @@ type Producer struct {
 }
 
 // State returns the producer's state in the shards.
-func (p *Producer) State() *shard.Producer { return p.state }
+func (p *Producer) State() client.Producer { return p.state }
 
 // Claim returns the claim that Open has acquired; nil on a single node.
-func (p *Producer) Claim() *shard.Claim { return p.state.Dedup().Claim }
+func (p *Producer) Claim() *client.Claim { return p.state.Claim() }
 
 // SetExpiry changes the expiry of an open producer; see Registry.Open.
 func (p *Producer) SetExpiry(ctx context.Context, expiry uint32) error {
 	if expiry == p.state.Expiry() {
 		return nil
 	}
-	return p.state.Update(ctx, p.state.Owner(), expiry)
+	return p.state.Update(ctx, p.state.Identity(), expiry)
 }
 
 // Tags calls fn for each message that was taken and not settled since. Whole reports whether all its shards have it.
@@ -77,7 +78,7 @@ func (p *Producer) end(ctx context.Context) error {
 
 // Leave lets another node open the producer, in a cluster. It is called once after Open, unless End is.
 func (p *Producer) Leave() {
-	if held := p.state.Dedup().Claim; held != nil {
+	if held := p.state.Claim(); held != nil {
 		p.mu.Lock()
 		p.used = false
 		p.mu.Unlock()
@@ -110,7 +111,7 @@ func (p *Producer) startExpiry(anew bool) {
 	if anew {
 		p.stopLocked()
 	}
-	if p.ending == nil && !p.used && !p.ended && p.state.Expiry() != record.NeverExpires && r.host.Holder(shard.ProducerClaim+p.name) == 0 {
+	if p.ending == nil && !p.used && !p.ended && p.state.Expiry() != record.NeverExpires && r.host.Holder(state.ProducerClaim+p.name) == 0 {
 		p.expireLocked(time.Duration(p.state.Expiry()) * time.Second)
 	}
 }
@@ -129,10 +130,10 @@ const retryInterval = time.Second
 // expire ends the producer unless its timer, which mu guards, was stopped.
 func (p *Producer) expire(timer **time.Timer) {
 	r, ctx := p.registry, context.Background()
-	held, err := r.host.Claim(ctx, shard.ProducerClaim+p.name, shard.ClaimOptions{Try: true})
+	held, err := r.host.Claim(ctx, state.ProducerClaim+p.name, client.ClaimOptions{Try: true})
 	defer held.Release()
-	r.host.Lock(shard.ProducerClaim + p.name) // no connection opens it meanwhile
-	defer r.host.Unlock(shard.ProducerClaim + p.name)
+	r.host.Lock(state.ProducerClaim + p.name) // no connection opens it meanwhile
+	defer r.host.Unlock(state.ProducerClaim + p.name)
 	p.mu.Lock()
 	due := p.ending == *timer
 	p.mu.Unlock()

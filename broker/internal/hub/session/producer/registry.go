@@ -10,13 +10,14 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // A Registry has the producers of one virtual host. Its methods are safe for concurrent use.
 type Registry struct {
-	host    *shard.Host
+	host    *client.Host
 	logger  *slog.Logger
 	stopped atomic.Bool // no expiry begins
 
@@ -25,25 +26,26 @@ type Registry struct {
 }
 
 // NewRegistry returns an empty registry.
-func NewRegistry(host *shard.Host, logger *slog.Logger) *Registry {
+func NewRegistry(host *client.Host, logger *slog.Logger) *Registry {
 	return &Registry{host: host, logger: logger, producers: make(map[string]*Producer)}
 }
 
 // Adopt takes over the producers that recovery found.
-func (r *Registry) Adopt(states map[string]*shard.Producer) {
-	for _, state := range states {
-		r.producerOf(state)
+func (r *Registry) Adopt(states map[string]*state.Producer) {
+	for _, saved := range states {
+		r.producerOf(saved)
 	}
 }
 
-// producerOf returns the producer for a state of the shards, and adds it if the registry lacks it. For one in an older shard it returns
+// producerOf returns the producer for a state of the shards, and adds it if the registry lacks it. For a state in an older shard it returns
 // the successor, if there is one: this node's replica of that shard may be behind.
-func (r *Registry) producerOf(state *shard.Producer) *Producer {
+func (r *Registry) producerOf(saved *state.Producer) *Producer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := r.producers[state.Name()]
-	if p == nil || p.state != state && !state.IsMisplaced() {
-		p = &Producer{registry: r, name: state.Name(), state: state}
+	handle := client.Producer{Producer: saved}
+	p := r.producers[saved.Name()]
+	if p == nil || p.state != handle && !handle.IsMisplaced() {
+		p = &Producer{registry: r, name: saved.Name(), state: handle}
 		r.producers[p.name] = p
 	}
 	return p
@@ -69,9 +71,9 @@ func (r *Registry) count() int {
 
 // Open returns a user's producer of a name, and makes it if there is none. Expiry is for how many seconds it is kept after
 // a restart if it is not opened; record.NeverExpires is for ever. A producer of another user with that name ends.
-// In a cluster it waits until the node that has the producer has left it, and yield asks the caller to do the same; see shard.ClaimOptions.
+// In a cluster it waits until the node that has the producer has left it, and yield asks the caller to do the same; see client.ClaimOptions.
 func (r *Registry) Open(ctx context.Context, owner auth.Identity, name string, expiry uint32, yield func(lost bool)) (*Producer, error) {
-	held, err := r.host.Claim(ctx, shard.ProducerClaim+name, shard.ClaimOptions{Yield: yield, Serves: true})
+	held, err := r.host.Claim(ctx, state.ProducerClaim+name, client.ClaimOptions{Yield: yield, Serves: true})
 	if err != nil {
 		return nil, err
 	}
@@ -82,9 +84,9 @@ func (r *Registry) Open(ctx context.Context, owner auth.Identity, name string, e
 	return p, err
 }
 
-func (r *Registry) open(ctx context.Context, held *shard.Claim, owner auth.Identity, name string, expiry uint32) (*Producer, error) {
-	r.host.Lock(shard.ProducerClaim + name)
-	defer r.host.Unlock(shard.ProducerClaim + name)
+func (r *Registry) open(ctx context.Context, held *client.Claim, owner auth.Identity, name string, expiry uint32) (*Producer, error) {
+	r.host.Lock(state.ProducerClaim + name)
+	defer r.host.Unlock(state.ProducerClaim + name)
 	p := r.lookup(name)
 	if p == nil {
 		return r.create(ctx, held, owner, name, expiry)
@@ -93,7 +95,7 @@ func (r *Registry) open(ctx context.Context, held *shard.Claim, owner auth.Ident
 		return nil, err
 	}
 	switch {
-	case p.state.Owner() != "" && p.state.Owner() != owner:
+	case p.state.Identity() != "" && p.state.Identity() != owner:
 		if err := p.end(ctx); err != nil {
 			return nil, err
 		}
@@ -107,37 +109,19 @@ func (r *Registry) open(ctx context.Context, held *shard.Claim, owner auth.Ident
 	return r.create(ctx, held, owner, name, expiry)
 }
 
-func (r *Registry) create(ctx context.Context, held *shard.Claim, owner auth.Identity, name string, expiry uint32) (*Producer, error) {
+func (r *Registry) create(ctx context.Context, held *client.Claim, owner auth.Identity, name string, expiry uint32) (*Producer, error) {
 	if limit := r.host.Store().Limits().SuspendedLinks; r.count() >= limit {
 		return nil, errcode.Errorf(errcode.TooMany, "vhost '%s' has %d senders whose deliveries are in the log, as many as limits.suspendedLinks allows: close links that are not used any more", r.host.Name(), limit)
 	}
-	if held != nil {
-		return r.createClaimed(ctx, held, owner, name, expiry)
-	}
-	state, err := r.host.BeginProducer(ctx, name, owner, expiry)
+	made, err := r.host.BeginProducer(ctx, held, name, owner, expiry)
 	if err != nil {
 		return nil, err
 	}
-	p := r.producerOf(state)
+	p := r.producerOf(made.Producer)
 	p.use()
 	if r.host.Deleted() { // before EndAll listed the producers, or after
-		return nil, errors.Join(errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", r.host.Name()), p.End(ctx))
+		return nil, errors.Join(r.host.ErrDeleted(), p.End(ctx))
 	}
-	return p, nil
-}
-
-func (r *Registry) createClaimed(ctx context.Context, held *shard.Claim, owner auth.Identity, name string, expiry uint32) (*Producer, error) {
-	if err := r.host.WriteProducer(ctx, held, name, owner, expiry); err != nil {
-		return nil, err
-	}
-	p := r.lookup(name)
-	if p == nil {
-		return nil, r.host.ErrEnded()
-	}
-	if err := p.state.Hold(ctx, held); err != nil {
-		return nil, err
-	}
-	p.use()
 	return p, nil
 }
 

@@ -1,0 +1,68 @@
+package lifecycle
+
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
+
+const compactionInterval = time.Second
+
+// compactLoop frees disk space and removes expired retained messages. It ends when the store stops.
+func (st *Store) compactLoop() {
+	tick := time.NewTicker(compactionInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-st.Done():
+			return
+		case <-tick.C:
+		}
+		if st.Clustered() {
+			tick.Reset(st.checkpointInterval())
+		}
+		st.expireRetained()
+		if st.MayCompact() {
+			st.compactor.Run()
+		}
+	}
+}
+
+// checkpointInterval returns how soon a member of a cluster compacts again. A new member waits for a checkpoint of each group.
+func (st *Store) checkpointInterval() time.Duration {
+	if v := st.Replication().View(); v.Adding() {
+		return raftgroup.TickInterval
+	}
+	return compactionInterval
+}
+
+// Checkpoint makes a checkpoint of every group, even while entries are on their way to the log.
+func (st *Store) Checkpoint() {
+	st.compactor.CheckpointAll()
+}
+
+// UpgradeMetadataCheckpoint makes a checkpoint of the metadata of a node without peers, unless it has one of the present format.
+func (st *Store) UpgradeMetadataCheckpoint() {
+	var write func(func(raftgroup.Checkpoint, error))
+	st.metadata(func(g *raftgroup.Group) {
+		if !g.HasPeers() && !g.HasCurrentCheckpoint() {
+			write = g.Capture()
+		}
+	})
+	if write != nil {
+		st.compactor.Checkpoint(st.metadata, write)
+	}
+}
+
+// expireRetained has the shards remove expired retained messages, which subscribers no longer see.
+func (st *Store) expireRetained() {
+	const atOnce = 10_000
+	now := st.Now()
+	for _, h := range st.Replicas().Hosts() {
+		for _, topic := range h.Retained().Due(now, atOnce) {
+			st.ShardFor(h.Name(), topic).Post(shard.ExpiryOf(state.Topic{Host: h, Name: topic}, now))
+		}
+	}
+}

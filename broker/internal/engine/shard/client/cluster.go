@@ -1,0 +1,165 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/service"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+)
+
+// cluster is the state of a store whose node is a member of a cluster. It implements shard.Member.
+type cluster struct {
+	*service.Server
+	node        *replication.Node
+	barrier     *barrier.Barrier
+	claims      *claim.Keeper
+	subscribers subscribers
+	losses      losses
+	probes      chan struct{} // see Store.ProbeForwarding
+}
+
+// connect makes the node a member.
+func (st *Store) connect() {
+	n := st.Replication()
+	c := &cluster{node: n, barrier: st.newBarrier(n), losses: losses{byMember: make(map[uint64]loss)}, probes: make(chan struct{})}
+	c.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendParcel(member, replication.Claims, data) }, st.Done())
+	n.Handle(replication.Claims, func(_ replication.Process, data []byte) { c.claims.Receive(data) })
+	c.subscribers.connect(n, &st.Stats().Dropped)
+	epoch := time.Now().Add(-time.Second) // the zero of the clients' clock
+	for _, s := range st.shards {
+		s.rpc = shardrpc.NewClient(shardrpc.ClientOptions{
+			Shard: s.Number(), Origin: sequence.Origin{Member: n.Self().Member, Process: n.Self().ID}, Send: s.sendEnvelope, OnCounts: s.ReceiveCounts,
+			Now: func() time.Duration { return time.Since(epoch) },
+		})
+	}
+	c.Server = service.NewServer(st.Store, func(shard int, term uint64) *shardrpc.Outlet { return st.shards[shard].rpc.Outlet(term) })
+	n.Handle(replication.Events, st.receiveEvents)
+	st.cluster = c
+	st.Join(c)
+}
+
+func (c *cluster) CatchUp(s *shard.Shard) error {
+	return handleOf(s).store.CatchUp(context.Background(), handleOf(s))
+}
+
+// BeginForwarding has later requests go to the leaders of their shards, on a member of a cluster.
+func (st *Store) BeginForwarding() {
+	if st.Clustered() {
+		st.forwards.Store(true)
+		st.Running().Go(st.tick)       // ends when the node stops
+		st.Running().Go(st.sweepDedup) // ends when the node stops
+	}
+}
+
+// sendEnvelope is shardrpc.ClientOptions.Send.
+func (s *Shard) sendEnvelope(member uint64, e shardrpc.Envelope) {
+	c := s.store.cluster
+	switch member {
+	case shardrpc.All:
+		c.node.Broadcast(replication.Requests, e.Encode(s.Number()))
+		c.Post(s.Shard, e)
+	case c.node.Member():
+		c.Post(s.Shard, e)
+	default:
+		c.node.SendParcel(member, replication.Requests, e.Encode(s.Number()))
+	}
+}
+
+func (st *Store) receiveEvents(from replication.Process, data []byte) {
+	i := shardrpc.ShardOf(data)
+	if i < 0 || i >= len(st.shards) {
+		return
+	}
+	if err := st.shards[i].rpc.ReceiveEvents(from.Member, data, st.cluster.node.ClockAhead(from.Member)); err != nil {
+		st.Logger().Error("cannot read the events of a peer", "member", from.Member, "shard", i, "error", err)
+	}
+}
+
+// FollowLeases tells the shards the leases as the metadata has applied them. It does not block.
+func (st *Store) FollowLeases(leases visibility.Leases) {
+	st.cluster.barrier.FollowLeases()
+	st.cluster.FollowLeases(leases)
+}
+
+func (st *Store) tick() {
+	c := st.cluster
+	ticker := c.node.NewTicker()
+	defer ticker.Stop()
+	for ticks := 1; ; {
+		select {
+		case <-ticker.C:
+			ticker.Follow()
+		case <-c.probes:
+			continue
+		case <-st.Done():
+			return
+		}
+		c.Tick(ticks)
+		c.barrier.Tick(time.Now())
+		for _, s := range st.shards {
+			s.rpc.SetSlowdown(c.node.Slowdown())
+			s.rpc.Tick()
+		}
+		ticks++
+	}
+}
+
+// SetLease sets the number of the node's valid lease; zero while it has none, and sends no request.
+func (st *Store) SetLease(number uint64) {
+	st.cluster.node.SetLeased(number != 0)
+	st.cluster.claims.SetLease(number)
+	for _, s := range st.shards {
+		s.rpc.SetLease(number)
+	}
+}
+
+// ProbeForwarding returns when the goroutine that repeats the node's requests has responded, or the node stops. It is for members.
+func (st *Store) ProbeForwarding() {
+	select {
+	case st.cluster.probes <- struct{}{}:
+	case <-st.Done():
+	}
+}
+
+// minStall is from when on a wait for a shard is more than a busy disk or an election.
+const minStall = time.Second
+
+// Stall returns for how long requests to a shard have waited without a response, and its number; zero if that is not long.
+func (st *Store) Stall() (longest time.Duration, number int) {
+	for _, s := range st.shards {
+		if s.rpc == nil {
+			break
+		}
+		if d := s.rpc.Stall(); d >= st.cluster.node.Stretch(minStall) && d > longest {
+			longest, number = d, s.Number()
+		}
+	}
+	return longest, number
+}
+
+const (
+	// flushTimeout is how long a stop waits for the outcomes of the node's last requests.
+	flushTimeout  = 2 * time.Second
+	flushInterval = 2 * time.Millisecond
+)
+
+// EndForwarding waits a little until the leaders have the node's requests, above all its last settlements. Later ones fail.
+func (st *Store) EndForwarding() {
+	if !st.Clustered() {
+		return
+	}
+	deadline := time.Now().Add(flushTimeout)
+	for _, s := range st.shards {
+		for !s.rpc.Idle() && s.rpc.Stall() < flushTimeout && time.Now().Before(deadline) {
+			time.Sleep(flushInterval)
+		}
+		s.rpc.Close()
+	}
+}

@@ -1,0 +1,83 @@
+package client
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+)
+
+// Fenced reports whether this node's replicas of all shards have applied the fence of a lease. It does not block.
+func (st *Store) Fenced(l visibility.Lease) bool {
+	return !slices.ContainsFunc(st.shards, func(s *Shard) bool { return !s.Replica.Members.Fenced(fenceOf(l)) })
+}
+
+func fenceOf(l visibility.Lease) sequence.Fence {
+	return sequence.Fence{Member: l.Member, Lease: l.Number}
+}
+
+// losses has the loss of the newest fenced lease of each member.
+type losses struct {
+	mu       sync.Mutex
+	byMember map[uint64]loss // guarded by mu
+}
+
+// A loss is the sum of what the fence of a lease has ended in the shards of this node.
+type loss struct {
+	lease uint64
+	visibility.Loss
+}
+
+// LossOf returns the consequences of a lease's end, once it is Fenced. They lack those in shards that have skipped the fence by a snapshot.
+func (st *Store) LossOf(l visibility.Lease) visibility.Loss {
+	f := &st.cluster.losses
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if sum := f.byMember[l.Member]; sum.lease == l.Number {
+		return sum.Loss
+	}
+	return visibility.Loss{}
+}
+
+// Fenced adds up the consequences of a fence in a shard.
+func (c *cluster) Fenced(s *shard.Shard, fence sequence.Fence, freed []record.Claim) {
+	var here visibility.Loss
+	for i := range freed {
+		if freed[i].Serves {
+			here.Clients++
+		}
+	}
+	for sess := range s.Replica.Wills.All() {
+		if sess.HasPendingWill() && sess.Server.Load() == fence.Member {
+			here.Wills++
+		}
+	}
+	for q := range s.Queues {
+		if q.Exclusive() && q.ExclusiveTo()>>memberShift == fence.Member%maxOriginMembers {
+			here.ExclusiveQueues++
+		}
+	}
+	f := &c.losses
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	sum := f.byMember[fence.Member]
+	if sum.lease < fence.Lease {
+		sum = loss{lease: fence.Lease}
+	}
+	if sum.lease == fence.Lease {
+		sum.Clients, sum.Wills, sum.ExclusiveQueues = sum.Clients+here.Clients, sum.Wills+here.Wills, sum.ExclusiveQueues+here.ExclusiveQueues
+		f.byMember[fence.Member] = sum
+	}
+}
+
+const memberShift, maxOriginMembers = 41, 1 << 12
+
+// FirstOrigin returns the number after which a process of a member numbers its connections. JavaScript has 53 bits for it:
+//
+//	member, 12 bits | start, 7 bits | connection, 34 bits
+func FirstOrigin(member, start uint64) uint64 {
+	return member%maxOriginMembers<<memberShift | start%(1<<7)<<34
+}

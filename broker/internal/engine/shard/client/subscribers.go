@@ -1,0 +1,63 @@
+package client
+
+import (
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/direct"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+)
+
+// subscribers has the sessions of a cluster by the ids of their queues, for the deliveries of QoS 0 from other nodes.
+type subscribers struct {
+	carrier *direct.Carrier
+
+	mu      sync.RWMutex
+	byQueue map[uint64]state.Subscriber // guarded by mu
+}
+
+// connect begins to exchange deliveries of QoS 0 with the other members.
+func (t *subscribers) connect(n *replication.Node, dropped *counters.Counter) {
+	t.byQueue = make(map[uint64]state.Subscriber)
+	t.carrier = direct.New(direct.Options{Peers: n, Deliver: t.deliver, Dropped: dropped})
+	n.Handle(replication.Direct, t.carrier.Receive)
+}
+
+// follow lists a durable session with its Subscriber, or removes the session if it has ended.
+func (t *subscribers) follow(s *state.Session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s.Ended() {
+		delete(t.byQueue, s.Queue().ID)
+	} else if s.Durable() {
+		t.byQueue[s.Queue().ID] = s.Subscriber
+	}
+}
+
+func (t *subscribers) deliver(queueID uint64, ds []queue.Delivery) bool {
+	t.mu.RLock()
+	s := t.byQueue[queueID]
+	t.mu.RUnlock()
+	if s != nil {
+		s.DeliverNow(ds)
+	}
+	return s != nil
+}
+
+// Carrier returns the carrier of the deliveries of QoS 0 to other members; nil on a standalone node.
+func (st *Store) Carrier() *direct.Carrier {
+	if !st.Clustered() {
+		return nil
+	}
+	return st.cluster.subscribers.carrier
+}
+
+// RemoteHolder returns the member that serves the client of a session's queue, if that is another node; zero otherwise.
+func (q *Queue) RemoteHolder() uint64 {
+	if member := q.Session().Server.Load(); member != 0 && member != q.Shard().store.cluster.node.Member() {
+		return member
+	}
+	return 0
+}

@@ -1,0 +1,172 @@
+package shard
+
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// limits has the methods by which a queue refuses messages when it is full, and counts its memory in its virtual host's account
+// after each step. The queue's owner calls them.
+type limits struct{ *Queue }
+
+func (q *Queue) limits() limits { return limits{q} }
+
+// overflows reports whether the queue has no room. Messages on their way count, and so do pending dead letters.
+func (q limits) overflows() bool {
+	n, bytes := q.log.Dead.Waiting()
+	if q.Items().OnHold() {
+		if v := q.service(); v != nil {
+			delivered := v.Unregistered(q.Queue)
+			n, bytes = n-delivered, bytes-q.bytesOf(delivered)
+		}
+	}
+	return q.Items().Full(int(q.inFlight)+n, q.flightSize+bytes)
+}
+
+// full reports whether the queue refuses a message.
+func (q limits) full(m *message.Message) bool {
+	return q.sealed || q.limits().overflows() && !q.Items().Replaces(q.limits().valueKey(m))
+}
+
+// valueKey returns the key of a message in a last-value queue; zero for none, and for other queues.
+func (q limits) valueKey(m *message.Message) (key uint64) {
+	if q.keySource.Header != "" {
+		key, _ = q.host.store.key(q.keySource, m)
+	}
+	return key
+}
+
+// refuse counts a message that the queue has no room for, dead-letters it if the queue is configured so, and returns
+// the error for its publisher. The message is kept.
+func (q limits) refuse(m *message.Message, delivery uint8) error {
+	q.host.store.Stats().Refused.Add(1)
+	if !q.sealed && q.Items().DeadLetterOnReject() && q.deadLetter != nil {
+		q.deadLetter.Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m, delivery), Reason: queue.MaxLen}}})
+	}
+	return ErrNoRoom(q.Queue, q.sealed)
+}
+
+// ErrNoRoom returns the error for a publisher to a full queue, or to one that is sealed.
+func ErrNoRoom(q *Queue, sealed bool) error {
+	if sealed {
+		return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", q.name)}
+	}
+	return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is full", q.name)}
+}
+
+// FullError is the error of a queue that has no room.
+type FullError struct{ err *errcode.Error }
+
+func (e FullError) Error() string { return e.err.Text }
+func (e FullError) Unwrap() error { return e.err }
+
+// addInFlight counts a message that is on its way, so that the check of the next message includes it.
+func (q limits) addInFlight(key uint64, size uint32) {
+	q.inFlight++
+	q.flightSize += int64(size)
+	q.Items().AddPending(key, size)
+}
+
+// removeInFlight is the reverse of addInFlight.
+func (q limits) removeInFlight(key uint64, size uint32) {
+	q.inFlight--
+	q.flightSize -= int64(size)
+	q.Items().RemovePending(key, size)
+}
+
+// addInFlight counts a message before it is proposed; removeInFlight is the reverse.
+func (e Enqueue) addInFlight() {
+	e.Queue.limits().addInFlight(e.Queue.limits().valueKey(e.Message), uint32(e.Message.Size()-int(e.Message.HeadSize())))
+}
+func (e Enqueue) removeInFlight() {
+	e.Queue.limits().removeInFlight(e.Queue.limits().valueKey(e.Message), uint32(e.Message.Size()-int(e.Message.HeadSize())))
+}
+
+// ErrTransactionFull returns the error of a transaction that publishes to a full queue, or to one that is sealed.
+func ErrTransactionFull(q *Queue, sealed bool) error {
+	state := "full"
+	if sealed {
+		state = "being deleted"
+	}
+	return &TransactionFullError{q, errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' is %s", q.name, q.host.Name(), state)}
+}
+
+// A TransactionFullError is the error of ErrTransactionFull.
+type TransactionFullError struct {
+	Queue *Queue
+	err   *errcode.Error
+}
+
+func (e *TransactionFullError) Error() string { return e.err.Text }
+func (e *TransactionFullError) Unwrap() error { return e.err }
+
+// backlogUnit is the unit of Queue.backlog, in bytes.
+const backlogUnit = 64
+
+// countMemory brings the counts of the queue up to date; its owner calls it.
+func (q limits) countMemory() {
+	if q.log.Closed { // Dropped has released its counts
+		return
+	}
+	transient, backlog := q.Items().MemoryBytes(), q.Items().IndexBytes()
+	if pending := q.log.Dead.Pending(); pending != nil {
+		transient += pending.MemoryBytes()
+		backlog += pending.IndexBytes()
+	}
+	if q.shard == nil { // the size of a transient message includes its place
+		backlog = 0
+	}
+	q.limits().setMemory(transient, uint32(backlog/backlogUnit))
+}
+
+func (q limits) setMemory(transient int64, backlog uint32) {
+	q.host.memory.AddTransient(transient - q.held)
+	q.host.memory.AddBacklog((int64(backlog) - int64(q.backlog)) * backlogUnit)
+	q.held, q.backlog = transient, backlog
+}
+
+// manyUnsettled is how many deliveries the consumers of a queue may hold however short memory is. It is more than clients
+// acknowledge at a time.
+const manyUnsettled = 4096
+
+// holdsTooMany reports whether consumers must settle deliveries before they get more. A stored message takes far more memory with a
+// consumer than in the backlog.
+func (q limits) holdsTooMany() bool {
+	return q.shard != nil && q.Items().Unacked() >= manyUnsettled && q.host.memory.Excess() > 0
+}
+
+// throttleInterval is how often a queue checks whether its consumers must still be throttled. They may settle nothing meanwhile.
+const throttleInterval = time.Second
+
+// throttle follows a delivery to a consumer.
+func (q limits) throttle(c *queue.Consumer) {
+	on := q.limits().holdsTooMany()
+	if c.Throttle(on); on && !q.throttles {
+		q.limits().reviewThrottlesLater()
+	}
+}
+
+func (q limits) reviewThrottlesLater() {
+	q.throttles = true
+	crash.AfterFunc(throttleInterval, func() { q.send(localStep(func(_ *Queue, now int64) { q.limits().reviewThrottles(now) }), noWait) })
+}
+
+func (q limits) reviewThrottles(now int64) {
+	if q.throttles = false; q.limits().holdsTooMany() {
+		q.limits().reviewThrottlesLater()
+		return
+	}
+	q.Items().EachConsumer(func(c *queue.Consumer) { c.Throttle(false) })
+	if q.active() {
+		q.Items().Pump(now)
+	}
+}
+
+// Sealed reports whether the queue refuses messages because it is being deleted.
+func (q *Queue) Sealed() bool { return q.sealed }

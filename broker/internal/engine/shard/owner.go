@@ -1,0 +1,104 @@
+package shard
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+)
+
+// replicaOwner is a Shard as the owner of its replica.
+type replicaOwner struct{ *Shard }
+
+var _ state.Owner = replicaOwner{}
+
+func (s replicaOwner) NewQueue(h *state.Host, sess *state.Session, home *state.Queue) *state.Queue {
+	q := HostOf(h).newBareQueue(sess)
+	if q.shard = s.Shard; home != nil {
+		q.name, q.durability = QueueOf(home).name, QueueOf(home).durability
+	}
+	return &q.log
+}
+
+func (s replicaOwner) CountLive(index uint64, bytes int64)          { s.Group().AddLive(index, bytes) }
+func (s replicaOwner) CountStep()                                   { s.Group().CountStep() }
+func (s replicaOwner) Read(ref queue.Ref) (*message.Message, error) { return s.bodies.Read(ref) }
+func (s replicaOwner) DelaysChanged()                               { mover(s).announce() }
+func (s replicaOwner) ClaimChanged(name string)                     { s.followDeletionClaim(name) }
+func (s replicaOwner) MaxRetained() int                             { return s.store.Limits().RetainedMessages }
+
+func (s replicaOwner) Releasing(rec *record.Release) {
+	s.store.Options.Events.RaiseVersion(rec.EventVersion)
+}
+
+func (s replicaOwner) Fenced(f sequence.Fence, freed []record.Claim) {
+	if s.store.Clustered() && !s.Replica.Recovering() {
+		s.store.member.Fenced(s.Shard, f, freed)
+	}
+}
+
+func (s replicaOwner) DecideItem(now int64, index uint64, q *state.Queue, it *queue.Item, m *message.Message) {
+	rules := s.store.Options.SettingsAt(s.Group(), index, QueueOf(q))
+	it.Expiry = rules.Expiry(now, it.Expiry)
+	s.store.setKey(it, rules.KeySource, m)
+}
+
+// queueOwner is a Queue as the owner of its state.
+type queueOwner struct{ *Queue }
+
+var _ state.QueueOwner = queueOwner{}
+
+// QueueOf returns the queue that a state belongs to.
+func QueueOf(q *state.Queue) *Queue { return q.Owner.(queueOwner).Queue }
+
+func (q queueOwner) EndEnqueue(it *queue.Item) { q.limits().removeInFlight(it.Key, it.BodySize()) }
+
+func (q queueOwner) Enqueue(now int64, it *queue.Item) {
+	if it.Durable && !q.host.store.keepBody(q.Queue, int64(it.Size)) {
+		it.Message = nil
+	}
+	q.Items().Enqueue(now, it)
+	q.Touch()
+}
+
+func (q queueOwner) Changed() {
+	if !q.shard.IsLeader() {
+		q.Touch() // for its counts
+	}
+}
+
+func (q queueOwner) Rejected() {
+	if q.shard.serving && q.active() {
+		q.later(func(q *Queue, _ int64) { q.DeadLetters().try(true) })
+	}
+}
+
+// Clearing drops the state that only a leader has. The queue has no consumers.
+func (q queueOwner) Clearing() {
+	q.publishState()
+	q.forgetBodies()
+	q.examining, q.inFlight, q.flightSize = false, 0, 0
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+}
+
+func (q queueOwner) Replaced() { q.publishState() }
+
+func (q queueOwner) Dropped() {
+	q.Removal().Unlock()
+	q.limits().setMemory(0, 0)
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+	q.log.Dead.Stop()
+	q.expiry.Set(0)
+	q.cancelConsumers()
+	if q.shard != nil {
+		q.forgetBodies()
+	}
+	if q.onRemoved != nil {
+		q.onRemoved()
+	}
+}

@@ -1,0 +1,56 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
+)
+
+// Dedup has the shard's deduplication entries. The leader proposes entries in the table before the log has them.
+type Dedup struct {
+	Table dedup.Table
+	peak  int // see capacity.TrimMap
+}
+
+// keptDedup is for how many deduplication entries a shard keeps room, however few it has.
+const keptDedup = 1 << 13
+
+func newDedup() Dedup { return Dedup{Table: make(dedup.Table)} }
+
+// IsReceipt reports whether a deduplication entry is a deadletter.Receipt: declared queues publish nothing else.
+func IsReceipt(k record.DedupKey) bool { return !IsClientID(k.Producer) }
+
+func (d *Dedup) apply(_ entry, rec record.Record) bool {
+	switch rec := rec.(type) {
+	case *record.Dedup:
+		d.Table.Add(rec)
+	case *record.DedupShare:
+		d.Table.AddShare(rec)
+	case *record.Complete: // the budget no longer counts the entries, so the table must not keep their room
+		d.Table.Complete(rec)
+		d.Table = capacity.TrimMap(d.Table, &d.peak, len(rec.Messages), keptDedup)
+	default:
+		return false
+	}
+	return true
+}
+
+func (d *Dedup) capture(c *checkpoint.State) { c.Packets, c.Tags, c.Shares = d.Table.Records() }
+
+func (d *Dedup) restore(c *checkpoint.State) error {
+	for _, rec := range slices.Concat(c.Packets, c.Tags) {
+		d.Table.Add(&rec)
+	}
+	for _, rec := range c.Shares {
+		d.Table.AddShare(&rec)
+	}
+	return nil
+}
+
+func (d *Dedup) clear(*checkpoint.State)               { clear(d.Table) }
+func (*Dedup) eachRef(uint64, uint64, func(queue.Ref)) {}
+func (*Dedup) dropHost(entry, *Host)                   {}

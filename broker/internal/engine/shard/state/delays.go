@@ -1,0 +1,222 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
+)
+
+// Delays has the positions and times of the shard's delayed messages, including the wills that have a time.
+type Delays struct {
+	replica  *Replica
+	schedule schedule.Schedule[Delayed]
+	moving   map[Delayed]DelayedEntry // the leader has taken them out of schedule, but the log still has them
+	parked   []DelayedEntry           // of moving: the messages that cannot be moved yet
+}
+
+// Delayed is a message that waits in the log of a shard.
+type Delayed struct {
+	Host *Host
+	Ref  queue.Ref
+}
+
+// A DelayedEntry is a delayed message with its time.
+type DelayedEntry = schedule.Entry[Delayed]
+
+func newDelays(r *Replica) Delays { return Delays{replica: r, moving: make(map[Delayed]DelayedEntry)} }
+
+// Len returns how many messages are scheduled.
+func (ds *Delays) Len() int { return ds.schedule.Len() }
+
+// Next returns the time of the next scheduled message.
+func (ds *Delays) Next() (due int64, ok bool) { return ds.schedule.Next() }
+
+// DropIndex frees the memory that only a replay needs.
+func (ds *Delays) DropIndex() { ds.schedule.DropIndex() }
+
+// Take takes a message whose time has come, for the transaction that moves it to its queues. If it is a will that a session could still
+// cancel, Take releases the will and returns that session. The caller writes the release.
+func (ds *Delays) Take(now int64) (e DelayedEntry, willOf *Session, ok bool) {
+	if e, ok = ds.schedule.Take(now); ok {
+		ds.moving[e.Value] = e
+		willOf = ds.replica.Wills.release(e.Value)
+	}
+	return e, willOf, ok
+}
+
+// IsMoving reports whether a message was taken, and no transaction in the log has it yet.
+func (ds *Delays) IsMoving(d Delayed) bool {
+	_, moves := ds.moving[d]
+	return moves
+}
+
+// HasDue reports whether messages are due or moving.
+func (ds *Delays) HasDue(now int64) bool {
+	due, some := ds.Next()
+	return len(ds.moving) > 0 || some && due <= now
+}
+
+// Park sets a message of Take aside until Unpark, or until the next start.
+func (ds *Delays) Park(e DelayedEntry) { ds.parked = append(ds.parked, e) }
+
+// Unpark schedules some parked messages again: their bodies were repaired, or their virtual host was declared.
+func (ds *Delays) Unpark(which func(Delayed) bool) {
+	ds.parked = slices.DeleteFunc(ds.parked, func(e DelayedEntry) bool {
+		if !ds.IsMoving(e.Value) {
+			return true // its virtual host was dropped
+		}
+		if !which(e.Value) {
+			return false
+		}
+		delete(ds.moving, e.Value)
+		ds.schedule.Add(e.Due, e.Value)
+		return true
+	})
+	ds.replica.owner.DelaysChanged()
+}
+
+func (ds *Delays) add(entries ...DelayedEntry) {
+	for _, e := range entries {
+		ds.schedule.Add(e.Due, e.Value)
+	}
+	if len(entries) > 0 {
+		ds.replica.owner.DelaysChanged()
+	}
+}
+
+// forget uncounts a message that was moved or discarded.
+func (ds *Delays) forget(d Delayed) {
+	ds.replica.RemoveLive(d.Ref)
+	d.Host.CountDelayed(-1)
+}
+
+// Each calls fn for each message that counts as delayed in its virtual host.
+func (ds *Delays) Each(fn func(Delayed)) {
+	ds.schedule.Each(fn)
+	for d := range ds.moving {
+		fn(d)
+	}
+	for _, w := range ds.replica.Wills.bySession {
+		if w.reserved {
+			fn(w.Delayed)
+		}
+	}
+	for _, p := range ds.replica.Transactions.Prepared {
+		for _, e := range slices.Concat(p.Due, p.delays) {
+			fn(e.Value)
+		}
+	}
+}
+
+func (ds *Delays) apply(e entry, rec record.Record) bool {
+	switch rec := rec.(type) {
+	case *record.Delay:
+		ds.delay(e, rec)
+	case *record.Due:
+		h := ds.replica.hostIn(e, rec.VirtualHost)
+		for _, m := range rec.Messages {
+			ds.move(DelayedEntry{Due: m.Due, Value: Delayed{h, m.Ref}})
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (ds *Delays) delay(e entry, rec *record.Delay) {
+	d := DelayedEntry{Due: rec.Due, Value: Delayed{ds.replica.hostIn(e, rec.VirtualHost), rec.Ref(e.index)}}
+	if !e.proposed { // otherwise it takes over the count of its publisher
+		d.Value.Host.CountDelayed(1)
+	}
+	ds.replica.addLive(d.Value.Ref)
+	if part := ds.replica.Transactions.open; part != nil {
+		part.delays = append(part.delays, d)
+	} else {
+		ds.add(d)
+	}
+}
+
+// move removes a message that the leader has moved to its queues.
+func (ds *Delays) move(d DelayedEntry) {
+	if !ds.schedule.Has(d.Due, d.Value) {
+		return // it was on its way when its virtual host was deleted
+	}
+	ds.replica.Wills.release(d.Value)
+	ds.schedule.Remove(d.Due, d.Value)
+	if part := ds.replica.Transactions.open; part != nil {
+		part.Due = append(part.Due, d)
+	} else {
+		ds.forget(d.Value)
+	}
+}
+
+// capture does nothing: Replica.Snapshot sorts the result of entries later.
+func (*Delays) capture(*checkpoint.State) {}
+
+// entries returns the messages outside transactions, in any order.
+func (ds *Delays) entries() []DelayedEntry {
+	all := slices.AppendSeq(ds.schedule.Entries(), maps.Values(ds.moving))
+	for _, w := range ds.replica.Wills.bySession {
+		if w.reserved {
+			all = append(all, DelayedEntry{Due: w.due, Value: w.Delayed})
+		}
+	}
+	return all
+}
+
+func captureDelayed(entries []DelayedEntry) []checkpoint.Delayed {
+	all := make([]checkpoint.Delayed, len(entries))
+	for i, e := range entries {
+		all[i] = checkpoint.Delayed{VirtualHost: e.Value.Host.name, Due: e.Due, Ref: e.Value.Ref}
+	}
+	return all
+}
+
+func (ds *Delays) restore(c *checkpoint.State) error {
+	for _, e := range ds.count(c.Delayed) {
+		ds.schedule.Add(e.Due, e.Value)
+	}
+	return nil
+}
+
+// count counts the messages of a checkpoint as delayed and live, and returns them.
+func (ds *Delays) count(saved []checkpoint.Delayed) []DelayedEntry {
+	all := make([]DelayedEntry, len(saved))
+	for i, d := range saved {
+		h := ds.replica.hostOf(d.VirtualHost)
+		h.CountDelayed(1)
+		ds.replica.addLive(d.Ref)
+		all[i] = DelayedEntry{Due: d.Due, Value: Delayed{h, d.Ref}}
+	}
+	return all
+}
+
+func (ds *Delays) clear(*checkpoint.State) {
+	ds.Each(func(d Delayed) { d.Host.CountDelayed(-1) })
+	ds.schedule, ds.parked = schedule.Schedule[Delayed]{}, nil
+	clear(ds.moving)
+}
+
+func (ds *Delays) eachRef(_, _ uint64, fn func(queue.Ref)) { ds.Each(func(d Delayed) { fn(d.Ref) }) }
+
+func (ds *Delays) dropHost(_ entry, h *Host) {
+	drops := func(e DelayedEntry) bool {
+		if e.Value.Host == h {
+			ds.forget(e.Value)
+		}
+		return e.Value.Host == h
+	}
+	for _, p := range ds.replica.Transactions.Prepared {
+		p.delays, p.Due = slices.DeleteFunc(p.delays, drops), slices.DeleteFunc(p.Due, drops)
+	}
+	maps.DeleteFunc(ds.moving, func(_ Delayed, e DelayedEntry) bool { return drops(e) })
+	for _, e := range ds.schedule.Drop(func(d Delayed) bool { return d.Host == h }) {
+		ds.replica.Wills.release(e.Value)
+		ds.forget(e.Value)
+	}
+	ds.replica.owner.DelaysChanged()
+}

@@ -1,0 +1,154 @@
+package shard
+
+import (
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A view is the part of a queue that any goroutine may use without waiting for the queue's owner.
+type view struct {
+	log       state.Queue // the owner's, except for its immutable fields
+	host      *Host
+	name      string
+	exclusive uint64 // origin of the only connection that may use it; zero for all connections
+	shard     *Shard // nil for a transient queue
+	shared    any    // see Shared
+
+	slot         atomic.Uint32 // see Slot
+	ended        atomic.Bool   // see Ended
+	origin       atomic.Uint64 // see Origin
+	recheckBelow atomic.Uint64 // of a session's queue: the user's permission for earlier items is checked at delivery
+	live         liveState
+}
+
+// liveState is the state of a queue that other goroutines may read at any time; its owner stores it after each step.
+type liveState struct {
+	spec                          atomic.Pointer[object.QueueSpec] // nil for queues that were not declared
+	ready, unacked                atomic.Int64
+	consumers                     atomic.Int32
+	ignored                       atomic.Uint32 // an ignored.Set
+	dead                          atomic.Int64  // pending dead letters
+	bytes                         atomic.Int64
+	published, delivered, settled atomic.Uint64
+	timeout                       atomic.Int64 // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+}
+
+// QueueStats are the counts of a queue at one moment.
+type QueueStats struct{ Ready, Unacked, Consumers int }
+
+// Stats reads the queue's counts without waiting for its owner.
+func (q *view) Stats() QueueStats {
+	return QueueStats{int(q.live.ready.Load()), int(q.live.unacked.Load()), int(q.live.consumers.Load())}
+}
+
+// Origin returns the connection that the queue's subscription belongs to; zero for none.
+func (q *view) Origin() uint64 { return q.origin.Load() }
+
+// QueueMetrics are the counts of a queue.
+type QueueMetrics struct {
+	QueueStats
+	DeadLetters                   int // pending ones, since no queue takes them
+	Bytes                         int64
+	Published, Delivered, Settled uint64
+}
+
+// Metrics reads the queue's counts without waiting for its owner.
+func (q *view) Metrics() QueueMetrics {
+	l := &q.live
+	return QueueMetrics{
+		QueueStats: q.Stats(), DeadLetters: int(l.dead.Load()), Bytes: l.bytes.Load(),
+		Published: l.published.Load(), Delivered: l.delivered.Load(), Settled: l.settled.Load(),
+	}
+}
+
+// MayUse reports whether a connection may use the queue: an exclusive queue is only for its own connection.
+func (q *view) MayUse(origin uint64) bool { return q.exclusive == 0 || q.exclusive == origin }
+
+// VirtualHost returns the name of the queue's virtual host.
+func (q *view) VirtualHost() string { return q.host.Name() }
+
+// Name returns the queue's name.
+func (q *view) Name() string { return q.name }
+
+// Exclusive reports whether one connection owns the queue.
+func (q *view) Exclusive() bool { return q.exclusive != 0 }
+
+// Spec returns the queue's declared spec.
+func (q *view) Spec() object.QueueSpec {
+	if s := q.live.spec.Load(); s != nil {
+		return *s
+	}
+	return object.QueueSpec{Durable: q.Durable()}
+}
+
+// ConsumerTimeout returns for how many milliseconds a consumer may hold a delivery, if the queue has such a limit;
+// zero is for ever.
+func (q *view) ConsumerTimeout() (ms int64, ok bool) {
+	ms = q.live.timeout.Load()
+	return ms, ms >= 0
+}
+
+// Durable reports whether the queue and the messages stored in it outlive the broker's process.
+func (q *view) Durable() bool { return q.shard != nil }
+
+// Identity distinguishes the queue from all others that ever had its name: ids are never given twice.
+func (q *view) Identity() uint64 { return q.log.ID }
+
+// SetSpec sets the queue's declared spec. Reconfigure brings it into force.
+func (q *view) SetSpec(spec object.QueueSpec) { q.live.spec.Store(&spec) }
+
+// Declared reports whether the queue is an object of the catalogue.
+func (q *view) Declared() bool { return q.log.Declared }
+
+// ExclusiveTo returns the connection that owns an exclusive queue; zero for other queues.
+func (q *view) ExclusiveTo() uint64 { return q.exclusive }
+
+// Slot returns a number that package management keeps with the queue, to find its samples without a map. It is zero until
+// SetSlot is called.
+func (q *view) Slot() int { return int(q.slot.Load()) }
+
+// SetSlot sets the number of Slot.
+func (q *view) SetSlot(n int) { q.slot.Store(uint32(n)) }
+
+// NoteIgnored records that a client of this node has used the queue with names that have no effect, and logs the new ones.
+func (q *view) NoteIgnored(names ignored.Set) {
+	if fresh := q.MarkIgnored(names); fresh != 0 {
+		q.host.store.Logger().Warn("a queue is used with a feature that the broker does not have", "vhost", q.host.Name(), "queue", q.name, "warning", fresh.String())
+	}
+}
+
+// MarkIgnored is NoteIgnored without the log. It returns the new names.
+func (q *view) MarkIgnored(names ignored.Set) (fresh ignored.Set) {
+	if names&^q.Ignored() == 0 {
+		return 0
+	}
+	return names &^ ignored.Set(q.live.ignored.Or(uint32(names)))
+}
+
+// Ignored returns the names of NoteIgnored.
+func (q *view) Ignored() ignored.Set { return ignored.Set(q.live.ignored.Load()) }
+
+// Shared returns the shared subscription that the queue represents; nil for other queues.
+func (q *view) Shared() any { return q.shared }
+
+// Rechecks reports whether a delivery needs that check.
+func (q *view) Rechecks(d *queue.Delivery) bool { return d.ID < q.recheckBelow.Load() }
+
+// SetOrigin sets the connection that Origin returns.
+func (q *view) SetOrigin(origin uint64) { q.origin.Store(origin) }
+
+// Session returns the MQTT session that the queue belongs to; nil for other queues.
+func (q *view) Session() *state.Session { return q.log.Session }
+
+// IsSession reports whether the queue belongs to an MQTT session.
+func (q *view) IsSession() bool { return q.log.Session != nil }
+
+// Ended reports whether the queue was removed from its virtual host on this node.
+func (q *view) Ended() bool { return q.ended.Load() }
+
+// IsOrphan reports whether the log has the queue and the catalogue does not.
+func (q *view) IsOrphan() bool { return q.log.IsOrphan() }
