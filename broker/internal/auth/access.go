@@ -12,7 +12,7 @@ import (
 // concurrent use and holds nothing that must be closed.
 type Access struct {
 	authority   *Authority
-	principal   principal
+	principal   Principal
 	host        string
 	clientID    string
 	certified   Attributes    // of the client's certificate
@@ -22,23 +22,21 @@ type Access struct {
 	accountName string
 }
 
-// User returns the peer's name, empty for an anonymous one; Tags are the user's.
+// User returns the peer's name, empty for an anonymous peer.
 func (a *Access) User() string { return a.principal.name }
 
 // VirtualHost returns where the peer is, empty for the admin API.
 func (a *Access) VirtualHost() string { return a.host }
 
-// ClientID is that of MQTT, empty otherwise.
+// ClientID returns the client id of MQTT; empty for other protocols.
 func (a *Access) ClientID() string { return a.clientID }
 
 // Tags returns the user's tags now.
 func (a *Access) Tags() []string {
-	a.authority.mu.RLock()
-	defer a.authority.mu.RUnlock()
-	if !a.authority.standingLocked(a.principal) {
-		return nil
+	if s := a.authority.standing(a.principal); s.admitted {
+		return slices.Clone(s.tags)
 	}
-	return a.authority.tagsLocked(a.principal)
+	return nil
 }
 
 // Administrator reports whether the user may change the broker through the admin API.
@@ -67,7 +65,7 @@ func (a *Access) Revoked() bool { return a.enter() != nil }
 func (a *Access) enter() error {
 	a.authority.mu.RLock()
 	defer a.authority.mu.RUnlock()
-	if !a.authority.standingLocked(a.principal) {
+	if !a.authority.standingLocked(a.principal).admitted {
 		return a.denied(verbConnect, "", "the user is gone")
 	}
 	if a.host == "" {
@@ -224,7 +222,7 @@ type Rules struct {
 	away        bool       // likewise
 }
 
-// Rules returns those in force for the peer, which can be nil.
+// Rules returns the rules in force for the peer, which can be nil.
 func (a *Access) Rules() Rules {
 	if a == nil {
 		return Rules{}

@@ -4,6 +4,8 @@
 // Credentials of a peer and get an Access, which they and the hub ask before every operation. An Access follows the
 // changes: a revoked right is refused from then on.
 //
+// A chain of login sources, each an Authenticator, turns credentials into a Principal. Package server chooses the chain.
+//
 // Answers hold until Authority.Generation changes, so that a publisher asks once per destination and not per message.
 package auth
 
@@ -25,6 +27,7 @@ import (
 // Authority authenticates peers and authorizes their operations. Its methods are safe for concurrent use.
 type Authority struct {
 	config        func() *config.Config
+	sources       []Authenticator
 	generation    atomic.Uint64
 	verifier      *verifier
 	throttle      throttle
@@ -86,9 +89,14 @@ func (u *user) former(now time.Time) *previous {
 
 type permissionKey struct{ host, user string }
 
-// New returns an authority without users. It reads the configuration in force at each decision.
-func New(config func() *config.Config) *Authority {
+// New returns an authority without users. It reads the configuration in force at each decision, and asks the login sources in
+// their order. Without any it has the BuiltInSources.
+func New(config func() *config.Config, sources ...Authenticator) *Authority {
+	if len(sources) == 0 {
+		sources = BuiltInSources()
+	}
 	a := &Authority{
+		sources:       sources,
 		config:        config,
 		throttle:      newThrottle(),
 		clients:       clients{by: make(map[clientKey]*rate.Limiter)},
@@ -131,6 +139,13 @@ func (a *Authority) Expect(changes []catalog.Change) {
 
 // hasNoUsersLocked reports whether there is no user, and none is expected.
 func (a *Authority) hasNoUsersLocked() bool { return len(a.users) == 0 && a.expected == 0 }
+
+// find returns the user of a name, nil if there is none, and whether there is no user at all.
+func (a *Authority) find(name string) (u *user, none bool) {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return a.users[name], a.hasNoUsersLocked()
+}
 
 // Update applies a change of the catalogue. Changes come in the order of their revisions.
 func (a *Authority) Update(c catalog.Change) {

@@ -62,13 +62,11 @@ func matchesParts(parts []string, text string) bool {
 	return true
 }
 
-// mayBe reports whether a peer may have a client id; without one, as with AMQP, it may.
-func (a *Authority) mayBe(w principal, clientID string) bool {
+// mayBe reports whether a peer may have a client id. Every peer may have none, as with AMQP.
+func (a *Authority) mayBe(p Principal, clientID string) bool {
 	if clientID == "" {
 		return true
 	}
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	u := a.userLocked(w)
+	u := a.standing(p).user
 	return u == nil || u.clients.admit(clientID)
 }

@@ -41,7 +41,7 @@ func (a *Authority) Verified() (users []string) {
 	return users
 }
 
-// Proof returns that of a user's current password; nil if it has not been verified.
+// Proof returns the proof of a user's current password; nil if it has not been verified.
 func (a *Authority) Proof(user string) *Proof {
 	if u, _ := a.find(user); u != nil {
 		return u.verified.Load()
@@ -58,13 +58,10 @@ func (a *Authority) AddProof(user string, p Proof) {
 
 // Limiter returns the UserLimiter of the peers with an Account.
 func (a *Authority) Limiter(account string) *rate.Limiter {
-	w := a.principalOf(account)
-	if _, alone := a.find(account); alone && account == GuestName {
-		w = principal{kind: theGuest}
-	} else if account == "" {
+	if account == "" {
 		return a.anonymousRate
 	}
-	_, limiter := a.accountOf(w)
+	_, limiter := a.accountOf(a.principalBehind(account))
 	return limiter
 }
 

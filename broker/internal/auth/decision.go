@@ -32,13 +32,10 @@ type Inquiry struct {
 
 // Inquire begins an inquiry for a user, or with an empty name for an anonymous client from another machine.
 func (a *Authority) Inquire(user, host, clientID string) *Inquiry {
-	w := principal{kind: anonymous}
-	if user != "" {
-		w = a.principalOf(user)
-	}
-	i := &Inquiry{Access: &Access{authority: a, principal: w, host: host, clientID: clientID}}
+	p := a.principalBehind(user)
+	i := &Inquiry{Access: &Access{authority: a, principal: p, host: host, clientID: clientID}}
 	switch {
-	case a.standing(w):
+	case a.admits(p):
 		i.Refused = i.Access.enter()
 	case user == "":
 		i.Refused = ErrAnonymous
@@ -117,11 +114,14 @@ func (i *Inquiry) ask(refused error, rule func(p *permission) string) {
 	if i.Refused = refused; refused != nil || p == nil {
 		return
 	}
-	by := "no permission restricts an anonymous client"
-	if p != everything {
-		by = rule(p)
+	switch {
+	case p != everything:
+		i.Allow(rule(p))
+	case i.Access.User() == GuestName:
+		i.Allow("no permission restricts guest while the broker has no users")
+	default:
+		i.Allow("no permission restricts an anonymous client")
 	}
-	i.Rules = append(i.Rules, by)
 }
 
 // plain returns the permission without the roles; one that allows nothing if the user has none.

@@ -36,7 +36,7 @@ func isDefaultHash(user, hash string) func() bool {
 func (a *Authority) acceptsDefaults(user string, peer netip.Addr) bool {
 	c := a.config().Auth
 	first := slices.ContainsFunc(c.BootstrapUsers, func(u config.BootstrapUser) bool { return u.Name == user })
-	return peer.Unmap().IsLoopback() || c.DefaultPasswords == config.DefaultPasswordsAlways || c.DefaultPasswords == config.DefaultPasswordsBootstrap && first
+	return isLoopback(peer) || c.DefaultPasswords == config.DefaultPasswordsAlways || c.DefaultPasswords == config.DefaultPasswordsBootstrap && first
 }
 
 // errDefaultPassword returns why a default password is refused. It is for the log: the peer learns no more than with a

@@ -129,11 +129,11 @@ func (s *plainSteps) step(ctx context.Context, in []byte) ([]byte, *Access, erro
 	default:
 		return nil, nil, &Failure{Err: ErrCredentials, Why: "client wants to act for another user"}
 	}
-	c.Password = string(parts[2])
-	w, err := s.authority.byPassword(ctx, c)
+	c.Password, c.passwordOnly = string(parts[2]), true
+	p, err := s.authority.identify(ctx, c)
 	if err != nil {
 		return nil, nil, err
 	}
-	access, err := s.authority.admit(w, c)
+	access, err := s.authority.admit(p, c)
 	return nil, access, err
 }

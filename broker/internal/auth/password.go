@@ -1,15 +1,59 @@
 package auth
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"golang.org/x/crypto/argon2"
 )
+
+// passwords is the login source for the users of the catalogue, and for guest while there is no user.
+type passwords struct{}
+
+func (passwords) Authenticate(ctx context.Context, a *Authority, c Credentials) (Principal, error) {
+	if IsDefaultPassword(c.User, c.Password) && !a.acceptsDefaults(c.User, c.Peer) {
+		// It is refused before it is compared: the time that this takes does not reveal whether it is right.
+		return Principal{}, &Failure{Err: ErrCredentials, Why: errDefaultPassword(c.User).Error()}
+	}
+	u, alone := a.find(c.User)
+	limit := a.config().Limits.AuthFailuresPerMin
+	if a.verifier.known(u, c.Password) && !a.throttle.suspects(c, limit, time.Now()) {
+		return u.principal(), nil
+	}
+	late, err := a.throttle.await(ctx, c, limit)
+	if err != nil {
+		return Principal{}, err
+	}
+	if late { // the user may have changed
+		u, alone = a.find(c.User)
+	}
+	if alone && c.User == GuestName && subtle.ConstantTimeCompare([]byte(c.Password), []byte(GuestName)) == 1 {
+		return guestPrincipal(isLoopback(c.Peer)), nil
+	}
+	p := a.verifier.proofOf(c.User, "", c.Password)
+	if !a.throttle.isWrong(c, u, p, time.Now()) {
+		ok := a.verifier.known(u, c.Password)
+		if !ok {
+			if ok, err = a.verifier.verify(ctx, c, u, late); err != nil {
+				return Principal{}, err
+			}
+		}
+		if ok && late {
+			a.throttle.succeeded(c, time.Now())
+		}
+		if ok {
+			return u.principal(), nil
+		}
+	}
+	a.throttle.failed(c, u, p, time.Now())
+	return Principal{}, refuse(c.User, "the password is wrong, or there is no such user")
+}
 
 // The cost of a new hash: 19 MiB and two passes, the least that OWASP recommends. Stored hashes include their own cost.
 const (
@@ -38,7 +82,7 @@ func Hash(password string) (string, error) {
 	return e.String(), nil
 }
 
-// Verify reports whether a stored form is that of a password. With argon2id it takes its time, and costMemory of memory; the
+// Verify reports whether a password matches a stored form. With argon2id it takes its time, and costMemory of memory; the
 // forms that come from other brokers mostly take neither.
 func Verify(hash, password string) bool {
 	for begin, verify := range imported {

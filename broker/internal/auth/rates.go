@@ -14,7 +14,7 @@ type Rates struct {
 	OnExcess object.OnExcess
 }
 
-// Rates returns those of the peer now: its user's own, and the configuration's where these are not set.
+// Rates returns the peer's rates now: its user's rates, and the configuration's rates where the user has none.
 func (a *Access) Rates() Rates {
 	own, c := a.userLimits(), a.authority.config().Limits.Rates
 	r := Rates{Client: own.Client.Or(c.Client), User: own.User.Or(c.User), OnExcess: own.OnExcess}
@@ -31,57 +31,25 @@ func (a *Access) MaxConnections() int { return a.userLimits().MaxConnections }
 func (a *Access) NoConnections() bool { return a.userLimits().NoConnections }
 
 func (a *Access) userLimits() object.UserLimits {
-	a.authority.mu.RLock()
-	defer a.authority.mu.RUnlock()
-	if u := a.authority.userLocked(a.principal); u != nil {
+	if u := a.authority.standing(a.principal).user; u != nil {
 		return u.limits
 	}
 	return object.UserLimits{}
 }
 
-// userLocked returns the user of the catalogue that a peer is; anonymous clients are the user of that name, if there is one.
-func (a *Authority) userLocked(w principal) *user {
-	switch w.kind {
-	case named:
-		if u := a.users[w.name]; u != nil && u.id == w.id {
-			return u
-		}
-	case anonymous:
-		return a.users[anonymousName]
-	}
-	return nil
-}
-
-// UserLimiter returns the one that the peer shares with all peers of the same user. It is the same from the beginning of
+// UserLimiter returns the limiter that the peer shares with all peers of the same user. It is the same from the beginning of
 // the connection to its end.
 func (a *Access) UserLimiter() *rate.Limiter { return a.account }
 
 // Account returns the name that the UserLimiter has on every node; it is empty for anonymous clients, unless they are a user.
 func (a *Access) Account() string { return a.accountName }
 
-// ClientLimiter is that of the peer alone. An MQTT client finds its account again when it connects again.
+// ClientLimiter returns the limiter of the peer alone. An MQTT client finds its account again when it connects again.
 func (a *Access) ClientLimiter() *rate.Limiter {
 	if a.clientID == "" {
 		return rate.NewLimiter()
 	}
 	return a.authority.clients.account(clientKey{a.host, a.principal.name, a.clientID})
-}
-
-// accountOf returns the account of a user, which lives as long as that. Guest and anonymous clients without such a user have
-// one each, and so has each name in a certificate that is no user.
-func (a *Authority) accountOf(w principal) (name string, _ *rate.Limiter) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	if u := a.userLocked(w); u != nil {
-		return u.name, u.account
-	}
-	switch w.kind {
-	case theGuest:
-		return GuestName, a.guest
-	case bearer:
-		return w.name, a.clients.account(clientKey{user: w.name})
-	}
-	return "", a.anonymousRate
 }
 
 // Connections returns how many connections a user has, in all virtual hosts.

@@ -279,38 +279,38 @@ func (s *scramSteps) final(ctx context.Context, in []byte) ([]byte, *Access, err
 }
 
 // provenByFormer returns the user whose former password the client has proved to know, if that is still valid.
-func (s *scramSteps) provenByFormer() (principal, error) {
+func (s *scramSteps) provenByFormer() (Principal, error) {
 	u, _ := s.authority.find(s.credentials.User)
 	k, ok := u.formerKeysFor(s.mechanism, time.Now())
 	switch {
 	case !ok || subtle.ConstantTimeCompare(k.StoredKey, s.formerKeys.StoredKey) == 0:
-		return principal{}, errors.New("the previous password has expired")
+		return Principal{}, errors.New("the previous password has expired")
 	case !s.authority.acceptsDefaults(s.credentials.User, s.credentials.Peer) && u.previous.isDefault():
-		return principal{}, errDefaultPassword(u.name)
+		return Principal{}, errDefaultPassword(u.name)
 	}
-	return principal{kind: named, name: u.name, id: u.id}, nil
+	return u.principal(), nil
 }
 
 // proven returns the user that the client has proved to be; err is the conversation's. The user is looked up again: the
 // password may have changed since the first message.
-func (s *scramSteps) proven(err error) (principal, error) {
+func (s *scramSteps) proven(err error) (Principal, error) {
 	u, alone := s.authority.find(s.credentials.User)
 	present, has := u.keysFor(s.mechanism)
 	switch {
 	case s.real && err != nil:
-		return principal{}, err
+		return Principal{}, err
 	case u == nil && s.real && alone && s.guest():
-		return newGuest(s.credentials.Peer), nil
+		return guestPrincipal(isLoopback(s.credentials.Peer)), nil
 	case u == nil:
-		return principal{}, errors.New("there is no such user")
+		return Principal{}, errors.New("there is no such user")
 	case !has:
-		return principal{}, fmt.Errorf("user %q has no keys for %s, since its password came as a hash or auth.scramIterations was -1: set the password again", u.name, s.mechanism)
+		return Principal{}, fmt.Errorf("user %q has no keys for %s, since its password came as a hash or auth.scramIterations was -1: set the password again", u.name, s.mechanism)
 	case subtle.ConstantTimeCompare(present.StoredKey, s.keys.StoredKey) == 0:
-		return principal{}, errors.New("the password changed meanwhile")
+		return Principal{}, errors.New("the password changed meanwhile")
 	case !s.conversation.Valid():
-		return principal{}, errors.New("the proof is wrong")
+		return Principal{}, errors.New("the proof is wrong")
 	case !s.authority.acceptsDefaults(s.credentials.User, s.credentials.Peer) && u.isDefault():
-		return principal{}, errDefaultPassword(u.name)
+		return Principal{}, errDefaultPassword(u.name)
 	}
-	return principal{kind: named, name: u.name, id: u.id}, nil
+	return u.principal(), nil
 }

@@ -12,6 +12,3 @@ func (a *Authority) PasswordStamp(name string) PasswordStamp {
 	}
 	return PasswordStamp{}
 }
-
-// User returns the name of the identity's user; empty for anonymous clients and for an unknown identity.
-func (i Identity) User() string { return i.principal().name }

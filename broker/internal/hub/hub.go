@@ -93,6 +93,8 @@ type Options struct {
 	Peers *Peers
 	// Version is that of the program, which the other members show.
 	Version string
+	// LoginSources identify peers, in this order; nil is auth.BuiltInSources.
+	LoginSources []auth.Authenticator
 }
 
 func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
@@ -245,7 +247,7 @@ func newHub(o Options) (*Hub, error) {
 		Settings:      func(q *shard.Queue) shard.Settings { return hostOf(q).settings(q) },
 	})
 	h.running = h.store.Running()
-	h.authority = auth.New(h.Configuration)
+	h.authority = auth.New(h.Configuration, o.LoginSources...)
 	h.parameters = h.Budget().Open(budget.Objects, "")
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()

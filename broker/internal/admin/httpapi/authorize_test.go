@@ -78,3 +78,23 @@ func TestAuthorize(t *testing.T) {
 		}
 	}
 }
+
+// TestAuthorizeGuest asks about guest, who may do everything until the broker has a user.
+func TestAuthorizeGuest(t *testing.T) {
+	a := newAPIWithoutUsers(t)
+	guest, err := client.New(client.Options{URL: a.url, User: "guest", Password: "guest"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer guest.Close()
+	question := client.Question{User: "guest", Action: "configure", Target: "q"}
+	d, err := guest.Authorize(t.Context(), question)
+	if want := "no permission restricts guest while the broker has no users"; err != nil || !d.Allowed || strings.Join(d.Rules, "|") != want {
+		t.Errorf("without users: %+v, %v; want the rule %q", d, err, want)
+	}
+	a.want(t, object.KindUser, "", "eye", object.UserSpec{PasswordHash: passwordHash(), Tags: []string{"monitoring"}})
+	d, err = a.client(t, "eye").Authorize(t.Context(), question)
+	if err != nil || d.Allowed || !strings.HasSuffix(d.Why, "there is no such user") {
+		t.Errorf("with a user: %+v, %v", d, err)
+	}
+}

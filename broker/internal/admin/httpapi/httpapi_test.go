@@ -40,7 +40,17 @@ type api struct {
 	taken    string // the argument of TakeConfig
 }
 
+// newAPI returns the API of a broker with a user for each tag.
 func newAPI(t *testing.T) *api {
+	t.Helper()
+	a := newAPIWithoutUsers(t)
+	for name, tags := range map[string][]string{"root": {catalog.TagAdministrator}, "eye": {catalog.TagMonitoring}, "plain": {"management"}} {
+		a.want(t, object.KindUser, "", name, object.UserSpec{PasswordHash: passwordHash(), Tags: tags})
+	}
+	return a
+}
+
+func newAPIWithoutUsers(t *testing.T) *api {
 	t.Helper()
 	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Incarnation: "first", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -78,9 +88,6 @@ func newAPI(t *testing.T) *api {
 			t.Error(err)
 		}
 	})
-	for name, tags := range map[string][]string{"root": {catalog.TagAdministrator}, "eye": {catalog.TagMonitoring}, "plain": {"management"}} {
-		a.want(t, object.KindUser, "", name, object.UserSpec{PasswordHash: passwordHash(), Tags: tags})
-	}
 	return a
 }
 

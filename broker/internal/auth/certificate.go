@@ -1,0 +1,70 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+)
+
+// certificates is the login source for peers that show a certificate and no password.
+type certificates struct{}
+
+func (certificates) Authenticate(_ context.Context, a *Authority, c Credentials) (Principal, error) {
+	hasPassword := c.passwordOnly || c.Password != "" && !c.Anonymous
+	if hasPassword || c.Certificate == nil || a.config().Auth.CertificateName == config.CertificateNone {
+		return Principal{}, ErrNextSource
+	}
+	name := a.CertificateUser(c.Certificate)
+	p := a.principalOf(name)
+	if !a.admits(p) || c.User != "" && c.User != name || name == GuestName && a.KeepsGuest() {
+		return Principal{}, refuse(cmp.Or(c.User, name), "the certificate names no user, or another one")
+	}
+	return p, nil
+}
+
+// admitsBearers reports whether the name in a certificate needs no user.
+func (a *Authority) admitsBearers() bool {
+	c := a.config().Auth
+	return c.CertificateUsers == config.CertificateUsersAny && c.CertificateName != config.CertificateNone
+}
+
+// OverridesPassword reports whether a certificate, which may be nil, identifies an MQTT client whatever password it sends.
+func (a *Authority) OverridesPassword(c *x509.Certificate) bool {
+	return c != nil && a.admitsBearers() && a.CertificateUser(c) != ""
+}
+
+// CertificateUser returns the name of the user that a certificate stands for; empty if it names none.
+func (a *Authority) CertificateUser(c *x509.Certificate) string {
+	return certificateName(c, a.config().Auth.CertificateName)
+}
+
+// certificateName returns the name of a certificate's bearer; empty if the certificate has no such name.
+func certificateName(c *x509.Certificate, which string) string {
+	switch which {
+	case config.CertificateNone:
+		return ""
+	case config.CertificateCommonName:
+		return c.Subject.CommonName
+	case config.CertificateDNSName:
+		return first(c.DNSNames)
+	case config.CertificateEmail:
+		return first(c.EmailAddresses)
+	case config.CertificateURI:
+		if len(c.URIs) == 0 {
+			return ""
+		}
+		return c.URIs[0].String()
+	}
+	return cmp.Or(c.Subject.CommonName, first(c.DNSNames), first(c.EmailAddresses))
+}
+
+// PeerCertificate returns the client's certificate if a connection showed one that a known authority signed; nil otherwise.
+func PeerCertificate(s tls.ConnectionState) *x509.Certificate {
+	if len(s.VerifiedChains) == 0 || len(s.PeerCertificates) == 0 {
+		return nil
+	}
+	return s.PeerCertificates[0]
+}
