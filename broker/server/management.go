@@ -24,13 +24,7 @@ func (s *Server) startManagement(ctx context.Context) error {
 		Connections: s.live, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})
-	ctx, cancel := context.WithCancel(ctx)
-	s.running.Go(func() { s.management.Run(ctx) })        // ends when ctx does
-	s.running.Go(func() { s.management.ServePeers(ctx) }) // ends when ctx does
-	s.onStop(func() error {
-		cancel()
-		return nil
-	})
+	s.runServices(ctx, s.management.Run, s.management.ServePeers)
 	return nil
 }
 

@@ -239,7 +239,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.endSniffing,
 		s.listenClients,
 		s.watchFiles,
-		s.announce,
+		s.startSys,
 		s.startWatchdog,
 	} {
 		if err := step(ctx); err != nil {

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -101,7 +102,7 @@ func describeBinding(v *hub.VirtualHost, b routerBinding) client.Binding {
 }
 
 // bindingOf returns the hub's form of a binding, and whether the binding exists.
-func (s *Service) bindingOf(v *hub.VirtualHost, spec object.BindingSpec) (b hub.Binding, exists bool, err error) {
+func bindingOf(limits *config.Limits, v *hub.VirtualHost, spec object.BindingSpec) (b hub.Binding, exists bool, err error) {
 	b = hub.Binding{Source: exchangeNamed(spec.Source), Destination: spec.Destination, Key: spec.RoutingKey, Arguments: spec.Arguments}
 	var present []hub.Binding
 	switch spec.DestinationType {
@@ -116,7 +117,7 @@ func (s *Service) bindingOf(v *hub.VirtualHost, spec object.BindingSpec) (b hub.
 	if err := checkShort("routing key", b.Key); err != nil {
 		return b, false, err
 	}
-	if _, err := s.tableOf(b.Arguments); err != nil {
+	if _, err := tableOf(limits, b.Arguments); err != nil {
 		return b, false, err
 	}
 	return b, slices.ContainsFunc(present, func(p hub.Binding) bool {
@@ -131,7 +132,7 @@ func (s *Service) Bind(ctx context.Context, c *Caller, vhost string, spec object
 	if err != nil {
 		return client.Declared{}, err
 	}
-	b, existed, err := s.bindingOf(v, spec)
+	b, existed, err := bindingOf(s.hub.Limits(), v, spec)
 	if err != nil {
 		return client.Declared{}, err
 	}
@@ -147,7 +148,7 @@ func (s *Service) Unbind(ctx context.Context, c *Caller, vhost string, spec obje
 	if err != nil {
 		return err
 	}
-	b, existed, err := s.bindingOf(v, spec)
+	b, existed, err := bindingOf(s.hub.Limits(), v, spec)
 	if err != nil {
 		return err
 	}
@@ -171,7 +172,7 @@ func (s *Service) Route(c *Caller, r client.RouteRequest) (client.Route, error) 
 	m := router.Message{Key: r.RoutingKey, Form: topic.AMQP, Attributes: attributes{&r.Properties}, Mapping: v.TopicMapping()}
 	if r.Topic != "" {
 		exchange, m.Key, m.Form = s.hub.Configuration().MQTT.Exchange, r.Topic, topic.MQTT
-		err = s.checkTopic(r.Topic)
+		err = checkTopic(s.hub.Limits(), r.Topic)
 	} else if m.ExtraKeys, err = extraKeys(r.Properties.Headers); err == nil {
 		err = checkShort("routing key", m.Key)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -37,7 +38,7 @@ var ErrLoginEnded = errors.New("login has ended: log in again")
 // A Caller is an authenticated user. Its rights are those in force at each call. It is safe for concurrent use.
 type Caller struct {
 	access *auth.Access // in no virtual host; nil for the Observer
-	// password reports whether the user's password is still the one of the login; nil if the caller showed none.
+	// password reports whether the user's password is still the password of the login; nil if the caller showed none.
 	password func() bool
 	login    *login   // nil for a caller that showed credentials
 	request  *request // nil unless the caller is from Begin
@@ -47,6 +48,10 @@ type Caller struct {
 // Observer returns a caller with the tag Monitoring and no user, for metrics that need no login. Its requests do not start
 // the sampling of single objects.
 func Observer() *Caller { return &Caller{} }
+
+// Local returns an administrator without a user, for a peer whom the operating system has identified as the broker's own user.
+// It may change the catalogue, and has no permission in any virtual host.
+func Local() *Caller { return &Caller{local: true} }
 
 // Authenticate identifies a user, whatever its tags. Its errors, and the delay after wrong passwords, are those of
 // auth.Authority.Authenticate.
@@ -178,7 +183,7 @@ func (c *Caller) seesQueue(v *hub.VirtualHost, q *hub.Queue) bool {
 }
 
 // visibleHost returns a virtual host that the caller may see. A caller without the tag Monitoring does not learn whether
-// another one exists.
+// other virtual hosts exist.
 func (s *Service) visibleHost(c *Caller, name string) (*hub.VirtualHost, error) {
 	if err := s.enter(c, Management); err != nil {
 		return nil, err
@@ -210,4 +215,13 @@ func (s *Service) connect(c *Caller, name string) (*hub.VirtualHost, *auth.Acces
 	}
 	access, err := c.in(v.Name())
 	return v, access, err
+}
+
+// client returns a client of the user in a virtual host.
+func (s *Service) client(c *Caller, vhost string) (*inproc.Client, error) {
+	_, access, err := s.connect(c, vhost)
+	if err != nil {
+		return nil, err
+	}
+	return inproc.Connect(s.hub, access)
 }

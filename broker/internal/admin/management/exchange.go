@@ -96,7 +96,7 @@ func (s *Service) DeclareExchange(ctx context.Context, c *Caller, vhost, name st
 	if name = exchangeNamed(name); name == "" {
 		return client.Declared{}, errcode.Errorf(errcode.Refused, "operation not permitted on the default exchange")
 	}
-	if err := s.checkDeclaration(name, spec.Arguments); err != nil {
+	if err := checkDeclaration(s.hub.Limits(), name, spec.Arguments); err != nil {
 		return client.Declared{}, err
 	}
 	_, existed := v.Router().Exchange(name)

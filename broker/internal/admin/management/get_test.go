@@ -13,15 +13,15 @@ func TestMoveReportsStopOfBroker(t *testing.T) {
 	f.put(object.KindQueue, "/", "from", object.QueueSpec{Durable: true})
 	f.put(object.KindQueue, "/", "to", object.QueueSpec{Durable: true})
 	f.publish("from", 2)
-	v, access := must(f.hub.VirtualHost("/")), must(f.root.in("/"))
+	user := must(f.client(f.root, "/"))
 	m := &move{
-		host: v, source: must(newGetter(v, access, "from")), target: v.LookupQueue("to"), left: 2,
-		sender: f.newSender(t.Context(), v, access, message.AMQP091),
+		host: user.Host(), source: must(user.Consume("from")), target: user.Host().LookupQueue("to"), left: 2,
+		batch: user.NewBatch(t.Context(), message.AMQP091),
 	}
 	if err := f.hub.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.batch(); err == nil {
+	if err := m.step(t.Context()); err == nil {
 		t.Error("the move ends without a problem, as if the source were empty")
 	}
 }

@@ -1,9 +1,9 @@
 // Package management is the service behind the broker's HTTP APIs: it lists what is in a running broker, computes rates,
 // and acts on connections, queues and messages for a user. It decides what each Caller may see and do; no handler does.
 //
-// It has no HTTP in it. Its values are the JSON types of package client, and its errors have a status.Code. An action that
-// exists in AMQP or MQTT calls the hub as an endpoint does, with the user's auth.Access, so a tag never replaces a
-// permission. In a request about one object, an empty virtual host is "/".
+// It has no HTTP in it. Its values are the JSON types of package client, and its errors have an errcode.Code. An action that
+// exists in AMQP or MQTT runs with the user's auth.Access, so a tag never replaces a permission; messages go through package
+// inproc. In a request about one object, an empty virtual host is "/".
 package management
 
 import (

@@ -3,13 +3,13 @@ package management
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 )
 
 // Bounds of the messages that a move has in hand. A crash leaves at most these in both queues.
@@ -23,7 +23,7 @@ const (
 // its start, and removes each from the source only when the target has confirmed it. An error means that nothing was
 // moved; a move that stops later reports Moved.Problem.
 func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (client.Moved, error) {
-	v, access, err := s.connect(c, r.VirtualHost)
+	user, err := s.client(c, r.VirtualHost)
 	switch {
 	case err != nil:
 		return client.Moved{}, err
@@ -32,23 +32,25 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 	case r.Count < 0:
 		return client.Moved{}, errcode.Errorf(errcode.Invalid, "count is %d: it may not be negative", r.Count)
 	}
-	m := &move{sender: s.newSender(ctx, v, access, message.AMQP091), host: v}
-	if _, err := m.sender.publisher.Route(nil, []byte(r.To)); err != nil {
+	v := user.Host()
+	m := &move{host: v, batch: user.NewBatch(ctx, message.AMQP091)}
+	if err := m.batch.Check("", r.To); err != nil {
 		return client.Moved{}, err
 	}
 	if m.target = v.LookupQueue(r.To); m.target == nil {
 		return client.Moved{}, noQueue(v, r.To)
 	}
-	if m.source, err = newGetter(v, access, r.From); err != nil {
+	if m.source, err = user.Consume(r.From); err != nil {
 		return client.Moved{}, err
 	}
 	defer m.source.Close()
-	if m.left = m.source.Queue().Count().Ready; r.Count > 0 {
+	if m.left, err = m.source.Ready(); r.Count > 0 {
 		m.left = min(m.left, r.Count)
 	}
-	for err = checkGetter(m.source); m.left > 0 && err == nil; {
-		if err = cmp.Or(ctx.Err(), c.Check(), access.Read(r.From), m.sender.checkAlarms()); err == nil {
-			err = m.batch()
+	for m.left > 0 && err == nil {
+		// These checks come before a message is taken, since a message that returns is marked as redelivered.
+		if err = cmp.Or(ctx.Err(), c.Check(), user.Access().Read(r.From), user.CheckAlarms(), m.batch.Check("", r.To)); err == nil {
+			err = m.step(ctx)
 		}
 	}
 	if m.moved == 0 {
@@ -64,20 +66,22 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 // A move is the state of one call of Move.
 type move struct {
 	host        *hub.VirtualHost
-	source      *hub.Consumer
+	source      *inproc.Consumer
 	target      *hub.Queue
-	sender      *sender
+	batch       *inproc.Batch
 	left, moved int
 }
 
-// batch moves the next messages. Those that it leaves unsettled return when the source is closed.
-func (m *move) batch() error {
-	tags, problem := m.gather()
-	for _, r := range m.sender.flush() {
-		delete(tags, r.Token)
-		problem = cmp.Or(problem, refusalOf(r))
+// step moves the next messages. The messages that it leaves unsettled return when the source is closed.
+func (m *move) step(ctx context.Context) error {
+	tags, problem := m.gather(ctx)
+	var confirmed []uint64
+	for i, refusal := range m.batch.Publish() {
+		if problem = cmp.Or(problem, refusal); refusal == nil && i < len(tags) {
+			confirmed = append(confirmed, tags[i])
+		}
 	}
-	if len(tags) == 0 {
+	if len(confirmed) == 0 {
 		return problem
 	}
 	// Messages that were routed to a queue before its deletion are confirmed, although it no longer takes them.
@@ -86,38 +90,27 @@ func (m *move) batch() error {
 	} else if !there {
 		return errcode.Errorf(errcode.Unavailable, "queue '%s' in vhost '%s' was deleted during the move", m.target.Name(), m.host.Name())
 	}
-	var ranges []hub.Range
-	for _, tag := range tags {
-		ranges = append(ranges, hub.Range{From: tag, To: tag})
-	}
-	slices.SortFunc(ranges, func(a, b hub.Range) int { return cmp.Compare(a.From, b.From) })
-	m.moved += len(tags)
-	return cmp.Or(settle(m.source, queue.Accept, ranges...), problem)
+	m.moved += len(confirmed)
+	return cmp.Or(m.source.Settle(context.WithoutCancel(ctx), queue.Accept, confirmed...), problem)
 }
 
-// gather adds messages of the source to the sender's batch, and returns their delivery tags by token.
-func (m *move) gather() (tags map[uint64]uint64, problem error) {
-	route, err := m.sender.publisher.Route(nil, []byte(m.target.Name()))
-	if err != nil {
-		return nil, err
-	}
-	tags = make(map[uint64]uint64)
-	for bytes := 0; m.left > 0 && len(tags) < maxMoveBatch && bytes < maxMoveBytes; m.left-- {
-		d, _, ok := m.source.Get()
-		if !ok || d.Message == nil { // consumers have taken the rest
-			m.left = 0
-			return tags, checkGetter(m.source)
+// gather adds messages of the source to the batch, and returns their delivery tags. A last message that found no target has no tag.
+func (m *move) gather(ctx context.Context) (tags []uint64, problem error) {
+	bytes := 0
+	for d, err := range m.source.Get(ctx) {
+		if err != nil {
+			return tags, err
 		}
 		moved := *d.Message
 		moved.Retain = false // or it would replace the retained message of its topic
-		switch routed, err := m.sender.add(route, &moved, nil); {
-		case err != nil:
-			return tags, err
-		case routed == 0:
-			return tags, noQueue(m.host, m.target.Name())
+		if exists, err := m.batch.AddToQueue(m.target.Name(), &moved); err != nil || !exists {
+			return tags, cmp.Or(err, noQueue(m.host, m.target.Name()))
 		}
-		tags[m.sender.token] = d.Tag
-		bytes += moved.Size()
+		tags, bytes, m.left = append(tags, d.Tag), bytes+moved.Size(), m.left-1
+		if m.left == 0 || len(tags) == maxMoveBatch || bytes >= maxMoveBytes {
+			return tags, nil
+		}
 	}
+	m.left = 0 // consumers have taken the rest
 	return tags, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -35,17 +36,16 @@ func checkShort(what, text string) error {
 }
 
 // checkDeclaration checks the name, unless it is empty, and the arguments of a queue or an exchange.
-func (s *Service) checkDeclaration(name string, arguments object.Arguments) error {
+func checkDeclaration(limits *config.Limits, name string, arguments object.Arguments) error {
 	if err := catalog.CheckName(name); err != nil && name != "" {
 		return errcode.Errorf(errcode.Invalid, "name %v", err)
 	}
-	_, err := s.tableOf(arguments)
+	_, err := tableOf(limits, arguments)
 	return err
 }
 
 // tableOf encodes headers or arguments, within the limits of tables.
-func (s *Service) tableOf(fields map[string]any) (frame.Table, error) {
-	limits := s.hub.Limits()
+func tableOf(limits *config.Limits, fields map[string]any) (frame.Table, error) {
 	if err := checkValue(fields, limits.TableDepth+1); err != nil {
 		return nil, err
 	}
@@ -86,10 +86,10 @@ func checkValue(value any, depth int) error {
 }
 
 // encodeAMQP returns properties as a message of AMQP 0-9-1 keeps them.
-func (s *Service) encodeAMQP(p *client.Properties) (frame.Properties, error) {
+func encodeAMQP(c *config.Config, p *client.Properties) (frame.Properties, error) {
 	headers := maps.Clone(p.Headers)
 	delete(headers, headerBCC)
-	table, err := s.tableOf(headers)
+	table, err := tableOf(&c.Limits, headers)
 	short := func(name, text string) []byte {
 		err = cmp.Or(err, checkShort("property "+name, text))
 		return []byte(text)
@@ -105,7 +105,7 @@ func (s *Service) encodeAMQP(p *client.Properties) (frame.Properties, error) {
 		return nil, err
 	}
 	encoded := b.Append(nil)
-	if limit := s.hub.Configuration().AMQP.FrameMaxBytes - headerOverhead; len(encoded) > limit {
+	if limit := c.AMQP.FrameMaxBytes - headerOverhead; len(encoded) > limit {
 		return nil, errcode.Errorf(errcode.Invalid, "properties are %d bytes long, and a frame has room for %d", len(encoded), limit)
 	}
 	return encoded, nil

@@ -153,7 +153,7 @@ func (s *Service) DeclareQueue(ctx context.Context, c *Caller, vhost, name strin
 	if err != nil {
 		return client.Declared{}, err
 	}
-	if err := s.checkDeclaration(name, spec.Arguments); err != nil {
+	if err := checkDeclaration(s.hub.Limits(), name, spec.Arguments); err != nil {
 		return client.Declared{}, err
 	}
 	before := v.LookupQueue(name)
@@ -198,7 +198,8 @@ func (s *Service) Purge(c *Caller, vhost, name string) (client.Removed, error) {
 		return client.Removed{}, err
 	}
 	n, err := q.Purge()
-	if err = cmp.Or(err, checkRunning(q)); err != nil {
+	_, stopped := q.Exists() // a request that is under way outlives the queues, which then seem empty
+	if err = cmp.Or(err, stopped); err != nil {
 		return client.Removed{}, errcode.Wrap(errcode.Unavailable, "cannot purge queue '"+name+"': "+err.Error(), err)
 	}
 	s.logAction(c, "queue purged", "vhost", v.Name(), "queue", name, "messages", n)

@@ -1,4 +1,10 @@
-package server
+// Package sys publishes the broker's statistics below $SYS/broker, under the names that mosquitto(8) gives them. Counts of packets and
+// bytes cover MQTT; counts of waiting messages cover all queues. Package server runs it.
+//
+// In a cluster each node publishes the totals of all nodes with a lease to its own clients. Every node has the sessions, the
+// subscriptions and the stored messages in full; the other counts are summed. The messages are the broker's own and stay on their node,
+// so they go through a hub.Announcer and not through a user's inproc.Client.
+package sys
 
 import (
 	"context"
@@ -10,33 +16,28 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 )
 
-// The topics below $SYS/broker have the broker's statistics, under the names that mosquitto(8) gives them. Counts of
-// packets and bytes are those of MQTT; those of messages that wait are of all queues.
-//
-// In a cluster each node publishes the totals of all nodes with a lease to its own clients. Every node has the sessions, the
-// subscriptions and the stored messages in full; the other counts are summed.
-
-// sysHost is the virtual host in which they are.
+// sysHost is the virtual host of the topics.
 const sysHost = "/"
 
-// announce keeps the topics up to date until the server stops.
-func (s *Server) announce(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	s.running.Go(func() { s.announceAll(ctx) }) // ends when ctx does
-	s.onStop(func() error {
-		cancel()
-		return nil
-	})
-	return nil
+// Options configure Run. All are needed.
+type Options struct {
+	Hub     *hub.Hub
+	Version string
+	MQTT    *mqtt.Stats
+	// Clients returns how many MQTT clients are connected to this node.
+	Clients func() int
+	// Sockets returns how many sockets the node has accepted since its start.
+	Sockets func() uint64
 }
 
-// announceAll looks every second whether it is time: the interval may change at any time.
-func (s *Server) announceAll(ctx context.Context) {
+// Run keeps the topics up to date until ctx ends. It looks every second whether they are due: the interval may change at any time.
+func Run(ctx context.Context, o Options) {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	b := &bulletin{server: s, began: time.Now()}
+	b := &bulletin{Options: o, began: time.Now()}
 	for {
 		b.look(time.Now())
 		select {
@@ -47,9 +48,9 @@ func (s *Server) announceAll(ctx context.Context) {
 	}
 }
 
-// bulletin is the state from which the topics are published.
+// A bulletin is the state from which the topics are published.
 type bulletin struct {
-	server    *Server
+	Options
 	host      *hub.VirtualHost
 	announcer *hub.Announcer
 	began     time.Time
@@ -58,7 +59,7 @@ type bulletin struct {
 	loads     []load
 }
 
-// load is a count whose growth in a minute is averaged over 1, 5 and 15 minutes.
+// A load is a count whose growth in a minute is averaged over 1, 5 and 15 minutes.
 type load struct {
 	name     string
 	count    func() uint64
@@ -69,7 +70,7 @@ type load struct {
 var loadMinutes = [3]float64{1, 5, 15}
 
 func (b *bulletin) look(now time.Time) {
-	every := time.Duration(b.server.hub.Config().MQTT.SysIntervalSeconds) * time.Second
+	every := time.Duration(b.Hub.Config().MQTT.SysIntervalSeconds) * time.Second
 	if every <= 0 {
 		if b.announcer != nil {
 			b.announcer.Clear()
@@ -80,7 +81,7 @@ func (b *bulletin) look(now time.Time) {
 	if now.Sub(b.last) < every {
 		return
 	}
-	v, err := b.server.hub.VirtualHost(sysHost)
+	v, err := b.Hub.VirtualHost(sysHost)
 	if err != nil {
 		return // it was deleted
 	}
@@ -95,13 +96,13 @@ func (b *bulletin) look(now time.Time) {
 }
 
 func (b *bulletin) newLoads() []load {
-	stats, t := b.server.mqtt.Stats(), &b.server.traffic
+	stats := b.MQTT
 	all := []load{
 		{name: "messages/received", count: stats.PacketsIn.Load}, {name: "messages/sent", count: stats.PacketsOut.Load},
 		{name: "publish/received", count: stats.PublishesIn.Load}, {name: "publish/sent", count: stats.PublishesOut.Load},
 		{name: "publish/dropped", count: b.dropped},
 		{name: "bytes/received", count: stats.BytesIn.Load}, {name: "bytes/sent", count: stats.BytesOut.Load},
-		{name: "sockets", count: t.accepted.Load}, {name: "connections", count: stats.Connects.Load},
+		{name: "sockets", count: b.Sockets}, {name: "connections", count: stats.Connects.Load},
 	}
 	for i := range all {
 		all[i].before = all[i].count()
@@ -124,7 +125,7 @@ func (b *bulletin) average(since time.Duration) {
 }
 
 func (b *bulletin) dropped() uint64 {
-	return b.server.mqtt.Stats().Dropped.Load() + b.server.hub.Stats().Dropped.Load()
+	return b.MQTT.Dropped.Load() + b.Hub.Stats().Dropped.Load()
 }
 
 // A figure is a number that each node has for itself.
@@ -138,25 +139,25 @@ func (f figure) key() quota.Key { return quota.Key{Kind: quota.Statistic, Name: 
 // share reports figures to the other nodes.
 func (b *bulletin) share(figures ...figure) {
 	for _, f := range figures {
-		b.server.hub.Usage().Set(f.key(), f.value)
+		b.Hub.Usage().Set(f.key(), f.value)
 	}
 }
 
 // total shares a figure, and returns its sum over all nodes.
 func (b *bulletin) total(f figure) uint64 {
 	b.share(f)
-	return f.value + b.server.hub.Usage().Elsewhere(f.key())
+	return f.value + b.Hub.Usage().Elsewhere(f.key())
 }
 
 func (b *bulletin) connected() figure {
-	return figure{"clients/connected", uint64(b.server.mqtt.Count())}
+	return figure{"clients/connected", uint64(b.Clients())}
 }
 
 // counts returns the figures that only grow while the node runs.
 func (b *bulletin) counts() []figure {
-	stats := b.server.mqtt.Stats()
+	stats := b.MQTT
 	return []figure{
-		{"clients/expired", b.server.hub.Stats().Expired.Load()},
+		{"clients/expired", b.Hub.Stats().Expired.Load()},
 		{"messages/received", stats.PacketsIn.Load()}, {"messages/sent", stats.PacketsOut.Load()},
 		{"publish/messages/received", stats.PublishesIn.Load()}, {"publish/messages/sent", stats.PublishesOut.Load()},
 		{"publish/messages/dropped", b.dropped()},
@@ -177,7 +178,7 @@ func (b *bulletin) sayTotals(figures ...figure) {
 func (b *bulletin) publish(now time.Time) {
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	b.say("version", "turnstone version "+b.server.options.Version)
+	b.say("version", "turnstone version "+b.Version)
 	b.say("uptime", fmt.Sprintf("%d seconds", int(now.Sub(b.began).Seconds())))
 	b.publishClients()
 	b.sayTotals(b.counts()...)
@@ -187,7 +188,7 @@ func (b *bulletin) publish(now time.Time) {
 }
 
 func (b *bulletin) publishClients() {
-	connected, sessions := int(b.total(b.connected())), b.server.hub.SessionCount()
+	connected, sessions := int(b.total(b.connected())), b.Hub.SessionCount()
 	b.peak = max(b.peak, connected)
 	b.say("clients/connected", connected)
 	b.say("clients/disconnected", max(sessions-connected, 0))
@@ -196,7 +197,7 @@ func (b *bulletin) publishClients() {
 }
 
 func (b *bulletin) publishStored() {
-	h := b.server.hub
+	h := b.Hub
 	totals := h.Totals()
 	subscriptions, shared := h.SubscriptionCount()
 	b.say("messages/stored", totals.Ready+totals.Unacked)

@@ -1,0 +1,139 @@
+package inproc
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// connect returns a client on a hub in memory with the queue "q", which holds two messages at most. Its user has a permission.
+func connect(t *testing.T, p object.PermissionSpec) *Client {
+	t.Helper()
+	h := must(hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)}))
+	t.Cleanup(func() {
+		if err := h.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	bounded := object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": int64(2), "x-overflow": "reject-publish"}}
+	put(t, h, object.KindQueue, "/", "q", bounded)
+	put(t, h, object.KindUser, "", "ann", object.UserSpec{Password: "pw"})
+	put(t, h, object.KindPermission, "/", "ann", p)
+	return must(Connect(h, must(h.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "pw", VirtualHost: "/"}))))
+}
+
+func put(t *testing.T, h *hub.Hub, kind object.Kind, vhost, name string, spec any) {
+	t.Helper()
+	change := object.Change{Object: must(object.New(kind, vhost, name, spec))}
+	if r := must(h.Apply(t.Context(), "", []object.Change{change}, hub.ApplyOptions{}))[0]; r.Outcome == object.Refused {
+		t.Fatalf("%s: %s", r.Key, r.Message)
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+var everything = object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
+
+func toQueue(payload string) *Outgoing {
+	return &Outgoing{Message: message.Message{Key: "q", Encoding: message.AMQP091, Payload: []byte(payload)}}
+}
+
+func TestBatchesAreConfirmedAndSettled(t *testing.T) {
+	c := connect(t, everything)
+	batch := c.NewBatch(t.Context(), message.AMQP091)
+	must(batch.Add(toQueue("a")))
+	if results := batch.Publish(); !slices.Equal(results, []error{nil}) {
+		t.Fatalf("first batch: %v", results)
+	}
+	must(batch.Add(toQueue("b")))
+	must(batch.Add(toQueue("c")))
+	if results := batch.Publish(); len(results) != 2 || results[0] != nil || results[1] == nil {
+		t.Fatalf("the queue has room for the first message of the second batch alone: %v", results)
+	}
+
+	takeAll := func() (payloads string) { // and accepts the first
+		consumer := must(c.Consume("q"))
+		defer consumer.Close()
+		var tags []uint64
+		for d, err := range consumer.Get(t.Context()) {
+			payloads, tags = payloads+string(must(d, err).Message.Payload), append(tags, d.Tag)
+		}
+		if err := consumer.Settle(t.Context(), queue.Accept, tags[:min(len(tags), 1)]...); err != nil {
+			t.Error(err)
+		}
+		return payloads
+	}
+	if got := []string{takeAll(), takeAll(), takeAll()}; !slices.Equal(got, []string{"ab", "b", ""}) {
+		t.Errorf("three consumers got %q", got)
+	}
+}
+
+func TestGetEndsWithItsContext(t *testing.T) {
+	c := connect(t, everything)
+	must(c.Publish(t.Context(), toQueue("a")))
+	consumer := must(c.Consume("q"))
+	defer consumer.Close()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	var last error
+	for _, last = range consumer.Get(ended) {
+	}
+	if ready := must(consumer.Ready()); !errors.Is(last, context.Canceled) || ready != 1 {
+		t.Errorf("the error is %v, and %d messages are ready", last, ready)
+	}
+}
+
+func TestPermissionsApply(t *testing.T) {
+	c := connect(t, object.PermissionSpec{})
+	_, publish := c.Publish(t.Context(), toQueue("a"))
+	_, consume := c.Consume("q")
+	_, subscribe := c.Filter("#")
+	for _, err := range []error{publish, consume, subscribe} {
+		if errcode.CodeOf(err) != errcode.Refused {
+			t.Errorf("without a permission: %v", err)
+		}
+	}
+}
+
+// counted is a Memory without a limit.
+type counted struct{ atomic.Int64 }
+
+func (c *counted) Reserve(bytes int64, _ string) error { c.Add(bytes); return nil }
+func (c *counted) Release(bytes int64)                 { c.Add(-bytes) }
+
+func TestSubscriptionDropsAndEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, memory := connect(t, everything), new(counted)
+		s := must(must(c.Filter("a/+")).Subscribe(t.Context(), SubscribeOptions{MaxMessages: 1, MaxBytes: 1 << 20, Memory: memory}))
+		defer s.Close()
+		for _, topic := range []string{"a/1", "a/2"} {
+			must(c.Publish(t.Context(), &Outgoing{Message: message.Message{Exchange: "amq.topic", Key: topic, Encoding: message.MQTT}}))
+		}
+		synctest.Wait()
+		if m := must(s.Next(t.Context())); m == nil || m.Key != "a/1" || s.Dropped() != 1 || memory.Load() != 0 {
+			t.Errorf("got %+v, with %d dropped and %d bytes counted", m, s.Dropped(), memory.Load())
+		}
+		put(t, c.hub, object.KindPermission, "/", "ann", object.PermissionSpec{})
+		if _, err := s.Next(t.Context()); errcode.CodeOf(err) != errcode.Refused {
+			t.Errorf("without the permission: %v", err)
+		}
+	})
+}

@@ -1,0 +1,195 @@
+package inproc
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// A Filter is an MQTT topic filter to which a client may subscribe, as topic policies have renamed it.
+type Filter struct {
+	client *Client
+	text   string
+}
+
+// Filter checks a topic filter, and the user's permission to subscribe to it.
+func (c *Client) Filter(text string) (Filter, error) {
+	if err := topic.CheckFilter(text, c.hub.Limits().TopicLevels); err != nil {
+		return Filter{}, errcode.Errorf(errcode.BadTopic, "filter '%.200s' %v", text, err)
+	}
+	renamed, err := c.access.RenameFilter(text)
+	if err != nil {
+		return Filter{}, errcode.Errorf(errcode.BadTopic, "%v", err)
+	}
+	if kind, _, err := topic.Parse(renamed); err != nil || kind != topic.Plain {
+		return Filter{}, errcode.Errorf(errcode.BadTopic, "filter '%.200s' is shared, exclusive or of a queue, which needs an MQTT connection", text)
+	}
+	if err := c.host.MaySubscribe(c.access, renamed); err != nil {
+		return Filter{}, err
+	}
+	return Filter{c, renamed}, nil
+}
+
+// readable returns a function that reports whether a subscriber gets a message. With mqtt.subscribe: filter, a user may subscribe to
+// more than it may read.
+func (f Filter) readable() func(*message.Message) bool {
+	access := f.client.access
+	all := access.Subscribe(f.text) == nil
+	return func(m *message.Message) bool { return all || access.Subscribe(m.Topic()) == nil }
+}
+
+// Retained returns the retained messages that a subscriber gets, in the order of their topics. Each loop reads them again. Large
+// messages are stubs: see hub.VirtualHost.LoadRetained.
+func (f Filter) Retained(ctx context.Context) (iter.Seq[*message.Message], error) {
+	const pageSize = 512
+	return func(yield func(*message.Message) bool) {
+		mayRead, now := f.readable(), time.Now().UnixMilli()
+		var page []*message.Message
+		for at, more := (retain.Cursor{}), true; more; {
+			page, at, more = f.client.host.Retained().Match(f.text, at, pageSize)
+			for _, m := range page {
+				if (m.Expiry == 0 || m.Expiry > now) && mayRead(m) && !yield(m) {
+					return
+				}
+			}
+		}
+	}, f.client.host.CatchUpRetained(ctx, f.text)
+}
+
+// checkInterval is how soon a subscription without messages notices that it has ended.
+const checkInterval = time.Second
+
+// Memory counts bytes in the broker's budget. Its methods are called on the goroutines of queues too, and must not block.
+type Memory interface {
+	Reserve(bytes int64, what string) error
+	Release(bytes int64)
+}
+
+// SubscribeOptions configure Subscribe. All are needed.
+type SubscribeOptions struct {
+	// Name is a noun for the subscription in the log.
+	Name   string
+	Logger *slog.Logger
+	// New messages are dropped while MaxMessages or MaxBytes wait for Next, or while Memory has no room.
+	MaxMessages int
+	MaxBytes    int64
+	Memory      Memory
+}
+
+// A Subscription receives the messages of a Filter, with QoS 0 and without retained messages. It never slows a publisher down.
+type Subscription struct {
+	filter Filter
+	buffer buffer
+	check  *time.Ticker
+	untap  func() // idempotent
+}
+
+// Subscribe begins a subscription, which the caller must close.
+func (f Filter) Subscribe(ctx context.Context, o SubscribeOptions) (*Subscription, error) {
+	s := &Subscription{filter: f, buffer: buffer{options: o, messages: make(chan *message.Message, o.MaxMessages)}}
+	untap, err := f.client.host.Tap(ctx, f.client.access, f.text, &s.buffer)
+	if err != nil {
+		return nil, err
+	}
+	s.check, s.untap = time.NewTicker(checkInterval), sync.OnceFunc(untap)
+	return s, nil
+}
+
+// Close ends the subscription. It is idempotent.
+func (s *Subscription) Close() {
+	s.untap()
+	s.check.Stop()
+}
+
+// Dropped returns how many messages have found no room.
+func (s *Subscription) Dropped() uint64 { return s.buffer.dropped.Load() }
+
+// Next returns the next message, or nil about once a second, so that the caller can make checks of its own. It fails when
+// ctx ends, and with Err.
+func (s *Subscription) Next(ctx context.Context) (*message.Message, error) {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-s.check.C:
+			return nil, s.Err()
+		case m := <-s.buffer.messages:
+			s.buffer.bytes.Add(-int64(m.Size()))
+			s.buffer.options.Memory.Release(int64(m.Size()))
+			if err := s.Err(); err != nil {
+				return nil, err
+			}
+			if s.filter.readable()(m) {
+				return m, nil
+			}
+		}
+	}
+}
+
+// Err returns why the subscription cannot continue, such as a lost permission; nil if it can.
+func (s *Subscription) Err() error {
+	c := s.filter.client
+	switch host, err := c.hub.VirtualHost(c.host.Name()); {
+	case s.buffer.failed.Load():
+		return errcode.Errorf(errcode.Unavailable, "internal error; see the broker's log")
+	case err != nil:
+		return err
+	case host != c.host:
+		return errcode.Errorf(errcode.NotFound, "vhost '%s' was deleted", host.Name())
+	case s.buffer.cancelled.Load():
+		return errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members: subscribe again")
+	}
+	return c.host.MaySubscribe(c.access, s.filter.text)
+}
+
+// A buffer is the sink of a subscription.
+type buffer struct {
+	options   SubscribeOptions
+	messages  chan *message.Message // drops new messages when it is full
+	bytes     atomic.Int64          // of messages
+	dropped   atomic.Uint64
+	failed    atomic.Bool
+	cancelled atomic.Bool
+}
+
+// Deliver implements hub.Sink. Only the queue's owner adds messages, so room that it sees stays.
+func (b *buffer) Deliver(_ *hub.Consumer, ds []queue.Delivery) (hasRoom bool) {
+	hasRoom = true // also after a panic: a paused queue would grow
+	defer crash.ContainCallback(b)
+	o := &b.options
+	for i := range ds {
+		size := int64(ds[i].Message.Size())
+		if len(b.messages) == cap(b.messages) || b.bytes.Load() >= o.MaxBytes || o.Memory.Reserve(size, o.Name) != nil {
+			b.dropped.Add(1)
+			continue
+		}
+		m := ds[i].Message.Clone()
+		b.bytes.Add(int64(m.Size()))
+		b.messages <- m
+	}
+	return hasRoom
+}
+
+// Cancelled implements hub.Sink.
+func (b *buffer) Cancelled(*hub.Consumer) {
+	defer crash.ContainCallback(b)
+	b.cancelled.Store(true)
+}
+
+// Stop ends the subscription after a panic in a callback. It implements crash.Owner.
+func (b *buffer) Stop(cause error) {
+	p := cause.(*crash.Panic)
+	b.options.Logger.Error(b.options.Name+" ends because of an internal error; please report it", "panic", p.Value, "stack", string(p.Stack))
+	b.failed.Store(true)
+}

@@ -1,0 +1,26 @@
+package server
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/service/sys"
+)
+
+// startSys starts the topics below $SYS.
+func (s *Server) startSys(ctx context.Context) error {
+	o := sys.Options{Hub: s.hub, Version: s.options.Version, MQTT: s.mqtt.Stats(), Clients: s.mqtt.Count, Sockets: s.traffic.accepted.Load}
+	s.runServices(ctx, func(ctx context.Context) { sys.Run(ctx, o) })
+	return nil
+}
+
+// runServices runs each service on a goroutine of its own, with a context that ends when the server stops.
+func (s *Server) runServices(ctx context.Context, services ...func(context.Context)) {
+	ctx, cancel := context.WithCancel(ctx)
+	for _, run := range services {
+		s.running.Go(func() { run(ctx) }) // ends when ctx does
+	}
+	s.onStop(func() error {
+		cancel()
+		return nil
+	})
+}
