@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -26,20 +24,15 @@ func (s *Server) apply(w http.ResponseWriter, r *http.Request) error {
 	}
 	results, err := s.Management.Apply(r.Context(), callerOf(r), request.Owner, request.Changes, options)
 	if err != nil {
-		return unavailable(err)
+		return err
 	}
 	return answer(w, http.StatusOK, client.ApplyResponse{Incarnation: s.Hub.Incarnation(), Revision: s.Hub.Revision(), Results: results})
 }
 
 func applyOptions(r *http.Request) (hub.ApplyOptions, error) {
-	switch v := r.URL.Query().Get("dryRun"); v {
-	case "", "false":
-		return hub.ApplyOptions{}, nil
-	case "true":
-		return hub.ApplyOptions{DryRun: true}, nil
-	default:
-		return hub.ApplyOptions{}, failf(http.StatusBadRequest, "dryRun: %q is neither true nor false", v)
-	}
+	p := parametersOf(r)
+	o := hub.ApplyOptions{DryRun: p.flag("dryRun")}
+	return o, p.err
 }
 
 func (s *Server) readApply(r *http.Request) (client.ApplyRequest, error) {
@@ -56,14 +49,6 @@ func (s *Server) readApply(r *http.Request) (client.ApplyRequest, error) {
 	return request, nil
 }
 
-// unavailable converts an error that concerns no single change to an answer.
-func unavailable(err error) error {
-	if errors.Is(err, errcode.ErrClosed) || errcode.CodeOf(err) == errcode.Unavailable {
-		return failf(http.StatusServiceUnavailable, "%v", err)
-	}
-	return err
-}
-
 func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
 	kind, err := kindOf(r)
 	if err != nil {
@@ -73,7 +58,7 @@ func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.awaitNamedRevision(r); err != nil {
+	if _, err := s.awaitRevision(r, "revision"); err != nil {
 		return err
 	}
 	out := client.ObjectList{Incarnation: s.Hub.Incarnation()}
@@ -121,13 +106,13 @@ func bucketsOf(r *http.Request, kind object.Kind) (map[int]bool, error) {
 	return out, nil
 }
 
-// digest responds with the digests of all kinds, or those of the buckets of one.
+// digest responds with the digests of all kinds, or the digests of the buckets of one kind.
 func (s *Server) digest(w http.ResponseWriter, r *http.Request) error {
 	kind, err := kindOf(r)
 	if err != nil {
 		return err
 	}
-	if err := s.awaitNamedRevision(r); err != nil {
+	if _, err := s.awaitRevision(r, "revision"); err != nil {
 		return err
 	}
 	out := client.Digests{Incarnation: s.Hub.Incarnation()}

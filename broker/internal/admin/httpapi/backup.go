@@ -46,7 +46,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	}
 	image, err := s.Hub.Image()
 	if err != nil {
-		return unavailable(err)
+		return err
 	}
 	defer image.Close()
 	m.Files, m.Bytes = image.Files()+len(files), image.Bytes()

@@ -21,10 +21,6 @@ func isLocal(path string) bool {
 
 // serveLinearizably serves a request whose answer depends on the catalogue.
 func (s *Server) serveLinearizably(w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter)) {
-	if s.Hub.Member() == 0 {
-		serve(w)
-		return
-	}
 	if err := s.Hub.AwaitLease(r.Context()); err != nil {
 		s.refuse(w, r, err)
 		return

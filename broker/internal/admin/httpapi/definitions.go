@@ -80,7 +80,7 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 		return s.Hub.Apply(r.Context(), catalog.Anyone, changes, options)
 	})
 	if err != nil {
-		return unavailable(err)
+		return err
 	}
 	if usersBefore == 0 && imported.HasUsers() {
 		report.Translated = append(report.Translated, definitions.FirstUsers)

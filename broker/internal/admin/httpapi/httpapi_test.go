@@ -505,7 +505,7 @@ func TestOpenAPI(t *testing.T) {
 			documented = append(documented, fmt.Sprintf("%s %s %v open=%t", strings.ToUpper(method), path, names, open))
 		}
 	}
-	for _, rt := range new(Server).table() {
+	for _, rt := range newAPIWithoutUsers(t).table() {
 		served = append(served, fmt.Sprintf("%s %s %v open=%t", rt.method, rt.path, rt.query, rt.need == nothing))
 	}
 	slices.Sort(documented)

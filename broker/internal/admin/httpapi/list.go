@@ -122,13 +122,3 @@ func answerSlice[T any](w http.ResponseWriter, r *http.Request, items []T) error
 	}
 	return answerItems(w, []T{}, slices.Values(items))
 }
-
-// listObjects is Service.Objects without the hashes of passwords, which /v1 returns only in definitions.
-func (s *Server) listObjects(c *management.Caller, q management.Query) (management.List[object.Object], error) {
-	l, err := s.Management.Objects(c, q)
-	items := l.Items
-	l.Items = func(yield func(object.Object) bool) {
-		items(func(o object.Object) bool { return yield(management.WithoutPasswords(o)) })
-	}
-	return l, err
-}

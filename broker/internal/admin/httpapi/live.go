@@ -86,7 +86,7 @@ func (s *Server) safeToStop(w http.ResponseWriter, _ *http.Request) error {
 	if out.Draining && out.Connections > 0 {
 		out.Reasons = append(slices.Clip(out.Reasons), fmt.Sprintf("%d connections were asked to leave and are still open", out.Connections))
 	}
-	if v := s.Hub.Members(); v.Needs(s.Hub.Member()) {
+	if s.Management.Cluster.QuorumCritical() {
 		out.Reasons = append(slices.Clip(out.Reasons), "the other members have no quorum without this one: wait until all respond and make progress")
 	}
 	out.Safe = len(out.Reasons) == 0

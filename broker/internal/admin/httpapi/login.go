@@ -23,6 +23,16 @@ func callerOf(r *http.Request) *management.Caller {
 	return r.Context().Value(callerKey{}).(*management.Caller)
 }
 
+type localKey struct{}
+
+// WithLocalPeer returns the context of a connection whose requests need no login and are an administrator's. It is only for a
+// socket that can be opened by no user but the broker's own.
+func WithLocalPeer(ctx context.Context) context.Context {
+	return context.WithValue(ctx, localKey{}, true)
+}
+
+func hasLocalPeer(ctx context.Context) bool { return ctx.Value(localKey{}) != nil }
+
 // admit returns the request with its caller, if that has the tag of a route. The caller counts the request's memory until end.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request, n need) (_ *http.Request, end func(), err error) {
 	if n == nothing {

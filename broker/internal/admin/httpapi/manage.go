@@ -12,19 +12,20 @@ import (
 )
 
 // managementRoutes are the routes of package management, which decides what a caller with any tag may see and do. Names
-// are parameters or fields, never segments of a path: proxies and browsers rewrite those.
+// are parameters or fields, never segments of a path: proxies and browsers rewrite paths.
 func (s *Server) managementRoutes() []route {
 	const get, put, post, del = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
-	m, named, session := s.Management, []string{"vhost", "name"}, []string{"vhost", "clientID"}
+	m, h := s.Management, managed{s.Management}
+	named, session := []string{"vhost", "name"}, []string{"vhost", "clientID"}
 	return []route{
 		{post, loginPath, nothing, nil, s.login},
 		{get, loginPath, anyTag, nil, s.identity},
 		{del, loginPath, nothing, nil, s.logout},
-		{get, "/v1/status", anyTag, nil, call(s.status)},
-		{get, "/v1/history", anyTag, []string{"seconds"}, call(s.history)},
-		{get, membersPath, monitoring, nil, call(s.members)},
-		{put, membersPath, administrator, nil, call(withBody(orderBody, byTag, m.SetMembers))},
-		{post, membersPath + "/force", administrator, nil, call(withBody(orderBody, byTag, m.ForceNewCluster))},
+		{get, "/v1/status", anyTag, nil, call(h.status)},
+		{get, "/v1/history", anyTag, []string{"seconds"}, call(h.history)},
+		{get, membersPath, monitoring, nil, call(h.members)},
+		{put, membersPath, administrator, nil, call(withBody(orderBody, byTag, m.Cluster.SetMembers))},
+		{post, membersPath + "/force", administrator, nil, call(withBody(orderBody, byTag, m.Cluster.ForceNewCluster))},
 
 		listRoute("vhosts", m.VirtualHosts, "history"),
 		listRoute("queues", m.Queues, "sessions", "history"),
@@ -35,28 +36,28 @@ func (s *Server) managementRoutes() []route {
 		listRoute("consumers", m.Consumers, "queue", "connection", "sessions"),
 		listRoute("sessions", m.Sessions, "user"),
 		listRoute("retained", m.Retained, "filter", "truncate"),
-		listRoute("objects", s.listObjects, "kind"),
+		listRoute("objects", h.listObjects, "kind"),
 
-		{get, "/v1/queue", anyTag, named, call(s.queue)},
-		{put, "/v1/queue", anyTag, named, call(s.declareQueue)},
-		{del, "/v1/queue", anyTag, []string{"vhost", "name", "ifEmpty", "ifUnused"}, call(s.deleteQueue)},
-		{del, "/v1/queue/messages", anyTag, named, call(s.purge)},
-		{post, "/v1/queue/get", anyTag, nil, call(withBody(orderBody, auth.ActionRead, s.get))},
+		{get, "/v1/queue", anyTag, named, call(h.queue)},
+		{put, "/v1/queue", anyTag, named, call(h.declareQueue)},
+		{del, "/v1/queue", anyTag, []string{"vhost", "name", "ifEmpty", "ifUnused"}, call(h.deleteQueue)},
+		{del, "/v1/queue/messages", anyTag, named, call(h.purge)},
+		{post, "/v1/queue/get", anyTag, nil, call(withBody(orderBody, auth.ActionRead, h.get))},
 		{post, "/v1/queue/move", anyTag, nil, call(withBody(orderBody, auth.ActionRead, m.Move))},
-		{get, "/v1/exchange", anyTag, named, call(s.exchange)},
-		{put, "/v1/exchange", anyTag, named, call(s.declareExchange)},
-		{del, "/v1/exchange", anyTag, []string{"vhost", "name", "ifUnused"}, call(s.deleteExchange)},
-		{post, "/v1/bind", anyTag, []string{"vhost"}, call(s.bind)},
-		{post, "/v1/unbind", anyTag, []string{"vhost"}, call(s.unbind)},
-		{post, "/v1/route", anyTag, nil, call(withBody(ObjectBody, byTag, s.route))},
+		{get, "/v1/exchange", anyTag, named, call(h.exchange)},
+		{put, "/v1/exchange", anyTag, named, call(h.declareExchange)},
+		{del, "/v1/exchange", anyTag, []string{"vhost", "name", "ifUnused"}, call(h.deleteExchange)},
+		{post, "/v1/bind", anyTag, []string{"vhost"}, call(h.bind)},
+		{post, "/v1/unbind", anyTag, []string{"vhost"}, call(h.unbind)},
+		{post, "/v1/route", anyTag, nil, call(withBody(ObjectBody, byTag, h.route))},
 		{post, "/v1/publish", anyTag, nil, call(withBody(MessageBody, auth.ActionWrite, m.Publish))},
 		{post, "/v1/policy/preview", policymaker, nil, call(withBody(ObjectBody, byTag, m.PreviewPolicy))},
-		{get, "/v1/connection", anyTag, []string{"id"}, call(s.connection)},
-		{del, "/v1/connection", administrator, []string{"id", "reason"}, call(s.closeConnection)},
-		{del, "/v1/connections", administrator, []string{"id", "vhost", "user", "name", "all", "reason"}, call(s.closeConnections)},
-		{get, "/v1/session", anyTag, session, call(s.session)},
-		{del, "/v1/session", anyTag, session, call(s.endSession)},
-		{del, "/v1/retained", anyTag, []string{"vhost", "filter"}, call(s.deleteRetained)},
+		{get, "/v1/connection", anyTag, []string{"id"}, call(h.connection)},
+		{del, "/v1/connection", administrator, []string{"id", "reason"}, call(h.closeConnection)},
+		{del, "/v1/connections", administrator, []string{"id", "vhost", "user", "name", "all", "reason"}, call(h.closeConnections)},
+		{get, "/v1/session", anyTag, session, call(h.session)},
+		{del, "/v1/session", anyTag, session, call(h.endSession)},
+		{del, "/v1/retained", anyTag, []string{"vhost", "filter"}, call(h.deleteRetained)},
 		{get, "/v1/subscribe", anyTag, []string{"vhost", "filter", "truncate"}, s.subscribe},
 	}
 }
@@ -111,121 +112,136 @@ func withBody[In, Out any](limit BodyLimit, right auth.Action, fn func(context.C
 	}
 }
 
-func (s *Server) status(r *request) (client.Status, error) { return s.Management.Status(r.caller) }
+// managed has the handlers that only translate a request into a call of the service.
+type managed struct{ service *management.Service }
+
+func (h managed) status(r *request) (client.Status, error) { return h.service.Status(r.caller) }
 
 const membersPath = "/v1/members"
 
-func (s *Server) members(r *request) (client.Members, error) { return s.Management.Members(r.caller) }
+func (h managed) members(r *request) (client.Members, error) {
+	return h.service.Cluster.Members(r.caller)
+}
 
-func (s *Server) history(r *request) (client.History, error) {
+func (h managed) history(r *request) (client.History, error) {
 	period := time.Duration(r.number("seconds")) * time.Second
 	if r.err != nil {
 		return client.History{}, r.err
 	}
-	return s.Management.History(r.caller, period)
+	return h.service.History(r.caller, period)
 }
 
-func (s *Server) queue(r *request) (client.QueueDetails, error) {
-	return s.Management.Queue(r.caller, r.vhost(), r.name())
+func (h managed) queue(r *request) (client.QueueDetails, error) {
+	return h.service.Queue(r.caller, r.vhost(), r.name())
 }
 
-func (s *Server) declareQueue(r *request) (client.Declared, error) {
+func (h managed) declareQueue(r *request) (client.Declared, error) {
 	var spec object.QueueSpec
 	if err := r.read(ObjectBody, auth.ActionConfigure, &spec); err != nil {
 		return client.Declared{}, err
 	}
-	return s.Management.DeclareQueue(r.context(), r.caller, r.vhost(), r.name(), spec)
+	return h.service.DeclareQueue(r.context(), r.caller, r.vhost(), r.name(), spec)
 }
 
-func (s *Server) deleteQueue(r *request) (client.Removed, error) {
+func (h managed) deleteQueue(r *request) (client.Removed, error) {
 	on := client.Conditions{IfEmpty: r.flag("ifEmpty"), IfUnused: r.flag("ifUnused")}
 	if r.err != nil {
 		return client.Removed{}, r.err
 	}
-	return s.Management.DeleteQueue(r.context(), r.caller, r.vhost(), r.name(), on)
+	return h.service.DeleteQueue(r.context(), r.caller, r.vhost(), r.name(), on)
 }
 
-func (s *Server) purge(r *request) (client.Removed, error) {
-	return s.Management.Purge(r.caller, r.vhost(), r.name())
+func (h managed) purge(r *request) (client.Removed, error) {
+	return h.service.Purge(r.caller, r.vhost(), r.name())
 }
 
-func (s *Server) get(ctx context.Context, c *management.Caller, r client.GetRequest) (client.Messages, error) {
-	messages, err := s.Management.Get(ctx, c, r)
+func (h managed) get(ctx context.Context, c *management.Caller, r client.GetRequest) (client.Messages, error) {
+	messages, err := h.service.Get(ctx, c, r)
 	return client.Messages{Messages: messages}, err
 }
 
-func (s *Server) exchange(r *request) (client.Exchange, error) {
-	return s.Management.Exchange(r.caller, r.vhost(), r.name())
+func (h managed) exchange(r *request) (client.Exchange, error) {
+	return h.service.Exchange(r.caller, r.vhost(), r.name())
 }
 
-func (s *Server) declareExchange(r *request) (client.Declared, error) {
+func (h managed) declareExchange(r *request) (client.Declared, error) {
 	var spec object.ExchangeSpec
 	if err := r.read(ObjectBody, auth.ActionConfigure, &spec); err != nil {
 		return client.Declared{}, err
 	}
-	return s.Management.DeclareExchange(r.context(), r.caller, r.vhost(), r.name(), spec)
+	return h.service.DeclareExchange(r.context(), r.caller, r.vhost(), r.name(), spec)
 }
 
-func (s *Server) deleteExchange(r *request) (done, error) {
+func (h managed) deleteExchange(r *request) (done, error) {
 	ifUnused := r.flag("ifUnused")
 	if r.err != nil {
 		return done{}, r.err
 	}
-	return done{}, s.Management.DeleteExchange(r.context(), r.caller, r.vhost(), r.name(), ifUnused)
+	return done{}, h.service.DeleteExchange(r.context(), r.caller, r.vhost(), r.name(), ifUnused)
 }
 
-func (s *Server) bind(r *request) (client.Declared, error) {
+func (h managed) bind(r *request) (client.Declared, error) {
 	var spec object.BindingSpec
 	if err := r.read(ObjectBody, auth.ActionWrite, &spec); err != nil {
 		return client.Declared{}, err
 	}
-	return s.Management.Bind(r.context(), r.caller, r.vhost(), spec)
+	return h.service.Bind(r.context(), r.caller, r.vhost(), spec)
 }
 
-func (s *Server) unbind(r *request) (done, error) {
+func (h managed) unbind(r *request) (done, error) {
 	var spec object.BindingSpec
 	if err := r.read(ObjectBody, auth.ActionWrite, &spec); err != nil {
 		return done{}, err
 	}
-	return done{}, s.Management.Unbind(r.context(), r.caller, r.vhost(), spec)
+	return done{}, h.service.Unbind(r.context(), r.caller, r.vhost(), spec)
 }
 
-func (s *Server) route(_ context.Context, c *management.Caller, r client.RouteRequest) (client.Route, error) {
-	return s.Management.Route(c, r)
+func (h managed) route(_ context.Context, c *management.Caller, r client.RouteRequest) (client.Route, error) {
+	return h.service.Route(c, r)
 }
 
-func (s *Server) connection(r *request) (client.Connection, error) {
+func (h managed) connection(r *request) (client.Connection, error) {
 	id := r.id("id")
 	if r.err != nil {
 		return client.Connection{}, r.err
 	}
-	return s.Management.Connection(r.caller, id)
+	return h.service.Connection(r.caller, id)
 }
 
-func (s *Server) closeConnection(r *request) (done, error) {
+func (h managed) closeConnection(r *request) (done, error) {
 	id := r.id("id")
 	if r.err != nil {
 		return done{}, r.err
 	}
-	return done{}, s.Management.CloseConnection(r.context(), r.caller, id, r.Get("reason"))
+	return done{}, h.service.CloseConnection(r.context(), r.caller, id, r.Get("reason"))
 }
 
-func (s *Server) closeConnections(r *request) (client.Closed, error) {
+func (h managed) closeConnections(r *request) (client.Closed, error) {
 	which := client.ConnectionSelector{ID: r.id("id"), VirtualHost: r.Get("vhost"), User: r.Get("user"), Name: r.Get("name"), All: r.flag("all")}
 	if r.err != nil {
 		return client.Closed{}, r.err
 	}
-	return s.Management.CloseConnections(r.context(), r.caller, which, r.Get("reason"))
+	return h.service.CloseConnections(r.context(), r.caller, which, r.Get("reason"))
 }
 
-func (s *Server) session(r *request) (client.Session, error) {
-	return s.Management.Session(r.caller, r.vhost(), r.Get("clientID"))
+func (h managed) session(r *request) (client.Session, error) {
+	return h.service.Session(r.caller, r.vhost(), r.Get("clientID"))
 }
 
-func (s *Server) endSession(r *request) (done, error) {
-	return done{}, s.Management.EndSession(r.context(), r.caller, r.vhost(), r.Get("clientID"))
+func (h managed) endSession(r *request) (done, error) {
+	return done{}, h.service.EndSession(r.context(), r.caller, r.vhost(), r.Get("clientID"))
 }
 
-func (s *Server) deleteRetained(r *request) (client.Removed, error) {
-	return s.Management.DeleteRetained(r.context(), r.caller, r.vhost(), r.Get("filter"))
+func (h managed) deleteRetained(r *request) (client.Removed, error) {
+	return h.service.DeleteRetained(r.context(), r.caller, r.vhost(), r.Get("filter"))
+}
+
+// listObjects is Service.Objects without the hashes of passwords, which /v1 returns only in definitions.
+func (h managed) listObjects(c *management.Caller, q management.Query) (management.List[object.Object], error) {
+	l, err := h.service.Objects(c, q)
+	items := l.Items
+	l.Items = func(yield func(object.Object) bool) {
+		items(func(o object.Object) bool { return yield(management.WithoutPasswords(o)) })
+	}
+	return l, err
 }

@@ -58,18 +58,14 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// since reads the revision after which the watch begins, the present one if the request has none, and refuses one at which
+// since reads the revision after which the watch begins, the present revision if the request has none. It refuses a revision at which
 // the broker cannot begin.
 func (s *Server) since(r *http.Request) (uint64, error) {
-	raw := r.URL.Query().Get("since")
-	if raw == "" {
+	if r.URL.Query().Get("since") == "" {
 		return s.Hub.Revision(), nil
 	}
-	since, err := strconv.ParseUint(raw, 10, 64)
+	since, err := s.awaitRevision(r, "since")
 	if err != nil {
-		return 0, failf(http.StatusBadRequest, "since: %q is not a revision", raw)
-	}
-	if err := s.awaitRevision(r, since); err != nil {
 		return 0, err
 	}
 	done, cancel := context.WithCancel(r.Context())
@@ -78,33 +74,27 @@ func (s *Server) since(r *http.Request) (uint64, error) {
 		if errors.Is(err, hub.ErrCompacted) {
 			return 0, failf(http.StatusGone, "changes after revision %d are not kept any more: list the objects and watch from there", since)
 		}
-		return 0, unavailable(err)
+		return 0, err
 	}
 	return since, nil
 }
 
-// awaitRevision refuses a revision that the broker does not have. A member of a cluster may just be behind, and waits a moment.
-func (s *Server) awaitRevision(r *http.Request, revision uint64) error {
-	switch has, err := s.Hub.AwaitRevision(r.Context(), revision); {
-	case err != nil:
-		return unavailable(err)
-	case !has:
-		return failf(http.StatusGone, "revision %d is newer than this broker's %d: its data was replaced; list the objects and watch from there", revision, s.Hub.Revision())
-	}
-	return nil
-}
-
-// awaitNamedRevision is awaitRevision for the parameter revision, which may be missing.
-func (s *Server) awaitNamedRevision(r *http.Request) error {
-	raw := r.URL.Query().Get("revision")
+// awaitRevision returns the revision in a parameter, zero if that is missing. It refuses a revision that the broker does not have. A
+// member of a cluster may just be behind, and waits a moment.
+func (s *Server) awaitRevision(r *http.Request, parameter string) (uint64, error) {
+	raw := r.URL.Query().Get(parameter)
 	if raw == "" {
-		return nil
+		return 0, nil
 	}
 	revision, err := strconv.ParseUint(raw, 10, 64)
 	if err != nil {
-		return failf(http.StatusBadRequest, "revision: %q is not a revision", raw)
+		return 0, failf(http.StatusBadRequest, "%s: %q is not a revision", parameter, raw)
 	}
-	return s.awaitRevision(r, revision)
+	has, err := s.Hub.AwaitRevision(r.Context(), revision)
+	if err == nil && !has {
+		err = failf(http.StatusGone, "revision %d is newer than this broker's %d: its data was replaced; list the objects and watch from there", revision, s.Hub.Revision())
+	}
+	return revision, err
 }
 
 // changes waits for changes until a bookmark is due.

@@ -18,18 +18,18 @@ type census struct {
 	hosts map[string]*client.Totals
 }
 
-// maxExactCensus is the size up to which every request takes a census of its own. Larger brokers share the sampler's.
+// maxExactCensus is the size up to which every request takes a census of its own. Larger brokers share the sampler's census.
 const maxExactCensus = 2000
 
 // censuses has the latest census.
 type censuses struct {
-	mu     sync.Mutex             // held while one is taken
+	mu     sync.Mutex             // held while a census is taken
 	latest atomic.Pointer[census] // stored under mu; nil before the first
 }
 
 // census returns the current totals; a large broker's totals may be as old as maxAge. A stuck broker has only the last totals: a
 // census would wait for its locks, and keep the status from showing the problem.
-func (s *Service) census(maxAge time.Duration) *census {
+func (s *sampler) census(maxAge time.Duration) *census {
 	if s.stuck() {
 		return cmp.Or(s.censuses.latest.Load(), new(census))
 	}
@@ -41,10 +41,10 @@ func (s *Service) census(maxAge time.Duration) *census {
 	return s.censuses.latest.Load()
 }
 
-func (s *Service) stuck() bool { return s.options.Stuck != nil && s.options.Stuck() }
+func (s *sampler) stuck() bool { return s.options.Stuck != nil && s.options.Stuck() }
 
 // takeCensusLocked takes a census, and shows its queues and connections to the caller.
-func (s *Service) takeCensusLocked(onQueue func(*hub.Queue, *hub.QueueMetrics), onConnection func(endpoint.Summary)) {
+func (s *sampler) takeCensusLocked(onQueue func(*hub.Queue, *hub.QueueMetrics), onConnection func(endpoint.Summary)) {
 	c := &census{at: time.Now(), hosts: make(map[string]*client.Totals)}
 	var queues []*hub.Queue
 	var m hub.QueueMetrics

@@ -58,16 +58,16 @@ func (s *Service) close(ctx context.Context, c *Caller, which client.ConnectionS
 		return client.Closed{}, errcode.Errorf(errcode.Invalid, "reason must be UTF-8 without NUL")
 	}
 	reason = cmp.Or(strings.ToValidUTF8(reason[:min(len(reason), maxReason)], ""), endpoint.ErrForced.Error())
-	return s.closeEverywhere(ctx, closeRequest{Close: which, Reason: reason, By: c.User()})
+	return s.Cluster.closeEverywhere(ctx, closeRequest{Close: which, Reason: reason, By: c.User()})
 }
 
-func (s *Service) closeEverywhere(ctx context.Context, r closeRequest) (client.Closed, error) {
-	closed := s.closeHere(r)
+func (cl *Cluster) closeEverywhere(ctx context.Context, r closeRequest) (client.Closed, error) {
+	closed := cl.closeHere(r)
 	if r.Close.ID != 0 && closed.Connections > 0 {
 		return closed, nil
 	}
 	request, _ := json.Marshal(r)
-	responses, err := s.hub.AskPeers(ctx, request)
+	responses, err := cl.hub.AskPeers(ctx, request)
 	for _, response := range responses {
 		var there client.Closed
 		if json.Unmarshal(response, &there) == nil {
@@ -80,16 +80,16 @@ func (s *Service) closeEverywhere(ctx context.Context, r closeRequest) (client.C
 	return closed, nil
 }
 
-func (s *Service) closeHere(r closeRequest) (closed client.Closed) {
+func (cl *Cluster) closeHere(r closeRequest) (closed client.Closed) {
 	w := r.Close
 	if !selectsAny(w) {
 		return closed
 	}
-	for _, conn := range s.options.Connections() {
+	for _, conn := range cl.options.Connections() {
 		is := conn.Summary()
 		if selects(w.ID, is.ID) && selects(w.VirtualHost, is.VirtualHost) && selects(w.User, is.User) && (w.Name == "" || w.Name == conn.Describe().Name) {
 			conn.Stop(endpoint.Forced(r.Reason))
-			s.options.Logger.Info("connection closed", "by", r.By, "connection", is.ID, "user", is.User, "reason", r.Reason)
+			cl.options.Logger.Info("connection closed", "by", r.By, "connection", is.ID, "user", is.User, "reason", r.Reason)
 			closed.Connections++
 		}
 	}

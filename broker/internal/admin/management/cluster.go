@@ -36,7 +36,7 @@ type NodeStatus struct {
 // A report is the response of a peer to peerRequest.Report, as JSON.
 type report struct {
 	NodeStatus
-	Clients map[string]clients `json:"clients"` // by virtual host, of those that have any
+	Clients map[string]clients `json:"clients"` // by virtual host; only hosts with clients
 }
 
 type clients struct {
@@ -53,18 +53,18 @@ type reports struct {
 	counted map[string]client.Counters
 }
 
-// ClusterName returns the global parameter with the name of the cluster. Without one, the cluster is named after its first node.
-func (s *Service) ClusterName() string {
-	if o, ok := s.hub.Object(object.Key{Kind: object.KindGlobalParameter, Name: object.ClusterName}); ok {
+// Name returns the global parameter with the name of the cluster. Without it, the cluster is named after its first node.
+func (cl *Cluster) Name() string {
+	if o, ok := cl.hub.Object(object.Key{Kind: object.KindGlobalParameter, Name: object.ClusterName}); ok {
 		var name string
 		if spec, err := object.Decode[object.GlobalParameterSpec](o); err == nil && json.Unmarshal(spec.Value, &name) == nil {
 			return name
 		}
 	}
-	if all, _ := s.hub.MemberNodes(); len(all) > 0 {
+	if all, _ := cl.hub.MemberNodes(); len(all) > 0 {
 		return slices.Min(all)
 	}
-	return s.options.Name
+	return cl.options.Name
 }
 
 // ClusterStatus is Status for all nodes. It needs no quorum, and omits the clients of a node that does not respond.
@@ -78,7 +78,7 @@ func (s *Service) ClusterStatus(ctx context.Context, c *Caller) (ClusterStatus, 
 		return ClusterStatus{}, err
 	}
 	out := ClusterStatus{Status: own}
-	peers, counted := s.peerReports(ctx)
+	peers, counted := s.Cluster.peerReports(ctx)
 	for i := range peers {
 		peers[i].addClientsTo(&out.Totals, hosts)
 	}
@@ -106,7 +106,7 @@ func (r *report) addClientsTo(t *client.Totals, hosts []*hub.VirtualHost) {
 	}
 }
 
-// addCounts adds the counts of a peer, except those that every member counts for its own replica.
+// addCounts adds the counts of a peer, except the counts that every member counts for its own replica.
 func addCounts[N uint64 | float64](sum *client.Counts[N], peer client.Counts[N]) {
 	peer.QueuesCreated, peer.QueuesDeleted = 0, 0
 	more := fieldsOf(&peer)
@@ -116,29 +116,26 @@ func addCounts[N uint64 | float64](sum *client.Counts[N], peer client.Counts[N])
 }
 
 // peerReports returns the reports of the peers that respond, and the last counters of all.
-func (s *Service) peerReports(ctx context.Context) ([]report, []client.Counters) {
-	if s.hub.Member() == 0 {
-		return nil, nil
-	}
-	r := &s.reports
+func (cl *Cluster) peerReports(ctx context.Context) ([]report, []client.Counters) {
+	r := &cl.reports
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.at) >= maxReportAge {
-		members, _ := s.hub.MemberNodes()
-		r.takeLocked(s.askForReports(ctx), members)
+		members, _ := cl.hub.MemberNodes()
+		r.takeLocked(cl.askForReports(ctx), members)
 	}
 	return r.latest, slices.Collect(maps.Values(r.counted))
 }
 
 // askForReports returns the responses of the peers. A node that cannot serve does not wait for them: its own state is urgent then.
-func (s *Service) askForReports(ctx context.Context) [][]byte {
-	if _, err := s.hub.Outage(); err != nil {
+func (cl *Cluster) askForReports(ctx context.Context) [][]byte {
+	if _, err := cl.hub.Outage(); err != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout) // other requests use the result
 	defer cancel()
 	request, _ := json.Marshal(peerRequest{Report: true})
-	responses, _ := s.hub.AskPeers(ctx, request) // a silent member is only missing
+	responses, _ := cl.hub.AskPeers(ctx, request) // a silent member is only missing
 	return responses
 }
 
@@ -161,7 +158,7 @@ func (s *Service) report() report {
 	status, _ := s.Status(Observer()) // it has the tag
 	status.Totals = client.Totals{}
 	r := report{NodeStatus: NodeStatus{status, s.options.Draining()}, Clients: make(map[string]clients)}
-	for name, t := range s.census(maxCensusAge).hosts {
+	for name, t := range s.sampler.census(maxCensusAge).hosts {
 		if t.Connections > 0 {
 			r.Clients[name] = clients{t.Connections, t.Channels}
 		}
@@ -184,7 +181,7 @@ func (s *Service) ServePeers(ctx context.Context) {
 		case r.Report:
 			response, _ = json.Marshal(s.report())
 		default:
-			response, _ = json.Marshal(s.closeHere(r.closeRequest))
+			response, _ = json.Marshal(s.Cluster.closeHere(r.closeRequest))
 		}
 		return response
 	})

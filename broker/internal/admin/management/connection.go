@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -64,8 +65,8 @@ func (s *Service) Connections(c *Caller, q Query) (List[client.Connection], erro
 			"channels":      func(r row) float64 { return float64(r.Summary().Channels) },
 			"receivedBytes": func(r row) float64 { return float64(r.Summary().Received) },
 			"sentBytes":     func(r row) float64 { return float64(r.Summary().Sent) },
-			"receiveRate":   func(r row) float64 { rate, _ := s.tracks.ofConnection(r.id); return rate },
-			"sendRate":      func(r row) float64 { _, rate := s.tracks.ofConnection(r.id); return rate },
+			"receiveRate":   func(r row) float64 { rate, _ := s.sampler.tracks.ofConnection(r.id); return rate },
+			"sendRate":      func(r row) float64 { _, rate := s.sampler.tracks.ofConnection(r.id); return rate },
 		},
 		item: func(r row) client.Connection { return s.describeConnection(r) },
 	}
@@ -74,7 +75,7 @@ func (s *Service) Connections(c *Caller, q Query) (List[client.Connection], erro
 
 func (s *Service) describeConnection(conn endpoint.Inspectable) client.Connection {
 	d := conn.Describe()
-	d.ReceiveRate, d.SendRate = s.tracks.ofConnection(d.ID)
+	d.ReceiveRate, d.SendRate = s.sampler.tracks.ofConnection(d.ID)
 	return d
 }
 
@@ -208,18 +209,18 @@ func (s *Service) listConsumers(c *Caller, queues []*hub.Queue, q Query) (List[c
 			"connection": func(r row) float64 { return float64(r.Origin) },
 			"unacked":    func(r row) float64 { return float64(r.Unsettled) },
 		},
-		item:     func(r row) client.Consumer { return s.describeConsumer(r, connections[r.Origin]) },
+		item:     func(r row) client.Consumer { return describeConsumer(s.hub.Limits(), r, connections[r.Origin]) },
 		rowBytes: unsafe.Sizeof(hub.ConsumerInfo{}),
 	}
 	return t.list(c, rows, q)
 }
 
-func (s *Service) describeConsumer(r consumerRow, conn endpoint.Inspectable) client.Consumer {
+func describeConsumer(limits *config.Limits, r consumerRow, conn endpoint.Inspectable) client.Consumer {
 	out := client.Consumer{
 		VirtualHost: r.queue.VirtualHost(), Queue: r.queue.Name(), Tag: r.Tag, Connection: r.Origin, Channel: int(r.Channel),
 		AckRequired: !r.NoAck, Exclusive: r.Exclusive, Active: !r.Standby, Priority: r.Priority, Unacked: r.Unsettled,
 	}
-	if r.Limit < s.hub.Limits().UnackedPerChannel {
+	if r.Limit < limits.UnackedPerChannel {
 		out.Prefetch = r.Limit
 	}
 	if r.Credited {

@@ -17,10 +17,12 @@ type counters struct {
 
 // Counters returns the broker's events since its start. It reads no queue and no connection, and is for metrics: the
 // caller decides who may see them.
-func (s *Service) Counters() client.Counters {
+func (s *Service) Counters() client.Counters { return s.sampler.readCounters() }
+
+func (s *sampler) readCounters() client.Counters {
 	t := s.hub.Stats()
 	m, churn := &t.Messages, &t.Churn
-	c := client.Counters{Received: t.Published.Load(), Delivered: t.Delivered.Load()} // before those that are subtracted: see stats.Messages
+	c := client.Counters{Received: t.Published.Load(), Delivered: t.Delivered.Load()} // before the counts that are subtracted: see counters.Messages
 	copies := m.Copies.Load()
 	c.UnroutableDropped, c.UnroutableReturned = m.Unroutable.Load(), m.Returned.Load()
 	c.DeliveredManualAck = m.DeliveredToAck.Load()

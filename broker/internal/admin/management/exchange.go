@@ -122,6 +122,6 @@ func (s *Service) DeleteExchange(ctx context.Context, c *Caller, vhost, name str
 	if err := v.DeleteExchange(ctx, access, name, ifUnused); err != nil {
 		return err
 	}
-	s.logAction(c, "exchange deleted", "vhost", v.Name(), "exchange", name)
+	s.options.logAction(c, "exchange deleted", "vhost", v.Name(), "exchange", name)
 	return nil
 }

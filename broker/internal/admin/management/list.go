@@ -75,7 +75,7 @@ func (t *table[R, T]) list(c *Caller, rows []R, q Query) (List[T], error) {
 
 // entries returns the rows that match the name of a query.
 func (t *table[R, T]) entries(rows []R, q Query) ([]entry[R], error) {
-	matches, err := matcherOf(q)
+	matches, err := NameFilter(q)
 	if err != nil {
 		return nil, err
 	}
@@ -167,8 +167,8 @@ func partition[E any](s []E, k int, compare func(a, b *E) int) {
 	}
 }
 
-// matcherOf returns the filter of a query's name.
-func matcherOf(q Query) (func(string) bool, error) {
+// NameFilter returns a function that reports whether a name matches Query.Name.
+func NameFilter(q Query) (func(string) bool, error) {
 	if !q.Regex {
 		part := strings.ToLower(q.Name)
 		return func(name string) bool { return strings.Contains(strings.ToLower(name), part) }, nil

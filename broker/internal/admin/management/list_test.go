@@ -110,8 +110,8 @@ func BenchmarkQueues(b *testing.B) {
 			}
 		}
 	}
-	b.Run("idle sample", sampleWith(f.sampleQueues))
-	b.Run("sample", sampleWith(f.sampleAll))
+	b.Run("idle sample", sampleWith(f.sampler.sampleQueues))
+	b.Run("sample", sampleWith(f.sampler.sampleAll))
 	b.Run("status", func(b *testing.B) {
 		for b.Loop() {
 			must(f.Status(f.root))

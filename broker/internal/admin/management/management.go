@@ -8,7 +8,6 @@ package management
 
 import (
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -21,7 +20,7 @@ type Options struct {
 	Hub     *hub.Hub
 	Logger  *slog.Logger
 	Version string
-	// Name is that of the node.
+	// Name is the node's name.
 	Name string
 	// Connections returns the authenticated connections of all protocols, in any order.
 	Connections func() []endpoint.Inspectable
@@ -41,21 +40,15 @@ type Options struct {
 
 // A Service manages one broker. Its methods are safe for concurrent use. Rates and history need a call of Run.
 type Service struct {
-	options Options
+	Cluster *Cluster
+
+	options *Options
 	hub     *hub.Hub
 	started time.Time
-
-	lastUse atomic.Int64  // of the latest request, in nanoseconds since 1970; zero before the first
-	wake    chan struct{} // has room for one: management has come into use
-
-	censuses censuses
-	counters counters
-	series   series
-	tracks   tracks
-	reports  reports
-	logins   logins
-	shares   shares
-	views    chan struct{} // a slot for each live view
+	sampler *sampler
+	logins  logins
+	shares  shares
+	views   chan struct{} // a slot for each live view
 }
 
 // New returns the service of a hub.
@@ -72,7 +65,10 @@ func New(o Options) *Service {
 	if o.Draining == nil {
 		o.Draining = func() bool { return false }
 	}
-	return &Service{options: o, hub: o.Hub, started: time.Now(), wake: make(chan struct{}, 1), views: make(chan struct{}, maxLiveViews)}
+	return &Service{
+		Cluster: &Cluster{options: &o, hub: o.Hub}, sampler: &sampler{options: &o, hub: o.Hub, wake: make(chan struct{}, 1)},
+		options: &o, hub: o.Hub, started: time.Now(), views: make(chan struct{}, maxLiveViews),
+	}
 }
 
 // enter begins a request: it checks the caller's tag, and keeps the sampling of single objects running.
@@ -81,12 +77,12 @@ func (s *Service) enter(c *Caller, t Tag) error {
 		return err
 	}
 	if c.access != nil {
-		s.markUse(time.Now())
+		s.sampler.markUse(time.Now())
 	}
 	return nil
 }
 
 // logAction records who has removed something.
-func (s *Service) logAction(c *Caller, action string, attrs ...any) {
-	s.options.Logger.Info(action, append([]any{"by", c.User()}, attrs...)...)
+func (o *Options) logAction(c *Caller, action string, attrs ...any) {
+	o.Logger.Info(action, append([]any{"by", c.User()}, attrs...)...)
 }

@@ -9,10 +9,18 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
+
+// A Cluster manages the members of a broker's cluster, and asks them for their part of a request.
+type Cluster struct {
+	options *Options
+	hub     *hub.Hub
+	reports reports
+}
 
 var errSingleNode = errcode.Errorf(errcode.Precondition, "this node is not a member of a cluster: start it with a peer listener (--listen peer://HOST:PORT)")
 
@@ -20,61 +28,61 @@ var errSingleNode = errcode.Errorf(errcode.Precondition, "this node is not a mem
 const wishTimeout = 15 * time.Second
 
 // Members returns the members of the cluster. It needs no quorum.
-func (s *Service) Members(c *Caller) (client.Members, error) {
-	if err := s.enterCluster(c, Monitoring); err != nil {
+func (cl *Cluster) Members(c *Caller) (client.Members, error) {
+	if err := cl.enter(c, Monitoring); err != nil {
 		return client.Members{}, err
 	}
-	return s.members(s.hub.Members()), nil
+	return cl.members(cl.hub.Members()), nil
 }
 
 // QuorumCritical reports whether the other members have no quorum without this node. A single node has no others.
-func (s *Service) QuorumCritical() bool {
-	v := s.hub.Members()
-	return v.Needs(s.hub.Member())
+func (cl *Cluster) QuorumCritical() bool {
+	v := cl.hub.Members()
+	return v.Needs(cl.hub.Member())
 }
 
-func (s *Service) enterCluster(c *Caller, t Tag) error {
+func (cl *Cluster) enter(c *Caller, t Tag) error {
 	if err := c.Require(t); err != nil {
 		return err
 	}
-	if s.hub.Member() == 0 {
+	if cl.hub.Member() == 0 {
 		return errSingleNode
 	}
 	return nil
 }
 
-func (s *Service) members(v membership.View) client.Members {
-	own, _ := v.Roster.Member(s.hub.Member())
-	out := client.Members{Cluster: s.hub.Incarnation(), Node: own.Name, Settled: v.Settled(), Members: []client.Member{}}
-	holders := s.hub.LeaseHolders() // without a quorum the log cannot record that a lease has ended
-	if _, err := s.hub.Outage(); err != nil {
+func (cl *Cluster) members(v membership.View) client.Members {
+	own, _ := v.Roster.Member(cl.hub.Member())
+	out := client.Members{Cluster: cl.hub.Incarnation(), Node: own.Name, Settled: v.Settled(), Members: []client.Member{}}
+	holders := cl.hub.LeaseHolders() // without a quorum the log cannot record that a lease has ended
+	if _, err := cl.hub.Outage(); err != nil {
 		holders = slices.DeleteFunc(holders, func(m uint64) bool { return m == own.Number })
 	}
-	clients := s.hub.Usage().ByPeer(quota.Key{Kind: quota.Clients})
-	clients[own.Number] = s.hub.Usage().Here(quota.Key{Kind: quota.Clients})
+	clients := cl.hub.Usage().ByPeer(quota.Key{Kind: quota.Clients})
+	clients[own.Number] = cl.hub.Usage().Here(quota.Key{Kind: quota.Clients})
 	for _, p := range v.Progress() {
 		m := client.Member{
 			Name: p.Name, Address: p.Address, Number: p.Member, State: string(p.State), Responds: p.Responds,
-			Lease: p.Responds && slices.Contains(holders, p.Member), Leads: append([]int{}, p.Leads...), LagBytes: p.LagBytes, Obstacle: s.obstacle(&v, p),
+			Lease: p.Responds && slices.Contains(holders, p.Member), Leads: append([]int{}, p.Leads...), LagBytes: p.LagBytes, Obstacle: cl.obstacle(&v, p),
 			DiskFull: p.Full, Stuck: p.Stuck,
 		}
 		if p.Responds {
-			m.Version, m.Clients = s.versionOf(p.Member), int64(clients[p.Member])
+			m.Version, m.Clients = cl.versionOf(p.Member), int64(clients[p.Member])
 		}
 		out.Members = append(out.Members, m)
 	}
 	return out
 }
 
-func (s *Service) versionOf(member uint64) string {
-	if member == s.hub.Member() {
-		return s.options.Version
+func (cl *Cluster) versionOf(member uint64) string {
+	if member == cl.hub.Member() {
+		return cl.options.Version
 	}
-	return s.hub.Usage().Version(member)
+	return cl.hub.Usage().Version(member)
 }
 
-// obstacle returns why a node is not a voter that responds and makes progress; it is empty if it is one, or leaves.
-func (s *Service) obstacle(v *membership.View, p membership.Progress) string {
+// obstacle returns why a node is not a voter that responds and makes progress; it is empty for such a voter, and for a node that leaves.
+func (cl *Cluster) obstacle(v *membership.View, p membership.Progress) string {
 	switch {
 	case p.Stuck:
 		return "it is stuck: see its log, and restart it"
@@ -83,7 +91,7 @@ func (s *Service) obstacle(v *membership.View, p membership.Progress) string {
 	case p.State == membership.Leaving, p.State == membership.Voter && p.Responds:
 		return ""
 	case !p.Responds:
-		return s.absence(v, p.Seat)
+		return cl.absence(v, p.Seat)
 	case v.Roster.Voters() == nil:
 		return "the copy begins when all new nodes have responded"
 	case p.CaughtUp < v.Groups:
@@ -93,7 +101,7 @@ func (s *Service) obstacle(v *membership.View, p membership.Progress) string {
 }
 
 // absence returns why no member responds for a seat.
-func (s *Service) absence(v *membership.View, seat membership.Seat) string {
+func (cl *Cluster) absence(v *membership.View, seat membership.Seat) string {
 	if i := slices.IndexFunc(v.Applicants, func(a membership.Applicant) bool { return a.Address == seat.Address }); i >= 0 {
 		switch {
 		case v.Applicants[i].Supports < v.Roster.Level:
@@ -103,47 +111,47 @@ func (s *Service) absence(v *membership.View, seat membership.Seat) string {
 		}
 		return "is joining"
 	}
-	if err := s.options.Reach(seat.Address); err != nil {
+	if err := cl.options.Reach(seat.Address); err != nil {
 		return err.Error()
 	}
 	return "does not respond"
 }
 
 // SetMembers sets which nodes should be the members, and returns the members when this node has begun to act on that.
-func (s *Service) SetMembers(ctx context.Context, c *Caller, wanted client.WantedMembers) (client.Members, error) {
-	if err := s.enterCluster(c, Administrator); err != nil {
+func (cl *Cluster) SetMembers(ctx context.Context, c *Caller, wanted client.WantedMembers) (client.Members, error) {
+	if err := cl.enter(c, Administrator); err != nil {
 		return client.Members{}, err
 	}
 	seats, err := seatsOf(wanted.Members)
 	if err != nil {
 		return client.Members{}, errcode.Errorf(errcode.Invalid, "cannot change the members: %v", err)
 	}
-	before := s.hub.Members()
+	before := cl.hub.Members()
 	if err := before.CheckWish(seats); err != nil {
 		return client.Members{}, errcode.Errorf(errcode.Precondition, "cannot change the members: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wishTimeout)
 	defer cancel()
-	if err := s.hub.WantMembers(ctx, seats); err != nil {
+	if err := cl.hub.WantMembers(ctx, seats); err != nil {
 		if ctx.Err() != nil {
 			err = errUnconfirmed
 		}
 		return client.Members{}, err
 	}
-	s.logAction(c, "wanted members were changed", "members", wanted.Members)
-	return s.awaitWish(ctx, before.Roster.Revision, wanted.Members)
+	cl.options.logAction(c, "wanted members were changed", "members", wanted.Members)
+	return cl.awaitWish(ctx, before.Roster.Revision, wanted.Members)
 }
 
 var errUnconfirmed = errcode.Errorf(errcode.Unavailable, "the cluster has not confirmed the change of the members, which may still take effect: turnstone members shows which members respond")
 
-// awaitWish returns the members once they show a wish that was stored after a revision of the roster. The view is that of the last tick,
+// awaitWish returns the members once they show a wish that was stored after a revision of the roster. The view is as old as the last tick,
 // so until then it could call the former members settled.
-func (s *Service) awaitWish(ctx context.Context, after uint64, wanted []client.WantedMember) (client.Members, error) {
+func (cl *Cluster) awaitWish(ctx context.Context, after uint64, wanted []client.WantedMember) (client.Members, error) {
 	tick := time.NewTicker(raftgroup.TickInterval / 4)
 	defer tick.Stop()
 	for {
-		v := s.hub.Members()
-		if m := s.members(v); v.Roster.Revision > after && slices.Equal(m.Wanted(), wanted) {
+		v := cl.hub.Members()
+		if m := cl.members(v); v.Roster.Revision > after && slices.Equal(m.Wanted(), wanted) {
 			return m, nil
 		}
 		select {
@@ -168,19 +176,19 @@ func seatsOf(wanted []client.WantedMember) ([]membership.Seat, error) {
 	return seats, membership.CheckSeats(seats)
 }
 
-// ForceNewCluster has a member without a quorum start again as the only one of a new cluster, and returns the former members.
-func (s *Service) ForceNewCluster(_ context.Context, c *Caller, r client.ForceRequest) (client.Members, error) {
-	if err := s.enterCluster(c, Administrator); err != nil {
+// ForceNewCluster has a member without a quorum start again as the only member of a new cluster, and returns the former members.
+func (cl *Cluster) ForceNewCluster(_ context.Context, c *Caller, r client.ForceRequest) (client.Members, error) {
+	if err := cl.enter(c, Administrator); err != nil {
 		return client.Members{}, err
 	}
-	v := s.hub.Members()
+	v := cl.hub.Members()
 	switch {
 	case !r.AcceptDataLoss:
 		return client.Members{}, errcode.Errorf(errcode.Invalid, "data that only other members have would be lost: start a majority of them if you can, or set acceptDataLoss")
 	case v.MajorityResponds():
 		return client.Members{}, errcode.Errorf(errcode.Precondition, "a majority of the voters responds: no new cluster is needed")
 	}
-	s.logAction(c, "a new cluster is forced")
-	defer s.options.ForceNewCluster()
-	return s.members(v), nil
+	cl.options.logAction(c, "a new cluster is forced")
+	defer cl.options.ForceNewCluster()
+	return cl.members(v), nil
 }

@@ -56,7 +56,7 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 	if m.moved == 0 {
 		return client.Moved{}, err
 	}
-	s.logAction(c, "messages moved", "vhost", v.Name(), "from", r.From, "to", r.To, "messages", m.moved)
+	s.options.logAction(c, "messages moved", "vhost", v.Name(), "from", r.From, "to", r.To, "messages", m.moved)
 	if err != nil {
 		return client.Moved{Messages: m.moved, Problem: err.Error()}, nil
 	}

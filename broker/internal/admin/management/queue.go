@@ -14,7 +14,7 @@ import (
 // noConnection is the origin of management in the hub: exclusive queues are locked for it.
 const noConnection = 0
 
-// Queues lists the queues; those of MQTT sessions only with Query.Sessions.
+// Queues lists the queues; the queues of MQTT sessions only with Query.Sessions.
 func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 	hosts, err := s.visibleHosts(c, q.VirtualHost)
 	if err != nil {
@@ -28,7 +28,7 @@ func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 	t := table[row, client.Queue]{
 		key:     func(r row) (string, string) { return r.VirtualHost(), r.Name() },
 		tie:     func(a, b row) int { return cmp.Compare(numberOf(a.IsSession()), numberOf(b.IsSession())) },
-		numbers: s.queueNumbers(),
+		numbers: queueNumbers(&s.sampler.tracks),
 		texts: map[string]func(row) string{
 			"name": row.Name, "vhost": row.VirtualHost, "type": func(r row) string { return typeOf(r.Spec()) },
 			"policy": func(r row) string { return byName[r.VirtualHost()].PoliciesOf(r).Policy },
@@ -54,10 +54,11 @@ func (c *Caller) queuesOf(hosts []*hub.VirtualHost, sessions bool) (all []*hub.Q
 	return all
 }
 
-func (s *Service) queueNumbers() map[string]func(*hub.Queue) float64 {
+// queueNumbers returns the numbers by which queues can be sorted.
+func queueNumbers(t *tracks) map[string]func(*hub.Queue) float64 {
 	type row = *hub.Queue
 	rates := func(r row) client.QueueRates {
-		rates, _ := s.tracks.ofQueue(r, false)
+		rates, _ := t.ofQueue(r, false)
 		return rates
 	}
 	return map[string]func(row) float64{
@@ -91,7 +92,7 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 		},
 		Messages: m.Ready + m.Unacked, Type: typeOf(spec), Session: q.IsSession(), Connection: q.ExclusiveTo(),
 	}
-	out.Rates, out.History = s.tracks.ofQueue(q, history)
+	out.Rates, out.History = s.sampler.tracks.ofQueue(q, history)
 	if !out.Session {
 		applied := v.PoliciesOf(q)
 		out.Policy, out.OperatorPolicy = applied.Policy, applied.Operator
@@ -104,7 +105,7 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 // sessionQueuePrefix precedes the client id in the name of a session's queue.
 const sessionQueuePrefix = "mqtt-subscription-"
 
-// findQueue returns a queue to look at, which may be exclusive or that of a session.
+// findQueue returns a queue to look at, which may be exclusive or belong to a session.
 func (c *Caller) findQueue(v *hub.VirtualHost, name string) (*hub.Queue, error) {
 	if q := v.LookupQueue(name); q != nil {
 		return q, nil
@@ -147,7 +148,7 @@ func (s *Service) Queue(c *Caller, vhost, name string) (out client.QueueDetails,
 	return out, err
 }
 
-// DeclareQueue declares a queue as an AMQP client does. With an empty name the broker makes one up.
+// DeclareQueue declares a queue as an AMQP client does. With an empty name the broker chooses a name.
 func (s *Service) DeclareQueue(ctx context.Context, c *Caller, vhost, name string, spec object.QueueSpec) (client.Declared, error) {
 	v, access, err := s.connect(c, vhost)
 	if err != nil {
@@ -180,7 +181,7 @@ func (s *Service) DeleteQueue(ctx context.Context, c *Caller, vhost, name string
 	if err != nil {
 		return client.Removed{}, err
 	}
-	s.logAction(c, "queue deleted", "vhost", v.Name(), "queue", name, "messages", n)
+	s.options.logAction(c, "queue deleted", "vhost", v.Name(), "queue", name, "messages", n)
 	return client.Removed{Messages: n}, nil
 }
 
@@ -202,6 +203,6 @@ func (s *Service) Purge(c *Caller, vhost, name string) (client.Removed, error) {
 	if err = cmp.Or(err, stopped); err != nil {
 		return client.Removed{}, errcode.Wrap(errcode.Unavailable, "cannot purge queue '"+name+"': "+err.Error(), err)
 	}
-	s.logAction(c, "queue purged", "vhost", v.Name(), "queue", name, "messages", n)
+	s.options.logAction(c, "queue purged", "vhost", v.Name(), "queue", name, "messages", n)
 	return client.Removed{Messages: n}, nil
 }

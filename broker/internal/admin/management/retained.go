@@ -28,7 +28,7 @@ func (s *Service) Retained(c *Caller, q Query) (out List[client.Message], err er
 		return out, errcode.Errorf(errcode.Invalid, "retained messages are always in the order of their topics")
 	}
 	filter, denied := user.Filter(cmp.Or(q.Filter, "#"))
-	matches, badName := matcherOf(q)
+	matches, badName := NameFilter(q)
 	render, badTruncate := renderingOf(q.Truncate, client.Plain)
 	if err := cmp.Or(denied, badName, badTruncate); err != nil {
 		return out, err
@@ -107,7 +107,7 @@ func (s *Service) DeleteRetained(ctx context.Context, c *Caller, vhost, filter s
 	if flush(); out.Messages == 0 {
 		return out, problem
 	}
-	s.logAction(c, "retained messages deleted", "vhost", user.Host().Name(), "filter", filter, "messages", out.Messages)
+	s.options.logAction(c, "retained messages deleted", "vhost", user.Host().Name(), "filter", filter, "messages", out.Messages)
 	return out, nil
 }
 

@@ -4,14 +4,29 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
-// The sampler turns counters into rates. It always samples the broker's counters and the declared queues, so that the first request
+// A sampler turns counters into rates. It always samples the broker's counters and the declared queues, so that the first request
 // finds their rates. A large broker's connections and MQTT sessions, which may be millions, are read only while management is in use;
 // otherwise its depths are counted once in idleCensusInterval.
+type sampler struct {
+	options *Options
+	hub     *hub.Hub
+
+	lastUse atomic.Int64  // of the latest request, in nanoseconds since 1970; zero before the first
+	wake    chan struct{} // has room for one signal: management has come into use
+
+	censuses censuses
+	counters counters
+	series   series
+	tracks   tracks
+}
+
 const (
 	// SampleInterval is the time between two samples.
 	SampleInterval = 5 * time.Second
@@ -25,7 +40,7 @@ const (
 
 // series is the history of the broker's totals.
 type series struct {
-	// Owned by Run.
+	// Owned by run.
 	counters client.Counters
 	at       time.Time
 
@@ -35,10 +50,13 @@ type series struct {
 }
 
 // Run samples the broker and ends expired logins, until ctx ends.
-func (s *Service) Run(ctx context.Context) {
+func (s *Service) Run(ctx context.Context) { s.sampler.run(ctx, s.logins.sweep) }
+
+// run takes samples until ctx ends, and calls onTick after each.
+func (s *sampler) run(ctx context.Context, onTick func()) {
 	tick := time.NewTicker(SampleInterval)
 	defer tick.Stop()
-	s.series.counters, s.series.at = s.Counters(), time.Now()
+	s.series.counters, s.series.at = s.readCounters(), time.Now()
 	s.census(0)                 // its size decides what is sampled
 	s.sampleObjects(time.Now()) // the baseline
 	for {
@@ -50,19 +68,16 @@ func (s *Service) Run(ctx context.Context) {
 				s.sampleObjects(time.Now()) // the baseline of connections and sessions, so that the next tick has their rates
 			}
 		case <-tick.C:
-			s.sample(time.Now())
-			s.logins.sweep()
+			now := time.Now()
+			s.sampleObjects(now)
+			s.sampleTotals(now)
+			onTick()
 		}
 	}
 }
 
-func (s *Service) sample(now time.Time) {
-	s.sampleObjects(now)
-	s.sampleTotals(now)
-}
-
-// sampleObjects samples all objects, or the declared queues of a large broker that no one looks at.
-func (s *Service) sampleObjects(now time.Time) {
+// sampleObjects samples all objects, or the declared queues of a large broker while management is not in use.
+func (s *sampler) sampleObjects(now time.Time) {
 	switch latest := s.censuses.latest.Load(); {
 	case s.stuck():
 	case inUse(s.lastUse.Load(), now) || latest != nil && latest.size <= maxExactCensus:
@@ -73,24 +88,24 @@ func (s *Service) sampleObjects(now time.Time) {
 }
 
 // markUse records a request.
-func (s *Service) markUse(now time.Time) {
+func (s *sampler) markUse(now time.Time) {
 	if inUse(s.lastUse.Swap(now.UnixNano()), now) {
 		return
 	}
 	select {
 	case s.wake <- struct{}{}:
-	default: // Run is about to wake
+	default: // run is about to wake
 	}
 }
 
 func inUse(lastUse int64, now time.Time) bool { return now.Sub(time.Unix(0, lastUse)) < useTimeout }
 
-func (s *Service) sampleTotals(now time.Time) {
+func (s *sampler) sampleTotals(now time.Time) {
 	h := &s.series
 	if now.Sub(h.at) < minSampleInterval {
 		return
 	}
-	counters := s.Counters()
+	counters := s.readCounters()
 	r := ratesOf(h.counters, counters, now.Sub(h.at))
 	h.counters, h.at = counters, now
 	t := s.census(idleCensusInterval).sum(s.hub.VirtualHosts())

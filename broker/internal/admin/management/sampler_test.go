@@ -34,8 +34,8 @@ func TestRatesAndHistory(t *testing.T) {
 		if want := (client.QueueRates{Publish: 2, Deliver: 1, Settle: 1, Ready: 1}); busy.Rates != want || !slices.Equal(busy.History.Ready[maxPoints-2:], []float32{0, 5}) {
 			t.Errorf("busy queue has %+v and %+v, want %+v", busy.Rates, busy.History, want)
 		}
-		if h := must(f.Queue(f.root, "", "still")).Queue.History; h != nil || len(f.tracks.queues) != 2 {
-			t.Errorf("a queue that does not change has the history %+v, and %d queues have tracks", h, len(f.tracks.queues))
+		if h := must(f.Queue(f.root, "", "still")).Queue.History; h != nil || len(f.sampler.tracks.queues) != 2 {
+			t.Errorf("a queue that does not change has the history %+v, and %d queues have tracks", h, len(f.sampler.tracks.queues))
 		}
 		if r := must(f.Status(f.root)).Rates; r.Received != 2 || r.Confirmed != 2 || r.Routed != 2 || r.GetManualAck != 1 || r.Acknowledged != 1 {
 			t.Errorf("rates are %+v", r)
@@ -50,8 +50,8 @@ func TestRatesAndHistory(t *testing.T) {
 
 		must(f.DeleteQueue(t.Context(), f.root, "", "busy", client.Conditions{}))
 		pass(SampleInterval)
-		if r := must(f.Status(f.root)).Rates; r.Received != 0 || len(f.tracks.queues) != 1 {
-			t.Errorf("after the deletion: %+v, and %d tracks", r, len(f.tracks.queues))
+		if r := must(f.Status(f.root)).Rates; r.Received != 0 || len(f.sampler.tracks.queues) != 1 {
+			t.Errorf("after the deletion: %+v, and %d tracks", r, len(f.sampler.tracks.queues))
 		}
 	})
 }
@@ -67,11 +67,11 @@ func TestFirstLookHasTheRate(t *testing.T) {
 			f.publish("0", 10)
 			pass(time.Hour + time.Minute)
 			f.publish("0", 5)
-			f.lastUse.Store(0) // as if a client had published
+			f.sampler.lastUse.Store(0) // as if a client had published
 			pass(SampleInterval)
 
-			if large := queues > maxExactCensus; len(f.tracks.queues) != 1 || large && (f.tracks.complete || f.tracks.queues[0].history != nil) {
-				t.Errorf("%d queues have the tracks %+v while no one looks", queues, f.tracks.queues)
+			if large := queues > maxExactCensus; len(f.sampler.tracks.queues) != 1 || large && (f.sampler.tracks.complete || f.sampler.tracks.queues[0].history != nil) {
+				t.Errorf("%d queues have the tracks %+v while no one looks", queues, f.sampler.tracks.queues)
 			}
 			if r := must(f.Queue(f.root, "", "0")).Queue.Rates; r.Publish != 1 {
 				t.Errorf("first rates of one of %d queues are %+v", queues, r)

@@ -95,11 +95,11 @@ func (s *Service) EndSession(ctx context.Context, c *Caller, vhost, clientID str
 	}
 	if id := session.Origin(); id != 0 {
 		r := closeRequest{Close: client.ConnectionSelector{ID: id}, Reason: "session was ended through the admin API", By: c.User()}
-		s.closeEverywhere(ctx, r) //nolint:errcheck // End takes the session from a node that does not respond
+		s.Cluster.closeEverywhere(ctx, r) //nolint:errcheck // End takes the session from a node that does not respond
 	}
 	if err := v.Sessions().End(ctx, session); err != nil {
 		return err
 	}
-	s.logAction(c, "session ended", "vhost", v.Name(), "client", clientID)
+	s.options.logAction(c, "session ended", "vhost", v.Name(), "client", clientID)
 	return nil
 }

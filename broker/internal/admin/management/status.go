@@ -18,11 +18,11 @@ func (s *Service) Status(c *Caller) (client.Status, error) {
 	if err != nil {
 		return client.Status{}, err
 	}
-	out := client.Status{Version: s.options.Version, Name: s.options.Name, Clustered: s.hub.Member() != 0, Time: time.Now().UTC(), Totals: s.census(maxCensusAge).sum(hosts)}
+	out := client.Status{Version: s.options.Version, Name: s.options.Name, Clustered: s.hub.Member() != 0, Time: time.Now().UTC(), Totals: s.sampler.census(maxCensusAge).sum(hosts)}
 	out.MemoryAlarm, out.DiskAlarm = s.hub.Alarms()
 	if c.Has(Monitoring) {
-		out.Rates, out.Counters, out.Node = s.series.currentRates(), new(s.Counters()), new(s.node())
-	} else if samples := s.tracks.samplesOf(hosts); len(samples) > 0 {
+		out.Rates, out.Counters, out.Node = s.sampler.series.currentRates(), new(s.Counters()), new(s.node())
+	} else if samples := s.sampler.tracks.samplesOf(hosts); len(samples) > 0 {
 		last := samples[len(samples)-1]
 		out.Rates = client.Rates{Received: last.Received, Delivered: last.Delivered, Acknowledged: last.Acknowledged}
 	}
@@ -47,9 +47,9 @@ func (s *Service) History(c *Caller, period time.Duration) (client.History, erro
 	}
 	h := client.History{IntervalSeconds: int(SampleInterval.Seconds())}
 	if c.Has(Monitoring) {
-		h.Samples = s.series.all()
+		h.Samples = s.sampler.series.all()
 	} else {
-		h.Samples = s.tracks.samplesOf(hosts)
+		h.Samples = s.sampler.tracks.samplesOf(hosts)
 	}
 	if since := time.Now().Add(-period); period > 0 {
 		h.Samples = slices.DeleteFunc(h.Samples, func(sample client.Sample) bool { return sample.Time.Before(since) })
@@ -64,9 +64,9 @@ func (s *Service) VirtualHosts(c *Caller, q Query) (List[client.VirtualHost], er
 		return List[client.VirtualHost]{}, err
 	}
 	type row = *hub.VirtualHost
-	census := s.census(maxCensusAge)
+	census := s.sampler.census(maxCensusAge)
 	rates := func(v row) client.QueueRates {
-		r, _ := s.tracks.ofHost(v.Name(), false)
+		r, _ := s.sampler.tracks.ofHost(v.Name(), false)
 		return r
 	}
 	t := table[row, client.VirtualHost]{
@@ -83,7 +83,7 @@ func (s *Service) VirtualHosts(c *Caller, q Query) (List[client.VirtualHost], er
 		item: func(v row) client.VirtualHost {
 			out := client.VirtualHost{Name: v.Name(), Spec: v.Spec(), Totals: census.of(v.Name())}
 			out.Owner = s.hub.OwnerOf(object.Key{Kind: object.KindVirtualHost, Name: v.Name()})
-			out.Rates, out.History = s.tracks.ofHost(v.Name(), q.History)
+			out.Rates, out.History = s.sampler.tracks.ofHost(v.Name(), q.History)
 			return out
 		},
 	}

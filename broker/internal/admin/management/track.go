@@ -102,7 +102,7 @@ type traffic struct {
 }
 
 // sampleAll samples every queue, virtual host and connection, and takes a census on the way.
-func (s *Service) sampleAll(now time.Time) {
+func (s *sampler) sampleAll(now time.Time) {
 	s.censuses.mu.Lock()
 	defer s.censuses.mu.Unlock()
 	t := &s.tracks
@@ -117,7 +117,7 @@ func (s *Service) sampleAll(now time.Time) {
 }
 
 // sampleQueues samples the declared queues, without histories, and frees all other tracks.
-func (s *Service) sampleQueues(now time.Time) {
+func (s *sampler) sampleQueues(now time.Time) {
 	depths := s.census(idleCensusInterval)
 	t := &s.tracks
 	t.mu.Lock()

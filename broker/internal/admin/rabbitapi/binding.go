@@ -34,7 +34,7 @@ func bindingOf(b client.Binding) binding {
 	}
 }
 
-// propertiesKey returns the name of a binding among those with the same ends: the escaped routing key, and with arguments
+// propertiesKey returns the name of a binding among the bindings with the same ends: the escaped routing key, and with arguments
 // a tilde and their hash. A binding with neither is a tilde alone.
 func propertiesKey(b object.BindingSpec) string {
 	key := strings.ReplaceAll(url.QueryEscape(b.RoutingKey), "~", "%7E")
@@ -74,14 +74,6 @@ func (a *API) findBinding(r *request) (client.Binding, error) {
 		return b, nil
 	}
 	return find(l.Items, func(b client.Binding) bool { return len(b.Arguments) == 0 && b.RoutingKey == key })
-}
-
-func (a *API) getBinding(r *request) error {
-	b, err := a.findBinding(r)
-	if err != nil {
-		return err
-	}
-	return r.reply(bindingOf(b))
 }
 
 // bind responds with 201 also for a binding that existed. Terraform takes the binding's key from the header Location.

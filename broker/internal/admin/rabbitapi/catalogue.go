@@ -2,12 +2,44 @@ package rabbitapi
 
 import (
 	"net/http"
+	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
+
+// A catalogue has the handlers of the objects that administrators declare: virtual hosts, users, permissions, policies and parameters.
+type catalogue struct {
+	service *management.Service
+
+	// editing is held from reading an object to applying it. Several paths write parts of one object, and tools such as
+	// Terraform call them at the same time.
+	editing sync.Mutex
+}
+
+// objects has the handlers that are the same for several kinds of objects. T is the type of their specs.
+type objects[T any] struct {
+	catalogue *catalogue
+	kind      object.Kind
+	name      string // the part of the path that has an object's name
+	show      func(entry[T]) fields
+}
+
+func (o objects[T]) key(r *request) object.Key {
+	return object.Key{Kind: o.kind, VirtualHost: r.path["vhost"], Name: r.path[o.name]}
+}
+
+func (o objects[T]) list(r *request) error {
+	return listOf(func(r *request) ([]entry[T], error) { return entries[T](o.catalogue, r, o.kind) }, o.show)(r)
+}
+
+func (o objects[T]) get(r *request) error {
+	return itemOf(func(r *request) (entry[T], error) { return lookup[T](o.catalogue, r, o.key(r)) }, o.show)(r)
+}
+
+func (o objects[T]) delete(r *request) error { return o.catalogue.remove(r, o.key(r)) }
 
 // An entry is an object of the catalogue with its decoded spec.
 type entry[T any] struct {
@@ -16,14 +48,14 @@ type entry[T any] struct {
 }
 
 // entries returns the objects of a kind in the path's virtual host and of the path's user, as far as it names them.
-func entries[T any](a *API, r *request, kind object.Kind) ([]entry[T], error) {
+func entries[T any](c *catalogue, r *request, kind object.Kind) ([]entry[T], error) {
 	user := r.path["user"]
 	if user != "" {
-		if _, err := a.service.Object(r.caller, userKey(user)); err != nil {
+		if _, err := c.service.Object(r.caller, userKey(user)); err != nil {
 			return nil, err
 		}
 	}
-	l, err := a.service.Objects(r.caller, management.Query{Kind: kind, VirtualHost: r.path["vhost"]})
+	l, err := c.service.Objects(r.caller, management.Query{Kind: kind, VirtualHost: r.path["vhost"]})
 	if err != nil {
 		return nil, err
 	}
@@ -45,8 +77,8 @@ func entries[T any](a *API, r *request, kind object.Kind) ([]entry[T], error) {
 }
 
 // lookup returns one object.
-func lookup[T any](a *API, r *request, k object.Key) (entry[T], error) {
-	o, err := a.service.Object(r.caller, k)
+func lookup[T any](c *catalogue, r *request, k object.Key) (entry[T], error) {
+	o, err := c.service.Object(r.caller, k)
 	if err != nil {
 		return entry[T]{}, err
 	}
@@ -56,25 +88,25 @@ func lookup[T any](a *API, r *request, k object.Key) (entry[T], error) {
 
 // edit changes some fields of an object's spec, or of an empty spec if the object does not exist. The other fields stay:
 // they belong to other paths, or only this broker has them. It reports whether it created the object.
-func edit[T any](a *API, r *request, k object.Key, change func(spec *T, exists bool) error) (created bool, err error) {
+func edit[T any](c *catalogue, r *request, k object.Key, change func(spec *T, exists bool) error) (created bool, err error) {
 	if err := r.caller.Require(management.Administrator); err != nil { // for other users an object would seem to be missing
 		return false, err
 	}
-	a.editing.Lock()
-	defer a.editing.Unlock()
-	e, err := lookup[T](a, r, k)
+	c.editing.Lock()
+	defer c.editing.Unlock()
+	e, err := lookup[T](c, r, k)
 	if err != nil && errcode.CodeOf(err) != errcode.NotFound {
 		return false, err
 	}
 	if err := change(&e.spec, err == nil); err != nil {
 		return false, err
 	}
-	return a.store(r, k, e.spec)
+	return c.store(r, k, e.spec)
 }
 
 // editExisting is edit for an object that has to exist.
-func editExisting[T any](a *API, r *request, k object.Key, change func(spec *T) error) error {
-	_, err := edit(a, r, k, func(spec *T, exists bool) error {
+func editExisting[T any](c *catalogue, r *request, k object.Key, change func(spec *T) error) error {
+	_, err := edit(c, r, k, func(spec *T, exists bool) error {
 		if !exists {
 			return errNotFound
 		}
@@ -84,20 +116,20 @@ func editExisting[T any](a *API, r *request, k object.Key, change func(spec *T) 
 }
 
 // store writes an object, and reports whether it is new.
-func (a *API) store(r *request, k object.Key, spec any) (created bool, err error) {
+func (c *catalogue) store(r *request, k object.Key, spec any) (created bool, err error) {
 	o, err := object.New(k.Kind, k.VirtualHost, k.Name, spec)
 	if err != nil {
 		return false, err
 	}
-	results, err := a.apply(r, object.Change{Object: o})
+	results, err := c.apply(r, object.Change{Object: o})
 	return err == nil && results[0].Outcome == object.Created, err
 }
 
 // remove deletes an object, and responds.
-func (a *API) remove(r *request, k object.Key) error {
-	a.editing.Lock() // an edit under way would bring the object back
-	defer a.editing.Unlock()
-	results, err := a.apply(r, deletionOf(k))
+func (c *catalogue) remove(r *request, k object.Key) error {
+	c.editing.Lock() // an edit under way would bring the object back
+	defer c.editing.Unlock()
+	results, err := c.apply(r, deletionOf(k))
 	if err == nil && results[0].Outcome != object.Deleted {
 		return errNotFound
 	}
@@ -108,9 +140,9 @@ func deletionOf(k object.Key) object.Change {
 	return object.Change{Object: object.Object{Key: k}, Delete: object.DeleteAlways}
 }
 
-// apply makes changes as a person does: objects keep their owners. The error is that of the first refused change.
-func (a *API) apply(r *request, changes ...object.Change) ([]object.Result, error) {
-	results, err := a.service.Apply(r.Context(), r.caller, management.AnyOwner, changes, hub.ApplyOptions{})
+// apply makes changes as a person does: objects keep their owners. The error is the refusal of the first refused change.
+func (c *catalogue) apply(r *request, changes ...object.Change) ([]object.Result, error) {
+	results, err := c.service.Apply(r.Context(), r.caller, management.AnyOwner, changes, hub.ApplyOptions{})
 	if err != nil {
 		return nil, err
 	}

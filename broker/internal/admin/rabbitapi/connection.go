@@ -112,14 +112,6 @@ func (a *API) findConnection(r *request) (client.Connection, error) {
 	return find(l.Items, func(c client.Connection) bool { return peerOf(c.ID, c.Peer, c.Local).Name == r.path["connection"] })
 }
 
-func (a *API) getConnection(r *request) error {
-	c, err := a.findConnection(r)
-	if err != nil {
-		return err
-	}
-	return r.reply(a.connectionOf(c))
-}
-
 // reasonHeader has the text that the client of a closed connection gets.
 const reasonHeader = "X-Reason"
 

@@ -11,7 +11,7 @@ import (
 // maxFailuresInReason is how many items the reason of an incomplete import names. The report beside it has all.
 const maxFailuresInReason = 5
 
-// Imported implements admin.API. Scripts see only the status, so an import that lacks anything fails, although the rest is in force.
+// Imported implements httpapi.API. Scripts see only the status, so an import that lacks anything fails, although the rest is in force.
 func (a *API) Imported(w http.ResponseWriter, report client.ImportReport) {
 	failures := report.Failures()
 	if len(failures) == 0 {

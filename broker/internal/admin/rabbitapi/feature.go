@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 )
 
-// featureFlags are those of RabbitMQ that clients ask for, with their meaning here. All are enabled.
+// featureFlags are the flags of RabbitMQ that clients ask for, with their meaning here. All are enabled.
 var featureFlags = map[string]string{
 	"implicit_default_bindings": "Every queue is bound to the default exchange",
 	"quorum_queue":              "Queues can have the type quorum",
@@ -42,7 +42,7 @@ func authSettings(r *request) error { return r.reply(fields{"oauth_enabled": fal
 
 // emptyList lists the objects of a feature that the broker does not have.
 func (a *API) emptyList(r *request) error {
-	if _, err := a.hosts(r); err != nil {
+	if _, err := hosts(a.service, r); err != nil {
 		return err
 	}
 	return serveList(r, slices.Values([]fields{}))

@@ -22,23 +22,7 @@ func globalParameterOf(p globalParameter) fields {
 	return fields{"name": p.Name, "value": value["value"]}
 }
 
-func (a *API) listGlobalParameters(r *request) error {
-	all, err := entries[object.GlobalParameterSpec](a, r, object.KindGlobalParameter)
-	if err != nil {
-		return err
-	}
-	return serveList(r, converted(slices.Values(all), globalParameterOf))
-}
-
-func (a *API) getGlobalParameter(r *request) error {
-	p, err := lookup[object.GlobalParameterSpec](a, r, globalKey(r.path["name"]))
-	if err != nil {
-		return err
-	}
-	return r.reply(globalParameterOf(p))
-}
-
-func (a *API) putGlobalParameter(r *request) error {
+func (c *catalogue) putGlobalParameter(r *request) error {
 	var body object.GlobalParameterSpec
 	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
@@ -46,14 +30,12 @@ func (a *API) putGlobalParameter(r *request) error {
 	if body.Value == nil {
 		return badRequest("value is required")
 	}
-	return r.stored(a.store(r, globalKey(r.path["name"]), body))
+	return r.stored(c.store(r, globalKey(r.path["name"]), body))
 }
 
-func (a *API) deleteGlobalParameter(r *request) error { return a.remove(r, globalKey(r.path["name"])) }
+func (a *API) clusterName(r *request) error { return r.reply(fields{"name": a.service.Cluster.Name()}) }
 
-func (a *API) clusterName(r *request) error { return r.reply(fields{"name": a.service.ClusterName()}) }
-
-func (a *API) setClusterName(r *request) error {
+func (c *catalogue) setClusterName(r *request) error {
 	var body struct {
 		Name json.RawMessage `json:"name"`
 	}
@@ -63,13 +45,13 @@ func (a *API) setClusterName(r *request) error {
 	if body.Name == nil {
 		return badRequest("name is required")
 	}
-	_, err := a.store(r, globalKey(object.ClusterName), object.GlobalParameterSpec{Value: body.Name})
+	_, err := c.store(r, globalKey(object.ClusterName), object.GlobalParameterSpec{Value: body.Name})
 	return r.done(err)
 }
 
 // clusterTags returns the global parameter that describes the cluster in the overview.
-func (a *API) clusterTags(r *request) any {
-	p, err := lookup[object.GlobalParameterSpec](a, r, globalKey("cluster_tags"))
+func (c *catalogue) clusterTags(r *request) any {
+	p, err := lookup[object.GlobalParameterSpec](c, r, globalKey("cluster_tags"))
 	if err != nil {
 		return fields{}
 	}

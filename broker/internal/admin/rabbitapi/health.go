@@ -17,9 +17,9 @@ import (
 type healthCheck func(*request, client.Status) (fields, error)
 
 // check returns the handler of a health check, which responds with 503 when that fails.
-func (a *API) check(run healthCheck) handler {
+func (n *nodes) check(run healthCheck) handler {
 	return func(r *request) error {
-		s, err := a.service.Status(r.caller)
+		s, err := n.service.Status(r.caller)
 		if err != nil {
 			return err
 		}
@@ -39,8 +39,8 @@ func (a *API) check(run healthCheck) handler {
 // metadata are loaded, and it has no mirrored queues.
 func checkRunning(*request, client.Status) (fields, error) { return nil, nil }
 
-func (a *API) checkQuorumCritical(*request, client.Status) (fields, error) {
-	if a.service.QuorumCritical() {
+func (n *nodes) checkQuorumCritical(*request, client.Status) (fields, error) {
+	if n.service.Cluster.QuorumCritical() {
 		return fields{"reason": "the other members have no quorum without this one: wait until all respond"}, nil
 	}
 	return nil, nil
@@ -50,14 +50,14 @@ func (a *API) checkQuorumCritical(*request, client.Status) (fields, error) {
 func checkAlarms(_ *request, s client.Status) (fields, error) { return reportAlarms(ownAlarms(s)), nil }
 
 // checkClusterAlarms also fails while the disk or the memory of another member is full.
-func (a *API) checkClusterAlarms(r *request, s client.Status) (fields, error) {
+func (n *nodes) checkClusterAlarms(r *request, s client.Status) (fields, error) {
 	alarms := ownAlarms(s)
-	for _, name := range a.options.FullNodes() {
+	for _, name := range n.options.FullNodes() {
 		if name != s.Name {
 			alarms = append(alarms, fields{"node": name, "resource": "disk"})
 		}
 	}
-	cluster, err := a.service.ClusterStatus(r.Context(), management.Observer()) // every tag may check the alarms
+	cluster, err := n.service.ClusterStatus(r.Context(), management.Observer()) // every tag may check the alarms
 	if err != nil {
 		return nil, err
 	}
@@ -86,8 +86,8 @@ func reportAlarms(alarms []fields) fields {
 	return fields{"reason": "publishers are blocked by a resource alarm", "alarms": alarms}
 }
 
-func (a *API) checkInService(_ *request, s client.Status) (fields, error) {
-	return whyNotInService(management.NodeStatus{Status: s, Draining: a.options.Draining()}), nil
+func (n *nodes) checkInService(_ *request, s client.Status) (fields, error) {
+	return whyNotInService(management.NodeStatus{Status: s, Draining: n.options.Draining()}), nil
 }
 
 func whyNotInService(s management.NodeStatus) fields {
@@ -100,26 +100,26 @@ func whyNotInService(s management.NodeStatus) fields {
 	return nil
 }
 
-func (a *API) checkNode(r *request, s client.Status) (fields, error) {
-	if name := a.nodeName(r); name != a.options.Node {
-		return a.checkPeer(r, name)
+func (n *nodes) checkNode(r *request, s client.Status) (fields, error) {
+	if name := n.nodeName(r); name != n.options.Node {
+		return n.checkPeer(r, name)
 	}
-	if failed, err := a.checkInService(r, s); failed != nil {
+	if failed, err := n.checkInService(r, s); failed != nil {
 		return failed, err
 	}
 	return checkAlarms(r, s)
 }
 
 // checkPeer is checkNode for another member.
-func (a *API) checkPeer(r *request, name string) (fields, error) {
-	if members, _ := a.options.Members(); !slices.Contains(members, name) {
+func (n *nodes) checkPeer(r *request, name string) (fields, error) {
+	if members, _ := n.options.Members(); !slices.Contains(members, name) {
 		return nil, errNotFound
 	}
-	cluster, err := a.service.ClusterStatus(r.Context(), r.caller)
+	cluster, err := n.service.ClusterStatus(r.Context(), r.caller)
 	if err = cmp.Or(err, requireNode(r, cluster.Status)); err != nil {
 		return nil, err
 	}
-	peer, err := find(slices.Values(cluster.Nodes), func(n management.NodeStatus) bool { return n.Name == name })
+	peer, err := find(slices.Values(cluster.Nodes), func(s management.NodeStatus) bool { return s.Name == name })
 	if err != nil {
 		return fields{"reason": "the node does not respond"}, nil //nolint:nilerr // the check has failed, not the request
 	}
@@ -130,11 +130,11 @@ func (a *API) checkPeer(r *request, name string) (fields, error) {
 }
 
 // checkAliveness checks that a virtual host takes messages. It sends none, since a GET changes nothing.
-func (a *API) checkAliveness(r *request, s client.Status) (fields, error) {
-	if _, err := a.hosts(r); err != nil {
+func (n *nodes) checkAliveness(r *request, s client.Status) (fields, error) {
+	if _, err := hosts(n.service, r); err != nil {
 		return nil, err
 	}
-	return a.checkNode(r, s)
+	return n.checkNode(r, s)
 }
 
 func checkConnectionLimit(r *request, s client.Status) (fields, error) {
@@ -147,26 +147,26 @@ func checkConnectionLimit(r *request, s client.Status) (fields, error) {
 	return nil, nil
 }
 
-func (a *API) checkReady(r *request, s client.Status) (fields, error) {
+func (n *nodes) checkReady(r *request, s client.Status) (fields, error) {
 	if failed, err := checkConnectionLimit(r, s); failed != nil || err != nil {
 		return failed, err
 	}
-	return a.checkInService(r, s)
+	return n.checkInService(r, s)
 }
 
-func (a *API) checkCertificates(r *request, s client.Status) (fields, error) {
+func (n *nodes) checkCertificates(r *request, s client.Status) (fields, error) {
 	const maxWithin = 10_000
-	n, err := strconv.Atoi(r.path["within"])
-	if err != nil || n < 0 || n > maxWithin {
+	count, err := strconv.Atoi(r.path["within"])
+	if err != nil || count < 0 || count > maxWithin {
 		return nil, badRequest("the period must be a number from 0 to %d", maxWithin)
 	}
 	deadline, known := map[string]time.Time{
-		"days": s.Time.AddDate(0, 0, n), "weeks": s.Time.AddDate(0, 0, 7*n), "months": s.Time.AddDate(0, n, 0), "years": s.Time.AddDate(n, 0, 0),
+		"days": s.Time.AddDate(0, 0, count), "weeks": s.Time.AddDate(0, 0, 7*count), "months": s.Time.AddDate(0, count, 0), "years": s.Time.AddDate(count, 0, 0),
 	}[r.path["unit"]]
 	if !known {
 		return nil, badRequest("the unit must be days, weeks, months or years")
 	}
-	for _, expiry := range a.options.CertificateExpiries() {
+	for _, expiry := range n.options.CertificateExpiries() {
 		if expiry.Before(deadline) {
 			return fields{"reason": "a certificate expires at " + expiry.UTC().Format(time.RFC3339)}, nil
 		}

@@ -19,7 +19,7 @@ const (
 	maxChannels    = "max-channels"
 )
 
-// unlimited is the value that removes a limit, as every negative one does.
+// unlimited is the value that removes a limit, as every negative value does.
 const unlimited integer = -1
 
 // limitOf converts RabbitMQ's limit, where zero allows nothing, to the two fields of a spec.
@@ -45,31 +45,25 @@ func (r *request) limitValue() (integer, error) {
 }
 
 // limitedHosts returns the virtual hosts of the path that have limits.
-func (a *API) limitedHosts(r *request) ([]client.VirtualHost, error) {
-	hosts, err := a.hosts(r)
-	return slices.DeleteFunc(hosts, func(v client.VirtualHost) bool { return len(definitions.HostLimits(v.Spec)) == 0 }), err
+func (c *catalogue) limitedHosts(r *request) ([]client.VirtualHost, error) {
+	all, err := hosts(c.service, r)
+	return slices.DeleteFunc(all, func(v client.VirtualHost) bool { return len(definitions.HostLimits(v.Spec)) == 0 }), err
 }
 
-func (a *API) listHostLimits(r *request) error {
-	hosts, err := a.limitedHosts(r)
-	if err != nil {
-		return err
-	}
-	return serveList(r, converted(slices.Values(hosts), func(v client.VirtualHost) fields {
-		return fields{"vhost": v.Name, "value": definitions.HostLimits(v.Spec)}
-	}))
+func hostLimitsOf(v client.VirtualHost) fields {
+	return fields{"vhost": v.Name, "value": definitions.HostLimits(v.Spec)}
 }
 
-func (a *API) setHostLimit(r *request) error {
+func (c *catalogue) setHostLimit(r *request) error {
 	value, err := r.limitValue()
 	if err != nil {
 		return err
 	}
-	return r.done(a.storeHostLimits(r, map[string]integer{r.path["name"]: value}))
+	return r.done(c.storeHostLimits(r, map[string]integer{r.path["name"]: value}))
 }
 
-func (a *API) storeHostLimits(r *request, limits map[string]integer) error {
-	return editExisting(a, r, hostKey(r.path["vhost"]), func(spec *object.VirtualHostSpec) error {
+func (c *catalogue) storeHostLimits(r *request, limits map[string]integer) error {
+	return editExisting(c, r, hostKey(r.path["vhost"]), func(spec *object.VirtualHostSpec) error {
 		for name, value := range limits {
 			switch name {
 			case maxConnections:
@@ -84,26 +78,23 @@ func (a *API) storeHostLimits(r *request, limits map[string]integer) error {
 	})
 }
 
-func (a *API) listUserLimits(r *request) error {
-	users, err := entries[object.UserSpec](a, r, object.KindUser)
-	if err != nil {
-		return err
-	}
-	var all []fields
+// userLimits returns the limits of the path's users, as far as they have any.
+func (c *catalogue) userLimits(r *request) (all []fields, err error) {
+	users, err := entries[object.UserSpec](c, r, object.KindUser)
 	for _, u := range users {
 		if limits := definitions.UserLimits(u.spec); len(limits) > 0 {
 			all = append(all, fields{"user": u.Name, "value": limits})
 		}
 	}
-	return serveList(r, slices.Values(all))
+	return all, err
 }
 
-func (a *API) setUserLimit(r *request) error {
+func (c *catalogue) setUserLimit(r *request) error {
 	value, err := r.limitValue()
 	if err != nil {
 		return err
 	}
-	err = editExisting(a, r, userKey(r.path["user"]), func(spec *object.UserSpec) error {
+	err = editExisting(c, r, userKey(r.path["user"]), func(spec *object.UserSpec) error {
 		keepPassword(spec)
 		return limitUser(spec, r.path["name"], value)
 	})

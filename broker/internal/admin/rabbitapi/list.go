@@ -9,11 +9,9 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 )
 
 // RabbitMQ's sizes of a page.
@@ -84,6 +82,31 @@ func converted[S, T any](items iter.Seq[S], convert func(S) T) iter.Seq[T] {
 	}
 }
 
+// listOf returns a handler that responds with the items that fetch returns.
+func listOf[S, T any](fetch func(*request) ([]S, error), convert func(S) T) handler {
+	return func(r *request) error {
+		items, err := fetch(r)
+		if err != nil {
+			return err
+		}
+		return serveList(r, converted(slices.Values(items), convert))
+	}
+}
+
+// itemOf is listOf for one item.
+func itemOf[S, T any](fetch func(*request) (S, error), convert func(S) T) handler {
+	return func(r *request) error {
+		item, err := fetch(r)
+		if err != nil {
+			return err
+		}
+		return r.reply(convert(item))
+	}
+}
+
+// unchanged is the conversion of items that have the form of the response already.
+func unchanged[T any](item T) T { return item }
+
 // serveList responds with items, after it has filtered, sorted and paged them by their fields.
 func serveList[T any](r *request, items iter.Seq[T]) error {
 	q, err := r.listQuery()
@@ -93,7 +116,7 @@ func serveList[T any](r *request, items iter.Seq[T]) error {
 	if q.Page == 0 && q.Sort == "" && !q.Reverse {
 		return writeList(r, q, client.Paging{}, items)
 	}
-	matches, err := nameFilter(q)
+	matches, err := management.NameFilter(q)
 	if err != nil {
 		return err
 	}
@@ -121,18 +144,6 @@ func serveList[T any](r *request, items iter.Seq[T]) error {
 		rows = rows[from:min(from+q.PageSize, len(rows))]
 	}
 	return writeList(r, q, p, converted(slices.Values(rows), func(r row) *T { return r.item }))
-}
-
-func nameFilter(q management.Query) (func(string) bool, error) {
-	if !q.Regex {
-		part := strings.ToLower(q.Name)
-		return func(name string) bool { return strings.Contains(strings.ToLower(name), part) }, nil
-	}
-	names, err := pattern.Compile(q.Name)
-	if err != nil {
-		return nil, badRequest("name %v", err)
-	}
-	return names.Match, nil
 }
 
 // writeList writes a list or a page item by item, so that its JSON is never in memory as a whole. After an error the JSON

@@ -21,19 +21,25 @@ var builtIn = []string{
 	"rabbitmq_mqtt", "rabbitmq_random_exchange", "rabbitmq_web_mqtt",
 }
 
-// nodeName returns the name of the node that the path names, or of this one. Checks ask for rabbit@HOST, and have no option for the
+// nodes has the handlers of the nodes of the cluster, and of their health checks.
+type nodes struct {
+	options *Options
+	service *management.Service
+}
+
+// nodeName returns the name of the node that the path names, or of this node. Checks ask for rabbit@HOST, and have no option for the
 // first part; HOST is what their user has typed, so a node also answers to the host of the request.
-func (a *API) nodeName(r *request) string {
+func (n *nodes) nodeName(r *request) string {
 	host, asRabbit := strings.CutPrefix(r.path["node"], "rabbit@")
 	if !asRabbit {
-		return cmp.Or(r.path["node"], a.options.Node)
+		return cmp.Or(r.path["node"], n.options.Node)
 	}
-	if members, _ := a.options.Members(); slices.Contains(members, hub.NodeName(host)) {
+	if members, _ := n.options.Members(); slices.Contains(members, hub.NodeName(host)) {
 		return hub.NodeName(host)
 	}
-	for _, own := range []string{strings.TrimPrefix(a.options.Node, hub.NodeName("")), (&url.URL{Host: r.Host}).Hostname()} {
+	for _, own := range []string{strings.TrimPrefix(n.options.Node, hub.NodeName("")), (&url.URL{Host: r.Host}).Hostname()} {
 		if short, _, _ := strings.Cut(own, "."); host == own || host == short {
-			return a.options.Node
+			return n.options.Node
 		}
 	}
 	return r.path["node"]
@@ -65,7 +71,7 @@ func nodeOf(s management.NodeStatus) fields {
 	return out
 }
 
-// memoryOf returns the resident memory as "other_system": the other parts are those of Erlang's runtime.
+// memoryOf returns the resident memory as "other_system": the other parts belong to Erlang's runtime.
 func memoryOf(n *client.Node) fields {
 	out := fields{"strategy": "rss", "other_system": n.Memory, "total": fields{"rss": n.Memory, "allocated": 0, "erlang": 0}}
 	for _, part := range []string{
@@ -79,7 +85,7 @@ func memoryOf(n *client.Node) fields {
 	return out
 }
 
-// silentNode returns a member without figures; the zeros are those that rabbitmqadmin 4 requires.
+// silentNode returns a member without figures; rabbitmqadmin 4 requires the zeros.
 func silentNode(name string, running, full bool) fields {
 	return fields{
 		"name": name, "type": "disc", "running": running, "partitions": []string{}, "enabled_plugins": builtIn,
@@ -88,13 +94,13 @@ func silentNode(name string, running, full bool) fields {
 	}
 }
 
-// nodes returns the nodes of the cluster, this one first. With memory, those that have reported have that field.
-func (a *API) nodes(r *request, memory bool) (all []fields, err error) {
-	cluster, err := a.service.ClusterStatus(r.Context(), r.caller)
+// describe returns the nodes of the cluster, this node first. With memory, the nodes that have reported have that field.
+func (n *nodes) describe(r *request, memory bool) (all []fields, err error) {
+	cluster, err := n.service.ClusterStatus(r.Context(), r.caller)
 	if err = cmp.Or(err, requireNode(r, cluster.Status)); err != nil {
 		return nil, err
 	}
-	silent, online := a.options.Members()
+	silent, online := n.options.Members()
 	for _, s := range cluster.Nodes {
 		node := nodeOf(s)
 		if memory {
@@ -102,7 +108,7 @@ func (a *API) nodes(r *request, memory bool) (all []fields, err error) {
 		}
 		all, silent = append(all, node), slices.DeleteFunc(silent, func(name string) bool { return name == s.Name })
 	}
-	full := a.options.FullNodes()
+	full := n.options.FullNodes()
 	for _, name := range silent {
 		all = append(all, silentNode(name, slices.Contains(online, name), slices.Contains(full, name)))
 	}
@@ -110,34 +116,21 @@ func (a *API) nodes(r *request, memory bool) (all []fields, err error) {
 	return all, nil
 }
 
-func (a *API) listNodes(r *request) error {
-	all, err := a.nodes(r, false)
-	if err != nil {
-		return err
-	}
-	return serveList(r, slices.Values(all))
-}
-
 // findNode returns the node that the path names.
-func (a *API) findNode(r *request, memory bool) (fields, error) {
-	all, err := a.nodes(r, memory)
+func (n *nodes) findNode(r *request, memory bool) (fields, error) {
+	all, err := n.describe(r, memory)
 	if err != nil {
 		return nil, err
 	}
-	name := a.nodeName(r)
+	name := n.nodeName(r)
 	return find(slices.Values(all), func(node fields) bool { return node["name"] == name })
 }
 
-func (a *API) getNode(r *request) error {
-	node, err := a.findNode(r, r.flag("memory"))
-	if err != nil {
-		return err
-	}
-	return r.reply(node)
-}
+func (n *nodes) all(r *request) ([]fields, error) { return n.describe(r, false) }
+func (n *nodes) named(r *request) (fields, error) { return n.findNode(r, r.flag("memory")) }
 
-func (a *API) nodeMemory(r *request) error {
-	node, err := a.findNode(r, true)
+func (n *nodes) memory(r *request) error {
+	node, err := n.findNode(r, true)
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func (a *API) overview(r *request) error {
 	}
 	out := fields{
 		"rabbitmq_version": rabbitVersion, "management_version": rabbitVersion, "product_name": "Turnstone", "product_version": a.options.Version,
-		"erlang_version": "", "erlang_full_version": "", "cluster_name": a.service.ClusterName(), "cluster_tags": a.clusterTags(r), "node": s.Name, "rates_mode": "basic",
+		"erlang_version": "", "erlang_full_version": "", "cluster_name": a.service.Cluster.Name(), "cluster_tags": a.catalogue.clusterTags(r), "node": s.Name, "rates_mode": "basic",
 		"crypto_lib_version": "", "default_queue_type": object.QueueClassic, "is_op_policy_updating_enabled": true, "node_tags": fields{},
 		"disable_stats": false, "enable_queue_totals": true, "statistics_db_event_queue": 0, "exchange_types": exchangeTypes(),
 		"object_totals": fields{"connections": t.Connections, "channels": t.Channels, "exchanges": t.Exchanges, "queues": t.Queues, "consumers": t.Consumers},

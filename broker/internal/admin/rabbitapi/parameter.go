@@ -4,28 +4,19 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
-	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 )
 
-// The only runtime parameter is the one with the limits of a virtual host.
+// The only runtime parameter has the limits of a virtual host.
 
 func parameterOf(v client.VirtualHost) fields {
 	return fields{"component": "vhost-limits", "vhost": v.Name, "name": "limits", "value": definitions.HostLimits(v.Spec)}
 }
 
-func (a *API) listParameters(r *request) error {
-	hosts, err := a.limitedHosts(r)
-	if err != nil {
-		return err
-	}
-	return serveList(r, converted(slices.Values(hosts), parameterOf))
-}
-
-func (a *API) getParameter(r *request) error {
-	hosts, err := a.limitedHosts(r)
+func (c *catalogue) getParameter(r *request) error {
+	hosts, err := c.limitedHosts(r)
 	if err != nil || len(hosts) == 0 {
 		return cmp.Or[error](err, errNotFound)
 	}
@@ -33,8 +24,8 @@ func (a *API) getParameter(r *request) error {
 }
 
 // setParameter replaces all limits of a virtual host; a DELETE leaves none.
-func (a *API) setParameter(r *request) error {
-	before, err := a.limitedHosts(r)
+func (c *catalogue) setParameter(r *request) error {
+	before, err := c.limitedHosts(r)
 	if err != nil {
 		return err
 	}
@@ -51,7 +42,7 @@ func (a *API) setParameter(r *request) error {
 	}
 	limits := map[string]integer{maxConnections: unlimited, maxQueues: unlimited}
 	maps.Copy(limits, body.Value)
-	return r.stored(len(before) == 0 && r.Method == http.MethodPut, a.storeHostLimits(r, limits))
+	return r.stored(len(before) == 0 && r.Method == http.MethodPut, c.storeHostLimits(r, limits))
 }
 
 func refuseParameter(r *request) error {

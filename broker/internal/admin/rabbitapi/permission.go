@@ -24,28 +24,20 @@ func permissionOf(p permission) fields {
 }
 
 // permissions returns the permissions that the path names. Objects that only keep topic permissions are none.
-func (a *API) permissions(r *request) ([]permission, error) {
-	all, err := entries[object.PermissionSpec](a, r, object.KindPermission)
+func (c *catalogue) permissions(r *request) ([]permission, error) {
+	all, err := entries[object.PermissionSpec](c, r, object.KindPermission)
 	return slices.DeleteFunc(all, func(p permission) bool { return p.spec.NoAccess }), err
 }
 
-func (a *API) listPermissions(r *request) error {
-	all, err := a.permissions(r)
-	if err != nil {
-		return err
-	}
-	return serveList(r, converted(slices.Values(all), permissionOf))
-}
-
-func (a *API) getPermission(r *request) error {
-	p, err := lookup[object.PermissionSpec](a, r, r.permissionKey())
+func (c *catalogue) getPermission(r *request) error {
+	p, err := lookup[object.PermissionSpec](c, r, r.permissionKey())
 	if err != nil || p.spec.NoAccess {
 		return cmp.Or[error](err, errNotFound)
 	}
 	return r.reply(permissionOf(p))
 }
 
-func (a *API) putPermission(r *request) error {
+func (c *catalogue) putPermission(r *request) error {
 	var body struct{ Configure, Write, Read *string }
 	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
@@ -54,7 +46,7 @@ func (a *API) putPermission(r *request) error {
 		return badRequest("configure, write and read are required")
 	}
 	var granted bool
-	_, err := edit(a, r, r.permissionKey(), func(spec *object.PermissionSpec, exists bool) error {
+	_, err := edit(c, r, r.permissionKey(), func(spec *object.PermissionSpec, exists bool) error {
 		granted, spec.NoAccess = !exists || spec.NoAccess, false
 		spec.Configure, spec.Write, spec.Read = definitions.Expression(*body.Configure), definitions.Expression(*body.Write), definitions.Expression(*body.Read)
 		return nil
@@ -63,33 +55,33 @@ func (a *API) putPermission(r *request) error {
 }
 
 // deletePermission keeps the topic permissions for a later permission, as RabbitMQ does.
-func (a *API) deletePermission(r *request) error {
-	err := a.reducePermission(r, func(spec *object.PermissionSpec) bool {
+func (c *catalogue) deletePermission(r *request) error {
+	err := c.reducePermission(r, func(spec *object.PermissionSpec) bool {
 		existed := !spec.NoAccess
 		*spec = object.PermissionSpec{NoAccess: true, TopicPermissions: spec.TopicPermissions}
 		return existed
 	})
 	if f, refused := errors.AsType[*failure](err); refused && f.code == http.StatusServiceUnavailable {
-		return a.remove(r, r.permissionKey()) // a cluster that cannot store them alone yet must still end the access
+		return c.remove(r, r.permissionKey()) // a cluster that cannot store them alone yet must still end the access
 	}
 	return r.done(err)
 }
 
 // reducePermission removes a part of the path's permission, and deletes it if nothing is left. Reduce reports whether the part existed.
-func (a *API) reducePermission(r *request, reduce func(*object.PermissionSpec) bool) error {
+func (c *catalogue) reducePermission(r *request, reduce func(*object.PermissionSpec) bool) error {
 	if err := r.administrator(); err != nil {
 		return err
 	}
-	a.editing.Lock()
-	defer a.editing.Unlock()
-	p, err := lookup[object.PermissionSpec](a, r, r.permissionKey())
+	c.editing.Lock()
+	defer c.editing.Unlock()
+	p, err := lookup[object.PermissionSpec](c, r, r.permissionKey())
 	switch {
 	case err != nil || !reduce(&p.spec):
 		return cmp.Or[error](err, errNotFound)
 	case p.spec.NoAccess && len(p.spec.TopicPermissions) == 0:
-		_, err = a.apply(r, deletionOf(p.Key))
+		_, err = c.apply(r, deletionOf(p.Key))
 	default:
-		_, err = a.store(r, p.Key, p.spec)
+		_, err = c.store(r, p.Key, p.spec)
 	}
 	return err
 }
@@ -100,8 +92,8 @@ func (r *request) namesTopicPermission(t object.TopicPermission) bool {
 }
 
 // topicPermissions returns the topic permissions that the path names.
-func (a *API) topicPermissions(r *request) (all []fields, err error) {
-	permissions, err := entries[object.PermissionSpec](a, r, object.KindPermission)
+func (c *catalogue) topicPermissions(r *request) (all []fields, err error) {
+	permissions, err := entries[object.PermissionSpec](c, r, object.KindPermission)
 	for _, p := range permissions {
 		for _, t := range p.spec.TopicPermissions {
 			if r.namesTopicPermission(t) {
@@ -112,23 +104,15 @@ func (a *API) topicPermissions(r *request) (all []fields, err error) {
 	return all, err
 }
 
-func (a *API) listTopicPermissions(r *request) error {
-	all, err := a.topicPermissions(r)
-	if err != nil {
-		return err
-	}
-	return serveList(r, slices.Values(all))
-}
-
-func (a *API) getTopicPermissions(r *request) error {
-	all, err := a.topicPermissions(r)
+func (c *catalogue) getTopicPermissions(r *request) error {
+	all, err := c.topicPermissions(r)
 	if err != nil || len(all) == 0 {
 		return cmp.Or[error](err, errNotFound)
 	}
 	return r.reply(all)
 }
 
-func (a *API) putTopicPermission(r *request) error {
+func (c *catalogue) putTopicPermission(r *request) error {
 	var body struct{ Exchange, Write, Read *string }
 	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
@@ -138,7 +122,7 @@ func (a *API) putTopicPermission(r *request) error {
 	}
 	wanted := object.TopicPermission{Exchange: *body.Exchange, Write: definitions.Expression(*body.Write), Read: definitions.Expression(*body.Read)}
 	var first bool // RabbitMQ counts a user's topic permissions in a virtual host as one object
-	_, err := edit(a, r, r.permissionKey(), func(spec *object.PermissionSpec, exists bool) error {
+	_, err := edit(c, r, r.permissionKey(), func(spec *object.PermissionSpec, exists bool) error {
 		spec.NoAccess = spec.NoAccess || !exists
 		i := slices.IndexFunc(spec.TopicPermissions, func(t object.TopicPermission) bool { return t.Exchange == wanted.Exchange })
 		if first = len(spec.TopicPermissions) == 0; i < 0 {
@@ -151,8 +135,8 @@ func (a *API) putTopicPermission(r *request) error {
 	return r.stored(first, err)
 }
 
-func (a *API) deleteTopicPermissions(r *request) error {
-	return r.done(a.reducePermission(r, func(spec *object.PermissionSpec) bool {
+func (c *catalogue) deleteTopicPermissions(r *request) error {
+	return r.done(c.reducePermission(r, func(spec *object.PermissionSpec) bool {
 		before := len(spec.TopicPermissions)
 		spec.TopicPermissions = slices.DeleteFunc(spec.TopicPermissions, r.namesTopicPermission)
 		return len(spec.TopicPermissions) < before

@@ -2,21 +2,10 @@ package rabbitapi
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
-
-// A policyKind has the handlers of policies, or those of operator policies.
-type policyKind struct {
-	api  *API
-	kind object.Kind
-}
-
-func (k policyKind) key(r *request) object.Key {
-	return object.Key{Kind: k.kind, VirtualHost: r.path["vhost"], Name: r.path["name"]}
-}
 
 func policyOf(p entry[object.PolicySpec]) fields {
 	return fields{
@@ -25,30 +14,21 @@ func policyOf(p entry[object.PolicySpec]) fields {
 	}
 }
 
-func (k policyKind) list(r *request) error {
-	all, err := entries[object.PolicySpec](k.api, r, k.kind)
-	if err != nil {
-		return err
-	}
-	return serveList(r, converted(slices.Values(all), policyOf))
+// policies has the handlers of policies, or of operator policies.
+type policies struct{ objects[object.PolicySpec] }
+
+func newPolicies(c *catalogue, kind object.Kind) policies {
+	return policies{objects[object.PolicySpec]{c, kind, "name", policyOf}}
 }
 
-func (k policyKind) get(r *request) error {
-	p, err := lookup[object.PolicySpec](k.api, r, k.key(r))
-	if err != nil {
-		return err
-	}
-	return r.reply(policyOf(p))
-}
-
-func (k policyKind) put(r *request) error {
+func (p policies) put(r *request) error {
 	var body struct {
 		Pattern    *string           `json:"pattern"`
 		ApplyTo    object.ApplyTo    `json:"apply-to"`
 		Priority   integer           `json:"priority"`
 		Definition definitions.Pairs `json:"definition"`
 	}
-	if err := r.decode(k.api.service.MayApply(r.caller, k.key(r)), &body); err != nil {
+	if err := r.decode(p.catalogue.service.MayApply(r.caller, p.key(r)), &body); err != nil {
 		return err
 	}
 	if body.Pattern == nil || body.Definition == nil {
@@ -58,10 +38,8 @@ func (k policyKind) put(r *request) error {
 		Pattern: definitions.Expression(*body.Pattern), ApplyTo: cmp.Or(body.ApplyTo, object.ApplyToAll), Priority: int(body.Priority),
 		Definition: object.Arguments(body.Definition),
 	}
-	if k.kind == object.KindOperatorPolicy && spec.ApplyTo == object.ApplyToAll {
+	if p.kind == object.KindOperatorPolicy && spec.ApplyTo == object.ApplyToAll {
 		spec.ApplyTo = object.ApplyToQueues // an operator can limit nothing else
 	}
-	return r.stored(k.api.store(r, k.key(r), spec))
+	return r.stored(p.catalogue.store(r, p.key(r), spec))
 }
-
-func (k policyKind) delete(r *request) error { return k.api.remove(r, k.key(r)) }

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
@@ -27,7 +26,7 @@ type Options struct {
 	Logger     *slog.Logger
 	// Version is the broker's own, and Node is its name in RabbitMQ's form.
 	Version, Node string
-	// Members returns the names of the nodes of the cluster, and of those that respond; none for a single node.
+	// Members returns the names of the nodes of the cluster, and of the nodes that respond; none for a single node.
 	Members func() (all, online []string)
 	// FullNodes returns the names of the members whose disk is full.
 	FullNodes func() []string
@@ -39,25 +38,22 @@ type Options struct {
 	CertificateExpiries func() []time.Time
 }
 
-// An API implements admin.API. It is safe for concurrent use.
+// An API implements httpapi.API. It is safe for concurrent use.
 type API struct {
-	options Options
-	service *management.Service
-	routes  []route
-
-	// editing is held from reading an object to applying it. Several paths write parts of one object, and tools such as
-	// Terraform call them at the same time.
-	editing sync.Mutex
+	options   Options
+	service   *management.Service
+	catalogue *catalogue
+	routes    []route
 }
 
 // New returns the API of a broker.
 func New(o Options) *API {
-	a := &API{options: o, service: o.Management}
+	a := &API{options: o, service: o.Management, catalogue: &catalogue{service: o.Management}}
 	a.routes = a.table()
 	return a
 }
 
-// Serve implements admin.API.
+// Serve implements httpapi.API.
 func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) {
 	err := a.dispatch(&request{Request: r, w: w, caller: c, query: r.URL.Query()})
 	if err == nil {
@@ -71,7 +67,7 @@ func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller
 	writeError(w, code, err)
 }
 
-// IsLocal implements admin.API.
+// IsLocal implements httpapi.API.
 func (a *API) IsLocal(path string) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/api/"), "/")
 	switch first {
@@ -81,7 +77,7 @@ func (a *API) IsLocal(path string) bool {
 	return false
 }
 
-// Refuse implements admin.API.
+// Refuse implements httpapi.API.
 func (a *API) Refuse(w http.ResponseWriter, _ *http.Request, code int, err error) {
 	switch code {
 	case http.StatusUnauthorized:

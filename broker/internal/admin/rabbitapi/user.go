@@ -24,37 +24,20 @@ func whoami(r *request) error {
 	return r.reply(fields{"name": r.caller.User(), "tags": r.caller.Tags(), "auth_backend": "rabbit_auth_backend_internal", "is_internal_user": true})
 }
 
-func (a *API) listUsers(r *request) error {
-	users, err := entries[object.UserSpec](a, r, object.KindUser)
+func (c *catalogue) usersWithoutPermissions(r *request) ([]entry[object.UserSpec], error) {
+	users, err := entries[object.UserSpec](c, r, object.KindUser)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return serveList(r, converted(slices.Values(users), userOf))
-}
-
-func (a *API) listUsersWithoutPermissions(r *request) error {
-	users, err := entries[object.UserSpec](a, r, object.KindUser)
+	permissions, err := c.permissions(r)
 	if err != nil {
-		return err
-	}
-	permissions, err := a.permissions(r)
-	if err != nil {
-		return err
+		return nil, err
 	}
 	permitted := make(map[string]bool)
 	for _, p := range permissions {
 		permitted[p.Name] = true
 	}
-	users = slices.DeleteFunc(users, func(u entry[object.UserSpec]) bool { return permitted[u.Name] })
-	return serveList(r, converted(slices.Values(users), userOf))
-}
-
-func (a *API) getUser(r *request) error {
-	u, err := lookup[object.UserSpec](a, r, userKey(r.path["user"]))
-	if err != nil {
-		return err
-	}
-	return r.reply(userOf(u))
+	return slices.DeleteFunc(users, func(u entry[object.UserSpec]) bool { return permitted[u.Name] }), nil
 }
 
 // userSettings are the body of a PUT. A field that is missing leaves its setting as it is.
@@ -68,12 +51,12 @@ type userSettings struct {
 	Limits        limitValues `json:"limits"`
 }
 
-func (a *API) putUser(r *request) error {
+func (c *catalogue) putUser(r *request) error {
 	var body userSettings
 	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
 	}
-	return r.stored(edit(a, r, userKey(r.path["user"]), func(spec *object.UserSpec, exists bool) error {
+	return r.stored(edit(c, r, userKey(r.path["user"]), func(spec *object.UserSpec, exists bool) error {
 		if body.Tags != nil {
 			spec.Tags = *body.Tags
 		} else if body.Administrator {
@@ -88,7 +71,7 @@ func (a *API) putUser(r *request) error {
 	}))
 }
 
-// setPassword turns a stored spec into a request with the password of the settings. An empty one removes the password.
+// setPassword turns a stored spec into a request with the password of the settings. An empty password removes the password.
 func (s *userSettings) setPassword(spec *object.UserSpec, exists bool) (err error) {
 	stored := spec.PasswordHash
 	keepPassword(spec)
@@ -116,10 +99,8 @@ func (s *userSettings) setPassword(spec *object.UserSpec, exists bool) (err erro
 // keepPassword turns a stored spec into a request that does not change the password.
 func keepPassword(spec *object.UserSpec) { spec.PasswordHash, spec.Scram, spec.Previous = "", nil, nil }
 
-func (a *API) deleteUser(r *request) error { return a.remove(r, userKey(r.path["user"])) }
-
 // deleteUsers ignores users that do not exist.
-func (a *API) deleteUsers(r *request) error {
+func (c *catalogue) deleteUsers(r *request) error {
 	var body struct {
 		Users []string `json:"users"`
 	}
@@ -131,8 +112,8 @@ func (a *API) deleteUsers(r *request) error {
 	for _, name := range slices.Compact(body.Users) {
 		changes = append(changes, deletionOf(userKey(name)))
 	}
-	a.editing.Lock()
-	defer a.editing.Unlock()
-	_, err := a.apply(r, changes...)
+	c.editing.Lock()
+	defer c.editing.Unlock()
+	_, err := c.apply(r, changes...)
 	return r.done(err)
 }

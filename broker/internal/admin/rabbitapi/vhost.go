@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -47,8 +48,8 @@ func hostOf(v client.VirtualHost, states fields) fields {
 }
 
 // hosts returns the virtual host of the path, or all if it names none.
-func (a *API) hosts(r *request) ([]client.VirtualHost, error) {
-	l, err := a.service.VirtualHosts(r.caller, r.scope())
+func hosts(s *management.Service, r *request) ([]client.VirtualHost, error) {
+	l, err := s.VirtualHosts(r.caller, r.scope())
 	if err != nil {
 		return nil, err
 	}
@@ -61,14 +62,14 @@ func (a *API) listHosts(r *request) error {
 }
 
 func (a *API) getHost(r *request) error {
-	hosts, err := a.hosts(r)
+	named, err := hosts(a.service, r)
 	if err != nil {
 		return err
 	}
-	return r.reply(hostOf(hosts[0], a.nodeStates()))
+	return r.reply(hostOf(named[0], a.nodeStates()))
 }
 
-func (a *API) putHost(r *request) error {
+func (c *catalogue) putHost(r *request) error {
 	var body struct {
 		Description      *string           `json:"description"`
 		DefaultQueueType string            `json:"default_queue_type"`
@@ -80,7 +81,7 @@ func (a *API) putHost(r *request) error {
 	if err := r.decode(r.administrator(), &body); err != nil {
 		return err
 	}
-	created, err := edit(a, r, hostKey(r.path["vhost"]), func(spec *object.VirtualHostSpec, exists bool) error {
+	created, err := edit(c, r, hostKey(r.path["vhost"]), func(spec *object.VirtualHostSpec, exists bool) error {
 		if !exists {
 			spec.TopicMapping = object.MappingRabbitMQ // bindings that were written for RabbitMQ rely on it
 		}
@@ -102,26 +103,26 @@ func (a *API) putHost(r *request) error {
 		return nil
 	})
 	if created {
-		err = a.grantCreator(r)
+		err = c.grantCreator(r)
 	}
 	return r.stored(created, err)
 }
 
 // grantCreator gives the caller every permission in its new virtual host, as RabbitMQ does: tools go on to declare queues
 // there. The guest of a broker without users is not in the catalogue, and gets none.
-func (a *API) grantCreator(r *request) error {
+func (c *catalogue) grantCreator(r *request) error {
 	user := r.caller.User()
-	if _, err := a.service.Object(r.caller, userKey(user)); errcode.CodeOf(err) == errcode.NotFound {
+	if _, err := c.service.Object(r.caller, userKey(user)); errcode.CodeOf(err) == errcode.NotFound {
 		return nil
 	}
-	_, err := a.store(r, permissionKey(r.path["vhost"], user), object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+	_, err := c.store(r, permissionKey(r.path["vhost"], user), object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 	return err
 }
 
-func (a *API) deleteHost(r *request) error { return a.remove(r, hostKey(r.path["vhost"])) }
+func (c *catalogue) deleteHost(r *request) error { return c.remove(r, hostKey(r.path["vhost"])) }
 
-func (a *API) protectHost(r *request) error {
-	return r.done(editExisting(a, r, hostKey(r.path["vhost"]), func(spec *object.VirtualHostSpec) error {
+func (c *catalogue) protectHost(r *request) error {
+	return r.done(editExisting(c, r, hostKey(r.path["vhost"]), func(spec *object.VirtualHostSpec) error {
 		spec.ProtectedFromDeletion = r.Method == http.MethodPost
 		return nil
 	}))
