@@ -25,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/bundle"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
@@ -103,7 +104,7 @@ func (d *collector) run(ctx context.Context, name string) (err error) {
 		return err
 	}
 	for _, m := range d.missing {
-		fmt.Fprintf(d.Err, "note: not in the bundle: %s\n", visible(m))
+		fmt.Fprintf(d.Err, "note: not in the bundle: %s\n", console.Visible(m))
 	}
 	if d.file != "-" {
 		fmt.Fprintln(d.Out, d.file)

@@ -8,9 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/plugin/cluster"
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // verbs are the operations whose permission can be checked.
@@ -18,7 +17,7 @@ var verbs = []string{"publish", "subscribe", "configure", "read", "write"}
 
 func (p *plugin) canICommand() *cobra.Command {
 	var output format
-	var broker string
+	t := &target{plugin: p}
 	var quiet, anonymous bool
 	var q admin.Question
 	c := &cobra.Command{
@@ -43,7 +42,7 @@ func (p *plugin) canICommand() *cobra.Command {
 				return usagef("use --as USER, or --anonymous")
 			}
 			q.Action, q.Target = args[0], args[1]
-			return p.canI(c.Context(), broker, q, quiet, output)
+			return t.canI(c.Context(), q, quiet, output)
 		},
 	}
 	output.addFormat(c, formatJSON, formatYAML)
@@ -53,38 +52,13 @@ func (p *plugin) canICommand() *cobra.Command {
 	f.StringVar(&q.VirtualHost, "vhost", "/", "virtual host")
 	f.StringVar(&q.ClientID, "client-id", "", "MQTT client id, for rules with %c")
 	f.StringVar(&q.Exchange, "exchange", "", "`EXCHANGE` that an AMQP client publishes to, or binds from")
-	f.StringVarP(&broker, "broker", "b", "", "`BROKER`, where the namespace has several")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print nothing, only set the exit code")
-	complete(c, "broker", p.brokers)
-	p.addAddress(c)
+	t.AddFlags(c)
 	return c
 }
 
-// only returns the broker of a name, or without a name the only broker of the namespace.
-func (p *plugin) only(ctx context.Context, c *cluster.Cluster, name string) (*v1alpha1.MessageBroker, error) {
-	if name != "" {
-		return c.Broker(ctx, name)
-	}
-	list, err := p.chosen(ctx, c, nil, false)
-	if err != nil {
-		return nil, err
-	}
-	if len(list) > 1 {
-		return nil, usagef("namespace %q has %d brokers: name one with --broker", c.Namespace, len(list))
-	}
-	return &list[0], nil
-}
-
-func (p *plugin) canI(ctx context.Context, broker string, q admin.Question, quiet bool, output format) error {
-	c, err := p.connect()
-	if err != nil {
-		return err
-	}
-	b, err := p.only(ctx, c, broker)
-	if err != nil {
-		return err
-	}
-	a, err := c.Admin(ctx, b, p.address)
+func (t *target) canI(ctx context.Context, q admin.Question, quiet bool, output format) error {
+	_, a, err := t.admin(ctx)
 	if err != nil {
 		return err
 	}
@@ -96,19 +70,19 @@ func (p *plugin) canI(ctx context.Context, broker string, q admin.Question, quie
 	if quiet {
 		return answer(d.Allowed, nil)
 	}
-	if done, err := output.structured(p.Out, d); done || err != nil {
+	if done, err := output.structured(t.Out, d); done || err != nil {
 		return answer(d.Allowed, err)
 	}
 	if !d.Allowed {
-		fmt.Fprintf(p.Out, "no: %s\n", visible(d.Why))
+		fmt.Fprintf(t.Out, "no: %s\n", console.Visible(d.Why))
 		return errNo
 	}
-	fmt.Fprintln(p.Out, "yes")
+	fmt.Fprintln(t.Out, "yes")
 	if d.Topic != "" && d.Topic != q.Target && q.Exchange == "" {
-		fmt.Fprintf(p.Out, "  a topic policy renames it to %s\n", visible(d.Topic))
+		fmt.Fprintf(t.Out, "  a topic policy renames it to %s\n", console.Visible(d.Topic))
 	}
 	for _, r := range d.Rules {
-		fmt.Fprintf(p.Out, "  %s\n", visible(r))
+		fmt.Fprintf(t.Out, "  %s\n", console.Visible(r))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/difference"
 )
@@ -193,13 +194,13 @@ func printDifferences(w io.Writer, list []differing) {
 		if d.Name != "" {
 			title = strings.ToLower(d.Kind) + "/" + d.Name
 		}
-		fmt.Fprintf(w, "  %s %s: %s", marks[d.What], visible(title), d.What)
+		fmt.Fprintf(w, "  %s %s: %s", marks[d.What], console.Visible(title), d.What)
 		if d.Message != "" {
-			fmt.Fprintf(w, ": %s", visible(d.Message))
+			fmt.Fprintf(w, ": %s", console.Visible(d.Message))
 		}
 		fmt.Fprintln(w)
 		for _, f := range d.Fields {
-			fmt.Fprintf(w, "      %s\n", visible(f.String()))
+			fmt.Fprintf(w, "      %s\n", console.Visible(f.String()))
 		}
 	}
 }

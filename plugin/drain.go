@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -135,7 +136,7 @@ func (d *drain) runOn(ctx context.Context, c *cluster.Cluster, b *v1alpha1.Messa
 		return errors.Join(append(failed, skipped...)...)
 	}
 	for _, err := range skipped {
-		fmt.Fprintf(d.Err, "note: skipped %s\n", visible(err.Error()))
+		fmt.Fprintf(d.Err, "note: skipped %s\n", console.Visible(err.Error()))
 	}
 	return d.awaitAll(ctx, told)
 }
@@ -173,7 +174,7 @@ func (d *drain) await(ctx context.Context, p *process, deadline time.Time) error
 	said := ""
 	for !state.Safe {
 		if now := strings.Join(state.Reasons, "; "); now != said {
-			fmt.Fprintf(d.Out, "%s: waiting: %s\n", subject, visible(now))
+			fmt.Fprintf(d.Out, "%s: waiting: %s\n", subject, console.Visible(now))
 			said = now
 		}
 		select {
@@ -192,7 +193,7 @@ func (d *drain) await(ctx context.Context, p *process, deadline time.Time) error
 	}
 	fmt.Fprintf(d.Out, "%s: safe to stop\n", subject)
 	for _, e := range state.Ending {
-		fmt.Fprintf(d.Out, "%s: a stop ends %s\n", subject, visible(e))
+		fmt.Fprintf(d.Out, "%s: a stop ends %s\n", subject, console.Visible(e))
 	}
 	return nil
 }

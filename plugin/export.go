@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 	"github.com/turnstone-mq/turnstone/plugin/rabbitmq"
 )
@@ -72,7 +73,7 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 // report prints the objects and fields that were skipped.
 func report(w io.Writer, skipped []admin.Skipped) {
 	for _, s := range skipped {
-		fmt.Fprintf(w, "%s: %s\n", visible(s.What), visible(s.Why))
+		fmt.Fprintf(w, "%s: %s\n", console.Visible(s.What), console.Visible(s.Why))
 	}
 }
 
@@ -92,7 +93,7 @@ func (p *plugin) importCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			out, skipped, err := p.translate(args, recursive, vhost, t)
 			if err != nil {
-				return usageError{err}
+				return usage(err)
 			}
 			if err := manifest.Write(p.Out, out); err != nil {
 				return err

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/logline"
 )
@@ -130,7 +131,7 @@ func (l *logs) openAll(ctx context.Context, c *cluster.Cluster, pods []corev1.Po
 	}
 	for _, err := range errs {
 		if err != nil {
-			fmt.Fprintf(l.Err, "note: skipped the %s\n", visible(err.Error()))
+			fmt.Fprintf(l.Err, "note: skipped the %s\n", console.Visible(err.Error()))
 		}
 	}
 	l.several = len(pods) > 1
@@ -264,7 +265,7 @@ func (l *logs) line(s *source, line logline.Line) (int, error) {
 		return 0, nil
 	}
 	if !l.raw {
-		text = visible(text)
+		text = console.Visible(text)
 	}
 	if l.several {
 		text = s.pod + " " + text

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 func TestLogsInOrder(t *testing.T) {
@@ -39,7 +41,7 @@ panic: what follows has no time
 
 func TestVisible(t *testing.T) {
 	for text, want := range map[string]string{"plain ü": "plain ü", "a\x1b[2Jb\nc\u0085": `a\u001b[2Jb\u000ac\u0085`} {
-		if got := visible(text); got != want {
+		if got := console.Visible(text); got != want {
 			t.Errorf("%q is shown as %q", text, got)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -97,10 +98,10 @@ func (s *brokerStatus) printMembers(w io.Writer) error {
 	for _, m := range s.Members {
 		row := []string{m.Name, m.State, strconv.Itoa(m.Leads)}
 		if l := m.Live; l != nil {
-			row = append(row, strconv.FormatBool(l.Responds), strconv.FormatBool(l.Lease), bytesText(l.LagBytes), strconv.FormatInt(l.Clients, 10), l.Version)
+			row = append(row, strconv.FormatBool(l.Responds), strconv.FormatBool(l.Lease), console.Bytes(l.LagBytes), strconv.FormatInt(l.Clients, 10), l.Version)
 		}
 		rows = append(rows, append(row, m.Obstacle))
 	}
-	fmt.Fprintf(w, "\n%s\n", visible(title))
+	fmt.Fprintf(w, "\n%s\n", console.Visible(title))
 	return table(w, "  ", append(header, "OBSTACLE"), rows)
 }

@@ -178,7 +178,7 @@ func (l *publication) readBody() error {
 	if l.file != "" && l.file != "-" {
 		f, err := os.Open(l.file)
 		if err != nil {
-			return usageError{err}
+			return usage(err)
 		}
 		defer f.Close() //nolint:errcheck // it was only read
 		in = f

@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/cli-runtime/pkg/printers"
 	"sigs.k8s.io/yaml"
+
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // format is the output format of a command.
@@ -77,30 +79,12 @@ func table(w io.Writer, indent string, header []string, rows [][]string) error {
 	for _, row := range append([][]string{header}, rows...) {
 		cells := make([]string, len(row))
 		for i, c := range row {
-			cells[i] = visible(c)
+			cells[i] = console.Visible(c)
 		}
 		fmt.Fprintf(t, "%s%s\n", indent, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
 	}
 	return t.Flush()
 }
-
-// visible escapes control characters in texts from elsewhere, so that they cannot control the terminal.
-func visible(s string) string {
-	if !strings.ContainsFunc(s, control) {
-		return s
-	}
-	var b strings.Builder
-	for _, r := range s {
-		if control(r) {
-			fmt.Fprintf(&b, `\u%04x`, r)
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
-}
-
-func control(r rune) bool { return r < ' ' || r >= 0x7f && r < 0xa0 }
 
 // age returns how long ago a time was, as kubectl writes it.
 func age(t, now time.Time) string {

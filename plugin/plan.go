@@ -17,6 +17,7 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/difference"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
@@ -89,7 +90,7 @@ func (p *plugin) planCommand() *cobra.Command {
 			}
 			docs, err := manifest.Read(files, recursive, p.In)
 			if err != nil {
-				return usageError{err}
+				return usage(err)
 			}
 			k, err := p.connect()
 			if err != nil {
@@ -109,7 +110,7 @@ func (p *plugin) planCommand() *cobra.Command {
 
 func (p *planner) run(ctx context.Context, docs []manifest.Document, output format) error {
 	if err := p.load(docs); err != nil {
-		return usageError{err}
+		return usage(err)
 	}
 	ask := p.applied
 	if p.deletes {
@@ -441,24 +442,24 @@ func (p *planner) print(w io.Writer, wide bool) {
 }
 
 func (r *planned) print(w io.Writer, wide bool) {
-	fmt.Fprintf(w, "  %-3s %s", signs[r.Action], visible(r.title()))
+	fmt.Fprintf(w, "  %-3s %s", signs[r.Action], console.Visible(r.title()))
 	if wide && r.Object != "" {
-		fmt.Fprintf(w, " (%s)", visible(r.Object))
+		fmt.Fprintf(w, " (%s)", console.Visible(r.Object))
 	}
 	switch r.Action {
 	case actionCreate, actionUpdate, actionUnchanged, actionDelete:
 		if r.Message != "" {
-			fmt.Fprintf(w, ": %s", visible(r.Message))
+			fmt.Fprintf(w, ": %s", console.Visible(r.Message))
 		}
 	default:
-		fmt.Fprintf(w, ": %s: %s", r.Action, visible(r.Message))
+		fmt.Fprintf(w, ": %s: %s", r.Action, console.Visible(r.Message))
 	}
 	if r.MessagesLost > 0 {
 		fmt.Fprintf(w, "; %s would be lost", plural(r.MessagesLost, "message", "messages"))
 	}
 	fmt.Fprintln(w)
 	for _, f := range r.Fields {
-		fmt.Fprintf(w, "        %s\n", visible(f.String()))
+		fmt.Fprintf(w, "        %s\n", console.Visible(f.String()))
 	}
 }
 

@@ -1,5 +1,6 @@
 // Package plugin is the kubectl plugin kubectl-turnstone: its commands, their output, and their exit codes. Package
-// cluster has its connections, package manifest reads and writes manifests. It uses the broker only through its admin API.
+// cluster has its connections, package manifest reads and writes manifests, and package manage has the commands for the
+// objects inside a broker. The plugin uses the broker only through its admin API.
 package plugin
 
 import (
@@ -14,6 +15,8 @@ import (
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -28,16 +31,14 @@ const (
 type Version struct{ Version, Commit string }
 
 // errNo is the error of a command whose negative answer has been printed already.
-var errNo = errors.New("no")
+var errNo = &manage.ExitError{Code: ExitNo}
 
-// usageError is a mistake in the command line or in a file.
-type usageError struct{ error }
+// usage marks an error as a mistake in the command line or in a file.
+func usage(err error) error { return &manage.ExitError{Code: ExitUsage, Err: err} }
 
-func (e usageError) Unwrap() error { return e.error }
+func usagef(format string, args ...any) error { return usage(fmt.Errorf(format, args...)) }
 
-func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
-
-// Streams are those of the process.
+// Streams are the standard streams of the process.
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
@@ -61,21 +62,31 @@ func Run(ctx context.Context, args []string, s Streams, v Version) int {
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)
 	err := root.ExecuteContext(ctx)
-	var usage usageError
+	var exit *manage.ExitError
 	switch {
 	case err == nil:
 		return 0
-	case errors.Is(err, errNo):
-		return ExitNo
-	case errors.As(err, &usage):
-		fmt.Fprintf(s.Err, "error: %v\n", err)
-		return ExitUsage
+	case errors.As(err, &exit):
+		if exit.Err != nil {
+			printError(s.Err, err)
+		}
+		return exit.Code
 	case ctx.Err() != nil:
 		return ExitFailed // the user has interrupted it
 	}
-	fmt.Fprintf(s.Err, "error: %v\n", cluster.ExplainAdmin(err))
+	printError(s.Err, cluster.ExplainAdmin(err))
 	return ExitFailed
 }
+
+// printError keeps the lines of an error, and escapes other control characters: clients choose the names in it.
+func printError(w io.Writer, err error) {
+	for line := range strings.SplitSeq("error: "+err.Error(), "\n") {
+		fmt.Fprintln(w, console.Visible(line))
+	}
+}
+
+// programName is the plugin as its user types it.
+const programName = "kubectl turnstone"
 
 func (p *plugin) root(v Version) *cobra.Command {
 	root := &cobra.Command{
@@ -87,7 +98,7 @@ func (p *plugin) root(v Version) *cobra.Command {
 			"and to forward ports. Exit codes: 0 done, or yes; 1 no (not allowed, not ready, something differs); 2 the command line or a file\n" +
 			"is wrong; 3 the command failed.",
 		SilenceErrors: true, SilenceUsage: true,
-		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl turnstone"},
+		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: programName},
 	}
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usagef("%w (%s --help lists the flags)", err, c.CommandPath())
@@ -104,19 +115,32 @@ func (p *plugin) root(v Version) *cobra.Command {
 		p.statusCommand(), p.topCommand(), p.uiCommand(), p.planCommand(), p.diffCommand(), p.exportCommand(), p.importCommand(), p.canICommand(),
 		p.pubCommand(), p.subCommand(), p.drainCommand(), p.undrainCommand(), p.forceCommand(), p.logsCommand(), p.bundleCommand(), versionCommand(v),
 	)
+	root.AddGroup(&cobra.Group{ID: "kubernetes", Title: "Work with MessageBrokers:"}, &cobra.Group{ID: "manage", Title: "Manage the objects and clients in a broker:"})
 	for _, c := range root.Commands() {
-		c.DisableFlagsInUseLine = true
-		if check := c.Args; check != nil {
-			c.Args = func(c *cobra.Command, args []string) error {
-				if err := check(c, args); err != nil {
-					return usagef("%w: %s", err, c.UseLine())
-				}
-				return nil
-			}
-		}
+		c.GroupID, c.DisableFlagsInUseLine = "kubernetes", true
+		checkArguments(c, ": "+c.UseLine())
+	}
+	for _, c := range p.managementCommands(root) {
+		c.GroupID = "manage"
+		checkArguments(c, "") // their errors have the usage
+		root.AddCommand(c)
 	}
 	complete(root, "namespace", p.namespaces)
 	return root
+}
+
+// checkArguments makes wrong arguments of a command, and of the commands below it, errors of usage that end with a hint.
+func checkArguments(c *cobra.Command, hint string) {
+	check := c.Args
+	c.Args = func(c *cobra.Command, args []string) error {
+		if err := check(c, args); err != nil {
+			return usagef("%w%s", err, hint)
+		}
+		return nil
+	}
+	for _, below := range c.Commands() {
+		checkArguments(below, hint)
+	}
 }
 
 func names(c *cobra.Command) (out []string) {
@@ -160,7 +184,7 @@ func (p *plugin) reach(ctx context.Context, name string) (*cluster.Cluster, *v1a
 	return c, b, a, err
 }
 
-// broker completes the name of a broker as the first argument.
+// brokerArgument completes the name of a broker as the first argument.
 func (p *plugin) brokerArgument(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp

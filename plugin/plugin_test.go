@@ -18,10 +18,12 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/spf13/pflag"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
@@ -349,6 +351,43 @@ var _ = Describe("can-i", func() {
 	})
 })
 
+var _ = Describe("the management commands", func() {
+	It("act on the broker, with the plugin's flags and exit codes", func(ctx SpecContext) {
+		b := newBroker(ctx)
+		Expect(b.ask(ctx, "queues", "declare", "orders")).To(Equal(result{0, "created queue \"orders\" in vhost \"/\"\n", ""}))
+		Expect(b.ask(ctx, "queues", "-o", "name", "-b", "broker")).To(Equal(result{0, "orders\n", ""}))
+		Expect(b.ask(ctx, "queues", "get", "orders", "--count", "2")).To(Equal(result{0, "", "queue \"orders\" in vhost \"/\" has no ready messages\n"}))
+		Expect(b.ask(ctx, "users", "add", "app", "secret").code).To(Equal(0))
+		Expect(b.ask(ctx, "permissions", "check", "app", "read", "orders").code).To(Equal(ExitNo))
+		Expect(b.ask(ctx, "queues", "show")).To(Equal(result{ExitUsage, "", "error: missing QUEUE: want kubectl turnstone queues show QUEUE\n"}))
+		Expect(b.ask(ctx, "queues", "show", "no\x1bne")).To(Equal(result{ExitFailed, "", "error: no queue 'no\\u001bne' in vhost '/'\n"}))
+		Expect(b.ask(ctx, "members", "remove", "broker-0").code).To(Equal(ExitUsage))
+
+		var out bytes.Buffer
+		args := []string{"__complete", "queues", "show", "--kubeconfig", kubeconfig, "-n", b.namespace, "--address", b.url, "or"}
+		Expect(Run(ctx, args, Streams{In: &out, Out: &out, Err: io.Discard}, Version{})).To(Equal(0))
+		Expect(out.String()).To(HavePrefix("orders\n"))
+
+		s := &corev1.Secret{}
+		s.Namespace, s.Name = b.namespace, resource.AdminSecret(brokerName)
+		Expect(api.Delete(ctx, s)).To(Succeed())
+		b.secret(ctx, resource.AdminSecret(brokerName), map[string]string{"username": "admin", "password": "wrong"})
+		Expect(b.ask(ctx, "users").err).To(ContainSubstring("the broker's password differs from the one in the administrator's Secret"))
+	})
+
+	It("have no flag that hides a flag of kubectl", func() {
+		root := (&plugin{flags: genericclioptions.NewConfigFlags(true)}).root(Version{})
+		for _, subject := range root.Commands() {
+			for _, c := range append(subject.Commands(), subject) {
+				if subject.GroupID == "manage" {
+					root.PersistentFlags().VisitAll(func(f *pflag.Flag) { Expect(c.Flag(f.Name)).To(BeIdenticalTo(f), c.CommandPath()) })
+					c.InheritedFlags() // panics if a shorthand is taken
+				}
+			}
+		}
+	})
+})
+
 var _ = Describe("pub and sub", func() {
 	It("speak MQTT, bytes as they are", func(ctx SpecContext) {
 		b := newBroker(ctx)
@@ -555,7 +594,7 @@ var _ = Describe("the command line", func() {
 			code int
 			text string
 		}{
-			{[]string{"fly"}, ExitUsage, `there is no command "fly"; there are can-i, `},
+			{[]string{"fly"}, ExitUsage, `there is no command "fly"; there are bindings, can-i, `},
 			{[]string{"status", "--colour"}, ExitUsage, "unknown flag: --colour (kubectl turnstone status --help lists the flags)"},
 			{[]string{"top"}, ExitUsage, "kubectl turnstone top BROKER [flags]"},
 			{[]string{"top", "brokr"}, ExitFailed, `MessageBroker "brokr" does not exist in namespace "` + b.namespace + `"; there is broker`},

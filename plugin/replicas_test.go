@@ -242,6 +242,7 @@ var _ = Describe("with three replicas", func() {
 		Expect(picture).To(And(HaveField("Connections", HaveLen(3)), HaveField("ConnectionsOf", BeEmpty())))
 		address := "https://" + r.pods[1].addresses[strconv.Itoa(resource.PortAdmin)]
 		Expect(r.run(ctx, "top", "broker", "--once", "--interval", "100ms", "--address", address)).To(succeeded("1 connections on broker-1, "))
+		Expect(r.run(ctx, "members", "-o", "name")).To(Equal(result{0, "broker-0\nbroker-1\nbroker-2\n", ""}))
 		Expect(r.run(ctx, "logs", "broker")).To(succeeded("broker-0 hello\nbroker-1 hello\nbroker-2 hello\n"))
 		Expect(r.run(ctx, "logs", "broker", "--pod", "broker-1")).To(Equal(result{0, "hello\n", ""}))
 

@@ -19,6 +19,7 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -339,7 +340,7 @@ func askNode(ctx context.Context, a *cluster.Admin, b *v1alpha1.MessageBroker) (
 }
 
 func (s *brokerStatus) print(w io.Writer, wide bool, now time.Time) error {
-	fmt.Fprintf(w, "MessageBroker %s/%s: %s\n", s.Namespace, s.Name, visible(s.state()))
+	fmt.Fprintf(w, "MessageBroker %s/%s: %s\n", s.Namespace, s.Name, console.Visible(s.state()))
 	s.printFacts(w, wide, now)
 	if err := s.printPods(w, wide, now); err != nil {
 		return err
@@ -353,7 +354,7 @@ func (s *brokerStatus) print(w io.Writer, wide bool, now time.Time) error {
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nproblems")
 		for _, problem := range s.Problems {
-			fmt.Fprintf(w, "  - %s\n", visible(problem))
+			fmt.Fprintf(w, "  - %s\n", console.Visible(problem))
 		}
 	}
 	return nil
@@ -362,7 +363,7 @@ func (s *brokerStatus) print(w io.Writer, wide bool, now time.Time) error {
 func (s *brokerStatus) printFacts(w io.Writer, wide bool, now time.Time) {
 	fact := func(name, text string) {
 		if text != "" {
-			fmt.Fprintf(w, "  %-13s%s\n", name, visible(text))
+			fmt.Fprintf(w, "  %-13s%s\n", name, console.Visible(text))
 		}
 	}
 	fact("version", s.Version)
@@ -379,7 +380,7 @@ func (s *brokerStatus) printFacts(w io.Writer, wide bool, now time.Time) {
 	}
 	if l := s.Live; l != nil {
 		fact("connections", strconv.Itoa(l.Connections))
-		fact("queues", fmt.Sprintf("%d with %s ready, %d unacknowledged, %s", l.Queues, plural(l.Ready, "message", "messages"), l.Unacked, bytesText(l.Bytes)))
+		fact("queues", fmt.Sprintf("%d with %s ready, %d unacknowledged, %s", l.Queues, plural(l.Ready, "message", "messages"), l.Unacked, console.Bytes(l.Bytes)))
 		fact("pending", strings.Join(l.Pending, ", "))
 	}
 	if e := s.Endpoints; e != nil {
@@ -444,18 +445,4 @@ func (s *brokerStatus) printObjects(w io.Writer) error {
 	}
 	fmt.Fprintln(w)
 	return table(w, "  ", []string{"NOT READY", "REASON", "MESSAGE"}, rows)
-}
-
-// bytesText returns a number of bytes for people.
-func bytesText(n int64) string {
-	const step = 1024
-	if n < step {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, unit := float64(n)/step, 0
-	units := []string{"KiB", "MiB", "GiB", "TiB", "PiB"}
-	for f >= step && unit < len(units)-1 {
-		f, unit = f/step, unit+1
-	}
-	return fmt.Sprintf("%.1f %s", f, units[unit])
 }

@@ -115,7 +115,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 		},
 	}
 	otherNames(cmd, map[string]string{"server": "url"})
-	o.access(cmd)
+	o.target.AddFlags(cmd)
 	cmd.Flags().IntVar(&o.keep, "keep", 0, "delete all backups of the same data under PREFIX but the newest `N` (default: keep all)")
 	cmd.Flags().DurationVar(&o.wait, "wait", 0, "try again for `DURATION` while the broker is unreachable or unavailable, such as 1m")
 	resultFlag(cmd, &result)

@@ -126,7 +126,9 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 		c.GroupID = "broker"
 	}
 	for _, c := range manage.Commands() {
-		c.GroupID = "manage"
+		if c.GroupID = "manage"; c.Name() == "users" {
+			c.Long += "\n\"turnstone user add\", in the singular, is a shortcut that adds a user with full access to one virtual host."
+		}
 		root.AddCommand(c)
 	}
 	checkUsage(root)

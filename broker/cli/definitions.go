@@ -26,19 +26,14 @@ type running struct {
 
 // flags adds the flags for the broker's address and for the virtual host.
 func (r *running) flags(cmd *cobra.Command) {
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	cmd.Flags().StringVar(&r.vhost, "vhost", "", "limit to the virtual host `NAME`")
 }
 
-// access adds the flags for the broker's address and the user.
-func (r *running) access(cmd *cobra.Command) { r.target.AddFlags(cmd) }
-
 func (r *running) client() (*client.Client, error) {
-	b, err := r.target.Resolve()
-	if err != nil {
-		return nil, usageError{err}
-	}
-	return b.Client, nil
+	const prompts = true
+	b, err := r.target.Connect(context.Background(), prompts)
+	return b.Client, err
 }
 
 // call does something with the broker, as long as requestTimeout lasts.

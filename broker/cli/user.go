@@ -55,7 +55,7 @@ func addUser(stdout io.Writer) *cobra.Command {
 			return r.call(func(ctx context.Context, c *client.Client) error { return u.add(ctx, c, stdout) })
 		},
 	}
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	cmd.Flags().BoolVar(&u.administrator, "administrator", false, "let the user manage the broker, too")
 	cmd.Flags().StringVar(&u.vhost, "vhost", object.DefaultVirtualHost, "virtual host `NAME` in which the user may do everything")
 	return cmd
@@ -153,7 +153,7 @@ func listUsers(stdout io.Writer) *cobra.Command {
 			})
 		},
 	}
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	return cmd
 }
 
@@ -168,6 +168,6 @@ func deleteUser(stdout io.Writer) *cobra.Command {
 			})
 		},
 	}
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	return cmd
 }

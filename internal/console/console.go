@@ -39,6 +39,19 @@ func isControl(r rune) bool {
 	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
 }
 
+// Bytes returns a number of bytes for people, such as "1.5 KiB".
+func Bytes(n int64) string {
+	const step, units = 1024, "KMGTPE"
+	if n < step {
+		return fmt.Sprintf("%d B", n)
+	}
+	f, unit := float64(n)/step, 0
+	for ; f >= step; f /= step {
+		unit++
+	}
+	return fmt.Sprintf("%.1f %ciB", f, units[unit])
+}
+
 // Terminal returns the file descriptor of a reader or writer, and whether it is a terminal.
 func Terminal(stream any) (fd int, ok bool) {
 	f, ok := stream.(interface{ Fd() uintptr })

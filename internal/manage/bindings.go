@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -18,7 +17,7 @@ var bindingTable = layout[client.Binding]{
 	},
 }
 
-func bindings() *cobra.Command {
+func bindings() verb {
 	list := bindingTable.list("bindings", listed[client.Binding]("bindings"), func(set *pflag.FlagSet, q *client.Query) {
 		set.StringVar(&q.Source, "source", "", "only bindings from `EXCHANGE`")
 		set.StringVar(&q.Queue, "queue", "", "only bindings to `QUEUE`")

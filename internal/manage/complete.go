@@ -52,7 +52,7 @@ var (
 	userNames     = objectNames(object.KindUser)
 )
 
-// addCompletion completes the arguments of a command, its flags that name objects, and those with fixed values.
+// addCompletion completes the arguments of a command, its flags that name objects, and its flags with fixed values.
 func (o *options) addCompletion(cmd *cobra.Command, arguments []completer) {
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		position := len(args)
@@ -81,14 +81,13 @@ func (o *options) addCompletion(cmd *cobra.Command, arguments []completer) {
 // completion never prompts and never fails: without an answer from the broker there are no candidates.
 func (o *options) completion(names completer) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
-		o.target.Unattended = true
-		c, err := o.connect(cmd)
+		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
+		defer cancel()
+		c, err := o.connect(ctx, cmd, withoutPrompts)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		defer c.Client.Close()
-		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
-		defer cancel()
+		defer c.Close()
 		found, err := names(ctx, c, client.Query{Name: "^" + regexp.QuoteMeta(word), Regex: true, PageSize: maxCompletions})
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -58,12 +57,12 @@ func ofOneNode(list verb) verb {
 	return list
 }
 
-func connections() *cobra.Command {
+func connections() verb {
 	return subject("connections", "List and close connections",
 		ofOneNode(connectionTable.list("connections", listed[client.Connection]("connections"), ofUser)), showConnection(), closeConnections())
 }
 
-func channels() *cobra.Command {
+func channels() verb {
 	return subject("channels", "List the channels of AMQP 0-9-1 and the sessions of AMQP 1.0",
 		ofOneNode(channelTable.list("channels", listed[client.Channel]("channels"), func(set *pflag.FlagSet, q *client.Query) {
 			ofUser(set, q)
@@ -71,7 +70,7 @@ func channels() *cobra.Command {
 		})))
 }
 
-func consumers() *cobra.Command {
+func consumers() verb {
 	return subject("consumers", "List consumers",
 		ofOneNode(consumerTable.list("consumers", listed[client.Consumer]("consumers"), func(set *pflag.FlagSet, q *client.Query) {
 			set.StringVar(&q.Queue, "queue", "", "only those of `QUEUE`")

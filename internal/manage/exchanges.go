@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -25,7 +24,7 @@ func exchangeFeatures(e client.Exchange) []string {
 	return enabled(map[string]bool{"durable": e.Spec.Durable, "auto-delete": e.Spec.AutoDelete, "internal": e.Spec.Internal, "built-in": e.BuiltIn})
 }
 
-func exchanges() *cobra.Command {
+func exchanges() verb {
 	return subject("exchanges", "List, declare and delete exchanges; test their routes",
 		exchangeTable.list("exchanges", listed[client.Exchange]("exchanges"), nil), showExchange(), declareExchange(), deleteExchanges(), route())
 }

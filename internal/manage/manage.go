@@ -1,17 +1,14 @@
 // Package manage has the commands that inspect and change a running broker: one file for each subject, such as queues or
-// users. They call the admin API and nothing else, so the broker decides about permissions. Package cli adds them to the
-// program.
+// users. They call the admin API and nothing else, so the broker decides about permissions. Package cli and the kubectl plugin
+// add them to their programs.
 package manage
 
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"strings"
 	"time"
 
@@ -22,13 +19,54 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// Commands returns the commands.
+// Commands returns the commands of the program turnstone, which finds its broker by a Target.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{
-		status().command(), queues(), exchanges(), bindings(), connections(), channels(), consumers(), sessions(), retained(),
-		vhosts(), users(), permissions(), roles(), policies(), topicPolicies(), members(),
-		pub().command(), sub().command(), watch().command(), contexts(),
+	turnstone := Program{Name: programName, DefaultVhost: "that of the context, or /", NewConnector: func() Connector { return new(Target) }}
+	return append(turnstone.Commands(), contexts())
+}
+
+// programName is the name of the program in the examples of the verbs.
+const programName = "turnstone"
+
+// A Program is a command line that has the commands.
+type Program struct {
+	Name         string // as its user types it
+	DefaultVhost string // in words, for the help of --vhost
+	// Shorthands are the letters of the program's own flags, which no flag of a command gets.
+	Shorthands string
+	// NewConnector is called for each command.
+	NewConnector func() Connector
+}
+
+// A Connector is the way in which a program finds a broker and logs in.
+type Connector interface {
+	// AddFlags adds the flags that name the broker to a command.
+	AddFlags(cmd *cobra.Command)
+	// Connect returns the broker that the flags name. Without prompts it leaves the terminal and standard input alone.
+	Connect(ctx context.Context, prompts bool) (Broker, error)
+}
+
+// A Broker is a client of a broker's admin API.
+type Broker struct {
+	Client      *client.Client
+	URL         string // or another name for messages; without a password
+	User        string
+	VirtualHost string // the default of --vhost; may be empty
+	// Close closes the client, and whatever carries its connections.
+	Close func()
+	// Remedy returns the error of a request with advice on the program's flags; nil if it has none for the error.
+	Remedy func(error) error
+}
+
+// Commands returns the commands that call a broker.
+func (p Program) Commands() (all []*cobra.Command) {
+	for _, v := range []verb{
+		status(), queues(), exchanges(), bindings(), connections(), channels(), consumers(), sessions(), retained(),
+		vhosts(), users(), permissions(), roles(), policies(), topicPolicies(), members(), pub(), sub(), watch(),
+	} {
+		all = append(all, p.command(v))
 	}
+	return all
 }
 
 // The exit codes. Errors without a code have exitNegative.
@@ -71,11 +109,12 @@ type verb struct {
 	complete             []completer   // of each argument
 	flags                func(*pflag.FlagSet)
 	run                  func(ctx context.Context, c *call, args []string) error
+	below                []verb // of a subject
 }
 
 // A call is one run of a verb.
 type call struct {
-	Broker // VirtualHost is that of --vhost, if it is given
+	Broker // with the VirtualHost of --vhost, if that is given
 	printer
 	cmd *cobra.Command
 }
@@ -87,38 +126,45 @@ func (c *call) given(flag string) bool { return c.cmd.Flags().Changed(flag) }
 
 // options are the flags that all verbs have.
 type options struct {
-	target  Target
-	vhost   string
-	format  format
-	timeout time.Duration
+	connector Connector
+	vhost     string
+	format    format
+	timeout   time.Duration
 }
 
-func (v verb) command() *cobra.Command {
-	var o options
-	cmd := &cobra.Command{Use: v.use, Short: v.short, Example: v.example, Aliases: v.aliases, Args: argumentsOf(v.use)}
+func (p Program) command(v verb) *cobra.Command {
+	o := options{connector: p.NewConnector()}
+	cmd := &cobra.Command{Use: v.use, Short: v.short, Aliases: v.aliases, Args: argumentsOf(v.use)}
+	cmd.Example = strings.ReplaceAll(v.example, "  "+programName+" ", "  "+p.Name+" ")
+	separator := ".\n\n"
+	if len(v.below) > 0 {
+		cmd.Args, separator = noVerb, ". "
+		cmd.SetFlagErrorFunc(explainFlag)
+	}
 	if v.long != "" {
-		cmd.Long = v.short + ".\n\n" + v.long
+		cmd.Long = v.short + separator + v.long
+	}
+	for _, below := range v.below {
+		cmd.AddCommand(p.command(below))
 	}
 	set := cmd.Flags()
-	set.SortFlags = false // the verb's own come first
-	if v.flags != nil {
-		v.flags(set)
-	}
+	set.SortFlags = false // the verb's own flags come first
+	p.addFlags(set, v)
 	o.format.addFlag(cmd, v.formats...)
-	set.StringVarP(&o.vhost, "vhost", "p", "", "virtual host `NAME` (default that of the context, or /; in lists all)")
+	set.StringVarP(&o.vhost, "vhost", "p", "", "virtual host `NAME` (default "+p.DefaultVhost+"; in lists all)")
 	set.DurationVar(&o.timeout, "timeout", max(cmp.Or(v.timeout, defaultTimeout), 0), "end after `DURATION`; 0 is never")
-	o.target.AddFlags(cmd)
+	o.connector.AddFlags(cmd)
 	o.addCompletion(cmd, v.complete)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("vhost") && o.vhost == "" && !v.allVhosts { // an unset variable of a script must not mean /
 			return usagef("--vhost is empty: name a virtual host")
 		}
-		c, err := o.connect(cmd)
+		ctx := cmd.Context()
+		c, err := o.connect(ctx, cmd, withPrompts)
 		if err != nil {
 			return err
 		}
-		defer c.Client.Close()
-		ctx := cmd.Context()
+		defer c.Close()
 		if o.timeout > 0 {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, o.timeout)
@@ -129,10 +175,28 @@ func (v verb) command() *cobra.Command {
 	return cmd
 }
 
-func (o *options) connect(cmd *cobra.Command) (*call, error) {
-	b, err := o.target.Resolve()
+// addFlags adds the flags of a verb, without the shorthands that the program has taken.
+func (p Program) addFlags(set *pflag.FlagSet, v verb) {
+	if v.flags == nil {
+		return
+	}
+	own := new(pflag.FlagSet)
+	v.flags(own)
+	own.VisitAll(func(f *pflag.Flag) {
+		if strings.ContainsAny(f.Shorthand, p.Shorthands) {
+			f.Shorthand = ""
+		}
+		set.AddFlag(f)
+	})
+}
+
+// The arguments of Connector.Connect.
+const withPrompts, withoutPrompts = true, false
+
+func (o *options) connect(ctx context.Context, cmd *cobra.Command, prompts bool) (*call, error) {
+	b, err := o.connector.Connect(ctx, prompts)
 	if err != nil {
-		return nil, &ExitError{exitUsage, err}
+		return nil, err
 	}
 	if cmd.Flags().Changed("vhost") {
 		b.VirtualHost = o.vhost
@@ -155,16 +219,12 @@ func argumentsOf(use string) cobra.PositionalArgs {
 	}
 }
 
-// subject returns a command with verbs below it. Without a verb it runs list.
-func subject(name, short string, list verb, verbs ...verb) *cobra.Command {
+// subject returns a verb with others below it. Without one of them it runs list.
+func subject(name, short string, list verb, verbs ...verb) verb {
+	s := list
 	list.use, list.aliases = "list", []string{"ls"}
-	cmd := list.command()
-	cmd.Use, cmd.Short, cmd.Aliases, cmd.Args = name, short, nil, noVerb
-	for _, v := range append(verbs, list) {
-		cmd.AddCommand(v.command())
-	}
-	cmd.SetFlagErrorFunc(explainFlag)
-	return cmd
+	s.use, s.short, s.below = name, short, append(verbs, list)
+	return s
 }
 
 func noVerb(cmd *cobra.Command, args []string) error {
@@ -188,16 +248,11 @@ func explainFlag(_ *cobra.Command, err error) error {
 // explain adds the remedy to an error of a request.
 func (c *call) explain(err error) error {
 	var refusal *client.Error
-	var network *net.OpError
-	switch {
-	case errors.As(err, &refusal) && refusal.Status == http.StatusUnauthorized:
-		return fmt.Errorf("%s refuses the user %q: %s; set --user, or save a login with \"turnstone context set\"", c.URL, c.User, refusal.Message)
+	switch remedy := c.Remedy(err); {
+	case remedy != nil:
+		return remedy
 	case errors.As(err, &refusal):
 		return errors.New(refusal.Message)
-	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return fmt.Errorf("%w; check the host name, or give the certificate's authority with --ca", err)
-	case errors.As(err, &network) && network.Op == "dial":
-		return fmt.Errorf("cannot reach %s: %w; start the broker, or name another with --url or --context", c.URL, network.Err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%s did not answer within --timeout; a change may still take effect", c.URL)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -29,7 +28,7 @@ const (
 
 var errRemoved = errors.New("this node was removed from its cluster: name a member with --url or --context")
 
-func members() *cobra.Command {
+func members() verb {
 	return subject("members", "List, add, remove and replace the members of a cluster", listMembers(), addMembers(), removeMembers(), replaceMember())
 }
 

@@ -118,15 +118,7 @@ type size int64
 func readable(v any) string {
 	switch v := v.(type) {
 	case size:
-		const units = "KMGTPE"
-		if v < 1024 {
-			return fmt.Sprintf("%d B", v)
-		}
-		n, unit := float64(v)/1024, 0
-		for ; n >= 1024; n /= 1024 {
-			unit++
-		}
-		return fmt.Sprintf("%.1f %ciB", n, units[unit])
+		return console.Bytes(int64(v))
 	case float64:
 		return strings.TrimSuffix(strconv.FormatFloat(v, 'f', 1, 64), ".0")
 	case object.Arguments:

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -31,7 +30,7 @@ var permissionTable = layout[permission]{
 	},
 }
 
-func permissions() *cobra.Command {
+func permissions() verb {
 	return subject("permissions", "List, set, delete and check the permissions of users",
 		permissionTable.list("permissions", permissionsOf, ofUser), setPermission(), deletePermission(), checkPermission())
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -48,7 +47,7 @@ func (k *policyKind) names(ctx context.Context, c *call, q client.Query) ([]stri
 	return objectNames(k.kind())(ctx, c, q)
 }
 
-func policies() *cobra.Command {
+func policies() verb {
 	var k policyKind
 	from := func(ctx context.Context, c *call, q client.Query, yield func(policy) error) error {
 		return entries[object.PolicySpec](k.kind())(ctx, c, q, yield)

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -24,7 +23,7 @@ func queueFeatures(q client.Queue) []string {
 	return enabled(map[string]bool{"durable": q.Spec.Durable, "auto-delete": q.Spec.AutoDelete, "exclusive": q.Exclusive, "session": q.Session})
 }
 
-func queues() *cobra.Command {
+func queues() verb {
 	list := queueTable.list("queues", listed[client.Queue]("queues"), withSessions)
 	list.example = "  turnstone queues --sort ready -r --limit 10\n  turnstone queues --name '^orders' --regex -o json"
 	return subject("queues", "List, declare and delete queues; get, move and purge their messages", list,

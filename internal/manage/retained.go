@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -28,7 +27,7 @@ var retainedTable = layout[client.Message]{
 	},
 }
 
-func retained() *cobra.Command {
+func retained() verb {
 	from := func(ctx context.Context, c *call, q client.Query, yield func(client.Message) error) error {
 		if q.VirtualHost = c.vhost(); c.format == formatTable || c.format == formatName {
 			q.Truncate = maxPreview

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -14,7 +13,7 @@ import (
 
 // Roles and topic policies have nested rules, so their commands take a whole spec as JSON.
 
-func roles() *cobra.Command {
+func roles() verb {
 	return rules[object.RoleSpec]{
 		kind: object.KindRole, noun: "role", plural: "roles", example: `pumps '{"users": ["pump-*"], "topics": [{"filter": "plant/%u/#", "publish": true}]}'`,
 		table: layout[entry[object.RoleSpec]]{
@@ -24,10 +23,10 @@ func roles() *cobra.Command {
 				return []any{r.VirtualHost, r.Name, strings.Join(s.Users, ","), s.Priority, s.Configure, s.Write, s.Read, len(s.Topics)}
 			},
 		},
-	}.command()
+	}.subject()
 }
 
-func topicPolicies() *cobra.Command {
+func topicPolicies() verb {
 	return rules[object.TopicPolicySpec]{
 		kind: object.KindTopicPolicy, noun: "topic policy", plural: "topic policies", example: `small '{"filter": "plant/#", "maxPayloadBytes": 4096}'`,
 		table: layout[entry[object.TopicPolicySpec]]{
@@ -36,7 +35,7 @@ func topicPolicies() *cobra.Command {
 				return []any{p.VirtualHost, p.Name, p.Spec.Filter, p.Spec.Priority}
 			},
 		},
-	}.command()
+	}.subject()
 }
 
 // rules are the commands for a kind of object whose spec is an S.
@@ -52,7 +51,7 @@ func (r rules[S]) key(c *call, name string) object.Key {
 	return object.Key{Kind: r.kind, VirtualHost: c.vhost(), Name: name}
 }
 
-func (r rules[S]) command() *cobra.Command {
+func (r rules[S]) subject() verb {
 	return subject(r.name(), "List, set and delete "+r.plural, r.table.list(r.plural, entries[S](r.kind), nil), r.show(), r.set(), r.delete())
 }
 

@@ -5,7 +5,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -32,7 +31,7 @@ func expiry(s client.Session) string {
 	return (time.Duration(s.ExpirySeconds) * time.Second).String()
 }
 
-func sessions() *cobra.Command {
+func sessions() verb {
 	return subject("sessions", "List and delete MQTT sessions",
 		sessionTable.list("sessions", listed[client.Session]("sessions"), ofUser), showSession(), deleteSessions())
 }

@@ -2,10 +2,13 @@ package manage
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -21,24 +24,13 @@ const DefaultURL = "http://127.0.0.1:15672"
 // guest is the name and the password of the user of a broker without users.
 const guest = "guest"
 
-// A Target is the flags that name a broker and a user.
+// A Target is the Connector of the program turnstone: the flags that name a broker and a user.
 //
 // Flags have precedence over variables, and variables over the context. A context is used as a whole or not at all: a
 // URL from a flag or a variable gets none of its fields, and --context ignores the variables.
 type Target struct {
-	// Unattended forbids prompts and the use of standard input.
-	Unattended bool
-
 	cmd                                  *cobra.Command
 	url, user, passwordFile, ca, context string
-}
-
-// A Broker is a resolved Target.
-type Broker struct {
-	Client      *client.Client // the caller closes it
-	URL         string         // without a password
-	User        string
-	VirtualHost string // of the context; may be empty
 }
 
 // AddFlags adds the target's flags to a command.
@@ -53,8 +45,32 @@ func (t *Target) AddFlags(cmd *cobra.Command) {
 	cmd.RegisterFlagCompletionFunc("context", CompleteContexts) //nolint:errcheck // the flag exists
 }
 
-// Resolve returns the broker with a client for it. Its errors are mistakes in flags, variables or files.
-func (t *Target) Resolve() (Broker, error) {
+// Connect implements Connector. It makes no request, so its errors are mistakes in flags, variables or files.
+func (t *Target) Connect(_ context.Context, prompts bool) (Broker, error) {
+	b, err := t.resolve(prompts)
+	if err != nil {
+		return b, &ExitError{exitUsage, err}
+	}
+	b.Close, b.Remedy = b.Client.Close, func(err error) error { return remedy(b, err) }
+	return b, nil
+}
+
+// remedy is the Broker.Remedy of a Target.
+func remedy(b Broker, err error) error {
+	var refusal *client.Error
+	var network *net.OpError
+	switch {
+	case errors.As(err, &refusal) && refusal.Status == http.StatusUnauthorized:
+		return fmt.Errorf("%s refuses the user %q: %s; set --user, or save a login with \"turnstone context set\"", b.URL, b.User, refusal.Message)
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return fmt.Errorf("%w; check the host name, or give the certificate's authority with --ca", err)
+	case errors.As(err, &network) && network.Op == "dial":
+		return fmt.Errorf("cannot reach %s: %w; start the broker, or name another with --url or --context", b.URL, network.Err)
+	}
+	return nil
+}
+
+func (t *Target) resolve(prompts bool) (Broker, error) {
 	c, err := t.chooseContext()
 	if err != nil {
 		return Broker{}, err
@@ -78,7 +94,7 @@ func (t *Target) Resolve() (Broker, error) {
 	if o.TLS, err = trust(c.CA); err != nil {
 		return Broker{}, err
 	}
-	if o.User, o.Password, err = t.credentials(c); err != nil {
+	if o.User, o.Password, err = t.credentials(c, prompts); err != nil {
 		return Broker{}, err
 	}
 	api, err := client.New(o)
@@ -92,7 +108,7 @@ func (t *Target) variable(name string) string {
 	return os.Getenv("TURNSTONE_" + name)
 }
 
-// chooseContext returns the context in force, or one that has only a URL.
+// chooseContext returns the context in force, or a context with nothing but a URL.
 func (t *Target) chooseContext() (Context, error) {
 	if given := t.cmd.Flags().Changed; given("url") && t.url == "" || given("context") && t.context == "" {
 		return Context{}, errors.New("--url or --context is empty: name a broker") // an unset variable of a script must not choose one
@@ -113,7 +129,7 @@ func (t *Target) chooseContext() (Context, error) {
 	return Context{URL: DefaultURL}, nil
 }
 
-func (t *Target) credentials(c Context) (name, password string, err error) {
+func (t *Target) credentials(c Context, prompts bool) (name, password string, err error) {
 	name, password, complete := strings.Cut(c.User, ":")
 	switch {
 	case t.passwordFile != "" && (complete || name == ""):
@@ -121,7 +137,7 @@ func (t *Target) credentials(c Context) (name, password string, err error) {
 	case complete:
 	case name == "":
 		name, password = guest, guest
-	case t.passwordFile == "-" && t.Unattended:
+	case t.passwordFile == "-" && !prompts:
 		err = errors.New("--password-file: standard input is not available")
 	case t.passwordFile != "":
 		password, err = ReadPassword(t.passwordFile, t.cmd.InOrStdin())
@@ -131,7 +147,7 @@ func (t *Target) credentials(c Context) (name, password string, err error) {
 		password = c.Password
 	case c.PasswordFile != "":
 		password, err = ReadPassword(c.PasswordFile, strings.NewReader(""))
-	case !t.Unattended && CanPrompt(t.cmd):
+	case prompts && CanPrompt(t.cmd):
 		password, err = Prompt(t.cmd, fmt.Sprintf("Password of %q: ", name))
 	default:
 		err = fmt.Errorf("--user: want NAME:PASSWORD, or the password of %q in --password-file or $TURNSTONE_PASSWORD", name)

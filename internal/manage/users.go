@@ -24,12 +24,11 @@ var userTable = layout[entry[object.UserSpec]]{
 	row: func(u entry[object.UserSpec]) []any { return []any{u.Name, u.Spec.Tags, u.Owner} },
 }
 
-func users() *cobra.Command {
-	cmd := subject("users", "List, add, change and delete users",
+func users() verb {
+	v := subject("users", "List, add, change and delete users",
 		userTable.list("users", entries[object.UserSpec](object.KindUser), nil), showUser(), addUser(), changePassword(), setUser(), deleteUser())
-	cmd.Long = cmd.Short + ". A new user has no permissions: see \"turnstone permissions\".\n" +
-		"\"turnstone user add\", in the singular, is a shortcut that adds a user with full access to one virtual host."
-	return cmd
+	v.long = "A new user has no permissions: see \"turnstone permissions\"."
+	return v
 }
 
 func userKey(name string) object.Key { return object.Key{Kind: object.KindUser, Name: name} }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -18,7 +17,7 @@ var vhostTable = layout[client.VirtualHost]{
 	},
 }
 
-func vhosts() *cobra.Command {
+func vhosts() verb {
 	from := func(ctx context.Context, c *call, q client.Query, yield func(client.VirtualHost) error) error {
 		if !c.given("vhost") { // that of the context does not hide the others
 			q.VirtualHost = ""
