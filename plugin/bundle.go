@@ -74,10 +74,7 @@ func (p *plugin) bundleCommand() *cobra.Command {
 }
 
 func (d *collector) run(ctx context.Context, name string) (err error) {
-	if d.cluster, err = d.connect(); err != nil {
-		return err
-	}
-	if d.broker, err = d.cluster.Broker(ctx, name); err != nil {
+	if d.cluster, d.broker, err = d.find(ctx, name); err != nil {
 		return err
 	}
 	now := time.Now().UTC()

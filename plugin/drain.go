@@ -62,11 +62,7 @@ func (d *drain) addFlags(c *cobra.Command) {
 }
 
 func (d *drain) run(ctx context.Context, name string) error {
-	c, err := d.connect()
-	if err != nil {
-		return err
-	}
-	b, err := c.Broker(ctx, name)
+	c, b, err := d.find(ctx, name)
 	if err != nil {
 		return err
 	}

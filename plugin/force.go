@@ -50,10 +50,7 @@ func (f *force) run(ctx context.Context, name string) (err error) {
 	case f.pod == "":
 		return usagef("name the pod whose data are kept with --pod: kubectl turnstone status %s says which still have some", name)
 	}
-	if f.cluster, err = f.connect(); err != nil {
-		return err
-	}
-	if f.broker, err = f.cluster.Broker(ctx, name); err != nil {
+	if f.cluster, f.broker, err = f.find(ctx, name); err != nil {
 		return err
 	}
 	pod, err := f.survivor(ctx)

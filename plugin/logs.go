@@ -77,11 +77,7 @@ func (l *logs) run(ctx context.Context, name string) error {
 	if err := l.check(); err != nil {
 		return err
 	}
-	c, err := l.connect()
-	if err != nil {
-		return err
-	}
-	b, err := c.Broker(ctx, name)
+	c, b, err := l.find(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -112,6 +108,7 @@ func (l *logs) run(ctx context.Context, name string) error {
 // openAll opens the logs of some pods, until ctx ends. It fails only if it can open none.
 func (l *logs) openAll(ctx context.Context, c *cluster.Cluster, pods []corev1.Pod) ([]*source, error) {
 	const timeout = 15 * time.Second // a pod's node may be lost
+	const bufferBytes = 64 << 10
 	sources, errs := make([]*source, len(pods)), make([]error, len(pods))
 	var opening sync.WaitGroup
 	for i, pod := range pods {
@@ -121,7 +118,7 @@ func (l *logs) openAll(ctx context.Context, c *cluster.Cluster, pods []corev1.Po
 			var stream io.ReadCloser
 			if stream, errs[i] = l.open(ctx, c, pod); errs[i] == nil {
 				context.AfterFunc(ctx, func() { stream.Close() })
-				sources[i] = &source{pod: pod.Name, lines: newLines(stream)}
+				sources[i] = &source{pod: pod.Name, lines: bufio.NewReaderSize(stream, bufferBytes)}
 			}
 		})
 	}
@@ -164,11 +161,6 @@ type source struct {
 	time  time.Time    // of the head, or of the previous line that had one
 }
 
-func newLines(r io.Reader) *bufio.Reader {
-	const buffer = 64 << 10
-	return bufio.NewReaderSize(r, buffer)
-}
-
 // next reads a line; it returns false at the end.
 func (s *source) next() (bool, error) {
 	text, err := s.lines.ReadString('\n')
@@ -195,10 +187,9 @@ func (l *logs) print(ctx context.Context, sources []*source) (int, error) {
 
 // printInOrder merges by time. A line without a time stays behind the line before it.
 func (l *logs) printInOrder(sources []*source) (printed int, err error) {
-	advance := func(s *source) (bool, error) { return s.next() }
 	var left []*source
 	for _, s := range sources {
-		ok, err := advance(s)
+		ok, err := s.next()
 		if err != nil {
 			return printed, err
 		}
@@ -213,7 +204,7 @@ func (l *logs) printInOrder(sources []*source) (printed int, err error) {
 			return printed, err
 		}
 		printed += n
-		ok, err := advance(s)
+		ok, err := s.next()
 		if err != nil {
 			return printed, err
 		}

@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"bufio"
 	"bytes"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ panic: what follows has no time
 		if err := l.check(); err != nil {
 			t.Fatal(err)
 		}
-		n, err := l.print(t.Context(), []*source{{pod: "a", lines: newLines(strings.NewReader(a))}, {pod: "b", lines: newLines(strings.NewReader(b))}})
+		n, err := l.print(t.Context(), []*source{{pod: "a", lines: bufio.NewReader(strings.NewReader(a))}, {pod: "b", lines: bufio.NewReader(strings.NewReader(b))}})
 		if got := strings.ReplaceAll(out.String(), "\n", "|"); err != nil || got != c.want || n != strings.Count(c.want, "|") {
 			t.Errorf("%+v: %d %v\n%s\nwanted\n%s", c.logs, n, err, got, c.want)
 		}

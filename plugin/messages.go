@@ -39,11 +39,7 @@ var ports = map[string]int{"mqtts": resource.PortMQTTS, "amqps": resource.PortAM
 // endpoint returns the listener for a protocol, mqtt or amqp; end closes the connection to it.
 func (l *access) endpoint(ctx context.Context, broker, protocol string) (e messages.Endpoint, end func(), err error) {
 	end = func() {}
-	k, err := l.connect()
-	if err != nil {
-		return e, end, err
-	}
-	b, err := k.Broker(ctx, broker)
+	k, b, err := l.find(ctx, broker)
 	if err != nil {
 		return e, end, err
 	}

@@ -138,7 +138,7 @@ func (p *planner) applied(ctx context.Context) error {
 		fmt.Fprintln(p.Err, "note: the API server does not let you change these kinds, so it did not validate the manifests")
 	}
 	for _, key := range p.brokers() {
-		if err := p.planBroker(ctx, key); err != nil {
+		if err := p.onBroker(ctx, key, actionWait, p.of(key), ask); err != nil {
 			return err
 		}
 	}
@@ -248,10 +248,6 @@ func (p *planner) of(key client.ObjectKey) []*planned {
 	return slices.DeleteFunc(slices.Clone(p.rows), func(r *planned) bool { return r.Broker != key.Namespace+"/"+key.Name })
 }
 
-func (p *planner) planBroker(ctx context.Context, key client.ObjectKey) error {
-	return p.onBroker(ctx, key, actionWait, p.of(key), ask)
-}
-
 // onBroker plans the rows of a broker; without is their action when there is no such broker. The users that the rows
 // may name are the existing ones and those among manifests.
 func (p *planner) onBroker(ctx context.Context, key client.ObjectKey, without action, manifests []*planned,
@@ -304,7 +300,7 @@ func (p *planner) users(ctx context.Context, key client.ObjectKey, rows []*plann
 
 // ask sends the rows to the broker as a dry run, and compares them with its objects.
 func ask(ctx context.Context, a *cluster.Admin, rows []*planned, users map[string]*v1alpha1.User) error {
-	request := admin.ApplyRequest{Owner: topology.DefaultOwner}
+	var changes []object.Change
 	var asked []*planned
 	for _, r := range rows {
 		var err error
@@ -318,20 +314,28 @@ func ask(ctx context.Context, a *cluster.Admin, rows []*planned, users map[strin
 		r.Object = r.wanted.Key.String()
 		if r.Action == "" {
 			asked = append(asked, r)
-			request.Changes = append(request.Changes, object.Change{Object: r.wanted})
+			changes = append(changes, object.Change{Object: r.wanted})
 		}
 	}
-	answer, err := a.Plan(ctx, request)
+	if err := dryRun(ctx, a, changes, asked, (*planned).take); err != nil {
+		return err
+	}
+	return compare(ctx, a, rows)
+}
+
+// dryRun sends a change for each row to the broker as the operator would, and lets the row take its result.
+func dryRun(ctx context.Context, a *cluster.Admin, changes []object.Change, rows []*planned, take func(*planned, object.Result)) error {
+	answer, err := a.Plan(ctx, admin.ApplyRequest{Owner: topology.DefaultOwner, Changes: changes})
 	if err != nil {
 		return err
 	}
-	if len(answer.Results) != len(asked) {
-		return fmt.Errorf("broker answered %d results for %d changes", len(answer.Results), len(asked))
+	if len(answer.Results) != len(rows) {
+		return fmt.Errorf("broker answered %d results for %d changes", len(answer.Results), len(rows))
 	}
-	for i, r := range asked {
-		r.take(answer.Results[i])
+	for i, r := range rows {
+		take(r, answer.Results[i])
 	}
-	return compare(ctx, a, rows)
+	return nil
 }
 
 // take sets the action from the broker's result.

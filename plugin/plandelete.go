@@ -2,14 +2,13 @@ package plugin
 
 import (
 	"context"
-	"fmt"
 	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
-	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -30,14 +29,14 @@ func (p *planner) deleted(ctx context.Context) error {
 		}
 	}
 	for _, key := range p.brokers() {
-		if err := p.deletedIn(ctx, key); err != nil {
+		if err := p.onBroker(ctx, key, actionRetain, nil, askDeletion); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// find reads the object from Kubernetes: its own deletionPolicy counts, not that of the manifest.
+// find reads the object from Kubernetes: its own deletionPolicy counts, not the manifest's.
 func (p *planner) find(ctx context.Context, r *planned) error {
 	there := r.source.DeepCopyObject().(v1alpha1.Topology)
 	err := p.cluster.Client.Get(ctx, client.ObjectKeyFromObject(r.source), there)
@@ -53,13 +52,9 @@ func (p *planner) find(ctx context.Context, r *planned) error {
 	return nil
 }
 
-func (p *planner) deletedIn(ctx context.Context, key client.ObjectKey) error {
-	return p.onBroker(ctx, key, actionRetain, nil, askDeletion)
-}
-
 // askDeletion sends all deletions to the broker as one dry run.
 func askDeletion(ctx context.Context, a *cluster.Admin, rows []*planned, users map[string]*v1alpha1.User) error {
-	request := admin.ApplyRequest{Owner: topology.DefaultOwner}
+	var changes []object.Change
 	var asked []*planned
 	for _, r := range rows {
 		if r.Action != "" {
@@ -77,22 +72,12 @@ func askDeletion(ctx context.Context, a *cluster.Admin, rows []*planned, users m
 			continue
 		}
 		asked = append(asked, r)
-		request.Changes = append(request.Changes, object.Change{Object: r.wanted, Delete: how})
+		changes = append(changes, object.Change{Object: r.wanted, Delete: how})
 	}
 	if len(asked) == 0 {
 		return nil
 	}
-	answer, err := a.Plan(ctx, request)
-	if err != nil {
-		return err
-	}
-	if len(answer.Results) != len(asked) {
-		return fmt.Errorf("broker answered %d results for %d changes", len(answer.Results), len(asked))
-	}
-	for i, r := range asked {
-		r.takeDeletion(answer.Results[i])
-	}
-	return nil
+	return dryRun(ctx, a, changes, asked, (*planned).takeDeletion)
 }
 
 // takeDeletion sets the action from the broker's result.
@@ -121,26 +106,14 @@ func taken(t object.Toll) string {
 			parts = append(parts, plural(x.n, x.one, x.many))
 		}
 	}
-	if len(parts) == 0 {
+	switch last := len(parts) - 1; last {
+	case -1:
 		return ""
+	case 0:
+		return "takes along " + parts[0]
+	default:
+		return "takes along " + strings.Join(parts[:last], ", ") + " and " + parts[last]
 	}
-	return "takes along " + enumerate(parts)
-}
-
-// enumerate returns a list as "a, b and c".
-func enumerate(parts []string) string {
-	last := len(parts) - 1
-	if last == 0 {
-		return parts[0]
-	}
-	text := ""
-	for i, part := range parts[:last] {
-		if i > 0 {
-			text += ", "
-		}
-		text += part
-	}
-	return text + " and " + parts[last]
 }
 
 // blocked reports whether a row requires the exit code ExitNo.

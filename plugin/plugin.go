@@ -170,13 +170,19 @@ func (p *plugin) addAddress(c *cobra.Command) {
 // connect reads the kubeconfig.
 func (p *plugin) connect() (*cluster.Cluster, error) { return cluster.New(p.flags) }
 
-// reach connects to the admin API of a broker.
-func (p *plugin) reach(ctx context.Context, name string) (*cluster.Cluster, *v1alpha1.MessageBroker, *cluster.Admin, error) {
+// find returns the MessageBroker of a name, and its cluster.
+func (p *plugin) find(ctx context.Context, name string) (*cluster.Cluster, *v1alpha1.MessageBroker, error) {
 	c, err := p.connect()
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
 	b, err := c.Broker(ctx, name)
+	return c, b, err
+}
+
+// reach is find, and connects to the broker's admin API.
+func (p *plugin) reach(ctx context.Context, name string) (*cluster.Cluster, *v1alpha1.MessageBroker, *cluster.Admin, error) {
+	c, b, err := p.find(ctx, name)
 	if err != nil {
 		return nil, nil, nil, err
 	}

@@ -46,11 +46,7 @@ func (u *ui) run(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	c, err := u.connect()
-	if err != nil {
-		return err
-	}
-	b, err := c.Broker(ctx, name)
+	c, b, err := u.find(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -35,11 +34,8 @@ func addShardsCommand(stdout io.Writer) *cobra.Command {
 			return err
 		},
 	}
-	otherNames(cmd, map[string]string{"data-dir": "data"})
-	set := cmd.Flags()
-	set.IntVar(&shards, "shards", 0, "new total `N` of shards")
-	set.StringVar(&f.data, "data", "", "data `DIR` (same default as serve)")
-	set.StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE` of the broker")
+	f.defineStopped(cmd)
+	cmd.Flags().IntVar(&shards, "shards", 0, "new total `N` of shards")
 	return cmd
 }
 

@@ -135,6 +135,18 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 	return root
 }
 
+// parent returns a command that only has others below it. Choices says which of them the user has to name.
+func parent(use, short, choices string, below ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: use, Short: short, Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return usageError{fmt.Errorf("name %s (see %s --help)", choices, cmd.CommandPath())}
+		},
+	}
+	cmd.AddCommand(below...)
+	return cmd
+}
+
 // noCommand is cobra.NoArgs with a suggestion, on the same line.
 func noCommand(cmd *cobra.Command, args []string) error {
 	err := cobra.NoArgs(cmd, args)
@@ -239,6 +251,13 @@ func (f *flags) define(cmd *cobra.Command) {
 	set.BoolVar(&f.join, "join", false, "without data, wait to be added to a cluster instead of founding one")
 	set.StringVar(&f.logFormat, "log-format", "", "text or json (default \"text\")")
 	set.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error (default \"info\")")
+}
+
+// defineStopped adds the flags that name the data directory of a stopped broker to a command.
+func (f *flags) defineStopped(cmd *cobra.Command) {
+	otherNames(cmd, map[string]string{"data-dir": "data"})
+	cmd.Flags().StringVar(&f.data, "data", "", "data `DIR` (same default as serve)")
+	cmd.Flags().StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE` of the broker")
 }
 
 func (f *flags) serve(b Build, stderr io.Writer) error {

@@ -49,14 +49,7 @@ func (r *running) call(do func(context.Context, *client.Client) error) error {
 }
 
 func definitionsCommand(stdout io.Writer) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "definitions", Short: "Import and export RabbitMQ's definitions.json", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageError{fmt.Errorf("name a command: import or export (see %s --help)", cmd.CommandPath())}
-		},
-	}
-	cmd.AddCommand(importDefinitions(stdout), exportDefinitions(stdout))
-	return cmd
+	return parent("definitions", "Import and export RabbitMQ's definitions.json", "a command: import or export", importDefinitions(stdout), exportDefinitions(stdout))
 }
 
 func importDefinitions(stdout io.Writer) *cobra.Command {

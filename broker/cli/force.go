@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -36,11 +35,8 @@ func forceNewClusterCommand(stdout io.Writer) *cobra.Command {
 			return printForced(stdout, c.DataDir, forced)
 		},
 	}
-	otherNames(cmd, map[string]string{"data-dir": "data"})
-	set := cmd.Flags()
-	set.BoolVar(&accepted, "accept-data-loss", false, "confirm that data which only other members have are lost")
-	set.StringVar(&f.data, "data", "", "data `DIR` (same default as serve)")
-	set.StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE` of the broker")
+	f.defineStopped(cmd)
+	cmd.Flags().BoolVar(&accepted, "accept-data-loss", false, "confirm that data which only other members have are lost")
 	return cmd
 }
 

@@ -17,14 +17,7 @@ import (
 )
 
 func importCommand(b Build, stdout io.Writer) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "import", Short: "Import the files of another broker", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageError{fmt.Errorf("name a broker: mosquitto or rabbitmq (see %s --help)", cmd.CommandPath())}
-		},
-	}
-	cmd.AddCommand(importMosquitto(b, stdout), importRabbitMQ(stdout))
-	return cmd
+	return parent("import", "Import the files of another broker", "a broker: mosquitto or rabbitmq", importMosquitto(b, stdout), importRabbitMQ(stdout))
 }
 
 // The files that an import of Mosquitto writes.

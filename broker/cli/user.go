@@ -19,15 +19,10 @@ import (
 
 // userCommand manages the users of a broker that no operator manages.
 func userCommand(stdout io.Writer) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "user", Short: "Add a user with full access in one step; see also users and permissions", Args: cobra.NoArgs,
-		Long: "Add, list and delete users of a running broker. \"user add\" creates a user and grants it a whole virtual host in one step.\n" +
-			"\"turnstone users\" and \"turnstone permissions\" manage tags, passwords and permissions separately, as rabbitmqctl does.",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageError{fmt.Errorf("name a command: add, list or delete (see %s --help)", cmd.CommandPath())}
-		},
-	}
-	cmd.AddCommand(addUser(stdout), listUsers(stdout), deleteUser(stdout))
+	cmd := parent("user", "Add a user with full access in one step; see also users and permissions", "a command: add, list or delete",
+		addUser(stdout), listUsers(stdout), deleteUser(stdout))
+	cmd.Long = "Add, list and delete users of a running broker. \"user add\" creates a user and grants it a whole virtual host in one step.\n" +
+		"\"turnstone users\" and \"turnstone permissions\" manage tags, passwords and permissions separately, as rabbitmqctl does."
 	return cmd
 }
 

@@ -3,6 +3,7 @@ package definitions
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -133,11 +134,4 @@ func (u *user) beyond(say func(subject, format string, args ...any)) {
 	}
 }
 
-func keysOf(p pairs) []string {
-	keys := make([]string, 0, len(p))
-	for key := range p {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	return keys
-}
+func keysOf(p pairs) []string { return slices.Sorted(maps.Keys(p)) }

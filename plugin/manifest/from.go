@@ -3,6 +3,7 @@ package manifest
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -174,7 +175,7 @@ func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1alpha1.Topology, 
 	if s.QueuePattern != "" {
 		typed, rest := queueSettings(s.QueueArguments)
 		if len(rest) > 0 {
-			return nil, fmt.Errorf("queues: arguments %v have no field", names(rest))
+			return nil, fmt.Errorf("queues: arguments %v have no field", slices.Sorted(maps.Keys(rest)))
 		}
 		out.Spec.Queues = &v1alpha1.QueuePolicy{Pattern: s.QueuePattern, QueueSettings: typed}
 	}
@@ -210,7 +211,7 @@ func exchange(o object.Object, s object.ExchangeSpec) (v1alpha1.Topology, error)
 // Exchange returns the Kubernetes object for the spec of an exchange.
 func Exchange(s object.ExchangeSpec) (*v1alpha1.Exchange, error) {
 	out := &v1alpha1.Exchange{Spec: v1alpha1.ExchangeSpec{Type: s.Type, Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, Internal: s.Internal}}
-	rest := clone(s.Arguments)
+	rest := maps.Clone(s.Arguments)
 	out.Spec.AlternateExchange = takeText(rest, object.AlternateExchange)
 	out.Spec.DelayedType = takeText(rest, object.DelayedType)
 	var err error
@@ -250,7 +251,7 @@ func unlessTrue(b bool) *bool {
 
 // queueSettings returns the arguments of a queue that have a field, with values that the field can have, and the rest.
 func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Arguments) {
-	rest = clone(a)
+	rest = maps.Clone(a)
 	const longest = int64(1193 * time.Hour / time.Millisecond)
 	s.MessageTTL = millis(takeInt(rest, "x-message-ttl", 0, longest))
 	s.Expires = millis(takeInt(rest, "x-expires", 1, longest))
@@ -309,23 +310,6 @@ func millis(n *int64) *metav1.Duration {
 		return nil
 	}
 	return &metav1.Duration{Duration: time.Duration(*n) * time.Millisecond}
-}
-
-func clone(a object.Arguments) object.Arguments {
-	out := make(object.Arguments, len(a))
-	for k, v := range a {
-		out[k] = v
-	}
-	return out
-}
-
-func names(a object.Arguments) []string {
-	var out []string
-	for k := range a {
-		out = append(out, k)
-	}
-	slices.Sort(out)
-	return out
 }
 
 // Raw returns arguments in the form of a Kubernetes object.

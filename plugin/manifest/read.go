@@ -40,20 +40,12 @@ const maxBytes = 64 << 20
 func Read(paths []string, recursive bool, in io.Reader) ([]Document, error) {
 	var out []Document
 	for _, path := range paths {
-		if path == "-" {
-			docs, err := read("-", in)
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, docs...)
-			continue
-		}
 		files, err := files(path, recursive)
 		if err != nil {
 			return nil, err
 		}
 		for _, name := range files {
-			docs, err := read(name, nil)
+			docs, err := read(name, in)
 			if err != nil {
 				return nil, err
 			}
@@ -65,6 +57,9 @@ func Read(paths []string, recursive bool, in io.Reader) ([]Document, error) {
 
 // files returns the files of a path, by name.
 func files(path string, recursive bool) ([]string, error) {
+	if path == "-" {
+		return []string{path}, nil
+	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ func (a *AMQP) Publish(ctx context.Context, msg Message) (unrouted bool, err err
 		}
 		a.returned = a.channel.NotifyReturn(make(chan amqp.Return, 1))
 	}
-	p := amqp.Publishing{ContentType: msg.Type, ReplyTo: msg.ReplyTo, CorrelationId: string(msg.Correlated), Body: msg.Body, Headers: amqp.Table{}, DeliveryMode: amqp.Transient}
+	p := amqp.Publishing{ContentType: msg.Type, ReplyTo: msg.ReplyTo, Body: msg.Body, Headers: amqp.Table{}, DeliveryMode: amqp.Transient}
 	if msg.Persistent {
 		p.DeliveryMode = amqp.Persistent
 	}

@@ -46,16 +46,9 @@ type Message struct {
 	Type       string
 	Expiry     time.Duration
 	ReplyTo    string
-	Correlated []byte
 	Headers    []Property
 	Properties []Property // of a received message, in printed form
 	Body       []byte
-}
-
-// Confirmed is the result of published messages.
-type Confirmed struct {
-	Messages int
-	Unrouted int // how many no queue received
 }
 
 // Write writes a received message.

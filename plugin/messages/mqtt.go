@@ -81,7 +81,7 @@ func (m *MQTT) Close() {
 // Publish publishes, and waits for the acknowledgement of the message's quality of service.
 func (m *MQTT) Publish(ctx context.Context, msg Message) (unrouted bool, err error) {
 	p := &paho.Publish{Topic: msg.Topic, QoS: msg.QoS, Retain: msg.Retain, Payload: msg.Body, Properties: &paho.PublishProperties{
-		ContentType: msg.Type, ResponseTopic: msg.ReplyTo, CorrelationData: msg.Correlated,
+		ContentType: msg.Type, ResponseTopic: msg.ReplyTo,
 	}}
 	if msg.Expiry > 0 {
 		seconds := uint32(max(msg.Expiry/time.Second, 1))

@@ -32,6 +32,5 @@ type Decision struct {
 
 // Authorize asks whether a user may do something.
 func (c *Client) Authorize(ctx context.Context, q Question) (Decision, error) {
-	var out Decision
-	return out, c.call(ctx, http.MethodPost, "/v1/authorize", nil, q, &out)
+	return ask[Decision](ctx, c, http.MethodPost, "/v1/authorize", nil, q)
 }

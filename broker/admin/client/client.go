@@ -223,26 +223,22 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Apply sends a batch of changes.
 func (c *Client) Apply(ctx context.Context, r ApplyRequest) (ApplyResponse, error) {
-	var out ApplyResponse
-	return out, c.call(ctx, http.MethodPost, "/v1/apply", nil, r, &out)
+	return ask[ApplyResponse](ctx, c, http.MethodPost, "/v1/apply", nil, r)
 }
 
 // Plan is Apply that changes nothing.
 func (c *Client) Plan(ctx context.Context, r ApplyRequest) (ApplyResponse, error) {
-	var out ApplyResponse
-	return out, c.call(ctx, http.MethodPost, "/v1/apply", url.Values{"dryRun": {"true"}}, r, &out)
+	return ask[ApplyResponse](ctx, c, http.MethodPost, "/v1/apply", url.Values{"dryRun": {"true"}}, r)
 }
 
 // Digest asks for the digests of an owner's objects.
 func (c *Client) Digest(ctx context.Context, owner string) (Digests, error) {
-	var out Digests
-	return out, c.call(ctx, http.MethodGet, "/v1/digest", url.Values{"owner": {owner}}, nil, &out)
+	return ask[Digests](ctx, c, http.MethodGet, "/v1/digest", url.Values{"owner": {owner}}, nil)
 }
 
 // BucketDigests asks for the digests of an owner's objects of one kind, by bucket.
 func (c *Client) BucketDigests(ctx context.Context, owner string, kind object.Kind) (Digests, error) {
-	var out Digests
-	return out, c.call(ctx, http.MethodGet, "/v1/digest", url.Values{"owner": {owner}, "kind": {string(kind)}}, nil, &out)
+	return ask[Digests](ctx, c, http.MethodGet, "/v1/digest", url.Values{"owner": {owner}, "kind": {string(kind)}}, nil)
 }
 
 // ObjectsIn lists an owner's objects of one kind in some buckets.
@@ -252,94 +248,53 @@ func (c *Client) ObjectsIn(ctx context.Context, owner string, kind object.Kind, 
 		numbers[i] = strconv.Itoa(b)
 	}
 	q := url.Values{"owner": {owner}, "kind": {string(kind)}, "buckets": {strings.Join(numbers, ",")}}
-	var out ObjectList
-	return out, c.call(ctx, http.MethodGet, "/v1/objects", q, nil, &out)
+	return ask[ObjectList](ctx, c, http.MethodGet, "/v1/objects", q, nil)
 }
 
 // Objects lists objects; an empty owner or kind means all.
 func (c *Client) Objects(ctx context.Context, owner string, kind object.Kind) (ObjectList, error) {
-	q := url.Values{}
+	q := Query{Kind: kind}.Values()
 	if owner != "" {
 		q.Set("owner", owner)
 	}
-	if kind != "" {
-		q.Set("kind", string(kind))
-	}
-	var out ObjectList
-	return out, c.call(ctx, http.MethodGet, "/v1/objects", q, nil, &out)
+	return ask[ObjectList](ctx, c, http.MethodGet, "/v1/objects", q, nil)
 }
 
 // Import brings RabbitMQ's definitions into force, in one virtual host if it is named. With dryRun nothing is changed.
 func (c *Client) Import(ctx context.Context, file []byte, vhost string, dryRun bool) (ImportReport, error) {
-	q := url.Values{}
-	if vhost != "" {
-		q.Set("vhost", vhost)
-	}
+	q := Query{VirtualHost: vhost}.Values()
 	if dryRun {
 		q.Set("dryRun", "true")
 	}
-	var out ImportReport
-	return out, c.call(ctx, http.MethodPost, "/v1/definitions", q, json.RawMessage(file), &out)
+	return ask[ImportReport](ctx, c, http.MethodPost, "/v1/definitions", q, json.RawMessage(file))
 }
 
 // Export asks for the definitions of all virtual hosts, or of one.
 func (c *Client) Export(ctx context.Context, vhost string) ([]byte, error) {
-	q := url.Values{}
-	if vhost != "" {
-		q.Set("vhost", vhost)
-	}
-	var out json.RawMessage
-	return out, c.call(ctx, http.MethodGet, "/v1/definitions", q, nil, &out)
+	return ask[json.RawMessage](ctx, c, http.MethodGet, "/v1/definitions", Query{VirtualHost: vhost}.Values(), nil)
 }
 
 // Queues lists live queues; an empty virtual host means all.
 func (c *Client) Queues(ctx context.Context, vhost string) ([]QueueState, error) {
-	q := url.Values{}
-	if vhost != "" {
-		q.Set("vhost", vhost)
-	}
-	var out []QueueState
-	return out, c.call(ctx, http.MethodGet, "/v1/queues", q, nil, &out)
+	return ask[[]QueueState](ctx, c, http.MethodGet, "/v1/queues", Query{VirtualHost: vhost}.Values(), nil)
 }
 
 // EachQueue calls fn for every live queue, one after the other as they come, so that not all are in memory at once.
 func (c *Client) EachQueue(ctx context.Context, vhost string, fn func(QueueState)) error {
-	q := url.Values{}
-	if vhost != "" {
-		q.Set("vhost", vhost)
-	}
-	resp, err := c.send(ctx, http.MethodGet, "/v1/queues", q, nil)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	d := json.NewDecoder(resp.Body)
-	if _, err := d.Token(); err != nil { // the [ of the array
-		return fmt.Errorf("GET /v1/queues: decode response: %w", err)
-	}
-	for d.More() {
-		var s QueueState
-		if err := d.Decode(&s); err != nil {
-			return fmt.Errorf("GET /v1/queues: decode response: %w", err)
-		}
+	return each(ctx, c, "/v1/queues", Query{VirtualHost: vhost}, func(s QueueState) error {
 		fn(s)
-	}
-	if _, err := d.Token(); err != nil {
-		return fmt.Errorf("GET /v1/queues: decode response: %w", err)
-	}
-	return nil
+		return nil
+	})
 }
 
 // Connections lists live connections.
 func (c *Client) Connections(ctx context.Context) ([]ConnectionState, error) {
-	var out []ConnectionState
-	return out, c.call(ctx, http.MethodGet, "/v1/connections", nil, nil, &out)
+	return ask[[]ConnectionState](ctx, c, http.MethodGet, "/v1/connections", nil, nil)
 }
 
 // Ready asks whether the broker serves.
 func (c *Client) Ready(ctx context.Context) (Health, error) {
-	var out Health
-	return out, c.call(ctx, http.MethodGet, "/readyz", nil, nil, &out)
+	return ask[Health](ctx, c, http.MethodGet, "/readyz", nil, nil)
 }
 
 // Alive asks whether the process runs. It needs no login.

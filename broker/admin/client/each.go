@@ -10,7 +10,11 @@ import (
 // Each calls fn for the items of a list below /v1/list/, such as "queues", as they arrive, so that a long list is never
 // in memory as a whole. It stops at the first error of fn, and returns it.
 func Each[T any](ctx context.Context, c *Client, list string, q Query, fn func(T) error) error {
-	path := "/v1/list/" + list
+	return each(ctx, c, "/v1/list/"+list, q, fn)
+}
+
+// each is Each for the first array in the response of a path.
+func each[T any](ctx context.Context, c *Client, path string, q Query, fn func(T) error) error {
 	resp, err := c.send(ctx, http.MethodGet, path, q.Values(), nil)
 	if err != nil {
 		return err

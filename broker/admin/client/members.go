@@ -71,14 +71,12 @@ func (m Members) Wanted() (wanted []WantedMember) {
 
 // Members asks for the members of the cluster. A node that was removed from it returns ErrGone.
 func (c *Client) Members(ctx context.Context) (Members, error) {
-	var out Members
-	return out, c.call(ctx, http.MethodGet, "/v1/members", nil, nil, &out)
+	return ask[Members](ctx, c, http.MethodGet, "/v1/members", nil, nil)
 }
 
 // SetMembers sets which nodes should be the members. It returns when the cluster has stored that; Members shows the progress.
 func (c *Client) SetMembers(ctx context.Context, wanted []WantedMember) (Members, error) {
-	var out Members
-	return out, c.call(ctx, http.MethodPut, "/v1/members", nil, WantedMembers{wanted}, &out)
+	return ask[Members](ctx, c, http.MethodPut, "/v1/members", nil, WantedMembers{wanted})
 }
 
 // ForceRequest is the body of POST /v1/members/force.

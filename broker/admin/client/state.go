@@ -59,8 +59,7 @@ type Overview struct {
 
 // Overview returns the broker's contents in a few numbers.
 func (c *Client) Overview(ctx context.Context) (Overview, error) {
-	var out Overview
-	return out, c.call(ctx, http.MethodGet, "/v1/overview", nil, nil, &out)
+	return ask[Overview](ctx, c, http.MethodGet, "/v1/overview", nil, nil)
 }
 
 // ConfigKey is one key of the configuration, such as "limits.connections".
@@ -71,20 +70,17 @@ type ConfigKey struct {
 
 // SafeToStop asks whether the broker may be stopped.
 func (c *Client) SafeToStop(ctx context.Context) (SafeToStop, error) {
-	var out SafeToStop
-	return out, c.call(ctx, http.MethodGet, "/v1/safe-to-stop", nil, nil, &out)
+	return ask[SafeToStop](ctx, c, http.MethodGet, "/v1/safe-to-stop", nil, nil)
 }
 
 // Drain keeps clients out and asks those that are there to leave, until Undrain or a restart.
 func (c *Client) Drain(ctx context.Context) (SafeToStop, error) {
-	var out SafeToStop
-	return out, c.call(ctx, http.MethodPost, "/v1/drain", nil, struct{}{}, &out)
+	return ask[SafeToStop](ctx, c, http.MethodPost, "/v1/drain", nil, struct{}{})
 }
 
 // Undrain lets clients in again.
 func (c *Client) Undrain(ctx context.Context) (SafeToStop, error) {
-	var out SafeToStop
-	return out, c.call(ctx, http.MethodDelete, "/v1/drain", nil, nil, &out)
+	return ask[SafeToStop](ctx, c, http.MethodDelete, "/v1/drain", nil, nil)
 }
 
 // Metrics asks for the metrics in the text format of Prometheus; with byQueue, for those of each queue.
@@ -116,13 +112,11 @@ func (c *Client) text(ctx context.Context, path string) ([]byte, error) {
 
 // Config asks for the configuration in force.
 func (c *Client) Config(ctx context.Context) (ConfigState, error) {
-	var out ConfigState
-	return out, c.call(ctx, http.MethodGet, "/v1/config", nil, nil, &out)
+	return ask[ConfigState](ctx, c, http.MethodGet, "/v1/config", nil, nil)
 }
 
 // TakeConfig sends a configuration file to the broker before the file itself is there. It returns the configuration in
 // force then. The broker refuses a text that changes keys which need a restart, with http.StatusConflict and their names.
 func (c *Client) TakeConfig(ctx context.Context, text string) (ConfigState, error) {
-	var out ConfigState
-	return out, c.call(ctx, http.MethodPut, "/v1/config", nil, ConfigFile{Text: text}, &out)
+	return ask[ConfigState](ctx, c, http.MethodPut, "/v1/config", nil, ConfigFile{Text: text})
 }

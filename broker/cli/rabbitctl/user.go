@@ -99,23 +99,22 @@ func setUserTags(ctx context.Context, c *call, args []string) error {
 	return c.put(ctx, userKey(args[0]), spec)
 }
 
-// permission returns the key of an existing user's permission in an existing virtual host.
-func (c *call) permission(ctx context.Context, user string) (object.Key, error) {
-	_, err := c.user(ctx, user)
-	if err == nil {
+// permission returns an existing user's permission in an existing virtual host; an empty spec if it has none.
+func (c *call) permission(ctx context.Context, user string) (key object.Key, spec object.PermissionSpec, err error) {
+	key = object.Key{Kind: object.KindPermission, VirtualHost: c.vhost, Name: user}
+	if _, err = c.user(ctx, user); err == nil {
 		err = c.requireHost(ctx, c.vhost, exitUnavailable)
 	}
-	return object.Key{Kind: object.KindPermission, VirtualHost: c.vhost, Name: user}, err
+	if err == nil {
+		spec, _, err = lookup[object.PermissionSpec](ctx, c, key)
+	}
+	return key, spec, err
 }
 
 // setPermissions keeps the topic permissions, which restrict the user further.
 func setPermissions(ctx context.Context, c *call, args []string) error {
 	c.announce("Setting permissions for user %q in vhost %q ...", args[0], c.vhost)
-	key, err := c.permission(ctx, args[0])
-	if err != nil {
-		return err
-	}
-	spec, _, err := lookup[object.PermissionSpec](ctx, c, key)
+	key, spec, err := c.permission(ctx, args[0])
 	if err != nil {
 		return err
 	}
@@ -127,11 +126,7 @@ func setPermissions(ctx context.Context, c *call, args []string) error {
 // clearPermissions keeps the topic permissions too, where the broker can store them alone.
 func clearPermissions(ctx context.Context, c *call, args []string) error {
 	c.announce("Clearing permissions for user %q in vhost %q ...", args[0], c.vhost)
-	key, err := c.permission(ctx, args[0])
-	if err != nil {
-		return err
-	}
-	spec, _, err := lookup[object.PermissionSpec](ctx, c, key)
+	key, spec, err := c.permission(ctx, args[0])
 	if err != nil {
 		return err
 	}
