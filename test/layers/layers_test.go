@@ -61,7 +61,7 @@ var rules = []rule{{
 	not: ours(codecs...),
 	why: "the hub is the broker without a protocol: protocol-specific functions are passed to it",
 }, {
-	in:  append(inside("protocol", "admin"), "broker/server"),
+	in:  append(inside("protocol", "service", "admin"), "broker/server"),
 	not: ours(inside("engine/shard", "engine/record", "engine/node", "storage/commit", "hub/session", "hub/publish", "hub/transaction")...),
 	why: "front ends know names and permissions; message storage is behind the hub",
 }, {
