@@ -25,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/bundle"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
@@ -73,10 +74,7 @@ func (p *plugin) bundleCommand() *cobra.Command {
 }
 
 func (d *collector) run(ctx context.Context, name string) (err error) {
-	if d.cluster, err = d.connect(); err != nil {
-		return err
-	}
-	if d.broker, err = d.cluster.Broker(ctx, name); err != nil {
+	if d.cluster, d.broker, err = d.find(ctx, name); err != nil {
 		return err
 	}
 	now := time.Now().UTC()
@@ -103,7 +101,7 @@ func (d *collector) run(ctx context.Context, name string) (err error) {
 		return err
 	}
 	for _, m := range d.missing {
-		fmt.Fprintf(d.Err, "note: not in the bundle: %s\n", visible(m))
+		fmt.Fprintf(d.Err, "note: not in the bundle: %s\n", console.Visible(m))
 	}
 	if d.file != "-" {
 		fmt.Fprintln(d.Out, d.file)

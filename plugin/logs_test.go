@@ -1,9 +1,12 @@
 package plugin
 
 import (
+	"bufio"
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 func TestLogsInOrder(t *testing.T) {
@@ -30,7 +33,7 @@ panic: what follows has no time
 		if err := l.check(); err != nil {
 			t.Fatal(err)
 		}
-		n, err := l.print(t.Context(), []*source{{pod: "a", lines: newLines(strings.NewReader(a))}, {pod: "b", lines: newLines(strings.NewReader(b))}})
+		n, err := l.print(t.Context(), []*source{{pod: "a", lines: bufio.NewReader(strings.NewReader(a))}, {pod: "b", lines: bufio.NewReader(strings.NewReader(b))}})
 		if got := strings.ReplaceAll(out.String(), "\n", "|"); err != nil || got != c.want || n != strings.Count(c.want, "|") {
 			t.Errorf("%+v: %d %v\n%s\nwanted\n%s", c.logs, n, err, got, c.want)
 		}
@@ -39,7 +42,7 @@ panic: what follows has no time
 
 func TestVisible(t *testing.T) {
 	for text, want := range map[string]string{"plain ü": "plain ü", "a\x1b[2Jb\nc\u0085": `a\u001b[2Jb\u000ac\u0085`} {
-		if got := visible(text); got != want {
+		if got := console.Visible(text); got != want {
 			t.Errorf("%q is shown as %q", text, got)
 		}
 	}

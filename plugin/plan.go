@@ -17,6 +17,7 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/difference"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
@@ -89,7 +90,7 @@ func (p *plugin) planCommand() *cobra.Command {
 			}
 			docs, err := manifest.Read(files, recursive, p.In)
 			if err != nil {
-				return usageError{err}
+				return usage(err)
 			}
 			k, err := p.connect()
 			if err != nil {
@@ -109,7 +110,7 @@ func (p *plugin) planCommand() *cobra.Command {
 
 func (p *planner) run(ctx context.Context, docs []manifest.Document, output format) error {
 	if err := p.load(docs); err != nil {
-		return usageError{err}
+		return usage(err)
 	}
 	ask := p.applied
 	if p.deletes {
@@ -137,7 +138,7 @@ func (p *planner) applied(ctx context.Context) error {
 		fmt.Fprintln(p.Err, "note: the API server does not let you change these kinds, so it did not validate the manifests")
 	}
 	for _, key := range p.brokers() {
-		if err := p.planBroker(ctx, key); err != nil {
+		if err := p.onBroker(ctx, key, actionWait, p.of(key), ask); err != nil {
 			return err
 		}
 	}
@@ -247,10 +248,6 @@ func (p *planner) of(key client.ObjectKey) []*planned {
 	return slices.DeleteFunc(slices.Clone(p.rows), func(r *planned) bool { return r.Broker != key.Namespace+"/"+key.Name })
 }
 
-func (p *planner) planBroker(ctx context.Context, key client.ObjectKey) error {
-	return p.onBroker(ctx, key, actionWait, p.of(key), ask)
-}
-
 // onBroker plans the rows of a broker; without is their action when there is no such broker. The users that the rows
 // may name are the existing ones and those among manifests.
 func (p *planner) onBroker(ctx context.Context, key client.ObjectKey, without action, manifests []*planned,
@@ -303,7 +300,7 @@ func (p *planner) users(ctx context.Context, key client.ObjectKey, rows []*plann
 
 // ask sends the rows to the broker as a dry run, and compares them with its objects.
 func ask(ctx context.Context, a *cluster.Admin, rows []*planned, users map[string]*v1alpha1.User) error {
-	request := admin.ApplyRequest{Owner: topology.DefaultOwner}
+	var changes []object.Change
 	var asked []*planned
 	for _, r := range rows {
 		var err error
@@ -317,20 +314,28 @@ func ask(ctx context.Context, a *cluster.Admin, rows []*planned, users map[strin
 		r.Object = r.wanted.Key.String()
 		if r.Action == "" {
 			asked = append(asked, r)
-			request.Changes = append(request.Changes, object.Change{Object: r.wanted})
+			changes = append(changes, object.Change{Object: r.wanted})
 		}
 	}
-	answer, err := a.Plan(ctx, request)
+	if err := dryRun(ctx, a, changes, asked, (*planned).take); err != nil {
+		return err
+	}
+	return compare(ctx, a, rows)
+}
+
+// dryRun sends a change for each row to the broker as the operator would, and lets the row take its result.
+func dryRun(ctx context.Context, a *cluster.Admin, changes []object.Change, rows []*planned, take func(*planned, object.Result)) error {
+	answer, err := a.Plan(ctx, admin.ApplyRequest{Owner: topology.DefaultOwner, Changes: changes})
 	if err != nil {
 		return err
 	}
-	if len(answer.Results) != len(asked) {
-		return fmt.Errorf("broker answered %d results for %d changes", len(answer.Results), len(asked))
+	if len(answer.Results) != len(rows) {
+		return fmt.Errorf("broker answered %d results for %d changes", len(answer.Results), len(rows))
 	}
-	for i, r := range asked {
-		r.take(answer.Results[i])
+	for i, r := range rows {
+		take(r, answer.Results[i])
 	}
-	return compare(ctx, a, rows)
+	return nil
 }
 
 // take sets the action from the broker's result.
@@ -441,24 +446,24 @@ func (p *planner) print(w io.Writer, wide bool) {
 }
 
 func (r *planned) print(w io.Writer, wide bool) {
-	fmt.Fprintf(w, "  %-3s %s", signs[r.Action], visible(r.title()))
+	fmt.Fprintf(w, "  %-3s %s", signs[r.Action], console.Visible(r.title()))
 	if wide && r.Object != "" {
-		fmt.Fprintf(w, " (%s)", visible(r.Object))
+		fmt.Fprintf(w, " (%s)", console.Visible(r.Object))
 	}
 	switch r.Action {
 	case actionCreate, actionUpdate, actionUnchanged, actionDelete:
 		if r.Message != "" {
-			fmt.Fprintf(w, ": %s", visible(r.Message))
+			fmt.Fprintf(w, ": %s", console.Visible(r.Message))
 		}
 	default:
-		fmt.Fprintf(w, ": %s: %s", r.Action, visible(r.Message))
+		fmt.Fprintf(w, ": %s: %s", r.Action, console.Visible(r.Message))
 	}
 	if r.MessagesLost > 0 {
 		fmt.Fprintf(w, "; %s would be lost", plural(r.MessagesLost, "message", "messages"))
 	}
 	fmt.Fprintln(w)
 	for _, f := range r.Fields {
-		fmt.Fprintf(w, "        %s\n", visible(f.String()))
+		fmt.Fprintf(w, "        %s\n", console.Visible(f.String()))
 	}
 }
 

@@ -26,19 +26,14 @@ type running struct {
 
 // flags adds the flags for the broker's address and for the virtual host.
 func (r *running) flags(cmd *cobra.Command) {
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	cmd.Flags().StringVar(&r.vhost, "vhost", "", "limit to the virtual host `NAME`")
 }
 
-// access adds the flags for the broker's address and the user.
-func (r *running) access(cmd *cobra.Command) { r.target.AddFlags(cmd) }
-
 func (r *running) client() (*client.Client, error) {
-	b, err := r.target.Resolve()
-	if err != nil {
-		return nil, usageError{err}
-	}
-	return b.Client, nil
+	const prompts = true
+	b, err := r.target.Connect(context.Background(), prompts)
+	return b.Client, err
 }
 
 // call does something with the broker, as long as requestTimeout lasts.
@@ -54,14 +49,7 @@ func (r *running) call(do func(context.Context, *client.Client) error) error {
 }
 
 func definitionsCommand(stdout io.Writer) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "definitions", Short: "Import and export RabbitMQ's definitions.json", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageError{fmt.Errorf("name a command: import or export (see %s --help)", cmd.CommandPath())}
-		},
-	}
-	cmd.AddCommand(importDefinitions(stdout), exportDefinitions(stdout))
-	return cmd
+	return parent("definitions", "Import and export RabbitMQ's definitions.json", "a command: import or export", importDefinitions(stdout), exportDefinitions(stdout))
 }
 
 func importDefinitions(stdout io.Writer) *cobra.Command {

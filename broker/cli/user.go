@@ -19,15 +19,10 @@ import (
 
 // userCommand manages the users of a broker that no operator manages.
 func userCommand(stdout io.Writer) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "user", Short: "Add a user with full access in one step; see also users and permissions", Args: cobra.NoArgs,
-		Long: "Add, list and delete users of a running broker. \"user add\" creates a user and grants it a whole virtual host in one step.\n" +
-			"\"turnstone users\" and \"turnstone permissions\" manage tags, passwords and permissions separately, as rabbitmqctl does.",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageError{fmt.Errorf("name a command: add, list or delete (see %s --help)", cmd.CommandPath())}
-		},
-	}
-	cmd.AddCommand(addUser(stdout), listUsers(stdout), deleteUser(stdout))
+	cmd := parent("user", "Add a user with full access in one step; see also users and permissions", "a command: add, list or delete",
+		addUser(stdout), listUsers(stdout), deleteUser(stdout))
+	cmd.Long = "Add, list and delete users of a running broker. \"user add\" creates a user and grants it a whole virtual host in one step.\n" +
+		"\"turnstone users\" and \"turnstone permissions\" manage tags, passwords and permissions separately, as rabbitmqctl does."
 	return cmd
 }
 
@@ -55,7 +50,7 @@ func addUser(stdout io.Writer) *cobra.Command {
 			return r.call(func(ctx context.Context, c *client.Client) error { return u.add(ctx, c, stdout) })
 		},
 	}
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	cmd.Flags().BoolVar(&u.administrator, "administrator", false, "let the user manage the broker, too")
 	cmd.Flags().StringVar(&u.vhost, "vhost", object.DefaultVirtualHost, "virtual host `NAME` in which the user may do everything")
 	return cmd
@@ -153,7 +148,7 @@ func listUsers(stdout io.Writer) *cobra.Command {
 			})
 		},
 	}
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	return cmd
 }
 
@@ -168,6 +163,6 @@ func deleteUser(stdout io.Writer) *cobra.Command {
 			})
 		},
 	}
-	r.access(cmd)
+	r.target.AddFlags(cmd)
 	return cmd
 }

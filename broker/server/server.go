@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -238,7 +239,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.endSniffing,
 		s.listenClients,
 		s.watchFiles,
-		s.announce,
+		s.startSys,
 		s.startWatchdog,
 	} {
 		if err := step(ctx); err != nil {
@@ -291,6 +292,7 @@ func (s *Server) openHub(ctx context.Context) error {
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
 		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, DeadLetter: s.deadLetter, Attributes: s.attributes, Group: s.group, Header: s.header,
 		Selector: s.selector, Annotate: s.annotate, JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
+		LoginSources: auth.BuiltInSources(),
 	})
 	if err != nil {
 		return s.refusal(err)

@@ -95,6 +95,8 @@ type Options struct {
 	Peers *Peers
 	// Version is that of the program, which the other members show.
 	Version string
+	// LoginSources identify peers, in this order; nil is auth.BuiltInSources.
+	LoginSources []auth.Authenticator
 }
 
 func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
@@ -247,7 +249,7 @@ func newHub(o Options) (*Hub, error) {
 		Settings:      func(q *shard.Queue) shard.Settings { return hostOf(client.QueueOf(q)).settings(client.QueueOf(q)) },
 	}, h.metadata.Ask, node.NewShutdownMarker(o.FS, o.Dir))
 	h.running = h.store.Running()
-	h.authority = auth.New(h.Configuration)
+	h.authority = auth.New(h.Configuration, o.LoginSources...)
 	h.parameters = h.Budget().Open(budget.Objects, "")
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()
