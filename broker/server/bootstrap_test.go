@@ -16,7 +16,7 @@ import (
 // TestFirstUsersKeepVirtualHosts: an existing virtual host of a first user keeps its limits, and its owner does not fail the start.
 func TestFirstUsersKeepVirtualHosts(t *testing.T) {
 	for _, owner := range []string{"", "operator"} {
-		s, _ := withHub(t, 1)
+		s := withHub(t)
 		locked, err := object.New(object.KindVirtualHost, "", "locked", object.VirtualHostSpec{NoConnections: true})
 		if err != nil {
 			t.Fatal(err)
@@ -72,7 +72,7 @@ func TestGuestIsKept(t *testing.T) {
 			}
 		}, "app root", false},
 	} {
-		s, _ := withHub(t, 1)
+		s := withHub(t)
 		logIn := func(from string) (*auth.Access, error) {
 			return s.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "guest", Password: "guest", VirtualHost: "/", Peer: netip.MustParseAddr(from)})
 		}

@@ -1,31 +1,6 @@
 package server
 
-import (
-	"net"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	connection "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-)
-
-// admitArrival counts the memory of a connection until its endpoint does. It closes a connection for which there is none.
-func (s *Server) admitArrival(conn net.Conn, secure bool) (_ *budget.Account, ok bool) {
-	socket := conn
-	if proxied, ok := conn.(interface{ Raw() net.Conn }); ok { // its own address would wait for the header of the PROXY protocol
-		socket = proxied.Raw()
-	}
-	account := s.hub.Budget().OpenArrival(socket.RemoteAddr())
-	if account.Take(connection.ReaderBytes, "a connection") != nil { // the budget counts the refusal
-		account.Close()
-		conn.Close() //nolint:errcheck // refused
-		s.traffic.leave()
-		return nil, false
-	}
-	if secure {
-		account.Add(connection.WrappedBytes)
-	}
-	return account, true
-}
+import "github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 
 // largestOwners is how many users and virtual hosts the metrics name.
 const largestOwners = 10

@@ -2,9 +2,7 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log"
 	"net"
 	"net/http"
 	"os"
@@ -12,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 
 // The control socket serves the admin API without a login, and stops the broker on request. Its directory admits only the user as
@@ -28,17 +27,7 @@ func (s *Server) listenControl(ctx context.Context) error {
 		return fmt.Errorf("control socket %s: %w: set TURNSTONE_CONTROL_SOCKET to a path in a new directory", path, err)
 	}
 	s.api.Set(httpapi.Starting(s.options.Version))
-	server := &http.Server{
-		Handler: containRequests(s.logger, http.HandlerFunc(s.serveControl)), ReadHeaderTimeout: httpapi.HeaderTimeout, MaxHeaderBytes: httpapi.HeaderBytes,
-		ErrorLog:    log.New(quiet{s.logger, "control"}, "", 0),
-		BaseContext: func(net.Listener) context.Context { return httpapi.WithLocalPeer(context.Background()) },
-	}
-	s.running.Go(func() { // ends when the server is closed
-		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			s.logger.Error("control socket ended", "error", err)
-		}
-	})
-	s.onStop(server.Close)
+	s.onStop(s.sockets.ServeControl(httpapi.WithLocalPeer(context.Background()), l, http.HandlerFunc(s.serveControl)))
 	return nil
 }
 
@@ -56,8 +45,7 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || int(owner.Uid) != os.Geteuid() || !info.IsDir() || info.Mode().Perm()&0o077 != 0 {
 		return nil, fmt.Errorf("its directory must belong to user %d and have the mode 0700", os.Geteuid())
 	}
-	removeStale(ctx, path)
-	return new(net.ListenConfig).Listen(ctx, "unix", path)
+	return listener.Listen(ctx, "unix", path)
 }
 
 func (s *Server) serveControl(w http.ResponseWriter, r *http.Request) {

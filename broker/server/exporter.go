@@ -7,17 +7,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
-
-// metricsScheme is that of the listeners that serve metrics and health checks without a login.
-const metricsScheme = "metrics"
 
 // newExporter returns the exporter of the metrics under RabbitMQ's names.
 func (s *Server) newExporter() *exporter.Exporter {
 	return exporter.New(exporter.Options{
-		Hub: s.hub, Version: s.options.Version, Name: s.amqp10.Node(), Counters: s.management.Counters, QueueTotals: s.queueTotals,
-		Connections: func() []link.Inspectable { return s.mqtt.AppendLive(s.amqp091.AppendLive(s.amqp10.AppendLive(nil))) },
+		Hub: s.hub, Version: s.options.Version, Name: s.hub.NodeName(), Counters: s.management.Counters, QueueTotals: s.queueTotals,
+		Connections: s.live,
 		Node: func() client.Node {
 			n := s.node()
 			n.Memory = residentMemory()

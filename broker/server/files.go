@@ -4,13 +4,15 @@ import (
 	"math"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 
 // files is how the process shares the files that it may have open. Connections get the rest, so that the log can always
 // continue.
 type files struct {
 	journal     int   // segments of the log, which are opened again when they are needed
-	connections int64 // the rest, except for adminReserve, listeners, checkpoints, configuration and files that the process opens for a moment
+	connections int64 // the rest, except for listener.AdminReserve, listeners, checkpoints, configuration and files that the process opens for a moment
 }
 
 // The shares of the log and of the process's other files: an eighth of the files each, within these bounds.
@@ -33,5 +35,5 @@ func shareFiles() files {
 func filesOf(limit int64) files {
 	share := func(maxShare int64) int64 { return min(max(limit/shareOfEveryOther, fewestFiles), maxShare) }
 	journal := share(maxJournalFiles)
-	return files{int(journal), max(limit-journal-share(maxOtherFiles)-adminReserve, 1)}
+	return files{int(journal), max(limit-journal-share(maxOtherFiles)-listener.AdminReserve, 1)}
 }

@@ -11,6 +11,7 @@ import (
 func TestHeadersAreCountedBeforeTheLogin(t *testing.T) {
 	b := startManaged(t)
 	held := func() int64 { return b.hub.Budget().Kinds()[budget.Connections].Bytes }
+	const httpBytes, headerFactor = 16 << 10, 12 // the estimates of package listener
 	const headerBytes = 2000 * len("A: 1\r\n")
 	conn := dial(t, b.address("http"))
 	fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: broker\r\n", strings.Repeat("A: 1\r\n", 2000))

@@ -14,13 +14,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // startManagement makes the management service and starts its sampler.
 func (s *Server) startManagement(ctx context.Context) error {
 	s.management = management.New(management.Options{
-		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.amqp10.Node(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
+		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
 		Connections: s.live, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})
@@ -28,17 +27,13 @@ func (s *Server) startManagement(ctx context.Context) error {
 	return nil
 }
 
-// live returns the authenticated connections of all protocols.
-func (s *Server) live() []link.Inspectable {
-	return s.mqtt.AppendLive(s.amqp091.AppendLive(s.amqp10.AppendLive(nil)))
-}
-
 // node returns the resources of the process that the hub does not know.
 func (s *Server) node() client.Node {
 	n := client.Node{
 		MemoryLimit: cmp.Or(cgroup.MemoryLimit(), machineMemory()), DiskFree: max(s.freeSpace(), 0),
-		Sockets: s.traffic.open.Load(), SocketLimit: s.traffic.limit.Load(), Problems: s.problems(),
+		Problems: s.problems(),
 	}
+	n.Sockets, n.SocketLimit = s.sockets.Sockets()
 	n.DiskUsed, n.DiskSize = s.storage()
 	n.Files = openFiles(n.Sockets)
 	var limit unix.Rlimit

@@ -13,7 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -174,6 +174,6 @@ func (s *Server) disperse(within time.Duration) {
 			return
 		}
 		time.Sleep(time.Until(began.Add(time.Duration(i) * min(maxPace, within/time.Duration(len(clients))))))
-		c.Stop(link.ErrShutdown)
+		c.Stop(endpoint.ErrShutdown)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 // expose registers the broker's counters. docs/operate/monitoring.md has the table, and a test compares the two.
 func (s *Server) expose() {
-	m, stats, t := s.metrics, s.hub.Stats(), &s.traffic
+	m, stats, t := s.metrics, s.hub.Stats(), s.sockets
 	m.Counter("turnstone_messages_published_total", "Messages accepted from publishers.", stats.Published.Load)
 	m.Counter("turnstone_messages_delivered_total", "Messages delivered to consumers, MQTT QoS 0 included.", stats.Delivered.Load)
 	m.Counter("turnstone_messages_refused_total", "Messages that a full queue refused.", stats.Refused.Load)
@@ -26,13 +26,13 @@ func (s *Server) expose() {
 	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := s.hub.Alarms(); return gaugeOf(low) })
 	m.Gauge("turnstone_metadata_revision", "Revision of the metadata.", func() float64 { return float64(s.hub.Revision()) })
 	m.Counter("turnstone_metadata_skipped_total", "Commands of the catalogue that were skipped because they cannot be decoded. The log names their objects.", s.hub.SkippedCommands)
-	m.Gauge("turnstone_sockets", "Open sockets of every listener.", func() float64 { return float64(t.open.Load()) })
-	m.Counter("turnstone_sockets_accepted_total", "Sockets accepted by any listener.", t.accepted.Load)
-	m.Counter("turnstone_sockets_refused_total", "Sockets closed at once because of limits.connections.", t.refused.Load)
-	m.Counter("turnstone_tls_handshake_failures_total", "TLS handshakes that did not complete.", t.handshakeFailures.Load)
+	m.Gauge("turnstone_sockets", "Open sockets of every listener.", func() float64 { open, _ := t.Sockets(); return float64(open) })
+	m.Counter("turnstone_sockets_accepted_total", "Sockets accepted by any listener.", t.Accepted.Load)
+	m.Counter("turnstone_sockets_refused_total", "Sockets closed at once because of limits.connections.", t.Refused.Load)
+	m.Counter("turnstone_tls_handshake_failures_total", "TLS handshakes that did not complete.", t.HandshakeFailures.Load)
 	m.Counter("turnstone_internal_errors_total", "Panics that ended a connection or a request, or kept a message from being examined.", crash.Contained)
-	m.Counter("turnstone_reload_failures_total", "Changed TLS or configuration files that could not be used.", t.reloadFailures.Load)
-	m.Gauge("turnstone_tls_certificate_not_after_seconds", "When the current certificate expires, in seconds since 1970; 0 without TLS.", s.certificates.notAfter)
+	m.Counter("turnstone_reload_failures_total", "Changed TLS or configuration files that could not be used.", s.reloadFailures.Load)
+	m.Gauge("turnstone_tls_certificate_not_after_seconds", "When the current certificate expires, in seconds since 1970; 0 without TLS.", s.sockets.Certificates.NotAfter)
 	m.Counter("turnstone_authentication_failures_total", "Logins with a wrong name, password or certificate.", s.hub.Authority().Failures)
 	m.Counter("turnstone_password_verifications_total", "Passwords verified against a hash; cached ones are not counted.", s.hub.Authority().Verifications)
 	m.Counter("turnstone_rates_slowed_total", "Times that a rate limit slowed a publisher.", stats.RateSlowed.Load)
@@ -48,9 +48,11 @@ func (s *Server) expose() {
 	s.exposeScrubber()
 	m.Group(s.overQueues())
 	m.Group(s.byProtocol())
-	s.exposeMQTT()
-	s.exposeAMQP091()
-	s.exposeAMQP10()
+	for _, r := range s.routes {
+		for _, c := range r.Counters() {
+			m.Counter(c.Name, c.Help, c.Value.Load)
+		}
+	}
 	s.exposeCluster()
 }
 
@@ -92,41 +94,6 @@ func (s *Server) exposeJournal() {
 	})
 }
 
-func (s *Server) exposeAMQP10() {
-	m, stats := s.metrics, s.amqp10.Stats()
-	m.Counter("turnstone_amqp10_opened_total", "AMQP 1.0 connections that were opened.", stats.Opened.Load)
-	m.Counter("turnstone_amqp10_refused_total", "AMQP 1.0 connections whose credentials or virtual host were refused.", stats.Refused.Load)
-	m.Counter("turnstone_amqp10_session_errors_total", "AMQP 1.0 sessions that the broker ended.", stats.SessionErrors.Load)
-	m.Counter("turnstone_amqp10_link_errors_total", "AMQP 1.0 links that the broker refused or detached.", stats.LinkErrors.Load)
-	m.Counter("turnstone_amqp10_errors_total", "AMQP 1.0 connections that the broker closed because of an error of the peer.", stats.Errors.Load)
-	m.Counter("turnstone_amqp10_timeouts_total", "AMQP 1.0 connections closed because nothing came for twice the idle timeout.", stats.TimedOut.Load)
-}
-
-func (s *Server) exposeAMQP091() {
-	m, stats := s.metrics, s.amqp091.Stats()
-	m.Counter("turnstone_amqp091_opened_total", "AMQP 0-9-1 connections that were opened.", stats.Opened.Load)
-	m.Counter("turnstone_amqp091_refused_total", "AMQP 0-9-1 connections whose credentials or virtual host were refused.", stats.Refused.Load)
-	m.Counter("turnstone_amqp091_channel_errors_total", "AMQP 0-9-1 channels that the broker closed.", stats.ChannelErrors.Load)
-	m.Counter("turnstone_amqp091_errors_total", "AMQP 0-9-1 connections that the broker closed because of an error of the peer.", stats.Errors.Load)
-	m.Counter("turnstone_amqp091_timeouts_total", "AMQP 0-9-1 connections without a heartbeat.", stats.TimedOut.Load)
-}
-
-func (s *Server) exposeMQTT() {
-	m, stats := s.metrics, s.mqtt.Stats()
-	m.Counter("turnstone_mqtt_connects_total", "CONNECT packets that were accepted.", stats.Connects.Load)
-	m.Counter("turnstone_mqtt_connects_refused_total", "CONNECT packets that were answered with an error.", stats.Refused.Load)
-	m.Counter("turnstone_mqtt_malformed_total", "Connections ended because of a packet that breaks the protocol or a limit.", stats.Malformed.Load)
-	m.Counter("turnstone_mqtt_keep_alive_timeouts_total", "Connections ended by keep alive.", stats.TimedOut.Load)
-	m.Counter("turnstone_mqtt_taken_over_total", "Connections ended because their client connected again.", stats.TakenOver.Load)
-	m.Counter("turnstone_mqtt_dropped_total", "QoS 0 messages dropped because a connection had a full outbox or no CONNACK yet.", stats.Dropped.Load)
-	m.Counter("turnstone_mqtt_packets_received_total", "MQTT control packets that were received.", stats.PacketsIn.Load)
-	m.Counter("turnstone_mqtt_packets_sent_total", "MQTT control packets that were sent, excluding acknowledgements.", stats.PacketsOut.Load)
-	m.Counter("turnstone_mqtt_bytes_received_total", "Bytes of MQTT control packets that were received.", stats.BytesIn.Load)
-	m.Counter("turnstone_mqtt_bytes_sent_total", "Bytes of MQTT control packets that were sent.", stats.BytesOut.Load)
-	m.Counter("turnstone_mqtt_denied_total", "Messages of MQTT clients that were refused with a reason, or dropped because they are not allowed.", stats.Denied.Load)
-	m.Counter("turnstone_mqtt_too_large_total", "Deliveries that exceeded the maximum packet size of their client.", stats.TooLarge.Load)
-}
-
 // overQueues returns the totals of the queues that this node leads.
 func (s *Server) overQueues() metrics.Group {
 	return metrics.Group{
@@ -154,8 +121,8 @@ func (s *Server) byProtocol() metrics.Group {
 		Metrics: []metrics.Metric{{Name: "turnstone_connections", Help: "Authenticated connections."}},
 		Labels:  []string{"protocol"},
 		Read: func(emit func(metrics.Sample)) {
-			for name, e := range s.endpoints {
-				emit(metrics.Sample{Value: float64(e.Count()), Labels: []string{name}})
+			for _, r := range s.routes {
+				emit(metrics.Sample{Value: float64(r.Count()), Labels: []string{r.Name}})
 			}
 		},
 	}

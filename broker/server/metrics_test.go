@@ -17,11 +17,11 @@ const operations = "../../docs/operate/monitoring.md"
 
 // TestMetricsAreDocumented compares the tables of docs/operate/monitoring.md with the exposed metrics.
 func TestMetricsAreDocumented(t *testing.T) {
-	s, _ := withHub(t, 10)
+	s := withHub(t)
 	if err := s.loadCertificates(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.makeEndpoints(t.Context()); err != nil {
+	if err := s.startFrontEnds(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	defer s.drain() //nolint:errcheck // it has no connection

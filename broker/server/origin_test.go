@@ -7,9 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // fromBrowser returns a request of a browser on the broker's machine that has the certificate of root.
@@ -21,30 +18,6 @@ func fromBrowser(path, origin string) *http.Request {
 		r.Header.Set("Origin", origin)
 	}
 	return r
-}
-
-func TestForeignPageHasNoAmbientCredentials(t *testing.T) {
-	for _, c := range []struct {
-		origin                string
-		named                 []string
-		certificate, loopback bool
-	}{
-		{"", nil, true, true},
-		{"https://other.example", nil, false, false},
-		{"null", nil, false, false},
-		{"https://other.example", []string{"*"}, false, false},
-		{"https://app.example", []string{"APP.example"}, true, true},
-		{"https://app.example", []string{"https://*.example"}, true, true},
-		{"https://broker.example:8884", nil, true, false},
-		{"https://broker.example", nil, false, false},
-		{"http://localhost:3000", nil, false, true},
-		{"http://[::1]:3000", nil, false, true},
-		{"http://localhost.other.example", nil, false, false},
-	} {
-		conn := newWebSocketConn(nil, fromBrowser("/", c.origin), c.named)
-		got := []bool{auth.PeerCertificate(*link.TLSState(conn)) != nil, link.Peer(conn).IsLoopback()}
-		equal(t, "certificate and loopback of origin "+c.origin, got, []bool{c.certificate, c.loopback})
-	}
 }
 
 func TestForeignPageCannotUseCertificateInAdminAPI(t *testing.T) {

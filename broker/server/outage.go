@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -17,7 +17,7 @@ const outageWarning = 3 * time.Second
 // farewellTimeout is how long a leaving member waits for connections that are still closing.
 const farewellTimeout = 300 * time.Millisecond
 
-// watchOutages tells the endpoints and the readiness check of a member when it cannot serve.
+// watchOutages tells the front ends and the readiness check of a member when it cannot serve.
 func (s *Server) watchOutages(ctx context.Context) error {
 	if s.peers == nil {
 		return nil
@@ -54,7 +54,7 @@ func (s *Server) watchOutages(ctx context.Context) error {
 
 // dismiss reports whether a member that has been leaving for some time is rid of its clients. It cuts the late connections: a request
 // that waits for a group which has dropped the node would keep its client until the request times out.
-func dismiss(clients []link.Inspectable, leaving time.Duration) bool {
+func dismiss(clients []endpoint.Inspectable, leaving time.Duration) bool {
 	if leaving < farewellTimeout {
 		return len(clients) == 0
 	}
@@ -66,14 +66,14 @@ func dismiss(clients []link.Inspectable, leaving time.Duration) bool {
 	return true
 }
 
-// reportOutage passes the state on, to the endpoints first: a node that is ready admits clients.
+// reportOutage passes the state on, to the front ends first: a node that is ready admits clients.
 func (s *Server) reportOutage() (lasted time.Duration, why error) {
 	lasted, why = s.findOutage()
 	if v := s.watchdog.Verdict(); why != nil && v.Stuck > 0 {
 		why = errors.New(v.Problem())
 	}
-	for _, e := range s.endpoints {
-		e.SetOutage(lasted, why)
+	for _, r := range s.routes {
+		r.SetOutage(lasted, why)
 	}
 	s.outage.Store(&why)
 	return lasted, why

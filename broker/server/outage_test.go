@@ -3,12 +3,12 @@ package server
 import (
 	"testing"
 
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // A lateClient is a connection that has been told to end, and waits for a request.
 type lateClient struct {
-	link.Inspectable
+	endpoint.Inspectable
 	cut bool
 }
 
@@ -19,10 +19,10 @@ func TestLeavingMemberCutsLateClients(t *testing.T) {
 		t.Error("a member without clients keeps its lease")
 	}
 	late := &lateClient{}
-	if dismiss([]link.Inspectable{late}, farewellTimeout-1) || late.cut {
+	if dismiss([]endpoint.Inspectable{late}, farewellTimeout-1) || late.cut {
 		t.Error("a client gets no time to close its connection")
 	}
-	if !dismiss([]link.Inspectable{late}, farewellTimeout) || !late.cut {
+	if !dismiss([]endpoint.Inspectable{late}, farewellTimeout) || !late.cut {
 		t.Error("a late client stays connected")
 	}
 }

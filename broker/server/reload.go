@@ -53,7 +53,7 @@ func (s *Server) watchFiles(ctx context.Context) error {
 			case <-s.options.Reload:
 				s.logger.Info("reload requested")
 			}
-			crash.Each(task{s.logger, "files were not read again because of an internal error; please report it"},
+			crash.Each(crash.Task{Logger: s.logger, Text: "files were not read again because of an internal error; please report it"},
 				s.reloadCertificates, s.reloadConfig, func() { s.reloadPasswords(ctx) })
 		}
 	})
@@ -66,13 +66,13 @@ func (s *Server) watchFiles(ctx context.Context) error {
 }
 
 func (s *Server) reloadCertificates() {
-	changed, err := s.certificates.load()
+	changed, err := s.sockets.Certificates.Load()
 	switch {
 	case changed && err != nil:
-		s.traffic.reloadFailures.Add(1)
+		s.reloadFailures.Add(1)
 		s.logger.Error("new TLS files cannot be used; the former ones stay in force", "error", err)
 	case changed:
-		s.logger.Info("new TLS files are in force", "notAfter", time.Unix(int64(s.certificates.notAfter()), 0).UTC())
+		s.logger.Info("new TLS files are in force", "notAfter", time.Unix(int64(s.sockets.Certificates.NotAfter()), 0).UTC())
 	}
 }
 
@@ -94,7 +94,7 @@ func (s *Server) reloadConfigLocked() {
 	s.settings.content = ""
 	file, wanted, err := s.wanted(content, err)
 	if s.settings.problem = err; err != nil {
-		s.traffic.reloadFailures.Add(1)
+		s.reloadFailures.Add(1)
 		s.logger.Error("configuration file cannot be used; the former configuration stays in force", "error", err)
 		return
 	}
@@ -156,7 +156,7 @@ func (s *Server) reconfigure(wanted config.Config) (pending []string) {
 	s.hub.Reconfigure(wanted)
 	s.hub.Authority().Refresh()
 	s.level.Set(levelOf(wanted.Log.Level))
-	s.traffic.setLimit(wanted.Limits.Connections)
+	s.sockets.SetLimit(wanted.Limits.Connections)
 	if len(live) > 0 {
 		s.logger.Info("configuration changed", "keys", live)
 	}

@@ -1,5 +1,5 @@
 // Package server assembles a broker: it locks the data directory, opens the hub, listens, passes connections to the
-// endpoints, applies changes of files, handles signals, and stops everything in the reverse order.
+// front ends, applies changes of files, handles signals, and stops everything in the reverse order.
 //
 // It decides nothing about messages or users. It ends everything that it starts: Run returns when every goroutine has.
 package server
@@ -26,10 +26,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -69,33 +68,28 @@ type Options struct {
 // Server is one broker while it runs.
 type Server struct {
 	// Set by the steps of start, and safe for concurrent use afterwards.
-	options      Options
-	logger       *slog.Logger
-	level        *slog.LevelVar
-	certificates *certificates
-	settings     *settings
-	passwords    passwordFiles
-	peers        *peers                  // nil for a single node
-	expelled     *expulsion              // which ended the previous server of this process; nil for the first
-	end          context.CancelCauseFunc // begins the stop
-	hub          *hub.Hub
-	disk         *vfs.Watched // of the journal
-	watchdog     *watchdog.Watchdog
-	scrubbed     scrub.Totals
-	directoryID  string // also that of the cluster which the directory has founded
-	management   *management.Service
-	admin        *httpapi.Server
-	metrics      *metrics.Registry
-	api          switchHandler
-	metricsOnly  switchHandler
-	totals       latestTotals
-	mqtt         *mqtt.Endpoint
-	amqp091      *amqp091.Endpoint
-	amqp10       *amqp10.Endpoint
-	endpoints    map[string]endpoint // by protocol
-	bound        []bound
-	traffic      traffic
-	left         func() // traffic.leave, bound once
+	options     Options
+	logger      *slog.Logger
+	level       *slog.LevelVar
+	settings    *settings
+	passwords   passwordFiles
+	peers       *peers                  // nil for a single node
+	expelled    *expulsion              // which ended the previous server of this process; nil for the first
+	end         context.CancelCauseFunc // begins the stop
+	hub         *hub.Hub
+	disk        *vfs.Watched // of the journal
+	watchdog    *watchdog.Watchdog
+	scrubbed    scrub.Totals
+	directoryID string // also that of the cluster which the directory has founded
+	management  *management.Service
+	admin       *httpapi.Server
+	metrics     *metrics.Registry
+	api         switchHandler
+	metricsOnly switchHandler
+	totals      latestTotals
+	sockets     *listener.Set
+	routes      []listener.Route // one for each of protocols
+	bound       []bound
 
 	// Changed by the goroutine of Run.
 	phase       atomic.Int32
@@ -104,11 +98,8 @@ type Server struct {
 	running     crash.Group
 	endWatchdog func() // nil until it runs
 
-	outage atomic.Pointer[error] // why a member cannot serve; set by watchOutages
-
-	// Shared by the listeners.
-	trusted  trusted  // load balancers
-	sniffing sniffing // connections whose protocol is not known yet
+	outage         atomic.Pointer[error] // why a member cannot serve; set by watchOutages
+	reloadFailures atomic.Uint64         // changed files that could not be used
 }
 
 // The phases of a server.
@@ -186,10 +177,10 @@ func newServer(o Options) *Server {
 	s := &Server{options: o, level: new(slog.LevelVar)}
 	s.logger = newLogger(o.LogTo, o.Config.Log, s.level)
 	s.settings = &settings{}
-	s.trusted = newTrusted(o.Config.ProxyProtocol.TrustedNetworks)
-	s.traffic.logger = s.logger
-	s.traffic.setLimit(o.Config.Limits.Connections)
-	s.left = s.traffic.leave
+	s.sockets = listener.New(listener.Options{
+		Config: o.Config, Logger: s.logger, MaxFiles: func() int64 { return shareFiles().connections },
+		HeaderTimeout: httpapi.HeaderTimeout, HeaderBytes: httpapi.HeaderBytes,
+	})
 	return s
 }
 
@@ -232,11 +223,10 @@ func (s *Server) start(ctx context.Context) error {
 		s.loadDefinitions,
 		s.loadDeclared,
 		s.generateUser,
-		s.makeEndpoints,
+		s.startFrontEnds,
 		s.watchOutages,
 		s.startManagement,
 		s.serveAdmin,
-		s.endSniffing,
 		s.listenClients,
 		s.watchFiles,
 		s.startSys,
@@ -261,6 +251,7 @@ func (s *Server) stop() error {
 		errs = append(errs, s.undo[i]())
 	}
 	s.running.Wait()
+	s.sockets.Wait()
 	if s.endWatchdog != nil { // last: it ends a stop that is stuck
 		s.endWatchdog()
 	}

@@ -13,6 +13,7 @@
 package crash
 
 import (
+	"log/slog"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -179,3 +180,18 @@ func (g *Group) Go(f func()) {
 		f()
 	})
 }
+
+// Log logs the cause that an Owner's Stop has got for a panic.
+func Log(logger *slog.Logger, text string, cause error, attrs ...any) {
+	p := cause.(*Panic)
+	logger.Error(text, append(attrs, "panic", p.Value, "stack", string(p.Stack))...)
+}
+
+// A Task is the Owner of work whose failure ends nothing else. Its text describes the failure.
+type Task struct {
+	Logger *slog.Logger
+	Text   string
+}
+
+// Stop logs the panic.
+func (t Task) Stop(cause error) { Log(t.Logger, t.Text, cause) }

@@ -21,10 +21,10 @@ const (
 // groups are the types with a method Go, and the scope of a panic in their goroutines; that of a sync.WaitGroup is up to the
 // function.
 var groups = map[string]string{
-	"crash.Group":                        endsProcess,
-	"*crash.Group":                       endsProcess,
-	"*endpoint.Connections[*connection]": endsProcess,
-	"sync.WaitGroup":                     "",
+	"crash.Group":    endsProcess,
+	"*crash.Group":   endsProcess,
+	"*Endpoint":      endsProcess, // of package endpoint, or of a front end that embeds it
+	"sync.WaitGroup": "",
 }
 
 // TestEveryPanicHasAnEnd lists the places that start goroutines in the broker (run it with -v) and fails for those that

@@ -3,10 +3,10 @@
 //
 // # A connection
 //
-// One goroutine, that of Serve, reads. It handles every frame that one read brought and then flushes once: settled
+// The reader of an endpoint.Conn handles every frame that one read brought and then flushes once: settled
 // deliveries as ranges, then the published messages of each channel as one batch. Confirms come back from the hub in
 // order, as ranges, and deliveries come as batches to consumer.Deliver; both are encoded straight into the connection's
-// outbox. A connection that is idle has no buffer, no timer and no second goroutine: its endpoint watches the heartbeats.
+// outbox. An idle connection has no buffer and no timer, and over plain TCP no goroutine either.
 //
 // # Ownership and locks
 //
@@ -16,26 +16,33 @@
 package amqp091
 
 import (
-	"context"
-	"log/slog"
 	"net"
 	"sync/atomic"
-	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
-// Endpoint serves AMQP 0-9-1 connections. Its methods are safe for concurrent use.
-type Endpoint struct {
-	hub     *hub.Hub
-	logger  *slog.Logger
-	version string
-	stats   Stats
-	seconds atomic.Uint32 // since the start, as of the last tick
+// Protocol describes AMQP 0-9-1 to the server. It takes every protocol header, and answers those of other versions with its own.
+var Protocol = endpoint.Protocol{
+	Name: "amqp", Schemes: []string{"amqp", "amqps"}, ALPN: []string{"amqp"},
+	Detect: func(first []byte) endpoint.Match {
+		if first[0] == frame.ProtocolHeader[0] {
+			return endpoint.Yes
+		}
+		return endpoint.No
+	},
+	New: func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
+}
 
-	connections *endpoint.Connections[*connection]
+// An Endpoint serves AMQP 0-9-1 connections. Its methods are safe for concurrent use.
+type Endpoint struct {
+	*endpoint.Endpoint
+	stats Stats
+
+	// Owned by the tick.
+	outage  string // why publishers wait for the node; empty if they do not
+	alarmed bool   // the hub is short of memory or disk
 }
 
 // Stats are totals since the start.
@@ -47,48 +54,32 @@ type Stats struct {
 	TimedOut      atomic.Uint64 // connections without a heartbeat
 }
 
-// New returns an endpoint of a hub. Version is the broker's, for clients.
-func New(h *hub.Hub, logger *slog.Logger, version string) *Endpoint {
-	e := &Endpoint{
-		hub:         h,
-		logger:      logger,
-		version:     version,
-		connections: endpoint.New[*connection](),
-	}
-	e.connections.Go(e.tick) // ends when Stopping is closed
+// New starts an endpoint, which the caller must shut down.
+func New(o endpoint.Options) *Endpoint {
+	e := new(Endpoint)
+	e.Endpoint = endpoint.New(o, endpoint.Wire{
+		Name: "amqp091", FrameSize: frame.Size, Heartbeat: frame.AppendHeartbeat(nil), ErrSilent: errHeartbeat,
+		OnTick: func() { e.outage, e.alarmed = e.Blocked(), e.Hub.Alarm() != "" },
+	})
+	e.Start()
 	return e
 }
 
 // Stats returns the endpoint's totals.
 func (e *Endpoint) Stats() *Stats { return &e.stats }
 
-// Serve speaks AMQP on a connection until it ends, closes it, and calls ended. The connection may be plain TCP, a
-// *tls.Conn, or anything with a method TLS() *tls.ConnectionState that returns its encryption.
+// Serve implements endpoint.FrontEnd.
 func (e *Endpoint) Serve(conn net.Conn, ended func()) {
-	defer ended()
-	c := newConnection(e, conn)
-	if !e.connections.Run(c, c.serve) {
-		conn.Close() //nolint:errcheck // refused
+	e.Run(&connection{endpoint: e, channels: make(map[uint16]*channel)}, conn, ended)
+}
+
+// Counters implements endpoint.FrontEnd.
+func (e *Endpoint) Counters() []endpoint.Counter {
+	return []endpoint.Counter{
+		{Name: "turnstone_amqp091_opened_total", Help: "AMQP 0-9-1 connections that were opened.", Value: &e.stats.Opened},
+		{Name: "turnstone_amqp091_refused_total", Help: "AMQP 0-9-1 connections whose credentials or virtual host were refused.", Value: &e.stats.Refused},
+		{Name: "turnstone_amqp091_channel_errors_total", Help: "AMQP 0-9-1 channels that the broker closed.", Value: &e.stats.ChannelErrors},
+		{Name: "turnstone_amqp091_errors_total", Help: "AMQP 0-9-1 connections that the broker closed because of an error of the peer.", Value: &e.stats.Errors},
+		{Name: "turnstone_amqp091_timeouts_total", Help: "AMQP 0-9-1 connections without a heartbeat.", Value: &e.stats.TimedOut},
 	}
 }
-
-// Shutdown ends every connection with CONNECTION_FORCED and returns when all have ended, or when ctx has: then the rest
-// is cut. It is idempotent.
-func (e *Endpoint) Shutdown(ctx context.Context) error {
-	return e.connections.Shutdown(ctx, endpoint.ErrShutdown)
-}
-
-// Pause refuses new connections until Resume, and ends those that are there as Shutdown does. It does not wait for them.
-func (e *Endpoint) Pause() { e.connections.Pause(endpoint.ErrShutdown) }
-
-// Resume lets connections in again.
-func (e *Endpoint) Resume() { e.connections.Resume() }
-
-// SetOutage reports for how long the node has been unable to serve, and why; nil ends the outage.
-func (e *Endpoint) SetOutage(lasted time.Duration, why error) { e.connections.SetOutage(lasted, why) }
-
-// Connections lists those that are authenticated, in the order in which they came.
-func (e *Endpoint) Connections() []client.ConnectionState { return e.connections.Connections() }
-
-// Count returns how many connections are authenticated.
-func (e *Endpoint) Count() int { return e.connections.Count() }

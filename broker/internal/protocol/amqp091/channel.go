@@ -24,7 +24,7 @@ type channel struct {
 	message    message.Message // scratch of publish
 	attributes attributes      // scratch of publish
 	confirming bool
-	sends      bool // counted in conn.publishers
+	sends      bool // counted in conn.Publishers
 	// transaction has the settlements that wait for tx.commit; nil before tx.select.
 	transaction *transaction
 	published   uint64      // messages since confirm.select
@@ -61,7 +61,7 @@ func newChannel(c *connection, number uint16) *channel {
 		getters:   make(map[string]*consumer),
 		leaving:   make(map[*consumer]struct{}),
 	}
-	ch.publisher = c.host.NewPublisher(hub.PublisherOptions{Access: c.access, Origin: c.origin, Encoding: message.AMQP091, Confirmed: ch.confirm, Ended: c.end.Done(), RateLimiter: c.rateLimiter, Blockage: &c.blockage, Account: c.account})
+	ch.publisher = c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP091, Confirmed: ch.confirm, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
 	return ch
 }
 
@@ -108,7 +108,7 @@ func (ch *channel) handleMethod(m frame.Method) error {
 		return ch.reject(m)
 	}
 	ch.conn.flush()
-	defer ch.conn.in.Yield()
+	defer ch.conn.In.Yield()
 	switch m := m.(type) {
 	case *frame.ChannelClose:
 		ch.end(&frame.ChannelCloseOk{})
@@ -269,12 +269,12 @@ func (ch *channel) remove() {
 	delete(ch.conn.channels, ch.number)
 	ch.conn.channelsMu.Unlock()
 	ch.conn.current = nil
-	ch.conn.account.Add(-channelBytes)
-	ch.conn.channelCount.Add(-1)
+	ch.conn.Account().Add(-channelBytes)
+	ch.conn.Channels.Add(-1)
 	if ch.sends {
-		ch.conn.publishers.Add(-1)
+		ch.conn.Publishers.Add(-1)
 	}
-	ch.conn.endpoint.hub.Stats().Churn.ChannelsClosed.Add(1)
+	ch.conn.endpoint.Hub.Stats().Churn.ChannelsClosed.Add(1)
 }
 
 // end ends the consumers, so that their deliveries are back in the queues before the client gets last, if there is one.
@@ -290,9 +290,9 @@ func (ch *channel) end(last frame.Method) {
 	ch.endContent()
 	ch.forgetMessage()
 	ch.publisher.Close()
-	ch.conn.account.Add(-ch.counted)
+	ch.conn.Account().Add(-ch.counted)
 	unacked := queue.Requeue
-	if errors.Is(ch.conn.end.Cause(), endpoint.ErrShutdown) { // that is not the messages' fault
+	if errors.Is(ch.conn.End.Cause(), endpoint.ErrShutdown) { // that is not the messages' fault
 		unacked = queue.Release
 	}
 	for _, s := range ch.consumers {

@@ -72,22 +72,22 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 		return err
 	}
 	s := &consumer{channel: ch, tag: m.ConsumerTag, noAck: m.NoAck}
-	maximum := ch.conn.config.Limits.UnackedPerChannel
+	maximum := ch.conn.Config.Limits.UnackedPerChannel
 	limit := maximum
 	if ch.prefetch > 0 {
 		limit = min(ch.prefetch, maximum)
 	}
-	o := hub.ConsumerOptions{Tag: s.tag, Sink: s, NoAck: m.NoAck, Exclusive: m.Exclusive, Limit: limit, Priority: int(priority), Flow: ch.shared, Origin: ch.conn.origin}
+	o := hub.ConsumerOptions{Tag: s.tag, Sink: s, NoAck: m.NoAck, Exclusive: m.Exclusive, Limit: limit, Priority: int(priority), Flow: ch.shared, Origin: ch.conn.Origin}
 	if name == replyTo {
 		err = ch.consumeReplies(s, o)
 	} else {
-		s.hub, err = ch.conn.host.Consume(ch.conn.access, name, o)
+		s.hub, err = ch.conn.Host.Consume(ch.conn.Access, name, o)
 	}
 	if err != nil {
 		return err
 	}
 	if !ch.announce(s, m.NoWait) {
-		return errorf(frame.NotFound, "no queue '%s' in vhost '%s'", name, ch.conn.host.Name())
+		return errorf(frame.NotFound, "no queue '%s' in vhost '%s'", name, ch.conn.Host.Name())
 	}
 	ch.consumers[s.tag] = s
 	ch.view.consumers.Add(1)
@@ -100,7 +100,7 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 func (ch *channel) admitConsumer(m *frame.BasicConsume) error {
 	for m.ConsumerTag == "" {
 		ch.generated++
-		if tag := fmt.Sprintf("amq.ctag-%d.%d.%d", ch.conn.origin, ch.number, ch.generated); ch.consumers[tag] == nil {
+		if tag := fmt.Sprintf("amq.ctag-%d.%d.%d", ch.conn.Origin, ch.number, ch.generated); ch.consumers[tag] == nil {
 			m.ConsumerTag = tag
 		}
 	}
@@ -110,7 +110,7 @@ func (ch *channel) admitConsumer(m *frame.BasicConsume) error {
 		}
 		ch.drop(old)
 	}
-	if maximum := ch.conn.config.Limits.ConsumersPerChannel; len(ch.consumers) >= maximum {
+	if maximum := ch.conn.Config.Limits.ConsumersPerChannel; len(ch.consumers) >= maximum {
 		ch.dropGone()
 		if len(ch.consumers) >= maximum {
 			return errorf(frame.NotAllowed, "reached the maximum of %d consumers per channel", maximum)
@@ -180,7 +180,7 @@ func (ch *channel) cancel(m *frame.BasicCancel) error {
 // tags rise on the wire.
 func (s *consumer) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(s.channel.conn)
-	return s.appendDeliveries(ds) && s.channel.conn.backpressure.Writable(s.hub, s.channel.conn.out)
+	return s.appendDeliveries(ds) && s.channel.conn.backpressure.Writable(s.hub, s.channel.conn.Out)
 }
 
 // appendDeliveries reports whether the channel takes more deliveries; if not, the consumer is resumed when it does.
@@ -191,13 +191,13 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 	if ch.closed {
 		return false // unsettled deliveries return to the queue when the consumer is closed
 	}
-	ch.conn.out.Append(func(dst []byte) []byte {
+	ch.conn.Out.Append(func(dst []byte) []byte {
 		for i := range ds {
 			dst = ch.appendDelivery(dst, s, &ds[i])
 		}
 		return dst
 	})
-	if ch.unacked.set.Len() >= ch.conn.config.Limits.UnackedPerChannel {
+	if ch.unacked.set.Len() >= ch.conn.Config.Limits.UnackedPerChannel {
 		ch.full = append(ch.full, s)
 		return false
 	}
@@ -230,7 +230,7 @@ func (ch *channel) nextTag(s *consumer, d *queue.Delivery) uint64 {
 	if s.noAck {
 		return ch.unacked.skip()
 	}
-	return ch.unacked.add(s, d.Tag, ch.conn.endpoint.seconds.Load())
+	return ch.unacked.add(s, d.Tag, ch.conn.endpoint.Seconds())
 }
 
 // Cancelled notifies the client that its consumer is gone with its queue.
@@ -246,7 +246,7 @@ func (s *consumer) Cancelled(*hub.Consumer) {
 }
 
 func (ch *channel) get(m *frame.BasicGet) error {
-	ch.conn.backpressure.Wait(ch.conn.out, &ch.conn.end, nil)
+	ch.conn.WaitWritable()
 	name, err := ch.queueName(m.Queue)
 	if err != nil {
 		return err
@@ -265,7 +265,7 @@ func (ch *channel) get(m *frame.BasicGet) error {
 	}
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	ch.conn.out.Append(func(dst []byte) []byte {
+	ch.conn.Out.Append(func(dst []byte) []byte {
 		key, p := ch.envelope(&d)
 		dst = frame.AppendMethod(dst, ch.number, &frame.BasicGetOk{
 			DeliveryTag: ch.nextTag(s, &d), Redelivered: d.Returned, Exchange: d.Message.Exchange, RoutingKey: key, MessageCount: uint32(remaining),
@@ -278,10 +278,10 @@ func (ch *channel) get(m *frame.BasicGet) error {
 // getter returns the consumer by which the channel gets messages of a queue. It is kept for the next basic.get as long as the
 // name means the same queue.
 func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
-	if err := ch.conn.access.Read(name); err != nil {
+	if err := ch.conn.Access.Read(name); err != nil {
 		return nil, err
 	}
-	q, err := ch.conn.host.Queue(name, ch.conn.origin)
+	q, err := ch.conn.Host.Queue(name, ch.conn.Origin)
 	if err != nil {
 		return nil, err
 	}
@@ -292,7 +292,7 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 		delete(ch.getters, name)
 		ch.drop(s)
 	}
-	if len(ch.getters) >= ch.conn.config.Limits.ConsumersPerChannel {
+	if len(ch.getters) >= ch.conn.Config.Limits.ConsumersPerChannel {
 		for other, s := range ch.getters {
 			delete(ch.getters, other)
 			ch.drop(s)
@@ -303,7 +303,7 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 		return nil, err
 	}
 	s := &consumer{channel: ch, noAck: noAck}
-	s.hub, err = ch.conn.host.Consume(ch.conn.access, name, hub.ConsumerOptions{Sink: s, NoAck: noAck, Passive: true, Origin: ch.conn.origin})
+	s.hub, err = ch.conn.Host.Consume(ch.conn.Access, name, hub.ConsumerOptions{Sink: s, NoAck: noAck, Passive: true, Origin: ch.conn.Origin})
 	if err != nil {
 		return nil, err
 	}
@@ -411,7 +411,7 @@ func (ch *channel) releaseFlow() {
 func (ch *channel) resumeFull() {
 	ch.mu.Lock()
 	var list []*consumer
-	if ch.unacked.set.Len() < ch.conn.config.Limits.UnackedPerChannel {
+	if ch.unacked.set.Len() < ch.conn.Config.Limits.UnackedPerChannel {
 		list, ch.full = ch.full, nil
 	}
 	ch.mu.Unlock()

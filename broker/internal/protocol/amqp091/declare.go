@@ -40,7 +40,7 @@ func (ch *channel) handleExchange(m frame.Method) error {
 		if m.Exchange == "" {
 			return errorf(frame.AccessRefused, "operation not permitted on the default exchange")
 		}
-		if err := ch.conn.host.DeleteExchange(ctx, ch.conn.access, m.Exchange, m.IfUnused); err != nil {
+		if err := ch.conn.Host.DeleteExchange(ctx, ch.conn.Access, m.Exchange, m.IfUnused); err != nil {
 			return err
 		}
 		ch.reply(m.NoWait, &frame.ExchangeDeleteOk{})
@@ -68,7 +68,7 @@ func (ch *channel) declareExchange(ctx context.Context, m *frame.ExchangeDeclare
 		}
 		d.Spec = object.ExchangeSpec{Type: m.Type, Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: arguments}
 	}
-	if err := ch.conn.host.DeclareExchange(ctx, ch.conn.access, d); err != nil {
+	if err := ch.conn.Host.DeclareExchange(ctx, ch.conn.Access, d); err != nil {
 		return err
 	}
 	ch.reply(m.NoWait, &frame.ExchangeDeclareOk{})
@@ -76,8 +76,8 @@ func (ch *channel) declareExchange(ctx context.Context, m *frame.ExchangeDeclare
 }
 
 func (ch *channel) bindExchange(ctx context.Context, m *frame.ExchangeBind) error {
-	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.origin}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Bind); err != nil {
+	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.Origin}
+	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Bind); err != nil {
 		return err
 	}
 	ch.reply(m.NoWait, &frame.ExchangeBindOk{})
@@ -85,8 +85,8 @@ func (ch *channel) bindExchange(ctx context.Context, m *frame.ExchangeBind) erro
 }
 
 func (ch *channel) unbindExchange(ctx context.Context, m *frame.ExchangeUnbind) error {
-	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.origin}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Unbind); err != nil {
+	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.Origin}
+	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Unbind); err != nil {
 		return err
 	}
 	ch.reply(m.NoWait, &frame.ExchangeUnbindOk{})
@@ -114,7 +114,7 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 	if done, err := ch.declareReplies(m); done {
 		return err
 	}
-	d := hub.QueueDeclaration{Name: m.Queue, Exclusive: m.Exclusive, Passive: m.Passive, Origin: ch.conn.origin}
+	d := hub.QueueDeclaration{Name: m.Queue, Exclusive: m.Exclusive, Passive: m.Passive, Origin: ch.conn.Origin}
 	if m.Passive {
 		name, err := ch.queueName(m.Queue)
 		if err != nil {
@@ -128,7 +128,7 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 		}
 		d.Spec = object.QueueSpec{Durable: m.Durable, AutoDelete: m.AutoDelete, Arguments: arguments}
 	}
-	q, err := ch.conn.host.DeclareQueue(ctx, ch.conn.access, d)
+	q, err := ch.conn.Host.DeclareQueue(ctx, ch.conn.Access, d)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 	if m.NoWait {
 		return nil
 	}
-	n := hub.CountQueue(ch.conn.access, q)
+	n := hub.CountQueue(ch.conn.Access, q)
 	ch.send(&frame.QueueDeclareOk{Queue: q.Name(), MessageCount: uint32(n.Ready), ConsumerCount: uint32(n.Consumers)})
 	return nil
 }
@@ -148,7 +148,7 @@ func (ch *channel) queueBinding(queue, exchange, key string) (hub.Binding, error
 	if queue == "" && key == "" {
 		key = name
 	}
-	return hub.Binding{Source: exchange, Destination: name, Key: key, Origin: ch.conn.origin}, err
+	return hub.Binding{Source: exchange, Destination: name, Key: key, Origin: ch.conn.Origin}, err
 }
 
 // bind binds or unbinds.
@@ -157,7 +157,7 @@ func (ch *channel) bind(ctx context.Context, b hub.Binding, t frame.Table, do fu
 	if b.Arguments, err = ch.arguments(t); err != nil {
 		return err
 	}
-	return do(ctx, ch.conn.access, b)
+	return do(ctx, ch.conn.Access, b)
 }
 
 func (ch *channel) bindQueue(ctx context.Context, m *frame.QueueBind) error {
@@ -165,7 +165,7 @@ func (ch *channel) bindQueue(ctx context.Context, m *frame.QueueBind) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Bind); err != nil {
+	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Bind); err != nil {
 		return err
 	}
 	ch.reply(m.NoWait, &frame.QueueBindOk{})
@@ -177,7 +177,7 @@ func (ch *channel) unbindQueue(ctx context.Context, m *frame.QueueUnbind) error 
 	if err != nil {
 		return err
 	}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Unbind); err != nil {
+	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Unbind); err != nil {
 		return err
 	}
 	ch.send(&frame.QueueUnbindOk{})
@@ -189,10 +189,10 @@ func (ch *channel) purge(m *frame.QueuePurge) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.conn.access.Read(name); err != nil {
+	if err := ch.conn.Access.Read(name); err != nil {
 		return err
 	}
-	q, err := ch.conn.host.Queue(name, ch.conn.origin)
+	q, err := ch.conn.Host.Queue(name, ch.conn.Origin)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (ch *channel) deleteQueue(ctx context.Context, m *frame.QueueDelete) error 
 	if err != nil {
 		return err
 	}
-	n, err := ch.conn.host.DeleteQueue(ctx, ch.conn.access, name, ch.conn.origin, m.IfUnused, m.IfEmpty)
+	n, err := ch.conn.Host.DeleteQueue(ctx, ch.conn.Access, name, ch.conn.Origin, m.IfUnused, m.IfEmpty)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
@@ -57,7 +58,7 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{TB: t, hub: h, endpoint: amqp091.New(h, slog.New(slog.DiscardHandler), "test"), address: l.Addr().String()}
+	b := &broker{TB: t, hub: h, endpoint: amqp091.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: l.Addr().String()}
 	var serving sync.WaitGroup
 	serving.Go(func() { // ends when the listener is closed
 		for {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"time"
 	"unique"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
@@ -22,7 +21,7 @@ import (
 // handleHeader responds to the protocol header with connection.start, and to any other first bytes with the expected header.
 // It returns false if there is nothing more to handle now. §4.2.2
 func (c *connection) handleHeader() bool {
-	got := c.in.Unread()
+	got := c.In.Unread()
 	got = got[:min(len(got), len(frame.ProtocolHeader))]
 	switch {
 	case !strings.HasPrefix(frame.ProtocolHeader, string(got)) && !strings.HasPrefix(frame.ProtocolHeader09, string(got)):
@@ -31,7 +30,7 @@ func (c *connection) handleHeader() bool {
 	case len(got) < len(frame.ProtocolHeader):
 		return false
 	}
-	c.in.Take(len(got))
+	c.In.Take(len(got))
 	c.state = awaitStartOk
 	c.send(0, &frame.ConnectionStart{
 		VersionMajor: 0, VersionMinor: 9, ServerProperties: c.serverProperties(),
@@ -42,13 +41,13 @@ func (c *connection) handleHeader() bool {
 
 // refuseHeader sends the protocol header that the broker supports, and ends the connection.
 func (c *connection) refuseHeader(got []byte) {
-	c.out.Write([]byte(frame.ProtocolHeader))
+	c.Out.Write([]byte(frame.ProtocolHeader))
 	c.state = closed
 	err := fmt.Errorf("protocol header is %q, not that of AMQP 0-9-1 or 1.0", got)
 	if other := endpoint.Foreign(got); other != "" && other != "AMQP" {
 		err = fmt.Errorf("client speaks %s, and this listener plain AMQP", other)
 	}
-	c.log(slog.LevelInfo, "connection refused", "error", err)
+	c.Log(slog.LevelInfo, "connection refused", "error", err)
 }
 
 // rabbitVersion is the release of RabbitMQ whose behaviour clients may expect: of the last series in which prefetch limits for a
@@ -57,13 +56,13 @@ const rabbitVersion = "3.13.7"
 
 func (c *connection) serverProperties() frame.Table {
 	product, version := config.ProductRabbitMQ, rabbitVersion
-	if c.config.AMQP.Product == config.ProductTurnstone {
-		product, version = config.ProductTurnstone, c.endpoint.version
+	if c.Config.AMQP.Product == config.ProductTurnstone {
+		product, version = config.ProductTurnstone, c.endpoint.Version
 	}
 	return frame.NewTable(map[string]any{
 		"product":           product,
 		"version":           version,
-		"turnstone_version": c.endpoint.version,
+		"turnstone_version": c.endpoint.Version,
 		"platform":          "Go",
 		"information":       "Licensed under the Apache License 2.0",
 		"capabilities": map[string]any{
@@ -91,10 +90,10 @@ const (
 // mechanisms returns those that can succeed on this connection.
 func (c *connection) mechanisms() []string {
 	m := []string{plainMechanism, amqplainMechanism}
-	if s := endpoint.TLSState(c.conn); s != nil && auth.PeerCertificate(*s) != nil {
+	if s := endpoint.TLSState(c.NetConn()); s != nil && auth.PeerCertificate(*s) != nil {
 		m = append(m, externalMechanism)
 	}
-	if c.config.Auth.Anonymous == "always" {
+	if c.Config.Auth.Anonymous == "always" {
 		m = append(m, anonymousMechanism)
 	}
 	return m
@@ -106,7 +105,7 @@ func (c *connection) handleMethod(m frame.Method) error {
 	case *frame.ConnectionClose:
 		c.presence.Closed = events.Disconnected{Reason: events.ByClient, Code: int(m.ReplyCode), Text: m.ReplyText}
 		c.endChannels()
-		c.teardown.Disconnect(c.host, c.access)
+		c.Leave()
 		c.send(0, &frame.ConnectionCloseOk{})
 		c.state = closed
 		return nil
@@ -152,12 +151,12 @@ func (c *connection) startOk(m *frame.ConnectionStartOk) error {
 		return c.refused(m.Mechanism, flag(capabilities, "authentication_failure_close"), err)
 	}
 	c.state = awaitTuneOk
-	c.send(0, &frame.ConnectionTune{ChannelMax: uint16(c.maxChannels()), FrameMax: uint32(c.config.AMQP.FrameMaxBytes), Heartbeat: uint16(c.config.AMQP.HeartbeatSeconds)})
+	c.send(0, &frame.ConnectionTune{ChannelMax: uint16(c.maxChannels()), FrameMax: uint32(c.Config.AMQP.FrameMaxBytes), Heartbeat: uint16(c.Config.AMQP.HeartbeatSeconds)})
 	return nil
 }
 
 func (c *connection) maxChannels() int {
-	return min(c.config.AMQP.ChannelMax, c.config.Limits.Channels)
+	return min(c.Config.AMQP.ChannelMax, c.Config.Limits.Channels)
 }
 
 func nestedTable(t frame.Table, name string) frame.Table {
@@ -191,12 +190,12 @@ func (c *connection) refused(mechanism string, sendsClose bool, cause error) err
 
 // logRefused logs why a login was refused, where the error that closes the connection has fewer details.
 func (c *connection) logRefused(cause error) {
-	c.log(slog.LevelWarn, "login refused", "user", c.user.User, "error", auth.Reason(cause))
+	c.Log(slog.LevelWarn, "login refused", "user", c.user.User, "error", auth.Reason(cause))
 }
 
 // credentials reads the credentials in the response of a mechanism. The password is not kept anywhere but in them.
 func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits) (auth.Credentials, error) {
-	cr := auth.Credentials{Peer: endpoint.Peer(c.conn)}
+	cr := auth.Credentials{Peer: endpoint.Peer(c.NetConn())}
 	switch m.Mechanism {
 	case plainMechanism: // RFC 4616: authorisation identity NUL user NUL password
 		parts := bytes.Split(m.Response, []byte{0})
@@ -211,7 +210,7 @@ func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits
 		}
 		cr.User, cr.Password = text(t, "LOGIN"), text(t, "PASSWORD")
 	case externalMechanism:
-		if s := endpoint.TLSState(c.conn); s != nil {
+		if s := endpoint.TLSState(c.NetConn()); s != nil {
 			cr.Certificate = auth.PeerCertificate(*s)
 		}
 		if cr.Certificate == nil {
@@ -232,11 +231,11 @@ func text(t frame.Table, name string) string {
 }
 
 func (c *connection) authenticate(vhost string) (*auth.Access, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.config.Limits.ConnectTimeout())
+	ctx, cancel := context.WithTimeout(context.Background(), c.Config.Limits.ConnectTimeout())
 	defer cancel()
 	credentials := c.user
 	credentials.VirtualHost = vhost
-	return c.endpoint.hub.Authority().Authenticate(ctx, credentials)
+	return c.endpoint.Hub.Authority().Authenticate(ctx, credentials)
 }
 
 // tuneOk takes the client's part of the negotiation. Zero is no limit, and so ours. §1.4.2.6
@@ -247,10 +246,10 @@ func (c *connection) tuneOk(m *frame.ConnectionTuneOk) error {
 		return errorf(frame.NotAllowed, "negotiated channel_max = %d is greater than the maximum allowed value (%d)", m.ChannelMax, limit)
 	case m.FrameMax != 0 && m.FrameMax < frame.MinMax:
 		return errorf(frame.NotAllowed, "negotiated frame_max = %d is lower than the minimum allowed value (%d)", m.FrameMax, frame.MinMax)
-	case int64(m.FrameMax) > int64(c.config.AMQP.FrameMaxBytes):
-		return errorf(frame.NotAllowed, "negotiated frame_max = %d is greater than the maximum allowed value (%d)", m.FrameMax, c.config.AMQP.FrameMaxBytes)
+	case int64(m.FrameMax) > int64(c.Config.AMQP.FrameMaxBytes):
+		return errorf(frame.NotAllowed, "negotiated frame_max = %d is greater than the maximum allowed value (%d)", m.FrameMax, c.Config.AMQP.FrameMaxBytes)
 	}
-	c.channelMax, c.frameMax, c.heartbeat = limit, c.config.AMQP.FrameMaxBytes, int64(m.Heartbeat)
+	c.channelMax, c.frameMax, c.heartbeat = limit, c.Config.AMQP.FrameMaxBytes, int32(m.Heartbeat)
 	if m.ChannelMax != 0 {
 		c.channelMax = int(m.ChannelMax)
 	}
@@ -262,49 +261,47 @@ func (c *connection) tuneOk(m *frame.ConnectionTuneOk) error {
 }
 
 func (c *connection) open(m *frame.ConnectionOpen) error {
-	if err := c.endpoint.connections.Admit(&c.end); err != nil {
+	if err := c.enter(m.VirtualHost); err != nil {
 		c.endpoint.stats.Refused.Add(1)
-		return errorf(frame.ConnectionForced, "%v", err)
-	}
-	access, err := c.authenticate(m.VirtualHost)
-	if err == nil {
-		err = c.openAccount(access.Account(), len(c.properties.Value()))
-	}
-	if err == nil {
-		c.host, err = c.endpoint.hub.Connect(access)
-	}
-	var denied *auth.Denied
-	switch {
-	case errors.As(err, &denied), errcode.CodeOf(err) == errcode.NotFound:
-		c.endpoint.stats.Refused.Add(1)
-		c.logRefused(err)
-		return errorf(frame.NotAllowed, "access to vhost '%s' refused for user '%s'", m.VirtualHost, c.user.User)
-	case errcode.CodeOf(err) == errcode.TooMany:
-		c.endpoint.stats.Refused.Add(1)
-		return errorf(frame.NotAllowed, "%v", err)
-	case errcode.CodeOf(err) == errcode.TooFast, errcode.CodeOf(err) == errcode.Unavailable:
-		c.endpoint.stats.Refused.Add(1)
-		return errorf(frame.ConnectionForced, "%v", err)
-	case err != nil:
-		c.endpoint.stats.Refused.Add(1)
-		return errorf(frame.AccessRefused, "%v", err)
-	}
-	c.access = access
-	c.rateLimiter = c.endpoint.hub.NewRateLimiter(hub.RateLimiterOptions{Access: access, MayDrop: c.mayDrop, Blockage: &c.blockage})
-	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
+	c.rateLimiter = c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: c.mayDrop, Blockage: &c.Blockage})
 	c.state = open
 	c.endpoint.stats.Opened.Add(1)
-	c.live.Store(true)
-	c.presence.Connect(c.host, c.State)
-	if c.end.Begun() {
-		c.interrupt() // stop may have come before the deadline was taken off
+	if c.heartbeat > 0 {
+		c.Open(2*c.heartbeat+1, max(c.heartbeat/2, 1)) // a peer is gone after more than twice the interval without a byte. §4.2.7
+	} else {
+		c.Open(0, 0)
 	}
+	c.presence.Connect(&c.Conn)
 	c.send(0, &frame.ConnectionOpenOk{})
 	return nil
 }
 
+// enter connects to a virtual host.
+func (c *connection) enter(vhost string) error {
+	if err := c.Admit(); err != nil {
+		return errorf(frame.ConnectionForced, "%v", err)
+	}
+	access, err := c.authenticate(vhost)
+	if err == nil {
+		err = c.Enter(access, endpoint.ReaderBytes+len(c.properties.Value()))
+	}
+	var denied *auth.Denied
+	switch code := errcode.CodeOf(err); {
+	case err == nil:
+		return nil
+	case errors.As(err, &denied), code == errcode.NotFound:
+		c.logRefused(err)
+		return errorf(frame.NotAllowed, "access to vhost '%s' refused for user '%s'", vhost, c.user.User)
+	case code == errcode.TooMany:
+		return errorf(frame.NotAllowed, "%v", err)
+	case code == errcode.TooFast, code == errcode.Unavailable:
+		return errorf(frame.ConnectionForced, "%v", err)
+	}
+	return errorf(frame.AccessRefused, "%v", err)
+}
+
 func (c *connection) tableLimits() frame.Limits {
-	return frame.Limits{Depth: c.config.Limits.TableDepth, Entries: c.config.Limits.TableEntries}
+	return frame.Limits{Depth: c.Config.Limits.TableDepth, Entries: c.Config.Limits.TableEntries}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // channelView has copies of the reader's settings of a channel, for other goroutines.
@@ -16,22 +15,9 @@ type channelView struct {
 	confirming, transactional           atomic.Bool
 }
 
-// AppendLive appends the authenticated connections.
-func (e *Endpoint) AppendLive(dst []endpoint.Inspectable) []endpoint.Inspectable {
-	return endpoint.AppendLive(dst, e.connections)
-}
-
-// Summary implements endpoint.Inspectable.
-func (c *connection) Summary() endpoint.Summary {
-	return endpoint.Summary{
-		ID: c.origin, VirtualHost: c.host.Name(), User: c.access.User(), Channels: int(c.channelCount.Load()),
-		Publishers: int(c.publishers.Load()), Received: c.in.BytesRead(), Sent: c.out.BytesWritten(),
-	}
-}
-
 // Describe implements endpoint.Inspectable.
 func (c *connection) Describe() client.Connection {
-	d := endpoint.Describe(c.State(), c.conn, &c.in.Buffer, c.out, &c.blockage)
+	d := c.Conn.Describe()
 	d.Properties = frame.Table(c.properties.Value()).Map()
 	d.Name, _ = d.Properties["connection_name"].(string)
 	d.Mechanism, d.HeartbeatSeconds, d.FrameMax, d.ChannelMax = c.mechanism, int(c.heartbeat), c.frameMax, c.channelMax
@@ -63,5 +49,5 @@ func (ch *channel) describe() (d client.Channel, open bool) {
 
 // Location implements hub.Located.
 func (s *consumer) Location() (origin uint64, channel uint16) {
-	return s.channel.conn.origin, s.channel.number
+	return s.channel.conn.Origin, s.channel.number
 }

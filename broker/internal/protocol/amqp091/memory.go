@@ -18,18 +18,9 @@ const (
 	keptScratch = 1 << 10
 )
 
-// openAccount moves the connection to the account of an owner; see endpoint.OpenAccount.
-func (c *connection) openAccount(owner string, handshake int) error {
-	a, err := endpoint.OpenAccount(c.endpoint.hub.Budget(), owner, endpoint.ReaderBytes+handshake, &c.in.Buffer, c.out)
-	if err == nil {
-		c.account = a
-	}
-	return err
-}
-
 // takeMemory counts memory that the channel holds until it calls releaseMemory, or ends.
 func (ch *channel) takeMemory(n int64, what string) error {
-	err := ch.conn.account.Take(n, what)
+	err := ch.conn.Account().Take(n, what)
 	if err == nil {
 		ch.counted += n
 	}
@@ -38,7 +29,7 @@ func (ch *channel) takeMemory(n int64, what string) error {
 
 func (ch *channel) releaseMemory(n int64) {
 	if !ch.closed { // the reader writes it
-		ch.conn.account.Add(-n)
+		ch.conn.Account().Add(-n)
 		ch.counted -= n
 	}
 }
@@ -50,9 +41,9 @@ func (ch *channel) reserveContent() error {
 		return nil
 	}
 	n := int64(c.size) + int64(len(c.properties))
-	if !ch.conn.account.TryTake(n) {
+	if !ch.conn.Account().TryTake(n) {
 		ch.conn.flush() // acknowledgements and messages before it do not wait, and may free memory
-		if err := endpoint.Reserve(ch.conn.account, n, "a message", &ch.conn.end); err != nil {
+		if err := endpoint.Reserve(ch.conn.Account(), n, "a message", &ch.conn.End); err != nil {
 			return &Error{Code: frame.ContentTooLarge, Text: err.Error(), Method: frame.BasicPublishID}
 		}
 	}
@@ -85,4 +76,4 @@ func (ch *channel) detachContent() {
 func (ch *channel) forgetMessage() { ch.message, ch.attributes = message.Message{}, attributes{} }
 
 // Account returns the account in which deliveries are counted.
-func (s *consumer) Account() *budget.Account { return s.channel.conn.account }
+func (s *consumer) Account() *budget.Account { return s.channel.conn.Account() }

@@ -75,7 +75,7 @@ func (ch *channel) contentHeader(payload []byte) error {
 	if h.Class != frame.ClassBasic {
 		return errorf(frame.UnexpectedFrame, "expected content header for class 60, got one for class %d instead", h.Class)
 	}
-	if limit := ch.conn.config.Limits.MessageBytes; h.BodySize > uint64(limit) {
+	if limit := ch.conn.Config.Limits.MessageBytes; h.BodySize > uint64(limit) {
 		return &Error{Code: frame.PreconditionFailed, Text: "message size " + strconv.FormatUint(h.BodySize, 10) + " is larger than configured max size " + strconv.FormatInt(limit, 10), Method: frame.BasicPublishID}
 	}
 	c.properties, c.size, c.step = h.Properties, h.BodySize, body
@@ -145,8 +145,8 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 	if err != nil {
 		return err
 	}
-	if s.UserID != nil && string(s.UserID) != ch.conn.access.User() {
-		return errorf(frame.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", s.UserID, ch.conn.access.User())
+	if s.UserID != nil && string(s.UserID) != ch.conn.Access.User() {
+		return errorf(frame.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", s.UserID, ch.conn.Access.User())
 	}
 	if string(s.ReplyTo) == replyTo {
 		if p, err = ch.withReplyQueue(p); err != nil {
@@ -176,7 +176,7 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 	if !ch.sends {
 		ch.sends = true
 		ch.conn.sends.Store(true)
-		ch.conn.publishers.Add(1)
+		ch.conn.Publishers.Add(1)
 	}
 	ch.touch()
 	routed, err := ch.publisher.Publish(r, m, &ch.attributes, token)
@@ -211,7 +211,7 @@ func expiry(expiration []byte) (int64, error) {
 // returnMessage returns a mandatory message that went to no queue. The confirm follows with the flush, so it comes later.
 func (ch *channel) returnMessage(m *message.Message) {
 	method := frame.BasicReturn{ReplyCode: uint16(frame.NoRoute), ReplyText: frame.NoRoute.String(), Exchange: m.Exchange, RoutingKey: m.Key}
-	ch.conn.out.Append(func(dst []byte) []byte {
+	ch.conn.Out.Append(func(dst []byte) []byte {
 		dst = frame.AppendMethod(dst, ch.number, &method)
 		return frame.AppendContent(dst, ch.number, frame.Properties(m.Properties), m.Payload, ch.conn.frameMax)
 	})
@@ -225,7 +225,7 @@ func (ch *channel) confirm(c hub.Confirmation) {
 	if ch.closed {
 		return
 	}
-	ch.conn.out.Append(func(dst []byte) []byte {
+	ch.conn.Out.Append(func(dst []byte) []byte {
 		for _, r := range c.Refused {
 			dst = ch.appendAck(dst, r.Token-1)
 			dst = frame.AppendMethod(dst, ch.number, &frame.BasicNack{DeliveryTag: r.Token})

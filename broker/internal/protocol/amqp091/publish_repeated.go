@@ -44,7 +44,7 @@ func (c *connection) publishRepeated(src []byte) (n int, err error) {
 		return 0, nil
 	}
 	p, body, n := frame.CutContent(src[len(method):], ch.number, c.frameMax)
-	if n == 0 || int64(len(body)) > c.config.Limits.MessageBytes {
+	if n == 0 || int64(len(body)) > c.Config.Limits.MessageBytes {
 		return 0, nil
 	}
 	ch.submitBeforeWait()

@@ -52,7 +52,7 @@ func (ch *channel) settleLater(s settlement) error {
 	switch {
 	case !ch.isUnacked(s.tag) && (s.tag != 0 || !s.multiple):
 		return errorf(frame.PreconditionFailed, "unknown delivery tag %d", s.tag)
-	case len(t.settled) >= ch.conn.config.Limits.UnackedPerChannel:
+	case len(t.settled) >= ch.conn.Config.Limits.UnackedPerChannel:
 		return errorf(frame.PreconditionFailed, "more than %d acknowledgements in a transaction", len(t.settled))
 	}
 	if len(t.settled) == cap(t.settled) {

@@ -17,11 +17,11 @@
 //
 // # A connection
 //
-// One goroutine, that of Serve, reads. It handles every frame that one read brought and then flushes once: settled
+// The reader of an endpoint.Conn handles every frame that one read brought and then flushes once: settled
 // deliveries as ranges, then the published messages of each session as one batch, then credit and windows. Outcomes come
 // back from the hub in order, and leave as dispositions over ranges; deliveries come as batches to outgoing.Deliver. Both
-// are encoded straight into the connection's outbox. An idle connection has no buffer and no timer: its endpoint watches
-// the idle timeouts. An idle connection of plain TCP is parked after a while: it has no goroutine either.
+// are encoded straight into the connection's outbox. An idle connection has no buffer and no timer, and over plain TCP
+// no goroutine either.
 //
 // # Ownership and locks
 //
@@ -33,31 +33,41 @@
 package amqp10
 
 import (
-	"context"
-	"log/slog"
 	"net"
 	"sync/atomic"
-	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/idle"
 )
 
-// Endpoint serves AMQP 1.0 connections. Its methods are safe for concurrent use.
+// Protocol describes AMQP 1.0 to the server.
+var Protocol = endpoint.Protocol{
+	Name: "amqp10", Schemes: []string{"amqp", "amqps"}, ALPN: []string{"amqp"}, Subprotocols: []string{"amqp"}, Detect: detect,
+	New: func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
+}
+
+// detect recognizes a protocol header by its layer and its major version. The header of 0-9-1 is AMQP, 0, 0, 9, 1. 2 §2.2
+func detect(first []byte) endpoint.Match {
+	const headerBytes, layerTLS, layerSASL = 8, 2, 3
+	switch {
+	case first[0] != 'A':
+		return endpoint.No
+	case len(first) < headerBytes:
+		return endpoint.NeedMore
+	}
+	if layer, major := first[4], first[5]; layer == layerTLS || layer == layerSASL || layer == 0 && major >= 1 {
+		return endpoint.Yes
+	}
+	return endpoint.No
+}
+
+// An Endpoint serves AMQP 1.0 connections. Its methods are safe for concurrent use.
 type Endpoint struct {
-	hub     *hub.Hub
-	logger  *slog.Logger
-	version string
+	*endpoint.Endpoint
 	node    string // how clients know the broker among others of a cluster
 	stats   Stats
-	seconds atomic.Uint32 // since the start, as of the last tick
-
-	connections *endpoint.Connections[*connection]
-	parker      *idle.Parker
-	termini     *terminus.Registry[connection, detachedLink]
+	termini *terminus.Registry[connection, detachedLink]
 }
 
 // Stats are totals since the start.
@@ -70,56 +80,35 @@ type Stats struct {
 	TimedOut      atomic.Uint64 // connections whose peer was silent for too long
 }
 
-// New returns an endpoint of a hub. Version is the broker's, for clients.
-func New(h *hub.Hub, logger *slog.Logger, version string) *Endpoint {
-	e := &Endpoint{
-		hub:         h,
-		logger:      logger,
-		version:     version,
-		node:        h.NodeName(),
-		connections: endpoint.New[*connection](),
-		termini:     terminus.NewRegistry[connection, detachedLink](logger),
-	}
-	e.parker = idle.NewParker(func(err error) { logger.Warn("amqp10: idle connections keep a goroutine each", "error", err) })
-	e.connections.Go(e.tick)         // ends when Stopping is closed
-	e.connections.Go(e.serveDemands) // likewise
+// New starts an endpoint, which the caller must shut down.
+func New(o endpoint.Options) *Endpoint {
+	e := &Endpoint{node: o.Hub.NodeName(), termini: terminus.NewRegistry[connection, detachedLink](o.Logger)}
+	e.Endpoint = endpoint.New(o, endpoint.Wire{
+		Name: "amqp10", FrameSize: frame.Size, Heartbeat: frame.AppendHeartbeat(nil), ErrSilent: errSilent, OnTick: e.expire,
+	})
+	e.Start()
+	e.Go(e.serveDemands) // ends when Stopping is closed
 	return e
 }
 
 // Stats returns the endpoint's totals.
 func (e *Endpoint) Stats() *Stats { return &e.stats }
 
-// Serve speaks AMQP on a connection until it ends, closes it, and calls ended. It returns before that when the connection
-// is parked. The connection may be plain TCP, a *tls.Conn, or anything with a method TLS() *tls.ConnectionState that
-// returns its encryption.
+// Serve implements endpoint.FrontEnd.
 func (e *Endpoint) Serve(conn net.Conn, ended func()) {
-	c := newConnection(e, conn)
-	c.ended = ended
-	if !e.connections.Add(c) {
-		conn.Close() //nolint:errcheck // refused
-		ended()
-		return
+	c := &connection{endpoint: e, maxSent: frame.MinMax}
+	c.Pacer = &c.pacer
+	e.Run(c, conn, ended)
+}
+
+// Counters implements endpoint.FrontEnd.
+func (e *Endpoint) Counters() []endpoint.Counter {
+	return []endpoint.Counter{
+		{Name: "turnstone_amqp10_opened_total", Help: "AMQP 1.0 connections that were opened.", Value: &e.stats.Opened},
+		{Name: "turnstone_amqp10_refused_total", Help: "AMQP 1.0 connections whose credentials or virtual host were refused.", Value: &e.stats.Refused},
+		{Name: "turnstone_amqp10_session_errors_total", Help: "AMQP 1.0 sessions that the broker ended.", Value: &e.stats.SessionErrors},
+		{Name: "turnstone_amqp10_link_errors_total", Help: "AMQP 1.0 links that the broker refused or detached.", Value: &e.stats.LinkErrors},
+		{Name: "turnstone_amqp10_errors_total", Help: "AMQP 1.0 connections that the broker closed because of an error of the peer.", Value: &e.stats.Errors},
+		{Name: "turnstone_amqp10_timeouts_total", Help: "AMQP 1.0 connections closed because nothing came for twice the idle timeout.", Value: &e.stats.TimedOut},
 	}
-	c.serve()
 }
-
-// Shutdown closes every connection with amqp:connection:forced and returns when all have ended, or when ctx has: then the
-// rest is cut. It is idempotent.
-func (e *Endpoint) Shutdown(ctx context.Context) error {
-	return e.connections.Shutdown(ctx, endpoint.ErrShutdown)
-}
-
-// Pause refuses new connections until Resume, and ends those that are there as Shutdown does. It does not wait for them.
-func (e *Endpoint) Pause() { e.connections.Pause(endpoint.ErrShutdown) }
-
-// Resume accepts connections again.
-func (e *Endpoint) Resume() { e.connections.Resume() }
-
-// SetOutage reports for how long the node has been unable to serve, and why; nil ends the outage.
-func (e *Endpoint) SetOutage(lasted time.Duration, why error) { e.connections.SetOutage(lasted, why) }
-
-// Connections lists those that are open, in the order in which they came.
-func (e *Endpoint) Connections() []client.ConnectionState { return e.connections.Connections() }
-
-// Count returns how many connections are open.
-func (e *Endpoint) Count() int { return e.connections.Count() }

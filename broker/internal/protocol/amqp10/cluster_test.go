@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
@@ -56,7 +57,7 @@ func (k *cluster) start(name string) *broker {
 	o := hubOptions(k.T, c, vfs.NewMemory(), digests.Logger(k.T, k, nil))
 	o.Peers = &hub.Peers{Name: name, Address: name, Transport: k.network.Transport(name), Join: name != "a", Cancel: k.Context().Done(), OnExpelled: o.Fatal}
 	h := must(hub.Open(o))
-	b := &broker{TB: k.T, hub: h, endpoint: amqp10.New(h, slog.New(slog.DiscardHandler), "test"), address: name, left: make(chan struct{})}
+	b := &broker{TB: k.T, hub: h, endpoint: amqp10.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: name, left: make(chan struct{})}
 	b.connect = func() (net.Conn, error) {
 		near, far := net.Pipe()
 		go b.serve(local{far}) // ends with Shutdown

@@ -1,20 +1,14 @@
 package amqp10
 
 import (
-	"context"
 	"errors"
 	"io"
 	"log/slog"
-	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 	"unique"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -25,8 +19,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/idle"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -44,33 +36,20 @@ const (
 	closed
 )
 
-// connection is one client's connection.
+// A connection is one client's connection, and its endpoint.Handler.
 type connection struct {
-	// Immutable.
-	endpoint *Endpoint
-	conn     net.Conn
-	out      *outbox.Outbox
-	origin   uint64
-	since    time.Time
-	config   *config.Config // at the start: limits do not change under a connection
-	ended    func()         // called once when the connection has ended
+	endpoint.Conn // its Access is nil before the peer is authenticated, and in no virtual host before open
+	endpoint      *Endpoint
 
 	// Set by the handshake; immutable once live.
-	access          *auth.Access // nil before the peer is authenticated; in no virtual host before open
-	host            *hub.VirtualHost
-	account         *budget.Account
-	container       string                // the peer's container-id
-	properties      unique.Handle[string] // the map of the peer's, which many peers share
-	maxSent         int                   // bytes of a frame that the peer takes
-	channelMax      int                   // of either
-	peerIdleTimeout int64                 // milliseconds after which the peer gives up on a silent broker; zero is never
-	idleTimeout     int64                 // milliseconds after which the broker gives up on a silent peer; zero is never
+	container  string                // the peer's container-id
+	properties unique.Handle[string] // the map of the peer's, which many peers share
+	maxSent    int                   // bytes of a frame that the peer takes
+	channelMax int                   // of either
 
 	// Owned by the reader.
 	state        state
 	opened       bool // our open was sent
-	waits        idle.Waits
-	in           endpoint.Input
 	pacer        endpoint.Pacer
 	login        *sasl.Server                   // while SASL is in progress
 	sessions     smallmap.Map[uint16, *session] // written with sessionsMu held, so that others may read with it
@@ -82,224 +61,88 @@ type connection struct {
 	rateLimiter  *hub.RateLimiter               // of all sessions
 	presence     endpoint.Presence
 	routed       int32 // pairs of a message and a queue since the last flush
-	teardown     hub.Teardown
 	completed    int64 // bytes in the account for messages that have arrived whole since then
 	*scratch           // nil while no frame is handled
 
 	// Shared with other goroutines.
-	parking      idle.State  // see park.go
-	live         atomic.Bool // open: other goroutines may read the fields that the handshake set
-	sessionCount atomic.Int32
-	publishers   atomic.Int32 // open sessions that have published
-	blockage     hub.Blockage
-	reading      atomic.Bool        // the reader waits for the peer
-	heard        atomic.Bool        // something arrived since the last beat
-	overdue      atomic.Bool        // the reader must check for overdue deliveries and transactions
-	traffic      endpoint.Heartbeat // only tick touches it
+	overdue      atomic.Bool // the reader must check for overdue deliveries and transactions
 	backpressure endpoint.Backpressure
 	tasks        endpoint.Tasks
 	readerEnded  endpoint.Ending // begun when the reader has ended, and given up its termini
 
 	sessionsMu sync.Mutex
-
-	end endpoint.Ending // begun by Stop
 }
 
 var errSilent = errors.New("client was silent for longer than the idle timeout")
-
-func newConnection(e *Endpoint, conn net.Conn) *connection {
-	c := &connection{
-		endpoint: e,
-		conn:     conn,
-		origin:   e.hub.NewOrigin(),
-		since:    time.Now(),
-		config:   e.hub.Configuration(),
-		maxSent:  frame.MinMax,
-	}
-	c.in = endpoint.NewInput(conn, frame.Size)
-	c.out = endpoint.NewOutbox(conn, outbox.Options{
-		Limit:      c.config.Limits.OutboxBytes,
-		OnWritable: c.backpressure.Freed,
-		OnError:    c.Stop,
-	})
-	return c
-}
-
-// Stop ends the reader for a reason; the first one counts. It does not block.
-func (c *connection) Stop(cause error) {
-	endpoint.LogPanic(c.endpoint.logger, c, cause)
-	if c.end.Begin(cause) {
-		c.interrupt()
-		c.Wake()
-	}
-}
-
-// LogValue names the connection in the log.
-func (c *connection) LogValue() slog.Value { return endpoint.LogValue(c, c.conn) }
-
-// Cut closes the socket of a peer that had its time.
-func (c *connection) Cut() { c.conn.Close() } //nolint:errcheck // nothing depends on it
-
-// Live reports whether the connection is open.
-func (c *connection) Live() bool { return c.live.Load() }
-
-// interrupt wakes the reader from a read.
-func (c *connection) interrupt() { endpoint.Interrupt(c.conn) }
 
 // runOnReader queues a function for the reader; it returns false if the reader has ended. It does not wait.
 func (c *connection) runOnReader(task func()) bool {
 	if !c.tasks.Add(task) {
 		return false
 	}
-	c.interrupt()
-	c.Wake()
+	c.Notify()
 	return true
 }
 
-// waitWritable blocks the reader while the peer does not read its answers. Meanwhile the reader runs its queued tasks.
-func (c *connection) waitWritable() {
-	if !c.out.Full() {
-		return
+// Identity implements endpoint.Handler.
+func (c *connection) Identity() (protocol, clientID string) { return "AMQP 1.0", "" }
+
+// HandleInput implements endpoint.Handler.
+func (c *connection) HandleInput() error {
+	c.Heard()
+	c.handleRead()
+	if c.flush(); c.state == closed {
+		return io.EOF
 	}
-	for c.backpressure.Wait(c.out, &c.end, c.tasks.Ready()) {
-		c.tasks.Run(c, false)
+	return nil
+}
+
+// HandleStop tells the peer why the broker ends the connection.
+func (c *connection) HandleStop(cause error) {
+	switch {
+	case c.state < awaitOpen: // the peer cannot receive a close yet
+	case endpoint.Dismissed(cause), errors.Is(cause, errStolen), errors.Is(cause, hub.ErrClaimLost):
+		c.fail(fault.Connection(frame.ConnectionForced, "%v", cause))
+	case errors.Is(cause, budget.ErrExhausted):
+		c.fail(exhausted(cause))
 	}
 }
 
-const protocolName = "AMQP 1.0"
-
-// State describes the connection once it is open.
-func (c *connection) State() client.ConnectionState {
-	return client.ConnectionState{
-		ID: c.origin, Protocol: protocolName, VirtualHost: c.host.Name(), User: c.access.User(), Peer: c.conn.RemoteAddr().String(),
-		TLS: endpoint.TLSState(c.conn) != nil, Since: c.since, Channels: int(c.sessionCount.Load()),
-	}
-}
-
-// serve runs the connection until it is parked or has ended.
-func (c *connection) serve() {
-	defer crash.Contain(c)
-	parked, err := c.run()
-	if parked { // it is not this goroutine's any more
-		return
-	}
-	if p, ok := c.end.Cause().(*crash.Panic); ok {
-		err = p
-		crash.Each(c, func() { c.fail(fault.Connection(frame.InternalError, "%v", p)) }) // send close, but do not wait for the peer's
-	}
-	c.live.Store(false)
-	crash.Each(c, c.endSessions, func() { c.tasks.Run(c, true) })
-	c.readerEnded.Begin(nil)
-	if errors.Is(err, errSilent) {
-		c.presence.Closed = events.Disconnected{Reason: events.KeepAlive, Text: err.Error()}
-	}
-	if c.host != nil {
-		crash.Each(c,
-			func() { c.presence.Disconnect(c.host, c.State) },
-			func() { c.teardown.RemoveExclusive(c.host, c.origin) },
-			func() { c.teardown.Disconnect(c.host, c.access) },
-		)
-	}
-	c.leavePoller()
-	c.out.Close(endpoint.Linger)
-	c.in.Release()
-	c.account.Close()
-	if err != nil && !errors.Is(err, io.EOF) {
-		c.log(slog.LevelInfo, "connection ended", "error", err)
-	}
-	c.endpoint.connections.Remove(c)
-	c.ended()
-}
-
-func (c *connection) log(level slog.Level, msg string, args ...any) {
-	c.endpoint.logger.Log(context.Background(), level, msg, append([]any{"protocol", "amqp10", "peer", c.conn.RemoteAddr().String()}, args...)...)
-}
-
-// run reads and handles frames until the connection ends or is parked.
-func (c *connection) run() (parked bool, err error) {
-	defer crash.Contain(c)
-	if c.state == awaitHeader && c.access == nil {
-		if err := c.openAccount(budget.Unauthenticated, endpoint.ReaderBytes); err != nil {
-			return false, err
-		}
-		if err := c.conn.SetReadDeadline(time.Now().Add(c.config.Limits.ConnectTimeout())); err != nil {
-			return false, err
-		}
-	}
-	for c.state != closed {
-		if c.end.Begun() && c.state < closing {
-			c.beginForcedClose()
-			continue
-		}
-		if parked, err = c.read(); parked {
-			return true, nil
-		}
-		if err != nil {
-			if c.state == open && errors.Is(err, budget.ErrExhausted) {
-				c.fail(exhausted(err))
-				return false, nil // the frame cannot be read, and so neither can the answer
-			}
-			if c.end.Begun() && c.state < closing && endpoint.Interrupted(err) {
-				continue
-			}
-			if c.state == open && !c.end.Begun() && endpoint.Interrupted(err) { // no deadline is set except by interrupt
-				if err := c.handleInterrupt(); err != nil {
-					return false, err
-				}
-				continue
-			}
-			return false, c.readError(err)
-		}
-		c.heard.Store(true)
-		c.handleRead()
-		c.flush()
-		c.waitWritable()
-	}
-	if c.end.Begun() {
-		return false, c.end.Cause()
-	}
-	return false, nil
-}
-
-// handleInterrupt does the work for which the reader was woken.
-func (c *connection) handleInterrupt() error {
-	if err := endpoint.ResumeReads(c.conn, &c.end); err != nil {
-		return err
-	}
+// HandleNotify ends what is overdue, and runs the functions of runOnReader.
+func (c *connection) HandleNotify() {
 	if c.overdue.Swap(false) {
 		c.endOverdue()
 	}
 	c.tasks.Run(c, false)
-	return nil
 }
 
-// readError returns the error that ends the connection after a failed read; nil while it is closing.
-func (c *connection) readError(err error) error {
-	switch {
-	case c.state >= closing:
-		return nil
-	case c.end.Begun():
-		return c.end.Cause()
+// HandleWritable implements endpoint.Handler.
+func (c *connection) HandleWritable() { c.backpressure.Freed() }
+
+// Shrink implements endpoint.Handler.
+func (c *connection) Shrink() {
+	for _, s := range c.sessions.All() {
+		s.shrink()
 	}
-	return err
+	c.touched, c.flushed = nil, nil
 }
 
-// beginForcedClose begins the end that Stop asked for.
-func (c *connection) beginForcedClose() {
-	switch {
-	case errors.Is(c.end.Cause(), errSilent):
-		c.fail(fault.Connection(frame.ResourceLimitExceeded, "%v", c.end.Cause())) // 2 §2.4.5
-		c.state = closed                                                           // send close, but do not wait for the peer's
-	case c.state < awaitOpen:
-		c.state = closed // the peer cannot receive a close yet
-	case errors.Is(c.end.Cause(), endpoint.ErrShutdown), errors.Is(c.end.Cause(), endpoint.ErrRevoked), errors.Is(c.end.Cause(), errStolen),
-		errors.Is(c.end.Cause(), endpoint.ErrForced), errors.Is(c.end.Cause(), hub.ErrClaimLost):
-		c.fail(fault.Connection(frame.ConnectionForced, "%v", c.end.Cause()))
-	case errors.Is(c.end.Cause(), budget.ErrExhausted):
-		c.fail(exhausted(c.end.Cause()))
-	default:
-		c.state = closed
-	}
+// Close implements endpoint.Handler. A close that it sends waits for no answer.
+func (c *connection) Close(cause error) {
+	crash.Each(c, func() {
+		switch _, panicked := cause.(*crash.Panic); {
+		case panicked:
+			c.fail(fault.Connection(frame.InternalError, "%v", cause))
+		case cause == errSilent: // 2 §2.4.5
+			c.endpoint.stats.TimedOut.Add(1)
+			c.fail(exhausted(cause))
+		case c.state == open && errors.Is(cause, budget.ErrExhausted): // a frame cannot be read, and so neither can the answer
+			c.fail(exhausted(cause))
+			cause = io.EOF // fail has logged it
+		}
+	}, c.Unlist, c.endSessions, func() { c.tasks.Run(c, true) })
+	c.readerEnded.Begin(nil)
+	crash.Each(c, func() { c.presence.Disconnect(&c.Conn, cause) }, c.RemoveExclusive)
 }
 
 // scratch has the structs into which frames are decoded while they are handled.
@@ -333,9 +176,9 @@ func (c *connection) handleRead() {
 		}
 		if c.routed >= endpoint.MaxRouted {
 			c.flush()
-			c.in.Yield()
+			c.In.Yield()
 		}
-		f, n, err := frame.Read(c.in.Unread(), c.maxReceived())
+		f, n, err := frame.Read(c.In.Unread(), c.maxReceived())
 		if err != nil {
 			c.fail(fault.From(err))
 			c.state = max(c.state, discarding)
@@ -344,13 +187,13 @@ func (c *connection) handleRead() {
 		if n == 0 {
 			return
 		}
-		c.in.Take(n)
+		c.In.Take(n)
 		if err := c.handleFrame(&f); err != nil {
 			c.fail(fault.From(err))
 		}
 	}
 	if c.state == discarding {
-		c.in.Take(len(c.in.Unread()))
+		c.In.Take(len(c.In.Unread()))
 	}
 }
 
@@ -365,13 +208,13 @@ func (c *connection) releaseScratch() {
 // maxReceived bounds a frame. Before open it would be 512 bytes, for which some tokens and certificates' names are too long.
 func (c *connection) maxReceived() int {
 	if c.state < open {
-		return max(c.config.Limits.PreAuthPacketBytes, frame.MinMax)
+		return max(c.Config.Limits.PreAuthPacketBytes, frame.MinMax)
 	}
-	return c.config.AMQP.FrameMaxBytes
+	return c.Config.AMQP.FrameMaxBytes
 }
 
 func (c *connection) limits() frame.Limits {
-	return frame.Limits{Depth: c.config.Limits.TableDepth, Elements: c.config.Limits.TableEntries}
+	return frame.Limits{Depth: c.Config.Limits.TableDepth, Elements: c.Config.Limits.TableEntries}
 }
 
 // handleFrame handles a frame. Its error ends the connection: sessions deal with their own.
@@ -424,7 +267,7 @@ func (c *connection) handleClose(f *frame.Frame) error {
 		c.presence.Closed.Text = string(p.Error.Condition) + ": " + p.Error.Description
 	}
 	c.endSessions()
-	c.teardown.Disconnect(c.host, c.access)
+	c.Leave()
 	c.send(0, &frame.Close{})
 	c.state = closed
 	return nil
@@ -437,37 +280,34 @@ func (c *connection) fail(e *fault.Error) {
 		return
 	case c.state < awaitOpen: // no close can be sent before open
 		c.endpoint.stats.Errors.Add(1)
-		c.log(slog.LevelWarn, "connection cut", "error", e)
+		c.Log(slog.LevelWarn, "connection cut", "error", e)
 		c.state = closed
 		return
 	}
 	if e.Condition != frame.ConnectionForced {
 		c.endpoint.stats.Errors.Add(1)
-		c.log(slog.LevelWarn, "connection closed", "error", e)
+		c.Log(slog.LevelWarn, "connection closed", "error", e)
 	}
-	reason := endpoint.CloseReason(e.OverRate, e.Condition == frame.ConnectionForced, c.end.Cause())
+	reason := endpoint.CloseReason(e.OverRate, e.Condition == frame.ConnectionForced, c.End.Cause())
 	c.presence.Closed = events.Disconnected{Reason: reason, Text: e.Error()}
 	c.endSessions()
 	c.tasks.Run(c, false) // a connection that takes over its links does not wait until the peer has answered
 	if !c.opened {
 		c.sendOpen() // 2 §2.4.1
 	}
-	c.out.AppendLast(func(dst []byte) []byte {
+	c.Out.AppendLast(func(dst []byte) []byte {
 		dst, _ = frame.AppendFrame(dst, 0, &frame.Close{Error: e.Wire()}, c.maxSent) // if it does not fit, the socket is closed without it
 		return dst
 	})
 	c.state = closing
-	c.live.Store(false)
-	if err := c.conn.SetReadDeadline(time.Now().Add(endpoint.CloseTimeout)); err != nil {
-		c.state = closed
-	}
+	c.AwaitClose()
 }
 
 // send sends a performative of channel, and reports whether it fitted into a frame that the peer takes. One that does not
 // is an answer with properties that the peer chose, and its session continues without it.
 func (c *connection) send(channel uint16, p frame.Performative) bool {
 	var err error
-	c.out.Append(func(dst []byte) []byte {
+	c.Out.Append(func(dst []byte) []byte {
 		dst, err = frame.AppendFrame(dst, channel, p, c.maxSent)
 		return dst
 	})
@@ -493,7 +333,7 @@ func (c *connection) submit() {
 		s.flush()
 		c.flushed = append(c.flushed, s)
 	}
-	c.account.Add(-c.completed)
+	c.Account().Add(-c.completed)
 	c.touched, c.routed, c.completed = c.touched[:0], 0, 0
 }
 
@@ -507,12 +347,12 @@ func (c *connection) endSessions() {
 	c.sessionsMu.Lock()
 	c.sessions.Clear()
 	c.sessionsMu.Unlock()
-	c.endpoint.hub.Stats().Churn.ChannelsClosed.AddAny(uint64(c.sessionCount.Swap(0)))
+	c.endpoint.Hub.Stats().Churn.ChannelsClosed.AddAny(uint64(c.Channels.Swap(0)))
 	c.endSuspended(terminus.ConnectionEnded, nil)
-	c.teardown.RemoveExclusive(c.host, c.origin) // before close is sent: the client may connect again and declare them
+	c.RemoveExclusive() // before close is sent: the client may connect again and declare them
 }
 
 // newPublisher returns a publisher for a session.
 func (c *connection) newPublisher(confirmed func(hub.Confirmation)) *hub.Publisher {
-	return c.host.NewPublisher(hub.PublisherOptions{Access: c.access, Origin: c.origin, Encoding: message.AMQP10, Confirmed: confirmed, Ended: c.end.Done(), RateLimiter: c.rateLimiter, Blockage: &c.blockage, Account: c.account})
+	return c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP10, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
 }

@@ -26,7 +26,7 @@ func (s *session) attachCoordinator(a *frame.Attach) error {
 	l.rejects = a.Source == nil || len(a.Source.Outcomes) == 0 || slices.Contains(a.Source.Outcomes, "amqp:rejected:list")
 	reply := frame.Attach{
 		Name: a.Name, Handle: a.Handle, Role: frame.Receiver, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
-		Source: a.Source, Coordinator: &frame.Coordinator{Capabilities: coordinatorCapabilities}, MaxMessageSize: uint64(s.conn.config.Limits.MessageBytes),
+		Source: a.Source, Coordinator: &frame.Coordinator{Capabilities: coordinatorCapabilities}, MaxMessageSize: uint64(s.conn.Config.Limits.MessageBytes),
 	}
 	s.incoming.Set(a.Handle, l)
 	s.conn.links.incoming.Set(a.Name, l)
@@ -65,12 +65,12 @@ func (l *incoming) declare(id uint32, settled bool, v frame.Value) error {
 	case s.declared >= maxTransactions:
 		return l.refuseRequest(id, settled, fault.Link(frame.ResourceLimitExceeded, "the session has %d transactions, as many as it may: discharge one first", s.declared))
 	}
-	if err := s.conn.account.Take(transactionBytes, "a transaction"); err != nil {
+	if err := s.conn.Account().Take(transactionBytes, "a transaction"); err != nil {
 		return l.refuseRequest(id, settled, fault.From(err))
 	}
 	ts := &s.conn.transactions
 	ts.last++
-	t := &transaction{id: string(binary.BigEndian.AppendUint64(nil, ts.last)), owner: l, since: s.conn.endpoint.seconds.Load(), publisher: s.conn.newPublisher(nil)}
+	t := &transaction{id: string(binary.BigEndian.AppendUint64(nil, ts.last)), owner: l, since: s.conn.endpoint.Seconds(), publisher: s.conn.newPublisher(nil)}
 	if ts.byID == nil {
 		ts.byID = make(map[string]*transaction)
 	}

@@ -30,10 +30,10 @@ func (l *link) createDynamic(asked frame.Map) (name string, properties frame.Map
 // joinNode attaches the link to the dynamic node of a queue, if it is one.
 func (l *link) joinNode(queue string) error {
 	c := l.session.conn
-	n := c.endpoint.termini.FindNode(c.host, queue)
+	n := c.endpoint.termini.FindNode(c.Host, queue)
 	switch {
 	case n == nil: // none, or one that has gone since the queue was found
-		if _, err := c.host.Queue(queue, c.origin); errcode.CodeOf(err) == errcode.NotFound {
+		if _, err := c.Host.Queue(queue, c.Origin); errcode.CodeOf(err) == errcode.NotFound {
 			return err
 		}
 		return nil

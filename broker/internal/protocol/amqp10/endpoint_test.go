@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -75,7 +76,7 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{TB: t, hub: h, endpoint: amqp10.New(h, slog.New(slog.DiscardHandler), "test"), address: l.Addr().String(), left: make(chan struct{})}
+	b := &broker{TB: t, hub: h, endpoint: amqp10.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: l.Addr().String(), left: make(chan struct{})}
 	b.connect = func() (net.Conn, error) { return net.Dial("tcp", b.address) }
 	var serving sync.WaitGroup
 	serving.Go(func() { // ends when the listener is closed

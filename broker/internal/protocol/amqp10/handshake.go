@@ -15,7 +15,7 @@ import (
 // handleHeader responds to a protocol header; it responds to any other first bytes with the expected header. It returns
 // false if there is nothing more to handle now. 2 §2.2, 5 §5.3.2
 func (c *connection) handleHeader() bool {
-	h, n, err := frame.ReadProtocolHeader(c.in.Unread())
+	h, n, err := frame.ReadProtocolHeader(c.In.Unread())
 	switch {
 	case err == nil && n == 0:
 		return false
@@ -23,19 +23,19 @@ func (c *connection) handleHeader() bool {
 		return c.refuseHeader(err)
 	case !h.Supported():
 		return c.refuseHeader(fmt.Errorf("client asks for AMQP %d.%d.%d in protocol %d", h.Major, h.Minor, h.Revision, h.ID))
-	case h.ID == frame.ProtocolSASL && c.access == nil:
-		c.in.Take(n)
+	case h.ID == frame.ProtocolSASL && c.Access == nil:
+		c.In.Take(n)
 		c.sendHeader(frame.ProtocolSASL)
 		c.login = c.newLogin()
 		c.send(0, &frame.SASLMechanisms{Mechanisms: c.login.Mechanisms()})
 		c.state = awaitInit
 		return true
-	case h.ID == frame.ProtocolAMQP && (c.access != nil || c.logInWithoutSASL()):
-		c.in.Take(n)
+	case h.ID == frame.ProtocolAMQP && (c.Access != nil || c.logInWithoutSASL()):
+		c.In.Take(n)
 		c.sendHeader(frame.ProtocolAMQP)
 		c.state = awaitOpen
 		return true
-	case c.access != nil:
+	case c.Access != nil:
 		return c.refuseHeader(errors.New("client begins SASL anew"))
 	}
 	return c.refuseHeader(errors.New("client uses no SASL, and those without a user name are not admitted"))
@@ -43,9 +43,9 @@ func (c *connection) handleHeader() bool {
 
 // refuseHeader sends the protocol header that the broker expects, logs the reason, and ends the connection.
 func (c *connection) refuseHeader(why error) bool {
-	c.log(slog.LevelInfo, "connection refused", "error", why)
+	c.Log(slog.LevelInfo, "connection refused", "error", why)
 	id := frame.ProtocolSASL
-	if c.access != nil {
+	if c.Access != nil {
 		id = frame.ProtocolAMQP
 	}
 	c.sendHeader(id)
@@ -54,16 +54,16 @@ func (c *connection) refuseHeader(why error) bool {
 }
 
 func (c *connection) sendHeader(id frame.ProtocolID) {
-	c.out.Append(func(dst []byte) []byte { return frame.Version10(id).Append(dst) })
+	c.Out.Append(func(dst []byte) []byte { return frame.Version10(id).Append(dst) })
 }
 
 func (c *connection) newLogin() *sasl.Server {
-	return &sasl.Server{Authority: c.endpoint.hub.Authority(), Conn: c.conn, Timeout: c.config.Limits.ConnectTimeout()}
+	return &sasl.Server{Authority: c.endpoint.Hub.Authority(), Conn: c.NetConn(), Timeout: c.Config.Limits.ConnectTimeout()}
 }
 
 func (c *connection) logInWithoutSASL() bool {
 	var err error
-	c.access, err = c.newLogin().Implicit()
+	c.Access, err = c.newLogin().Implicit()
 	return err == nil
 }
 
@@ -94,7 +94,7 @@ func (c *connection) answerSASL(out []byte, access *auth.Access, err error) erro
 		c.state = awaitResponse
 		c.send(0, &frame.SASLChallenge{Challenge: out})
 	default:
-		c.access, c.login, c.state = access, nil, awaitHeader
+		c.Access, c.login, c.state = access, nil, awaitHeader
 		c.send(0, &frame.SASLOutcome{Code: frame.SASLOk, AdditionalData: out})
 	}
 	return nil
@@ -107,7 +107,7 @@ func (c *connection) loginFailed(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		code = frame.SASLTemporaryError
 	}
-	c.log(slog.LevelWarn, "login refused", "error", auth.Reason(err))
+	c.Log(slog.LevelWarn, "login refused", "error", auth.Reason(err))
 	c.send(0, &frame.SASLOutcome{Code: code})
 	c.state = closed
 	return nil

@@ -94,7 +94,7 @@ func (s *session) attachIncoming(a *frame.Attach) error {
 	l.transferNode()
 	reply := frame.Attach{
 		Name: a.Name, Handle: a.Handle, Role: frame.Receiver, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
-		Source: a.Source, Target: &target, MaxMessageSize: uint64(c.config.Limits.MessageBytes), Properties: paired(a),
+		Source: a.Source, Target: &target, MaxMessageSize: uint64(c.Config.Limits.MessageBytes), Properties: paired(a),
 	}
 	s.incoming.Set(a.Handle, l)
 	c.links.incoming.Set(a.Name, l)
@@ -143,7 +143,7 @@ func (l *incoming) resolve(t *frame.Target) (err error) {
 		return nil
 	}
 	if l.node.Kind == address.Queue {
-		if err := c.access.Write(""); err != nil { // before the result reveals whether the queue exists
+		if err := c.Access.Write(""); err != nil { // before the result reveals whether the queue exists
 			return err
 		}
 		if err := c.nodes().EnsureQueue(l.node); err != nil {
@@ -167,7 +167,7 @@ func (l *incoming) watchQueue() error {
 		return nil
 	}
 	c := l.session.conn
-	stop, there := c.host.OnQueueRemoved(l.node.Queue, func() { c.runOnReader(l.onQueueDeleted) })
+	stop, there := c.Host.OnQueueRemoved(l.node.Queue, func() { c.runOnReader(l.onQueueDeleted) })
 	if !there {
 		return fault.Link(frame.ResourceDeleted, "the queue %q was deleted", l.node.Queue)
 	}
@@ -260,7 +260,7 @@ func (l *incoming) maxCredit() uint32 {
 	if l.dedup == nil {
 		return linkCredit
 	}
-	return uint32(l.unsettledRoom(min(max(l.session.conn.config.Limits.UnsettledPerLink-l.dedup.Len(), 0), linkCredit)))
+	return uint32(l.unsettledRoom(min(max(l.session.conn.Config.Limits.UnsettledPerLink-l.dedup.Len(), 0), linkCredit)))
 }
 
 // transfer takes a transfer, and with the last one of a delivery publishes its message. 2 §2.6.14
@@ -300,8 +300,8 @@ func (l *incoming) transfer(t *frame.Transfer) error {
 		}
 		return nil
 	}
-	if size := int64(len(d.body) + len(t.Payload)); size > l.session.conn.config.Limits.MessageBytes {
-		return fault.Link(frame.MessageSizeExceeded, "message of more than %d bytes", l.session.conn.config.Limits.MessageBytes)
+	if size := int64(len(d.body) + len(t.Payload)); size > l.session.conn.Config.Limits.MessageBytes {
+		return fault.Link(frame.MessageSizeExceeded, "message of more than %d bytes", l.session.conn.Config.Limits.MessageBytes)
 	}
 	payload, owned := t.Payload, t.More || len(d.body) > 0
 	if owned {
@@ -429,10 +429,10 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 	s := l.session
 	if !s.sends {
 		s.sends = true
-		s.conn.publishers.Add(1)
+		s.conn.Publishers.Add(1)
 	}
 	p := &s.conn.scan.Properties
-	if user := s.conn.access.User(); len(p.UserID) > 0 && string(p.UserID) != user {
+	if user := s.conn.Access.User(); len(p.UserID) > 0 && string(p.UserID) != user {
 		return 0, fault.Link(frame.UnauthorizedAccess, "user-id is '%s', but the authenticated user is '%s'", p.UserID, user)
 	}
 	if held := r.Claim(); held != with.Claim() { // a batch has one claim, and its outcomes must be awaited when it is submitted

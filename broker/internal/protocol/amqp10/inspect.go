@@ -4,28 +4,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
-
-// AppendLive appends the open connections.
-func (e *Endpoint) AppendLive(dst []endpoint.Inspectable) []endpoint.Inspectable {
-	return endpoint.AppendLive(dst, e.connections)
-}
-
-// Node returns the name by which clients know the broker.
-func (e *Endpoint) Node() string { return e.node }
-
-// Summary implements endpoint.Inspectable.
-func (c *connection) Summary() endpoint.Summary {
-	return endpoint.Summary{
-		ID: c.origin, VirtualHost: c.host.Name(), User: c.access.User(), Channels: int(c.sessionCount.Load()),
-		Publishers: int(c.publishers.Load()), Received: c.in.BytesRead(), Sent: c.out.BytesWritten(),
-	}
-}
 
 // Describe implements endpoint.Inspectable.
 func (c *connection) Describe() client.Connection {
-	d := endpoint.Describe(c.State(), c.conn, &c.in.Buffer, c.out, &c.blockage)
+	d := c.Conn.Describe()
 	d.Name, d.Properties = c.container, section.Arguments(frame.Map(c.properties.Value()))
 	d.HeartbeatSeconds, d.FrameMax, d.ChannelMax = int(c.announcedIdle()/1000), c.maxSent, c.channelMax
 	return d
@@ -60,5 +43,5 @@ func (s *session) countConsumers() { s.consumers.Store(int32(s.outgoing.Len())) 
 
 // Location implements hub.Located.
 func (l *outgoing) Location() (origin uint64, channel uint16) {
-	return l.session.conn.origin, l.session.channel
+	return l.session.conn.Origin, l.session.channel
 }

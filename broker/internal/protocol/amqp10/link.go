@@ -42,12 +42,12 @@ func (s *session) handleAttach(f *frame.Frame) error {
 	case s.incoming.Get(a.Handle) != nil || s.outgoing.Get(a.Handle) != nil:
 		return fault.Session(frame.HandleInUse, "handle %d is in use", a.Handle)
 	}
-	if err := s.conn.account.Take(handleBytes, "a link"); err != nil {
+	if err := s.conn.Account().Take(handleBytes, "a link"); err != nil {
 		return exhausted(err)
 	}
 	defer func() {
 		if s.incoming.Get(a.Handle) == nil && s.outgoing.Get(a.Handle) == nil { // the session or connection ends
-			s.conn.account.Add(-handleBytes)
+			s.conn.Account().Add(-handleBytes)
 		}
 	}()
 	s.conn.attachBytes = len(f.Body)
@@ -70,7 +70,7 @@ func (s *session) handleAttach(f *frame.Frame) error {
 // refuse responds to an attach with one that has no terminus of ours, and detaches the link at once. 2 §2.6.3
 func (s *session) refuse(a *frame.Attach, e *fault.Error) error {
 	s.conn.endpoint.stats.LinkErrors.Add(1)
-	s.conn.log(slog.LevelDebug, "link refused", "channel", s.channel, "link", a.Name, "error", e)
+	s.conn.Log(slog.LevelDebug, "link refused", "channel", s.channel, "link", a.Name, "error", e)
 	reply := frame.Attach{Name: a.Name, Handle: a.Handle, Role: !a.Role, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode}
 	l := link{session: s, handle: a.Handle, detached: true}
 	if a.Role == frame.Sender {
@@ -94,7 +94,7 @@ func (s *session) handleDetach(f *frame.Frame) error {
 	}
 	if l := s.incoming.Get(p.Handle); l != nil {
 		s.incoming.Delete(p.Handle)
-		s.conn.account.Add(-handleBytes)
+		s.conn.Account().Add(-handleBytes)
 		if !l.detached {
 			l.leave(detachCause(&p))
 			s.send(&frame.Detach{Handle: p.Handle, Closed: p.Closed})
@@ -103,7 +103,7 @@ func (s *session) handleDetach(f *frame.Frame) error {
 	}
 	if l := s.outgoing.Get(p.Handle); l != nil {
 		s.outgoing.Delete(p.Handle)
-		s.conn.account.Add(-handleBytes)
+		s.conn.Account().Add(-handleBytes)
 		detachSent := l.detached || l.isGone()
 		l.leave(detachCause(&p))
 		if l.hub != nil {
@@ -128,7 +128,7 @@ func detachCause(p *frame.Detach) terminus.Cause {
 // sendDetach detaches the link with an error, and counts it.
 func (l *link) sendDetach(e *fault.Error) {
 	l.session.conn.endpoint.stats.LinkErrors.Add(1)
-	l.session.conn.log(slog.LevelDebug, "link detached", "channel", l.session.channel, "link", l.name, "error", e)
+	l.session.conn.Log(slog.LevelDebug, "link detached", "channel", l.session.channel, "link", l.name, "error", e)
 	l.detached = true
 	l.session.send(&frame.Detach{Handle: l.handle, Closed: true, Error: e.Wire()})
 }
@@ -140,13 +140,13 @@ func (l *link) releaseNode() {
 		return
 	}
 	c := l.session.conn
-	if _, err := c.host.DeleteQueue(context.Background(), c.access, l.owned, c.origin, false, false); err != nil {
-		c.log(slog.LevelDebug, "cannot delete the queue of a link", "queue", l.owned, "error", err)
+	if _, err := c.Host.DeleteQueue(context.Background(), c.Access, l.owned, c.Origin, false, false); err != nil {
+		c.Log(slog.LevelDebug, "cannot delete the queue of a link", "queue", l.owned, "error", err)
 	}
 	l.owned = ""
 }
 
 // nodes returns the resolver of the connection's addresses.
 func (c *connection) nodes() address.Resolver {
-	return address.Resolver{Host: c.host, Access: c.access, Origin: c.origin, TopicExchange: c.config.MQTT.Exchange}
+	return address.Resolver{Host: c.Host, Access: c.Access, Origin: c.Origin, TopicExchange: c.Config.MQTT.Exchange}
 }

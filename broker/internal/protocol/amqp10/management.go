@@ -14,7 +14,7 @@ import (
 func (l *outgoing) consumeAnswers() (err error) {
 	l.answering = true
 	o := l.options()
-	l.hub, err = l.session.conn.host.ConsumeLocalReplies(o)
+	l.hub, err = l.session.conn.Host.ConsumeLocalReplies(o)
 	return err
 }
 
@@ -26,7 +26,7 @@ func (l *incoming) answer(id uint32, settled bool) error {
 	if to == nil || !to.answering {
 		return fault.Link(frame.PreconditionFailed, "no link %q receives from %s: attach it first, with the same name", l.name, address.ManagementAddress)
 	}
-	answer, err := management.Node{Hub: c.endpoint.hub, Host: c.host, Access: c.access, Origin: c.origin, Broker: c.endpoint.node}.Answer(&c.scan)
+	answer, err := management.Node{Hub: c.endpoint.Hub, Host: c.Host, Access: c.Access, Origin: c.Origin, Broker: c.endpoint.node}.Answer(&c.scan)
 	if err != nil {
 		return err
 	}

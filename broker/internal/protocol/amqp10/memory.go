@@ -7,7 +7,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // Sessions, handles and deliveries are counted in the account of their connection. A terminus may outlive that, so it has its own.
@@ -28,16 +27,7 @@ const (
 	minCredit = 16
 )
 
-// openAccount moves the connection to the account of an owner; see endpoint.OpenAccount.
-func (c *connection) openAccount(owner string, size int) error {
-	a, err := endpoint.OpenAccount(c.endpoint.hub.Budget(), owner, size, &c.in.Buffer, c.out)
-	if err == nil {
-		c.account = a
-	}
-	return err
-}
-
-// exhausted returns the error that ends a connection for lack of memory.
+// exhausted returns the error that ends a connection at a limit, such as its memory.
 func exhausted(err error) *fault.Error {
 	return fault.Connection(frame.ResourceLimitExceeded, "%v", err)
 }
@@ -49,7 +39,7 @@ func (c *connection) admitTerminus(t *linkEnd, a *frame.Attach) error {
 		n += int64(filterFactor * len(a.Source.Filter))
 	}
 	if t.Account == nil {
-		t.Account = c.endpoint.hub.Budget().Open(budget.Sessions, c.access.Account())
+		t.Account = c.endpoint.Hub.Budget().Open(budget.Sessions, c.Access.Account())
 	}
 	if n <= t.Counted {
 		return nil
@@ -81,10 +71,10 @@ func (l *incoming) appendBody(payload []byte, last bool) error {
 	c, d := l.session.conn, &l.delivery
 	size := len(d.body) + len(payload)
 	if size > cap(d.body) && !last {
-		size = int(min(int64(2*size), c.config.Limits.MessageBytes))
+		size = int(min(int64(2*size), c.Config.Limits.MessageBytes))
 	}
 	if size = max(size, cap(d.body)); size > l.bodyBytes {
-		if err := c.account.Take(int64(size-l.bodyBytes), "a message"); err != nil {
+		if err := c.Account().Take(int64(size-l.bodyBytes), "a message"); err != nil {
 			return err
 		}
 		l.bodyBytes = size
@@ -106,4 +96,4 @@ func (l *incoming) releaseBody() {
 func (w *undelivered) size() int64 { return int64(w.delivery.Message.Size()) + message.Overhead }
 
 // Account returns the account in which deliveries are counted.
-func (l *outgoing) Account() *budget.Account { return l.session.conn.account }
+func (l *outgoing) Account() *budget.Account { return l.session.conn.Account() }

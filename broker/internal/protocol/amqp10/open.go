@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"math"
 	"strings"
-	"time"
 	"unique"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -46,61 +45,57 @@ func (c *connection) handleOpen(f *frame.Frame) error {
 		return fault.Connection(frame.NotAllowed, "open on channel %d", f.Channel)
 	}
 	c.container, c.properties = p.ContainerID, unique.Make(string(p.Properties))
-	c.maxSent = int(min(p.MaxFrameSize, uint32(c.config.AMQP.FrameMaxBytes))) // not more, so that links share the socket
+	c.maxSent = int(min(p.MaxFrameSize, uint32(c.Config.AMQP.FrameMaxBytes))) // not more, so that links share the socket
 	c.channelMax = min(int(p.ChannelMax), c.maxChannels()-1)
-	c.peerIdleTimeout = int64(p.IdleTimeout)
-	c.idleTimeout = 2 * c.announcedIdle()
-	if c.peerIdleTimeout > 0 && c.peerIdleTimeout < minIdleTimeout { // 2 §2.4.5
-		return fault.Connection(frame.NotAllowed, "idle-time-out of %d ms is less than the least of %d", c.peerIdleTimeout, minIdleTimeout)
+	if p.IdleTimeout > 0 && p.IdleTimeout < minIdleTimeout { // 2 §2.4.5
+		return fault.Connection(frame.NotAllowed, "idle-time-out of %d ms is less than the least of %d", p.IdleTimeout, minIdleTimeout)
 	}
 	if err := c.enter(virtualHost(p.Hostname)); err != nil {
 		c.endpoint.stats.Refused.Add(1)
 		return err
 	}
-	c.rateLimiter = c.endpoint.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: c.mayDrop, Blockage: &c.blockage})
-	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
-		return fault.Connection(frame.InternalError, "%v", err)
-	}
-	c.out.Cork() // list the connection, and emit its event, before the client reads our open
+	c.rateLimiter = c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: c.mayDrop, Blockage: &c.Blockage})
+	c.Out.Cork() // list the connection, and emit its event, before the client reads our open
 	c.sendOpen()
 	c.state = open
 	c.endpoint.stats.Opened.Add(1)
-	c.live.Store(true)
-	c.presence.Connect(c.host, c.State)
-	c.out.Uncork()
-	if c.end.Begun() {
-		c.interrupt() // stop may have come before the deadline was taken off
-	}
+	c.Open(c.silenceTimeout(), int32((p.IdleTimeout/2+999)/1000)) // an empty frame when half of the peer's timeout is over. 2 §2.4.5
+	c.presence.Connect(&c.Conn)
+	c.Out.Uncork()
 	return nil
 }
 
 // maxChannels returns how many sessions there may be.
 func (c *connection) maxChannels() int {
-	return min(c.config.AMQP.ChannelMax, c.config.Limits.Channels, math.MaxUint16+1)
+	return min(c.Config.AMQP.ChannelMax, c.Config.Limits.Channels, math.MaxUint16+1)
 }
 
 // announcedIdle returns the idle timeout that open announces, in milliseconds: half of the one that the broker applies.
 // 2 §2.4.5
-func (c *connection) announcedIdle() int64 { return int64(c.config.AMQP.HeartbeatSeconds) * 1000 }
+func (c *connection) announcedIdle() int64 { return int64(c.Config.AMQP.HeartbeatSeconds) * 1000 }
+
+// silenceTimeout returns after how many seconds a silent peer is gone: more than twice the announced timeout. Zero is never.
+func (c *connection) silenceTimeout() int32 {
+	if seconds := c.Config.AMQP.HeartbeatSeconds; seconds > 0 {
+		return int32(2*seconds + 1)
+	}
+	return 0
+}
 
 // enter connects to the virtual host. A client cannot learn whether one exists that it may not enter.
 func (c *connection) enter(name string) error {
-	if err := c.endpoint.connections.Admit(&c.end); err != nil {
+	if err := c.Admit(); err != nil {
 		return fault.Connection(frame.ConnectionForced, "%v", err)
 	}
-	access, err := c.access.In(name)
-	var host *hub.VirtualHost
+	access, err := c.Access.In(name)
 	if err == nil {
-		err = c.openAccount(access.Account(), 2*endpoint.ParkedBytes+len(c.container)+len(c.properties.Value()))
-	}
-	if err == nil {
-		host, err = c.endpoint.hub.Connect(access)
+		err = c.Enter(access, 2*endpoint.ParkedBytes+len(c.container)+len(c.properties.Value()))
 	}
 	var denied *auth.Denied
 	switch code := errcode.CodeOf(err); {
 	case errors.As(err, &denied), code == errcode.NotFound:
-		c.log(slog.LevelWarn, "login refused", "user", c.access.User(), "error", auth.Reason(err))
-		return fault.Connection(frame.UnauthorizedAccess, "access to vhost '%s' refused for user '%s'", name, c.access.User())
+		c.Log(slog.LevelWarn, "login refused", "user", c.Access.User(), "error", auth.Reason(err))
+		return fault.Connection(frame.UnauthorizedAccess, "access to vhost '%s' refused for user '%s'", name, c.Access.User())
 	case code == errcode.TooMany, code == errcode.TooFast:
 		return fault.Connection(frame.ResourceLimitExceeded, "%v", err)
 	case code == errcode.Unavailable:
@@ -108,7 +103,6 @@ func (c *connection) enter(name string) error {
 	case err != nil:
 		return fault.Connection(frame.InternalError, "%v", err)
 	}
-	c.access, c.host = access, host
 	return nil
 }
 
@@ -122,18 +116,18 @@ const rabbitVersion = "4.2.0"
 func (c *connection) sendOpen() {
 	c.opened = true
 	product, version := config.ProductRabbitMQ, rabbitVersion
-	if c.config.AMQP.Product == config.ProductTurnstone {
-		product, version = config.ProductTurnstone, c.endpoint.version
+	if c.Config.AMQP.Product == config.ProductTurnstone {
+		product, version = config.ProductTurnstone, c.endpoint.Version
 	}
 	var properties frame.Map
 	for _, p := range [...][2]string{
-		{"product", product}, {"version", version}, {"turnstone_version", c.endpoint.version}, {"node", c.endpoint.node},
+		{"product", product}, {"version", version}, {"turnstone_version", c.endpoint.Version}, {"node", c.endpoint.node},
 		{"platform", "Go"}, {"information", "Licensed under the Apache License 2.0"},
 	} {
 		properties = frame.AppendString(frame.AppendSymbol(properties, p[0]), p[1])
 	}
 	c.send(0, &frame.Open{
-		ContainerID: "turnstone-" + c.endpoint.hub.Incarnation(), MaxFrameSize: uint32(c.config.AMQP.FrameMaxBytes),
+		ContainerID: "turnstone-" + c.endpoint.Hub.Incarnation(), MaxFrameSize: uint32(c.Config.AMQP.FrameMaxBytes),
 		ChannelMax: uint16(c.maxChannels() - 1), IdleTimeout: uint32(c.announcedIdle()),
 		OfferedCapabilities: offered, Properties: properties,
 	})

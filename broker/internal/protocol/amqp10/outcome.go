@@ -61,7 +61,7 @@ func (s *session) appendReleased() {
 	if len(s.unrouted) == 0 {
 		return
 	}
-	s.conn.out.Append(func(dst []byte) []byte {
+	s.conn.Out.Append(func(dst []byte) []byte {
 		for _, r := range s.unrouted {
 			dst = s.appendOutcome(dst, r, frame.Released)
 		}
@@ -74,7 +74,7 @@ func (s *session) reject(id uint32, second bool, e *fault.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
-		s.conn.out.Append(func(dst []byte) []byte { return s.appendRejected(dst, id, second, e) })
+		s.conn.Out.Append(func(dst []byte) []byte { return s.appendRejected(dst, id, second, e) })
 	}
 }
 
@@ -129,7 +129,7 @@ func (s *session) confirmHere(c hub.Confirmation) (others []movedOutcome) {
 		write(nil) // remembered deliveries get their outcome all the same
 		return others
 	}
-	s.conn.out.Append(write)
+	s.conn.Out.Append(write)
 	return others
 }
 
@@ -330,7 +330,7 @@ func (s *session) settleBack(p *frame.Disposition) error {
 	reply := *p
 	reply.Role, reply.Settled, reply.Batchable = frame.Sender, true, false
 	var err error
-	s.conn.out.Append(func(dst []byte) []byte {
+	s.conn.Out.Append(func(dst []byte) []byte {
 		dst, err = frame.AppendDisposition(dst, s.channel, &reply, s.conn.maxSent)
 		return dst
 	})
@@ -407,7 +407,7 @@ func (s *session) flushSettled() {
 func (s *session) resumeFull() {
 	s.mu.Lock()
 	var list []*outgoing
-	if s.unsettled.Len() < s.conn.config.Limits.UnackedPerChannel {
+	if s.unsettled.Len() < s.conn.Config.Limits.UnackedPerChannel {
 		list, s.full = s.full, nil
 	}
 	s.mu.Unlock()
@@ -421,6 +421,6 @@ func (s *session) sendOutcome(ids deliveryIDs, state frame.State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
-		s.conn.out.Append(func(dst []byte) []byte { return s.appendOutcome(dst, ids, state) })
+		s.conn.Out.Append(func(dst []byte) []byte { return s.appendOutcome(dst, ids, state) })
 	}
 }

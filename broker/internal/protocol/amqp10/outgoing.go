@@ -118,7 +118,7 @@ func (l *outgoing) appendCredit(a queue.Credit) {
 func (l *outgoing) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	c := l.session.conn
 	defer crash.ContainCallback(c)
-	return l.appendDeliveries(ds) && c.backpressure.Writable(l.hub, c.out)
+	return l.appendDeliveries(ds) && c.backpressure.Writable(l.hub, c.Out)
 }
 
 // appendDeliveries reports whether the session takes more deliveries of the link.
@@ -131,7 +131,7 @@ func (l *outgoing) appendDeliveries(ds []queue.Delivery) bool {
 	}
 	sent := 0
 	if len(s.waiting) == 0 {
-		s.conn.out.Append(func(dst []byte) []byte {
+		s.conn.Out.Append(func(dst []byte) []byte {
 			for ; sent < len(ds) && len(s.waiting) == 0 && !l.gone; sent++ {
 				dst = s.appendDelivery(dst, l, &ds[sent])
 			}
@@ -153,7 +153,7 @@ func (s *session) hasRoom(l *outgoing) bool {
 	case len(s.waiting) > 0:
 		s.paused = append(s.paused, l)
 		return false
-	case s.unsettled.Len() >= s.conn.config.Limits.UnackedPerChannel:
+	case s.unsettled.Len() >= s.conn.Config.Limits.UnackedPerChannel:
 		s.full = append(s.full, l)
 		return false
 	}
@@ -167,7 +167,7 @@ func (s *session) wait(w undelivered) {
 		w.head = append([]byte(nil), w.head...) // it is the scratch
 	}
 	s.waiting = append(s.waiting, w)
-	if err := s.conn.account.TakeUrgent(w.size(), "deliveries that wait for the incoming-window"); err != nil {
+	if err := s.conn.Account().TakeUrgent(w.size(), "deliveries that wait for the incoming-window"); err != nil {
 		s.conn.Stop(err)
 		return
 	}
@@ -190,7 +190,7 @@ func (s *session) sendWaiting() {
 	if len(s.waiting) == 0 || s.writable == 0 || s.closed {
 		return
 	}
-	s.conn.out.Append(func(dst []byte) []byte {
+	s.conn.Out.Append(func(dst []byte) []byte {
 		for len(s.waiting) > 0 {
 			w := &s.waiting[0]
 			done := w.link.gone
@@ -202,7 +202,7 @@ func (s *session) sendWaiting() {
 				break
 			}
 			counted := min(w.size(), s.waitingBytes)
-			s.conn.account.Add(-counted)
+			s.conn.Account().Add(-counted)
 			s.waitingBytes -= counted
 			*w = undelivered{}
 			s.waiting = s.waiting[1:]
@@ -298,7 +298,7 @@ func (s *session) assignID(l *outgoing, d *queue.Delivery) uint64 {
 		tag = uint64(l.count) // the hub has none
 	}
 	l.ids.Add(s.unsettled.Next())
-	return s.unsettled.Add(l, tag, s.conn.endpoint.seconds.Load())
+	return s.unsettled.Add(l, tag, s.conn.endpoint.Seconds())
 }
 
 // appendTooLarge detaches the link: its receiver does not take the message that is its next. The lock is held; the reader

@@ -166,7 +166,7 @@ func (l *incoming) suspendPart(t *linkEnd) {
 	}
 	carried := *d
 	t.Link.carried = &carried
-	c.endpoint.termini.KeepPart(t, terminus.Part{Tag: string(d.tag[:d.tagged]), Body: d.body}, &c.config.Limits)
+	c.endpoint.termini.KeepPart(t, terminus.Part{Tag: string(d.tag[:d.tagged]), Body: d.body}, &c.Config.Limits)
 }
 
 // handleDuplicate handles a complete delivery that the broker knows and does not publish again.

@@ -112,13 +112,13 @@ func (l *outgoing) reuseConsumer(name string, o hub.ConsumerOptions) (took bool,
 // identify determines the identity of the link's queue.
 func (l *outgoing) identify(name string) {
 	c := l.session.conn
-	q, err := c.host.Queue(name, c.origin)
+	q, err := c.Host.Queue(name, c.Origin)
 	if l.identity == nil || err != nil || !q.Durable() && !l.terminus.IsMovable() {
 		l.identity, l.exact = nil, false
 		return
 	}
 	h := fnv.New64a()
-	h.Write([]byte(c.endpoint.hub.Incarnation()))
+	h.Write([]byte(c.endpoint.Hub.Incarnation()))
 	h.Write(binary.BigEndian.AppendUint64(nil, q.Identity()))
 	l.identity = binary.BigEndian.AppendUint64(nil, h.Sum64())
 }

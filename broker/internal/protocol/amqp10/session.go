@@ -43,7 +43,7 @@ type session struct {
 	touched      bool                        // in conn.touched
 	active       bool                        // it was, since the last shrink
 	ending       bool                        // end was sent: everything but the peer's is ignored
-	sends        bool                        // counted in conn.publishers
+	sends        bool                        // counted in conn.Publishers
 
 	// Shared with the hub's callbacks.
 	mu            sync.Mutex
@@ -90,7 +90,7 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 	if err := p.Decode(f.Body, c.limits()); err != nil {
 		return err
 	}
-	if err := c.account.Take(sessionBytes, "a session"); err != nil {
+	if err := c.Account().Take(sessionBytes, "a session"); err != nil {
 		return exhausted(err)
 	}
 	s := &session{
@@ -102,8 +102,8 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 	c.sessionsMu.Lock()
 	c.sessions.Set(f.Channel, s)
 	c.sessionsMu.Unlock()
-	c.sessionCount.Add(1)
-	c.endpoint.hub.Stats().Churn.ChannelsOpened.Add(1)
+	c.Channels.Add(1)
+	c.endpoint.Hub.Stats().Churn.ChannelsOpened.Add(1)
 	c.send(f.Channel, &frame.Begin{
 		RemoteChannel: frame.Some(f.Channel), NextOutgoingID: firstID, IncomingWindow: incomingWindow, OutgoingWindow: outgoingWindow,
 		HandleMax: s.maxHandles() - 1,
@@ -113,7 +113,7 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 
 // maxHandles returns how many links a session may have.
 func (s *session) maxHandles() uint32 {
-	return uint32(min(s.conn.config.Limits.ConsumersPerChannel, math.MaxInt32))
+	return uint32(min(s.conn.Config.Limits.ConsumersPerChannel, math.MaxInt32))
 }
 
 // handle handles a frame of the session. An error that it returns ends the connection.
@@ -149,7 +149,7 @@ func (s *session) dispatch(d frame.Descriptor, f *frame.Frame) error {
 		return s.handleFlow(f)
 	}
 	s.conn.flush() // so that earlier frames take effect first
-	defer s.conn.in.Yield()
+	defer s.conn.In.Yield()
 	defer s.countConsumers()
 	switch d {
 	case frame.CodeAttach:
@@ -172,7 +172,7 @@ func (s *session) send(p frame.Performative) bool { return s.conn.send(s.channel
 // fail ends the session for a reason. 2 §2.5.4
 func (s *session) fail(e *fault.Error) {
 	s.conn.endpoint.stats.SessionErrors.Add(1)
-	s.conn.log(slog.LevelDebug, "session ended", "channel", s.channel, "error", e)
+	s.conn.Log(slog.LevelDebug, "session ended", "channel", s.channel, "error", e)
 	s.conn.flush()
 	s.ending = true
 	s.end()
@@ -183,12 +183,12 @@ func (s *session) remove() {
 	s.conn.sessionsMu.Lock()
 	s.conn.sessions.Delete(s.channel)
 	s.conn.sessionsMu.Unlock()
-	s.conn.sessionCount.Add(-1)
-	s.conn.account.Add(-sessionBytes)
+	s.conn.Channels.Add(-1)
+	s.conn.Account().Add(-sessionBytes)
 	if s.sends {
-		s.conn.publishers.Add(-1)
+		s.conn.Publishers.Add(-1)
 	}
-	s.conn.endpoint.hub.Stats().Churn.ChannelsClosed.Add(1)
+	s.conn.endpoint.Hub.Stats().Churn.ChannelsClosed.Add(1)
 }
 
 // end ends the links, which returns their deliveries to the queues. Nothing of the session but its end is sent afterwards.
@@ -197,7 +197,7 @@ func (s *session) end() {
 	s.mu.Lock()
 	again := s.closed
 	s.closed = true
-	s.conn.account.Add(-s.waitingBytes)
+	s.conn.Account().Add(-s.waitingBytes)
 	s.waiting, s.waitingBytes = nil, 0
 	s.awaits = slices.DeleteFunc(s.awaits, func(a pendingOutcome) bool { return a.entry == nil })
 	s.mu.Unlock()
@@ -210,7 +210,7 @@ func (s *session) end() {
 	for _, l := range s.outgoing.All() {
 		crash.Each(s.conn, func() { l.leave(terminus.SessionEnded) })
 	}
-	s.conn.account.Add(-handleBytes * int64(s.incoming.Len()+s.outgoing.Len()))
+	s.conn.Account().Add(-handleBytes * int64(s.incoming.Len()+s.outgoing.Len()))
 	if s.publisher != nil {
 		s.publisher.Close()
 	}
@@ -331,7 +331,7 @@ func (s *session) appendFlow(p *frame.Flow) {
 	}
 	p.NextIncomingID, p.IncomingWindow = frame.Some(s.announced.next), s.announced.left
 	p.NextOutgoingID, p.OutgoingWindow = s.nextID, outgoingWindow
-	s.conn.out.Append(func(dst []byte) []byte {
+	s.conn.Out.Append(func(dst []byte) []byte {
 		dst, _ = frame.AppendFlow(dst, s.channel, p, s.conn.maxSent) // it fits into the smallest frame
 		return dst
 	})

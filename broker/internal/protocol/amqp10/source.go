@@ -121,7 +121,7 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 	case address.Management:
 		return source, l.consumeAnswers()
 	case address.Queue:
-		if err := c.access.Read(n.Queue); err != nil { // before the result reveals whether the queue exists
+		if err := c.Access.Read(n.Queue); err != nil { // before the result reveals whether the queue exists
 			return nil, err
 		}
 		if err := c.nodes().EnsureQueue(n); err != nil {
@@ -130,7 +130,7 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 		if err := l.joinNode(n.Queue); err != nil {
 			return nil, err
 		}
-		l.filters.Restrict(source, n.Kind, true, c.origin)
+		l.filters.Restrict(source, n.Kind, true, c.Origin)
 		if err := l.setLifetime(wanted, source, l.ownership(n.Queue)); err != nil {
 			return nil, err
 		}
@@ -149,7 +149,7 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 	if err := l.setLifetime(wanted, source, nodeSubscription); err != nil {
 		return nil, err
 	}
-	l.filters.Restrict(source, n.Kind, l.terminus.Lasts(), c.origin)
+	l.filters.Restrict(source, n.Kind, l.terminus.Lasts(), c.Origin)
 	if !l.terminus.Lasts() {
 		return source, l.subscribe(n, a)
 	}
@@ -192,7 +192,7 @@ func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err er
 	if took, err := l.reuseConsumer(name, o); took || err != nil {
 		return err
 	}
-	l.hub, err = l.session.conn.host.Consume(l.session.conn.access, name, o)
+	l.hub, err = l.session.conn.Host.Consume(l.session.conn.Access, name, o)
 	l.terminus.Release() // of another source: not before, since it may be the last consumer of its queue
 	var e *errcode.Error
 	if errors.As(err, &e) && e.Code == errcode.Refused { // in exclusive use
@@ -203,7 +203,7 @@ func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err er
 
 func (l *outgoing) options() hub.ConsumerOptions {
 	c := l.session.conn
-	return hub.ConsumerOptions{Tag: l.name, Sink: l, NoAck: l.settled, Credited: true, Limit: c.config.Limits.UnackedPerChannel, Origin: c.origin}
+	return hub.ConsumerOptions{Tag: l.name, Sink: l, NoAck: l.settled, Credited: true, Limit: c.Config.Limits.UnackedPerChannel, Origin: c.Origin}
 }
 
 // recover attaches a link without a source to the one that its name has, or else to the durable subscription of its name, as

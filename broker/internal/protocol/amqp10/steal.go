@@ -32,7 +32,7 @@ func (c *connection) own(name terminus.Name) (*linkEnd, error) {
 		t, other := c.endpoint.termini.Own(name, c)
 		switch {
 		case other != nil:
-			c.log(slog.LevelDebug, "link is stolen", "link", name.Link, "from", other.conn.RemoteAddr().String())
+			c.Log(slog.LevelDebug, "link is stolen", "link", name.Link, "from", other.Address())
 			if err := c.steal(name, other); err != nil {
 				return nil, err
 			}
@@ -70,7 +70,7 @@ func (c *connection) steal(name terminus.Name, other *connection) error {
 	end, slow := time.NewTimer(stealGiveUpTimeout), time.NewTimer(stealTimeout)
 	defer end.Stop()
 	defer slow.Stop()
-	asked, stopping := c.tasks.Ready(), c.end.Done()
+	asked, stopping := c.tasks.Ready(), c.End.Done()
 	for {
 		select {
 		case <-done:
@@ -95,7 +95,7 @@ func (c *connection) handOver(name terminus.Name) {
 	}
 	t.Link.dropDeliveries()
 	t.Link = detachedLink{}
-	c.endpoint.termini.Suspend(t, terminus.Stolen, c.endpoint.now(), &c.config.Limits, true)
+	c.endpoint.termini.Suspend(t, terminus.Stolen, c.endpoint.now(), &c.Config.Limits, true)
 }
 
 // detachStolen ends the link of a terminus of this connection; it returns false if the terminus is gone with it.

@@ -11,7 +11,7 @@ import (
 // subscriber returns the link as package subscription needs it.
 func (l *outgoing) subscriber() address.Subscriber {
 	c := l.session.conn
-	return address.Subscriber{Resolver: c.nodes(), Authority: c.endpoint.hub.Authority(), Container: c.container, Link: l.name}
+	return address.Subscriber{Resolver: c.nodes(), Authority: c.endpoint.Hub.Authority(), Container: c.container, Link: l.name}
 }
 
 // subscribe gives the link a queue of its own that is bound to an exchange, and is deleted with the link.
@@ -36,7 +36,7 @@ func (l *outgoing) subscribeDurably(n address.Node, a *frame.Attach, source *fra
 // subscribeShared joins the queue of a shared subscription.
 func (l *outgoing) subscribeShared(n address.Node, a *frame.Attach, source *frame.Source) error {
 	lasts := a.Source.Durable != frame.DurabilityNone || a.Source.ExpiryPolicy == frame.ExpireNever
-	l.filters.Restrict(source, n.Kind, lasts, l.session.conn.origin)
+	l.filters.Restrict(source, n.Kind, lasts, l.session.conn.Origin)
 	if err := l.holdNothing(source); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (l *outgoing) leaveShared(closed bool) {
 		return
 	}
 	if err := l.subscriber().LeaveShared(l.shared); err != nil {
-		l.session.conn.log(slog.LevelDebug, "cannot delete queue of shared subscription", "queue", l.shared, "error", err)
+		l.session.conn.Log(slog.LevelDebug, "cannot delete queue of shared subscription", "queue", l.shared, "error", err)
 	}
 }
 

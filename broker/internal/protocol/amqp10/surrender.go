@@ -16,7 +16,7 @@ func (e *Endpoint) serveDemands() {
 	var again <-chan time.Time // nil while no connection was asked
 	for {
 		select {
-		case <-e.connections.Stopping():
+		case <-e.Stopping():
 			return
 		case <-e.termini.Demanded():
 		case <-again:
@@ -24,7 +24,7 @@ func (e *Endpoint) serveDemands() {
 		again = nil
 		for _, d := range e.termini.Demands() {
 			if d.Owner == nil {
-				e.connections.Go(func() { e.surrender(d.Terminus) }) // ends when the hub has answered
+				e.Go(func() { e.surrender(d.Terminus) }) // ends when the hub has answered
 				continue
 			}
 			if d.Owner.demand(d); again == nil {
@@ -57,10 +57,10 @@ func (e *Endpoint) surrender(t *linkEnd) {
 	if leaveNode == nil {
 		return
 	}
-	e.connections.Go(func() { // ends when the hub has answered
+	e.Go(func() { // ends when the hub has answered
 		select {
 		case <-time.After(stealGiveUpTimeout):
-		case <-e.connections.Stopping():
+		case <-e.Stopping():
 		}
 		leaveNode()
 	})

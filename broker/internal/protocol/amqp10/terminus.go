@@ -32,19 +32,19 @@ func (d *detachedLink) dropDeliveries() {
 
 // client returns the connection as package terminus needs it.
 func (c *connection) client() terminus.Client {
-	return terminus.Client{Host: c.host, Access: c.access, Origin: c.origin, Limits: &c.config.Limits}
+	return terminus.Client{Host: c.Host, Access: c.Access, Origin: c.Origin, Limits: &c.Config.Limits}
 }
 
 // expire ends the termini whose time is up.
-func (e *Endpoint) expire(now int64) {
-	gone, back, owners := e.termini.Expire(now)
+func (e *Endpoint) expire() {
+	gone, back, owners := e.termini.Expire(e.now())
 	for c := range owners {
 		c.runOnReader(c.expire)
 	}
 	if len(gone)+len(back) == 0 {
 		return
 	}
-	e.connections.Go(func() { // ends when the hub has answered
+	e.Go(func() { // ends when the hub has answered
 		for i := range back {
 			back[i].Release()
 		}
@@ -81,7 +81,7 @@ func (l *outgoing) holding(how terminus.Cause) terminus.Holding {
 	if o == queue.Accept {
 		o = queue.Release
 	}
-	cause := l.session.conn.end.Cause()
+	cause := l.session.conn.End.Cause()
 	failed := how.Fails() && !errors.Is(cause, endpoint.ErrShutdown) && !errors.Is(cause, hub.ErrClaimLost)
 	if o == queue.Release && failed {
 		o = queue.Requeue
@@ -107,13 +107,13 @@ func (c *connection) leaveTerminus(t *linkEnd, how terminus.Cause) {
 		c.endpoint.termini.Remove(t)
 		t.Forget()
 	case how == terminus.ConnectionEnded:
-		c.endpoint.termini.Suspend(t, how, c.endpoint.now(), &c.config.Limits, true)
+		c.endpoint.termini.Suspend(t, how, c.endpoint.now(), &c.Config.Limits, true)
 	default:
 		if c.suspended == nil {
 			c.suspended = make(map[*linkEnd]struct{})
 		}
 		c.suspended[t] = struct{}{}
-		c.endpoint.termini.Suspend(t, how, c.endpoint.now(), &c.config.Limits, false)
+		c.endpoint.termini.Suspend(t, how, c.endpoint.now(), &c.Config.Limits, false)
 	}
 }
 
@@ -131,4 +131,4 @@ func (c *connection) endSuspended(how terminus.Cause, s *session) {
 }
 
 // now returns the second of the endpoint.
-func (e *Endpoint) now() int64 { return int64(e.seconds.Load()) + 1 }
+func (e *Endpoint) now() int64 { return int64(e.Seconds()) + 1 }

@@ -18,7 +18,7 @@ func (s *session) overdue(now uint32) (l *outgoing, ms int64) {
 		if l.gone {
 			return 0
 		}
-		return unacked.Timeout(l.hub, &s.conn.config.Limits)
+		return unacked.Timeout(l.hub, &s.conn.Config.Limits)
 	})
 }
 
@@ -32,17 +32,25 @@ func (c *connection) isOverdue(now uint32) bool {
 			return true
 		}
 	}
-	return c.transactions.overdue(now, c.config.Limits.ConsumerTimeoutMillis)
+	return c.transactions.overdue(now, c.Config.Limits.ConsumerTimeoutMillis)
 }
 
 // endOverdue rolls back the transactions and detaches the links whose time is up; the reader calls it when it was woken for that.
 func (c *connection) endOverdue() {
-	now := c.endpoint.seconds.Load()
-	c.transactions.expire(now, c.config.Limits.ConsumerTimeoutMillis)
+	now := c.endpoint.Seconds()
+	c.transactions.expire(now, c.Config.Limits.ConsumerTimeoutMillis)
 	for _, s := range c.sessions.All() {
 		s.limitAcquired()
 		for l, ms := s.overdue(now); l != nil; l, ms = s.overdue(now) {
 			l.fail(fault.Link(frame.DetachForced, "a delivery was not settled within %d ms, the consumer timeout of its queue", ms))
 		}
+	}
+}
+
+// Tick looks for deliveries and transactions whose time is up.
+func (c *connection) Tick(bool) {
+	if now := c.endpoint.Seconds(); now%unacked.CheckInterval == 0 && c.isOverdue(now) {
+		c.overdue.Store(true)
+		c.Notify()
 	}
 }

@@ -80,7 +80,7 @@ func (ts *transactions) remove(t *transaction) {
 	t.removeAcquisitions()
 	delete(ts.byID, t.id)
 	t.owner.session.declared--
-	t.owner.session.conn.account.Add(-transactionBytes)
+	t.owner.session.conn.Account().Add(-transactionBytes)
 	if len(ts.byID) == 0 {
 		ts.oldest.Store(0)
 	}
@@ -117,14 +117,14 @@ func (t *transaction) grow(n int64) {
 	s := t.owner.session
 	t.held += n
 	s.held += n
-	if limit := s.conn.config.Limits.MessageBytes; s.held > limit {
+	if limit := s.conn.Config.Limits.MessageBytes; s.held > limit {
 		t.fail(rollbackError("the transactions of the session hold more than %d bytes: commit more often, or raise limits.messageBytes", limit))
 	}
 }
 
 // countOutcomes counts the memory of outcomes, and rolls the transaction back when there is none.
 func (t *transaction) countOutcomes(n int64) {
-	if err := t.owner.session.conn.account.Take(n, "a transaction"); err != nil {
+	if err := t.owner.session.conn.Account().Take(n, "a transaction"); err != nil {
 		t.fail(rollbackError("%v", err))
 		return
 	}
@@ -144,7 +144,7 @@ func (t *transaction) release() {
 	if t.publisher != nil {
 		t.publisher.Close()
 	}
-	t.owner.session.conn.account.Add(-t.outcomes)
+	t.owner.session.conn.Account().Add(-t.outcomes)
 	t.publisher, t.retired, t.posted, t.held, t.outcomes = nil, nil, 0, 0, 0
 }
 

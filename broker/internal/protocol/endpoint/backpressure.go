@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 )
 
-// Signal wakes one waiter. If no goroutine waits, the signal is kept for the next one, from the first call of Channel on.
+// A Signal wakes one waiter. If no goroutine waits, the signal is kept for the next waiter, from the first call of Channel on.
 type Signal struct{ made atomic.Pointer[chan struct{}] }
 
 // Channel returns the channel that Raise signals. The one goroutine that waits must call it before it checks its condition.
@@ -31,21 +31,17 @@ func (s *Signal) Raise() {
 	}
 }
 
-// Backpressure is the room in a connection's outbox: the reader and the consumers pause while there is none. The zero value
-// is of a connection without paused consumers.
+// Backpressure has the consumers of a connection that are paused because its outbox is full. The zero value has none.
 type Backpressure struct {
-	freed Signal
-
 	mu   sync.Mutex
 	held []Resumer // guarded by mu
 }
 
-// Resumer is a paused consumer.
+// A Resumer is a paused consumer.
 type Resumer interface{ Resume() }
 
-// Freed resumes the consumers. The outbox's writer calls it when there is room again.
+// Freed resumes the consumers. Handler.HandleWritable calls it.
 func (r *Backpressure) Freed() {
-	r.freed.Raise()
 	r.mu.Lock()
 	held := r.held
 	r.held = nil
@@ -67,24 +63,5 @@ func (r *Backpressure) Writable(c Resumer, out *outbox.Outbox) bool {
 		return true
 	}
 	r.held = append(r.held, c)
-	return false
-}
-
-// Wait blocks the reader while the outbox is full, or until the connection must end: a peer that does not read its answers
-// is not read either. It returns true if asked, which may be nil, came first.
-func (r *Backpressure) Wait(out *outbox.Outbox, end *Ending, asked <-chan struct{}) bool {
-	if !out.Full() {
-		return false
-	}
-	freed, done := r.freed.Channel(), end.Done()
-	for out.Full() {
-		select {
-		case <-freed:
-		case <-asked:
-			return true
-		case <-done:
-			return false
-		}
-	}
 	return false
 }

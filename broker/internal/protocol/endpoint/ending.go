@@ -63,23 +63,17 @@ func (e *Ending) Done() <-chan struct{} {
 	return e.done
 }
 
-// Interrupt wakes the reader of a connection from a read; writes continue.
-func Interrupt(conn net.Conn) {
+// interrupt wakes the reader of a connection from a read; writes continue.
+func interrupt(conn net.Conn) {
 	if err := conn.SetReadDeadline(time.Unix(1, 0)); err != nil {
 		conn.Close() //nolint:errcheck // it is closed already, or cannot be woken otherwise
 	}
 }
 
-// Interrupted reports whether a read ended because of Interrupt, or of another deadline.
-func Interrupted(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
+// interrupted reports whether a read ended because of interrupt, or of another deadline.
+func interrupted(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 
-// ResumeReads takes off the read deadline, or undoes Interrupt, unless the connection must end.
-func ResumeReads(conn net.Conn, end *Ending) error {
-	if err := conn.SetReadDeadline(time.Time{}); err != nil {
-		return err
-	}
-	if end.Begun() {
-		Interrupt(conn) // the end may have begun before the deadline was taken off
-	}
-	return nil
+// Dismissed reports whether a cause is the broker's decision to end a connection, and no fault of the connection.
+func Dismissed(cause error) bool {
+	return errors.Is(cause, ErrShutdown) || errors.Is(cause, ErrRevoked) || errors.Is(cause, ErrForced)
 }

@@ -2,27 +2,27 @@ package endpoint
 
 import "time"
 
-// Heartbeat tracks the traffic of one connection for a caller that checks it at equal intervals. Times are in intervals.
-type Heartbeat struct {
-	written uint64 // bytes that had been written at the last check
-	silent  int64  // intervals without a byte from the peer
-	idle    int64  // intervals without a byte to the peer
+// A heartbeat tracks the traffic of one connection for a caller that checks it at equal intervals. Times are in intervals.
+type heartbeat struct {
+	written uint32 // bytes that had been written at the last check
+	silent  int32  // intervals without a byte from the peer
+	idle    int32  // intervals without a byte to the peer
 }
 
-// Silence returns for how many intervals nothing has come from the peer; heard reports whether something came in the last
-// one.
-func (p *Heartbeat) Silence(heard bool) int64 {
+// silence returns for how many intervals nothing has come from the peer; heard reports whether something came in the last
+// interval.
+func (p *heartbeat) silence(heard bool) int32 {
 	if p.silent++; heard {
 		p.silent = 0
 	}
 	return p.silent
 }
 
-// Due reports whether to send a heartbeat because nothing was written for after intervals. Written is the total of bytes
+// due reports whether to send a heartbeat because nothing was written for after intervals. Written is the total of bytes
 // written to the peer.
-func (p *Heartbeat) Due(written uint64, after int64) bool {
-	if written != p.written {
-		p.written, p.idle = written, 0
+func (p *heartbeat) due(written uint64, after int32) bool {
+	if uint32(written) != p.written {
+		p.written, p.idle = uint32(written), 0
 		return false
 	}
 	if p.idle++; p.idle < after {
@@ -32,20 +32,43 @@ func (p *Heartbeat) Due(written uint64, after int64) bool {
 	return true
 }
 
-// EverySecond calls onTick once a second until Stopping is closed, with the count of calls, and with whether the generation is another
-// one than at the call before.
-func (s *Connections[C]) EverySecond(generation func() uint64, onTick func(second uint32, changed bool)) {
+// Heard records that the peer is alive. Protocols differ in whether a part of a frame proves that, so the handler calls it.
+func (c *Conn) Heard() { c.heard.Store(true) }
+
+// Seconds returns the age of the endpoint as of its last tick. It is cheaper than a clock.
+func (e *Endpoint) Seconds() uint32 { return e.seconds.Load() }
+
+// tick checks the live connections once a second, so that none needs a timer. Generation is the authority's at the start.
+func (e *Endpoint) tick(generation uint64) {
+	defer e.closePoller()
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	before := generation()
-	for second := uint32(1); ; second++ {
+	for {
 		select {
-		case <-s.Stopping():
+		case <-e.stopping:
 			return
 		case <-t.C:
 		}
-		now := generation()
-		onTick(second, now != before)
-		before = now
+		e.seconds.Add(1)
+		before := generation
+		generation = e.Hub.Authority().Generation()
+		e.wire.OnTick()
+		e.eachLive(func(c *Conn) { c.tick(generation != before) })
 	}
+}
+
+// tick ends the connection of a user who may no longer connect, or of a silent peer, and sends a heartbeat if one is due. Time in which
+// the broker does not read is not the peer's silence.
+func (c *Conn) tick(revised bool) {
+	if revised && c.Access.Revoked() {
+		c.Stop(ErrRevoked)
+	}
+	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read
+	switch {
+	case c.silenceTimeout > 0 && (heard || c.reading.Load()) && c.traffic.silence(heard) >= c.silenceTimeout:
+		c.Stop(c.endpoint.wire.ErrSilent)
+	case c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
+		c.Out.Write(c.endpoint.wire.Heartbeat)
+	}
+	c.handler.Tick(revised)
 }

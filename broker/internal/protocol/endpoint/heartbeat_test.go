@@ -1,25 +1,27 @@
-package endpoint_test
+package endpoint
 
 import (
+	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // TestHeartbeat: silence counts from the last byte that came, and heartbeats are due when nothing was written for so long.
 func TestHeartbeat(t *testing.T) {
-	var p endpoint.Heartbeat
+	var p heartbeat
 	for i, heard := range []bool{false, false, true, false, false, false} {
-		if got, want := p.Silence(heard), []int64{1, 2, 0, 1, 2, 3}[i]; got != want {
+		if got, want := p.silence(heard), []int32{1, 2, 0, 1, 2, 3}[i]; got != want {
 			t.Errorf("look %d: silent for %d, want %d", i, got, want)
 		}
 	}
 	var due []int
 	for i, written := range []uint64{0, 0, 5, 5, 5, 6, 6, 6, 6} {
-		if p.Due(written, 2) {
+		if p.due(written, 2) {
 			due = append(due, i)
 		}
 	}
@@ -28,30 +30,38 @@ func TestHeartbeat(t *testing.T) {
 	}
 }
 
-// TestEverySecond: each call learns whether the generation has changed since the one before, and the last one is before Shutdown.
-func TestEverySecond(t *testing.T) {
+// TestTick: each tick learns whether the users have changed since the tick before, and the last tick is before Shutdown.
+func TestTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := endpoint.New[*peer]()
-		generation := uint64(7)
-		var changes []uint32
-		seconds := uint32(0)
-		s.Go(func() { // ends with Shutdown
-			s.EverySecond(func() uint64 { return generation }, func(second uint32, changed bool) {
-				if seconds = second; changed {
-					changes = append(changes, second)
-				}
-				if second == 3 {
-					generation++ // reported at the next call
-				}
-			})
-		})
-		time.Sleep(5*time.Second + time.Millisecond)
-		if err := s.Shutdown(t.Context(), nil); err != nil {
+		e := start(t)
+		p := connect(e, "open")
+		time.Sleep(3*time.Second + time.Millisecond)
+		user, err := object.New(object.KindUser, "", "new", object.UserSpec{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := e.Hub.Apply(t.Context(), "", []object.Change{{Object: user}}, hub.ApplyOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		if err := e.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		if seconds != 5 || !slices.Equal(changes, []uint32{4}) {
-			t.Errorf("%d calls, changes in %v", seconds, changes)
+		if e.Seconds() != 5 || !slices.Equal(p.revised, []uint32{4}) {
+			t.Errorf("%d ticks, changes in %v", e.Seconds(), p.revised)
+		}
+	})
+}
+
+// TestSilence: a peer gets heartbeats, and is gone when it has been silent for its whole timeout.
+func TestSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := connect(start(t), "beat")
+		began := time.Now()
+		got, err := io.ReadAll(p.client)
+		if took := time.Since(began); string(got) != "♥♥" || err != nil || p.cause != errSilent || took != 6*time.Second {
+			t.Errorf("got %q, %v; ended by %v after %v", got, err, p.cause, took)
 		}
 	})
 }

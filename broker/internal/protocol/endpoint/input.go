@@ -1,54 +1,50 @@
 package endpoint
 
-import (
-	"net"
-	"syscall"
-)
+// Between frames an open connection has no buffer: it waits until there is something to read before it borrows one. A peer that has
+// not logged in, and a connection that cannot wait without a buffer, such as TLS, have a small buffer until a read fills it.
 
-// Input is the read side of a connection whose protocol has frames. While it has no unhandled bytes it has no buffer: it
-// borrows one when the socket has something to read, where the connection reports that. It belongs to the reader.
-type Input struct {
-	Buffer
-	size func(src []byte) int // of the frame that src begins with, as far as src has it
-}
-
-// NewInput returns the read side of a connection. Size returns how many bytes the frame has that src begins with, as far as
-// src has it.
-func NewInput(conn net.Conn, size func(src []byte) int) Input {
-	return Input{Buffer: NewBuffer(conn), size: size}
-}
-
-// IdleSocket returns the socket of a connection that can wait without a buffer, and that has none now; nil for any other.
-func (in *Input) IdleSocket() syscall.RawConn {
-	if in.start < in.end || !in.CanWait() {
-		return nil
-	}
-	in.Release()
-	return in.raw
-}
-
-// Fill reads once, one byte at least. Slices that alias the buffer are invalid afterwards.
-func (in *Input) Fill() error {
-	if err := in.makeRoom(); err != nil {
+// Fill reads once, one byte at least. Slices that alias the buffer are invalid afterwards. The Conn calls Fill before each
+// HandleInput; a handler may call it to read a login step by step.
+func (c *Conn) Fill() error {
+	if err := c.makeRoom(); err != nil {
 		return err
 	}
-	return in.Receive()
+	if c.Pacer != nil && c.In.canWait() {
+		return c.Pacer.receive(&c.In)
+	}
+	return c.In.receive()
 }
 
-// makeRoom moves the rest of a frame to the front. A frame larger than the buffer gets one of its own, or an error if the budget
-// has no room for that.
-func (in *Input) makeRoom() error {
-	left := in.end - in.start
-	if left == 0 {
-		in.Release()
-		return nil
+// makeRoom prepares the buffer for a read. A frame that is larger than the buffer gets its own memory, or an error if the budget has
+// no room for that.
+func (c *Conn) makeRoom() error {
+	in := &c.In
+	left, small := in.end-in.start, len(in.buf) == smallBuffer
+	if left > 0 {
+		if c.opened && small && in.end == smallBuffer { // the peer is busy
+			in.borrow()
+		}
+		if left < len(in.buf) {
+			in.compact()
+			return nil
+		}
+		var end *Ending
+		if c.opened && c.endpoint.wire.AwaitsMemory {
+			end = &c.End
+		}
+		return in.grow(max(c.endpoint.wire.FrameSize(in.Unread()), left+1), end)
 	}
-	if len(in.buf) == SmallBuffer { // memory was short
-		in.Borrow()
+	switch {
+	case c.opened && in.canWait():
+		in.release()
+	case c.opened && in.n >= smallBuffer: // the peer is busy
+		in.release()
+		in.borrow()
+	case small:
+		in.compact()
+	default:
+		in.release()
+		in.shrink()
 	}
-	if left == len(in.buf) {
-		return in.Grow(max(in.size(in.Unread()), left+1), nil)
-	}
-	in.Compact()
 	return nil
 }

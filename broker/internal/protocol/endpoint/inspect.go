@@ -1,13 +1,13 @@
 package endpoint
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
-	"net"
+	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 )
 
 // An Inspectable is an authenticated connection as package management sees it. Any goroutine may call its methods, also
@@ -31,32 +31,57 @@ type Summary struct {
 	Received, Sent    uint64 // bytes
 }
 
-// AppendLive appends the authenticated connections of a protocol, in any order.
-func AppendLive[C interface {
-	Connection
-	Inspectable
-}](dst []Inspectable, s *Connections[C]) []Inspectable {
-	s.Each(func(c C) {
-		if c.Live() {
-			dst = append(dst, c)
-		}
-	})
-	return dst
+// Summary implements Inspectable.
+func (c *Conn) Summary() Summary {
+	return Summary{
+		ID: c.Origin, VirtualHost: c.Host.Name(), User: c.Access.User(), Channels: int(c.Channels.Load()),
+		Publishers: int(c.Publishers.Load()), Received: c.In.read.Load(), Sent: c.Out.BytesWritten(),
+	}
 }
 
-// Describe returns the fields that connections of all protocols have.
-func Describe(state client.ConnectionState, conn net.Conn, in *Buffer, out *outbox.Outbox, b *counters.Blockage) client.Connection {
-	d := client.Connection{
-		ConnectionState: state, Local: addressOf(conn.LocalAddr()), Blocked: blockedBy[b.Limit()],
-		ReceivedBytes: in.BytesRead(), SentBytes: out.BytesWritten(),
+// State describes a connection that has been live.
+func (c *Conn) State() client.ConnectionState {
+	protocol, clientID := c.handler.Identity()
+	return client.ConnectionState{
+		ID: c.Origin, Protocol: protocol, VirtualHost: c.Host.Name(), User: c.Access.User(), ClientID: clientID, Peer: c.Address(),
+		TLS: TLSState(c.In.conn) != nil, Since: c.Since(), Channels: int(c.Channels.Load()),
 	}
-	if d.Blocked == "" && out.Full() {
+}
+
+// Describe returns the fields that connections of all protocols have. A handler's own Describe adds the rest.
+func (c *Conn) Describe() client.Connection {
+	d := client.Connection{
+		ConnectionState: c.State(), Local: addressOf(c.In.conn.LocalAddr()), Blocked: blockedBy[c.Blockage.Limit()],
+		ReceivedBytes: c.In.read.Load(), SentBytes: c.Out.BytesWritten(),
+	}
+	if d.Blocked == "" && c.Out.Full() {
 		d.Blocked = client.BlockedByBackpressure
 	}
-	if s := TLSState(conn); s != nil {
+	if s := TLSState(c.In.conn); s != nil {
 		d.TLSVersion, d.TLSCipher = tls.VersionName(s.Version), tls.CipherSuiteName(s.CipherSuite)
 	}
 	return d
+}
+
+// ListChannels returns nothing. The handler of a protocol with channels has its own.
+func (c *Conn) ListChannels() []client.Channel { return nil }
+
+// Address returns the client's address with its port.
+func (c *Conn) Address() string { return addressOf(c.In.conn.RemoteAddr()) }
+
+// LogValue names the connection in the log, by its client and its listener.
+func (c *Conn) LogValue() slog.Value {
+	attrs := []slog.Attr{slog.String("client", c.Address()), slog.String("listener", addressOf(c.In.conn.LocalAddr()))}
+	if c.Live() {
+		s := c.State()
+		attrs = append(attrs, slog.String("protocol", s.Protocol), slog.String("vhost", s.VirtualHost), slog.String("user", s.User), slog.String("clientID", s.ClientID))
+	}
+	return slog.GroupValue(attrs...)
+}
+
+// Log writes a line about the connection.
+func (c *Conn) Log(level slog.Level, msg string, args ...any) {
+	c.endpoint.Logger.Log(context.Background(), level, msg, append([]any{"protocol", c.endpoint.wire.Name, "peer", c.Address()}, args...)...)
 }
 
 var blockedBy = map[counters.Limit]client.Blocked{

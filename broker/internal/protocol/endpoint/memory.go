@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 )
 
 // Estimates of the memory that a connection takes without its large buffers, in bytes.
@@ -24,27 +23,29 @@ const MaxRouted = 1 << 14
 // reserveTimeout is how long a reader waits for the memory of a large message.
 const reserveTimeout = 30 * time.Second
 
-// OpenAccount returns the account of a connection, in which its buffers are counted from now on. A connection has one of
-// budget.Unauthenticated first, and one of its user after the login. Size is ParkedBytes or ReaderBytes, plus what the connection
-// keeps of its handshake. After an error the connection still has its former account.
-func OpenAccount(b *budget.Budget, owner string, size int, in *Buffer, out *outbox.Outbox) (*budget.Account, error) {
+// Account returns the account in which the connection's memory is counted.
+func (c *Conn) Account() *budget.Account { return c.In.account }
+
+// openAccount counts the connection and its buffers for an owner from now on: budget.Unauthenticated first, and its user after the
+// login. After an error the connection still has its former account.
+func (c *Conn) openAccount(owner string, size int) error {
 	var a *budget.Account
-	if owner == budget.Unauthenticated {
-		a = b.OpenArrival(in.conn.RemoteAddr())
+	if b := c.endpoint.Hub.Budget(); owner == budget.Unauthenticated {
+		a = b.OpenArrival(c.In.conn.RemoteAddr())
 	} else {
 		a = b.Open(budget.Connections, owner)
 	}
 	if err := a.Take(int64(size), "a connection"); err != nil {
 		a.Close()
-		return nil, err
+		return err
 	}
-	if a.Add(int64(in.counted)); !in.CanWait() {
+	if a.Add(int64(c.In.counted)); !c.In.canWait() {
 		a.Add(WrappedBytes)
 	}
-	out.SetAccount(a)
-	in.account.Close()
-	in.account = a
-	return a, nil
+	c.Out.SetAccount(a)
+	c.In.account.Close()
+	c.In.account = a
+	return nil
 }
 
 // Reserve takes the memory for a message of which the size is announced. A connection that holds little waits for it, as its publishers

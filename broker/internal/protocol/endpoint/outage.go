@@ -29,30 +29,26 @@ type outage struct {
 }
 
 // SetOutage reports for how long the node has been unable to serve, and why; nil ends the outage. The caller repeats it while the outage lasts.
-func (s *Connections[C]) SetOutage(lasted time.Duration, why error) {
+func (e *Endpoint) SetOutage(lasted time.Duration, why error) {
 	var now *outage
 	if why != nil {
 		now = &outage{unavailable{why}, lasted, make(chan struct{})}
 	}
-	before := s.outage.Swap(now)
+	before := e.outage.Swap(now)
 	if before != nil {
 		close(before.replaced)
 	}
 	if now.reached(disconnectAfter) && !before.reached(disconnectAfter) {
-		s.Each(func(c C) {
-			if c.Live() { // Admit refuses the others, in words that they understand
-				c.Stop(now.unavailable)
-			}
-		})
+		e.eachLive(func(c *Conn) { c.Stop(now.unavailable) }) // Admit refuses the others, in words that they understand
 	}
 }
 
 func (o *outage) reached(d time.Duration) bool { return o != nil && o.lasted >= d }
 
 // Admit returns nil when the node can serve a new client. It waits during a short outage, or until the connection must end.
-func (s *Connections[C]) Admit(end *Ending) error {
+func (c *Conn) Admit() error {
 	for {
-		o := s.outage.Load()
+		o := c.endpoint.outage.Load()
 		switch {
 		case o == nil:
 			return nil
@@ -61,15 +57,15 @@ func (s *Connections[C]) Admit(end *Ending) error {
 		}
 		select {
 		case <-o.replaced:
-		case <-end.Done():
+		case <-c.End.Done():
 			return o.unavailable
 		}
 	}
 }
 
 // Blocked returns why publishers wait for the end of an outage; it is empty if they do not, or not for long.
-func (s *Connections[C]) Blocked() string {
-	if o := s.outage.Load(); o.reached(blockAfter) {
+func (e *Endpoint) Blocked() string {
+	if o := e.outage.Load(); o.reached(blockAfter) {
 		return o.Error()
 	}
 	return ""

@@ -109,19 +109,16 @@ func (p *Pacer) endsTrial(took time.Duration) bool {
 	return true
 }
 
-// Fill is Input.Fill, after a pause if the peer's traffic gains by one.
-func (p *Pacer) Fill(in *Input) error {
-	if !in.CanWait() {
-		return in.Fill()
-	}
-	if p.pausing() && in.LastRead() < gatheredBytes {
+// receive reads from a buffer that canWait, after a pause if the peer's traffic gains by one.
+func (p *Pacer) receive(in *Buffer) error {
+	if p.pausing() && in.n < gatheredBytes {
 		if err := gather(in.raw); err != nil {
 			return err
 		}
 		in.turn = turn.Begin() // the others have run meanwhile
 	}
-	err := in.Fill()
-	p.add(in.LastRead(), clock())
+	err := in.receive()
+	p.add(int(in.n), clock())
 	return err
 }
 

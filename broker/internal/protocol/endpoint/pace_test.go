@@ -70,13 +70,14 @@ func TestInterruptedPauseRestoresTheLowWaterMark(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close() //nolint:errcheck // likewise
-	in, p := NewInput(conn, nil), Pacer{baseline: 1}
-	Interrupt(conn)
-	if err := p.Fill(&in); !Interrupted(err) {
-		t.Fatalf("Fill returned %v", err)
+	in, p := Buffer{conn: conn}, Pacer{baseline: 1}
+	in.canWait()
+	interrupt(conn)
+	if err := p.receive(&in); !interrupted(err) {
+		t.Fatalf("receive returned %v", err)
 	}
 	mark := 0
-	closed := in.Socket().Control(func(fd uintptr) { mark, err = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT) })
+	closed := in.raw.Control(func(fd uintptr) { mark, err = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT) })
 	if err := errors.Join(closed, err); err != nil || mark != 1 {
 		t.Errorf("the mark is %d: %v", mark, err)
 	}

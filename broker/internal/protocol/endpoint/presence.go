@@ -3,8 +3,9 @@ package endpoint
 import (
 	"cmp"
 	"errors"
+	"io"
+	"log/slog"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -13,43 +14,39 @@ import (
 // events call amqp- and its address. The reader owns it.
 type Presence struct {
 	// Closed is why and how either end closed the connection; it has no reason before that.
-	Closed    events.Disconnected
-	connected bool
+	Closed events.Disconnected
 }
 
-// An EventSink is the virtual host of a connection.
-type EventSink interface {
-	EventEnabled(object.EventKind) bool
-	PublishEvent(events.Event)
-}
+// Connect publishes the event that the connection is open. It follows Conn.Open.
+func (p *Presence) Connect(c *Conn) { c.emit(object.EventConnected, nil) }
 
-// Connect publishes the event that the connection is open.
-func (p *Presence) Connect(to EventSink, state func() client.ConnectionState) {
-	p.connected = true
-	emit(to, state, object.EventConnected, nil)
-}
-
-// Disconnect publishes the event that the connection has ended, if it was open.
-func (p *Presence) Disconnect(to EventSink, state func() client.ConnectionState) {
-	if p.connected {
+// Disconnect publishes the event that the connection has ended, if it was open, and logs a cause that is worth it.
+func (p *Presence) Disconnect(c *Conn, cause error) {
+	if cause == c.endpoint.wire.ErrSilent {
+		p.Closed = events.Disconnected{Reason: events.KeepAlive, Text: cause.Error()}
+	}
+	if c.opened {
 		d := p.Closed
 		d.Reason = cmp.Or(d.Reason, events.ConnectionLost)
-		emit(to, state, object.EventDisconnected, &d)
+		c.emit(object.EventDisconnected, &d)
+	}
+	if !errors.Is(cause, io.EOF) {
+		c.Log(slog.LevelInfo, "connection ended", "error", cause)
 	}
 }
 
-func emit(to EventSink, state func() client.ConnectionState, kind object.EventKind, d *events.Disconnected) {
-	if !to.EventEnabled(kind) {
+func (c *Conn) emit(kind object.EventKind, d *events.Disconnected) {
+	if !c.Host.EventEnabled(kind) {
 		return
 	}
-	s := state()
-	to.PublishEvent(events.Event{
+	s := c.State()
+	c.Host.PublishEvent(events.Event{
 		Kind: kind, ClientID: "amqp-" + s.Peer, User: s.User, Protocol: s.Protocol, Address: s.Peer, Connection: s.ID, Disconnected: d,
 	})
 }
 
 // CloseReason returns the event's reason for a connection that the broker closes with an error. Forced means that the
-// error is the protocol's connection-forced; cause is that of the connection's Ending.
+// error is the protocol's connection-forced; cause is why the connection was stopped.
 func CloseReason(overRate, forced bool, cause error) events.Reason {
 	switch {
 	case overRate:

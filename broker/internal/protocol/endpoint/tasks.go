@@ -15,7 +15,7 @@ type Tasks struct {
 	wake   Signal   // of a reader that waits for something else than its peer
 }
 
-// Add queues a function; it returns false if the reader has ended. The caller wakes a reader that waits for its peer.
+// Add queues a function; it returns false if the reader has ended. The caller then calls Conn.Notify.
 func (t *Tasks) Add(task func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -164,7 +164,7 @@ func (c *connection) release() {
 			c.Stop(err)
 			return
 		}
-		c.out.Append(func(dst []byte) []byte {
+		c.Out.Append(func(dst []byte) []byte {
 			for _, r := range due {
 				dst = appendAck(dst, packet.TypePubrel, r.id, r.reason)
 			}

@@ -23,7 +23,7 @@ type authentication struct {
 // authenticate authenticates the client, in an exchange if it names a method, and completes the answer.
 func (c *connection) authenticate(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
 	if c.authentication.method == "" {
-		c.access, err = c.endpoint.hub.Authority().Authenticate(ctx, c.credentials(p))
+		c.Access, err = c.endpoint.Hub.Authority().Authenticate(ctx, c.credentials(p))
 		return err
 	}
 	out, err := c.identifyInSteps(ctx, p)
@@ -38,13 +38,13 @@ func (c *connection) authenticate(ctx context.Context, p *packet.Connect, ack *p
 // AUTH and DISCONNECT. [MQTT5-3.1.2-30], [MQTT5-4.12.0-4]
 func (c *connection) identifyInSteps(ctx context.Context, p *packet.Connect) (out []byte, err error) {
 	a := &c.authentication
-	if a.exchange, err = c.endpoint.hub.Authority().Begin(a.method, c.naming(p)); err != nil {
+	if a.exchange, err = c.endpoint.Hub.Authority().Begin(a.method, c.naming(p)); err != nil {
 		return nil, err
 	}
 	defer func() { a.exchange = nil }()
 	data := authenticationData(p.Properties)
 	for {
-		if out, c.access, err = a.exchange.Step(ctx, data); err != nil || c.access != nil {
+		if out, c.Access, err = a.exchange.Step(ctx, data); err != nil || c.Access != nil {
 			return out, err
 		}
 		if err := c.challenge(packet.ContinueAuthentication, out); err != nil {
@@ -58,7 +58,7 @@ func (c *connection) identifyInSteps(ctx context.Context, p *packet.Connect) (ou
 
 // awaitAuth waits for the client's next message before CONNACK. The deadline of CONNECT holds on.
 func (c *connection) awaitAuth() ([]byte, error) {
-	frame, err := c.await(c.limits.PreAuthPacketBytes, func(first []byte) error {
+	frame, err := c.await(c.Config.Limits.PreAuthPacketBytes, func(first []byte) error {
 		if t := packet.TypeOf(first); t != packet.TypeAuth && t != packet.TypeDisconnect {
 			return protocolError(t.String() + " before the client is authenticated")
 		}
@@ -132,8 +132,8 @@ func (c *connection) challenge(reason packet.ReasonCode, data []byte) error {
 // handleAuth lets a client authenticate itself again, while its other packets are handled with its earlier access.
 // [MQTT5-4.12.1-1]
 func (c *connection) handleAuth(frame []byte) error {
-	if len(frame) > c.limits.PreAuthPacketBytes {
-		return &packet.Error{Code: packet.PacketTooLarge, Text: fmt.Sprintf("AUTH of %d bytes is more than %d", len(frame), c.limits.PreAuthPacketBytes)}
+	if len(frame) > c.Config.Limits.PreAuthPacketBytes {
+		return &packet.Error{Code: packet.PacketTooLarge, Text: fmt.Sprintf("AUTH of %d bytes is more than %d", len(frame), c.Config.Limits.PreAuthPacketBytes)}
 	}
 	p, err := c.decodeAuth(frame)
 	if err != nil {
@@ -142,10 +142,10 @@ func (c *connection) handleAuth(frame []byte) error {
 	a := &c.authentication
 	switch {
 	case p.Reason == packet.Reauthenticate && a.exchange == nil:
-		if a.exchange, err = c.endpoint.hub.Authority().Begin(a.method, c.sameNaming); err != nil {
+		if a.exchange, err = c.endpoint.Hub.Authority().Begin(a.method, c.sameNaming); err != nil {
 			return notAuthorized(err)
 		}
-		a.until = time.Since(c.since()) + c.limits.ConnectTimeout()
+		a.until = time.Since(c.Since()) + c.Config.Limits.ConnectTimeout()
 	case p.Reason == packet.ContinueAuthentication && a.exchange != nil: // [MQTT5-4.12.0-3]
 	default:
 		return protocolError(fmt.Sprintf("AUTH with reason 0x%02x is not expected now", byte(p.Reason)))
@@ -157,7 +157,7 @@ func (c *connection) handleAuth(frame []byte) error {
 // reauthenticate takes the next message of an exchange, which has to prove that the client is the same user.
 func (c *connection) reauthenticate(data []byte) error {
 	a := &c.authentication
-	ctx, cancel := context.WithDeadline(context.Background(), c.since().Add(a.until))
+	ctx, cancel := context.WithDeadline(context.Background(), c.Since().Add(a.until))
 	defer cancel()
 	if ctx.Err() != nil {
 		return errors.New("authentication took too long")
@@ -168,7 +168,7 @@ func (c *connection) reauthenticate(data []byte) error {
 		return err
 	case access == nil:
 		return c.challenge(packet.ContinueAuthentication, out)
-	case !access.Same(c.access):
+	case !access.Same(c.Access):
 		return errors.New("client authenticated as another user")
 	}
 	a.exchange = nil
@@ -214,14 +214,14 @@ func (c *connection) naming(p *packet.Connect) auth.Naming {
 func (c *connection) sameNaming(name string) (auth.Credentials, error) {
 	vhost, user, placed := splitUser(name)
 	if !placed {
-		vhost = c.access.VirtualHost()
+		vhost = c.Access.VirtualHost()
 	}
 	return c.named(vhost, user), nil
 }
 
 func (c *connection) named(vhost, user string) auth.Credentials {
-	cr := auth.Credentials{User: user, Peer: endpoint.Peer(c.conn), VirtualHost: vhost, ClientID: c.clientID}
-	if s := endpoint.TLSState(c.conn); s != nil {
+	cr := auth.Credentials{User: user, Peer: endpoint.Peer(c.NetConn()), VirtualHost: vhost, ClientID: c.clientID}
+	if s := endpoint.TLSState(c.NetConn()); s != nil {
 		cr.Certificate = auth.PeerCertificate(*s)
 	}
 	return cr
@@ -241,17 +241,17 @@ func splitUser(name string) (vhost, user string, placed bool) {
 // credentials returns the credentials in CONNECT and the client's certificate.
 func (c *connection) credentials(p *packet.Connect) auth.Credentials {
 	vhost, user, placed := splitUser(string(p.Username))
-	if placed && c.endpoint.hub.Config().Auth.UnknownUsers == config.UnknownUsersAnonymous {
-		if _, err := c.endpoint.hub.VirtualHost(vhost); err != nil { // any name will do, also a MAC address
+	if placed && c.endpoint.Hub.Config().Auth.UnknownUsers == config.UnknownUsersAnonymous {
+		if _, err := c.endpoint.Hub.VirtualHost(vhost); err != nil { // any name will do, also a MAC address
 			vhost, user = defaultVirtualHost, string(p.Username)
 		}
 	}
 	cr := c.named(vhost, user)
 	cr.Password, cr.Anonymous = string(p.Password), user == "" && len(p.Password) == 0
-	if c.endpoint.hub.Authority().OverridesPassword(cr.Certificate) {
+	if c.endpoint.Hub.Authority().OverridesPassword(cr.Certificate) {
 		cr.Password = ""
 	}
-	if cr.Certificate != nil && cr.Password == "" && user != "" && user != c.endpoint.hub.Authority().CertificateUser(cr.Certificate) {
+	if cr.Certificate != nil && cr.Password == "" && user != "" && user != c.endpoint.Hub.Authority().CertificateUser(cr.Certificate) {
 		// The certificate identifies the client. The SDKs of AWS put their own name and version here.
 		cr.User, cr.VirtualHost = "", defaultVirtualHost
 	}

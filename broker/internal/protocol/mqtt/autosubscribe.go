@@ -10,7 +10,7 @@ import (
 // autoSubscribe adds the subscriptions of topic policies, as if the client had asked for them, but without renaming.
 // Subscriptions that the session has already stay as they are, refused ones are logged.
 func (c *connection) autoSubscribe() {
-	wanted := c.access.AutoSubscriptions()
+	wanted := c.Access.AutoSubscriptions()
 	if len(wanted) == 0 {
 		return
 	}

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"strings"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
@@ -22,55 +21,40 @@ import (
 
 // accept reads CONNECT and responds to it. When it returns nil, the connection is live.
 func (c *connection) accept() error {
-	if err := c.openAccount(budget.Unauthenticated, endpoint.ReaderBytes); err != nil {
-		return err
-	}
-	deadline := c.since().Add(c.limits.ConnectTimeout())
-	if err := c.conn.SetReadDeadline(deadline); err != nil {
-		return fmt.Errorf("set deadline: %w", err)
-	}
-	if c.end.Begun() { // before the deadline was set, which took back that of stop
-		return c.end.Cause()
-	}
 	p, err := c.readConnect()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	ctx, cancel := context.WithDeadline(context.Background(), c.Since().Add(c.Config.Limits.ConnectTimeout()))
 	defer cancel()
 	ack := packet.Connack{}
 	if err := c.connect(ctx, p, &ack); err != nil {
 		return c.refuse(p.Version, err)
 	}
-	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
-		return fmt.Errorf("clear deadline: %w", err)
-	}
-	if c.end.Begun() { // the deadline that was cleared may have been that of stop
-		return c.end.Cause()
+	if c.End.Begun() {
+		return c.End.Cause()
 	}
 	c.endpoint.stats.Connects.Add(1)
 	c.emitConnected(events.Connected{
 		CleanStart: p.CleanStart, SessionPresent: ack.SessionPresent, SessionExpirySeconds: c.expiry, KeepAliveSeconds: p.KeepAlive,
 	})
-	c.out.Cork()
+	c.Out.Cork()
 	c.send(&ack) // [MQTT-3.1.4-4], [MQTT-3.2.2-1 to 3], [MQTT5-3.2.0-2]
-	c.live.Store(true)
-	if c.lostAccess() { // while the connection was not live, and endRevoked skipped it
-		c.out.Uncork()
+	c.Open(silenceOf(c.keepAlive), 0)
+	if c.Access.Revoked() || c.lostQueue() { // while the connection was not live, and the tick skipped it
+		c.Out.Uncork()
 		return endpoint.ErrRevoked
 	}
-	c.in.trusted = true
-	c.endpoint.keepAlives.add(c)
 	c.autoSubscribe() // in force before the client reads CONNACK
 	c.session.Resume()
 	c.resumeQueues()
-	c.out.Uncork()
+	c.Out.Uncork()
 	return nil
 }
 
 // readConnect waits for the first packet, which is CONNECT. [MQTT-3.1.0-1]
 func (c *connection) readConnect() (*packet.Connect, error) {
-	frame, err := c.await(c.limits.PacketBytes, func(first []byte) error {
+	frame, err := c.await(c.Config.Limits.PacketBytes, func(first []byte) error {
 		if other := endpoint.Foreign(first); other != "" {
 			return protocolError("client speaks " + other + ", and this listener plain MQTT")
 		}
@@ -94,7 +78,7 @@ func (c *connection) readConnect() (*packet.Connect, error) {
 
 // refuseUnread responds to a CONNECT that is larger than the broker takes, if the received part includes its version.
 func (c *connection) refuseUnread(err error) error {
-	v := packet.ConnectVersion(c.in.Unread())
+	v := packet.ConnectVersion(c.In.Unread())
 	switch {
 	case v == 0:
 		return err
@@ -105,18 +89,18 @@ func (c *connection) refuseUnread(err error) error {
 }
 
 // await reads the next packet, of up to limit bytes, of a peer that is not authenticated. It calls fits with the received part
-// after each read. The packet is valid until the next fill.
+// after each read. The packet is valid until the next read.
 func (c *connection) await(limit int, fits func(first []byte) error) ([]byte, error) {
 	for {
-		if rest := c.in.Unread(); len(rest) > 0 {
+		if rest := c.In.Unread(); len(rest) > 0 {
 			if err := fits(rest); err != nil {
 				return nil, err
 			}
 		}
-		if frame, err := c.in.next(limit); frame != nil || err != nil {
+		if frame, err := c.next(limit); frame != nil || err != nil {
 			return frame, err
 		}
-		if err := c.in.fill(&c.end); err != nil {
+		if err := c.Fill(); err != nil {
 			return nil, err
 		}
 	}
@@ -181,22 +165,19 @@ func (c *connection) refuse(v packet.Version, err error) error {
 // connect authenticates the client and attaches it to its session, and fills in the answer.
 func (c *connection) connect(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
 	c.version, c.bridge, c.hadWill = p.Version, p.Bridge, p.Will != nil
-	if c.endpoint.hub.Configuration().MQTT.ServerMoved {
+	if c.endpoint.Hub.Configuration().MQTT.ServerMoved {
 		return errMoved
 	}
 	if err := c.negotiate(p, ack); err != nil {
 		return err
 	}
-	if err := c.endpoint.connections.Admit(&c.end); err != nil {
+	if err := c.Admit(); err != nil {
 		return err
 	}
 	if err := c.authenticate(ctx, p, ack); err != nil { // [MQTT5-3.1.4-2]
 		return err
 	}
-	if err := c.openAccount(c.access.Account(), connectBytes(p)); err != nil {
-		return err
-	}
-	c.host, err = c.endpoint.hub.Connect(c.access)
+	err = c.Enter(c.Access, connectBytes(p))
 	if errcode.CodeOf(err) == errcode.TooFast {
 		return &refusal{packet.ConnectionRateExceeded, err}
 	}
@@ -207,9 +188,9 @@ func (c *connection) connect(ctx context.Context, p *packet.Connect, ack *packet
 		return err
 	}
 	loggedWill := c.loggedWill()
-	c.session, ack.SessionPresent, err = c.host.OpenSession(ctx, hub.SessionOptions{
-		ClientID: c.clientID, Clean: p.CleanStart, Expiry: c.expiry, Access: c.access, Sink: c, Origin: c.origin,
-		Limit: int(c.inFlight), Will: loggedWill, Yield: c.yield, Account: c.account,
+	c.session, ack.SessionPresent, err = c.Host.OpenSession(ctx, hub.SessionOptions{
+		ClientID: c.clientID, Clean: p.CleanStart, Expiry: c.expiry, Access: c.Access, Sink: c, Origin: c.Origin,
+		Limit: int(c.inFlight), Will: loggedWill, Yield: c.yield, Account: c.Account(),
 	})
 	if err != nil {
 		return err
@@ -236,10 +217,10 @@ func (c *connection) negotiate(p *packet.Connect, ack *packet.Connack) error {
 	if err := c.identify(p); err != nil {
 		return err
 	}
-	settings := c.endpoint.hub.Configuration().MQTT
-	c.inFlight = int32(min(c.limits.InFlight, int(p.Properties.Number(packet.ReceiveMaximum, maxPacketIDs)))) // [MQTT5-3.3.4-9], [MQTT5-4.9.0-1]
+	settings := c.endpoint.Hub.Configuration().MQTT
+	c.inFlight = int32(min(c.Config.Limits.InFlight, int(p.Properties.Number(packet.ReceiveMaximum, maxPacketIDs)))) // [MQTT5-3.3.4-9], [MQTT5-4.9.0-1]
 	longest := uint32(settings.MaxSessionExpirySeconds)
-	c.maxSilence = silenceOf(p.KeepAlive)
+	c.keepAlive = p.KeepAlive
 	if c.version != packet.V5 {
 		if !p.CleanStart {
 			c.expiry = longest
@@ -253,19 +234,19 @@ func (c *connection) negotiate(p *packet.Connect, ack *packet.Connack) error {
 	c.expiry = min(wanted, longest)
 	c.noProblemInfo = p.Properties.Number(packet.RequestProblemInfo, 1) == 0
 	c.outgoing.maxPacket = int(p.Properties.Number(packet.MaximumPacketSize, 0))
-	c.outgoing.aliases.limit = min(c.limits.TopicAliases, int(p.Properties.Number(packet.TopicAliasMaximum, 0))) // [MQTT5-3.1.2-26], [MQTT5-3.1.2-27]
+	c.outgoing.aliases.limit = min(c.Config.Limits.TopicAliases, int(p.Properties.Number(packet.TopicAliasMaximum, 0))) // [MQTT5-3.1.2-26], [MQTT5-3.1.2-27]
 	a := packet.Properties(nil)
 	if c.expiry != wanted {
 		a = a.AppendNumber(packet.SessionExpiry, c.expiry)
 	}
-	a = a.AppendNumber(packet.ReceiveMaximum, uint32(c.limits.InFlight))
-	a = a.AppendNumber(packet.MaximumPacketSize, uint32(c.limits.PacketBytes))
+	a = a.AppendNumber(packet.ReceiveMaximum, uint32(c.Config.Limits.InFlight))
+	a = a.AppendNumber(packet.MaximumPacketSize, uint32(c.Config.Limits.PacketBytes))
 	if p.ClientID == "" {
 		a = a.AppendText(packet.AssignedClientID, c.clientID) // [MQTT5-3.2.2-16]
 	}
-	a = a.AppendNumber(packet.TopicAliasMaximum, uint32(c.limits.TopicAliases))
+	a = a.AppendNumber(packet.TopicAliasMaximum, uint32(c.Config.Limits.TopicAliases))
 	if limit := uint16(settings.MaxKeepAliveSeconds); limit > 0 && (p.KeepAlive == 0 || p.KeepAlive > limit) {
-		c.maxSilence = silenceOf(limit)
+		c.keepAlive = limit
 		a = a.AppendNumber(packet.ServerKeepAlive, uint32(limit)) // [MQTT5-3.2.2-22]
 	}
 	ack.Properties = a
@@ -274,6 +255,10 @@ func (c *connection) negotiate(p *packet.Connect, ack *packet.Connack) error {
 	}
 	return nil
 }
+
+// silenceOf returns how many seconds a client with this keep alive may be silent: one and a half times as long, rounded up.
+// [MQTT-3.1.2-24]
+func silenceOf(keepAlive uint16) int32 { return int32(keepAlive) + (int32(keepAlive)+1)/2 }
 
 // identify uses the client id, which may be any string, or generates one. [MQTT-3.1.3-5]
 func (c *connection) identify(p *packet.Connect) error {
@@ -299,6 +284,6 @@ func (c *connection) changeExpiry(seconds uint32) error {
 	if c.expiry == 0 && seconds > 0 {
 		return protocolError("session expiry was zero and must stay so")
 	}
-	longest := uint32(c.endpoint.hub.Configuration().MQTT.MaxSessionExpirySeconds)
+	longest := uint32(c.endpoint.Hub.Configuration().MQTT.MaxSessionExpirySeconds)
 	return c.session.SetExpiry(context.Background(), min(seconds, longest, hub.NeverExpires))
 }

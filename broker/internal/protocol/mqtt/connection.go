@@ -5,132 +5,61 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
+	"math"
 	"strings"
-	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/idle"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// connection is one client's connection. It is the hub's SessionSink.
+// A connection is one client's connection. It is its endpoint.Handler, and the hub's SessionSink. It is live when CONNACK is in the
+// outbox, so that deliveries may follow. [MQTT-3.2.0-1]
 type connection struct {
-	// Immutable.
+	endpoint.Conn
 	endpoint *Endpoint
-	conn     net.Conn
-	out      *outbox.Outbox
-	origin   uint64
-	accepted time.Duration // after Endpoint.began; a third of the size of a time.Time
 
-	// Set while CONNECT is handled, before live; immutable afterwards.
-	limits        *config.Limits // those in force when the connection began
-	version       packet.Version
-	hadWill       bool   // CONNECT had a will
-	bridge        bool   // see packet.Connect
-	noProblemInfo bool   // the client wants reason strings only in CONNACK and DISCONNECT
-	expiry        uint32 // of the session, as CONNECT asked
+	// Set while CONNECT is handled; immutable once the connection is live.
 	clientID      string
-	host          *hub.VirtualHost
-	access        *auth.Access
-	account       *budget.Account
 	session       *hub.Session
-	ended         func() // called once when the connection has ended
-	maxSilence    int32  // seconds after which the client counts as gone; zero is never
-
-	deadlineAt int32 // guarded by keepAlives.mu; the index in its heap, if the connection is there
+	expiry        uint32 // of the session, as CONNECT asked
+	inFlight      int32  // deliveries that may wait for their acknowledgement
+	keepAlive     uint16 // seconds; zero is none
+	version       packet.Version
+	hadWill       bool // CONNECT had a will
+	bridge        bool // see packet.Connect
+	noProblemInfo bool // the client wants reason strings only in CONNACK and DISCONNECT
 
 	// Owned by the reader.
-	in           input
-	*incoming    // nil while the client has published nothing
+	inRun        bool // the last packet changed subscriptions, and so does the next; see changeSubscriptions
+	*incoming         // nil while the client has published nothing
 	will         *will
 	kept         *hub.KeptWill     // the will as stored in the log, if the session is not stored there
 	clientReason *disconnectReason // nil before DISCONNECT
 	done         []uint64          // tags of deliveries that were acknowledged since the last flush
 	returned     []queueDelivery   // deliveries of queues, likewise
 	released     []release         // PUBRECs since the last flush
-	silent       int64             // seconds that the reader has waited for the peer since the last whole packet
-	waits        idle.Waits
-
-	// Shared with other goroutines.
-	live     atomic.Bool // CONNACK is in the outbox, deliveries may follow. [MQTT-3.2.0-1]
-	sends    atomic.Bool // the client has published
-	parking  idle.State  // see park.go
-	inFlight int32       // deliveries that may wait for their acknowledgement; set by CONNECT
-	// heard is the second of keepAlives from which the peer counts as silent while the reader waits for it, and zero while it does not.
-	heard atomic.Int64
-
-	queues queueConsumers
-	flow   atomic.Pointer[queue.Flow] // of all consumers, nil while there are none but the session's; set under queues.changing
 
 	authentication authentication
 
 	// Shared, each with its own synchronisation.
-	outgoing     outgoing
-	replay       replay
-	presence     presence
-	blockage     hub.Blockage
-	tasks        sync.WaitGroup  // started by spawn
-	backpressure endpoint.Signal // the outbox has room again
-
-	end endpoint.Ending // begun by Stop
+	flow     atomic.Pointer[queue.Flow] // of all consumers, nil while there are none but the session's; set under queues.changing
+	queues   queueConsumers
+	outgoing outgoing
+	replay   replay
+	presence presence
 }
 
-// since returns when the connection was accepted.
-func (c *connection) since() time.Time { return c.endpoint.began.Add(c.accepted) }
-
-func newConnection(e *Endpoint, conn net.Conn) *connection {
-	c := &connection{
-		endpoint: e,
-		conn:     conn,
-		origin:   e.hub.NewOrigin(),
-		accepted: time.Since(e.began),
-		limits:   e.hub.Limits(),
-	}
-	c.in.Buffer = endpoint.NewBuffer(conn)
-	c.out = endpoint.NewOutbox(conn, outbox.Options{
-		Limit:      c.limits.OutboxBytes,
-		OnWritable: c.onWritable,
-		OnError:    c.Stop,
-		OnWrite:    e.wrote,
-	})
-	return c
+func newConnection(e *Endpoint) *connection {
+	return &connection{endpoint: e}
 }
 
-// Stop ends the reader. Only the first cause is kept. It does not block.
-func (c *connection) Stop(cause error) {
-	endpoint.LogPanic(c.endpoint.logger, c, cause)
-	if c.end.Begin(cause) {
-		c.interrupt()
-		c.Wake()
-	}
-}
-
-// LogValue names the connection in the log.
-func (c *connection) LogValue() slog.Value { return endpoint.LogValue(c, c.conn) }
-
-// Cut closes the socket of a peer whose grace period is over.
-func (c *connection) Cut() { c.conn.Close() } //nolint:errcheck // nothing depends on it
-
-// Live reports whether the peer is authenticated.
-func (c *connection) Live() bool { return c.live.Load() }
-
-// interrupt wakes the reader from a read.
-func (c *connection) interrupt() { endpoint.Interrupt(c.conn) }
-
-// onWritable is called by the outbox's writer when there is room again.
-func (c *connection) onWritable() {
-	c.backpressure.Raise()
+// HandleWritable implements endpoint.Handler.
+func (c *connection) HandleWritable() {
 	c.replay.wake.Raise()
 	if c.Live() {
 		c.session.Resume()
@@ -141,75 +70,66 @@ func (c *connection) onWritable() {
 // errEnd is the cause when a connection ends by DISCONNECT, or before it is established.
 var errEnd = errors.New("connection ended")
 
-func (c *connection) serve() {
-	parked, err := false, c.begin()
-	if err == nil && !c.end.Begun() {
-		parked, err = c.run()
-	}
-	c.finishUnlessParked(parked, err)
-}
-
-// spawn runs a function that ends soon, or when the connection is stopped, in a goroutine that finish waits for.
-func (c *connection) spawn(f func()) {
-	c.tasks.Go(func() { // ends as f does
-		defer crash.Contain(c)
-		f()
-	})
-}
-
-// begin accepts the client, and handles the packets that came with CONNECT.
-func (c *connection) begin() error {
-	defer crash.Contain(c)
-	if err := c.accept(); err != nil {
-		return err
-	}
-	return c.work()
-}
-
-// run reads and handles packets until the connection ends or is parked.
-func (c *connection) run() (parked bool, err error) {
-	defer crash.Contain(c)
-	for {
-		if parked, err = c.read(); parked || err != nil {
-			return parked, err
-		}
-		if err = c.work(); err != nil {
-			return false, err
+// HandleInput accepts the client if it is new, handles all packets in the buffer, submits their batch, and then waits for limits.
+func (c *connection) HandleInput() error {
+	if !c.Live() {
+		if err := c.accept(); err != nil {
+			return err
 		}
 	}
-}
-
-// work handles all packets in the buffer, submits their batch, and then waits for limits and for the outbox.
-func (c *connection) work() error {
 	err := c.handleBuffered()
 	c.submit()
 	if err != nil {
 		return err // it does not wait: the connection ends
 	}
-	c.in.trim()
+	c.In.Trim()
 	c.waitForLimits()
-	return c.waitWritable()
+	return nil
 }
 
-// finishUnlessParked follows run. The caller no longer owns a parked connection.
-func (c *connection) finishUnlessParked(parked bool, err error) {
-	if parked {
-		return
+// HandleStop does nothing: MQTT has no closing handshake, and Close sends DISCONNECT.
+func (c *connection) HandleStop(error) {}
+
+// HandleNotify does nothing: no goroutine calls Notify.
+func (c *connection) HandleNotify() {}
+
+// Shrink does nothing: the connection keeps little between two reads.
+func (c *connection) Shrink() {}
+
+// Tick ends the connection when the broker has moved, or when its user may no longer read a queue from which it consumes.
+func (c *connection) Tick(revised bool) {
+	switch {
+	case c.endpoint.moved:
+		c.Stop(errMoved)
+	case revised && c.lostQueue():
+		c.Stop(endpoint.ErrRevoked)
 	}
-	if c.end.Begun() {
-		err = c.end.Cause()
+}
+
+// next takes the next packet out of the buffer; nil when it is not there yet. The packet is valid until the next read.
+func (c *connection) next(limit int) ([]byte, error) {
+	unread := c.In.Unread()
+	size, err := packet.Next(unread, limit)
+	if err != nil || size == 0 || size > len(unread) {
+		return nil, err
 	}
-	c.finish(err)
-	c.in.Release()
-	c.account.Close()
-	c.endpoint.connections.Remove(c)
-	c.ended()
+	c.In.Take(size)
+	return unread[:size:size], nil
+}
+
+// packetSize returns the size of a packet that next has found within its limit.
+func packetSize(src []byte) int {
+	size, _ := packet.Next(src, math.MaxInt)
+	return size
 }
 
 // handleBuffered handles every packet that the buffer holds.
 func (c *connection) handleBuffered() error {
 	packets, bytes := uint64(0), uint64(0)
 	defer func() {
+		if packets > 0 { // a part of a packet does not reset the keep alive
+			c.Heard()
+		}
 		stats := &c.endpoint.stats
 		stats.PacketsIn.Add(packets)
 		stats.BytesIn.Add(bytes)
@@ -219,16 +139,15 @@ func (c *connection) handleBuffered() error {
 		}
 	}()
 	for {
-		frame, err := c.in.next(c.limits.PacketBytes)
+		frame, err := c.next(c.Config.Limits.PacketBytes)
 		if err != nil || frame == nil {
 			return err
 		}
-		c.silent = 0
 		err = c.handle(frame)
 		var acks []byte
 		if err == nil && len(frame) == plainAckBytes {
-			acks = plainAcks(c.in.Unread())
-			c.in.Take(len(acks))
+			acks = plainAcks(c.In.Unread())
+			c.In.Take(len(acks))
 			err = c.handlePlainAcks(acks)
 		}
 		packets += 1 + uint64(len(acks)/plainAckBytes)
@@ -255,50 +174,13 @@ func (c *connection) waitForLimits() {
 // submit passes the messages and acknowledgements of the packets since the last call to the hub. Nothing points into the
 // buffer afterwards.
 func (c *connection) submit() {
-	c.out.Cork() // all responses go with one write
+	c.Out.Cork() // all responses go with one write
 	c.submitPublishes()
 	c.settle()
 	if c.incoming != nil && len(c.completed) > 0 {
 		c.finishReceived()
 	}
-	c.out.Uncork()
-}
-
-// waitWritable blocks the reader while its client does not read: no further packets are handled while responses
-// fill the outbox.
-func (c *connection) waitWritable() error {
-	if !c.out.Full() {
-		return nil
-	}
-	room, stopping := c.backpressure.Channel(), c.end.Done()
-	for c.out.Full() {
-		select {
-		case <-room:
-		case <-stopping:
-			return c.end.Cause()
-		}
-	}
-	return nil
-}
-
-// read waits for bytes, or parks the connection until there are some. The keep alive runs only while it waits: a slow
-// broker is not the client's silence, and a partial packet does not reset it.
-func (c *connection) read() (parked bool, err error) {
-	c.beginSilence()
-	ready := false
-	if c.waits.Quiet() {
-		if socket := c.in.idleSocket(); socket != nil {
-			if ready, err = c.in.TryReceive(); !ready && err == nil && c.park(socket) {
-				return true, nil
-			}
-		}
-	}
-	if !ready && err == nil {
-		err = c.in.fill(&c.end)
-	}
-	c.waits.Add(uint32(c.endpoint.keepAlives.now.Load()))
-	c.pauseSilence()
-	return false, err
+	c.Out.Uncork()
 }
 
 func (c *connection) handle(frame []byte) error {
@@ -369,7 +251,7 @@ func (c *connection) handleDisconnect(frame []byte) error {
 // send appends a packet to the outbox, unless it is larger than the client takes: that counts as sent. [MQTT5-3.1.2-24],
 // [MQTT5-3.1.2-25]
 func (c *connection) send(p packet.Packet) {
-	c.out.Append(func(dst []byte) []byte { return c.appendPacket(dst, p) })
+	c.Out.Append(func(dst []byte) []byte { return c.appendPacket(dst, p) })
 }
 
 func (c *connection) appendPacket(dst []byte, p packet.Packet) []byte {
@@ -391,33 +273,23 @@ func (c *connection) fitting(p packet.Properties, payload int) packet.Properties
 	return p
 }
 
-// finish releases the resources of the connection, in this order: deliveries, the will, the outbox. After DISCONNECT, of
-// either side, nothing is read or written. [MQTT-3.14.4-1], [MQTT-3.14.4-2]
-func (c *connection) finish(err error) {
+// Close releases the deliveries and then the will. After DISCONNECT, of either side, nothing is read or written, and the socket is
+// closed. [MQTT-3.14.4-1], [MQTT-3.14.4-2], [MQTT5-3.14.4-2], [MQTT-4.8.0-1], [MQTT-4.8.0-2], [MQTT5-4.13.2-1]
+func (c *connection) Close(cause error) {
 	crash.Each(c,
-		func() { c.disconnect(err) },
+		func() { c.disconnect(cause) },
 		func() { c.Stop(errEnd) }, // ends the replay
-		func() { c.endpoint.keepAlives.remove(c) },
-	)
-	if c.session != nil {
-		c.finishSession(err)
-	}
-	crash.Each(c,
-		func() {
-			if c.host != nil {
-				c.host.Disconnect(c.access)
-			}
-		},
-		c.leavePoller,
-		func() { c.record(err) },
-		func() { c.live.Store(false) },          // the peer may have its side open for some time
-		func() { c.out.Close(endpoint.Linger) }, // [MQTT5-3.14.4-2], [MQTT-4.8.0-1], [MQTT-4.8.0-2], [MQTT5-4.13.2-1]
-		c.tasks.Wait,
+		func() { c.finishSession(cause) },
+		c.Leave,
+		func() { c.record(cause) },
 	)
 }
 
 // finishSession gives up the session, and publishes the will.
 func (c *connection) finishSession(err error) {
+	if c.session == nil {
+		return
+	}
 	if c.hadWill {
 		c.endpoint.wills.add(c)
 		defer c.endpoint.wills.remove(c)
@@ -466,9 +338,9 @@ func (c *connection) record(err error) {
 }
 
 func (c *connection) log(level slog.Level, text string, err error) {
-	attrs := []slog.Attr{slog.String("peer", address(c.conn)), slog.String("client", shortened(c.clientID, maxLoggedName))}
-	if c.access != nil {
-		attrs = append(attrs, slog.String("vhost", c.access.VirtualHost()), slog.String("user", c.access.User()))
+	attrs := []slog.Attr{slog.String("peer", c.Address()), slog.String("client", shortened(c.clientID, maxLoggedName))}
+	if c.Access != nil {
+		attrs = append(attrs, slog.String("vhost", c.Access.VirtualHost()), slog.String("user", c.Access.User()))
 	}
 	if err != nil {
 		if text := err.Error(); len(text) > maxLoggedError {
@@ -480,7 +352,7 @@ func (c *connection) log(level slog.Level, text string, err error) {
 			attrs = append(attrs, slog.String("why", shortened(why, maxLoggedError)))
 		}
 	}
-	c.endpoint.logger.LogAttrs(context.Background(), level, "mqtt: "+text, attrs...)
+	c.endpoint.Logger.LogAttrs(context.Background(), level, "mqtt: "+text, attrs...)
 }
 
 // Limits in bytes, in the log, for names that clients choose, and for errors with such names in them.
@@ -497,25 +369,9 @@ func shortened(text string, limit int) string {
 	return strings.ToValidUTF8(text[:limit], "") + "…"
 }
 
-func address(conn net.Conn) string {
-	if a := conn.RemoteAddr(); a != nil {
-		return a.String()
-	}
-	return ""
-}
-
-// State describes the connection once it is authenticated.
-func (c *connection) State() client.ConnectionState {
-	return client.ConnectionState{
-		ID:          c.origin,
-		Protocol:    protocolName(c.version),
-		VirtualHost: c.host.Name(),
-		User:        c.access.User(),
-		ClientID:    c.clientID,
-		Peer:        address(c.conn),
-		TLS:         endpoint.TLSState(c.conn) != nil,
-		Since:       c.since(),
-	}
+// Identity implements endpoint.Handler.
+func (c *connection) Identity() (protocol, clientID string) {
+	return protocolName(c.version), c.clientID
 }
 
 func protocolName(v packet.Version) string {
@@ -536,7 +392,7 @@ func (c *connection) Displaced() {
 	}
 	why := c.displacement()
 	c.Stop(why)
-	if cause := c.end.Cause(); errors.Is(cause, endpoint.ErrForced) { // its session is ended through the admin API
+	if cause := c.End.Cause(); errors.Is(cause, endpoint.ErrForced) { // its session is ended through the admin API
 		c.emitDisconnected(cause)
 	}
 	c.emitDisconnected(why)
@@ -544,7 +400,7 @@ func (c *connection) Displaced() {
 
 // displacement returns why the connection loses its session.
 func (c *connection) displacement() error {
-	if c.host.Deleted() {
+	if c.Host.Deleted() {
 		return endpoint.ErrRevoked
 	}
 	return errTakenOver

@@ -54,12 +54,12 @@ func (a *aliases) of(topic string) (alias uint16, known bool) {
 // others come only when there is: the hub pauses after a false.
 func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(c)
-	skip := !c.Live() || c.out.Full() || !c.hasMemoryFor(ds)
+	skip := !c.Live() || c.Out.Full() || !c.hasMemoryFor(ds)
 	dropped := uint64(0)
 	o := &c.outgoing
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	c.out.Append(func(dst []byte) []byte {
+	c.Out.Append(func(dst []byte) []byte {
 		for i := range ds {
 			if ds[i].Tag == 0 && skip {
 				dropped++
@@ -76,13 +76,13 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	}
 	if late := o.unsent; len(late) > 0 {
 		o.unsent = nil
-		c.spawn(func() { // the hub must not be called here
+		c.Spawn(func() { // the hub must not be called here
 			c.session.Settle(queue.Accept, rangesOf(late)...)
 			c.giveFlow(len(late))
 			c.replay.wake.Raise()
 		})
 	}
-	return !c.out.Full()
+	return !c.Out.Full()
 }
 
 // appendDelivery writes the PUBLISH of a delivery, or the PUBREL of one that the client has; outgoing is locked. They come
@@ -150,7 +150,7 @@ func (c *connection) appendExtended(dst []byte, f packet.PublishFlags, id uint16
 		p = p.AppendNumber(packet.MessageExpiry, secondsLeft(m.Expiry))
 	}
 	if o.selection != nil {
-		s := o.selection.find(selectionKey{topic: topic, shared: shared, own: m.Origin == c.origin})
+		s := o.selection.find(selectionKey{topic: topic, shared: shared, own: m.Origin == c.Origin})
 		p = append(p, s.ids...)                          // [MQTT5-3.3.4-3], [MQTT5-3.3.4-4], [MQTT5-3.3.4-5]
 		f.Retain = f.Retain || s.asPublished && m.Retain // [MQTT5-3.3.1-13]
 	}

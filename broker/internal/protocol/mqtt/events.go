@@ -24,7 +24,7 @@ type presence struct {
 func (c *connection) emitConnected(d events.Connected) {
 	c.presence.mu.Lock()
 	defer c.presence.mu.Unlock()
-	if c.end.Begun() { // it was taken over, and no event may follow that of its end
+	if c.End.Begun() { // it was taken over, and no event may follow that of its end
 		return
 	}
 	c.presence.connected = true
@@ -60,15 +60,15 @@ func (c *connection) emitSubscription(kind object.EventKind, s events.Subscribed
 
 // emit publishes an event if the virtual host has that kind enabled; presence is locked.
 func (c *connection) emit(kind object.EventKind, fill func(*events.Event)) {
-	if !c.host.EventEnabled(kind) {
+	if !c.Host.EventEnabled(kind) {
 		return
 	}
 	e := events.Event{
-		Kind: kind, ClientID: c.clientID, User: c.access.User(), Protocol: protocolName(c.version), Address: address(c.conn),
-		Connection: c.origin,
+		Kind: kind, ClientID: c.clientID, User: c.Access.User(), Protocol: protocolName(c.version), Address: c.Address(),
+		Connection: c.Origin,
 	}
 	fill(&e)
-	c.host.PublishSessionEvent(c.session, e)
+	c.Host.PublishSessionEvent(c.session, e)
 }
 
 // disconnected returns the event's details of how the connection ended.

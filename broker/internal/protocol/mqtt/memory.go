@@ -18,15 +18,6 @@ const (
 	smallDeliveries = 8 << 10
 )
 
-// openAccount moves the connection to the account of an owner; see endpoint.OpenAccount.
-func (c *connection) openAccount(owner string, size int) error {
-	a, err := endpoint.OpenAccount(c.endpoint.hub.Budget(), owner, size, &c.in.Buffer, c.out)
-	if err == nil {
-		c.account = a
-	}
-	return err
-}
-
 // connectBytes estimates the memory of a connection with what it keeps of CONNECT. Its session may keep the will as well.
 func connectBytes(p *packet.Connect) int {
 	n := endpoint.ParkedBytes + len(p.ClientID)
@@ -51,11 +42,8 @@ func (c *connection) hasMemoryFor(ds []queue.Delivery) bool {
 	for i := range ds {
 		n += int(ds[i].Size)
 	}
-	return n <= smallDeliveries || c.account.Fits(int64(n+n/4)) // a buffer grows by a quarter
+	return n <= smallDeliveries || c.Account().Fits(int64(n+n/4)) // a buffer grows by a quarter
 }
 
-// Account returns the account in which deliveries are counted.
-func (c *connection) Account() *budget.Account { return c.account }
-
 // Account returns the account of the consumer's connection.
-func (q *queueConsumer) Account() *budget.Account { return q.connection.account }
+func (q *queueConsumer) Account() *budget.Account { return q.connection.Account() }

@@ -7,11 +7,10 @@
 //
 // # A connection
 //
-// One goroutine, that of Serve, reads. It handles every packet that one read brought and then flushes once: messages to the
+// The reader of an endpoint.Conn handles every packet that one read brought and then flushes once: messages to the
 // hub as one batch, acknowledged deliveries as ranges, answers as one append to the outbox. Acknowledgements of publishes
 // come back from the hub in order, as batches, and deliveries come as batches to Deliver; both are encoded straight into
-// the outbox. An idle connection has no buffer and no timer: its endpoint watches its keep alive. An idle
-// connection of plain TCP is parked after a while: it has no goroutine either.
+// the outbox. An idle connection has no buffer and no timer, and over plain TCP no goroutine either.
 //
 // # Ownership and locks
 //
@@ -21,32 +20,36 @@
 package mqtt
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"sync/atomic"
-	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/idle"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
-// Endpoint serves MQTT connections. Its methods are safe for concurrent use.
-type Endpoint struct {
-	hub        *hub.Hub
-	logger     *slog.Logger
-	stats      Stats
-	keepAlives *keepAlives
-	began      time.Time
+// Protocol describes MQTT to the server. The longer name in ALPN is what AWS IoT wants on port 443. The subprotocols are for
+// versions 3.1.1 and 5, and for version 3.1.
+var Protocol = endpoint.Protocol{
+	Name: "mqtt", Schemes: []string{"mqtt", "mqtts"}, ALPN: []string{"mqtt", "x-amzn-mqtt-ca"}, Subprotocols: []string{"mqtt", "mqttv3.1"},
+	Detect: func(first []byte) endpoint.Match {
+		if first[0] == byte(packet.TypeConnect)<<4 {
+			return endpoint.Yes
+		}
+		return endpoint.No
+	},
+	New: func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
+}
 
-	wills       pendingWills
-	connections *endpoint.Connections[*connection]
-	parker      *idle.Parker
-	wrote       func(n int)
+// An Endpoint serves MQTT connections. Its methods are safe for concurrent use. When it is shut down, wills are published, as for
+// every end without DISCONNECT.
+type Endpoint struct {
+	*endpoint.Endpoint
+	stats Stats
+	wills pendingWills
+	moved bool // mqtt.serverMoved; owned by the tick
 }
 
 // Stats are totals since the start.
@@ -65,18 +68,15 @@ type Stats struct {
 	PublishesIn, PublishesOut atomic.Uint64 // PUBLISH packets
 }
 
-// New returns an endpoint of a hub.
-func New(h *hub.Hub, logger *slog.Logger) *Endpoint {
-	e := &Endpoint{
-		hub:         h,
-		logger:      logger,
-		began:       time.Now(),
-		connections: endpoint.New[*connection](),
-	}
-	e.parker = idle.NewParker(e.cannotPark)
-	e.keepAlives = newKeepAlives()
-	e.wrote = func(n int) { e.stats.BytesOut.Add(uint64(n)) }
-	e.connections.Go(e.tick) // ends when Stopping is closed
+// New starts an endpoint, which the caller must shut down.
+func New(o endpoint.Options) *Endpoint {
+	e := new(Endpoint)
+	e.Endpoint = endpoint.New(o, endpoint.Wire{
+		Name: "mqtt", FrameSize: packetSize, AwaitsMemory: true, ErrSilent: errKeepAlive,
+		OnTick:  func() { e.moved = e.Hub.Configuration().MQTT.ServerMoved },
+		OnWrite: func(n int) { e.stats.BytesOut.Add(uint64(n)) },
+	})
+	e.Start()
 	return e
 }
 
@@ -89,37 +89,23 @@ var (
 	errKeepAlive = errors.New("client was silent for longer than its keep alive")
 )
 
-// Serve speaks MQTT on a connection until it ends, closes it, and calls ended. It returns before that when the connection
-// is parked. The connection may be plain TCP, a *tls.Conn, or anything with a method TLS() *tls.ConnectionState that
-// returns its encryption.
-func (e *Endpoint) Serve(conn net.Conn, ended func()) {
-	c := newConnection(e, conn)
-	c.ended = ended
-	if !e.connections.Add(c) {
-		conn.Close() //nolint:errcheck // refused
-		ended()
-		return
+// Serve implements endpoint.FrontEnd.
+func (e *Endpoint) Serve(conn net.Conn, ended func()) { e.Run(newConnection(e), conn, ended) }
+
+// Counters implements endpoint.FrontEnd.
+func (e *Endpoint) Counters() []endpoint.Counter {
+	return []endpoint.Counter{
+		{Name: "turnstone_mqtt_connects_total", Help: "CONNECT packets that were accepted.", Value: &e.stats.Connects},
+		{Name: "turnstone_mqtt_connects_refused_total", Help: "CONNECT packets that were answered with an error.", Value: &e.stats.Refused},
+		{Name: "turnstone_mqtt_malformed_total", Help: "Connections ended because of a packet that breaks the protocol or a limit.", Value: &e.stats.Malformed},
+		{Name: "turnstone_mqtt_keep_alive_timeouts_total", Help: "Connections ended by keep alive.", Value: &e.stats.TimedOut},
+		{Name: "turnstone_mqtt_taken_over_total", Help: "Connections ended because their client connected again.", Value: &e.stats.TakenOver},
+		{Name: "turnstone_mqtt_dropped_total", Help: "QoS 0 messages dropped because a connection had a full outbox or no CONNACK yet.", Value: &e.stats.Dropped},
+		{Name: "turnstone_mqtt_packets_received_total", Help: "MQTT control packets that were received.", Value: &e.stats.PacketsIn},
+		{Name: "turnstone_mqtt_packets_sent_total", Help: "MQTT control packets that were sent, excluding acknowledgements.", Value: &e.stats.PacketsOut},
+		{Name: "turnstone_mqtt_bytes_received_total", Help: "Bytes of MQTT control packets that were received.", Value: &e.stats.BytesIn},
+		{Name: "turnstone_mqtt_bytes_sent_total", Help: "Bytes of MQTT control packets that were sent.", Value: &e.stats.BytesOut},
+		{Name: "turnstone_mqtt_denied_total", Help: "Messages of MQTT clients that were refused with a reason, or dropped because they are not allowed.", Value: &e.stats.Denied},
+		{Name: "turnstone_mqtt_too_large_total", Help: "Deliveries that exceeded the maximum packet size of their client.", Value: &e.stats.TooLarge},
 	}
-	c.serve()
 }
-
-// Shutdown ends every connection and returns when all have ended, or when ctx has: then the rest is cut. Wills are
-// published, as for every end without DISCONNECT. It is idempotent.
-func (e *Endpoint) Shutdown(ctx context.Context) error {
-	return e.connections.Shutdown(ctx, endpoint.ErrShutdown)
-}
-
-// Pause refuses new connections until Resume, and ends those that are there as Shutdown does. It does not wait for them.
-func (e *Endpoint) Pause() { e.connections.Pause(endpoint.ErrShutdown) }
-
-// Resume accepts connections again.
-func (e *Endpoint) Resume() { e.connections.Resume() }
-
-// SetOutage reports for how long the node has been unable to serve, and why; nil ends the outage.
-func (e *Endpoint) SetOutage(lasted time.Duration, why error) { e.connections.SetOutage(lasted, why) }
-
-// Connections lists those that are authenticated, in the order in which they came.
-func (e *Endpoint) Connections() []client.ConnectionState { return e.connections.Connections() }
-
-// Count returns how many connections are authenticated.
-func (e *Endpoint) Count() int { return e.connections.Count() }

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -63,7 +64,7 @@ func (b *broker) start() {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.hub, b.endpoint = h, mqtt.New(h, logger)
+	b.hub, b.endpoint = h, mqtt.New(endpoint.Options{Hub: h, Logger: logger})
 }
 
 // listen accepts on the loopback interface, unless it does already. A test that owns the time cannot: it uses pipe.

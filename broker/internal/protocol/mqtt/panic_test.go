@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -55,7 +56,7 @@ func watched(t *testing.T, panicAt string) (*broker, *errorLog) {
 	if err := b.endpoint.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	b.endpoint = mqtt.New(b.hub, slog.New(l))
+	b.endpoint = mqtt.New(endpoint.Options{Hub: b.hub, Logger: slog.New(l)})
 	return b, l
 }
 

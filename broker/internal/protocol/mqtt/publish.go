@@ -54,7 +54,7 @@ func (c *connection) handlePublish(frame []byte) error {
 	}
 	if c.routed += c.publisher.TakeLoad(); c.routed >= endpoint.MaxRouted {
 		c.flush()
-		c.in.Yield()
+		c.In.Yield()
 	}
 	return nil
 }
@@ -83,16 +83,16 @@ type incoming struct {
 // startPublishing creates incoming if it is not there.
 func (c *connection) startPublishing() {
 	if c.incoming == nil {
-		c.incoming = &incoming{publisher: c.host.NewPublisher(hub.PublisherOptions{
-			Access: c.access, Origin: c.origin, Encoding: message.MQTT, Confirmed: c.confirmed, Ended: c.end.Done(), Blockage: &c.blockage, Account: c.account,
+		c.incoming = &incoming{publisher: c.Host.NewPublisher(hub.PublisherOptions{
+			Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, Confirmed: c.confirmed, Ended: c.End.Done(), Blockage: &c.Blockage, Account: c.Account(),
 			ReportsUnretained: c.version == packet.V5, // older versions could only be disconnected, and would repeat the message
-			RateLimiter:       c.endpoint.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: c.mayDrop, Blockage: &c.blockage}),
+			RateLimiter:       c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: c.mayDrop, Blockage: &c.Blockage}),
 		})}
-		c.account.Add(incomingBytes)
+		c.Account().Add(incomingBytes)
 		if c.session != nil {
 			c.publisher.SetClaim(c.session.Claim())
 		}
-		c.exchange = []byte(c.endpoint.hub.Configuration().MQTT.Exchange)
+		c.exchange = []byte(c.endpoint.Hub.Configuration().MQTT.Exchange)
 	}
 }
 
@@ -100,7 +100,7 @@ func (c *connection) startPublishing() {
 // [MQTT5-3.3.2-4], [MQTT5-3.3.2-15 to 18, 20]
 func (c *connection) extend(p *packet.Publish, m *message.Message) error {
 	if p.QoS > 0 && c.atReceiveMaximum() { // [MQTT5-3.3.4-7]
-		return &packet.Error{Code: packet.ReceiveMaximumExceeded, Text: fmt.Sprintf("more than %d messages wait for their acknowledgement", c.limits.InFlight)}
+		return &packet.Error{Code: packet.ReceiveMaximumExceeded, Text: fmt.Sprintf("more than %d messages wait for their acknowledgement", c.Config.Limits.InFlight)}
 	}
 	if len(p.Properties) == 0 {
 		return nil
@@ -125,24 +125,24 @@ func (c *connection) extend(p *packet.Publish, m *message.Message) error {
 // atReceiveMaximum reports whether the client may send no further message of QoS 1 or 2. Messages of QoS 1 do not count: they
 // wait only for the broker, which slows their publisher down. Many clients send bursts beyond the maximum, and Mosquitto takes them.
 func (c *connection) atReceiveMaximum() bool {
-	if c.exchanges >= c.limits.InFlight {
+	if c.exchanges >= c.Config.Limits.InFlight {
 		c.exchanges = c.acks.exchanges() + exchangesIn(c.expected)
 	}
-	return c.exchanges >= c.limits.InFlight
+	return c.exchanges >= c.Config.Limits.InFlight
 }
 
 // applyAlias applies a topic alias: with a topic it sets the alias, without one it is replaced by the topic.
 // [MQTT5-3.3.2-7 to 12]
 func (c *connection) applyAlias(p *packet.Publish, alias int) error {
-	if alias > c.limits.TopicAliases { // [MQTT5-3.2.2-17], [MQTT5-3.3.2-9]
-		return &packet.Error{Code: packet.TopicAliasInvalid, Text: fmt.Sprintf("topic alias %d is more than %d", alias, c.limits.TopicAliases)}
+	if alias > c.Config.Limits.TopicAliases { // [MQTT5-3.2.2-17], [MQTT5-3.3.2-9]
+		return &packet.Error{Code: packet.TopicAliasInvalid, Text: fmt.Sprintf("topic alias %d is more than %d", alias, c.Config.Limits.TopicAliases)}
 	}
 	for len(c.topics) <= alias && len(p.Topic) > 0 {
 		c.topics = append(c.topics, nil)
 	}
 	if len(p.Topic) > 0 {
 		if more := len(p.Topic) - cap(c.topics[alias]); more > 0 {
-			if err := c.account.Take(int64(more), "a topic alias"); err != nil {
+			if err := c.Account().Take(int64(more), "a topic alias"); err != nil {
 				return err
 			}
 			c.topics[alias] = make([]byte, 0, len(p.Topic))
@@ -159,13 +159,13 @@ func (c *connection) applyAlias(p *packet.Publish, alias int) error {
 
 // check returns why a message may not be published to any topic; nil if it may.
 func (c *connection) check(p *packet.Publish, m *message.Message) error {
-	if len(p.Topic) >= c.limits.TopicLevels { // a shorter name cannot have too many
-		if n := packet.Levels(p.Topic); n > c.limits.TopicLevels {
-			return &packet.Error{Code: packet.TopicNameInvalid, Text: fmt.Sprintf("topic name has %d levels, more than %d", n, c.limits.TopicLevels)}
+	if len(p.Topic) >= c.Config.Limits.TopicLevels { // a shorter name cannot have too many
+		if n := packet.Levels(p.Topic); n > c.Config.Limits.TopicLevels {
+			return &packet.Error{Code: packet.TopicNameInvalid, Text: fmt.Sprintf("topic name has %d levels, more than %d", n, c.Config.Limits.TopicLevels)}
 		}
 	}
-	if int64(len(p.Payload)) > c.limits.MessageBytes {
-		return &packet.Error{Code: packet.QuotaExceeded, Text: fmt.Sprintf("payload of %d bytes is more than %d", len(p.Payload), c.limits.MessageBytes)}
+	if int64(len(p.Payload)) > c.Config.Limits.MessageBytes {
+		return &packet.Error{Code: packet.QuotaExceeded, Text: fmt.Sprintf("payload of %d bytes is more than %d", len(p.Payload), c.Config.Limits.MessageBytes)}
 	}
 	if len(m.Properties) > 0 && packet.Properties(m.Properties).Number(packet.PayloadFormat, 0) == 1 && !utf8.Valid(p.Payload) {
 		return &packet.Error{Code: packet.PayloadFormatInvalid, Text: "the payload format indicator is UTF-8, but the payload is not valid UTF-8"}
@@ -179,8 +179,8 @@ func (c *connection) route(p *packet.Publish, m *message.Message, wait time.Dura
 	if err != nil {
 		return 0, err
 	}
-	if !c.sends.Load() {
-		c.sends.Store(true)
+	if c.Publishers.Load() == 0 {
+		c.Publishers.Store(1)
 	}
 	m.Exchange, m.Key = route.Exchange, route.Key
 	if wait > 0 {
@@ -221,10 +221,10 @@ func (c *connection) mayDrop(m *message.Message) bool { return m.QoS == 0 || c.v
 // drops reports whether a message that may not be published, or is too large, is acknowledged all the same, since the client's
 // version has no reason codes. [MQTT-3.3.5-2]
 func (c *connection) drops(p *packet.Publish, err error) bool {
-	if c.version == packet.V5 || c.endpoint.hub.Config().MQTT.Publish != config.PublishDrop {
+	if c.version == packet.V5 || c.endpoint.Hub.Config().MQTT.Publish != config.PublishDrop {
 		return false
 	}
-	return reasonOf(err) == packet.NotAuthorized || int64(len(p.Payload)) > c.limits.MessageBytes
+	return reasonOf(err) == packet.NotAuthorized || int64(len(p.Payload)) > c.Config.Limits.MessageBytes
 }
 
 // answer reserves the PUBACK or PUBREC of a message; confirmed writes it later. A refused message ends a connection before
@@ -251,7 +251,7 @@ func (c *connection) answer(p *packet.Publish, routed int, err error) error {
 	}
 	a := ack{id: p.PacketID, kind: packet.TypePuback}
 	if p.QoS == 2 {
-		a.kind, c.exchanges = packet.TypePubrec, min(c.exchanges+1, c.limits.InFlight)
+		a.kind, c.exchanges = packet.TypePubrec, min(c.exchanges+1, c.Config.Limits.InFlight)
 	}
 	switch {
 	case dropped:
@@ -294,16 +294,16 @@ func (c *connection) confirmed(done hub.Confirmation) {
 func (c *connection) acknowledge(done hub.Confirmation) {
 	refused := done.Refused
 	if cause := c.interruption(refused); cause != nil {
-		c.out.Append(func(dst []byte) []byte { return c.acks.append(dst, refused[0].Token-1, true, nil) })
+		c.Out.Append(func(dst []byte) []byte { return c.acks.append(dst, refused[0].Token-1, true, nil) })
 		c.Stop(cause)
 		return
 	}
 	if len(refused) > 0 && c.version != packet.V5 {
-		c.out.Append(func(dst []byte) []byte { return c.acks.append(dst, refused[0].Token-1, true, nil) })
+		c.Out.Append(func(dst []byte) []byte { return c.acks.append(dst, refused[0].Token-1, true, nil) })
 		c.Stop(fmt.Errorf("message was not taken: %w", refused[0].Err))
 		return
 	}
-	c.out.Append(func(dst []byte) []byte {
+	c.Out.Append(func(dst []byte) []byte {
 		for _, r := range refused {
 			dst = c.acks.append(dst, r.Token-1, false, nil)
 			dst = c.acks.append(dst, r.Token, false, c.refused(r.Err))
@@ -354,7 +354,7 @@ func (c *connection) finishReceived() {
 			return
 		}
 		c.acks.completed(len(due))
-		c.out.Append(func(dst []byte) []byte {
+		c.Out.Append(func(dst []byte) []byte {
 			for _, a := range due {
 				dst = appendAck(dst, a.kind, a.id, a.reason)
 			}

@@ -93,8 +93,8 @@ func (c *connection) consume(filter, name string, qos uint8) error {
 
 func (c *connection) consumeLocked(filter, name string, qos uint8) error {
 	q := &queueConsumer{connection: c, filter: filter, qos: min(qos, maxQueueQoS)}
-	consumer, err := c.host.Consume(c.access, name, hub.ConsumerOptions{
-		Tag: c.clientID, Sink: q, NoAck: q.qos == 0, Limit: int(c.inFlight), Flow: c.shareFlow(), Origin: c.origin,
+	consumer, err := c.Host.Consume(c.Access, name, hub.ConsumerOptions{
+		Tag: c.clientID, Sink: q, NoAck: q.qos == 0, Limit: int(c.inFlight), Flow: c.shareFlow(), Origin: c.Origin,
 	})
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (c *connection) consumeLocked(filter, name string, qos uint8) error {
 	q.consumer = consumer
 	c.leaveQueueLocked(filter, queue.Release)
 	c.queues.put(filter, q)
-	if err := c.access.Read(name); err != nil { // revoked before lostQueue could see the consumer
+	if err := c.Access.Read(name); err != nil { // revoked before lostQueue could see the consumer
 		c.leaveQueueLocked(filter, queue.Release)
 		return err
 	}
@@ -127,7 +127,7 @@ func (c *connection) shareFlow() *queue.Flow {
 func (c *connection) rejoinQueues(level slog.Level) {
 	c.queues.changing.Lock()
 	defer c.queues.changing.Unlock()
-	if c.end.Begun() { // leaveQueues may have run
+	if c.End.Begun() { // leaveQueues may have run
 		return
 	}
 	for _, s := range c.session.Subscriptions() {
@@ -147,10 +147,10 @@ func (c *connection) rejoinLater() {
 	if c.queues.rejoining.Swap(true) {
 		return
 	}
-	c.spawn(func() { // ends after one attempt, or with the connection
+	c.Spawn(func() { // ends after one attempt, or with the connection
 		select {
 		case <-time.After(rejoinInterval):
-		case <-c.end.Done():
+		case <-c.End.Done():
 			return
 		}
 		c.queues.rejoining.Store(false)
@@ -163,7 +163,7 @@ func (c *connection) rejoinLater() {
 
 // lostQueue reports whether the connection consumes from a queue that its user may no longer read.
 func (c *connection) lostQueue() bool {
-	return slices.ContainsFunc(c.queues.all(), func(q *queueConsumer) bool { return c.access.Read(q.consumer.Queue().Name()) != nil })
+	return slices.ContainsFunc(c.queues.all(), func(q *queueConsumer) bool { return c.Access.Read(q.consumer.Queue().Name()) != nil })
 }
 
 func (c *connection) resumeQueues() {
@@ -227,7 +227,7 @@ func (q *queueConsumer) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 		}
 		return dst
 	})
-	return !c.out.Full()
+	return !c.Out.Full()
 }
 
 // append writes a PUBLISH; outgoing is locked. One that is larger than the client takes counts as delivered, as MQTT
@@ -252,7 +252,7 @@ func (q *queueConsumer) append(dst []byte, d *queue.Delivery) []byte {
 	if len(dst) == at && id != 0 {
 		o.inflight.takeQueueDelivery(id)
 		tag := d.Tag
-		c.spawn(func() { // the hub must not be called here
+		c.Spawn(func() { // the hub must not be called here
 			q.consumer.Settle(queue.Accept, hub.Range{From: tag, To: tag})
 			c.giveFlow(1)
 		})

@@ -95,8 +95,8 @@ func (c *connection) disconnect(err error) {
 	}
 	p := packet.Disconnect{} // [MQTT5-3.14.2-2], [MQTT5-3.14.2-3]
 	p.Reason, p.Properties = c.closingReason(packet.TypeDisconnect, err)
-	c.out.AppendLast(func(dst []byte) []byte { return c.appendPacket(dst, &p) })
-	c.out.CloseWrite()
+	c.Out.AppendLast(func(dst []byte) []byte { return c.appendPacket(dst, &p) })
+	c.Out.CloseWrite()
 }
 
 // gone reports whether the peer ended the connection without a word.

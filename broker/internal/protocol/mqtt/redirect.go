@@ -11,18 +11,6 @@ import (
 
 var errMoved = errors.New("broker has moved")
 
-// endMoved ends the connections of a broker that has moved.
-func (e *Endpoint) endMoved() {
-	if !e.hub.Config().MQTT.ServerMoved {
-		return
-	}
-	e.connections.Each(func(c *connection) {
-		if c.Live() {
-			c.Stop(errMoved)
-		}
-	})
-}
-
 // fallbackReasons is the reason code of a packet that does not know the right one.
 var fallbackReasons = map[packet.Type]packet.ReasonCode{packet.TypeConnack: packet.ServerUnavailable, packet.TypeDisconnect: packet.ServerBusy}
 
@@ -31,7 +19,7 @@ var fallbackReasons = map[packet.Type]packet.ReasonCode{packet.TypeConnack: pack
 // stopping broker.
 func (c *connection) closingReason(t packet.Type, err error) (packet.ReasonCode, packet.Properties) {
 	reason, text := reasonOf(err), c.reasonText(err, true)
-	server := c.endpoint.hub.Config().MQTT.ServerReference
+	server := c.endpoint.Hub.Config().MQTT.ServerReference
 	temporary := reason == packet.ServerShuttingDown || t == packet.TypeDisconnect && errors.Is(err, endpoint.ErrUnavailable)
 	if c.version == packet.V5 && server != "" && (temporary || reason == packet.ServerMoved) {
 		reference := packet.Properties(nil).AppendText(packet.ServerReference, server)

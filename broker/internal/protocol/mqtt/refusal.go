@@ -78,16 +78,16 @@ func (c *connection) free(ids []uint16) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	if c.end.Begun() {
-		return c.end.Cause()
+	if c.End.Begun() {
+		return c.End.Cause()
 	}
 	freed := make(chan error, 1)
 	c.session.Complete(ids, func(err error) { freed <- err })
 	select {
 	case err := <-freed:
 		return err
-	case <-c.end.Done():
-		return c.end.Cause()
+	case <-c.End.Done():
+		return c.End.Cause()
 	}
 }
 
@@ -100,7 +100,7 @@ func (c *connection) interruption(refused []hub.Refusal) error {
 		case errors.Is(r.Err, hub.ErrClaimLost):
 			return errClaimLost
 		case errcode.CodeOf(r.Err) != errcode.Unavailable || errors.As(r.Err, new(hub.FullError)):
-		case c.host.IsOutage(r.Err), c.acks.of(r.Token).kind == packet.TypePubrec && c.session.Claim() != nil && c.session.Resumable():
+		case c.Host.IsOutage(r.Err), c.acks.of(r.Token).kind == packet.TypePubrec && c.session.Claim() != nil && c.session.Resumable():
 			return fmt.Errorf("%w: %w", endpoint.ErrUnavailable, r.Err)
 		}
 	}

@@ -78,7 +78,7 @@ func (c *connection) replayLater(filter string, p replaying) {
 	if r.pending == nil {
 		r.pending = make(map[string]replaying)
 		c.withSuperseded(func(s *retain.Superseded) { s.Hold(1) })
-		c.spawn(c.runReplay) // ends when nothing is pending or the connection ends
+		c.Spawn(c.runReplay) // ends when nothing is pending or the connection ends
 	}
 	r.pending[filter] = p
 }
@@ -88,18 +88,18 @@ func (c *connection) replayLater(filter string, p replaying) {
 func (c *connection) replayPage(filter string, p *replaying) (more bool) {
 	promised := p.lacks
 	p.lacks = 0
-	defer func() { c.account.Promise(-promised) }()
+	defer func() { c.Account().Promise(-promised) }()
 	if order := c.replay.order; order != nil {
 		order.paging.Lock()
 		defer order.paging.Unlock()
 	}
 	page, next, more := c.session.Retained(filter, p.at, replayPage)
 	if size := c.session.RetainedBytes(page); size > max(promised, budget.SmallDelivery) {
-		if !c.account.MayDeliver(size - promised) {
+		if !c.Account().MayDeliver(size - promised) {
 			p.lacks = size
 			return true
 		}
-		c.account.Promise(size - promised)
+		c.Account().Promise(size - promised)
 		promised = size
 	}
 	p.at = next
@@ -139,7 +139,7 @@ func (c *connection) runReplay() {
 			return
 		}
 		for more := true; more; {
-			if !c.awaitReplay() || p.lacks > 0 && !c.account.AwaitPromise(p.lacks, c.end.Done()) {
+			if !c.awaitReplay() || p.lacks > 0 && !c.Account().AwaitPromise(p.lacks, c.End.Done()) {
 				return
 			}
 			more = c.replayPage(filter, &p)
@@ -149,7 +149,7 @@ func (c *connection) runReplay() {
 
 func (c *connection) roomToReplay() bool {
 	switch {
-	case c.out.Full():
+	case c.Out.Full():
 		return false
 	case c.session.BacklogBytes() > retain.PageBytes: // that count lags, and only a waiting message leads to another wake
 		return c.session.ExactBacklog() == 0
@@ -161,7 +161,7 @@ func (c *connection) roomToReplay() bool {
 
 // awaitReplay waits until there is room for a page; it returns false if the connection ends.
 func (c *connection) awaitReplay() bool {
-	wake, stopping := c.replay.wake.Channel(), c.end.Done()
+	wake, stopping := c.replay.wake.Channel(), c.End.Done()
 	for !c.roomToReplay() {
 		select {
 		case <-wake:
@@ -169,7 +169,7 @@ func (c *connection) awaitReplay() bool {
 			return false
 		}
 	}
-	return !c.end.Begun()
+	return !c.End.Begun()
 }
 
 // sendRetained sends a page of retained messages with the RETAIN flag, and returns how many bytes of them go through the session's
@@ -200,7 +200,7 @@ func (c *connection) sendRetained(page []*message.Message, qos uint8) (queued in
 func (c *connection) appendLocked(fill func(dst []byte) []byte) {
 	c.outgoing.mu.Lock()
 	defer c.outgoing.mu.Unlock()
-	c.out.Append(fill)
+	c.Out.Append(fill)
 }
 
 // appendRetained writes a retained message of QoS 0; outgoing is locked.

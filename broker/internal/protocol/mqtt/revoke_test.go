@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -37,7 +38,7 @@ func TestUserDeletedDuringConnect(t *testing.T) {
 			t.Fatal(err)
 		}
 		log := pausingLog{slog.DiscardHandler, "cannot store will", make(chan struct{})}
-		b.endpoint = mqtt.New(b.hub, slog.New(log))
+		b.endpoint = mqtt.New(endpoint.Options{Hub: b.hub, Logger: slog.New(log)})
 		b.user("ann", object.UserLimits{})
 		p := b.pipe("a")
 		defer p.Close() //nolint:errcheck // done with it

@@ -19,21 +19,23 @@ import (
 // changeSubscriptions calls the handler of SUBSCRIBE or UNSUBSCRIBE, which corks the outbox before it responds. The responses to a run
 // of such packets share their writes.
 func (c *connection) changeSubscriptions(frame []byte, handle func(frame []byte) error) error {
-	if !c.in.inRun {
+	if !c.inRun {
 		c.flush() // earlier packets take effect first
 	}
 	err := handle(frame)
-	if c.in.inRun = c.in.nextChangesSubscriptions(); c.in.inRun {
-		c.out.UncorkLazily() // work uncorks at the latest
+	next := c.In.Unread()
+	c.inRun = len(next) > 0 && (packet.TypeOf(next) == packet.TypeSubscribe || packet.TypeOf(next) == packet.TypeUnsubscribe)
+	if c.inRun {
+		c.Out.UncorkLazily() // HandleInput uncorks at the latest
 	} else {
-		c.out.Uncork()
+		c.Out.Uncork()
 	}
-	c.in.Yield()
+	c.In.Yield()
 	return err
 }
 
 func (c *connection) handleSubscribe(frame []byte) error {
-	p := packet.Subscribe{Most: c.limits.Subscriptions}
+	p := packet.Subscribe{Most: c.Config.Limits.Subscriptions}
 	if err := p.Decode(frame, c.version); err != nil {
 		return err
 	}
@@ -79,7 +81,7 @@ func (c *connection) handleSubscribe(frame []byte) error {
 	if replayed, err = c.prepareReplay(replayed); err != nil {
 		return err
 	}
-	c.out.Cork() // the client may publish when it reads SUBACK, and such messages must not be replayed
+	c.Out.Cork() // the client may publish when it reads SUBACK, and such messages must not be replayed
 	c.send(&ack) // [MQTT-3.8.4-1], [MQTT-3.8.4-4]
 	c.resumeQueues()
 	c.startReplay(replayed)
@@ -89,7 +91,7 @@ func (c *connection) handleSubscribe(frame []byte) error {
 // outage returns the error that ends the connection if a cluster has failed to serve a subscription; nil otherwise. SUBACK cannot say
 // that: the subscription may be in force, and a client takes a refusal for final.
 func (c *connection) outage(err error) error {
-	if err == nil || !c.host.IsOutage(err) {
+	if err == nil || !c.Host.IsOutage(err) {
 		return nil
 	}
 	return fmt.Errorf("%w: subscribe: %w", endpoint.ErrUnavailable, err)
@@ -98,7 +100,7 @@ func (c *connection) outage(err error) error {
 // grant returns an allowed subscription with the options that the client gets. [MQTT-3.8.4-6]
 func (c *connection) grant(s packet.Subscription, id uint32) grantedSubscription {
 	kind, rest, _ := topic.Parse(s.Filter)
-	qos := min(s.QoS, c.access.SubscribeLimits(rest).MaxQoS)
+	qos := min(s.QoS, c.Access.SubscribeLimits(rest).MaxQoS)
 	if kind == topic.OfQueue {
 		qos = min(s.QoS, maxQueueQoS)
 	}
@@ -112,10 +114,10 @@ func (c *connection) grant(s packet.Subscription, id uint32) grantedSubscription
 // renamed filter would be invalid.
 func (c *connection) renamed(filter string) (string, error) {
 	kind, rest, err := topic.Parse(filter)
-	if err != nil || kind == topic.OfQueue || topic.CheckFilter(rest, c.limits.TopicLevels) != nil {
+	if err != nil || kind == topic.OfQueue || topic.CheckFilter(rest, c.Config.Limits.TopicLevels) != nil {
 		return filter, nil // allowed reports the error
 	}
-	renamed, err := c.access.RenameFilter(rest)
+	renamed, err := c.Access.RenameFilter(rest)
 	if err != nil {
 		return filter, &packet.Error{Code: packet.TopicFilterInvalid, Text: err.Error()}
 	}
@@ -210,7 +212,7 @@ func (c *connection) abandon(granted []grantedSubscription) {
 func (c *connection) allowed(s packet.Subscription) (refused, err error) {
 	kind, rest, wrong := topic.Parse(s.Filter)
 	if wrong == nil && kind != topic.OfQueue {
-		wrong = topic.CheckFilter(rest, c.limits.TopicLevels)
+		wrong = topic.CheckFilter(rest, c.Config.Limits.TopicLevels)
 	}
 	switch {
 	case wrong != nil:
@@ -220,8 +222,8 @@ func (c *connection) allowed(s packet.Subscription) (refused, err error) {
 	case kind == topic.OfQueue:
 		return c.consume(s.Filter, rest, s.QoS), nil
 	}
-	if err := c.host.MaySubscribe(c.access, s.Filter); err != nil {
-		if !c.access.Filters() || kind == topic.Exclusive { // its reservation would lock out the clients that may read
+	if err := c.Host.MaySubscribe(c.Access, s.Filter); err != nil {
+		if !c.Access.Filters() || kind == topic.Exclusive { // its reservation would lock out the clients that may read
 			return err, nil
 		}
 		c.log(slog.LevelInfo, "subscription is suspended", err) // the session keeps it out of force until it is permitted
@@ -233,7 +235,7 @@ func (c *connection) allowed(s packet.Subscription) (refused, err error) {
 }
 
 func (c *connection) handleUnsubscribe(frame []byte) error {
-	p := packet.Unsubscribe{Most: c.limits.Subscriptions}
+	p := packet.Unsubscribe{Most: c.Config.Limits.Subscriptions}
 	if err := p.Decode(frame, c.version); err != nil {
 		return err
 	}
@@ -260,7 +262,7 @@ func (c *connection) handleUnsubscribe(frame []byte) error {
 			ack.Reasons = append(ack.Reasons, reason) // [MQTT5-3.11.3-1]
 		}
 	}
-	c.out.Cork()
+	c.Out.Cork()
 	c.send(&ack) // [MQTT-3.10.4-4], [MQTT-3.10.4-5], [MQTT-3.10.4-6]
 	return nil
 }

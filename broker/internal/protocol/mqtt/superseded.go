@@ -20,7 +20,7 @@ type replayOrder struct {
 // prepareReplay waits until this node has the retained messages of new subscriptions, which are in force on all nodes, and returns those
 // that have some. Only the reader calls it, and startReplay follows. It returns at once on a single node.
 func (c *connection) prepareReplay(subs []hub.Subscription) ([]hub.Subscription, error) {
-	if len(subs) == 0 || c.endpoint.hub.Member() == 0 {
+	if len(subs) == 0 || c.endpoint.Hub.Member() == 0 {
 		return subs, nil
 	}
 	err := c.session.CatchUpRetained(context.Background(), filtersOf(subs))

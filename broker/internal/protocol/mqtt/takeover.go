@@ -25,7 +25,7 @@ type clientKey struct {
 	id   string
 }
 
-func (c *connection) key() clientKey { return clientKey{c.host, c.clientID} }
+func (c *connection) key() clientKey { return clientKey{c.Host, c.clientID} }
 
 // add records a connection, at the latest when it gives up its session. It is idempotent.
 func (p *pendingWills) add(c *connection) {
@@ -76,7 +76,7 @@ func (c *connection) awaitPreviousWills(ctx context.Context) {
 		case <-done:
 		case <-ctx.Done():
 			return
-		case <-c.end.Done(): // it may be among them itself
+		case <-c.End.Done(): // it may be among them itself
 			return
 		}
 	}

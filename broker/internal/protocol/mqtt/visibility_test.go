@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
@@ -81,7 +82,7 @@ func (c *trio) start(i int) {
 		c.Error(err)
 		return
 	}
-	b.hub, b.endpoint, c.nodes[i] = h, mqtt.New(h, logger), b
+	b.hub, b.endpoint, c.nodes[i] = h, mqtt.New(endpoint.Options{Hub: h, Logger: logger}), b
 	c.Cleanup(b.stop)
 }
 

@@ -31,8 +31,8 @@ func (c *connection) acceptWill(w *packet.Will) error {
 	if err != nil {
 		return &refusal{packet.TopicNameInvalid, err}
 	}
-	if n := packet.Levels(topic); n > c.limits.TopicLevels {
-		return &refusal{packet.TopicNameInvalid, fmt.Errorf("will topic has %d levels, more than %d", n, c.limits.TopicLevels)}
+	if n := packet.Levels(topic); n > c.Config.Limits.TopicLevels {
+		return &refusal{packet.TopicNameInvalid, fmt.Errorf("will topic has %d levels, more than %d", n, c.Config.Limits.TopicLevels)}
 	}
 	kept := &will{Will: *w, wait: wait}
 	kept.Topic = string(topic)
@@ -56,7 +56,7 @@ func (c *connection) acceptWill(w *packet.Will) error {
 // session that ends with the connection, the log of a single node keeps only a retained will.
 func (c *connection) loggedWill() *hub.Will {
 	w := c.will
-	if w == nil || c.expiry == 0 && !w.Retain && !c.host.Clustered() {
+	if w == nil || c.expiry == 0 && !w.Retain && !c.Host.Clustered() {
 		return nil
 	}
 	var kept *hub.Will
@@ -78,7 +78,7 @@ func (c *connection) keepWill(w *hub.Will) {
 		return
 	}
 	var err error
-	if c.kept, err = c.host.KeepWill(c.access, w); err != nil {
+	if c.kept, err = c.Host.KeepWill(c.Access, w); err != nil {
 		c.log(slog.LevelWarn, "cannot store will; it is lost if the broker crashes", errors.Join(fmt.Errorf("topic %q", c.will.Topic), err))
 	}
 }
@@ -133,14 +133,14 @@ func (c *connection) triggerWill() {
 	} else {
 		err = errors.Join(err, c.session.DiscardWill())
 	}
-	if err != nil && (!c.host.Clustered() || errcode.CodeOf(err) != errcode.Unavailable) { // otherwise the leader triggers it
+	if err != nil && (!c.Host.Clustered() || errcode.CodeOf(err) != errcode.Unavailable) { // otherwise the leader triggers it
 		c.logLostWill("cannot publish will", w, err)
 	}
 }
 
 // logLostWill warns of a will that has failed, unless it has gone with its virtual host.
 func (c *connection) logLostWill(text string, w *will, err error) {
-	if !c.host.Deleted() {
+	if !c.Host.Deleted() {
 		c.log(slog.LevelWarn, text, errors.Join(fmt.Errorf("topic %q", w.Topic), err))
 	}
 }
@@ -162,8 +162,8 @@ func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) 
 // publishWill publishes the will without rate limits, and returns when its queues have it. The reader has ended.
 func (c *connection) publishWill(w *will) {
 	stored := make(chan struct{})
-	c.publisher = c.host.NewPublisher(hub.PublisherOptions{
-		Access: c.access, Origin: c.origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
+	c.publisher = c.Host.NewPublisher(hub.PublisherOptions{
+		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
 	})
 	route, m, err := c.composeWill(w)
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -18,7 +19,7 @@ func TestWillsGoSilentlyWithTheirVirtualHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log strings.Builder
-		b.endpoint = mqtt.New(b.hub, slog.New(slog.NewTextHandler(&log, nil)))
+		b.endpoint = mqtt.New(endpoint.Options{Hub: b.hub, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		var peers []*peer
 		for id, clean := range map[string]bool{"clean": true, "persistent": false} {
 			p := b.pipe(id)

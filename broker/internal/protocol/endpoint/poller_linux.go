@@ -1,4 +1,4 @@
-package idle
+package endpoint
 
 import (
 	"encoding/binary"
@@ -11,18 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Poller watches sockets. Its methods are safe for concurrent use.
-type Poller struct {
+// A poller watches sockets. Its methods are safe for concurrent use.
+type poller struct {
 	file *os.File        // an epoll instance, which Go's poller can wait for like for a pipe
 	raw  syscall.RawConn // of file
 	bell int             // an eventfd in the instance; Run closes it
 
 	mu     sync.Mutex
-	parked []Waker // guarded by mu; by descriptor, nil for those that are awake
+	parked []waker // guarded by mu; by descriptor, nil for those that are awake
 }
 
-// NewPoller returns a poller; Run must run and Close must be called.
-func NewPoller() (*Poller, error) {
+// newPoller returns a poller; Run must run and Close must be called.
+func newPoller() (*poller, error) {
 	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("make a poller: %w", err)
@@ -30,7 +30,7 @@ func NewPoller() (*Poller, error) {
 	if err := unix.SetNonblock(fd, true); err != nil {
 		return nil, errors.Join(fmt.Errorf("make a poller: %w", err), unix.Close(fd))
 	}
-	w := &Poller{file: os.NewFile(uintptr(fd), "epoll")}
+	w := &poller{file: os.NewFile(uintptr(fd), "epoll")}
 	if w.raw, err = w.file.SyscallConn(); err != nil {
 		return nil, errors.Join(fmt.Errorf("make a poller: %w", err), w.file.Close())
 	}
@@ -52,9 +52,9 @@ func newBell(epoll int) (int, error) {
 	return fd, nil
 }
 
-// Add calls s.Wake once when the socket has something to read, which may be before Add returns. The caller sees to it
+// Add calls s.wake once when the socket has something to read, which may be before Add returns. The caller sees to it
 // that the descriptor is not closed meanwhile.
-func (w *Poller) Add(fd uintptr, s Waker) error {
+func (w *poller) Add(fd uintptr, s waker) error {
 	w.mu.Lock()
 	for int(fd) >= len(w.parked) {
 		w.parked = append(w.parked, nil)
@@ -76,7 +76,7 @@ func (w *Poller) Add(fd uintptr, s Waker) error {
 }
 
 // take removes and returns the connection that is parked on a descriptor; nil if there is none.
-func (w *Poller) take(fd int) (s Waker) {
+func (w *poller) take(fd int) (s waker) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if fd < len(w.parked) {
@@ -87,20 +87,20 @@ func (w *Poller) take(fd int) (s Waker) {
 
 // Remove unregisters the connection that is parked on a descriptor. The caller ensures that the descriptor is not closed
 // meanwhile.
-func (w *Poller) Remove(fd uintptr) { w.take(int(fd)) }
+func (w *poller) Remove(fd uintptr) { w.take(int(fd)) }
 
 // Run wakes connections until Close.
 //
 // When thousands wake at once, it continues after each batch only when Go's poller has got to the bell. That poller serves sockets in the
 // order of their events, and mostly when no goroutine is runnable. So the connections that are not parked wait for one batch, not for all.
-func (w *Poller) Run() {
+func (w *poller) Run() {
 	defer unix.Close(w.bell) //nolint:errcheck // it holds no data
 	events, ring := make([]unix.EpollEvent, 128), binary.NativeEndian.AppendUint64(nil, 1)
 	w.raw.Read(func(epoll uintptr) (done bool) { //nolint:errcheck // it ends only with the error of Close
 		n, err := unix.EpollWait(int(epoll), events, 0)
 		for _, e := range events[:max(n, 0)] {
 			if s := w.take(int(e.Fd)); s != nil {
-				s.Wake()
+				s.wake()
 			}
 		}
 		if n == len(events) || err != nil { // more events may be left
@@ -111,4 +111,4 @@ func (w *Poller) Run() {
 }
 
 // Close ends Run. It wakes no connection.
-func (w *Poller) Close() error { return w.file.Close() }
+func (w *poller) Close() error { return w.file.Close() }

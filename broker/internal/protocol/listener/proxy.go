@@ -1,4 +1,4 @@
-package server
+package listener
 
 import (
 	"net"
@@ -30,8 +30,8 @@ func (t trusted) contains(a netip.Addr) bool {
 	return slices.ContainsFunc(t, func(n netip.Prefix) bool { return n.Contains(a.Unmap()) })
 }
 
-// unwrap returns a connection with the client's address for one that comes through a load balancer: the header of the PROXY
-// protocol, version 1 or 2, is read with the first bytes. A connection without one is the balancer's own, such as a health
+// unwrap returns a connection with the client's address for a socket that comes through a load balancer: the header of the PROXY
+// protocol, version 1 or 2, is read with the first bytes. A connection without a header is the balancer's own, such as a health
 // check.
 func (t trusted) unwrap(conn net.Conn, timeout time.Duration) net.Conn {
 	if len(t) == 0 || !t.has(conn.RemoteAddr()) {
@@ -52,21 +52,6 @@ func ignoreLocal(h *proxyproto.Header) error {
 	return nil
 }
 
-// proxyListener does that for HTTP.
-type proxyListener struct {
-	net.Listener
-	trusted trusted
-	timeout time.Duration
-}
-
-func (l *proxyListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return l.trusted.unwrap(conn, l.timeout), nil
-}
-
 // forwarded gives requests of HTTP proxies the addresses of their clients.
 func (t trusted) forwarded(next http.Handler) http.Handler {
 	if len(t) == 0 {
@@ -82,7 +67,7 @@ func (t trusted) forwarded(next http.Handler) http.Handler {
 }
 
 // clientOf returns the client of a request that came through an HTTP proxy: the last address in X-Forwarded-For that is not
-// a proxy's, since clients can write those before it. A loopback address has rights of its own, so no header can claim one.
+// a proxy's, since clients can write the addresses before it. A loopback address has rights of its own, so no header can claim one.
 func (t trusted) clientOf(r *http.Request) (client netip.Addr, ok bool) {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !t.contains(peer.Addr()) {

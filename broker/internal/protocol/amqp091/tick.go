@@ -1,8 +1,9 @@
 package amqp091
 
 import (
+	"cmp"
+
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 )
 
@@ -13,7 +14,7 @@ import (
 func (ch *channel) overdue(now uint32) (ms int64, found bool) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	s, ms := ch.unacked.set.Overdue(now, func(s *consumer) int64 { return unacked.Timeout(s.hub, &ch.conn.config.Limits) })
+	s, ms := ch.unacked.set.Overdue(now, func(s *consumer) int64 { return unacked.Timeout(s.hub, &ch.conn.Config.Limits) })
 	return ms, s != nil
 }
 
@@ -29,13 +30,9 @@ func (c *connection) isOverdue(now uint32) bool {
 	return false
 }
 
-// endOverdue closes the channels that hold a delivery whose time is up; the reader calls it when it was woken for that.
-func (c *connection) endOverdue() error {
-	c.overdue.Store(false)
-	if err := endpoint.ResumeReads(c.conn, &c.end); err != nil {
-		return err
-	}
-	now := c.endpoint.seconds.Load()
+// HandleNotify closes the channels that hold a delivery whose time is up.
+func (c *connection) HandleNotify() {
+	now := c.endpoint.Seconds()
 	for _, ch := range c.channels {
 		if ms, found := ch.overdue(now); found && !ch.ending {
 			c.endpoint.stats.ChannelErrors.Add(1)
@@ -43,5 +40,30 @@ func (c *connection) endOverdue() error {
 				"This timeout value can be configured, see consumers doc guide to learn more", ch.number, ms))
 		}
 	}
-	return nil
+}
+
+// Tick notifies a blocked publisher, and looks for deliveries that were not acknowledged in time.
+func (c *connection) Tick(bool) {
+	e := c.endpoint
+	reason := e.outage
+	if e.alarmed {
+		reason = cmp.Or(reason, c.Host.Alarm())
+	}
+	c.alarm(reason)
+	if now := e.Seconds(); now%unacked.CheckInterval == 0 && c.isOverdue(now) {
+		c.Notify()
+	}
+}
+
+// alarm notifies a client that publishes that it is blocked, and why, and when that is over. An extension of RabbitMQ:
+// connection.blocked, connection.unblocked.
+func (c *connection) alarm(reason string) {
+	switch {
+	case reason != "" && !c.blocked && c.blockable && c.sends.Load():
+		c.blocked = true
+		c.send(0, &frame.ConnectionBlocked{Reason: frame.Shorten(reason)})
+	case reason == "" && c.blocked:
+		c.blocked = false
+		c.send(0, &frame.ConnectionUnblocked{})
+	}
 }

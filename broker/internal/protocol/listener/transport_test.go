@@ -1,4 +1,4 @@
-package server
+package listener
 
 import (
 	"context"
@@ -73,11 +73,8 @@ func TestProxyProtocol(t *testing.T) {
 // TestFirstBytes: they choose the endpoint and are there for it; others end the connection, as does the server's end.
 func TestFirstBytes(t *testing.T) {
 	s, mqtt := withHub(t, 10)
-	amqp, amqp10 := &echo{served: make(chan net.Conn, 10)}, &echo{served: make(chan net.Conn, 10)}
-	s.endpoints[protocolAMQP], s.endpoints[protocolAMQP10] = amqp, amqp10
-	if err := s.endSniffing(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	amqp, amqp10 := newEcho(), newEcho()
+	s.routes[2].FrontEnd, s.routes[1].FrontEnd = amqp, amqp10
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -192,7 +189,7 @@ func TestForwardedAddress(t *testing.T) {
 
 func TestWebSocketPathAndOrigin(t *testing.T) {
 	s, e := withHub(t, 10)
-	s.options.Config.WebSocket = config.WebSocket{Path: "/mqtt", Origins: []string{"*.example.com"}}
+	s.Config.WebSocket = config.WebSocket{Path: "/mqtt", Origins: []string{"*.example.com"}}
 	server := httptest.NewServer(s.webSocket("ws"))
 	defer server.Close()
 	for _, c := range []struct {
@@ -326,8 +323,8 @@ func TestAdminWithoutCert(t *testing.T) {
 			CertFile: filepath.Join(dir, "crt"), KeyFile: filepath.Join(dir, "key"), ClientCAFile: filepath.Join(dir, "ca"),
 			RequireClientCert: true, AdminWithoutCert: c.excepted,
 		}
-		certs := &certificates{files: files}
-		if _, err := certs.load(); err != nil {
+		certs := &Certificates{files: files}
+		if _, err := certs.Load(); err != nil {
 			t.Fatal(err)
 		}
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -375,12 +372,12 @@ func TestCertificateOfAListener(t *testing.T) {
 	c.TLS.CertFile, c.TLS.KeyFile = issue("common")
 	certFile, keyFile := issue("public")
 	c.TLS.Certificates = []config.ListenerCertificate{{Listener: "mqtts", CertFile: certFile, KeyFile: keyFile}}
-	s := &Server{options: Options{Config: c}}
-	if err := s.loadCertificates(t.Context()); err != nil {
+	certs := newCertificates(c.TLS)
+	if _, err := certs.Load(); err != nil {
 		t.Fatal(err)
 	}
 	shown := func(scheme string) string {
-		now, err := s.certificates.server(scheme).GetConfigForClient(nil)
+		now, err := certs.server(scheme).GetConfigForClient(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -396,7 +393,7 @@ func TestCertificateOfAListener(t *testing.T) {
 	if err := os.Rename(filepath.Join(dir, "renewed.key"), keyFile); err != nil {
 		t.Fatal(err)
 	}
-	if changed, err := s.certificates.load(); !changed || err != nil || shown("mqtts") != "renewed" {
+	if changed, err := certs.Load(); !changed || err != nil || shown("mqtts") != "renewed" {
 		t.Errorf("changed %v, error %v, mqtts shows %q", changed, err, shown("mqtts"))
 	}
 }

@@ -1,8 +1,7 @@
-package server
+package listener
 
 import (
 	"bytes"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -11,35 +10,33 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
-// certificates are the certificates in the TLS files. New handshakes use the last ones that were loaded; a file that cannot
-// be used leaves the former ones in force.
-type certificates struct {
+// Certificates are the certificates in the TLS files. New handshakes use the certificates that were loaded last; a file that
+// cannot be used leaves them in force.
+type Certificates struct {
 	files   config.TLS
 	current atomic.Pointer[tls.Config]
-	others  map[string]*certificates // of schemes that show another certificate
+	others  map[string]*Certificates // of schemes that show another certificate
 
 	mu   sync.Mutex
 	seen [][]byte // the contents that were tried last, nil when a file could not be read; guarded by mu
 }
 
-// loadCertificates reads the files for the first time, when they must be right.
-func (s *Server) loadCertificates(context.Context) error {
-	s.certificates = &certificates{files: s.options.Config.TLS, others: map[string]*certificates{}}
-	for _, l := range s.options.Config.TLS.Certificates {
-		files := s.options.Config.TLS
+func newCertificates(files config.TLS) *Certificates {
+	c := &Certificates{files: files, others: map[string]*Certificates{}}
+	for _, l := range files.Certificates {
 		files.CertFile, files.KeyFile = l.CertFile, l.KeyFile
-		s.certificates.others[l.Listener] = &certificates{files: files}
+		c.others[l.Listener] = &Certificates{files: files}
 	}
-	_, err := s.certificates.load()
-	return err
+	return c
 }
 
-// load reads the files and reports whether they differ from those that were tried before. On an error the former ones stay.
-func (c *certificates) load() (changed bool, err error) {
+// Load reads the files and reports whether they have changed since the last call. On an error the former certificates stay.
+func (c *Certificates) Load() (changed bool, err error) {
 	changed, err = c.loadOwn()
 	for _, o := range c.others {
 		also, problem := o.loadOwn()
@@ -48,8 +45,8 @@ func (c *certificates) load() (changed bool, err error) {
 	return changed, err
 }
 
-// loadOwn is load for one certificate.
-func (c *certificates) loadOwn() (changed bool, err error) {
+// loadOwn is Load for one certificate.
+func (c *Certificates) loadOwn() (changed bool, err error) {
 	if c.files.CertFile == "" {
 		return false, nil
 	}
@@ -73,8 +70,8 @@ func (c *certificates) loadOwn() (changed bool, err error) {
 	return true, nil
 }
 
-// read returns the contents of certificate, key, client authorities and revocation lists; empty for those that have no file.
-func (c *certificates) read() (contents [][]byte, err error) {
+// read returns the contents of certificate, key, client authorities and revocation lists; empty where no file is configured.
+func (c *Certificates) read() (contents [][]byte, err error) {
 	for _, name := range []string{c.files.CertFile, c.files.KeyFile, c.files.ClientCAFile, c.files.CRLFile} {
 		var b []byte
 		if name != "" {
@@ -87,7 +84,7 @@ func (c *certificates) read() (contents [][]byte, err error) {
 	return contents, nil
 }
 
-func (c *certificates) make(cert, key, clientCA, lists []byte) (*tls.Config, error) {
+func (c *Certificates) make(cert, key, clientCA, lists []byte) (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %s and %s are no pair: %w", c.files.CertFile, c.files.KeyFile, err)
@@ -119,11 +116,11 @@ func (c *certificates) make(cert, key, clientCA, lists []byte) (*tls.Config, err
 
 // server returns the configuration of a listener: each handshake takes the certificates of its time. Resumption works across
 // them, since the keys of tickets are this configuration's.
-func (c *certificates) server(scheme string, protocols ...string) *tls.Config {
+func (c *Certificates) server(scheme string, protocols ...string) *tls.Config {
 	if o, ok := c.others[scheme]; ok {
 		c = o
 	}
-	lenient := administrative(scheme) && c.files.AdminWithoutCert
+	lenient := Administrative(scheme) && c.files.AdminWithoutCert
 	return &tls.Config{
 		NextProtos: protocols,
 		MinVersion: tls.VersionTLS12,
@@ -142,17 +139,22 @@ func (c *certificates) server(scheme string, protocols ...string) *tls.Config {
 	}
 }
 
-// notAfter returns when the first certificate in force ends, in seconds since 1970; zero when there is none.
-func (c *certificates) notAfter() float64 {
-	now := c.current.Load()
-	if now == nil || now.Certificates[0].Leaf == nil {
+// Expiries returns when the certificates in force expire.
+func (c *Certificates) Expiries() (all []time.Time) {
+	if current := c.current.Load(); current != nil && current.Certificates[0].Leaf != nil {
+		all = append(all, current.Certificates[0].Leaf.NotAfter)
+	}
+	for _, other := range c.others {
+		all = append(all, other.Expiries()...)
+	}
+	return all
+}
+
+// NotAfter returns when the first certificate in force expires, in seconds since 1970; zero when there is none.
+func (c *Certificates) NotAfter() float64 {
+	all := c.Expiries()
+	if len(all) == 0 {
 		return 0
 	}
-	first := float64(now.Certificates[0].Leaf.NotAfter.Unix())
-	for _, o := range c.others {
-		if end := o.notAfter(); end != 0 {
-			first = min(first, end)
-		}
-	}
-	return first
+	return float64(slices.MinFunc(all, time.Time.Compare).Unix())
 }

@@ -1,23 +1,32 @@
-package server
+package listener
 
 import (
 	"bufio"
 	"crypto/tls"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/coder/websocket"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
-// webSocketProtocols are the names under which protocols run over WebSocket: MQTT 3.1.1 and 5, MQTT 3.1, and AMQP 1.0.
-var webSocketProtocols = map[string]string{"mqtt": protocolMQTT, "mqttv3.1": protocolMQTT, "amqp": protocolAMQP10}
-
 // webSocket upgrades requests and serves the subprotocol that they name.
-func (s *Server) webSocket(scheme string) http.Handler {
-	settings := s.options.Config.WebSocket
+func (s *Set) webSocket(scheme string) http.Handler {
+	settings := s.Config.WebSocket
+	var names []string
+	byName := make(map[string]endpoint.FrontEnd)
+	for _, r := range s.routes {
+		for _, name := range r.Subprotocols {
+			names, byName[name] = append(names, name), r.FrontEnd
+		}
+	}
+	last := len(names) - 1
+	refusal := "subprotocol must be " + strings.Join(names[:last], ", ") + " or " + names[last]
+	slices.Sort(names)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if settings.Path != "" && r.URL.Path != settings.Path {
 			http.NotFound(w, r)
@@ -25,24 +34,24 @@ func (s *Server) webSocket(scheme string) http.Handler {
 		}
 		upgrade := &hijacker{ResponseWriter: w}
 		ws, err := websocket.Accept(upgrade, r, &websocket.AcceptOptions{
-			Subprotocols: slices.Sorted(maps.Keys(webSocketProtocols)), // [MQTT-6.0.0-4]
+			Subprotocols: names, // [MQTT-6.0.0-4]
 			// Unless origins are named, any page may connect: it then needs credentials of its own (see ambientCredentials).
 			InsecureSkipVerify: len(settings.Origins) == 0,
 			OriginPatterns:     settings.Origins,
 			CompressionMode:    websocket.CompressionDisabled,
 		})
 		if err != nil {
-			s.logger.Debug("WebSocket handshake failed", "scheme", scheme, "peer", r.RemoteAddr, "error", err)
+			s.Logger.Debug("WebSocket handshake failed", "scheme", scheme, "peer", r.RemoteAddr, "error", err)
 			return // Accept has answered
 		}
 		conn := newWebSocketStream(ws, upgrade.socket)
-		defer conn.Close() //nolint:errcheck // it is closed already, unless the endpoint panicked
-		protocol := webSocketProtocols[ws.Subprotocol()]
-		if protocol == "" { // [MQTT-6.0.0-3]
-			conn.closeWith(websocket.StatusPolicyViolation, "subprotocol must be mqtt, mqttv3.1 or amqp") //nolint:errcheck // refused
+		defer conn.Close() //nolint:errcheck // it is closed already, unless the front end panicked
+		to := byName[ws.Subprotocol()]
+		if to == nil { // [MQTT-6.0.0-3]
+			conn.closeWith(websocket.StatusPolicyViolation, refusal) //nolint:errcheck // refused
 			return
 		}
-		s.endpoints[protocol].Serve(newWebSocketConn(conn, r, settings.Origins), func() {}) // which cannot be parked: it returns with the end
+		to.Serve(newWebSocketConn(conn, r, settings.Origins), func() {}) // which cannot be parked: it returns with the end
 	})
 }
 
@@ -83,7 +92,7 @@ func (c *webSocketConn) Foreign() bool { return c.foreign }
 // RemoteAddr implements net.Conn.
 func (c *webSocketConn) RemoteAddr() net.Addr { return c.peer }
 
-// peerOf returns the address of the client that made a request, or that of the connection if the request has none.
+// peerOf returns the address of the client that made a request, or the connection's address if the request has none.
 func peerOf(r *http.Request, conn net.Conn) net.Addr {
 	a, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {

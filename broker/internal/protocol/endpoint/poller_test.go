@@ -1,6 +1,6 @@
 //go:build linux
 
-package idle
+package endpoint
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ const waitTimeout = 20 * time.Second
 
 type sleeper chan struct{}
 
-func (s sleeper) Wake() { s <- struct{}{} }
+func (s sleeper) wake() { s <- struct{}{} }
 
 func (s sleeper) await(t *testing.T) {
 	t.Helper()
@@ -27,9 +27,9 @@ func (s sleeper) await(t *testing.T) {
 	}
 }
 
-func watch(t *testing.T) *Poller {
+func watch(t *testing.T) *poller {
 	t.Helper()
-	w, err := NewPoller()
+	w, err := newPoller()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func TestMany(t *testing.T) {
 
 // TestClosed: a closed watch and a socket that cannot be watched both report it.
 func TestClosed(t *testing.T) {
-	w, err := NewPoller()
+	w, err := newPoller()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package server
+package listener
 
 import (
 	"crypto/tls"
@@ -8,12 +8,11 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	connection "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
-// A connection of HTTP belongs to no user, so the budget counts it as one before its login, with the header of its current request.
+// A connection of HTTP belongs to no user, so the budget counts it as unauthenticated, with the header of its current request.
 
 const (
 	// httpBytes estimates the memory of a connection with its goroutine and buffers.
@@ -22,11 +21,11 @@ const (
 	headerFactor = 12
 )
 
-// countedListener holds HTTP connections to the limit, and to their share of memory.
+// A countedListener holds HTTP connections to the limit and to their share of memory, and gives them their clients' addresses.
 type countedListener struct {
 	net.Listener
-	traffic *traffic
-	scheme  string
+	set    *Set
+	scheme string
 }
 
 func (l *countedListener) Accept() (net.Conn, error) {
@@ -35,8 +34,8 @@ func (l *countedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if l.traffic.enter(l.scheme) {
-			return &countedConn{Conn: conn, listener: l}, nil
+		if l.set.enter(l.scheme) {
+			return &countedConn{Conn: l.set.trusted.unwrap(conn, l.set.Config.Limits.ConnectTimeout()), listener: l}, nil
 		}
 		conn.Close() //nolint:errcheck // refused
 	}
@@ -77,14 +76,14 @@ func (c *countedConn) refuse(err error) error {
 func (c *countedConn) admit(from net.Addr) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	b := c.listener.traffic.budget.Load()
+	b := c.listener.set.budget.Load()
 	if c.account != nil || c.closed || b == nil {
 		return nil
 	}
 	c.account = b.OpenArrival(from)
 	err := c.account.Take(httpBytes, "a connection")
 	if err == nil && config.Secure(c.listener.scheme) {
-		c.account.Add(connection.WrappedBytes)
+		c.account.Add(endpoint.WrappedBytes)
 	}
 	return err
 }
@@ -95,7 +94,7 @@ func (c *countedConn) countHeader(read int) error {
 	if c.account == nil || c.parsed.Load() {
 		return nil
 	}
-	more := min(int64(read)*headerFactor, httpapi.HeaderBytes*headerFactor-c.header)
+	more := min(int64(read)*headerFactor, int64(c.listener.set.HeaderBytes)*headerFactor-c.header)
 	err := c.account.Take(more, "a header")
 	if err == nil {
 		c.header += more
@@ -116,7 +115,7 @@ func followState(conn net.Conn, state http.ConnState) {
 	case http.StateIdle:
 		c.account.Add(-c.header)
 		c.header = 0
-	case http.StateHijacked: // its endpoint counts it
+	case http.StateHijacked: // its front end counts it
 		c.account.Close()
 	}
 }
@@ -132,6 +131,6 @@ func (c *countedConn) release() {
 	if !c.closed {
 		c.closed = true
 		c.account.Close()
-		c.listener.traffic.leave()
+		c.listener.set.leave()
 	}
 }

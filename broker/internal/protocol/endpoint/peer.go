@@ -1,0 +1,76 @@
+package endpoint
+
+import (
+	"bytes"
+	"crypto/tls"
+	"net"
+	"net/netip"
+)
+
+// TLSState returns the state of a connection's encryption; nil when it has none. Besides *tls.Conn it knows anything with a
+// method TLS() *tls.ConnectionState, such as a WebSocket.
+func TLSState(conn net.Conn) *tls.ConnectionState {
+	switch c := conn.(type) {
+	case *tls.Conn:
+		s := c.ConnectionState()
+		return &s
+	case interface{ TLS() *tls.ConnectionState }:
+		return c.TLS()
+	}
+	return nil
+}
+
+// Peer returns the client's address. A client on a Unix socket is on this machine; the zero address stands for a transport
+// which has none, and for a web page from elsewhere in a browser on this machine.
+func Peer(conn net.Conn) netip.Addr {
+	a := ipOf(conn.RemoteAddr())
+	if page, ok := conn.(interface{ Foreign() bool }); ok && page.Foreign() && a.IsLoopback() {
+		return netip.Addr{}
+	}
+	return a
+}
+
+func ipOf(a net.Addr) netip.Addr {
+	if a == nil {
+		return netip.Addr{}
+	}
+	if a.Network() == "unix" {
+		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	}
+	p, err := netip.ParseAddrPort(a.String())
+	if err != nil {
+		return netip.Addr{}
+	}
+	return p.Addr().Unmap()
+}
+
+func addressOf(a net.Addr) string {
+	if a == nil {
+		return ""
+	}
+	return a.String()
+}
+
+// The first bytes of protocols that clients speak to the port of another one.
+var foreign = []struct {
+	name   string
+	begins []string
+}{
+	{"TLS", []string{"\x16\x03"}}, // a record with a handshake, of any version
+	{"AMQP", []string{"AMQP"}},
+	{"HTTP", []string{"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PRI "}},
+	{"the PROXY protocol", []string{"PROXY ", "\r\n\r\n\x00\r\nQUIT\n"}},
+}
+
+// Foreign names the protocol that a connection's first bytes belong to, so that the log distinguishes a client with the
+// wrong port from a faulty one. It is empty when they identify none, as those of MQTT, which are few.
+func Foreign(first []byte) string {
+	for _, f := range foreign {
+		for _, b := range f.begins {
+			if bytes.HasPrefix(first, []byte(b)) {
+				return f.name
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,88 @@
+package endpoint
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+)
+
+// A Protocol describes a front end to the server and its listeners.
+type Protocol struct {
+	// Name is the value of the label "protocol" in metrics.
+	Name string
+	// Schemes are the URL schemes of the protocol's own listeners, the plain scheme first. Several protocols may share a scheme.
+	Schemes []string
+	// ALPN has the names by which clients may ask for the protocol in a TLS handshake. RFC 7301
+	ALPN []string
+	// Subprotocols has the names by which clients ask for the protocol over WebSocket.
+	Subprotocols []string
+	// Detect judges the first bytes of a connection, of which there is one at least. It must decide with DetectBytes of them.
+	Detect func(first []byte) Match
+	// New starts the front end.
+	New func(Options) FrontEnd
+}
+
+// DetectBytes is the most that Protocol.Detect gets.
+const DetectBytes = 8
+
+// A Match says whether a connection speaks a protocol.
+type Match uint8
+
+// The results of Protocol.Detect.
+const (
+	No Match = iota
+	Yes
+	NeedMore
+)
+
+// Options are what the server gives to every front end.
+type Options struct {
+	Hub     *hub.Hub
+	Logger  *slog.Logger
+	Version string // of the broker, for clients
+}
+
+// A FrontEnd is a protocol while the broker runs. It implements Serve and Counters, and embeds an *Endpoint for the other methods.
+type FrontEnd interface {
+	// Serve speaks the protocol on a connection; see Endpoint.Run.
+	Serve(conn net.Conn, ended func())
+	// Counters returns the protocol's metrics. docs/operate/monitoring.md lists them.
+	Counters() []Counter
+
+	Shutdown(ctx context.Context) error
+	Pause()
+	Resume()
+	SetOutage(lasted time.Duration, why error)
+	Connections() []client.ConnectionState
+	AppendLive(dst []Inspectable) []Inspectable
+	Count() int
+}
+
+// A Counter is a metric that only grows.
+type Counter struct {
+	Name, Help string
+	Value      *atomic.Uint64
+}
+
+// Wire has what an Endpoint must know about the frames of its protocol.
+type Wire struct {
+	// Name names the protocol in the log.
+	Name string
+	// FrameSize returns the size of the frame that src begins with, as far as src tells it.
+	FrameSize func(src []byte) int
+	// AwaitsMemory lets an open connection wait for the memory of a large frame. Otherwise the read fails with budget.ErrExhausted.
+	AwaitsMemory bool
+	// Heartbeat is the frame that is sent to a peer which expects one.
+	Heartbeat []byte
+	// ErrSilent is the cause with which the connection of a silent peer is stopped.
+	ErrSilent error
+	// OnTick is called once a second, before Handler.Tick and by the same goroutine.
+	OnTick func()
+	// OnWrite is called with the number of bytes that a socket has taken; nil is allowed.
+	OnWrite func(n int)
+}

@@ -1,0 +1,153 @@
+package listener
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+)
+
+// sniff waits for the first bytes of a connection, which stay to be read. It returns the connection to continue with, and its front end.
+func (p *port) sniff(conn net.Conn, timeout time.Duration) (net.Conn, endpoint.FrontEnd, error) {
+	if err := conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
+		return nil, nil, err
+	}
+	var to endpoint.FrontEnd
+	first, conn, err := peek(conn, func(first []byte) (enough bool) {
+		to, enough = detect(p.served(), first)
+		return enough
+	})
+	if err == nil {
+		err = conn.SetReadDeadline(time.Time{})
+	}
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case to != nil:
+		return conn, to, nil
+	case p.own != nil: // the last protocol of the scheme tells the client what it expects
+		return conn, p.own[len(p.own)-1].FrontEnd, nil
+	}
+	var names []string
+	for _, r := range p.routes {
+		names = append(names, strings.ToUpper(r.Schemes[0])+"'s")
+	}
+	return nil, nil, fmt.Errorf("first byte %#x is neither %s", first[0], strings.Join(slices.Compact(names), " nor "))
+}
+
+// detect returns the front end of the first route that recognizes some bytes, nil for none, and whether the bytes were enough to tell.
+func detect(routes []Route, first []byte) (_ endpoint.FrontEnd, enough bool) {
+	for _, r := range routes {
+		switch r.Detect(first) {
+		case endpoint.Yes:
+			return r.FrontEnd, true
+		case endpoint.NeedMore:
+			return nil, false
+		}
+	}
+	return nil, true
+}
+
+// peek reads the first bytes, until they are enough; the connection that it returns begins with them.
+func peek(conn net.Conn, enough func(first []byte) bool) (first []byte, _ net.Conn, err error) {
+	var b [endpoint.DetectBytes]byte
+	n := 0
+	s, ok := conn.(syscall.Conn)
+	if !ok {
+		for n == 0 || !enough(b[:n]) {
+			more, err := conn.Read(b[n:])
+			if n += more; more == 0 && err != nil {
+				return nil, conn, err
+			}
+		}
+		return b[:n], &begun{Conn: conn, first: b[:n]}, nil
+	}
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return nil, conn, err
+	}
+	var failed error
+	err = raw.Read(func(fd uintptr) bool { // false waits for more to come
+		n, _, failed = unix.Recvfrom(int(fd), b[:], unix.MSG_PEEK)
+		if failed != nil {
+			return failed != unix.EAGAIN && failed != unix.EINTR
+		}
+		return n == 0 || enough(b[:n])
+	})
+	switch {
+	case err != nil:
+		return nil, conn, err
+	case failed != nil:
+		return nil, conn, failed
+	case n == 0:
+		return nil, conn, io.EOF
+	}
+	return b[:n], conn, nil
+}
+
+// A begun is a connection whose first bytes were read already.
+type begun struct {
+	net.Conn
+	first []byte
+}
+
+func (c *begun) Read(b []byte) (int, error) {
+	if len(c.first) > 0 {
+		n := copy(b, c.first)
+		c.first = c.first[n:]
+		return n, nil
+	}
+	return c.Conn.Read(b)
+}
+
+// NetConn returns the underlying connection.
+func (c *begun) NetConn() net.Conn { return c.Conn }
+
+// TLS returns the state of the encryption; nil when there is none.
+func (c *begun) TLS() *tls.ConnectionState { return endpoint.TLSState(c.Conn) }
+
+// sniffing are the connections whose first bytes are awaited. They end with the server, as the connections of front ends do.
+type sniffing struct {
+	mu     sync.Mutex
+	conns  map[net.Conn]struct{} // guarded by mu
+	closed bool                  // guarded by mu
+}
+
+// hold takes a connection in until release.
+func (s *sniffing) hold(conn net.Conn) (release func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		conn.Close() //nolint:errcheck // the next read fails, as intended
+		return func() {}
+	}
+	if s.conns == nil {
+		s.conns = make(map[net.Conn]struct{})
+	}
+	s.conns[conn] = struct{}{}
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.conns, conn)
+	}
+}
+
+// CloseSilent closes the connections that have not yet shown their protocol, now and from now on.
+func (s *Set) CloseSilent() error {
+	s.sniffing.mu.Lock()
+	defer s.sniffing.mu.Unlock()
+	s.sniffing.closed = true
+	for conn := range s.sniffing.conns {
+		conn.Close() //nolint:errcheck // nothing was received
+	}
+	return nil
+}
