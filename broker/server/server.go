@@ -22,11 +22,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
@@ -279,10 +276,11 @@ func (s *Server) openHub(ctx context.Context) error {
 	}
 	began := time.Now()
 	s.disk = vfs.NewWatched(vfs.NewBounded(vfs.OS, shareFiles().journal))
+	formats := mapping.Formats{Logger: s.logger}
 	h, err := hub.Open(hub.Options{
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
-		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, DeadLetter: s.deadLetter, Attributes: s.attributes, Group: s.group, Header: s.header,
-		Selector: s.selector, Annotate: s.annotate, JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
+		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, Formats: formats, Selector: filter.Compiler(formats),
+		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
 		LoginSources: auth.BuiltInSources(),
 	})
 	if err != nil {
@@ -302,24 +300,19 @@ func (s *Server) openHub(ctx context.Context) error {
 	return nil
 }
 
-// deadLetter and attributes are those of the protocol by which a message came.
-func deadLetter(m *message.Message, d hub.Death) hub.Dead {
-	if m.Encoding == message.AMQP10 {
-		return section.DeadLetter(m, d)
-	}
-	return amqp091.DeadLetter(m, d)
-}
-
-func attributes(m *message.Message) router.Attributes {
-	if m.Encoding == message.AMQP10 {
-		return section.AttributesOf(m)
-	}
-	return amqp091.Attributes(m)
-}
-
 // fatal ends the process without a clean stop: after a failed fsync the content of the disk is unknown, and the next start
 // reads it.
 func (s *Server) fatal(err error) {
 	s.logger.Error("journal failed; the process ends", "error", err)
 	s.options.Fatal()
+}
+
+// crashed ends the process after a panic in the state that all connections share.
+func (s *Server) crashed(p *crash.Panic) {
+	var attrs []any
+	if served, ok := p.Owner.(slog.LogValuer); ok {
+		attrs = []any{"connection", served}
+	}
+	crash.Log(s.logger, "the process ends without a clean stop because of an internal error; the next start recovers from the log; please report it", p, attrs...)
+	s.options.Crashed()
 }

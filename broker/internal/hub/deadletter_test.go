@@ -293,9 +293,9 @@ func TestDeadLettersWaitForEachFullQueue(t *testing.T) {
 func TestDeadLettersWaitInACycle(t *testing.T) {
 	for strategy, want := range map[string]int{"at-least-once": 1, "at-most-once": 0} {
 		synctest.Test(t, func(t *testing.T) {
-			h, err := hub.Open(hub.Options{Config: small(), FS: vfs.NewMemory(), Dir: "data", Logger: digests.Logger(t, t, nil), DeadLetter: func(m *message.Message, d hub.Death) hub.Dead {
+			h, err := hub.Open(hub.Options{Config: small(), FS: vfs.NewMemory(), Dir: "data", Logger: digests.Logger(t, t, nil), Formats: deadLetterFormats{convert: func(m *message.Message, d hub.Death) hub.Dead {
 				return hub.Dead{Message: m, Cycle: func(queue string) bool { return queue == d.Queue }}
-			}})
+			}}})
 			if err != nil {
 				t.Fatal(err)
 			}

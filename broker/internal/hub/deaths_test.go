@@ -24,10 +24,10 @@ func openLettered(t *testing.T, fs vfs.FS, onDeadLetter func()) *bench {
 	h, err := hub.Open(hub.Options{
 		Config: small(), FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil),
 		Fatal: func(err error) { t.Errorf("journal: %v", err) },
-		DeadLetter: func(m *message.Message, _ hub.Death) hub.Dead {
+		Formats: deadLetterFormats{convert: func(m *message.Message, _ hub.Death) hub.Dead {
 			onDeadLetter()
 			return hub.Dead{Message: m}
-		},
+		}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -183,4 +183,14 @@ func TestRefusedMessagesCountAsMemory(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// deadLetterFormats has a test's own conversion of dead letters.
+type deadLetterFormats struct {
+	hub.PlainFormats
+	convert func(*message.Message, hub.Death) hub.Dead
+}
+
+func (f deadLetterFormats) DeadLetter(m *message.Message, d hub.Death) hub.Dead {
+	return f.convert(m, d)
 }

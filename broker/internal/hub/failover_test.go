@@ -172,7 +172,7 @@ func (p powered) Handle(ctx context.Context, r slog.Record) error {
 func (f *failover) open(number int, disk *vfs.Crash, how ...startup) *failoverNode {
 	n, name := &failoverNode{number: number, user: f.user, disk: disk, faults: vfs.NewFaulty(disk)}, address(number)
 	o := hub.Options{
-		Config: f.config, FS: n.faults, Dir: "data", Incarnation: name, Group: groupOfBody, Header: headerOfBody,
+		Config: f.config, FS: n.faults, Dir: "data", Incarnation: name, Formats: bodyFormats{},
 		Selector: func(text []byte) (queue.Filter, error) { return has(string(text)), nil },
 		Logger:   slog.New(powered{digests.Logger(f.T, f, nil).Handler(), n}), // digests are compared across nodes
 		Fatal:    func(err error) { f.Errorf("%s: %v", name, err) },

@@ -76,7 +76,7 @@ func (c *trio) start(i int) {
 	c.Helper()
 	h, err := hub.Open(hub.Options{
 		Config: small(), FS: c.disks[i], Dir: "data", Incarnation: trioAddress(i), Logger: digests.Logger(c.T, c, noErrors{slog.DiscardHandler, c.T}),
-		DeadLetter: c.deadLetterOf(i),
+		Formats: deadLetterFormats{convert: c.deadLetterOf(i)},
 		Peers: &hub.Peers{
 			Name: trioAddress(i), Address: trioAddress(i), Transport: c.network.Transport(trioAddress(i)), Join: i > 0, MaxLagBytes: 1,
 			OnExpelled: func(err error) { c.Errorf("node %d was expelled: %v", i, err) },

@@ -73,20 +73,10 @@ type Options struct {
 	// Fatal is called when the journal cannot continue (an fsync failed or does not end): the process must end, without a clean
 	// stop.
 	Fatal func(error)
-	// DeadLetter converts a message that died into the one for the dead-letter exchange. Nil passes it on unchanged.
-	DeadLetter func(*message.Message, Death) Dead
-	// Attributes returns the routing attributes of a delayed message, which is routed without its protocol's
-	// endpoint. Nil: it has none.
-	Attributes func(*message.Message) router.Attributes
-	// Group returns the group of a message, nil for none, and whether the message is the last one of it. Nil: there are no groups.
-	Group func(*message.Message) (id []byte, closes bool)
-	// Header returns a header of a message as text; nil when it has none of that name. Nil: no message has headers.
-	Header func(m *message.Message, name string) []byte
+	// Formats reads and rewrites the properties of messages; nil is PlainFormats.
+	Formats Formats
 	// Selector returns the filter of a ConsumerOptions.Selector, which it must not trust. Nil: selectors of other nodes are refused.
 	Selector func(encoded []byte) (queue.Filter, error)
-	// Annotate returns the annotations of a message with those added that a consumer leaves on it. It must change neither its
-	// arguments nor, later, its result. Nil: they are appended.
-	Annotate func(old, added []byte) []byte
 	// JSONProperties are the MQTT properties of the hub's own messages with a JSON payload.
 	JSONProperties []byte
 	// Now returns the time in milliseconds since 1970; nil is the real clock.
@@ -104,13 +94,6 @@ func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
 		return nil, errcode.Errorf(errcode.Precondition, "the node that leads the queue does not evaluate selectors")
 	}
 	return o.Selector(encoded)
-}
-
-func (o *Options) annotate(old, added []byte) []byte {
-	if o.Annotate == nil {
-		return slices.Concat(old, added)
-	}
-	return o.Annotate(old, added)
 }
 
 // ReasonRejected is the reason of a death by a consumer's rejection.
@@ -215,6 +198,9 @@ func newHub(o Options) (*Hub, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Formats == nil {
+		o.Formats = PlainFormats{}
+	}
 	if o.Now == nil {
 		o.Now = wallClock
 	}
@@ -223,8 +209,8 @@ func newHub(o Options) (*Hub, error) {
 		now:            o.Now,
 		incarnation:    o.Incarnation,
 		jsonProperties: o.JSONProperties,
-		deadLetter:     o.DeadLetter,
-		attributes:     o.Attributes,
+		deadLetter:     o.Formats.DeadLetter,
+		attributes:     o.Formats.Attributes,
 		hosts:          make(map[string]*VirtualHost),
 		events:         events.NewQueue[eventSource](),
 		permissions:    make(chan struct{}, 1),
@@ -241,8 +227,8 @@ func newHub(o Options) (*Hub, error) {
 		return nil, err
 	}
 	h.store = lifecycle.New(n, shard.Options{
-		Keys:            arguments.KeyReaders{Group: o.Group, Header: o.Header},
-		CompileSelector: o.compileSelector, Annotate: o.annotate,
+		Keys:            arguments.KeyReaders{Group: o.Formats.Group, Header: o.Formats.Header},
+		CompileSelector: o.compileSelector, Annotate: o.Formats.Annotate,
 		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
 		AwaitRevision: func(revision uint64) bool { return h.metadata.AwaitRevision(nil, revision) },

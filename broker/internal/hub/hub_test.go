@@ -50,7 +50,7 @@ func open(t *testing.T, fs vfs.FS, c config.Config) *bench {
 // begin is open for a broker that has users.
 func begin(t *testing.T, fs vfs.FS, c config.Config) *bench {
 	t.Helper()
-	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Group: groupOfBody, Header: headerOfBody, Logger: digests.Logger(t, fs, nil), Fatal: func(err error) { t.Errorf("journal: %v", err) }})
+	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Formats: bodyFormats{}, Logger: digests.Logger(t, fs, nil), Fatal: func(err error) { t.Errorf("journal: %v", err) }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// groupOfBody is hub.Options.Group of the tests: the group is the text before a colon; an exclamation mark closes it.
-func groupOfBody(m *message.Message) (id []byte, closes bool) {
+// bodyFormats reads groups and headers in the payload.
+type bodyFormats struct{ hub.PlainFormats }
+
+// Group: the group is the text before a colon; an exclamation mark closes it.
+func (bodyFormats) Group(m *message.Message) (id []byte, closes bool) {
 	id, rest, ok := bytes.Cut(m.Payload, []byte(":"))
 	if !ok {
 		return nil, false
@@ -25,9 +28,9 @@ func groupOfBody(m *message.Message) (id []byte, closes bool) {
 	return id, bytes.HasSuffix(rest, []byte("!"))
 }
 
-// headerOfBody is hub.Options.Header of the tests: every header has the text before a colon.
-func headerOfBody(m *message.Message, _ string) []byte {
-	id, _ := groupOfBody(m)
+// Header: every header has the text before a colon.
+func (f bodyFormats) Header(m *message.Message, _ string) []byte {
+	id, _ := f.Group(m)
 	return id
 }
 

@@ -55,7 +55,7 @@ func recoveredDigests(t *testing.T, fs vfs.FS) map[string]string {
 	t.Helper()
 	var log bytes.Buffer
 	logger := digests.Logger(t, fs, slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data", Group: groupOfBody, Header: headerOfBody, Logger: logger})
+	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data", Formats: bodyFormats{}, Logger: logger})
 	check(t, err)
 	digests := map[string]string{"metadata": metadataDigest(h)}
 	check(t, h.Close(t.Context()))

@@ -96,7 +96,7 @@ func outgoingMQTT(c *config.Config, r *client.PublishRequest, payload []byte) (*
 	case strings.HasPrefix(r.Topic, "$delayed/"):
 		return nil, errcode.Errorf(errcode.BadTopic, "topics below $delayed/ need an MQTT connection")
 	}
-	out := &inproc.Outgoing{Attributes: &mapping.Attributes{Properties: encoded}, Message: message.Message{
+	out := &inproc.Outgoing{Attributes: &mapping.AttributesMQTT{Properties: encoded}, Message: message.Message{
 		Exchange: c.MQTT.Exchange, Key: r.Topic, Encoding: message.MQTT, QoS: r.QoS, Durable: r.QoS > 0, Retain: r.Retain,
 		Properties: encoded, Payload: payload,
 	}}

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
 // channel is one channel of a connection.
@@ -21,8 +22,8 @@ type channel struct {
 	publisher  *hub.Publisher
 	last       lastPublish
 	content    content
-	message    message.Message // scratch of publish
-	attributes attributes      // scratch of publish
+	message    message.Message           // scratch of publish
+	attributes mapping.AttributesAMQP091 // scratch of publish
 	confirming bool
 	sends      bool // counted in conn.Publishers
 	// transaction has the settlements that wait for tx.commit; nil before tx.select.

@@ -220,7 +220,9 @@ func (ch *channel) envelope(d *queue.Delivery) (key string, p frame.Properties) 
 		ch.scratch = nil
 	}
 	if d.Count > 0 {
-		p = counted(p, d.Count)
+		p = withHeaders(p, func(t frame.Table) frame.Table {
+			return t.Without(headerDeliveryCount).With(headerDeliveryCount, int64(d.Count))
+		})
 	}
 	return key, p
 }
@@ -430,4 +432,17 @@ func (ch *channel) recover(requeue bool) error {
 	}
 	ch.conn.flush()
 	return nil
+}
+
+// headerDeliveryCount tells how often a message was returned.
+const headerDeliveryCount = "x-delivery-count"
+
+// withHeaders returns properties with changed headers.
+func withHeaders(p frame.Properties, change func(frame.Table) frame.Table) frame.Properties {
+	var b frame.Basic
+	if err := b.Decode(p); err != nil {
+		panic("properties that were checked: " + err.Error())
+	}
+	b.Headers = change(b.Headers)
+	return b.Append(nil)
 }

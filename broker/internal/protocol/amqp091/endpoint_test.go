@@ -50,7 +50,7 @@ func start(t testing.TB, c config.Config) *broker {
 // startOn starts a broker on the data of a file system.
 func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	t.Helper()
-	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), JSONProperties: mapping.JSONProperties, DeadLetter: amqp091.DeadLetter, Attributes: amqp091.Attributes, Fatal: func(err error) { t.Errorf("journal: %v", err) }})
+	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), JSONProperties: mapping.JSONProperties, Formats: mapping.Formats{Logger: slog.Default()}, Fatal: func(err error) { t.Errorf("journal: %v", err) }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
 // Estimates of memory, in bytes.
@@ -73,7 +74,9 @@ func (ch *channel) detachContent() {
 }
 
 // forgetMessage drops the references of the channel to its last message, and so to the buffer in which that came.
-func (ch *channel) forgetMessage() { ch.message, ch.attributes = message.Message{}, attributes{} }
+func (ch *channel) forgetMessage() {
+	ch.message, ch.attributes = message.Message{}, mapping.AttributesAMQP091{}
+}
 
 // Account returns the account in which deliveries are counted.
 func (s *consumer) Account() *budget.Account { return s.channel.conn.Account() }

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -134,12 +135,12 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 	if err := p.Scan(ch.conn.tableLimits(), s); err != nil {
 		return err
 	}
-	also, blind, err := extraKeys(s.Headers)
+	also, blind, err := mapping.ExtraKeysAMQP091(s.Headers)
 	if err != nil {
 		return err
 	}
 	if blind {
-		p = without(p, headerBCC)
+		p = withHeaders(p, func(t frame.Table) frame.Table { return t.Without(mapping.HeaderBCC) })
 	}
 	r, err := ch.route(also)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/sasl"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -150,9 +150,9 @@ type scratch struct {
 	transfer   frame.Transfer
 	flow       frame.Flow
 	settled    frame.Disposition
-	scan       frame.Message      // of the message that is published
-	message    message.Message    // likewise
-	attributes section.Attributes // of scan
+	scan       frame.Message            // of the message that is published
+	message    message.Message          // likewise
+	attributes mapping.AttributesAMQP10 // of scan
 
 	attachBytes int // the size of the attach at hand
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -60,8 +59,7 @@ func start(t testing.TB, c config.Config) *broker {
 func hubOptions(t testing.TB, c config.Config, fs vfs.FS, logger *slog.Logger) hub.Options {
 	return hub.Options{
 		Config: c, FS: fs, Dir: "data", Incarnation: "test", JSONProperties: mapping.JSONProperties,
-		Annotate: func(old, added []byte) []byte { return mapping.Annotated(old, added) },
-		Logger:   logger, DeadLetter: section.DeadLetter, Attributes: section.AttributesOf, Fatal: func(err error) { t.Errorf("journal: %v", err) },
+		Logger: logger, Formats: mapping.Formats{Logger: logger}, Fatal: func(err error) { t.Errorf("journal: %v", err) },
 	}
 }
 

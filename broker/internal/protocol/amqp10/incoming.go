@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
 // incoming is a link on which the peer sends. The reader owns it.
@@ -470,7 +471,7 @@ func (l *incoming) route(with *hub.Publisher) (r *hub.Route, err error) {
 	if err := l.updateDestination(); err != nil {
 		return nil, err
 	}
-	if also, err := section.ExtraKeys(s.conn.scan.Sections.MessageAnnotations.Map()); err != nil || len(also) > 0 {
+	if also, err := mapping.ExtraKeysAMQP10(s.conn.scan.Sections.MessageAnnotations.Map()); err != nil || len(also) > 0 {
 		if err != nil {
 			return nil, err
 		}

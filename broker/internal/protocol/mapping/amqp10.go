@@ -71,7 +71,7 @@ func Priority(m *message.Message) uint8 {
 	if m.Encoding != message.MQTT {
 		return m.Priority
 	}
-	if v, ok := (&Attributes{packet.Properties(m.Properties)}).Header(userOfAMQP + "priority"); ok {
+	if v, ok := (&AttributesMQTT{packet.Properties(m.Properties)}).Header(userOfAMQP + "priority"); ok {
 		if n, err := strconv.ParseUint(v.(string), 10, 8); err == nil {
 			return uint8(n)
 		}

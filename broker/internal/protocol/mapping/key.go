@@ -10,22 +10,22 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
-// The headers of 0-9-1, and user properties of MQTT, that name the group of a message, and its place in it: ours, those of
-// JMS, and those of Artemis. The first that is there counts.
+// The headers of 0-9-1, and user properties of MQTT, that name the group of a message, and its place in it: in the
+// spellings of Turnstone, JMS and Artemis. The first that is there counts.
 var (
 	groupHeaders    = [...]string{headerGroup, "JMSXGroupID", "_AMQ_GROUP_ID"}
 	sequenceHeaders = [...]string{headerSequence, "JMSXGroupSeq", "_AMQ_GROUP_SEQUENCE"}
 )
 
-// Group returns the group of a message, nil for none, and whether the message is the last one of it: its place in the group is -1,
-// which as an unsigned number is the largest.
-func Group(m *message.Message) (id []byte, closes bool) {
-	if m.Encoding == message.AMQP10 {
-		var s frame.Message
-		s.Scan(m.Properties, unlimited) //nolint:errcheck // it was checked when it was published
-		p := &s.Properties
-		return nilIfEmpty(p.GroupID), p.GroupSequence.Present && p.GroupSequence.Value == math.MaxUint32
-	}
+func groupOfAMQP10(m *message.Message) (id []byte, closes bool) {
+	var s frame.Message
+	s.Scan(m.Properties, unlimited) //nolint:errcheck // it was checked when it was published
+	p := &s.Properties
+	return nilIfEmpty(p.GroupID), p.GroupSequence.Present && p.GroupSequence.Value == math.MaxUint32
+}
+
+// groupOfHeaders reads the group in headers of 0-9-1, or in user properties of MQTT.
+func groupOfHeaders(m *message.Message) (id []byte, closes bool) {
 	for _, name := range groupHeaders {
 		if v, ok := headerOf(m, name); ok {
 			if id = textOf(v); len(id) > 0 {
@@ -45,13 +45,14 @@ func Group(m *message.Message) (id []byte, closes bool) {
 	return id, false
 }
 
-// Header returns a header of a message as text: of AMQP 1.0 an application property, or else an annotation, of MQTT the first user
-// property of that name. Nil when there is none, or none that can be written as text.
-func Header(m *message.Message, name string) []byte {
-	if m.Encoding != message.AMQP10 {
-		v, _ := headerOf(m, name)
-		return textOf(v)
-	}
+// textOfHeader returns a header of 0-9-1, or the first user property of MQTT with the name.
+func textOfHeader(m *message.Message, name string) []byte {
+	v, _ := headerOf(m, name)
+	return textOf(v)
+}
+
+// textOfProperty returns an application property of AMQP 1.0, or else an annotation.
+func textOfProperty(m *message.Message, name string) []byte {
 	var s frame.Message
 	s.Scan(m.Properties, unlimited) //nolint:errcheck // it was checked when it was published
 	v, ok := s.Sections.ApplicationProperties.Map().Lookup(name)

@@ -55,7 +55,7 @@ func TestGroup(t *testing.T) {
 		"MQTT, the first":       {mqttWith("JMSXGroupID", "g", "JMSXGroupID", "h"), "g", false},
 		"MQTT before version 5": {mqttWith(), "", false},
 	} {
-		id, closes := Group(c.m)
+		id, closes := (Formats{}).Group(c.m)
 		if string(id) != c.group || closes != c.closes {
 			t.Errorf("%s: group %q, closes %v; want %q, %v", name, id, closes, c.group, c.closes)
 		}
@@ -81,7 +81,7 @@ func TestHeader(t *testing.T) {
 		"0-9-1, array":    {amqp091With(map[string]any{"b": []any{int64(1)}}), "b", ""},
 		"MQTT":            {viaMQTT(mine), "n", "5"},
 	} {
-		if got := Header(c.m, c.header); string(got) != c.want {
+		if got := (Formats{}).Header(c.m, c.header); string(got) != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

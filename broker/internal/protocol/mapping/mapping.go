@@ -4,6 +4,8 @@
 // The conversions of the others are the table in docs/protocols/mapping.md, which this package implements. A property that has no
 // place in the other protocol gets a name there that finds its way back, so that a message that crosses twice is unchanged,
 // as far as both protocols can hold it.
+//
+// The front ends call the conversions. The hub reads stored messages through the Format of their encoding.
 package mapping
 
 // The headers of AMQP with the MQTT fields of a message. Their numbers are of type int8, which every client library of AMQP

@@ -138,35 +138,3 @@ func isText(b []byte) bool {
 	}
 	return true
 }
-
-// Attributes are the attributes of a publish of MQTT 5 for exchanges that route by more than its topic: user properties are
-// headers.
-type Attributes struct{ Properties packet.Properties }
-
-// Header returns the first user property of a name.
-func (a *Attributes) Header(name string) (value any, ok bool) {
-	for id, v := range a.Properties.All() {
-		if id == packet.UserProperty && string(v.Name) == name {
-			return string(v.Text), true
-		}
-	}
-	return nil, false
-}
-
-// Property is one of object.HashProperties.
-func (a *Attributes) Property(name string) string {
-	switch name {
-	case "correlation_id":
-		v, _ := a.Properties.Get(packet.CorrelationData)
-		return string(v.Bytes)
-	case "message_id":
-		v, _ := a.Header(userOfAMQP + "message-id")
-		text, _ := v.(string)
-		return text
-	case "timestamp":
-		v, _ := a.Header(userOfAMQP + "timestamp")
-		text, _ := v.(string)
-		return text
-	}
-	return ""
-}

@@ -33,7 +33,7 @@ func (in *incoming) forgetPacket() {
 	if cap(known) > keptBytes {
 		known, in.last = nil, nil
 	}
-	in.publish, in.message, in.attributes = packet.Publish{Known: known}, message.Message{}, mapping.Attributes{}
+	in.publish, in.message, in.attributes = packet.Publish{Known: known}, message.Message{}, mapping.AttributesMQTT{}
 }
 
 // hasMemoryFor reports whether the outbox may have deliveries. If not, deliveries of QoS 0 are dropped, to spare the connection.

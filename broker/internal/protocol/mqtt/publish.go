@@ -65,16 +65,16 @@ type incoming struct {
 	publisher  *hub.Publisher
 	exchange   []byte
 	publish    packet.Publish
-	last       *hub.Route         // the route of publish.Known, the most recent topic
-	topics     [][]byte           // by topic alias
-	routed     int                // pairs of a message and a queue in the batch
-	published  uint64             // PUBLISH packets of the buffer
-	attributes mapping.Attributes // of the current PUBLISH
-	message    message.Message    // likewise
-	token      uint64             // of the last PUBLISH with QoS 1 or 2
-	expected   []ack              // for the publishes of the batch; they move to acks before it is submitted
-	exchanges  int                // an upper bound of the open exchanges of QoS 2, up to the receive maximum
-	completed  []ack              // PUBCOMPs that PUBRELs since the last flush ask for
+	last       *hub.Route             // the route of publish.Known, the most recent topic
+	topics     [][]byte               // by topic alias
+	routed     int                    // pairs of a message and a queue in the batch
+	published  uint64                 // PUBLISH packets of the buffer
+	attributes mapping.AttributesMQTT // of the current PUBLISH
+	message    message.Message        // likewise
+	token      uint64                 // of the last PUBLISH with QoS 1 or 2
+	expected   []ack                  // for the publishes of the batch; they move to acks before it is submitted
+	exchanges  int                    // an upper bound of the open exchanges of QoS 2, up to the receive maximum
+	completed  []ack                  // PUBCOMPs that PUBRELs since the last flush ask for
 
 	acks      pendingAcks
 	postponed postponed

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A Set travels to the node that leads the link's queue. Bindings stay behind: Matches does not evaluate them.
@@ -56,4 +58,24 @@ func Decode(src []byte) (*Set, error) {
 	}
 	fs.noLocal, fs.origin = src[0] == 1, origin
 	return fs, nil
+}
+
+var errPanicked = errors.New("the selector cannot be compiled because of an internal error; the broker's log says more")
+
+// Compiler returns the function for hub.Options.Selector, which compiles the filters of a link of another node. The owner is told of
+// panics. A message that cannot be examined is selected: a subscription would discard it otherwise.
+func Compiler(owner crash.Owner) func(encoded []byte) (queue.Filter, error) {
+	return func(encoded []byte) (_ queue.Filter, err error) {
+		defer crash.ContainCallback(owner)
+		err = errPanicked
+		filters, decodeErr := Decode(encoded)
+		if decodeErr != nil {
+			return nil, decodeErr
+		}
+		return func(it *queue.Item) (matches bool, cost int) {
+			defer crash.ContainCallback(owner)
+			matches = true
+			return filters.Matches(it)
+		}, nil
+	}
 }

@@ -1,6 +1,5 @@
-// Package section interprets the sections of AMQP 1.0 messages for the broker: expiry, delay and routing keys, the
-// attributes that exchanges route by, the annotations of dead letters, and positions at which a delivery is resumed. Package
-// frame encodes sections, and package mapping converts them for other protocols.
+// Package section interprets the sections of AMQP 1.0 messages for the broker: expiry, delay, and positions at which
+// a delivery is resumed. Package frame encodes sections, and package mapping converts them for other protocols and for the hub.
 package section
 
 import (
@@ -10,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // storedLimits are for sections that were checked when they were published.
@@ -43,4 +43,16 @@ func AppendHead(dst []byte, d *queue.Delivery) []byte {
 		h.TTL = frame.Some(uint32(min(max(m.Expiry-time.Now().UnixMilli(), 0), math.MaxUint32)))
 	}
 	return mapping.AppendAMQP10(h.Append(dst), m, frame.Map(d.Annotations))
+}
+
+// Arguments returns a map as the arguments of a binding or a declaration.
+func Arguments(m frame.Map) (a object.Arguments) {
+	for k, w := range m.All() {
+		if a == nil {
+			a = object.Arguments{}
+		}
+		b, _ := k.Bytes()
+		a[string(b)] = mapping.Plain(w)
+	}
+	return a
 }

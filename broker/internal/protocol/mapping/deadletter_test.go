@@ -1,4 +1,4 @@
-package section
+package mapping
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ func TestOnlyDeathsSinceThePublishMakeACycle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return DeadLetter(&stored, hub.Death{Queue: queue, Reason: "expired"})
+		return deadLetterAMQP10(&stored, hub.Death{Queue: queue, Reason: "expired"})
 	}
 	m := die(&message.Message{Encoding: message.AMQP10}, "first").Message
 	if !die(m, "second").Cycle("first") {

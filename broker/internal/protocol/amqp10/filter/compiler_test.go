@@ -1,4 +1,4 @@
-package server
+package filter
 
 import (
 	"bytes"
@@ -9,16 +9,17 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
 func TestSelectorKeepsAMessageThatItCannotExamine(t *testing.T) {
 	var log bytes.Buffer
-	s := &Server{logger: slog.New(slog.NewTextHandler(&log, nil))}
-	if _, err := s.selector([]byte("malformed")); err == nil {
+	compile := Compiler(mapping.Formats{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if _, err := compile([]byte("malformed")); err == nil {
 		t.Error("a malformed selector was compiled")
 	}
 	const noLocal, origin = 1, 7
-	selects, err := s.selector(frame.AppendMap([]byte{noLocal, origin}, nil))
+	selects, err := compile(frame.AppendMap([]byte{noLocal, origin}, nil))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,32 @@
+package hub
+
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+)
+
+// Formats reads and rewrites the properties of messages, whose encodings the hub does not know. Package mapping implements it.
+type Formats interface {
+	// Attributes returns the routing attributes of a delayed message, which is routed without its front end; nil for none.
+	Attributes(*message.Message) router.Attributes
+	// Header returns a header of a message as text; nil when it has none of that name.
+	Header(m *message.Message, name string) []byte
+	// Group returns the group of a message, nil for none, and whether the message is the group's last.
+	Group(*message.Message) (id []byte, closes bool)
+	// DeadLetter converts a message that died into the message for the dead-letter exchange.
+	DeadLetter(*message.Message, Death) Dead
+	// Annotate returns the annotations of a message together with those that a consumer adds. It must change neither its
+	// arguments nor, later, its result.
+	Annotate(old, added []byte) []byte
+}
+
+// PlainFormats is the Formats of a hub that serves no protocol: messages have no headers, and stay as they are.
+type PlainFormats struct{}
+
+func (PlainFormats) Attributes(*message.Message) router.Attributes { return nil }
+func (PlainFormats) Header(*message.Message, string) []byte        { return nil }
+func (PlainFormats) Group(*message.Message) ([]byte, bool)         { return nil, false }
+func (PlainFormats) DeadLetter(m *message.Message, _ Death) Dead   { return Dead{Message: m} }
+func (PlainFormats) Annotate(old, added []byte) []byte             { return slices.Concat(old, added) }
