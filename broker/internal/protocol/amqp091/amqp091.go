@@ -26,13 +26,8 @@ import (
 // Protocol describes AMQP 0-9-1 to the server. It takes every protocol header, and answers those of other versions with its own.
 var Protocol = endpoint.Protocol{
 	Name: "amqp", Schemes: []string{"amqp", "amqps"}, ALPN: []string{"amqp"},
-	Detect: func(first []byte) endpoint.Match {
-		if first[0] == frame.ProtocolHeader[0] {
-			return endpoint.Yes
-		}
-		return endpoint.No
-	},
-	New: func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
+	Detect: endpoint.FirstByte(frame.ProtocolHeader[0]),
+	New:    func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
 }
 
 // An Endpoint serves AMQP 0-9-1 connections. Its methods are safe for concurrent use.

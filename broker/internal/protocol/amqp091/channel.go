@@ -9,7 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
 // channel is one channel of a connection.
@@ -19,16 +18,9 @@ type channel struct {
 	view   channelView
 
 	// Owned by the reader.
-	publisher  *hub.Publisher
-	last       lastPublish
-	content    content
-	message    message.Message           // scratch of publish
-	attributes mapping.AttributesAMQP091 // scratch of publish
-	confirming bool
-	sends      bool // counted in conn.Publishers
+	in incoming
 	// transaction has the settlements that wait for tx.commit; nil before tx.select.
 	transaction *transaction
-	published   uint64      // messages since confirm.select
 	lastQueue   string      // declared last: an empty queue name means this one
 	prefetch    int         // of consumers to come; zero is no limit
 	shared      *queue.Flow // of all consumers; nil before it is needed
@@ -41,10 +33,7 @@ type channel struct {
 	taken       []settledRange // scratch of settle
 	counted     int64          // bytes in the connection's account, beside channelBytes and the content
 	touched     bool           // in conn.touched
-	batching    bool           // its publisher's batch surely has a message, so the next one does not wait
 	ending      bool           // channel.close was sent: everything but its answer is ignored
-
-	confirmed uint64 // guarded by the order of the publisher's confirmations
 
 	// Shared with the hub's callbacks.
 	mu      sync.Mutex
@@ -62,7 +51,8 @@ func newChannel(c *connection, number uint16) *channel {
 		getters:   make(map[string]*consumer),
 		leaving:   make(map[*consumer]struct{}),
 	}
-	ch.publisher = c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP091, Confirmed: ch.confirm, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
+	ch.in.channel = ch
+	ch.in.publisher = c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP091, Confirmed: ch.in.confirm, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
 	return ch
 }
 
@@ -72,11 +62,11 @@ func (ch *channel) handle(f frame.Frame) error {
 	case ch.ending:
 		return ch.handleEnding(f)
 	case f.Type == frame.TypeHeader:
-		return ch.contentHeader(f.Payload)
+		return ch.in.contentHeader(f.Payload)
 	case f.Type == frame.TypeBody:
-		return ch.contentBody(f.Payload)
-	case ch.content.awaited():
-		return errorf(frame.UnexpectedFrame, "expected content %s, got a %s frame instead", ch.content.next(), f.Type)
+		return ch.in.contentBody(f.Payload)
+	case ch.in.content.awaited():
+		return errorf(frame.UnexpectedFrame, "expected content %s, got a %s frame instead", ch.in.content.next(), f.Type)
 	}
 	id, args, err := frame.CutID(f.Payload)
 	if err != nil {
@@ -84,13 +74,13 @@ func (ch *channel) handle(f frame.Frame) error {
 	}
 	switch id { // without the allocation that decode needs
 	case frame.BasicPublishID:
-		return ch.handleBasicPublish(f)
+		return ch.in.handleBasicPublish(f)
 	case frame.BasicAckID:
 		var m frame.BasicAck
 		if err := m.Decode(args); err != nil {
 			return err
 		}
-		return ch.ack(&m)
+		return ch.settle(m.DeliveryTag, m.Multiple, queue.Accept)
 	}
 	m, err := decode(id, args)
 	if err != nil {
@@ -104,9 +94,9 @@ func (ch *channel) handle(f frame.Frame) error {
 func (ch *channel) handleMethod(m frame.Method) error {
 	switch m := m.(type) {
 	case *frame.BasicNack:
-		return ch.nack(m)
+		return ch.settle(m.DeliveryTag, m.Multiple, refusal(m.Requeue))
 	case *frame.BasicReject:
-		return ch.reject(m)
+		return ch.settle(m.DeliveryTag, false, refusal(m.Requeue))
 	}
 	ch.conn.flush()
 	defer ch.conn.In.Yield()
@@ -128,7 +118,7 @@ func (ch *channel) handleMethod(m frame.Method) error {
 		if ch.transaction != nil {
 			return errorf(frame.PreconditionFailed, "cannot switch from tx to confirm mode")
 		}
-		ch.confirming = true
+		ch.in.confirming = true
 		ch.view.confirming.Store(true)
 		ch.reply(m.NoWait, &frame.ConfirmSelectOk{})
 		return nil
@@ -233,14 +223,14 @@ func (ch *channel) touch() {
 
 // flush submits settled deliveries and published messages to the hub.
 func (ch *channel) flush() {
-	ch.touched, ch.batching = false, false
-	ch.forgetMessage()
+	ch.touched, ch.in.batching = false, false
+	ch.in.forgetMessage()
 	ch.flushSettled()
 	if ch.transaction != nil {
 		ch.hold()
 		return
 	}
-	ch.publisher.Submit()
+	ch.in.publisher.Submit()
 }
 
 // fail closes the channel for a reason. §1.5.2.5
@@ -272,7 +262,7 @@ func (ch *channel) remove() {
 	ch.conn.current = nil
 	ch.conn.Account().Add(-channelBytes)
 	ch.conn.Channels.Add(-1)
-	if ch.sends {
+	if ch.in.sends {
 		ch.conn.Publishers.Add(-1)
 	}
 	ch.conn.endpoint.Hub.Stats().Churn.ChannelsClosed.Add(1)
@@ -288,9 +278,9 @@ func (ch *channel) end(last frame.Method) {
 	if again {
 		return
 	}
-	ch.endContent()
-	ch.forgetMessage()
-	ch.publisher.Close()
+	ch.in.endContent()
+	ch.in.forgetMessage()
+	ch.in.publisher.Close()
 	ch.conn.Account().Add(-ch.counted)
 	unacked := queue.Requeue
 	if errors.Is(ch.conn.End.Cause(), endpoint.ErrShutdown) { // that is not the messages' fault

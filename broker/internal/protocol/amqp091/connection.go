@@ -302,7 +302,7 @@ func (c *connection) flush() {
 	c.submit()
 	for i, ch := range c.waits {
 		c.waits[i] = nil
-		ch.publisher.Wait()
+		ch.in.publisher.Wait()
 	}
 	c.waits = c.waits[:0]
 }
@@ -318,7 +318,7 @@ func (c *connection) submit() {
 	c.touched = c.touched[:0]
 	for i, ch := range c.begun {
 		c.begun[i] = nil
-		ch.detachContent()
+		ch.in.detachContent()
 	}
 	c.Account().Add(-c.completed)
 	c.begun, c.routed, c.completed = c.begun[:0], 0, 0

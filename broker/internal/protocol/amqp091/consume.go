@@ -313,18 +313,6 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 	return s, nil
 }
 
-func (ch *channel) ack(m *frame.BasicAck) error {
-	return ch.settle(m.DeliveryTag, m.Multiple, queue.Accept)
-}
-
-func (ch *channel) nack(m *frame.BasicNack) error {
-	return ch.settle(m.DeliveryTag, m.Multiple, refusal(m.Requeue))
-}
-
-func (ch *channel) reject(m *frame.BasicReject) error {
-	return ch.settle(m.DeliveryTag, false, refusal(m.Requeue))
-}
-
 func refusal(requeue bool) queue.Outcome {
 	if requeue {
 		return queue.Requeue

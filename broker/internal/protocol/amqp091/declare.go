@@ -46,9 +46,11 @@ func (ch *channel) handleExchange(m frame.Method) error {
 		ch.reply(m.NoWait, &frame.ExchangeDeleteOk{})
 		return nil
 	case *frame.ExchangeBind:
-		return ch.bindExchange(ctx, m)
+		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Bind, b, m.Arguments, m.NoWait, &frame.ExchangeBindOk{})
 	case *frame.ExchangeUnbind:
-		return ch.unbindExchange(ctx, m)
+		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Unbind, b, m.Arguments, m.NoWait, &frame.ExchangeUnbindOk{})
 	}
 	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
 }
@@ -75,33 +77,17 @@ func (ch *channel) declareExchange(ctx context.Context, m *frame.ExchangeDeclare
 	return nil
 }
 
-func (ch *channel) bindExchange(ctx context.Context, m *frame.ExchangeBind) error {
-	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.Origin}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Bind); err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.ExchangeBindOk{})
-	return nil
-}
-
-func (ch *channel) unbindExchange(ctx context.Context, m *frame.ExchangeUnbind) error {
-	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.Origin}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Unbind); err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.ExchangeUnbindOk{})
-	return nil
-}
-
 func (ch *channel) handleQueue(m frame.Method) error {
 	ctx := context.Background() // as for exchanges
 	switch m := m.(type) {
 	case *frame.QueueDeclare:
 		return ch.declareQueue(ctx, m)
 	case *frame.QueueBind:
-		return ch.bindQueue(ctx, m)
+		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Bind, b, m.Arguments, m.NoWait, &frame.QueueBindOk{})
 	case *frame.QueueUnbind:
-		return ch.unbindQueue(ctx, m)
+		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Unbind, b, m.Arguments, false, &frame.QueueUnbindOk{})
 	case *frame.QueuePurge:
 		return ch.purge(m)
 	case *frame.QueueDelete:
@@ -141,47 +127,25 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 	return nil
 }
 
-// queueBinding returns the binding that queue.bind and queue.unbind name. Without queue and key, the key is the queue's name
-// too. §1.7.2.3
-func (ch *channel) queueBinding(queue, exchange, key string) (hub.Binding, error) {
-	name, err := ch.queueName(queue)
-	if queue == "" && key == "" {
-		key = name
+// bind binds or unbinds, and sends the answer unless the client does not wait for it.
+func (ch *channel) bind(do func(context.Context, *auth.Access, hub.Binding) error, b hub.Binding, t frame.Table, noWait bool, ok frame.Method) (err error) {
+	if !b.ToExchange {
+		unnamed := b.Destination == "" && b.Key == ""
+		if b.Destination, err = ch.queueName(b.Destination); err != nil {
+			return err
+		}
+		if unnamed { // without queue and key, the key is the queue's name too. §1.7.2.3
+			b.Key = b.Destination
+		}
 	}
-	return hub.Binding{Source: exchange, Destination: name, Key: key, Origin: ch.conn.Origin}, err
-}
-
-// bind binds or unbinds.
-func (ch *channel) bind(ctx context.Context, b hub.Binding, t frame.Table, do func(context.Context, *auth.Access, hub.Binding) error) error {
-	var err error
 	if b.Arguments, err = ch.arguments(t); err != nil {
 		return err
 	}
-	return do(ctx, ch.conn.Access, b)
-}
-
-func (ch *channel) bindQueue(ctx context.Context, m *frame.QueueBind) error {
-	b, err := ch.queueBinding(m.Queue, m.Exchange, m.RoutingKey)
-	if err != nil {
-		return err
+	b.Origin = ch.conn.Origin
+	if err = do(context.Background(), ch.conn.Access, b); err == nil {
+		ch.reply(noWait, ok)
 	}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Bind); err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.QueueBindOk{})
-	return nil
-}
-
-func (ch *channel) unbindQueue(ctx context.Context, m *frame.QueueUnbind) error {
-	b, err := ch.queueBinding(m.Queue, m.Exchange, m.RoutingKey)
-	if err != nil {
-		return err
-	}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.Host.Unbind); err != nil {
-		return err
-	}
-	ch.send(&frame.QueueUnbindOk{})
-	return nil
+	return err
 }
 
 func (ch *channel) purge(m *frame.QueuePurge) error {

@@ -36,15 +36,15 @@ func (ch *channel) releaseMemory(n int64) {
 }
 
 // reserveContent takes the memory for a message that does not arrive whole, or whose body has several frames.
-func (ch *channel) reserveContent() error {
-	c := &ch.content
+func (in *incoming) reserveContent() error {
+	c := &in.content
 	if c.reserved > 0 {
 		return nil
 	}
 	n := int64(c.size) + int64(len(c.properties))
-	if !ch.conn.Account().TryTake(n) {
-		ch.conn.flush() // acknowledgements and messages before it do not wait, and may free memory
-		if err := endpoint.Reserve(ch.conn.Account(), n, "a message", &ch.conn.End); err != nil {
+	if !in.channel.conn.Account().TryTake(n) {
+		in.channel.conn.flush() // acknowledgements and messages before it do not wait, and may free memory
+		if err := endpoint.Reserve(in.channel.conn.Account(), n, "a message", &in.channel.conn.End); err != nil {
 			return &Error{Code: frame.ContentTooLarge, Text: err.Error(), Method: frame.BasicPublishID}
 		}
 	}
@@ -53,29 +53,29 @@ func (ch *channel) reserveContent() error {
 }
 
 // submitBeforeWait precedes a message; see hub.Publisher.MustWait.
-func (ch *channel) submitBeforeWait() {
-	if !ch.batching && ch.publisher.MustWait() {
-		ch.conn.submit()
+func (in *incoming) submitBeforeWait() {
+	if !in.batching && in.publisher.MustWait() {
+		in.channel.conn.submit()
 	}
 }
 
 // endContent forgets the message that was arriving. Its memory is released when the batch that may have it is submitted.
-func (ch *channel) endContent() {
-	ch.conn.completed += ch.content.reserved
-	ch.content = content{listed: ch.content.listed}
+func (in *incoming) endContent() {
+	in.channel.conn.completed += in.content.reserved
+	in.content = content{listed: in.content.listed}
 }
 
 // detachContent makes the received parts of a message independent of the read buffer.
-func (ch *channel) detachContent() {
-	c := &ch.content
+func (in *incoming) detachContent() {
+	c := &in.content
 	if c.listed = false; c.step == body && !c.detached {
 		c.properties, c.detached = bytes.Clone(c.properties), true
 	}
 }
 
 // forgetMessage drops the references of the channel to its last message, and so to the buffer in which that came.
-func (ch *channel) forgetMessage() {
-	ch.message, ch.attributes = message.Message{}, mapping.AttributesAMQP091{}
+func (in *incoming) forgetMessage() {
+	in.message, in.attributes = message.Message{}, mapping.AttributesAMQP091{}
 }
 
 // Account returns the account in which deliveries are counted.

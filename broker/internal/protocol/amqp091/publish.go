@@ -14,6 +14,21 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
+// incoming is the side of a channel on which the client publishes. The reader owns it, except for confirmed.
+type incoming struct {
+	channel    *channel
+	publisher  *hub.Publisher
+	last       lastPublish
+	content    content
+	message    message.Message           // scratch of publishMessage
+	attributes mapping.AttributesAMQP091 // scratch of publishMessage
+	confirming bool
+	sends      bool   // counted in Conn.Publishers
+	batching   bool   // the publisher's batch surely has a message, so the next message does not wait
+	published  uint64 // messages since confirm.select
+	confirmed  uint64 // guarded by the order of the publisher's confirmations
+}
+
 // content is a message whose frames are arriving behind its method, the channel's last: header, bodies. §4.2.6
 //
 // The parts that arrived within one read alias the read buffer, and a message that did so as a whole is never copied here.
@@ -47,25 +62,25 @@ func (c *content) next() string {
 }
 
 // handleBasicPublish takes a basic.publish, whose content follows. One that equals the last takes publishRepeated instead.
-func (ch *channel) handleBasicPublish(f frame.Frame) error {
-	if err := ch.last.decode(f); err != nil {
+func (in *incoming) handleBasicPublish(f frame.Frame) error {
+	if err := in.last.decode(f); err != nil {
 		return err
 	}
-	ch.content.step = header
-	ch.begin()
+	in.content.step = header
+	in.begin()
 	return nil
 }
 
 // begin notes that the content must be detached when the read is over.
-func (ch *channel) begin() {
-	if !ch.content.listed {
-		ch.content.listed = true
-		ch.conn.begun = append(ch.conn.begun, ch)
+func (in *incoming) begin() {
+	if !in.content.listed {
+		in.content.listed = true
+		in.channel.conn.begun = append(in.channel.conn.begun, in.channel)
 	}
 }
 
-func (ch *channel) contentHeader(payload []byte) error {
-	c := &ch.content
+func (in *incoming) contentHeader(payload []byte) error {
+	c := &in.content
 	if c.step != header {
 		return errorf(frame.UnexpectedFrame, "content header, but no method before it has content")
 	}
@@ -76,16 +91,16 @@ func (ch *channel) contentHeader(payload []byte) error {
 	if h.Class != frame.ClassBasic {
 		return errorf(frame.UnexpectedFrame, "expected content header for class 60, got one for class %d instead", h.Class)
 	}
-	if limit := ch.conn.Config.Limits.MessageBytes; h.BodySize > uint64(limit) {
+	if limit := in.channel.conn.Config.Limits.MessageBytes; h.BodySize > uint64(limit) {
 		return &Error{Code: frame.PreconditionFailed, Text: "message size " + strconv.FormatUint(h.BodySize, 10) + " is larger than configured max size " + strconv.FormatInt(limit, 10), Method: frame.BasicPublishID}
 	}
 	c.properties, c.size, c.step = h.Properties, h.BodySize, body
 	if c.size == 0 {
-		return ch.complete(nil, false)
+		return in.complete(nil, false)
 	}
-	ch.begin()
+	in.begin()
 	if len(c.properties) > keptScratch { // the body may never come
-		return ch.reserveContent()
+		return in.reserveContent()
 	}
 	return nil
 }
@@ -93,8 +108,8 @@ func (ch *channel) contentHeader(payload []byte) error {
 // firstBody is the first capacity for a body in several frames; it grows as the body arrives.
 const firstBody = 64 << 10
 
-func (ch *channel) contentBody(payload []byte) error {
-	c := &ch.content
+func (in *incoming) contentBody(payload []byte) error {
+	c := &in.content
 	missing := c.size - uint64(len(c.body))
 	switch {
 	case c.step != body:
@@ -102,9 +117,9 @@ func (ch *channel) contentBody(payload []byte) error {
 	case uint64(len(payload)) > missing:
 		return errorf(frame.FrameError, "content body of %d bytes where %d are missing", len(payload), missing)
 	case len(c.body) == 0 && uint64(len(payload)) == c.size:
-		return ch.complete(payload, false)
+		return in.complete(payload, false)
 	}
-	if err := ch.reserveContent(); err != nil {
+	if err := in.reserveContent(); err != nil {
 		return err
 	}
 	if need := len(c.body) + len(payload); need > cap(c.body) {
@@ -112,27 +127,27 @@ func (ch *channel) contentBody(payload []byte) error {
 		c.body = append(make([]byte, 0, room), c.body...)
 	}
 	if c.body = append(c.body, payload...); uint64(len(c.body)) == c.size {
-		return ch.complete(c.body, true)
+		return in.complete(c.body, true)
 	}
-	ch.begin()
+	in.begin()
 	return nil
 }
 
 // complete publishes a complete message; owned means that payload is not in the read buffer.
-func (ch *channel) complete(payload []byte, owned bool) error {
-	ch.submitBeforeWait()
-	properties := ch.content.properties
-	ch.endContent()
-	if err := ch.publishMessage(properties, payload, owned); err != nil {
+func (in *incoming) complete(payload []byte, owned bool) error {
+	in.submitBeforeWait()
+	properties := in.content.properties
+	in.endContent()
+	if err := in.publishMessage(properties, payload, owned); err != nil {
 		return toError(err, frame.BasicPublishID)
 	}
 	return nil
 }
 
 // publishMessage publishes a message with the channel's last method.
-func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool) error {
-	s := &ch.attributes.Summary
-	if err := p.Scan(ch.conn.tableLimits(), s); err != nil {
+func (in *incoming) publishMessage(p frame.Properties, payload []byte, owned bool) error {
+	s := &in.attributes.Summary
+	if err := p.Scan(in.channel.conn.tableLimits(), s); err != nil {
 		return err
 	}
 	also, blind, err := mapping.ExtraKeysAMQP091(s.Headers)
@@ -142,19 +157,19 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 	if blind {
 		p = withHeaders(p, func(t frame.Table) frame.Table { return t.Without(mapping.HeaderBCC) })
 	}
-	r, err := ch.route(also)
+	r, err := in.route(also)
 	if err != nil {
 		return err
 	}
-	if s.UserID != nil && string(s.UserID) != ch.conn.Access.User() {
-		return errorf(frame.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", s.UserID, ch.conn.Access.User())
+	if s.UserID != nil && string(s.UserID) != in.channel.conn.Access.User() {
+		return errorf(frame.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", s.UserID, in.channel.conn.Access.User())
 	}
 	if string(s.ReplyTo) == replyTo {
-		if p, err = ch.withReplyQueue(p); err != nil {
+		if p, err = in.withReplyQueue(p); err != nil {
 			return err
 		}
 	}
-	m := &ch.message
+	m := &in.message
 	m.Exchange, m.Key, m.Encoding, m.Priority = r.Exchange, r.Key, message.AMQP091, s.Priority
 	m.Properties, m.Payload, m.Owned = p, payload, false
 	m.Durable, m.QoS, m.Expiry = false, 0, 0
@@ -170,28 +185,28 @@ func (ch *channel) publishMessage(p frame.Properties, payload []byte, owned bool
 		m.Owned, m.Properties = true, bytes.Clone(p)
 	}
 	var token uint64
-	if ch.confirming {
-		ch.published++
-		token = ch.published
+	if in.confirming {
+		in.published++
+		token = in.published
 	}
-	if !ch.sends {
-		ch.sends = true
-		ch.conn.sends.Store(true)
-		ch.conn.Publishers.Add(1)
+	if !in.sends {
+		in.sends = true
+		in.channel.conn.sends.Store(true)
+		in.channel.conn.Publishers.Add(1)
 	}
-	ch.touch()
-	routed, err := ch.publisher.Publish(r, m, &ch.attributes, token)
-	ch.conn.routed += ch.publisher.TakeLoad()
-	ch.batching = routed > 0 && !r.Delays
+	in.channel.touch()
+	routed, err := in.publisher.Publish(r, m, &in.attributes, token)
+	in.channel.conn.routed += in.publisher.TakeLoad()
+	in.batching = routed > 0 && !r.Delays
 	if errcode.CodeOf(err) == errcode.TooFast { // dropped, and counted
-		if ch.confirming {
-			ch.publisher.Refuse(token, err)
+		if in.confirming {
+			in.publisher.Refuse(token, err)
 		}
 		return nil
 	}
-	if err == nil && routed == 0 && ch.last.method.Mandatory {
-		ch.publisher.CountReturn()
-		ch.returnMessage(m)
+	if err == nil && routed == 0 && in.last.method.Mandatory {
+		in.publisher.CountReturn()
+		in.returnMessage(m)
 	}
 	return err
 }
@@ -210,38 +225,38 @@ func expiry(expiration []byte) (int64, error) {
 }
 
 // returnMessage returns a mandatory message that went to no queue. The confirm follows with the flush, so it comes later.
-func (ch *channel) returnMessage(m *message.Message) {
+func (in *incoming) returnMessage(m *message.Message) {
 	method := frame.BasicReturn{ReplyCode: uint16(frame.NoRoute), ReplyText: frame.NoRoute.String(), Exchange: m.Exchange, RoutingKey: m.Key}
-	ch.conn.Out.Append(func(dst []byte) []byte {
-		dst = frame.AppendMethod(dst, ch.number, &method)
-		return frame.AppendContent(dst, ch.number, frame.Properties(m.Properties), m.Payload, ch.conn.frameMax)
+	in.channel.conn.Out.Append(func(dst []byte) []byte {
+		dst = frame.AppendMethod(dst, in.channel.number, &method)
+		return frame.AppendContent(dst, in.channel.number, frame.Properties(m.Properties), m.Payload, in.channel.conn.frameMax)
 	})
 }
 
 // confirm is the publisher's callback: it turns a range of tokens into as few methods as there can be.
-func (ch *channel) confirm(c hub.Confirmation) {
-	defer crash.ContainCallback(ch.conn)
-	ch.mu.Lock()
-	defer ch.mu.Unlock()
-	if ch.closed {
+func (in *incoming) confirm(c hub.Confirmation) {
+	defer crash.ContainCallback(in.channel.conn)
+	in.channel.mu.Lock()
+	defer in.channel.mu.Unlock()
+	if in.channel.closed {
 		return
 	}
-	ch.conn.Out.Append(func(dst []byte) []byte {
+	in.channel.conn.Out.Append(func(dst []byte) []byte {
 		for _, r := range c.Refused {
-			dst = ch.appendAck(dst, r.Token-1)
-			dst = frame.AppendMethod(dst, ch.number, &frame.BasicNack{DeliveryTag: r.Token})
-			ch.confirmed = r.Token
+			dst = in.appendAck(dst, r.Token-1)
+			dst = frame.AppendMethod(dst, in.channel.number, &frame.BasicNack{DeliveryTag: r.Token})
+			in.confirmed = r.Token
 		}
-		return ch.appendAck(dst, c.UpTo)
+		return in.appendAck(dst, c.UpTo)
 	})
 }
 
 // appendAck confirms everything up to a token that was not confirmed before.
-func (ch *channel) appendAck(dst []byte, upTo uint64) []byte {
-	if upTo <= ch.confirmed {
+func (in *incoming) appendAck(dst []byte, upTo uint64) []byte {
+	if upTo <= in.confirmed {
 		return dst
 	}
-	m := frame.BasicAck{DeliveryTag: upTo, Multiple: upTo > ch.confirmed+1}
-	ch.confirmed = upTo
-	return frame.AppendAck(dst, ch.number, &m)
+	m := frame.BasicAck{DeliveryTag: upTo, Multiple: upTo > in.confirmed+1}
+	in.confirmed = upTo
+	return frame.AppendAck(dst, in.channel.number, &m)
 }

@@ -36,10 +36,10 @@ func (l *lastPublish) decode(f frame.Frame) error {
 // frames and nothing is unusual about them; zero otherwise. An error is one of the channel's method.
 func (c *connection) publishRepeated(src []byte) (n int, err error) {
 	ch := c.current
-	if ch == nil || c.state != open || ch.ending || ch.content.awaited() {
+	if ch == nil || c.state != open || ch.ending || ch.in.content.awaited() {
 		return 0, nil
 	}
-	method := ch.last.frame
+	method := ch.in.last.frame
 	if len(method) == 0 || !bytes.HasPrefix(src, method) {
 		return 0, nil
 	}
@@ -47,20 +47,20 @@ func (c *connection) publishRepeated(src []byte) (n int, err error) {
 	if n == 0 || int64(len(body)) > c.Config.Limits.MessageBytes {
 		return 0, nil
 	}
-	ch.submitBeforeWait()
-	return len(method) + n, ch.publishMessage(p, body, false)
+	ch.in.submitBeforeWait()
+	return len(method) + n, ch.in.publishMessage(p, body, false)
 }
 
 // route returns where the last method leads, and its further keys.
-func (ch *channel) route(also []string) (r *hub.Route, err error) {
-	l := &ch.last
+func (in *incoming) route(also []string) (r *hub.Route, err error) {
+	l := &in.last
 	if len(also) > 0 {
-		return ch.publisher.RouteKeys(l.method.Exchange, l.method.RoutingKey, also)
+		return in.publisher.RouteKeys(l.method.Exchange, l.method.RoutingKey, also)
 	}
 	if l.route == nil {
-		l.route, err = ch.publisher.Route(l.method.Exchange, l.method.RoutingKey)
+		l.route, err = in.publisher.Route(l.method.Exchange, l.method.RoutingKey)
 	} else {
-		l.route, err = ch.publisher.RouteAgain(l.route)
+		l.route, err = in.publisher.RouteAgain(l.route)
 	}
 	return l.route, err
 }

@@ -27,15 +27,15 @@ func (ch *channel) consumeReplies(s *consumer, o hub.ConsumerOptions) (err error
 }
 
 // withReplyQueue returns the properties of a request with the queue in reply_to.
-func (ch *channel) withReplyQueue(p frame.Properties) (frame.Properties, error) {
-	if ch.replies == nil || ch.consumers[ch.replies.tag] != ch.replies {
+func (in *incoming) withReplyQueue(p frame.Properties) (frame.Properties, error) {
+	if in.channel.replies == nil || in.channel.consumers[in.channel.replies.tag] != in.channel.replies {
 		return nil, errorf(frame.PreconditionFailed, "fast reply consumer does not exist")
 	}
 	var b frame.Basic
 	if err := b.Decode(p); err != nil {
 		return nil, err
 	}
-	b.ReplyTo = []byte(ch.replies.hub.Queue().Name())
+	b.ReplyTo = []byte(in.channel.replies.hub.Queue().Name())
 	return b.Append(nil), nil
 }
 

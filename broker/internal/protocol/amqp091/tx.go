@@ -21,7 +21,7 @@ type settlement struct {
 }
 
 func (ch *channel) selectTx() error {
-	if ch.confirming {
+	if ch.in.confirming {
 		return errorf(frame.PreconditionFailed, "cannot switch from confirm to tx mode")
 	}
 	if ch.transaction == nil {
@@ -34,7 +34,7 @@ func (ch *channel) selectTx() error {
 
 // hold keeps published messages for the commit.
 func (ch *channel) hold() {
-	if err := ch.publisher.Hold(); err != nil {
+	if err := ch.in.publisher.Hold(); err != nil {
 		ch.transaction.failed = err
 	}
 }
@@ -76,16 +76,16 @@ func (ch *channel) commitTx() error {
 	ch.transaction = nil // settle is immediate now
 	defer ch.renewTx(t)
 	if t.failed != nil {
-		ch.publisher.Rollback()
+		ch.in.publisher.Rollback()
 		return t.failed
 	}
 	for _, s := range t.settled {
 		if err := ch.settle(s.tag, s.multiple, s.outcome); err != nil {
-			ch.publisher.Rollback()
+			ch.in.publisher.Rollback()
 			return err
 		}
 	}
-	if err := ch.publisher.Commit(ch.settlements()); err != nil {
+	if err := ch.in.publisher.Commit(ch.settlements()); err != nil {
 		return err
 	}
 	ch.settledAll()
@@ -99,7 +99,7 @@ func (ch *channel) rollbackTx() error {
 	if ch.transaction == nil {
 		return errorf(frame.PreconditionFailed, "channel is not transactional")
 	}
-	ch.publisher.Rollback()
+	ch.in.publisher.Rollback()
 	ch.renewTx(ch.transaction)
 	ch.send(&frame.TxRollbackOk{})
 	return nil

@@ -3,17 +3,14 @@
 //
 // It has connections, sessions, links and transactions, which share the session's lock. The packages below it have the rest:
 //
-//	frame          the codec
-//	fault          errors for the peer
-//	sasl           mechanisms of the login
-//	node           addresses, and the queues and exchanges that they name
-//	subscription   the queues of durable and shared subscriptions
-//	filter         selectors and other filters of a source
-//	management     requests to /management
-//	section        the meaning of a message's sections: expiry, delay, routing, dead letters
-//	terminus       sources and targets that outlive their links, and dynamic nodes
-//	dedup          unsettled deliveries of a sender that may resume them
-//	smallmap       the map of sessions and links
+//	fault        errors for the peer
+//	sasl         the protocol headers and the login
+//	address      the queues and exchanges that addresses name, and the queues of subscriptions
+//	filter       selectors and other filters of a source
+//	management   requests to /management
+//	section      the meaning of a message's sections: expiry, delay, positions
+//	outcome      the outcomes that senders wait for
+//	terminus     sources and targets that outlive their links, their unsettled deliveries, and dynamic nodes
 //
 // # A connection
 //
@@ -37,6 +34,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/sasl"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
@@ -97,7 +95,7 @@ func (e *Endpoint) Stats() *Stats { return &e.stats }
 // Serve implements endpoint.FrontEnd.
 func (e *Endpoint) Serve(conn net.Conn, ended func()) {
 	c := &connection{endpoint: e, maxSent: frame.MinMax}
-	c.Pacer = &c.pacer
+	c.Pacer, c.login = &c.pacer, &sasl.Server{Authority: e.Hub.Authority(), Conn: &c.Conn, Refusals: &e.stats.Refused}
 	e.Run(c, conn, ended)
 }
 

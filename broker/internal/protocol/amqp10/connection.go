@@ -26,9 +26,7 @@ import (
 type state uint8
 
 const (
-	awaitHeader state = iota
-	awaitInit
-	awaitResponse
+	negotiating state = iota // see package sasl
 	awaitOpen
 	open
 	closing    // close was sent: everything but the peer's is ignored
@@ -51,7 +49,7 @@ type connection struct {
 	state        state
 	opened       bool // our open was sent
 	pacer        endpoint.Pacer
-	login        *sasl.Server                   // while SASL is in progress
+	login        *sasl.Server                   // while the state is negotiating
 	sessions     smallmap.Map[uint16, *session] // written with sessionsMu held, so that others may read with it
 	links        links                          // of all sessions
 	transactions transactions                   // likewise
@@ -168,11 +166,8 @@ func (c *connection) handleRead() {
 	c.scratch = scratches.Get().(*scratch)
 	defer c.releaseScratch()
 	for c.state < discarding {
-		if c.state == awaitHeader {
-			if !c.handleHeader() {
-				return
-			}
-			continue
+		if c.state == negotiating && !c.negotiate() {
+			return
 		}
 		if c.routed >= endpoint.MaxRouted {
 			c.flush()
@@ -195,6 +190,20 @@ func (c *connection) handleRead() {
 	if c.state == discarding {
 		c.In.Take(len(c.In.Unread()))
 	}
+}
+
+// negotiate handles a protocol header if the login waits for one, and follows the login's stage. It reports whether a frame may be read.
+func (c *connection) negotiate() bool {
+	if c.login.Stage == sasl.AwaitHeader && !c.login.HandleHeader() {
+		return false
+	}
+	switch c.login.Stage {
+	case sasl.Done:
+		c.state, c.login = awaitOpen, nil
+	case sasl.Refused:
+		c.state = closed
+	}
+	return c.state != closed
 }
 
 // releaseScratch gives the scratch back; it keeps nothing of the read buffer.
@@ -236,7 +245,7 @@ func (c *connection) handleFrame(f *frame.Frame) error {
 		}
 		return nil
 	case f.Type == frame.TypeSASL:
-		return c.handleSASL(d, f)
+		return c.login.HandleFrame(d, f.Body, c.limits())
 	case c.state < awaitOpen:
 		return fault.Connection(frame.NotAllowed, "%s before the client is authenticated", d)
 	case c.state == awaitOpen && d != frame.CodeOpen:

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 )
 
 // A coordinator link declares and discharges transactions: the messages on it are requests to do so. 4 §4.5
@@ -21,20 +22,12 @@ func (s *session) attachCoordinator(a *frame.Attach) error {
 		return err
 	}
 	t.SetNode(nil, false)
-	l := &incoming{link: link{session: s, handle: a.Handle, name: a.Name, terminus: t}, node: address.Node{Kind: address.Coordinator},
-		second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
+	l := newIncoming(s, a, t)
+	l.node.Kind = address.Coordinator
 	l.rejects = a.Source == nil || len(a.Source.Outcomes) == 0 || slices.Contains(a.Source.Outcomes, "amqp:rejected:list")
-	reply := frame.Attach{
-		Name: a.Name, Handle: a.Handle, Role: frame.Receiver, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
-		Source: a.Source, Coordinator: &frame.Coordinator{Capabilities: coordinatorCapabilities}, MaxMessageSize: uint64(s.conn.Config.Limits.MessageBytes),
-	}
-	s.incoming.Set(a.Handle, l)
-	s.conn.links.incoming.Set(a.Name, l)
-	if !s.send(&reply) {
-		return fault.Session(frame.FrameSizeTooSmall, "the answer to an attach does not fit into a frame of %d bytes", s.conn.maxSent)
-	}
-	s.sendFlow(l)
-	return nil
+	reply := l.reply(a)
+	reply.Coordinator = &frame.Coordinator{Capabilities: coordinatorCapabilities}
+	return l.attach(&reply)
 }
 
 // coordinate handles the request in the scanned message.
@@ -124,13 +117,13 @@ func (l *incoming) refuseRequest(id uint32, settled bool, e *fault.Error) error 
 	if settled || !l.rejects || e.Scope != frame.ScopeLink {
 		return e
 	}
-	l.session.reject(id, l.second, e)
+	l.session.sendOutcome(id, l.second, outcome.Rejected(e))
 	return nil
 }
 
 // outcome sends the outcome of a request.
 func (l *incoming) outcome(id uint32, settled bool, state frame.State) {
 	if !settled {
-		l.session.sendOutcome(deliveryIDs{first: id, last: id, second: l.second}, state)
+		l.session.sendOutcome(id, l.second, state)
 	}
 }

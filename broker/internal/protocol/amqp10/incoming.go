@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -75,7 +76,7 @@ func (s *session) attachIncoming(a *frame.Attach) error {
 	if err != nil {
 		return err
 	}
-	l := &incoming{link: link{session: s, handle: a.Handle, name: a.Name, terminus: t}, second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
+	l := newIncoming(s, a, t)
 	target := *a.Target
 	if err := l.resolve(&target); err != nil {
 		l.releaseNode()
@@ -93,18 +94,34 @@ func (s *session) attachIncoming(a *frame.Attach) error {
 		return err
 	}
 	l.transferNode()
-	reply := frame.Attach{
-		Name: a.Name, Handle: a.Handle, Role: frame.Receiver, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
-		Source: a.Source, Target: &target, MaxMessageSize: uint64(c.Config.Limits.MessageBytes), Properties: paired(a),
-	}
-	s.incoming.Set(a.Handle, l)
-	c.links.incoming.Set(a.Name, l)
+	reply := l.reply(a)
+	reply.Target, reply.Properties = &target, paired(a)
 	if !reattached {
 		l.describe(&reply, a.Unsettled, c.maxSent)
 	}
 	l.credit = l.maxCredit()
-	if !s.send(&reply) {
-		return fault.Session(frame.FrameSizeTooSmall, "the answer to an attach does not fit into a frame of %d bytes", c.maxSent)
+	return l.attach(&reply)
+}
+
+func newIncoming(s *session, a *frame.Attach, t *linkEnd) *incoming {
+	return &incoming{link: link{session: s, handle: a.Handle, name: a.Name, terminus: t}, second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
+}
+
+// reply returns the answer to the link's attach, without a target.
+func (l *incoming) reply(a *frame.Attach) frame.Attach {
+	return frame.Attach{
+		Name: a.Name, Handle: a.Handle, Role: frame.Receiver, SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
+		Source: a.Source, MaxMessageSize: uint64(l.session.conn.Config.Limits.MessageBytes),
+	}
+}
+
+// attach adds the link to its session, and sends the answer and the first credit.
+func (l *incoming) attach(reply *frame.Attach) error {
+	s := l.session
+	s.incoming.Set(l.handle, l)
+	s.conn.links.incoming.Set(l.name, l)
+	if !s.send(reply) {
+		return fault.Session(frame.FrameSizeTooSmall, "the answer to an attach does not fit into a frame of %d bytes", s.conn.maxSent)
 	}
 	s.sendFlow(l)
 	return nil
@@ -185,9 +202,6 @@ func (l *incoming) onQueueDeleted() {
 
 // fail detaches the link for a reason.
 func (l *incoming) fail(e *fault.Error) { l.endWith(e, terminus.Failed) }
-
-// stolen ends the link, whose terminus stays.
-func (l *incoming) stolen(e *fault.Error) { l.endWith(e, terminus.Stolen) }
 
 func (l *incoming) endWith(e *fault.Error, how terminus.Cause) {
 	l.session.conn.flush() // frames before it
@@ -376,15 +390,15 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 		case settled || e.Scope != frame.ScopeLink:
 			return e
 		case l.isGone(err): // a released message may find the exchange when it is sent again
-			s.release(id, l.second)
+			s.ledger.Release(id, l.second)
 			return e
 		}
-		s.reject(id, l.second, e)
+		s.sendOutcome(id, l.second, outcome.Rejected(e))
 	case settled:
 	case routed == 0:
-		s.release(id, l.second)
+		s.ledger.Release(id, l.second)
 	default:
-		s.await(token, id, l.second)
+		s.ledger.Await(token, id, l.second)
 	}
 	return nil
 }
@@ -401,7 +415,7 @@ func (l *incoming) publishOnce(r *terminus.Delivery, id uint32, payload []byte, 
 	s.pending.Add(s, r, id)
 	routed, err := l.publish(s.publishing(), payload, owned, s.published, r)
 	s.conn.routed += int32(s.publisher.TakeLoad())
-	outcome := frame.Released
+	state := frame.Released
 	var ends error
 	switch {
 	case err != nil:
@@ -413,15 +427,15 @@ func (l *incoming) publishOnce(r *terminus.Delivery, id uint32, payload []byte, 
 		if l.isGone(err) {
 			ends = e
 		} else {
-			outcome = (&frame.Rejected{Error: e.Wire()}).State()
+			state = outcome.Rejected(e)
 		}
 	case routed > 0:
 		r.Partial = false
-		s.newAwaits = append(s.newAwaits, pendingOutcome{token: s.published, first: id, count: 1, second: true, entry: r})
+		s.ledger.AwaitRecorded(s.published, id, r)
 		return nil
 	}
-	r.Decide(outcome)
-	s.sendOutcome(deliveryIDs{first: id, last: id, second: true}, outcome)
+	r.Decide(state)
+	s.sendOutcome(id, true, state)
 	return ends
 }
 

@@ -144,11 +144,12 @@ func (l *outgoing) appendDeliveries(ds []queue.Delivery) bool {
 	for ; sent < len(ds); sent++ {
 		s.wait(undelivered{link: l, delivery: ds[sent]})
 	}
-	return s.hasRoom(l)
+	return l.hasRoom()
 }
 
 // hasRoom reports whether the session takes more deliveries now; if not, the consumer is resumed when it does. The lock is held.
-func (s *session) hasRoom(l *outgoing) bool {
+func (l *outgoing) hasRoom() bool {
+	s := l.session
 	switch {
 	case len(s.waiting) > 0:
 		s.paused = append(s.paused, l)
@@ -250,7 +251,7 @@ func (s *session) appendTransfers(dst []byte, w *undelivered) ([]byte, bool) {
 		if !s.begin(w) {
 			return l.appendTooLarge(dst, len(w.head)+len(w.delivery.Message.Payload)), true
 		}
-		w.id = s.assignID(l, &w.delivery)
+		w.id = l.assignID(&w.delivery)
 		s.acquired(w)
 		s.tag = binary.BigEndian.AppendUint64(append(s.tag[:0], l.identity...), w.delivery.ID)
 		t.DeliveryID, t.DeliveryTag, t.MessageFormat, t.Settled = frame.Some(uint32(w.id)), s.tag, frame.Some[uint32](0), l.settled
@@ -288,7 +289,8 @@ func (s *session) begin(w *undelivered) bool {
 }
 
 // assignID gives a delivery its id and counts it; the lock is held.
-func (s *session) assignID(l *outgoing, d *queue.Delivery) uint64 {
+func (l *outgoing) assignID(d *queue.Delivery) uint64 {
+	s := l.session
 	l.count++
 	tag := d.Tag
 	switch {
@@ -339,9 +341,6 @@ func (l *outgoing) isGone() bool {
 // fail detaches the link for a reason.
 func (l *outgoing) fail(e *fault.Error) { l.endWith(e, terminus.Failed) }
 
-// stolen ends the link, whose terminus stays.
-func (l *outgoing) stolen(e *fault.Error) { l.endWith(e, terminus.Stolen) }
-
 func (l *outgoing) endWith(e *fault.Error, how terminus.Cause) {
 	l.session.conn.flush()
 	detachSent := l.isGone()
@@ -365,7 +364,7 @@ func (l *outgoing) leave(how terminus.Cause) {
 	}
 	l.gone, l.resuming, l.acquires = true, nil, nil
 	s.mu.Unlock()
-	s.abandon(l)
+	l.abandon()
 	if t == nil {
 		return
 	}
@@ -396,7 +395,7 @@ func (l *outgoing) suspend(t *linkEnd, how terminus.Cause) {
 		t.Link.holder, t.Link.session = l, s
 		return
 	}
-	s.drop(l)
+	l.drop()
 	if !keeps {
 		t.Release()
 	}

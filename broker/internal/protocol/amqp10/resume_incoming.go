@@ -178,10 +178,10 @@ func (l *incoming) handleDuplicate(d *delivery) {
 		l.settle(r)
 	case d.state.IsOutcome(): // the sender's is definitive
 		l.settle(r)
-		s.sendOutcome(deliveryIDs{first: d.id, last: d.id}, d.state)
+		s.sendOutcome(d.id, false, d.state)
 	default:
 		if state := s.pending.Add(s, r, d.id); state.Code != 0 {
-			s.sendOutcome(deliveryIDs{first: d.id, last: d.id, second: true}, state)
+			s.sendOutcome(d.id, true, state)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 )
@@ -141,7 +142,7 @@ func (l *outgoing) reconcile(a *frame.Attach) (r reconciled, err error) {
 		return r, nil
 	}
 	if old != nil && old.session == s && a.Unsettled == nil {
-		r.again = s.reattach(old, l) // 2 §2.6.5
+		r.again = l.reattach(old) // 2 §2.6.5
 		return r, nil
 	}
 	if old != nil {
@@ -254,7 +255,7 @@ func (l *outgoing) applyPeerOutcomes(held []queue.Holding, theirs map[uint64]fra
 		if !state.IsOutcome() {
 			continue
 		}
-		o, annotations, err := outcomeOf(state)
+		o, annotations, err := outcome.Of(state)
 		if err != nil {
 			return err
 		}
@@ -271,10 +272,7 @@ func (l *outgoing) applyPeerOutcomes(held []queue.Holding, theirs map[uint64]fra
 	}
 	done := make(chan error, 1)
 	l.hub.SettleDurably(queue.Accept, func(err error) { done <- err })
-	if err := <-done; err != nil {
-		return err
-	}
-	return nil
+	return <-done
 }
 
 // describe puts the broker's map into attach, as much of it as fits: the receiver's first.
@@ -320,10 +318,10 @@ func (l *outgoing) resume(r reconciled) {
 	l.hub.Resume()
 }
 
-// reattach moves the deliveries of a detached link to the one that is attached in its place, and returns those that have
+// reattach moves the deliveries of a detached link to the link that is attached in its place, and returns the tags that have
 // not been sent.
-func (s *session) reattach(old, l *outgoing) (unsent []uint64) {
-	held := l.hub.Holdings()
+func (l *outgoing) reattach(old *outgoing) (unsent []uint64) {
+	s, held := l.session, l.hub.Holdings()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.ids = old.ids

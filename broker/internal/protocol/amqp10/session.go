@@ -3,7 +3,6 @@ package amqp10
 import (
 	"log/slog"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -21,6 +21,8 @@ type session struct {
 	conn      *connection
 	channel   uint16
 	consumers atomic.Int32 // see countConsumers
+
+	ledger outcome.Ledger // partly guarded by mu
 
 	// Owned by the reader.
 	publisher    *hub.Publisher // nil until something is published, and again while the connection is parked for long
@@ -33,8 +35,6 @@ type session struct {
 	declared     int                         // transactions of the session's coordinators
 	held         int64                       // bytes in them
 	published    uint64                      // deliveries that were given a token
-	newAwaits    []pendingOutcome            // since the last flush
-	unrouted     []deliveryIDs               // likewise
 	settling     []*outgoing                 // with deliveries settled since the last flush
 	pending      terminus.Pending            // deliveries of the peer that it has not settled, by their ids; nil for none
 	taken        []unacked.Settled[outgoing] // scratch of settle
@@ -47,7 +47,6 @@ type session struct {
 
 	// Shared with the hub's callbacks.
 	mu            sync.Mutex
-	awaits        []pendingOutcome      // guarded by mu
 	announced     window                // guarded by mu; received, as of the last flush
 	nextID        uint32                // guarded by mu; transfer-id of the next frame
 	writable      uint32                // guarded by mu; transfers that the peer takes
@@ -199,7 +198,7 @@ func (s *session) end() {
 	s.closed = true
 	s.conn.Account().Add(-s.waitingBytes)
 	s.waiting, s.waitingBytes = nil, 0
-	s.awaits = slices.DeleteFunc(s.awaits, func(a pendingOutcome) bool { return a.entry == nil })
+	s.ledger.End()
 	s.mu.Unlock()
 	if again {
 		return
@@ -240,7 +239,6 @@ func (s *session) flush() {
 	s.touched = false
 	s.flushSettled()
 	s.awaitOutcomes()
-	s.newAwaits, s.unrouted = s.newAwaits[:0], s.unrouted[:0]
 	if s.publisher != nil {
 		s.publisher.Submit()
 	}
@@ -251,10 +249,7 @@ func (s *session) awaitOutcomes() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.announced = s.received
-	if !s.closed {
-		s.awaits = append(s.awaits, s.newAwaits...)
-		s.appendReleased()
-	}
+	s.ledger.Flush(s.writer())
 }
 
 // waitForLimits blocks the reader while the session's publishers are over a limit, in transactions and outside.
@@ -289,7 +284,8 @@ func (s *session) shrink() {
 			l.to = destination{}
 		}
 	}
-	s.newAwaits, s.unrouted, s.settling, s.taken, s.exact, s.crediting = nil, nil, nil, nil, nil, nil
+	s.ledger.Shrink()
+	s.settling, s.taken, s.exact, s.crediting = nil, nil, nil, nil
 }
 
 // grant lets the peer send more, when its earlier transfers were handled.

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -98,7 +99,7 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 	l.browses = wanted.DistributionMode == frame.DistributionCopy
 	l.defaultOutcome = queue.Release
 	if wanted.DefaultOutcome.Code != 0 {
-		if l.defaultOutcome, _, err = outcomeOf(wanted.DefaultOutcome); err != nil {
+		if l.defaultOutcome, _, err = outcome.Of(wanted.DefaultOutcome); err != nil {
 			return nil, err
 		}
 	}

@@ -100,19 +100,14 @@ func (c *connection) handOver(name terminus.Name) {
 
 // detachStolen ends the link of a terminus of this connection; it returns false if the terminus is gone with it.
 func (c *connection) detachStolen(t *linkEnd) bool {
-	e := stolen(t.Name.Link)
+	e := fault.Link(frame.Stolen, "link %q was attached again", t.Name.Link) // 2 §2.6.1
 	if t.Name.Role == frame.Sender {
 		if l := c.links.incoming.Get(t.Name.Link); l != nil {
-			l.stolen(e)
+			l.endWith(e, terminus.Stolen)
 		}
 	} else if l := c.links.outgoing.Get(t.Name.Link); l != nil {
-		l.stolen(e)
+		l.endWith(e, terminus.Stolen)
 	}
 	delete(c.suspended, t)
 	return c.endpoint.termini.Owned(t.Name, c) == t
-}
-
-// stolen is why a link ends whose name is attached again. 2 §2.6.1
-func stolen(name string) *fault.Error {
-	return fault.Link(frame.Stolen, "link %q was attached again", name)
 }

@@ -1,7 +1,6 @@
 package amqp10
 
 import (
-	"errors"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -64,13 +63,4 @@ func (e *Endpoint) surrender(t *linkEnd) {
 		}
 		leaveNode()
 	})
-}
-
-// isInDoubt reports whether a refused message may be stored all the same. It has no outcome then, and the connection ends.
-func (s *session) isInDoubt(r hub.Refusal) bool {
-	lost := errors.Is(r.Err, hub.ErrClaimLost)
-	if lost {
-		s.conn.Stop(hub.ErrClaimLost)
-	}
-	return lost
 }

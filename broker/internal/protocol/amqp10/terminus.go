@@ -24,9 +24,8 @@ func (d *detachedLink) dropDeliveries() {
 	if d.holder == nil {
 		return
 	}
-	s := d.holder.session
-	s.abandon(d.holder)
-	s.drop(d.holder)
+	d.holder.abandon()
+	d.holder.drop()
 	d.holder = nil
 }
 

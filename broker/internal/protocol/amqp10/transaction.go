@@ -166,13 +166,13 @@ func (t *transaction) rollback() {
 	t.release()
 	sendSettled(back, failedState) // before they come again
 	requeue(back)
-	settleKept(kept)
+	settleAll(kept)
 }
 
 // failedState returns the outcome of a delivery that returns to its queue.
 func failedState(*retirement) frame.State { return (&frame.Modified{DeliveryFailed: true}).State() }
 
-func settleKept(list []hub.Settlement) {
+func settleAll(list []hub.Settlement) {
 	for _, st := range list {
 		st.Consumer.Settle(st.Outcome, st.Ranges...)
 	}
@@ -201,7 +201,7 @@ func (t *transaction) commit() error {
 		for i := range kept {
 			kept[i].Outcome = queue.Fail
 		}
-		settleKept(kept)
+		settleAll(kept)
 		return err
 	}
 	t.release()

@@ -104,13 +104,14 @@ func (l *outgoing) acquire(a *acquisition) {
 		set()
 	}
 	if a == nil {
-		l.hub.Settle(queue.Accept, s.unkeep(l)...)
+		l.hub.Settle(queue.Accept, l.unkeep()...)
 	}
 }
 
 // unkeep takes out the tags of kept deliveries of a link that wait for the peer's window: they will be sent settled, in no
 // transaction.
-func (s *session) unkeep(l *outgoing) (tags []hub.Range) {
+func (l *outgoing) unkeep() (tags []hub.Range) {
+	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.waiting {

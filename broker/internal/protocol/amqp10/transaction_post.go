@@ -3,6 +3,7 @@ package amqp10
 import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 )
 
 // Messages that are sent in a transaction. 4 §4.4.1
@@ -76,13 +77,13 @@ func (l *incoming) refusePost(d *delivery, e *fault.Error) error {
 	if e.Scope != frame.ScopeLink || d.settled && e.Condition == frame.UnknownTransaction {
 		return e
 	}
-	l.provisional(d, (&frame.Rejected{Error: e.Wire()}).State())
+	l.provisional(d, outcome.Rejected(e))
 	return nil
 }
 
 // provisional sends the outcome that a message will have when its transaction is committed.
-func (l *incoming) provisional(d *delivery, outcome frame.State) {
+func (l *incoming) provisional(d *delivery, state frame.State) {
 	if !d.settled {
-		l.outcome(d.id, d.settled, (&frame.TransactionalState{TxnID: []byte(d.transaction), Outcome: outcome}).State())
+		l.outcome(d.id, d.settled, (&frame.TransactionalState{TxnID: []byte(d.transaction), Outcome: state}).State())
 	}
 }

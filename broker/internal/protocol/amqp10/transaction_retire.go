@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 )
 
@@ -86,7 +87,7 @@ func retiredOutcomeOf(state frame.State) (v *retiredOutcome, err error) {
 	}
 	v.state = frame.State{Code: state.Code, Fields: bytes.Clone(state.Fields)}
 	if v.decided {
-		v.outcome, v.annotations, err = outcomeOf(v.state)
+		v.outcome, v.annotations, err = outcome.Of(v.state)
 	}
 	return v, err
 }
@@ -158,7 +159,7 @@ func (s *session) detachHolders(first, last uint32, e *fault.Error) {
 
 // outside returns the parts of a range between deliveries that have an outcome in a transaction, for which no other counts
 // until it is discharged; settled means that the peer has settled those.
-func (s *session) outside(first, last uint32, settled bool) (parts []deliveryIDs) {
+func (s *session) outside(first, last uint32, settled bool) (parts []outcome.IDs) {
 	for _, d := range s.unretired(first, last) {
 		r := s.retiring[d.id]
 		if r == nil {
@@ -166,19 +167,20 @@ func (s *session) outside(first, last uint32, settled bool) (parts []deliveryIDs
 		}
 		r.settled = r.settled || settled
 		if id := uint32(d.id); id != first {
-			parts = append(parts, deliveryIDs{first: first, last: id - 1})
+			parts = append(parts, outcome.IDs{First: first, Last: id - 1})
 		}
 		first = uint32(d.id) + 1
 	}
 	if int32(last-first) >= 0 {
-		parts = append(parts, deliveryIDs{first: first, last: last})
+		parts = append(parts, outcome.IDs{First: first, Last: last})
 	}
 	return parts
 }
 
 // abandon rolls back the transactions that have outcomes of a link's deliveries, or have acquired some, which ends: they cannot be
 // committed as a whole any more.
-func (s *session) abandon(l *outgoing) {
+func (l *outgoing) abandon() {
+	s := l.session
 	for _, a := range slices.Clone(s.acquisitions) {
 		if a.link == l && a.isOpen() {
 			a.transaction.fail(rollbackError("link %q ended before the transaction, in which it has acquired deliveries", l.name))
@@ -193,16 +195,14 @@ func (s *session) abandon(l *outgoing) {
 
 // requeue puts deliveries back into their queues.
 func requeue(list []*retirement) {
-	for _, st := range settlements(list, func(*retirement) queue.Outcome { return queue.Fail }) {
-		st.Consumer.Settle(st.Outcome, st.Ranges...)
-	}
+	settleAll(settlements(list, func(*retirement) queue.Outcome { return queue.Fail }))
 	removeUnsettled(list)
 }
 
 // settlements are deliveries as the hub takes them, in ranges where they lie side by side.
-func settlements(list []*retirement, outcome func(*retirement) queue.Outcome) (all []hub.Settlement) {
+func settlements(list []*retirement, decide func(*retirement) queue.Outcome) (all []hub.Settlement) {
 	for _, r := range list {
-		o := outcome(r)
+		o := decide(r)
 		if n := len(all); n > 0 && all[n-1].Consumer == r.link.hub && all[n-1].Outcome == o {
 			all[n-1].Ranges = unacked.AppendRange(all[n-1].Ranges, hub.Range{From: r.tag, To: r.tag})
 			continue

@@ -86,3 +86,13 @@ type Wire struct {
 	// OnWrite is called with the number of bytes that a socket has taken; nil is allowed.
 	OnWrite func(n int)
 }
+
+// FirstByte returns the Protocol.Detect of a protocol whose clients begin with a byte.
+func FirstByte(b byte) func([]byte) Match {
+	return func(first []byte) Match {
+		if first[0] == b {
+			return Yes
+		}
+		return No
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -31,86 +32,84 @@ func plainAcks(src []byte) []byte {
 }
 
 // handlePlainAcks handles the packets of plainAcks under one lock.
-func (c *connection) handlePlainAcks(acks []byte) (err error) {
-	c.outgoing.mu.Lock()
-	defer c.outgoing.mu.Unlock()
+func (o *outgoing) handlePlainAcks(acks []byte) (err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	for ; len(acks) > 0 && err == nil; acks = acks[plainAckBytes:] {
-		err = c.acknowledgedLocked(ack{kind: packet.TypeOf(acks), id: binary.BigEndian.Uint16(acks[2:])})
+		err = o.acknowledgedLocked(ack{kind: packet.TypeOf(acks), id: binary.BigEndian.Uint16(acks[2:])})
 	}
 	return err
 }
 
-func (c *connection) handlePuback(frame []byte) error {
+func (o *outgoing) handlePuback(frame []byte) error {
 	var p packet.Puback
-	if err := p.Decode(frame, c.version); err != nil {
+	if err := p.Decode(frame, o.conn.version); err != nil {
 		return err
 	}
-	return c.acknowledged(ack{kind: packet.TypePuback, id: p.PacketID})
+	return o.acknowledged(ack{kind: packet.TypePuback, id: p.PacketID})
 }
 
-func (c *connection) handlePubrec(frame []byte) error {
+func (o *outgoing) handlePubrec(frame []byte) error {
 	var p packet.Pubrec
-	if err := p.Decode(frame, c.version); err != nil {
+	if err := p.Decode(frame, o.conn.version); err != nil {
 		return err
 	}
-	return c.acknowledged(ack{kind: packet.TypePubrec, id: p.PacketID, reason: p.Reason})
+	return o.acknowledged(ack{kind: packet.TypePubrec, id: p.PacketID, reason: p.Reason})
 }
 
-func (c *connection) handlePubcomp(frame []byte) error {
+func (o *outgoing) handlePubcomp(frame []byte) error {
 	var p packet.Pubcomp
-	if err := p.Decode(frame, c.version); err != nil {
+	if err := p.Decode(frame, o.conn.version); err != nil {
 		return err
 	}
-	return c.acknowledged(ack{kind: packet.TypePubcomp, id: p.PacketID})
+	return o.acknowledged(ack{kind: packet.TypePubcomp, id: p.PacketID})
 }
 
-func (c *connection) acknowledged(a ack) error {
-	c.outgoing.mu.Lock()
-	defer c.outgoing.mu.Unlock()
-	return c.acknowledgedLocked(a)
+func (o *outgoing) acknowledged(a ack) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.acknowledgedLocked(a)
 }
 
-func (c *connection) acknowledgedLocked(a ack) error {
+func (o *outgoing) acknowledgedLocked(a ack) error {
 	switch a.kind {
 	case packet.TypePuback:
-		return c.completeLocked(a.id, awaitsPuback)
+		return o.completeLocked(a.id, awaitsPuback)
 	case packet.TypePubcomp:
-		return c.completeLocked(a.id, awaitsPubcomp)
+		return o.completeLocked(a.id, awaitsPubcomp)
 	}
-	return c.receivedLocked(a.id, a.reason)
+	return o.receivedLocked(a.id, a.reason)
 }
 
 // completeLocked ends a delivery whose last acknowledgement came.
-func (c *connection) completeLocked(id uint16, last flightState) error {
-	o := &c.outgoing
+func (o *outgoing) completeLocked(id uint16, last flightState) error {
 	f := o.inflight.find(id)
 	if f.tag == 0 {
 		if l, ok := o.inflight.takeQueueDelivery(id); ok {
-			c.returned = append(c.returned, l)
+			o.returned = append(o.returned, l)
 		}
 		return nil
 	}
 	if f.state != last {
 		return protocolError(fmt.Sprintf("acknowledgement of packet identifier %d is not the one that it waits for", id))
 	}
-	c.done = append(c.done, o.inflight.take(id)) // with any reason [MQTT5-4.4.0-2], [MQTT5-4.8.2-6]
+	o.done = append(o.done, o.inflight.take(id)) // with any reason [MQTT5-4.4.0-2], [MQTT5-4.8.2-6]
 	return nil
 }
 
 // receivedLocked handles a PUBREC.
-func (c *connection) receivedLocked(id uint16, reason packet.ReasonCode) error {
-	o := &c.outgoing
+func (o *outgoing) receivedLocked(id uint16, reason packet.ReasonCode) error {
 	f := o.inflight.find(id)
 	switch {
 	case f.tag == 0:
-		c.released = append(c.released, release{id: id, reason: c.reason(packet.PacketIDNotFound)})
+		o.released = append(o.released, release{id: id, reason: o.conn.reason(packet.PacketIDNotFound)})
 	case f.state == awaitsPuback:
 		return protocolError(fmt.Sprintf("PUBREC for packet identifier %d, which has QoS 1", id))
 	case reason >= packet.Failure: // the client does not want it [MQTT5-4.4.0-2], [MQTT5-4.8.2-6]
-		c.done = append(c.done, o.inflight.take(id))
+		o.done = append(o.done, o.inflight.take(id))
 	default:
 		o.inflight.received(id)
-		c.released = append(c.released, release{id: id, tag: f.tag})
+		o.released = append(o.released, release{id: id, tag: f.tag})
 	}
 	return nil
 }
@@ -131,40 +130,40 @@ type release struct {
 }
 
 // settle passes the client's acknowledgements since the last flush to the hub.
-func (c *connection) settle() {
-	if len(c.done) > 0 {
-		c.session.Settle(queue.Accept, rangesOf(c.done)...)
-		c.giveFlow(len(c.done))
-		c.done = c.done[:0]
-		c.replay.wake.Raise()
+func (o *outgoing) settle() {
+	if len(o.done) > 0 {
+		o.conn.session.Settle(queue.Accept, rangesOf(o.done)...)
+		o.conn.queues.giveFlow(len(o.done))
+		o.done = o.done[:0]
+		o.conn.replay.wake.Raise()
 	}
-	if len(c.returned) > 0 {
-		c.settleDeliveries()
+	if len(o.returned) > 0 {
+		o.settleDeliveries()
 	}
-	if len(c.released) > 0 {
-		c.release()
+	if len(o.released) > 0 {
+		o.release()
 	}
 }
 
 // release sends PUBREL when the hub has stored, as durably as the deliveries, that the client has them: after PUBREL the
 // client forgets them, and would take a second PUBLISH for another message. They come in the order of the PUBRECs.
 // [MQTT5-4.3.3-4], [MQTT5-4.3.3-6], [MQTT-4.6.0-4]
-func (c *connection) release() {
-	due := slices.Clone(c.released)
+func (o *outgoing) release() {
+	due := slices.Clone(o.released)
 	tags := make([]uint64, 0, len(due))
 	for _, r := range due {
 		if r.tag != 0 {
 			tags = append(tags, r.tag)
 		}
 	}
-	c.released = c.released[:0]
-	c.session.Receive(func(err error) {
-		defer crash.ContainCallback(c)
+	o.released = o.released[:0]
+	o.conn.session.Receive(func(err error) {
+		defer crash.ContainCallback(o.conn)
 		if err != nil {
-			c.Stop(err)
+			o.conn.Stop(err)
 			return
 		}
-		c.Out.Append(func(dst []byte) []byte {
+		o.conn.Out.Append(func(dst []byte) []byte {
 			for _, r := range due {
 				dst = appendAck(dst, packet.TypePubrel, r.id, r.reason)
 			}
@@ -177,11 +176,7 @@ func (c *connection) release() {
 func rangesOf(tags []uint64) []hub.Range {
 	ranges := make([]hub.Range, 0, min(len(tags), 4))
 	for _, tag := range tags {
-		if n := len(ranges); n > 0 && ranges[n-1].To+1 == tag {
-			ranges[n-1].To = tag
-			continue
-		}
-		ranges = append(ranges, hub.Range{From: tag, To: tag})
+		ranges = unacked.AppendRange(ranges, hub.Range{From: tag, To: tag})
 	}
 	return ranges
 }

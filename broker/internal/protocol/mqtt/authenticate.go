@@ -13,52 +13,53 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
-// authentication is the exchange of a client of version 5 that named a method in CONNECT. The reader owns it.
-type authentication struct {
+// A login takes a client from CONNECT to CONNACK. The connection keeps it if the client has named an authentication method, and so may
+// authenticate again. The reader owns it.
+type login struct {
+	conn     *connection
 	method   string // of CONNECT; empty when it named none
 	exchange *auth.Exchange
 	until    time.Duration // when the client must be done, from the start of the connection
 }
 
 // authenticate authenticates the client, in an exchange if it names a method, and completes the answer.
-func (c *connection) authenticate(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
-	if c.authentication.method == "" {
-		c.Access, err = c.endpoint.Hub.Authority().Authenticate(ctx, c.credentials(p))
+func (l *login) authenticate(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
+	if l.method == "" {
+		l.conn.Access, err = l.conn.endpoint.Hub.Authority().Authenticate(ctx, l.credentials(p))
 		return err
 	}
-	out, err := c.identifyInSteps(ctx, p)
+	out, err := l.identifyInSteps(ctx, p)
 	if err != nil {
 		return notAuthorized(err)
 	}
-	ack.Properties = c.appendAuthentication(ack.Properties, out)
+	ack.Properties = l.appendAuthentication(ack.Properties, out)
 	return nil
 }
 
 // identifyInSteps continues until the client is authenticated, with the method of CONNECT. Until then the client may send
 // AUTH and DISCONNECT. [MQTT5-3.1.2-30], [MQTT5-4.12.0-4]
-func (c *connection) identifyInSteps(ctx context.Context, p *packet.Connect) (out []byte, err error) {
-	a := &c.authentication
-	if a.exchange, err = c.endpoint.Hub.Authority().Begin(a.method, c.naming(p)); err != nil {
+func (l *login) identifyInSteps(ctx context.Context, p *packet.Connect) (out []byte, err error) {
+	if l.exchange, err = l.conn.endpoint.Hub.Authority().Begin(l.method, l.naming(p)); err != nil {
 		return nil, err
 	}
-	defer func() { a.exchange = nil }()
+	defer func() { l.exchange = nil }()
 	data := authenticationData(p.Properties)
 	for {
-		if out, c.Access, err = a.exchange.Step(ctx, data); err != nil || c.Access != nil {
+		if out, l.conn.Access, err = l.exchange.Step(ctx, data); err != nil || l.conn.Access != nil {
 			return out, err
 		}
-		if err := c.challenge(packet.ContinueAuthentication, out); err != nil {
+		if err := l.challenge(packet.ContinueAuthentication, out); err != nil {
 			return nil, err
 		}
-		if data, err = c.awaitAuth(); err != nil {
+		if data, err = l.awaitAuth(); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // awaitAuth waits for the client's next message before CONNACK. The deadline of CONNECT holds on.
-func (c *connection) awaitAuth() ([]byte, error) {
-	frame, err := c.await(c.Config.Limits.PreAuthPacketBytes, func(first []byte) error {
+func (l *login) awaitAuth() ([]byte, error) {
+	frame, err := l.await(l.conn.Config.Limits.PreAuthPacketBytes, func(first []byte) error {
 		if t := packet.TypeOf(first); t != packet.TypeAuth && t != packet.TypeDisconnect {
 			return protocolError(t.String() + " before the client is authenticated")
 		}
@@ -69,12 +70,12 @@ func (c *connection) awaitAuth() ([]byte, error) {
 	}
 	if packet.TypeOf(frame) == packet.TypeDisconnect {
 		var p packet.Disconnect
-		if err := p.Decode(frame, c.version); err != nil {
+		if err := p.Decode(frame, l.conn.version); err != nil {
 			return nil, err
 		}
 		return nil, errEnd
 	}
-	p, err := c.decodeAuth(frame)
+	p, err := l.decodeAuth(frame)
 	if err != nil {
 		return nil, err
 	}
@@ -85,17 +86,17 @@ func (c *connection) awaitAuth() ([]byte, error) {
 }
 
 // decodeAuth reads an AUTH, which must name the method of CONNECT. [MQTT5-4.12.0-5], [MQTT5-4.12.1-1]
-func (c *connection) decodeAuth(frame []byte) (p packet.Auth, err error) {
-	if err := p.Decode(frame, c.version); err != nil {
+func (l *login) decodeAuth(frame []byte) (p packet.Auth, err error) {
+	if err := p.Decode(frame, l.conn.version); err != nil {
 		return p, err
 	}
 	method, ok := p.Properties.Get(packet.AuthMethod)
 	switch {
-	case c.authentication.method == "":
+	case l.method == "":
 		return p, protocolError("AUTH without an authentication method in CONNECT") // [MQTT5-4.12.0-7]
 	case !ok:
 		return p, protocolError("AUTH without an authentication method") // MQTT 5 §3.15.2.2.2
-	case string(method.Bytes) != c.authentication.method:
+	case string(method.Bytes) != l.method:
 		return p, protocolError("AUTH with another authentication method than CONNECT")
 	}
 	return p, nil
@@ -111,8 +112,8 @@ func authenticationData(p packet.Properties) []byte {
 }
 
 // appendAuthentication adds the method, as every AUTH and CONNACK of an exchange has it, and data. [MQTT5-4.12.0-5]
-func (c *connection) appendAuthentication(p packet.Properties, data []byte) packet.Properties {
-	p = p.AppendText(packet.AuthMethod, c.authentication.method)
+func (l *login) appendAuthentication(p packet.Properties, data []byte) packet.Properties {
+	p = p.AppendText(packet.AuthMethod, l.method)
 	if len(data) > 0 {
 		p = p.AppendText(packet.AuthData, string(data))
 	}
@@ -120,59 +121,57 @@ func (c *connection) appendAuthentication(p packet.Properties, data []byte) pack
 }
 
 // challenge sends an AUTH, to a client that named a method. [MQTT5-4.12.0-2], [MQTT5-4.12.0-6], [MQTT5-3.15.2-1]
-func (c *connection) challenge(reason packet.ReasonCode, data []byte) error {
-	p := c.fitting(c.appendAuthentication(nil, data), 0)
+func (l *login) challenge(reason packet.ReasonCode, data []byte) error {
+	p := l.conn.fitting(l.appendAuthentication(nil, data), 0)
 	if p == nil {
 		return &refusal{packet.PacketTooLarge, errors.New("AUTH would be larger than the client takes")}
 	}
-	c.send(&packet.Auth{Reason: reason, Properties: p})
+	l.conn.send(&packet.Auth{Reason: reason, Properties: p})
 	return nil
 }
 
 // handleAuth lets a client authenticate itself again, while its other packets are handled with its earlier access.
 // [MQTT5-4.12.1-1]
-func (c *connection) handleAuth(frame []byte) error {
-	if len(frame) > c.Config.Limits.PreAuthPacketBytes {
-		return &packet.Error{Code: packet.PacketTooLarge, Text: fmt.Sprintf("AUTH of %d bytes is more than %d", len(frame), c.Config.Limits.PreAuthPacketBytes)}
+func (l *login) handleAuth(frame []byte) error {
+	if len(frame) > l.conn.Config.Limits.PreAuthPacketBytes {
+		return &packet.Error{Code: packet.PacketTooLarge, Text: fmt.Sprintf("AUTH of %d bytes is more than %d", len(frame), l.conn.Config.Limits.PreAuthPacketBytes)}
 	}
-	p, err := c.decodeAuth(frame)
+	p, err := l.decodeAuth(frame)
 	if err != nil {
 		return err
 	}
-	a := &c.authentication
 	switch {
-	case p.Reason == packet.Reauthenticate && a.exchange == nil:
-		if a.exchange, err = c.endpoint.Hub.Authority().Begin(a.method, c.sameNaming); err != nil {
+	case p.Reason == packet.Reauthenticate && l.exchange == nil:
+		if l.exchange, err = l.conn.endpoint.Hub.Authority().Begin(l.method, l.sameNaming); err != nil {
 			return notAuthorized(err)
 		}
-		a.until = time.Since(c.Since()) + c.Config.Limits.ConnectTimeout()
-	case p.Reason == packet.ContinueAuthentication && a.exchange != nil: // [MQTT5-4.12.0-3]
+		l.until = time.Since(l.conn.Since()) + l.conn.Config.Limits.ConnectTimeout()
+	case p.Reason == packet.ContinueAuthentication && l.exchange != nil: // [MQTT5-4.12.0-3]
 	default:
 		return protocolError(fmt.Sprintf("AUTH with reason 0x%02x is not expected now", byte(p.Reason)))
 	}
-	c.submit()                                                               // a wrong password is answered late, and barriers wait for the retained messages of the batch
-	return notAuthorized(c.reauthenticate(authenticationData(p.Properties))) // [MQTT5-4.12.1-2]
+	l.conn.submit()                                                          // a wrong password is answered late, and barriers wait for the retained messages of the batch
+	return notAuthorized(l.reauthenticate(authenticationData(p.Properties))) // [MQTT5-4.12.1-2]
 }
 
 // reauthenticate takes the next message of an exchange, which has to prove that the client is the same user.
-func (c *connection) reauthenticate(data []byte) error {
-	a := &c.authentication
-	ctx, cancel := context.WithDeadline(context.Background(), c.Since().Add(a.until))
+func (l *login) reauthenticate(data []byte) error {
+	ctx, cancel := context.WithDeadline(context.Background(), l.conn.Since().Add(l.until))
 	defer cancel()
 	if ctx.Err() != nil {
 		return errors.New("authentication took too long")
 	}
-	out, access, err := a.exchange.Step(ctx, data)
+	out, access, err := l.exchange.Step(ctx, data)
 	switch {
 	case err != nil:
 		return err
 	case access == nil:
-		return c.challenge(packet.ContinueAuthentication, out)
-	case !access.Same(c.Access):
+		return l.challenge(packet.ContinueAuthentication, out)
+	case !access.Same(l.conn.Access):
 		return errors.New("client authenticated as another user")
 	}
-	a.exchange = nil
-	return c.challenge(packet.Success, out)
+	l.exchange = nil
+	return l.challenge(packet.Success, out)
 }
 
 // notAuthorized gives the error of an exchange the reason code NotAuthorized, unless it has a better one:
@@ -193,7 +192,7 @@ func notAuthorized(err error) error {
 
 // naming returns how a name in an exchange is read: user or vhost:user, as in the user name of CONNECT. When CONNECT has a
 // user name too, the two must not contradict one another.
-func (c *connection) naming(p *packet.Connect) auth.Naming {
+func (l *login) naming(p *packet.Connect) auth.Naming {
 	said := string(p.Username)
 	return func(name string) (auth.Credentials, error) {
 		vhost, user, placed := splitUser(name)
@@ -206,22 +205,22 @@ func (c *connection) naming(p *packet.Connect) auth.Naming {
 				vhost = v
 			}
 		}
-		return c.named(vhost, user), nil
+		return l.named(vhost, user), nil
 	}
 }
 
 // sameNaming is naming for an authenticated client: it stays in its virtual host unless it names one.
-func (c *connection) sameNaming(name string) (auth.Credentials, error) {
+func (l *login) sameNaming(name string) (auth.Credentials, error) {
 	vhost, user, placed := splitUser(name)
 	if !placed {
-		vhost = c.Access.VirtualHost()
+		vhost = l.conn.Access.VirtualHost()
 	}
-	return c.named(vhost, user), nil
+	return l.named(vhost, user), nil
 }
 
-func (c *connection) named(vhost, user string) auth.Credentials {
-	cr := auth.Credentials{User: user, Peer: endpoint.Peer(c.NetConn()), VirtualHost: vhost, ClientID: c.clientID}
-	if s := endpoint.TLSState(c.NetConn()); s != nil {
+func (l *login) named(vhost, user string) auth.Credentials {
+	cr := auth.Credentials{User: user, Peer: endpoint.Peer(l.conn.NetConn()), VirtualHost: vhost, ClientID: l.conn.clientID}
+	if s := endpoint.TLSState(l.conn.NetConn()); s != nil {
 		cr.Certificate = auth.PeerCertificate(*s)
 	}
 	return cr
@@ -239,19 +238,19 @@ func splitUser(name string) (vhost, user string, placed bool) {
 }
 
 // credentials returns the credentials in CONNECT and the client's certificate.
-func (c *connection) credentials(p *packet.Connect) auth.Credentials {
+func (l *login) credentials(p *packet.Connect) auth.Credentials {
 	vhost, user, placed := splitUser(string(p.Username))
-	if placed && c.endpoint.Hub.Config().Auth.UnknownUsers == config.UnknownUsersAnonymous {
-		if _, err := c.endpoint.Hub.VirtualHost(vhost); err != nil { // any name will do, also a MAC address
+	if placed && l.conn.endpoint.Hub.Config().Auth.UnknownUsers == config.UnknownUsersAnonymous {
+		if _, err := l.conn.endpoint.Hub.VirtualHost(vhost); err != nil { // any name will do, also a MAC address
 			vhost, user = defaultVirtualHost, string(p.Username)
 		}
 	}
-	cr := c.named(vhost, user)
+	cr := l.named(vhost, user)
 	cr.Password, cr.Anonymous = string(p.Password), user == "" && len(p.Password) == 0
-	if c.endpoint.Hub.Authority().OverridesPassword(cr.Certificate) {
+	if l.conn.endpoint.Hub.Authority().OverridesPassword(cr.Certificate) {
 		cr.Password = ""
 	}
-	if cr.Certificate != nil && cr.Password == "" && user != "" && user != c.endpoint.Hub.Authority().CertificateUser(cr.Certificate) {
+	if cr.Certificate != nil && cr.Password == "" && user != "" && user != l.conn.endpoint.Hub.Authority().CertificateUser(cr.Certificate) {
 		// The certificate identifies the client. The SDKs of AWS put their own name and version here.
 		cr.User, cr.VirtualHost = "", defaultVirtualHost
 	}

@@ -9,13 +9,13 @@ import (
 
 // autoSubscribe adds the subscriptions of topic policies, as if the client had asked for them, but without renaming.
 // Subscriptions that the session has already stay as they are, refused ones are logged.
-func (c *connection) autoSubscribe() {
-	wanted := c.Access.AutoSubscriptions()
+func (sub subscriber) autoSubscribe() {
+	wanted := sub.conn.Access.AutoSubscriptions()
 	if len(wanted) == 0 {
 		return
 	}
 	has := make(map[string]router.Options)
-	for _, s := range c.session.Subscriptions() {
+	for _, s := range sub.conn.session.Subscriptions() {
 		has[s.Filter] = s.Options
 	}
 	var granted []grantedSubscription
@@ -24,26 +24,26 @@ func (c *connection) autoSubscribe() {
 			Filter: a.Filter, QoS: a.QoS, NoLocal: a.NoLocal, RetainAsPublished: a.RetainAsPublished, RetainHandling: a.RetainHandling,
 		}
 		was, there := has[s.Filter]
-		w := c.grant(s, was.SubscriptionID)
+		w := sub.grant(s, was.SubscriptionID)
 		if there && was == w.Options {
 			continue
 		}
-		refused, err := c.allowed(s)
+		refused, err := sub.allowed(s)
 		if refused == nil {
 			refused = err
 		}
 		if refused != nil {
-			c.log(slog.LevelInfo, "subscription by a topic policy was refused", refused)
+			sub.conn.log(slog.LevelInfo, "subscription by a topic policy was refused", refused)
 			continue
 		}
 		granted = append(granted, w)
 	}
-	replayed, err := c.subscribe(granted)
+	replayed, err := sub.subscribe(granted)
 	if err != nil {
-		c.log(slog.LevelInfo, "subscriptions by topic policies were refused", err)
+		sub.conn.log(slog.LevelInfo, "subscriptions by topic policies were refused", err)
 	}
-	if replayed, err = c.prepareReplay(replayed); err != nil {
-		c.Stop(err)
+	if replayed, err = sub.conn.replay.prepare(replayed); err != nil {
+		sub.conn.Stop(err)
 	}
-	c.startReplay(replayed)
+	sub.conn.replay.start(replayed)
 }

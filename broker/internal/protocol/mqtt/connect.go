@@ -20,41 +20,41 @@ import (
 )
 
 // accept reads CONNECT and responds to it. When it returns nil, the connection is live.
-func (c *connection) accept() error {
-	p, err := c.readConnect()
+func (l *login) accept() error {
+	p, err := l.readConnect()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), c.Since().Add(c.Config.Limits.ConnectTimeout()))
+	ctx, cancel := context.WithDeadline(context.Background(), l.conn.Since().Add(l.conn.Config.Limits.ConnectTimeout()))
 	defer cancel()
 	ack := packet.Connack{}
-	if err := c.connect(ctx, p, &ack); err != nil {
-		return c.refuse(p.Version, err)
+	if err := l.connect(ctx, p, &ack); err != nil {
+		return l.refuse(p.Version, err)
 	}
-	if c.End.Begun() {
-		return c.End.Cause()
+	if l.conn.End.Begun() {
+		return l.conn.End.Cause()
 	}
-	c.endpoint.stats.Connects.Add(1)
-	c.emitConnected(events.Connected{
-		CleanStart: p.CleanStart, SessionPresent: ack.SessionPresent, SessionExpirySeconds: c.expiry, KeepAliveSeconds: p.KeepAlive,
+	l.conn.endpoint.stats.Connects.Add(1)
+	l.conn.emitConnected(events.Connected{
+		CleanStart: p.CleanStart, SessionPresent: ack.SessionPresent, SessionExpirySeconds: l.conn.expiry, KeepAliveSeconds: p.KeepAlive,
 	})
-	c.Out.Cork()
-	c.send(&ack) // [MQTT-3.1.4-4], [MQTT-3.2.2-1 to 3], [MQTT5-3.2.0-2]
-	c.Open(silenceOf(c.keepAlive), 0)
-	if c.Access.Revoked() || c.lostQueue() { // while the connection was not live, and the tick skipped it
-		c.Out.Uncork()
+	l.conn.Out.Cork()
+	l.conn.send(&ack) // [MQTT-3.1.4-4], [MQTT-3.2.2-1 to 3], [MQTT5-3.2.0-2]
+	l.conn.Open(silenceOf(l.conn.keepAlive), 0)
+	if l.conn.Access.Revoked() || l.conn.queues.lost() { // while the connection was not live, and the tick skipped it
+		l.conn.Out.Uncork()
 		return endpoint.ErrRevoked
 	}
-	c.autoSubscribe() // in force before the client reads CONNACK
-	c.session.Resume()
-	c.resumeQueues()
-	c.Out.Uncork()
+	subscriber{l.conn}.autoSubscribe() // in force before the client reads CONNACK
+	l.conn.session.Resume()
+	l.conn.queues.resume()
+	l.conn.Out.Uncork()
 	return nil
 }
 
 // readConnect waits for the first packet, which is CONNECT. [MQTT-3.1.0-1]
-func (c *connection) readConnect() (*packet.Connect, error) {
-	frame, err := c.await(c.Config.Limits.PacketBytes, func(first []byte) error {
+func (l *login) readConnect() (*packet.Connect, error) {
+	frame, err := l.await(l.conn.Config.Limits.PacketBytes, func(first []byte) error {
 		if other := endpoint.Foreign(first); other != "" {
 			return protocolError("client speaks " + other + ", and this listener plain MQTT")
 		}
@@ -64,11 +64,11 @@ func (c *connection) readConnect() (*packet.Connect, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, c.refuseUnread(err)
+		return nil, l.refuseUnread(err)
 	}
 	p := new(packet.Connect)
 	if err := p.Decode(frame, 0); err != nil {
-		return nil, c.refuseMalformed(p.Version, err)
+		return nil, l.refuseMalformed(p.Version, err)
 	}
 	if _, ok := p.Properties.Get(packet.AuthMethod); ok { // more is read before CONNECT is done with
 		return p, p.Decode(bytes.Clone(frame), 0)
@@ -77,30 +77,30 @@ func (c *connection) readConnect() (*packet.Connect, error) {
 }
 
 // refuseUnread responds to a CONNECT that is larger than the broker takes, if the received part includes its version.
-func (c *connection) refuseUnread(err error) error {
-	v := packet.ConnectVersion(c.In.Unread())
+func (l *login) refuseUnread(err error) error {
+	v := packet.ConnectVersion(l.conn.In.Unread())
 	switch {
 	case v == 0:
 		return err
 	case errors.Is(err, budget.ErrExhausted):
-		return c.refuse(v, &refusal{packet.ServerBusy, err})
+		return l.refuse(v, &refusal{packet.ServerBusy, err})
 	}
-	return c.refuseMalformed(v, err)
+	return l.refuseMalformed(v, err)
 }
 
 // await reads the next packet, of up to limit bytes, of a peer that is not authenticated. It calls fits with the received part
 // after each read. The packet is valid until the next read.
-func (c *connection) await(limit int, fits func(first []byte) error) ([]byte, error) {
+func (l *login) await(limit int, fits func(first []byte) error) ([]byte, error) {
 	for {
-		if rest := c.In.Unread(); len(rest) > 0 {
+		if rest := l.conn.In.Unread(); len(rest) > 0 {
 			if err := fits(rest); err != nil {
 				return nil, err
 			}
 		}
-		if frame, err := c.next(limit); frame != nil || err != nil {
+		if frame, err := l.conn.next(limit); frame != nil || err != nil {
 			return frame, err
 		}
-		if err := c.Fill(); err != nil {
+		if err := l.conn.Fill(); err != nil {
 			return nil, err
 		}
 	}
@@ -117,7 +117,7 @@ func (r *refusal) Unwrap() error { return r.err }
 
 // refuseMalformed responds to a CONNECT that cannot be read: one of an unknown version in the oldest form that has a code
 // for that, one of version 5 with the reason. Others are not answered. [MQTT-3.1.4-1], [MQTT5-3.1.4-1]
-func (c *connection) refuseMalformed(v packet.Version, err error) error {
+func (l *login) refuseMalformed(v packet.Version, err error) error {
 	var e *packet.Error
 	if !errors.As(err, &e) {
 		return err
@@ -132,7 +132,7 @@ func (c *connection) refuseMalformed(v packet.Version, err error) error {
 	case v != packet.V5:
 		return err
 	}
-	return c.refuse(v, &refusal{e.Code, err})
+	return l.refuse(v, &refusal{e.Code, err})
 }
 
 // refused is the end of a connection whose login was refused. The reason is logged before the client gets it, since another
@@ -143,114 +143,114 @@ func (r refused) Unwrap() error { return r.error }
 
 // refuse sends CONNACK with an error, after which the connection ends and nothing more is read, unless the client ended it.
 // [MQTT-3.2.2-5], [MQTT-3.1.4-5], [MQTT5-4.13.2-1]
-func (c *connection) refuse(v packet.Version, err error) error {
+func (l *login) refuse(v packet.Version, err error) error {
 	if errors.Is(err, errEnd) || gone(err) || errors.As(err, new(*net.OpError)) {
 		return err
 	}
-	c.endpoint.stats.Refused.Add(1)
-	c.version = v
+	l.conn.endpoint.stats.Refused.Add(1)
+	l.conn.version = v
 	if !errors.Is(err, errMoved) && !errors.Is(err, endpoint.ErrUnavailable) && !errors.As(err, new(*packet.Error)) {
-		c.log(slog.LevelWarn, "login refused", err)
+		l.conn.log(slog.LevelWarn, "login refused", err)
 		err = refused{err}
 	}
 	ack := packet.Connack{}
-	ack.Reason, ack.Properties = c.closingReason(packet.TypeConnack, err)
+	ack.Reason, ack.Properties = l.conn.closingReason(packet.TypeConnack, err)
 	if ack.Reason == packet.UnsupportedVersion { // such a client may not understand properties
 		ack.Properties = nil
 	}
-	c.send(&ack)
+	l.conn.send(&ack)
 	return fmt.Errorf("refuse CONNECT: %w", err)
 }
 
 // connect authenticates the client and attaches it to its session, and fills in the answer.
-func (c *connection) connect(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
-	c.version, c.bridge, c.hadWill = p.Version, p.Bridge, p.Will != nil
-	if c.endpoint.Hub.Configuration().MQTT.ServerMoved {
+func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
+	l.conn.version, l.conn.bridge, l.conn.hadWill = p.Version, p.Bridge, p.Will != nil
+	if l.conn.endpoint.Hub.Configuration().MQTT.ServerMoved {
 		return errMoved
 	}
-	if err := c.negotiate(p, ack); err != nil {
+	if err := l.negotiate(p, ack); err != nil {
 		return err
 	}
-	if err := c.Admit(); err != nil {
+	if err := l.conn.Admit(); err != nil {
 		return err
 	}
-	if err := c.authenticate(ctx, p, ack); err != nil { // [MQTT5-3.1.4-2]
+	if err := l.authenticate(ctx, p, ack); err != nil { // [MQTT5-3.1.4-2]
 		return err
 	}
-	err = c.Enter(c.Access, connectBytes(p))
+	err = l.conn.Enter(l.conn.Access, connectBytes(p))
 	if errcode.CodeOf(err) == errcode.TooFast {
 		return &refusal{packet.ConnectionRateExceeded, err}
 	}
 	if err != nil {
 		return err
 	}
-	if err := c.acceptWill(p.Will); err != nil {
+	if err := l.conn.acceptWill(p.Will); err != nil {
 		return err
 	}
-	loggedWill := c.loggedWill()
-	c.session, ack.SessionPresent, err = c.Host.OpenSession(ctx, hub.SessionOptions{
-		ClientID: c.clientID, Clean: p.CleanStart, Expiry: c.expiry, Access: c.Access, Sink: c, Origin: c.Origin,
-		Limit: int(c.inFlight), Will: loggedWill, Yield: c.yield, Account: c.Account(),
+	loggedWill := l.conn.loggedWill()
+	l.conn.session, ack.SessionPresent, err = l.conn.Host.OpenSession(ctx, hub.SessionOptions{
+		ClientID: l.conn.clientID, Clean: p.CleanStart, Expiry: l.conn.expiry, Access: l.conn.Access, Sink: l.conn, Origin: l.conn.Origin,
+		Limit: int(l.conn.inFlight), Will: loggedWill, Yield: l.conn.yield, Account: l.conn.Account(),
 	})
 	if err != nil {
 		return err
 	}
-	if c.incoming != nil { // for its will
-		c.publisher.SetClaim(c.session.Claim())
+	if l.conn.incoming != nil { // for its will
+		l.conn.incoming.publisher.SetClaim(l.conn.session.Claim())
 	}
-	if denied := c.session.Suspended(); len(denied) > 0 { // version 5 has a field for it
+	if denied := l.conn.session.Suspended(); len(denied) > 0 { // version 5 has a field for it
 		why := fmt.Errorf("subscriptions are suspended, since the user may not have them: %s", strings.Join(denied, ", "))
-		ack.Properties = append(ack.Properties, c.fitting(c.reasonText(why, true), len(ack.Properties))...)
+		ack.Properties = append(ack.Properties, l.conn.fitting(l.conn.reasonText(why, true), len(ack.Properties))...)
 	}
-	c.awaitPreviousWills(ctx)
-	c.keepWill(loggedWill)
-	c.shrinkWill()
-	if c.version == packet.V5 {
-		c.outgoing.follow(c.session.Subscriptions())
+	l.conn.awaitPreviousWills(ctx)
+	l.conn.keepWill(loggedWill)
+	l.conn.shrinkWill()
+	if l.conn.version == packet.V5 {
+		l.conn.outgoing.follow(l.conn.session.Subscriptions())
 	}
-	c.rejoinQueues(slog.LevelWarn)
+	l.conn.queues.rejoin(slog.LevelWarn)
 	return nil
 }
 
 // negotiate applies the settings in CONNECT and puts into CONNACK those that differ, and the broker's own.
-func (c *connection) negotiate(p *packet.Connect, ack *packet.Connack) error {
-	if err := c.identify(p); err != nil {
+func (l *login) negotiate(p *packet.Connect, ack *packet.Connack) error {
+	if err := l.identify(p); err != nil {
 		return err
 	}
-	settings := c.endpoint.Hub.Configuration().MQTT
-	c.inFlight = int32(min(c.Config.Limits.InFlight, int(p.Properties.Number(packet.ReceiveMaximum, maxPacketIDs)))) // [MQTT5-3.3.4-9], [MQTT5-4.9.0-1]
+	settings := l.conn.endpoint.Hub.Configuration().MQTT
+	l.conn.inFlight = int32(min(l.conn.Config.Limits.InFlight, int(p.Properties.Number(packet.ReceiveMaximum, maxPacketIDs)))) // [MQTT5-3.3.4-9], [MQTT5-4.9.0-1]
 	longest := uint32(settings.MaxSessionExpirySeconds)
-	c.keepAlive = p.KeepAlive
-	if c.version != packet.V5 {
+	l.conn.keepAlive = p.KeepAlive
+	if l.conn.version != packet.V5 {
 		if !p.CleanStart {
-			c.expiry = longest
+			l.conn.expiry = longest
 		}
 		return nil
 	}
 	if method, ok := p.Properties.Get(packet.AuthMethod); ok {
-		c.authentication.method = string(method.Bytes)
+		l.method, l.conn.login = string(method.Bytes), l
 	}
 	wanted := p.Properties.Number(packet.SessionExpiry, 0)
-	c.expiry = min(wanted, longest)
-	c.noProblemInfo = p.Properties.Number(packet.RequestProblemInfo, 1) == 0
-	c.outgoing.maxPacket = int(p.Properties.Number(packet.MaximumPacketSize, 0))
-	c.outgoing.aliases.limit = min(c.Config.Limits.TopicAliases, int(p.Properties.Number(packet.TopicAliasMaximum, 0))) // [MQTT5-3.1.2-26], [MQTT5-3.1.2-27]
+	l.conn.expiry = min(wanted, longest)
+	l.conn.noProblemInfo = p.Properties.Number(packet.RequestProblemInfo, 1) == 0
+	l.conn.outgoing.maxPacket = int(p.Properties.Number(packet.MaximumPacketSize, 0))
+	l.conn.outgoing.aliases.limit = min(l.conn.Config.Limits.TopicAliases, int(p.Properties.Number(packet.TopicAliasMaximum, 0))) // [MQTT5-3.1.2-26], [MQTT5-3.1.2-27]
 	a := packet.Properties(nil)
-	if c.expiry != wanted {
-		a = a.AppendNumber(packet.SessionExpiry, c.expiry)
+	if l.conn.expiry != wanted {
+		a = a.AppendNumber(packet.SessionExpiry, l.conn.expiry)
 	}
-	a = a.AppendNumber(packet.ReceiveMaximum, uint32(c.Config.Limits.InFlight))
-	a = a.AppendNumber(packet.MaximumPacketSize, uint32(c.Config.Limits.PacketBytes))
+	a = a.AppendNumber(packet.ReceiveMaximum, uint32(l.conn.Config.Limits.InFlight))
+	a = a.AppendNumber(packet.MaximumPacketSize, uint32(l.conn.Config.Limits.PacketBytes))
 	if p.ClientID == "" {
-		a = a.AppendText(packet.AssignedClientID, c.clientID) // [MQTT5-3.2.2-16]
+		a = a.AppendText(packet.AssignedClientID, l.conn.clientID) // [MQTT5-3.2.2-16]
 	}
-	a = a.AppendNumber(packet.TopicAliasMaximum, uint32(c.Config.Limits.TopicAliases))
+	a = a.AppendNumber(packet.TopicAliasMaximum, uint32(l.conn.Config.Limits.TopicAliases))
 	if limit := uint16(settings.MaxKeepAliveSeconds); limit > 0 && (p.KeepAlive == 0 || p.KeepAlive > limit) {
-		c.keepAlive = limit
+		l.conn.keepAlive = limit
 		a = a.AppendNumber(packet.ServerKeepAlive, uint32(limit)) // [MQTT5-3.2.2-22]
 	}
 	ack.Properties = a
-	if !c.outgoing.fits(len(ack.Append(nil, c.version))) {
+	if !l.conn.outgoing.fits(len(ack.Append(nil, l.conn.version))) {
 		return &refusal{packet.PacketTooLarge, errors.New("maximum packet size is less than CONNACK has")}
 	}
 	return nil
@@ -261,15 +261,15 @@ func (c *connection) negotiate(p *packet.Connect, ack *packet.Connack) error {
 func silenceOf(keepAlive uint16) int32 { return int32(keepAlive) + (int32(keepAlive)+1)/2 }
 
 // identify uses the client id, which may be any string, or generates one. [MQTT-3.1.3-5]
-func (c *connection) identify(p *packet.Connect) error {
-	c.clientID = p.ClientID
+func (l *login) identify(p *packet.Connect) error {
+	l.conn.clientID = p.ClientID
 	switch {
 	case p.ClientID != "":
 		return nil
 	case p.Version == packet.V31 || p.Version == packet.V311 && !p.CleanStart: // [MQTT-3.1.3-7], [MQTT-3.1.3-8]
 		return &refusal{packet.ClientIDNotValid, errors.New("client id is empty")} // [MQTT-3.1.3-9]
 	}
-	c.clientID = "auto-" + randomID() // [MQTT-3.1.3-6], [MQTT5-3.1.3-7]
+	l.conn.clientID = "auto-" + randomID() // [MQTT-3.1.3-6], [MQTT5-3.1.3-7]
 	return nil
 }
 

@@ -1,17 +1,16 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math"
 	"strings"
-	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -35,19 +34,14 @@ type connection struct {
 	noProblemInfo bool // the client wants reason strings only in CONNACK and DISCONNECT
 
 	// Owned by the reader.
-	inRun        bool // the last packet changed subscriptions, and so does the next; see changeSubscriptions
-	*incoming         // nil while the client has published nothing
+	inRun        bool      // the last packet changed subscriptions, and so does the next; see subscriber.change
+	login        *login    // nil unless CONNECT has named an authentication method
+	incoming     *incoming // nil while the client has published nothing
 	will         *will
 	kept         *hub.KeptWill     // the will as stored in the log, if the session is not stored there
 	clientReason *disconnectReason // nil before DISCONNECT
-	done         []uint64          // tags of deliveries that were acknowledged since the last flush
-	returned     []queueDelivery   // deliveries of queues, likewise
-	released     []release         // PUBRECs since the last flush
-
-	authentication authentication
 
 	// Shared, each with its own synchronisation.
-	flow     atomic.Pointer[queue.Flow] // of all consumers, nil while there are none but the session's; set under queues.changing
 	queues   queueConsumers
 	outgoing outgoing
 	replay   replay
@@ -55,7 +49,9 @@ type connection struct {
 }
 
 func newConnection(e *Endpoint) *connection {
-	return &connection{endpoint: e}
+	c := &connection{endpoint: e}
+	c.queues.conn, c.outgoing.conn, c.replay.conn = c, c, c
+	return c
 }
 
 // HandleWritable implements endpoint.Handler.
@@ -63,7 +59,7 @@ func (c *connection) HandleWritable() {
 	c.replay.wake.Raise()
 	if c.Live() {
 		c.session.Resume()
-		c.resumeQueues()
+		c.queues.resume()
 	}
 }
 
@@ -73,7 +69,7 @@ var errEnd = errors.New("connection ended")
 // HandleInput accepts the client if it is new, handles all packets in the buffer, submits their batch, and then waits for limits.
 func (c *connection) HandleInput() error {
 	if !c.Live() {
-		if err := c.accept(); err != nil {
+		if err := (&login{conn: c}).accept(); err != nil {
 			return err
 		}
 	}
@@ -101,7 +97,7 @@ func (c *connection) Tick(revised bool) {
 	switch {
 	case c.endpoint.moved:
 		c.Stop(errMoved)
-	case revised && c.lostQueue():
+	case revised && c.queues.lost():
 		c.Stop(endpoint.ErrRevoked)
 	}
 }
@@ -134,8 +130,8 @@ func (c *connection) handleBuffered() error {
 		stats.PacketsIn.Add(packets)
 		stats.BytesIn.Add(bytes)
 		if c.incoming != nil {
-			stats.PublishesIn.Add(c.published)
-			c.published = 0
+			stats.PublishesIn.Add(c.incoming.published)
+			c.incoming.published = 0
 		}
 	}()
 	for {
@@ -148,7 +144,7 @@ func (c *connection) handleBuffered() error {
 		if err == nil && len(frame) == plainAckBytes {
 			acks = plainAcks(c.In.Unread())
 			c.In.Take(len(acks))
-			err = c.handlePlainAcks(acks)
+			err = c.outgoing.handlePlainAcks(acks)
 		}
 		packets += 1 + uint64(len(acks)/plainAckBytes)
 		bytes += uint64(len(frame) + len(acks))
@@ -167,7 +163,7 @@ func (c *connection) flush() {
 // waitForLimits blocks the reader while the client is over a limit.
 func (c *connection) waitForLimits() {
 	if c.incoming != nil {
-		c.publisher.Wait()
+		c.incoming.publisher.Wait()
 	}
 }
 
@@ -175,10 +171,12 @@ func (c *connection) waitForLimits() {
 // buffer afterwards.
 func (c *connection) submit() {
 	c.Out.Cork() // all responses go with one write
-	c.submitPublishes()
-	c.settle()
-	if c.incoming != nil && len(c.completed) > 0 {
-		c.finishReceived()
+	if c.incoming != nil {
+		c.incoming.submit()
+	}
+	c.outgoing.settle()
+	if c.incoming != nil && len(c.incoming.completed) > 0 {
+		c.incoming.finishReceived()
 	}
 	c.Out.Uncork()
 }
@@ -186,19 +184,19 @@ func (c *connection) submit() {
 func (c *connection) handle(frame []byte) error {
 	switch t := packet.TypeOf(frame); t {
 	case packet.TypePublish:
-		return c.handlePublish(frame)
+		return c.publishing().handlePublish(frame)
 	case packet.TypePuback:
-		return c.handlePuback(frame)
+		return c.outgoing.handlePuback(frame)
 	case packet.TypePubrec:
-		return c.handlePubrec(frame)
+		return c.outgoing.handlePubrec(frame)
 	case packet.TypePubrel:
-		return c.handlePubrel(frame)
+		return c.publishing().handlePubrel(frame)
 	case packet.TypePubcomp:
-		return c.handlePubcomp(frame)
+		return c.outgoing.handlePubcomp(frame)
 	case packet.TypeSubscribe:
-		return c.changeSubscriptions(frame, c.handleSubscribe)
+		return subscriber{c}.change(frame, subscriber.handleSubscribe)
 	case packet.TypeUnsubscribe:
-		return c.changeSubscriptions(frame, c.handleUnsubscribe)
+		return subscriber{c}.change(frame, subscriber.handleUnsubscribe)
 	case packet.TypePingreq:
 		return c.handlePingreq(frame)
 	case packet.TypeDisconnect:
@@ -206,7 +204,7 @@ func (c *connection) handle(frame []byte) error {
 	case packet.TypeConnect:
 		return protocolError("a second CONNECT") // [MQTT-3.1.0-2]
 	case packet.TypeAuth:
-		return c.handleAuth(frame)
+		return cmp.Or(c.login, &login{conn: c}).handleAuth(frame)
 	default:
 		return protocolError(t.String() + " from a client") // AUTH without a method, too: [MQTT5-4.12.0-6], [MQTT5-4.12.0-7]
 	}
@@ -297,11 +295,11 @@ func (c *connection) finishSession(err error) {
 	crash.Each(c,
 		func() {
 			if c.incoming != nil {
-				c.submitPublishes()
-				c.publisher.Wait()
+				c.incoming.submit()
+				c.incoming.publisher.Wait()
 			}
 		},
-		func() { c.leaveQueues(err) },
+		func() { c.queues.leaveAll(err) },
 		func() { c.emitDisconnected(err) }, // while the client has no other connection
 		c.withdrawWill,
 		func() {
@@ -420,7 +418,7 @@ func (c *connection) yield(lost bool) {
 // any more; and that of one whose subscription to a queue must end. Others continue with their allowed subscriptions.
 func (c *connection) Denied(why error) {
 	defer crash.ContainCallback(c)
-	if c.version == packet.V5 || c.lostQueue() {
+	if c.version == packet.V5 || c.queues.lost() {
 		c.Stop(fmt.Errorf("subscription is suspended: %w", why))
 		return
 	}
@@ -430,7 +428,7 @@ func (c *connection) Denied(why error) {
 // Withheld returns the credit of n withheld deliveries to the connection's flow.
 func (c *connection) Withheld(n int) {
 	defer crash.ContainCallback(c)
-	c.giveFlow(n)
+	c.queues.giveFlow(n)
 }
 
 // Cancelled does nothing: the queue of a session is deleted only after its connection has ended.

@@ -15,7 +15,13 @@ import (
 
 // outgoing is the state for encoding deliveries, and the deliveries that are not complete.
 type outgoing struct {
+	conn      *connection
 	maxPacket int // bytes of the largest packet that the client takes; zero is any. Set by CONNECT
+
+	// Owned by the reader: the acknowledgements since the last flush.
+	done     []uint64        // tags of the session's deliveries
+	returned []queueDelivery // deliveries of queues
+	released []release       // PUBRECs
 
 	mu        sync.Mutex
 	inflight  inflight   // guarded by mu
@@ -65,7 +71,7 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 				dropped++
 				continue
 			}
-			dst = c.appendDelivery(dst, &ds[i])
+			dst = c.outgoing.appendDelivery(dst, &ds[i])
 		}
 		return dst
 	})
@@ -78,7 +84,7 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 		o.unsent = nil
 		c.Spawn(func() { // the hub must not be called here
 			c.session.Settle(queue.Accept, rangesOf(late)...)
-			c.giveFlow(len(late))
+			c.queues.giveFlow(len(late))
 			c.replay.wake.Raise()
 		})
 	}
@@ -87,12 +93,11 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 
 // appendDelivery writes the PUBLISH of a delivery, or the PUBREL of one that the client has; outgoing is locked. They come
 // in the order in which they were published. [MQTT-4.6.0-1]
-func (c *connection) appendDelivery(dst []byte, d *queue.Delivery) []byte {
-	o := &c.outgoing
+func (o *outgoing) appendDelivery(dst []byte, d *queue.Delivery) []byte {
 	if d.Received {
 		return appendAck(dst, packet.TypePubrel, o.inflight.add(d.ID, d.Tag, awaitsPubcomp), packet.Success) // [MQTT-4.4.0-1]
 	}
-	if order := c.replay.order; order != nil && order.skips(d) {
+	if order := o.conn.replay.order; order != nil && order.skips(d) {
 		o.unsent = append(o.unsent, d.Tag)
 		return dst
 	}
@@ -107,7 +112,7 @@ func (c *connection) appendDelivery(dst []byte, d *queue.Delivery) []byte {
 		id = o.inflight.add(d.ID, d.Tag, state)
 	}
 	at := len(dst)
-	dst = c.appendMessage(dst, f, id, d.Message, d.Has(queue.Shared))
+	dst = o.appendMessage(dst, f, id, d.Message, d.Has(queue.Shared))
 	if len(dst) == at && id != 0 {
 		o.unsent = append(o.unsent, o.inflight.take(id))
 	}
@@ -117,17 +122,16 @@ func (c *connection) appendDelivery(dst []byte, d *queue.Delivery) []byte {
 // appendMessage writes a PUBLISH, or nothing when the client does not take one that is so large; outgoing is locked. The
 // key of a message of another protocol is a topic name [MQTT-3.3.2-2]: the router passes over others for the filters of
 // MQTT. Shared means that it comes by a shared subscription.
-func (c *connection) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
-	if c.version != packet.V5 {
-		f.Retain = f.Retain || c.bridge && m.Retain
-		return packet.AppendPublish(dst, c.version, f, m.Topic(), id, nil, mapping.Payload(m))
+func (o *outgoing) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
+	if o.conn.version != packet.V5 {
+		f.Retain = f.Retain || o.conn.bridge && m.Retain
+		return packet.AppendPublish(dst, o.conn.version, f, m.Topic(), id, nil, mapping.Payload(m))
 	}
-	o := &c.outgoing
 	at, given := len(dst), len(o.aliases.given)
-	if dst = c.appendExtended(dst, f, id, m, shared); o.fits(len(dst) - at) {
+	if dst = o.appendExtended(dst, f, id, m, shared); o.fits(len(dst) - at) {
 		return dst
 	}
-	c.endpoint.stats.TooLarge.Add(1) // [MQTT5-3.1.2-24], [MQTT5-3.1.2-25]
+	o.conn.endpoint.stats.TooLarge.Add(1) // [MQTT5-3.1.2-24], [MQTT5-3.1.2-25]
 	if len(o.aliases.given) > given {
 		delete(o.aliases.given, m.Topic()) // the client did not get it
 	}
@@ -135,12 +139,11 @@ func (c *connection) appendMessage(dst []byte, f packet.PublishFlags, id uint16,
 }
 
 // appendExtended writes a PUBLISH of version 5 of any size; outgoing is locked.
-func (c *connection) appendExtended(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
-	o := &c.outgoing
+func (o *outgoing) appendExtended(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
 	topic := m.Topic()
 	alias, known := o.aliases.of(topic)
 	if alias == 0 && o.selection == nil && m.Encoding == message.MQTT && m.Expiry == 0 {
-		return packet.AppendPublish(dst, c.version, f, topic, id, packet.Properties(m.Properties), m.Payload) // [MQTT5-3.3.2-17], [MQTT5-3.3.2-18]
+		return packet.AppendPublish(dst, o.conn.version, f, topic, id, packet.Properties(m.Properties), m.Payload) // [MQTT5-3.3.2-17], [MQTT5-3.3.2-18]
 	}
 	p := o.scratch[:0]
 	if alias != 0 {
@@ -150,7 +153,7 @@ func (c *connection) appendExtended(dst []byte, f packet.PublishFlags, id uint16
 		p = p.AppendNumber(packet.MessageExpiry, secondsLeft(m.Expiry))
 	}
 	if o.selection != nil {
-		s := o.selection.find(selectionKey{topic: topic, shared: shared, own: m.Origin == c.Origin})
+		s := o.selection.find(selectionKey{topic: topic, shared: shared, own: m.Origin == o.conn.Origin})
 		p = append(p, s.ids...)                          // [MQTT5-3.3.4-3], [MQTT5-3.3.4-4], [MQTT5-3.3.4-5]
 		f.Retain = f.Retain || s.asPublished && m.Retain // [MQTT5-3.3.1-13]
 	}
@@ -160,7 +163,7 @@ func (c *connection) appendExtended(dst []byte, f packet.PublishFlags, id uint16
 	if cap(p) <= keptBytes {
 		o.scratch = p
 	}
-	return packet.AppendPublish(dst, c.version, f, topic, id, p, mapping.Payload(m))
+	return packet.AppendPublish(dst, o.conn.version, f, topic, id, p, mapping.Payload(m))
 }
 
 // secondsLeft returns the seconds until a time in milliseconds since 1970, rounded up: a message that is still delivered

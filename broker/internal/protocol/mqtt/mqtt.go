@@ -34,13 +34,8 @@ import (
 // versions 3.1.1 and 5, and for version 3.1.
 var Protocol = endpoint.Protocol{
 	Name: "mqtt", Schemes: []string{"mqtt", "mqtts"}, ALPN: []string{"mqtt", "x-amzn-mqtt-ca"}, Subprotocols: []string{"mqtt", "mqttv3.1"},
-	Detect: func(first []byte) endpoint.Match {
-		if first[0] == byte(packet.TypeConnect)<<4 {
-			return endpoint.Yes
-		}
-		return endpoint.No
-	},
-	New: func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
+	Detect: endpoint.FirstByte(byte(packet.TypeConnect) << 4),
+	New:    func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
 }
 
 // An Endpoint serves MQTT connections. Its methods are safe for concurrent use. When it is shut down, wills are published, as for

@@ -37,44 +37,46 @@ type queueConsumer struct {
 	cancelled  atomic.Bool // the queue was deleted
 }
 
-// queueConsumers are those of a connection, by filter.
+// queueConsumers are the consumers of a connection, by filter.
 type queueConsumers struct {
-	changing  sync.Mutex  // held while consumers are added or removed, including the calls of the hub; no callback takes it
-	rejoining atomic.Bool // rejoinLater has scheduled an attempt
+	conn      *connection
+	flow      atomic.Pointer[queue.Flow] // of all consumers, nil while there are none but the session's; set with changing held
+	changing  sync.Mutex                 // held while consumers are added or removed, including the calls of the hub; no callback takes it
+	rejoining atomic.Bool                // rejoinLater has scheduled an attempt
 
 	mu sync.Mutex
 	by map[string]*queueConsumer // guarded by mu; changing is held for changes, too
 }
 
 // active reports whether a subscription has a consumer of a queue that exists.
-func (q *queueConsumers) active(filter string) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	c := q.by[filter]
+func (qs *queueConsumers) active(filter string) bool {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	c := qs.by[filter]
 	return c != nil && !c.cancelled.Load()
 }
 
-func (q *queueConsumers) put(filter string, c *queueConsumer) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.by == nil {
-		q.by = make(map[string]*queueConsumer)
+func (qs *queueConsumers) put(filter string, c *queueConsumer) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if qs.by == nil {
+		qs.by = make(map[string]*queueConsumer)
 	}
-	q.by[filter] = c
+	qs.by[filter] = c
 }
 
-func (q *queueConsumers) take(filter string) *queueConsumer {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	c := q.by[filter]
-	delete(q.by, filter)
+func (qs *queueConsumers) take(filter string) *queueConsumer {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	c := qs.by[filter]
+	delete(qs.by, filter)
 	return c
 }
 
-func (q *queueConsumers) all() []*queueConsumer {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return slices.Collect(maps.Values(q.by))
+func (qs *queueConsumers) all() []*queueConsumer {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	return slices.Collect(maps.Values(qs.by))
 }
 
 // queueDelivery is a delivery of a queue that waits for PUBACK.
@@ -83,123 +85,123 @@ type queueDelivery struct {
 	tag  uint64
 }
 
-// consume begins to consume from a queue; deliveries come after resumeQueues. A subscription that is there is replaced, without the
+// consume begins to consume from a queue; deliveries come after resume. A subscription that is there is replaced, without the
 // queue's losing its last consumer in between.
-func (c *connection) consume(filter, name string, qos uint8) error {
-	c.queues.changing.Lock()
-	defer c.queues.changing.Unlock()
-	return c.consumeLocked(filter, name, qos)
+func (qs *queueConsumers) consume(filter, name string, qos uint8) error {
+	qs.changing.Lock()
+	defer qs.changing.Unlock()
+	return qs.consumeLocked(filter, name, qos)
 }
 
-func (c *connection) consumeLocked(filter, name string, qos uint8) error {
-	q := &queueConsumer{connection: c, filter: filter, qos: min(qos, maxQueueQoS)}
-	consumer, err := c.Host.Consume(c.Access, name, hub.ConsumerOptions{
-		Tag: c.clientID, Sink: q, NoAck: q.qos == 0, Limit: int(c.inFlight), Flow: c.shareFlow(), Origin: c.Origin,
+func (qs *queueConsumers) consumeLocked(filter, name string, qos uint8) error {
+	q := &queueConsumer{connection: qs.conn, filter: filter, qos: min(qos, maxQueueQoS)}
+	consumer, err := qs.conn.Host.Consume(qs.conn.Access, name, hub.ConsumerOptions{
+		Tag: qs.conn.clientID, Sink: q, NoAck: q.qos == 0, Limit: int(qs.conn.inFlight), Flow: qs.shareFlow(), Origin: qs.conn.Origin,
 	})
 	if err != nil {
 		return err
 	}
 	q.consumer = consumer
-	c.leaveQueueLocked(filter, queue.Release)
-	c.queues.put(filter, q)
-	if err := c.Access.Read(name); err != nil { // revoked before lostQueue could see the consumer
-		c.leaveQueueLocked(filter, queue.Release)
+	qs.leaveLocked(filter, queue.Release)
+	qs.put(filter, q)
+	if err := qs.conn.Access.Read(name); err != nil { // revoked before lost could see the consumer
+		qs.leaveLocked(filter, queue.Release)
 		return err
 	}
 	return nil
 }
 
-// shareFlow makes the consumers of queues and that of the session keep to the client's receive maximum together.
+// shareFlow makes the consumers of queues and the session's consumer keep to the client's receive maximum together.
 // [MQTT5-3.3.4-9]
-func (c *connection) shareFlow() *queue.Flow {
-	f := c.flow.Load()
+func (qs *queueConsumers) shareFlow() *queue.Flow {
+	f := qs.flow.Load()
 	if f == nil {
 		f = new(queue.Flow)
-		f.SetLimit(int(c.inFlight))
-		c.flow.Store(f)
-		c.session.SetFlow(f)
+		f.SetLimit(int(qs.conn.inFlight))
+		qs.flow.Store(f)
+		qs.conn.session.SetFlow(f)
 	}
 	return f
 }
 
-// rejoinQueues consumes from the queues that the session subscribes to and has no consumer of. Failures are logged at a
+// rejoin consumes from the queues that the session subscribes to and has no consumer of. Failures are logged at a
 // level, and tried again later.
-func (c *connection) rejoinQueues(level slog.Level) {
-	c.queues.changing.Lock()
-	defer c.queues.changing.Unlock()
-	if c.End.Begun() { // leaveQueues may have run
+func (qs *queueConsumers) rejoin(level slog.Level) {
+	qs.changing.Lock()
+	defer qs.changing.Unlock()
+	if qs.conn.End.Begun() { // leaveAll may have run
 		return
 	}
-	for _, s := range c.session.Subscriptions() {
+	for _, s := range qs.conn.session.Subscriptions() {
 		kind, name, _ := topic.Parse(s.Filter)
-		if kind != topic.OfQueue || c.queues.active(s.Filter) {
+		if kind != topic.OfQueue || qs.active(s.Filter) {
 			continue
 		}
-		if err := c.consumeLocked(s.Filter, name, s.QoS); err != nil {
-			c.log(level, "cannot resume subscription to a queue", err)
-			c.rejoinLater()
+		if err := qs.consumeLocked(s.Filter, name, s.QoS); err != nil {
+			qs.conn.log(level, "cannot resume subscription to a queue", err)
+			qs.rejoinLater()
 		}
 	}
 }
 
-// rejoinLater calls rejoinQueues after rejoinInterval. It does not block.
-func (c *connection) rejoinLater() {
-	if c.queues.rejoining.Swap(true) {
+// rejoinLater calls rejoin after rejoinInterval. It does not block.
+func (qs *queueConsumers) rejoinLater() {
+	if qs.rejoining.Swap(true) {
 		return
 	}
-	c.Spawn(func() { // ends after one attempt, or with the connection
+	qs.conn.Spawn(func() { // ends after one attempt, or with the connection
 		select {
 		case <-time.After(rejoinInterval):
-		case <-c.End.Done():
+		case <-qs.conn.End.Done():
 			return
 		}
-		c.queues.rejoining.Store(false)
-		c.rejoinQueues(slog.LevelDebug)
-		if c.Live() { // otherwise accept resumes them
-			c.resumeQueues()
+		qs.rejoining.Store(false)
+		qs.rejoin(slog.LevelDebug)
+		if qs.conn.Live() { // otherwise accept resumes them
+			qs.resume()
 		}
 	})
 }
 
-// lostQueue reports whether the connection consumes from a queue that its user may no longer read.
-func (c *connection) lostQueue() bool {
-	return slices.ContainsFunc(c.queues.all(), func(q *queueConsumer) bool { return c.Access.Read(q.consumer.Queue().Name()) != nil })
+// lost reports whether the connection consumes from a queue that its user may no longer read.
+func (qs *queueConsumers) lost() bool {
+	return slices.ContainsFunc(qs.all(), func(q *queueConsumer) bool { return qs.conn.Access.Read(q.consumer.Queue().Name()) != nil })
 }
 
-func (c *connection) resumeQueues() {
-	for _, q := range c.queues.all() {
+func (qs *queueConsumers) resume() {
+	for _, q := range qs.all() {
 		q.consumer.Resume()
 	}
 }
 
-// leaveQueues ends the subscriptions to queues with the connection. Unacknowledged deliveries count against the delivery
+// leaveAll ends the subscriptions to queues with the connection. Unacknowledged deliveries count against the delivery
 // limits of their queues, unless the broker has ended the connection for a reason of its own.
-func (c *connection) leaveQueues(why error) {
+func (qs *queueConsumers) leaveAll(why error) {
 	unacked := queue.Requeue
 	if errors.Is(why, endpoint.ErrShutdown) || errors.Is(why, errMoved) {
 		unacked = queue.Release
 	}
-	c.queues.changing.Lock()
-	defer c.queues.changing.Unlock()
-	for _, q := range c.queues.all() {
-		c.leaveQueueLocked(q.filter, unacked)
+	qs.changing.Lock()
+	defer qs.changing.Unlock()
+	for _, q := range qs.all() {
+		qs.leaveLocked(q.filter, unacked)
 	}
 }
 
-// leaveQueue ends a subscription to a queue, if it is one; unacknowledged deliveries are settled with an outcome.
-func (c *connection) leaveQueue(filter string, unacked queue.Outcome) {
-	c.queues.changing.Lock()
-	defer c.queues.changing.Unlock()
-	c.leaveQueueLocked(filter, unacked)
+// leave ends a subscription to a queue, if it is one; unacknowledged deliveries are settled with an outcome.
+func (qs *queueConsumers) leave(filter string, unacked queue.Outcome) {
+	qs.changing.Lock()
+	defer qs.changing.Unlock()
+	qs.leaveLocked(filter, unacked)
 }
 
-func (c *connection) leaveQueueLocked(filter string, unacked queue.Outcome) {
-	q := c.queues.take(filter)
+func (qs *queueConsumers) leaveLocked(filter string, unacked queue.Outcome) {
+	q := qs.take(filter)
 	if q == nil {
 		return
 	}
 	q.consumer.CloseWith(unacked)
-	c.giveFlow(c.outgoing.dropQueueDeliveries(q))
+	qs.giveFlow(qs.conn.outgoing.dropQueueDeliveries(q))
 }
 
 // dropQueueDeliveries drops the deliveries of a consumer and returns how many there were.
@@ -210,10 +212,10 @@ func (o *outgoing) dropQueueDeliveries(q *queueConsumer) int {
 }
 
 // giveFlow returns the flow of so many settled deliveries.
-func (c *connection) giveFlow(n int) {
-	if f := c.flow.Load(); f != nil && n > 0 && f.Release(n) {
-		c.session.Resume()
-		c.resumeQueues()
+func (qs *queueConsumers) giveFlow(n int) {
+	if f := qs.flow.Load(); f != nil && n > 0 && f.Release(n) {
+		qs.conn.session.Resume()
+		qs.resume()
 	}
 }
 
@@ -221,7 +223,7 @@ func (c *connection) giveFlow(n int) {
 func (q *queueConsumer) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	c := q.connection
 	defer crash.ContainCallback(c)
-	c.appendLocked(func(dst []byte) []byte {
+	c.outgoing.appendLocked(func(dst []byte) []byte {
 		for i := range ds {
 			dst = q.append(dst, &ds[i])
 		}
@@ -248,13 +250,13 @@ func (q *queueConsumer) append(dst []byte, d *queue.Delivery) []byte {
 		id = o.inflight.addQueueDelivery(queueDelivery{from: q, tag: d.Tag})
 	}
 	at := len(dst)
-	dst = c.appendMessage(dst, f, id, &m, false)
+	dst = c.outgoing.appendMessage(dst, f, id, &m, false)
 	if len(dst) == at && id != 0 {
 		o.inflight.takeQueueDelivery(id)
 		tag := d.Tag
 		c.Spawn(func() { // the hub must not be called here
 			q.consumer.Settle(queue.Accept, hub.Range{From: tag, To: tag})
-			c.giveFlow(1)
+			c.queues.giveFlow(1)
 		})
 	}
 	return dst
@@ -265,14 +267,14 @@ func (q *queueConsumer) Cancelled(*hub.Consumer) {
 	defer crash.ContainCallback(q.connection)
 	q.connection.log(slog.LevelInfo, "queue of a subscription is gone: "+q.filter, nil)
 	q.cancelled.Store(true)
-	q.connection.rejoinLater()
+	q.connection.queues.rejoinLater()
 }
 
 // settleDeliveries ends deliveries of queues.
-func (c *connection) settleDeliveries() {
-	for _, l := range c.returned {
+func (o *outgoing) settleDeliveries() {
+	for _, l := range o.returned {
 		l.from.consumer.Settle(queue.Accept, hub.Range{From: l.tag, To: l.tag})
 	}
-	c.giveFlow(len(c.returned))
-	c.returned = c.returned[:0]
+	o.conn.queues.giveFlow(len(o.returned))
+	o.returned = o.returned[:0]
 }

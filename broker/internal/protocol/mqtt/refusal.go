@@ -24,16 +24,16 @@ type postponed struct {
 }
 
 // postpone takes a confirmation that cannot be answered at once, and reports whether it did.
-func (c *connection) postpone(done hub.Confirmation) bool {
-	p := &c.postponed
+func (in *incoming) postpone(done hub.Confirmation) bool {
+	p := &in.postponed
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.list) == 0 && len(c.freedIDs(done.Refused)) == 0 {
+	if len(p.list) == 0 && len(in.freedIDs(done.Refused)) == 0 {
 		return false
 	}
 	done.Refused = slices.Clone(done.Refused)
 	if p.list = append(p.list, done); len(p.list) == 1 {
-		go c.answerPostponed(done) // ends when none is left, or with the connection
+		go in.answerPostponed(done) // ends when none is left, or with the connection
 	}
 	return true
 }
@@ -49,24 +49,24 @@ func (p *postponed) next() (done hub.Confirmation, ok bool) {
 	return p.list[0], true
 }
 
-func (c *connection) answerPostponed(done hub.Confirmation) {
-	defer crash.Contain(c)
-	for ok := true; ok; done, ok = c.postponed.next() {
-		if err := c.free(c.freedIDs(done.Refused)); err != nil {
-			c.Stop(err)
+func (in *incoming) answerPostponed(done hub.Confirmation) {
+	defer crash.Contain(in.conn)
+	for ok := true; ok; done, ok = in.postponed.next() {
+		if err := in.free(in.freedIDs(done.Refused)); err != nil {
+			in.conn.Stop(err)
 			return
 		}
-		c.acknowledge(done)
+		in.acknowledge(done)
 	}
 }
 
 // freedIDs returns the packet identifiers that refusals free, as far as the session has them.
-func (c *connection) freedIDs(refused []hub.Refusal) (ids []uint16) {
-	if c.version != packet.V5 || c.interruption(refused) != nil {
+func (in *incoming) freedIDs(refused []hub.Refusal) (ids []uint16) {
+	if in.conn.version != packet.V5 || in.interruption(refused) != nil {
 		return nil
 	}
 	for _, r := range refused {
-		if a := c.acks.of(r.Token); a.kind == packet.TypePubrec && c.session.HasPacketID(a.id) {
+		if a := in.acks.of(r.Token); a.kind == packet.TypePubrec && in.conn.session.HasPacketID(a.id) {
 			ids = append(ids, a.id)
 		}
 	}
@@ -74,33 +74,33 @@ func (c *connection) freedIDs(refused []hub.Refusal) (ids []uint16) {
 }
 
 // free ends exchanges of QoS 2, and waits until that is durable. It leaves them to the next connection if this one is ending.
-func (c *connection) free(ids []uint16) error {
+func (in *incoming) free(ids []uint16) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	if c.End.Begun() {
-		return c.End.Cause()
+	if in.conn.End.Begun() {
+		return in.conn.End.Cause()
 	}
 	freed := make(chan error, 1)
-	c.session.Complete(ids, func(err error) { freed <- err })
+	in.conn.session.Complete(ids, func(err error) { freed <- err })
 	select {
 	case err := <-freed:
 		return err
-	case <-c.End.Done():
-		return c.End.Cause()
+	case <-in.conn.End.Done():
+		return in.conn.End.Cause()
 	}
 }
 
 // interruption returns why the connection ends instead of refusing messages, or nil. A client takes a refusal for final, so an outage
 // is none. When a part of a cluster fails, the others may have a message of QoS 2. Its exchange stays open, so that the client repeats
 // it and each shard stores it once.
-func (c *connection) interruption(refused []hub.Refusal) error {
+func (in *incoming) interruption(refused []hub.Refusal) error {
 	for _, r := range refused {
 		switch {
 		case errors.Is(r.Err, hub.ErrClaimLost):
 			return errClaimLost
 		case errcode.CodeOf(r.Err) != errcode.Unavailable || errors.As(r.Err, new(hub.FullError)):
-		case c.Host.IsOutage(r.Err), c.acks.of(r.Token).kind == packet.TypePubrec && c.session.Claim() != nil && c.session.Resumable():
+		case in.conn.Host.IsOutage(r.Err), in.acks.of(r.Token).kind == packet.TypePubrec && in.conn.session.Claim() != nil && in.conn.session.Resumable():
 			return fmt.Errorf("%w: %w", endpoint.ErrUnavailable, r.Err)
 		}
 	}

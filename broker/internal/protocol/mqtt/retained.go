@@ -17,6 +17,7 @@ import (
 // goroutine exists only while there is more than the first page, which the reader sends: a message that is retained after
 // the subscription is delivered to it as it is published, and should not come twice.
 type replay struct {
+	conn  *connection
 	wake  endpoint.Signal // there may be room
 	order *replayOrder    // nil on a single node, and before the first replay; the reader sets it with outgoing locked
 
@@ -40,26 +41,26 @@ const (
 	heavyPage = 256 << 10
 )
 
-// startReplay sends the retained messages that the subscriptions of prepareReplay match. Only the reader calls it. [MQTT-3.3.1-6],
+// start sends the retained messages that the subscriptions of prepare match. Only the reader calls it. [MQTT-3.3.1-6],
 // [MQTT-3.8.4-3]
-func (c *connection) startReplay(subs []hub.Subscription) {
+func (r *replay) start(subs []hub.Subscription) {
 	if len(subs) == 0 {
 		return
 	}
-	defer c.withSuperseded((*retain.Superseded).Release)
-	r, queued := &c.replay, false
+	defer r.withSuperseded((*retain.Superseded).Release)
+	queued := false
 	for _, s := range subs {
 		p, more := replaying{qos: s.QoS}, true
-		if !r.busy() && c.roomToReplay() {
-			more = c.replayPage(s.Filter, &p)
+		if !r.busy() && r.hasRoom() {
+			more = r.sendPage(s.Filter, &p)
 		}
 		if more {
-			c.replayLater(s.Filter, p)
+			r.later(s.Filter, p)
 		}
 		queued = queued || p.queued
 	}
 	if queued { // later messages of QoS 0 bypass the queue, and must not overtake older values
-		c.session.AwaitReplay()
+		r.conn.session.AwaitReplay()
 	}
 }
 
@@ -70,42 +71,41 @@ func (r *replay) busy() bool {
 	return r.pending != nil
 }
 
-// replayLater leaves the rest of a replay to the goroutine.
-func (c *connection) replayLater(filter string, p replaying) {
-	r := &c.replay
+// later leaves the rest of a replay to the goroutine.
+func (r *replay) later(filter string, p replaying) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.pending == nil {
 		r.pending = make(map[string]replaying)
-		c.withSuperseded(func(s *retain.Superseded) { s.Hold(1) })
-		c.Spawn(c.runReplay) // ends when nothing is pending or the connection ends
+		r.withSuperseded(func(s *retain.Superseded) { s.Hold(1) })
+		r.conn.Spawn(r.run) // ends when nothing is pending or the connection ends
 	}
 	r.pending[filter] = p
 }
 
-// replayPage sends the next page, and reports whether there is another. A page is read and copied only if there is memory for it. The
+// sendPage sends the next page, and reports whether there is another. A page is read and copied only if there is memory for it. The
 // bytes that it lacked at the previous call must have been promised since.
-func (c *connection) replayPage(filter string, p *replaying) (more bool) {
+func (r *replay) sendPage(filter string, p *replaying) (more bool) {
 	promised := p.lacks
 	p.lacks = 0
-	defer func() { c.Account().Promise(-promised) }()
-	if order := c.replay.order; order != nil {
+	defer func() { r.conn.Account().Promise(-promised) }()
+	if order := r.order; order != nil {
 		order.paging.Lock()
 		defer order.paging.Unlock()
 	}
-	page, next, more := c.session.Retained(filter, p.at, replayPage)
-	if size := c.session.RetainedBytes(page); size > max(promised, budget.SmallDelivery) {
-		if !c.Account().MayDeliver(size - promised) {
+	page, next, more := r.conn.session.Retained(filter, p.at, replayPage)
+	if size := r.conn.session.RetainedBytes(page); size > max(promised, budget.SmallDelivery) {
+		if !r.conn.Account().MayDeliver(size - promised) {
 			p.lacks = size
 			return true
 		}
-		c.Account().Promise(size - promised)
+		r.conn.Account().Promise(size - promised)
 		promised = size
 	}
 	p.at = next
-	queued := c.sendRetained(c.session.LoadRetained(page), p.qos)
+	queued := r.sendRetained(r.conn.session.LoadRetained(page), p.qos)
 	if p.queued = queued > 0; queued >= heavyPage {
-		c.session.AwaitReplay()
+		r.conn.session.AwaitReplay()
 	}
 	return more
 }
@@ -131,60 +131,60 @@ func (r *replay) next() (filter string, p replaying, ok bool) {
 	return "", replaying{}, false
 }
 
-func (c *connection) runReplay() {
-	defer c.withSuperseded((*retain.Superseded).Release)
+func (r *replay) run() {
+	defer r.withSuperseded((*retain.Superseded).Release)
 	for {
-		filter, p, ok := c.replay.next()
+		filter, p, ok := r.next()
 		if !ok {
 			return
 		}
 		for more := true; more; {
-			if !c.awaitReplay() || p.lacks > 0 && !c.Account().AwaitPromise(p.lacks, c.End.Done()) {
+			if !r.await() || p.lacks > 0 && !r.conn.Account().AwaitPromise(p.lacks, r.conn.End.Done()) {
 				return
 			}
-			more = c.replayPage(filter, &p)
+			more = r.sendPage(filter, &p)
 		}
 	}
 }
 
-func (c *connection) roomToReplay() bool {
+func (r *replay) hasRoom() bool {
 	switch {
-	case c.Out.Full():
+	case r.conn.Out.Full():
 		return false
-	case c.session.BacklogBytes() > retain.PageBytes: // that count lags, and only a waiting message leads to another wake
-		return c.session.ExactBacklog() == 0
-	case c.replay.order != nil:
-		return c.session.ExactBacklog() <= replayBacklog
+	case r.conn.session.BacklogBytes() > retain.PageBytes: // that count lags, and only a waiting message leads to another wake
+		return r.conn.session.ExactBacklog() == 0
+	case r.order != nil:
+		return r.conn.session.ExactBacklog() <= replayBacklog
 	}
-	return c.session.Backlog() <= replayBacklog
+	return r.conn.session.Backlog() <= replayBacklog
 }
 
-// awaitReplay waits until there is room for a page; it returns false if the connection ends.
-func (c *connection) awaitReplay() bool {
-	wake, stopping := c.replay.wake.Channel(), c.End.Done()
-	for !c.roomToReplay() {
+// await waits until there is room for a page; it returns false if the connection ends.
+func (r *replay) await() bool {
+	wake, stopping := r.wake.Channel(), r.conn.End.Done()
+	for !r.hasRoom() {
 		select {
 		case <-wake:
 		case <-stopping:
 			return false
 		}
 	}
-	return !c.End.Begun()
+	return !r.conn.End.Begun()
 }
 
 // sendRetained sends a page of retained messages with the RETAIN flag, and returns how many bytes of them go through the session's
 // queue. [MQTT-3.3.1-8]
-func (c *connection) sendRetained(page []*message.Message, qos uint8) (queued int) {
+func (r *replay) sendRetained(page []*message.Message, qos uint8) (queued int) {
 	now := time.Now().UnixMilli()
-	acknowledged, order := page[:0], c.replay.order
-	c.appendLocked(func(dst []byte) []byte {
+	acknowledged, order := page[:0], r.order
+	r.conn.outgoing.appendLocked(func(dst []byte) []byte {
 		for _, m := range page {
 			switch {
 			case m.Expiry != 0 && m.Expiry <= now: // [MQTT5-3.3.2-5]
 			case min(m.QoS, qos) > 0:
 				acknowledged, queued = append(acknowledged, m), queued+m.Size()
 			case order == nil || !order.superseded.Replayed(m.Topic(), 0):
-				dst = c.appendRetained(dst, m)
+				dst = r.conn.outgoing.appendRetained(dst, m)
 			}
 		}
 		if order != nil {
@@ -192,18 +192,18 @@ func (c *connection) sendRetained(page []*message.Message, qos uint8) (queued in
 		}
 		return dst
 	})
-	c.session.Replay(acknowledged, qos)
+	r.conn.session.Replay(acknowledged, qos)
 	return queued
 }
 
 // appendLocked appends packets to the outbox with outgoing locked.
-func (c *connection) appendLocked(fill func(dst []byte) []byte) {
-	c.outgoing.mu.Lock()
-	defer c.outgoing.mu.Unlock()
-	c.Out.Append(fill)
+func (o *outgoing) appendLocked(fill func(dst []byte) []byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.conn.Out.Append(fill)
 }
 
 // appendRetained writes a retained message of QoS 0; outgoing is locked.
-func (c *connection) appendRetained(dst []byte, m *message.Message) []byte {
-	return c.appendMessage(dst, packet.PublishFlags{Retain: true}, 0, m, false)
+func (o *outgoing) appendRetained(dst []byte, m *message.Message) []byte {
+	return o.appendMessage(dst, packet.PublishFlags{Retain: true}, 0, m, false)
 }

@@ -17,16 +17,16 @@ type replayOrder struct {
 	superseded retain.Superseded // guarded by outgoing.mu
 }
 
-// prepareReplay waits until this node has the retained messages of new subscriptions, which are in force on all nodes, and returns those
-// that have some. Only the reader calls it, and startReplay follows. It returns at once on a single node.
-func (c *connection) prepareReplay(subs []hub.Subscription) ([]hub.Subscription, error) {
-	if len(subs) == 0 || c.endpoint.Hub.Member() == 0 {
+// prepare waits until this node has the retained messages of new subscriptions, which are in force on all nodes, and returns those
+// that have some. Only the reader calls it, and start follows. It returns at once on a single node.
+func (r *replay) prepare(subs []hub.Subscription) ([]hub.Subscription, error) {
+	if len(subs) == 0 || r.conn.endpoint.Hub.Member() == 0 {
 		return subs, nil
 	}
-	err := c.session.CatchUpRetained(context.Background(), filtersOf(subs))
-	subs = slices.DeleteFunc(subs, func(s hub.Subscription) bool { return !c.session.MayHaveRetained(s.Filter) })
+	err := r.conn.session.CatchUpRetained(context.Background(), filtersOf(subs))
+	subs = slices.DeleteFunc(subs, func(s hub.Subscription) bool { return !r.conn.session.MayHaveRetained(s.Filter) })
 	if err == nil && len(subs) > 0 {
-		err = c.orderReplay(filtersOf(subs))
+		err = r.beginOrder(filtersOf(subs))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read retained messages: %w", err)
@@ -42,28 +42,28 @@ func filtersOf(subs []hub.Subscription) []string {
 	return filters
 }
 
-// orderReplay takes steps 2 and 3 of retain.Superseded.
-func (c *connection) orderReplay(filters []string) error {
-	if c.replay.order == nil {
-		c.outgoing.mu.Lock()
-		c.replay.order = new(replayOrder)
-		c.outgoing.mu.Unlock()
+// beginOrder takes steps 2 and 3 of retain.Superseded.
+func (r *replay) beginOrder(filters []string) error {
+	if r.order == nil {
+		r.conn.outgoing.mu.Lock()
+		r.order = new(replayOrder)
+		r.conn.outgoing.mu.Unlock()
 	}
-	c.replay.order.paging.Lock()
-	defer c.replay.order.paging.Unlock()
-	nextID, err := c.session.NextID()
+	r.order.paging.Lock()
+	defer r.order.paging.Unlock()
+	nextID, err := r.conn.session.NextID()
 	if err != nil {
 		return err
 	}
-	c.withSuperseded(func(s *retain.Superseded) { s.Begin(nextID) })
-	return c.session.AwaitStaged(context.Background(), filters)
+	r.withSuperseded(func(s *retain.Superseded) { s.Begin(nextID) })
+	return r.conn.session.AwaitStaged(context.Background(), filters)
 }
 
 // withSuperseded calls a function with outgoing locked, unless the node is a single one.
-func (c *connection) withSuperseded(do func(*retain.Superseded)) {
-	if order := c.replay.order; order != nil {
-		c.outgoing.mu.Lock()
-		defer c.outgoing.mu.Unlock()
+func (r *replay) withSuperseded(do func(*retain.Superseded)) {
+	if order := r.order; order != nil {
+		r.conn.outgoing.mu.Lock()
+		defer r.conn.outgoing.mu.Unlock()
 		do(&order.superseded)
 	}
 }

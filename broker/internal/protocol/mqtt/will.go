@@ -63,7 +63,7 @@ func (c *connection) loggedWill() *hub.Will {
 	route, m, err := c.composeWill(w)
 	if err == nil {
 		m.Owned = true // the will's bytes are its own
-		kept, err = c.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
+		kept, err = c.incoming.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
 	}
 	if err != nil {
 		c.will = nil
@@ -122,12 +122,12 @@ func (c *connection) triggerWill() {
 		return
 	}
 	c.will = nil
-	c.startPublishing()
+	in := c.publishing()
 	if !c.session.HasWill() {
 		c.publishWill(w)
 		return
 	}
-	_, err := c.publisher.Route(c.exchange, []byte(w.Topic))
+	_, err := in.publisher.Route(in.exchange, []byte(w.Topic))
 	if err == nil || errcode.CodeOf(err) == errcode.Unavailable { // the leader of the session checks the permission, too
 		err = c.session.TriggerWill()
 	} else {
@@ -147,8 +147,8 @@ func (c *connection) logLostWill(text string, w *will, err error) {
 
 // composeWill returns the message of a will, without its expiry.
 func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) {
-	c.startPublishing()
-	route, err := c.publisher.Route(c.exchange, []byte(w.Topic))
+	in := c.publishing()
+	route, err := in.publisher.Route(in.exchange, []byte(w.Topic))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -161,8 +161,8 @@ func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) 
 
 // publishWill publishes the will without rate limits, and returns when its queues have it. The reader has ended.
 func (c *connection) publishWill(w *will) {
-	stored := make(chan struct{})
-	c.publisher = c.Host.NewPublisher(hub.PublisherOptions{
+	in, stored := c.incoming, make(chan struct{})
+	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
 		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
 	})
 	route, m, err := c.composeWill(w)
@@ -171,21 +171,21 @@ func (c *connection) publishWill(w *will) {
 			m.Expiry = time.Now().Add(w.expiry).UnixMilli()
 		}
 		if w.wait > 0 {
-			c.publisher.Delay(w.wait)
+			in.publisher.Delay(w.wait)
 		}
-		_, err = c.publisher.Publish(route, m, nil, 0)
+		_, err = in.publisher.Publish(route, m, nil, 0)
 	}
 	if err != nil {
 		c.logLostWill("cannot publish will", w, err)
 		return
 	}
-	if c.kept != nil && c.publisher.Retain() != nil { // the disk is full
+	if c.kept != nil && in.publisher.Retain() != nil { // the disk is full
 		err = c.kept.Publish()
 	}
 	if err != nil {
 		c.logLostWill("cannot retain will", w, err)
 	}
-	c.publisher.Confirm(1)
-	c.publisher.Submit()
+	in.publisher.Confirm(1)
+	in.publisher.Submit()
 	<-stored // is closed also when the broker stops
 }

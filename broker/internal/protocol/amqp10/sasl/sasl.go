@@ -1,11 +1,10 @@
-// Package sasl selects and runs the mechanism by which an AMQP 1.0 client logs in: EXTERNAL, ANONYMOUS, or one of package
-// auth. The endpoint reads and writes the frames.
+// Package sasl negotiates the security layer of an AMQP 1.0 connection: the protocol headers, and the mechanism by which the client
+// logs in, which is EXTERNAL, ANONYMOUS, or a mechanism of package auth. Package amqp10 calls it until the client may send open.
 package sasl
 
 import (
 	"context"
-	"net"
-	"time"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -14,10 +13,11 @@ import (
 // A Server logs in the client of one connection.
 type Server struct {
 	Authority *auth.Authority
-	Conn      net.Conn
-	Timeout   time.Duration // of each step
+	Conn      *endpoint.Conn
+	Refusals  *atomic.Uint64 // counts refused logins
+	Stage     Stage
 
-	exchange *auth.Exchange // after Init with a mechanism that has one
+	exchange *auth.Exchange // after begin with a mechanism that has one
 }
 
 // The mechanisms that are no exchange.
@@ -26,13 +26,13 @@ const (
 	anonymousMechanism = "ANONYMOUS"
 )
 
-// Mechanisms returns those that can succeed on this connection, the best first.
-func (s *Server) Mechanisms() (all []string) {
+// mechanisms returns the mechanisms that can succeed on this connection, the best first.
+func (s *Server) mechanisms() (all []string) {
 	if s.credentials().Certificate != nil {
 		all = append(all, externalMechanism)
 	}
 	all = append(all, auth.Mechanisms...)
-	if s.Authority.AllowsAnonymous(endpoint.Peer(s.Conn)) {
+	if s.Authority.AllowsAnonymous(endpoint.Peer(s.Conn.NetConn())) {
 		all = append(all, anonymousMechanism)
 	}
 	return all
@@ -40,31 +40,33 @@ func (s *Server) Mechanisms() (all []string) {
 
 // credentials returns the credentials that the connection itself has: the peer's address and certificate.
 func (s *Server) credentials() auth.Credentials {
-	cr := auth.Credentials{Peer: endpoint.Peer(s.Conn)}
-	if state := endpoint.TLSState(s.Conn); state != nil {
+	cr := auth.Credentials{Peer: endpoint.Peer(s.Conn.NetConn())}
+	if state := endpoint.TLSState(s.Conn.NetConn()); state != nil {
 		cr.Certificate = auth.PeerCertificate(*state)
 	}
 	return cr
 }
 
-// Implicit logs in a client that uses no SASL: by its certificate, or anonymously where that is allowed. 5 §5.3.2
-func (s *Server) Implicit() (*auth.Access, error) {
+// logInImplicitly logs in a client that uses no SASL: by its certificate, or anonymously where that is allowed. 5 §5.3.2
+func (s *Server) logInImplicitly() bool {
 	cr := s.credentials()
 	if cr.Certificate == nil && !s.Authority.AllowsAnonymous(cr.Peer) {
-		return nil, auth.ErrCredentials
+		return false
 	}
 	cr.Anonymous = true
-	return s.authenticate(cr)
+	var err error
+	s.Conn.Access, err = s.authenticate(cr)
+	return err == nil
 }
 
 func (s *Server) authenticate(cr auth.Credentials) (*auth.Access, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), s.Conn.Config.Limits.ConnectTimeout())
 	defer cancel()
 	return s.Authority.Authenticate(ctx, cr)
 }
 
-// Init begins a mechanism with the client's initial response. Its results are those of Step.
-func (s *Server) Init(mechanism string, response []byte) (out []byte, access *auth.Access, err error) {
+// begin starts a mechanism with the client's initial response. It has the same results as step.
+func (s *Server) begin(mechanism string, response []byte) (out []byte, access *auth.Access, err error) {
 	switch mechanism {
 	case externalMechanism:
 		cr := s.credentials()
@@ -75,22 +77,22 @@ func (s *Server) Init(mechanism string, response []byte) (out []byte, access *au
 		access, err = s.authenticate(cr)
 		return nil, access, err
 	case anonymousMechanism:
-		access, err = s.authenticate(auth.Credentials{Peer: endpoint.Peer(s.Conn), Anonymous: true})
+		access, err = s.authenticate(auth.Credentials{Peer: endpoint.Peer(s.Conn.NetConn()), Anonymous: true})
 		return nil, access, err
 	}
 	s.exchange, err = s.Authority.Begin(mechanism, func(name string) (auth.Credentials, error) {
-		return auth.Credentials{User: name, Peer: endpoint.Peer(s.Conn)}, nil
+		return auth.Credentials{User: name, Peer: endpoint.Peer(s.Conn.NetConn())}, nil
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	return s.Step(response)
+	return s.step(response)
 }
 
-// Step takes the client's response to a challenge. With access the client is logged in, and out is the additional data of
+// step takes the client's response to a challenge. With access the client is logged in, and out is the additional data of
 // the outcome; without access and error, out is the next challenge.
-func (s *Server) Step(response []byte) (out []byte, access *auth.Access, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)
+func (s *Server) step(response []byte) (out []byte, access *auth.Access, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), s.Conn.Config.Limits.ConnectTimeout())
 	defer cancel()
 	return s.exchange.Step(ctx, response)
 }

@@ -1,0 +1,230 @@
+package amqp10
+
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// writer returns the writer of the outcomes of deliveries that the peer sent; mu is held.
+func (s *session) writer() outcome.Writer {
+	w := outcome.Writer{Session: s, Channel: s.channel, MaxFrame: s.conn.maxSent}
+	if !s.closed {
+		w.Out = s.conn.Out
+	}
+	return w
+}
+
+// sendOutcome sends the outcome of a delivery at once.
+func (s *session) sendOutcome(id uint32, second bool, state frame.State) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.writer().Send(outcome.One(id, second), state)
+}
+
+// confirm is the publisher's callback: it turns a range of tokens into as few dispositions as there can be.
+func (s *session) confirm(c hub.Confirmation) {
+	defer crash.ContainCallback(s.conn)
+	for _, e := range s.confirmHere(c) { // one session's lock at a time
+		e.Session.OnOutcome(e.ID, e.State)
+	}
+}
+
+// OnOutcome implements terminus.Session.
+func (s *session) OnOutcome(id uint32, state frame.State) { s.sendOutcome(id, true, state) }
+
+func (s *session) confirmHere(c hub.Confirmation) []outcome.Moved {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	moved, inDoubt := s.ledger.Confirm(s.writer(), c)
+	if inDoubt {
+		s.conn.Stop(hub.ErrClaimLost)
+	}
+	return moved
+}
+
+// handleDisposition settles deliveries that the peer got. 2 §2.7.6
+func (s *session) handleDisposition(f *frame.Frame) error {
+	p := &s.conn.settled
+	if err := p.Decode(f.Body, s.conn.limits()); err != nil {
+		return err
+	}
+	last := p.First
+	if p.Last.Present {
+		last = p.Last.Value
+	}
+	switch {
+	case int32(last-p.First) < 0:
+		return fault.Session(frame.InvalidField, "disposition ends with %d before it begins with %d", last, p.First)
+	case p.Role == frame.Sender:
+		if p.Settled {
+			s.settleIncoming(p.First, last)
+		}
+		return nil
+	case p.State.Code == frame.CodeTransactionalState:
+		return s.retire(p, last)
+	case p.State.Code == frame.CodeDeclared:
+		return fault.Session(frame.NotAllowed, "declared is only an outcome of requests to a coordinator")
+	case !p.Settled && !p.State.IsOutcome():
+		return nil // such as received: nothing follows from it
+	}
+	s.settledOutside(p.First, last)
+	decided := p.State.IsOutcome()
+	var o queue.Outcome
+	var annotations frame.Map
+	if decided {
+		var err error
+		if o, annotations, err = outcome.Of(p.State); err != nil {
+			return err
+		}
+	}
+	if len(s.retiring) == 0 {
+		return s.settleAll(p, last, o, decided, annotations)
+	}
+	for _, part := range s.outside(p.First, last, p.Settled) {
+		p.First, p.Last = part.First, frame.Some(part.Last)
+		if err := s.settleAll(p, part.Last, o, decided, annotations); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settleAll settles the deliveries of a disposition.
+func (s *session) settleAll(p *frame.Disposition, last uint32, o queue.Outcome, decided bool, annotations frame.Map) error {
+	if !s.settle(p.First, last, o, decided, annotations) || p.Settled {
+		return nil
+	}
+	if len(s.exact) > 0 {
+		s.settleLater(p)
+		return nil
+	}
+	return s.settleBack(p) // the peer settles second. 2 §2.6.12
+}
+
+// settleLater is settleBack when the outcomes are durable: the peer forgets the deliveries then.
+func (s *session) settleLater(p *frame.Disposition) {
+	reply := *p
+	reply.State.Fields = bytes.Clone(reply.State.Fields)
+	s.flushSettled()
+	waiting, failed := new(atomic.Int32), new(atomic.Bool)
+	waiting.Store(int32(len(s.exact)))
+	for i, l := range s.exact {
+		s.exact[i] = nil
+		l.hub.SettleDurably(queue.Accept, func(err error) {
+			defer crash.ContainCallback(s.conn)
+			if err != nil {
+				failed.Store(true)
+			}
+			if waiting.Add(-1) > 0 || failed.Load() {
+				return // the deliveries are in their queues again
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if !s.closed {
+				s.settleBack(&reply) //nolint:errcheck // its annotations do not fit into a frame: the peer knows them
+			}
+		})
+	}
+	s.exact = s.exact[:0]
+}
+
+// settleBack settles the deliveries whose outcome the peer has sent.
+func (s *session) settleBack(p *frame.Disposition) error {
+	reply := *p
+	reply.Role, reply.Settled, reply.Batchable = frame.Sender, true, false
+	var err error
+	s.conn.Out.Append(func(dst []byte) []byte {
+		dst, err = frame.AppendDisposition(dst, s.channel, &reply, s.conn.maxSent)
+		return dst
+	})
+	return err
+}
+
+// take moves deliveries from unsettled to taken.
+func (s *session) take(first, last uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.taken = s.unsettled.Settle(s.unsettled.Widen(first), s.unsettled.Widen(last), s.taken[:0])
+	s.unsettled.Shrink()
+}
+
+// drop forgets the unsettled deliveries of a link.
+func (l *outgoing) drop() {
+	s := l.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unsettled.Drop(l, l.ids)
+}
+
+// settle ends deliveries; the next flush passes them to the hub, in ranges. Without an outcome of the receiver they have
+// the link's default one. It returns false if none of them was unsettled.
+func (s *session) settle(first, last uint32, o queue.Outcome, decided bool, annotations frame.Map) bool {
+	annotations = bytes.Clone(annotations) // it aliases the read buffer
+	s.take(first, last)
+	s.exact = s.exact[:0]
+	for _, t := range s.taken {
+		if !decided {
+			o = t.Consumer.defaultOutcome
+		}
+		if t.Consumer.exact && !slices.Contains(s.exact, t.Consumer) {
+			s.exact = append(s.exact, t.Consumer)
+		}
+		if len(annotations) > 0 {
+			t.Consumer.hub.SettleAnnotated(o, t.Range, annotations) // 3 §3.4.5
+		} else {
+			t.Consumer.addSettled(o, t.Range)
+		}
+	}
+	clear(s.taken)
+	s.touch()
+	return len(s.taken) > 0
+}
+
+// addSettled collects a range for the next flush, joined to the one before where they touch.
+func (l *outgoing) addSettled(o queue.Outcome, r hub.Range) {
+	if !l.settling {
+		l.settling = true
+		l.session.settling = append(l.session.settling, l)
+	}
+	l.outcomes[o] = unacked.AppendRange(l.outcomes[o], r)
+}
+
+func (s *session) flushSettled() {
+	if len(s.settling) == 0 {
+		return
+	}
+	for i, l := range s.settling {
+		s.settling[i] = nil
+		l.settling = false
+		for o := range l.outcomes {
+			if len(l.outcomes[o]) > 0 {
+				l.hub.Settle(queue.Outcome(o), l.outcomes[o]...)
+				l.outcomes[o] = l.outcomes[o][:0]
+			}
+		}
+	}
+	s.settling = s.settling[:0]
+	s.resumeFull()
+}
+
+// resumeFull lets consumers continue that were paused because too much was unsettled.
+func (s *session) resumeFull() {
+	s.mu.Lock()
+	var list []*outgoing
+	if s.unsettled.Len() < s.conn.Config.Limits.UnackedPerChannel {
+		list, s.full = s.full, nil
+	}
+	s.mu.Unlock()
+	for _, l := range list {
+		l.hub.Resume()
+	}
+}
