@@ -15,20 +15,19 @@ import (
 
 // serveAdmin puts the API in the place of the answer that the broker starts.
 func (s *Server) serveAdmin(context.Context) error {
-	s.metrics = metrics.New(s.options.Version, s.options.Commit)
-	s.expose()
-	exporter := s.newExporter()
-	s.metrics.Collector(exporter)
+	monitor := newMonitor(s)
+	exporter := monitor.newExporter()
+	monitor.Collector(exporter)
 	s.admin = httpapi.New(httpapi.Options{
 		Hub: s.hub, Version: s.options.Version, Logger: s.logger, Management: s.management,
-		Connections: s.connections, Count: s.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.takeConfig,
+		Connections: s.connections, Count: s.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.settings.take,
 		Problems: s.problems, Dead: s.dead, Stuck: s.isStuck,
 		API:     s.rabbitAPI(),
 		Storage: s.storage,
 		Free:    s.freeSpace,
 		Files:   s.backupFiles,
 		Page:    page.Handler(),
-		Metrics: s.metricsHandler(), QueueMetrics: metrics.GroupHandler(s.byQueue()),
+		Metrics: monitor.handler(), QueueMetrics: metrics.GroupHandler(monitor.byQueue()),
 		ObjectMetrics: exporter.PerObject(), DetailedMetrics: exporter.Detailed(),
 	})
 	s.api.Set(s.admin)

@@ -16,39 +16,42 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
+// A provisioner creates the objects that the start of a server asks for: its first users, its definitions and its declared objects.
+type provisioner struct{ server *Server }
+
 // bootstrap creates the first users, as long as there is none. If there are users without an administrator among them, as
 // after an import, it creates the administrators alone: there would be no other way into the admin API. They have no owner,
 // so that an owner that applies them later takes them over. One of several members creates none: their founder has.
-func (s *Server) bootstrap(ctx context.Context) error {
-	wanted := s.options.Config.Auth.BootstrapUsers
-	users, _ := s.hub.Users()
-	if !s.hub.Alone() {
+func (p *provisioner) bootstrap(ctx context.Context) error {
+	wanted := p.server.options.Config.Auth.BootstrapUsers
+	users, _ := p.server.hub.Users()
+	if !p.server.hub.Alone() {
 		if users == 0 && len(wanted) > 0 {
-			s.logger.Warn("the first users are not created: this node is one of several members", "remedy", "turnstone user add")
+			p.server.logger.Warn("the first users are not created: this node is one of several members", "remedy", "turnstone user add")
 		}
 		return nil
 	}
 	if users > 0 {
 		wanted = slices.DeleteFunc(slices.Clone(wanted), func(u config.BootstrapUser) bool { return !slices.Contains(u.Tags, catalog.TagAdministrator) })
 	}
-	if s.administrators() > 0 {
+	if p.administrators() > 0 {
 		for _, u := range wanted {
 			if u.Password != "" {
-				s.logger.Info("the first user was not created: an administrator exists", "user", u.Name)
+				p.server.logger.Info("the first user was not created: an administrator exists", "user", u.Name)
 			}
 		}
-		return s.hub.EndKeptGuest(ctx) // in case that the broker stopped just before
+		return p.server.hub.EndKeptGuest(ctx) // in case that the broker stopped just before
 	}
 	if len(wanted) == 0 {
 		return nil
 	}
-	return s.createUsers(ctx, wanted)
+	return p.createUsers(ctx, wanted)
 }
 
 // administrators returns their number without the kept guest, which only stands in for the first one.
-func (s *Server) administrators() int {
-	_, n := s.hub.Users()
-	if s.hub.Authority().KeepsGuest() {
+func (p *provisioner) administrators() int {
+	_, n := p.server.hub.Users()
+	if p.server.hub.Authority().KeepsGuest() {
 		n--
 	}
 	return n
@@ -56,23 +59,23 @@ func (s *Server) administrators() int {
 
 // generateUser makes the administrator whose password the broker chooses. The log has the password before the user exists: a start that
 // fails in between chooses another one.
-func (s *Server) generateUser(ctx context.Context) error {
-	u := s.options.GeneratedUser
-	if u.Name == "" || s.administrators() > 0 || !s.hub.Alone() {
+func (p *provisioner) generateUser(ctx context.Context) error {
+	u := p.server.options.GeneratedUser
+	if u.Name == "" || p.administrators() > 0 || !p.server.hub.Alone() {
 		return nil
 	}
 	u.Password = rand.Text()
-	s.logger.Log(ctx, max(slog.LevelWarn, s.level.Level()), "first user is created with a generated password, which is shown only once", "user", u.Name, "password", u.Password)
-	return s.createUsers(ctx, []config.BootstrapUser{u})
+	p.server.logger.Log(ctx, max(slog.LevelWarn, p.server.level.Level()), "first user is created with a generated password, which is shown only once", "user", u.Name, "password", u.Password)
+	return p.createUsers(ctx, []config.BootstrapUser{u})
 }
 
-func (s *Server) createUsers(ctx context.Context, users []config.BootstrapUser) error {
+func (p *provisioner) createUsers(ctx context.Context, users []config.BootstrapUser) error {
 	changes, err := firstUsers(users)
 	if err != nil {
 		return err
 	}
-	changes = slices.DeleteFunc(changes, s.namesExistingHost)
-	results, err := s.hub.Apply(ctx, "", changes, hub.ApplyOptions{})
+	changes = slices.DeleteFunc(changes, p.namesExistingHost)
+	results, err := p.server.hub.Apply(ctx, "", changes, hub.ApplyOptions{})
 	if err != nil {
 		return fmt.Errorf("create the first users: %w", err)
 	}
@@ -85,8 +88,8 @@ func (s *Server) createUsers(ctx context.Context, users []config.BootstrapUser) 
 }
 
 // namesExistingHost reports whether a change is that of a virtual host that exists, possibly with limits or an owner.
-func (s *Server) namesExistingHost(c object.Change) bool {
-	_, err := s.hub.VirtualHost(c.Name)
+func (p *provisioner) namesExistingHost(c object.Change) bool {
+	_, err := p.server.hub.VirtualHost(c.Name)
 	return c.Kind == object.KindVirtualHost && err == nil
 }
 

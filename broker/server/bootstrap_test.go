@@ -25,7 +25,7 @@ func TestFirstUsersKeepVirtualHosts(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.options.Config.Auth.BootstrapUsers = []config.BootstrapUser{{Name: "ann", Password: "secret", VirtualHosts: []string{"locked", "new"}}}
-		if err := s.bootstrap(t.Context()); err != nil {
+		if err := s.provisioner.bootstrap(t.Context()); err != nil {
 			t.Errorf("owner %q: %v", owner, err)
 			continue
 		}
@@ -67,7 +67,7 @@ func TestGuestIsKept(t *testing.T) {
 		"first user of the next start": {func(b broker) {
 			b.add("app", ordinary, true)
 			b.options.Config.Auth.BootstrapUsers = []config.BootstrapUser{{Name: "root", Password: "secret", Tags: administrator.Tags}}
-			if err := b.bootstrap(t.Context()); err != nil {
+			if err := b.provisioner.bootstrap(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}, "app root", false},

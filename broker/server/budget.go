@@ -6,10 +6,10 @@ import "github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 const largestOwners = 10
 
 // exposeBudget registers the metrics of the memory budget.
-func (s *Server) exposeBudget() {
-	b := s.hub.Budget()
-	s.metrics.Gauge("turnstone_memory_budget_bytes", "The memory that clients may cause: limits.memoryBudgetBytes, or its default.", func() float64 { return float64(b.Limit()) })
-	s.metrics.Group(metrics.Group{
+func (m *monitor) exposeBudget() {
+	b := m.hub.Budget()
+	m.Gauge("turnstone_memory_budget_bytes", "The memory that clients may cause: limits.memoryBudgetBytes, or its default.", func() float64 { return float64(b.Limit()) })
+	m.Group(metrics.Group{
 		Labels: []string{"kind"},
 		Metrics: []metrics.Metric{
 			{Name: "turnstone_memory_used_bytes", Help: "The part of the memory budget that is in use, by kind."},
@@ -23,16 +23,16 @@ func (s *Server) exposeBudget() {
 			}
 		},
 	})
-	s.metrics.Group(s.byOwner())
+	m.Group(m.byOwner())
 }
 
 // byOwner returns the metrics of the largest users and virtual hosts.
-func (s *Server) byOwner() metrics.Group {
+func (m *monitor) byOwner() metrics.Group {
 	return metrics.Group{
 		Labels:  []string{"owner", "name"},
 		Metrics: []metrics.Metric{{Name: "turnstone_memory_largest_bytes", Help: "The memory of the ten users and virtual hosts that hold most; owner is user or vhost."}},
 		Read: func(emit func(metrics.Sample)) {
-			for _, o := range s.hub.Budget().Largest(largestOwners) {
+			for _, o := range m.hub.Budget().Largest(largestOwners) {
 				owner := "user"
 				if o.VirtualHost {
 					owner = "vhost"

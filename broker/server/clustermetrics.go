@@ -5,15 +5,15 @@ import (
 )
 
 // exposeCluster registers the metrics that only a member of a cluster has.
-func (s *Server) exposeCluster() {
-	if s.hub.Member() != 0 {
-		s.metrics.Group(s.ofCluster())
-		s.metrics.Group(s.byPeer())
+func (m *monitor) exposeCluster() {
+	if m.hub.Member() != 0 {
+		m.Group(m.ofCluster())
+		m.Group(m.byPeer())
 	}
 }
 
 // ofCluster returns the state of the cluster as this node sees it, and the node's part in it.
-func (s *Server) ofCluster() metrics.Group {
+func (m *monitor) ofCluster() metrics.Group {
 	return metrics.Group{
 		Metrics: []metrics.Metric{
 			{Name: "turnstone_cluster_members", Help: "Members of the cluster, this node included."},
@@ -30,13 +30,13 @@ func (s *Server) ofCluster() metrics.Group {
 			{Name: "turnstone_cluster_slowdown", Help: "How many times longer than usual the timeouts between members are, because a member lacks processor time."},
 		},
 		Read: func(emit func(metrics.Sample)) {
-			v := s.hub.Members()
-			c, own := v.Census(), v.ProgressOf(s.hub.Member())
-			lost, lostByPeers := s.hub.LostLeases()
+			v := m.hub.Members()
+			c, own := v.Census(), v.ProgressOf(m.hub.Member())
+			lost, lostByPeers := m.hub.LostLeases()
 			for i, value := range []float64{
-				float64(c.Members), float64(c.Responding), gaugeOf(s.hub.HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
-				float64(v.Groups - own.CaughtUp), float64(own.LagBytes), float64(s.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
-				float64(s.hub.Slowdown()),
+				float64(c.Members), float64(c.Responding), gaugeOf(m.hub.HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
+				float64(v.Groups - own.CaughtUp), float64(own.LagBytes), float64(m.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
+				float64(m.hub.Slowdown()),
 			} {
 				emit(metrics.Sample{Metric: i, Value: value})
 			}
@@ -44,15 +44,15 @@ func (s *Server) ofCluster() metrics.Group {
 	}
 }
 
-func (s *Server) terms() (sum uint64) {
-	for _, p := range s.hub.RaftProgress() {
+func (m *monitor) terms() (sum uint64) {
+	for _, p := range m.hub.RaftProgress() {
 		sum += p.Term
 	}
 	return sum
 }
 
 // byPeer returns each of the other members.
-func (s *Server) byPeer() metrics.Group {
+func (m *monitor) byPeer() metrics.Group {
 	const responds, skew = 0, 1
 	return metrics.Group{
 		Metrics: []metrics.Metric{
@@ -61,14 +61,14 @@ func (s *Server) byPeer() metrics.Group {
 		},
 		Labels: []string{"member"},
 		Read: func(emit func(metrics.Sample)) {
-			v := s.hub.Members()
+			v := m.hub.Members()
 			for _, p := range v.ProgressByName() {
-				if p.Member == s.hub.Member() {
+				if p.Member == m.hub.Member() {
 					continue
 				}
 				emit(metrics.Sample{Metric: responds, Value: gaugeOf(p.Responds), Labels: []string{p.Name}})
 				if p.Responds {
-					emit(metrics.Sample{Metric: skew, Value: s.hub.ClockAhead(p.Member).Seconds(), Labels: []string{p.Name}})
+					emit(metrics.Sample{Metric: skew, Value: m.hub.ClockAhead(p.Member).Seconds(), Labels: []string{p.Name}})
 				}
 			}
 		},

@@ -17,29 +17,29 @@ type Declared struct {
 }
 
 // loadDeclared brings the declared objects into force. A refusal ends the start, since the objects are permissions.
-func (s *Server) loadDeclared(ctx context.Context) error {
+func (p *provisioner) loadDeclared(ctx context.Context) error {
 	switch {
-	case s.options.Declared.Owner == "":
+	case p.server.options.Declared.Owner == "":
 		return nil
-	case s.hub.Alone():
-		return s.applyDeclared(ctx)
+	case p.server.hub.Alone():
+		return p.applyDeclared(ctx)
 	}
-	s.running.Go(func() { s.importWithQuorum(ctx, func() error { return s.applyDeclared(ctx) }) }) // ends with ctx at the latest
+	p.server.running.Go(func() { p.importWithQuorum(ctx, func() error { return p.applyDeclared(ctx) }) }) // ends with ctx at the latest
 	return nil
 }
 
-func (s *Server) applyDeclared(ctx context.Context) error {
-	d := s.options.Declared
+func (p *provisioner) applyDeclared(ctx context.Context) error {
+	d := p.server.options.Declared
 	var changes []object.Change
 	wanted := make(map[object.Key]bool)
 	for _, o := range d.Objects {
 		changes, wanted[o.Key] = append(changes, object.Change{Object: o}), true
 	}
-	present, _ := s.hub.Objects(d.Owner, "")
+	present, _ := p.server.hub.Objects(d.Owner, "")
 	for _, o := range slices.DeleteFunc(present, func(o object.Object) bool { return wanted[o.Key] }) {
 		changes = append(changes, object.Change{Object: object.Object{Key: o.Key}, Delete: object.DeleteAlways})
 	}
-	results, err := s.hub.Apply(ctx, d.Owner, changes, hub.ApplyOptions{})
+	results, err := p.server.hub.Apply(ctx, d.Owner, changes, hub.ApplyOptions{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", d.Owner, err)
 	}

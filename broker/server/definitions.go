@@ -20,17 +20,17 @@ const maxDefinitions = 256 << 20
 
 // loadDefinitions imports the configured files. Items that cannot be imported are logged, and the broker starts. One of several
 // members starts first and imports when it can serve, since the others may need it for their quorum.
-func (s *Server) loadDefinitions(ctx context.Context) error {
-	if s.options.Config.Definitions == "" {
+func (p *provisioner) loadDefinitions(ctx context.Context) error {
+	if p.server.options.Config.Definitions == "" {
 		return nil
 	}
-	names, err := config.DefinitionFiles(s.options.Config.Definitions)
+	names, err := config.DefinitionFiles(p.server.options.Config.Definitions)
 	if err != nil {
 		return fmt.Errorf("definitions: %w", err)
 	}
 	var imports []func() error
 	for _, name := range names {
-		load, err := s.readDefinitions(ctx, name)
+		load, err := p.readDefinitions(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -44,15 +44,15 @@ func (s *Server) loadDefinitions(ctx context.Context) error {
 		}
 		return nil
 	}
-	if s.hub.Alone() {
+	if p.server.hub.Alone() {
 		return all()
 	}
-	s.running.Go(func() { s.importWithQuorum(ctx, all) }) // ends with ctx at the latest
+	p.server.running.Go(func() { p.importWithQuorum(ctx, all) }) // ends with ctx at the latest
 	return nil
 }
 
 // readDefinitions checks a file, and returns the function that imports it. That function can be called again after a failure.
-func (s *Server) readDefinitions(ctx context.Context, name string) (load func() error, err error) {
+func (p *provisioner) readDefinitions(ctx context.Context, name string) (load func() error, err error) {
 	if info, err := os.Stat(name); err == nil && info.Size() > maxDefinitions {
 		return nil, fmt.Errorf("definitions: %s is longer than %d bytes: import it in parts by the admin API", name, maxDefinitions)
 	}
@@ -71,7 +71,7 @@ func (s *Server) readDefinitions(ctx context.Context, name string) (load func() 
 			}
 		}
 		defer func() { imported = nil }()
-		return s.importDefinitions(ctx, name, imported)
+		return p.importDefinitions(ctx, name, imported)
 	}, nil
 }
 
@@ -79,17 +79,17 @@ func (s *Server) readDefinitions(ctx context.Context, name string) (load func() 
 const importRetry = time.Second
 
 // importWithQuorum runs an import, and tries again while the cluster is unavailable.
-func (s *Server) importWithQuorum(ctx context.Context, load func() error) {
-	for await(ctx, s.available) == nil {
+func (p *provisioner) importWithQuorum(ctx context.Context, load func() error) {
+	for await(ctx, p.server.available) == nil {
 		err := load()
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		if errcode.CodeOf(err) != errcode.Unavailable {
-			s.logger.Error("cannot import definitions", "error", err)
+			p.server.logger.Error("cannot import definitions", "error", err)
 			return
 		}
-		s.logger.Warn("cannot import definitions yet", "error", err)
+		p.server.logger.Warn("cannot import definitions yet", "error", err)
 		select {
 		case <-time.After(importRetry):
 		case <-ctx.Done():
@@ -98,30 +98,30 @@ func (s *Server) importWithQuorum(ctx context.Context, load func() error) {
 	}
 }
 
-func (s *Server) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) error {
-	present, _ := s.hub.Objects("", "")
+func (p *provisioner) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) error {
+	present, _ := p.server.hub.Objects("", "")
 	imported.Keep(present, func(vhost string) bool {
-		v, err := s.hub.VirtualHost(vhost)
+		v, err := p.server.hub.VirtualHost(vhost)
 		return err == nil && v.Unused()
 	})
-	if s.hub.AwaitsLevel(feature.Parameters) {
+	if p.server.hub.AwaitsLevel(feature.Parameters) {
 		imported.OmitLabels()
 	}
 	report, err := definitions.Apply(imported, false, func(changes []object.Change) ([]object.Result, error) {
-		return s.hub.Apply(ctx, catalog.Anyone, changes, hub.ApplyOptions{})
+		return p.server.hub.Apply(ctx, catalog.Anyone, changes, hub.ApplyOptions{})
 	})
 	if err != nil {
 		return fmt.Errorf("definitions: %s: %w", name, err)
 	}
-	if users, administrators := s.hub.Users(); users > 0 && administrators == 0 && s.options.GeneratedUser.Name == "" {
+	if users, administrators := p.server.hub.Users(); users > 0 && administrators == 0 && p.server.options.GeneratedUser.Name == "" {
 		report.Skipped = append(report.Skipped, definitions.Locked)
 	}
 	for _, skipped := range report.Skipped {
-		s.logger.Warn("definition was not imported", "file", name, "what", skipped.What, "why", skipped.Why)
+		p.server.logger.Warn("definition was not imported", "file", name, "what", skipped.What, "why", skipped.Why)
 	}
 	for _, translated := range report.Translated {
-		s.logger.Info("definition was changed during the import", "file", name, "what", translated.What, "how", translated.Why)
+		p.server.logger.Info("definition was changed during the import", "file", name, "what", translated.What, "how", translated.Why)
 	}
-	s.logger.Info("definitions were imported", "file", name, "created", report.Created, "updated", report.Updated, "unchanged", report.Unchanged, "skipped", len(report.Skipped))
+	p.server.logger.Info("definitions were imported", "file", name, "created", report.Created, "updated", report.Updated, "unchanged", report.Unchanged, "skipped", len(report.Skipped))
 	return nil
 }

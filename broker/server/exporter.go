@@ -10,12 +10,12 @@ import (
 )
 
 // newExporter returns the exporter of the metrics under RabbitMQ's names.
-func (s *Server) newExporter() *exporter.Exporter {
+func (m *monitor) newExporter() *exporter.Exporter {
 	return exporter.New(exporter.Options{
-		Hub: s.hub, Version: s.options.Version, Name: s.hub.NodeName(), Counters: s.management.Counters, QueueTotals: s.queueTotals,
-		Connections: s.live,
+		Hub: m.hub, Version: m.server.options.Version, Name: m.hub.NodeName(), Counters: m.server.management.Counters, QueueTotals: m.queueTotals,
+		Connections: m.server.live,
 		Node: func() client.Node {
-			n := s.node()
+			n := m.server.node()
 			n.Memory = residentMemory()
 			return n
 		},
@@ -37,12 +37,12 @@ type latestTotals struct {
 }
 
 // queueTotals returns the sums over the queues that this node leads.
-func (s *Server) queueTotals() hub.QueueTotals {
-	l := &s.totals
+func (m *monitor) queueTotals() hub.QueueTotals {
+	l := &m.totals
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.totals.Queues <= maxExactQueues || time.Since(l.at) >= maxTotalsAge {
-		l.totals, l.at = s.hub.LedTotals(), time.Now()
+		l.totals, l.at = m.hub.LedTotals(), time.Now()
 	}
 	return l.totals
 }

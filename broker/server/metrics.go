@@ -2,12 +2,27 @@ package server
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
+// A monitor has the metrics of a server.
+type monitor struct {
+	*metrics.Registry
+	server *Server
+	hub    *hub.Hub
+	totals latestTotals
+}
+
+func newMonitor(s *Server) *monitor {
+	m := &monitor{Registry: metrics.New(s.options.Version, s.options.Commit), server: s, hub: s.hub}
+	m.expose()
+	return m
+}
+
 // expose registers the broker's counters. docs/operate/monitoring.md has the table, and a test compares the two.
-func (s *Server) expose() {
-	m, stats, t := s.metrics, s.hub.Stats(), s.sockets
+func (m *monitor) expose() {
+	stats, t := m.hub.Stats(), m.server.sockets
 	m.Counter("turnstone_messages_published_total", "Messages accepted from publishers.", stats.Published.Load)
 	m.Counter("turnstone_messages_delivered_total", "Messages delivered to consumers, MQTT QoS 0 included.", stats.Delivered.Load)
 	m.Counter("turnstone_messages_refused_total", "Messages that a full queue refused.", stats.Refused.Load)
@@ -15,26 +30,26 @@ func (s *Server) expose() {
 	m.Counter("turnstone_messages_overflowed_total", "Messages discarded because a queue, or the queue of an MQTT session, was full.", stats.Overflowed.Load)
 	m.Counter("turnstone_messages_dead_lettered_total", "Messages sent to a dead-letter exchange.", stats.DeadLettered.Load)
 	m.Counter("turnstone_retained_refused_total", "Messages that were not retained because of limits.retainedMessages or the memory budget.", stats.RetainRefused.Load)
-	m.Gauge("turnstone_retained_messages", "Retained messages that are stored.", s.once(s.hub.RetainedCount))
-	m.Gauge("turnstone_delayed_messages", "Delayed messages that wait for their delivery time.", s.once(func() int { return int(s.hub.DelayedCount()) }))
+	m.Gauge("turnstone_retained_messages", "Retained messages that are stored.", m.once(m.hub.RetainedCount))
+	m.Gauge("turnstone_delayed_messages", "Delayed messages that wait for their delivery time.", m.once(func() int { return int(m.hub.DelayedCount()) }))
 	m.Counter("turnstone_sessions_expired_total", "MQTT sessions that expired.", stats.Expired.Load)
-	m.Gauge("turnstone_subscriptions_suspended", "Subscriptions of MQTT sessions that are suspended because their users lack the permission.", s.once(s.hub.SuspendedSubscriptions))
+	m.Gauge("turnstone_subscriptions_suspended", "Subscriptions of MQTT sessions that are suspended because their users lack the permission.", m.once(m.hub.SuspendedSubscriptions))
 	m.Counter("turnstone_messages_withheld_total", "Queued messages withheld from MQTT sessions whose users lost the permission.", stats.Withheld.Load)
-	m.Gauge("turnstone_durable_body_bytes", "Bodies of durable messages kept in memory.", func() float64 { return float64(s.hub.BodyBytes()) })
-	s.exposeBudget()
-	m.Gauge("turnstone_alarm_memory", "1 while publishers wait because messages fill limits.memoryBytes, or the share of their virtual host.", func() float64 { low, _ := s.hub.Alarms(); return gaugeOf(low) })
-	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := s.hub.Alarms(); return gaugeOf(low) })
-	m.Gauge("turnstone_metadata_revision", "Revision of the metadata.", func() float64 { return float64(s.hub.Revision()) })
-	m.Counter("turnstone_metadata_skipped_total", "Commands of the catalogue that were skipped because they cannot be decoded. The log names their objects.", s.hub.SkippedCommands)
+	m.Gauge("turnstone_durable_body_bytes", "Bodies of durable messages kept in memory.", func() float64 { return float64(m.hub.BodyBytes()) })
+	m.exposeBudget()
+	m.Gauge("turnstone_alarm_memory", "1 while publishers wait because messages fill limits.memoryBytes, or the share of their virtual host.", func() float64 { low, _ := m.hub.Alarms(); return gaugeOf(low) })
+	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := m.hub.Alarms(); return gaugeOf(low) })
+	m.Gauge("turnstone_metadata_revision", "Revision of the metadata.", func() float64 { return float64(m.hub.Revision()) })
+	m.Counter("turnstone_metadata_skipped_total", "Commands of the catalogue that were skipped because they cannot be decoded. The log names their objects.", m.hub.SkippedCommands)
 	m.Gauge("turnstone_sockets", "Open sockets of every listener.", func() float64 { open, _ := t.Sockets(); return float64(open) })
 	m.Counter("turnstone_sockets_accepted_total", "Sockets accepted by any listener.", t.Accepted.Load)
 	m.Counter("turnstone_sockets_refused_total", "Sockets closed at once because of limits.connections.", t.Refused.Load)
 	m.Counter("turnstone_tls_handshake_failures_total", "TLS handshakes that did not complete.", t.HandshakeFailures.Load)
 	m.Counter("turnstone_internal_errors_total", "Panics that ended a connection or a request, or kept a message from being examined.", crash.Contained)
-	m.Counter("turnstone_reload_failures_total", "Changed TLS or configuration files that could not be used.", s.reloadFailures.Load)
-	m.Gauge("turnstone_tls_certificate_not_after_seconds", "When the current certificate expires, in seconds since 1970; 0 without TLS.", s.sockets.Certificates.NotAfter)
-	m.Counter("turnstone_authentication_failures_total", "Logins with a wrong name, password or certificate.", s.hub.Authority().Failures)
-	m.Counter("turnstone_password_verifications_total", "Passwords verified against a hash; cached ones are not counted.", s.hub.Authority().Verifications)
+	m.Counter("turnstone_reload_failures_total", "Changed TLS or configuration files that could not be used.", m.server.reloadFailures.Load)
+	m.Gauge("turnstone_tls_certificate_not_after_seconds", "When the current certificate expires, in seconds since 1970; 0 without TLS.", m.server.sockets.Certificates.NotAfter)
+	m.Counter("turnstone_authentication_failures_total", "Logins with a wrong name, password or certificate.", m.hub.Authority().Failures)
+	m.Counter("turnstone_password_verifications_total", "Passwords verified against a hash; cached ones are not counted.", m.hub.Authority().Verifications)
 	m.Counter("turnstone_rates_slowed_total", "Times that a rate limit slowed a publisher.", stats.RateSlowed.Load)
 	m.Counter("turnstone_rates_dropped_total", "Messages that were dropped or refused because of a rate.", stats.RateDropped.Load)
 	m.Counter("turnstone_rates_disconnected_total", "Connections that were ended because of a rate.", stats.RateEnded.Load)
@@ -42,25 +57,25 @@ func (s *Server) expose() {
 	m.Counter("turnstone_user_connections_refused_total", "Connections refused because their user is at its connection limit.", stats.UserFull.Load)
 	m.Counter("turnstone_events_published_total", "Events of clients that were published below $events/.", stats.EventsPublished.Load)
 	m.Counter("turnstone_events_dropped_total", "Events of clients that were dropped because too many waited, or their node had lost its lease.", stats.EventsDropped.Load)
-	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(s.hub.JournalSegments()) })
-	s.exposeWatchdog(m)
-	s.exposeJournal()
-	s.exposeScrubber()
-	m.Group(s.overQueues())
-	m.Group(s.byProtocol())
-	for _, r := range s.routes {
+	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(m.hub.JournalSegments()) })
+	m.exposeWatchdog(m.Registry)
+	m.exposeJournal()
+	m.exposeScrubber()
+	m.Group(m.overQueues())
+	m.Group(m.byProtocol())
+	for _, r := range m.server.routes {
 		for _, c := range r.Counters() {
 			m.Counter(c.Name, c.Help, c.Value.Load)
 		}
 	}
-	s.exposeCluster()
+	m.exposeCluster()
 }
 
 // once returns a gauge for things that every member of a cluster has. Only the leader of the metadata counts them, so that the sum
 // over the nodes is right.
-func (s *Server) once(count func() int) func() float64 {
+func (m *monitor) once(count func() int) func() float64 {
 	return func() float64 {
-		if !s.hub.IsMetadataLeader() {
+		if !m.hub.IsMetadataLeader() {
 			return 0
 		}
 		return float64(count())
@@ -74,8 +89,8 @@ func gaugeOf(on bool) float64 {
 	return 0
 }
 
-func (s *Server) exposeJournal() {
-	m, stats := s.metrics, s.hub.JournalStats
+func (m *monitor) exposeJournal() {
+	stats := m.hub.JournalStats
 	m.Counter("turnstone_journal_commits_total", "Group commits, with or without an fsync.", func() uint64 { return stats().Commits })
 	m.Counter("turnstone_journal_commits_without_fsync_total", "Group commits that confirmed messages before they were durable, as durability interval or none asks.", func() uint64 { return stats().Relaxed })
 	m.Gauge("turnstone_journal_unsynced_bytes", "Bytes that were confirmed and are not durable yet.", func() float64 { return float64(stats().Unsynced) })
@@ -95,7 +110,7 @@ func (s *Server) exposeJournal() {
 }
 
 // overQueues returns the totals of the queues that this node leads.
-func (s *Server) overQueues() metrics.Group {
+func (m *monitor) overQueues() metrics.Group {
 	return metrics.Group{
 		Metrics: []metrics.Metric{
 			{Name: "turnstone_queues", Help: "Queues, those of MQTT sessions included."},
@@ -107,7 +122,7 @@ func (s *Server) overQueues() metrics.Group {
 			{Name: "turnstone_sessions", Help: "MQTT sessions, connected or not."},
 		},
 		Read: func(emit func(metrics.Sample)) {
-			t := s.queueTotals()
+			t := m.queueTotals()
 			for i, v := range []float64{float64(t.Queues), float64(t.Ready), float64(t.Unacked), float64(t.Bytes), float64(t.Consumers), float64(t.DeadLetters), float64(t.Sessions)} {
 				emit(metrics.Sample{Metric: i, Value: v})
 			}
@@ -116,12 +131,12 @@ func (s *Server) overQueues() metrics.Group {
 }
 
 // byProtocol counts authenticated connections.
-func (s *Server) byProtocol() metrics.Group {
+func (m *monitor) byProtocol() metrics.Group {
 	return metrics.Group{
 		Metrics: []metrics.Metric{{Name: "turnstone_connections", Help: "Authenticated connections."}},
 		Labels:  []string{"protocol"},
 		Read: func(emit func(metrics.Sample)) {
-			for _, r := range s.routes {
+			for _, r := range m.server.routes {
 				emit(metrics.Sample{Value: float64(r.Count()), Labels: []string{r.Name}})
 			}
 		},
@@ -129,7 +144,7 @@ func (s *Server) byProtocol() metrics.Group {
 }
 
 // byQueue returns each queue that this node leads, on request.
-func (s *Server) byQueue() metrics.Group {
+func (m *monitor) byQueue() metrics.Group {
 	return metrics.Group{
 		Metrics: []metrics.Metric{
 			{Name: "turnstone_queue_ready", Help: "Messages that wait in the queue."},
@@ -143,7 +158,7 @@ func (s *Server) byQueue() metrics.Group {
 		},
 		Labels: []string{"vhost", "queue"},
 		Read: func(emit func(metrics.Sample)) {
-			for _, q := range s.hub.Inspect("") {
+			for _, q := range m.hub.Inspect("") {
 				if !q.Led {
 					continue
 				}

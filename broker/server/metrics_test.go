@@ -25,12 +25,11 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.drain() //nolint:errcheck // it has no connection
-	s.metrics = metrics.New("1", "c")
-	s.expose()
+	m := newMonitor(s)
 	if _, err := s.hub.VirtualHost("/"); err != nil {
 		t.Fatal(err)
 	}
-	rows := append(exposed(t, s.metrics.Handler()), slices.Concat(groupRows(s.byQueue()), groupRows(s.ofCluster()), groupRows(s.byPeer()))...)
+	rows := append(exposed(t, m.Handler()), slices.Concat(groupRows(m.byQueue()), groupRows(m.ofCluster()), groupRows(m.byPeer()))...)
 	raw, err := os.ReadFile(operations)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +40,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 			documented = append(documented, line)
 		}
 	}
-	rows = append(rows, groupRows(s.byOwner())...)
+	rows = append(rows, groupRows(m.byOwner())...)
 	slices.Sort(rows)
 	rows = slices.Compact(rows) // a group is exposed only while it has samples
 	slices.Sort(documented)

@@ -32,6 +32,7 @@ const (
 // passwordFiles is the state of the password files of administrators. It belongs to start, then to the goroutine of
 // watchFiles.
 type passwordFiles struct {
+	server  *Server
 	taken   map[string]string // by user: a hash of the file's content when the broker applied it last; stored in passwordsFile
 	seen    map[string]string // by user: the file's content when it was read last
 	retryAt time.Time         // zero unless a password could not be set
@@ -50,31 +51,29 @@ type passwordRecord struct {
 
 const passwordFormat = 1
 
-// openPasswordFiles reads which passwords were taken from files, and takes those that changed since. In a data directory
+// open reads which passwords were taken from files, and takes those that changed since. In a data directory
 // without that record the users have their passwords already, so the files' contents count as taken.
-func (s *Server) openPasswordFiles(ctx context.Context) error {
-	p := &s.passwords
+func (p *passwordFiles) open(ctx context.Context) error {
 	p.taken, p.seen = map[string]string{}, map[string]string{}
-	r, err := readPasswordRecord(s.options.Config.DataDir)
+	r, err := readPasswordRecord(p.server.options.Config.DataDir)
 	if err != nil {
 		return err
 	}
 	maps.Copy(p.taken, r.Taken)
 	p.restored = r.Restored
-	if s.hub.Alone() { // otherwise watchFiles does it: a start must not wait for a quorum
-		s.reloadPasswords(ctx)
+	if p.server.hub.Alone() { // otherwise watchFiles does it: a start must not wait for a quorum
+		p.reload(ctx)
 	}
 	return nil
 }
 
-// reloadPasswords takes the passwords of administrators whose files have changed.
-func (s *Server) reloadPasswords(ctx context.Context) {
-	p := &s.passwords
-	if time.Now().Before(p.retryAt) || !s.hub.Alone() && !s.available() {
+// reload takes the passwords of administrators whose files have changed.
+func (p *passwordFiles) reload(ctx context.Context) {
+	if time.Now().Before(p.retryAt) || !p.server.hub.Alone() && !p.server.available() {
 		return
 	}
 	p.retryAt = time.Time{}
-	for _, u := range s.options.Config.Auth.BootstrapUsers {
+	for _, u := range p.server.options.Config.Auth.BootstrapUsers {
 		if u.PasswordFile == "" || !slices.Contains(u.Tags, catalog.TagAdministrator) {
 			continue
 		}
@@ -82,8 +81,8 @@ func (s *Server) reloadPasswords(ctx context.Context) {
 		if err != nil || password == p.seen[u.Name] { // the file is needed only to change the password
 			continue
 		}
-		if err := s.takePassword(ctx, u, password); err != nil {
-			s.logger.Error("cannot read the password file of an administrator", "user", u.Name, "file", u.PasswordFile, "error", err)
+		if err := p.take(ctx, u, password); err != nil {
+			p.server.logger.Error("cannot read the password file of an administrator", "user", u.Name, "file", u.PasswordFile, "error", err)
 			p.retryAt = time.Now().Add(passwordRetry)
 			continue
 		}
@@ -91,34 +90,34 @@ func (s *Server) reloadPasswords(ctx context.Context) {
 	}
 	if p.restored && p.retryAt.IsZero() {
 		p.restored = false
-		if err := s.savePasswords(); err != nil {
-			s.logger.Warn("cannot record that the passwords of administrators were taken from their files", "error", err)
+		if err := p.save(); err != nil {
+			p.server.logger.Warn("cannot record that the passwords of administrators were taken from their files", "error", err)
 		}
 	}
 }
 
-// takePassword gives an administrator the password of its file, unless the broker has taken that one before.
-func (s *Server) takePassword(ctx context.Context, u config.BootstrapUser, password string) error {
-	taken, known := s.passwords.taken[u.Name]
+// take gives an administrator the password of its file, unless the broker has taken that one before.
+func (p *passwordFiles) take(ctx context.Context, u config.BootstrapUser, password string) error {
+	taken, known := p.taken[u.Name]
 	if known && auth.Verify(taken, password) {
 		return nil
 	}
-	if known || s.passwords.restored {
-		if err := s.setPassword(ctx, u, password); err != nil {
+	if known || p.restored {
+		if err := p.setPassword(ctx, u, password); err != nil {
 			return err
 		}
-		s.logger.Warn("the password file of an administrator has changed: its password is valid", "user", u.Name, "file", u.PasswordFile, "formerValidFor", formerPassword)
+		p.server.logger.Warn("the password file of an administrator has changed: its password is valid", "user", u.Name, "file", u.PasswordFile, "formerValidFor", formerPassword)
 	}
 	hash, err := auth.Hash(password)
 	if err != nil {
 		return err
 	}
-	s.passwords.taken[u.Name] = hash
-	return s.savePasswords()
+	p.taken[u.Name] = hash
+	return p.save()
 }
 
-func (s *Server) savePasswords() error {
-	return passwordRecord{passwordFormat, s.passwords.taken, s.passwords.restored}.write(s.options.Config.DataDir)
+func (p *passwordFiles) save() error {
+	return passwordRecord{passwordFormat, p.taken, p.restored}.write(p.server.options.Config.DataDir)
 }
 
 func (r passwordRecord) write(dir string) error {
@@ -147,16 +146,16 @@ func readPasswordRecord(dir string) (r passwordRecord, err error) {
 
 // setPassword changes the password of an administrator, also of a user that has an owner or has lost the tag. A user that was deleted is
 // created again as on the first day.
-func (s *Server) setPassword(ctx context.Context, u config.BootstrapUser, password string) error {
+func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser, password string) error {
 	key := object.Key{Kind: object.KindUser, Name: u.Name}
-	there, _ := s.hub.ObjectsIn("", object.KindUser, map[int]bool{key.Bucket(): true})
+	there, _ := p.server.hub.ObjectsIn("", object.KindUser, map[int]bool{key.Bucket(): true})
 	i := slices.IndexFunc(there, func(o object.Object) bool { return o.Key == key })
 	if i < 0 {
 		changes, err := firstUsers([]config.BootstrapUser{u})
 		if err != nil {
 			return err
 		}
-		return s.applyAll(ctx, slices.DeleteFunc(changes, func(c object.Change) bool { return c.Kind == object.KindVirtualHost }))
+		return p.applyAll(ctx, slices.DeleteFunc(changes, func(c object.Change) bool { return c.Kind == object.KindVirtualHost }))
 	}
 	spec, err := object.Decode[object.UserSpec](there[i])
 	if err != nil {
@@ -164,7 +163,7 @@ func (s *Server) setPassword(ctx context.Context, u config.BootstrapUser, passwo
 	}
 	if !slices.Contains(spec.Tags, catalog.TagAdministrator) {
 		spec.Tags = append(spec.Tags, catalog.TagAdministrator)
-	} else if !s.hub.Alone() && auth.Verify(spec.PasswordHash, password) {
+	} else if !p.server.hub.Alone() && auth.Verify(spec.PasswordHash, password) {
 		return nil // another member has set it; a second change would end the former password early
 	}
 	spec.PasswordHash, spec.Scram, spec.Previous = "", nil, nil // those of the present password
@@ -173,12 +172,12 @@ func (s *Server) setPassword(ctx context.Context, u config.BootstrapUser, passwo
 	if err != nil {
 		return err
 	}
-	return s.applyAll(ctx, []object.Change{{Object: o}})
+	return p.applyAll(ctx, []object.Change{{Object: o}})
 }
 
 // applyAll applies changes to objects of any owner, and returns the first refusal as an error.
-func (s *Server) applyAll(ctx context.Context, changes []object.Change) error {
-	results, err := s.hub.Apply(ctx, catalog.Anyone, changes, hub.ApplyOptions{})
+func (p *passwordFiles) applyAll(ctx context.Context, changes []object.Change) error {
+	results, err := p.server.hub.Apply(ctx, catalog.Anyone, changes, hub.ApplyOptions{})
 	if err != nil {
 		return err
 	}

@@ -4,25 +4,17 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // startScrubber begins to check the stored data in the background.
 func (s *Server) startScrubber(context.Context) error {
 	scrubber := s.hub.NewScrubber(&s.scrubbed)
-	var running crash.Group
-	stop := make(chan struct{})
-	running.Go(func() { scrubber.Run(scrub.Delay, stop) }) // ends when stop is closed
-	s.onStop(func() error {
-		close(stop)
-		running.Wait()
-		return nil
-	})
+	s.onStop(background(func(stop <-chan struct{}) { scrubber.Run(scrub.Delay, stop) }))
 	return nil
 }
 
-func (s *Server) exposeScrubber() {
-	m, c := s.metrics, &s.scrubbed
+func (m *monitor) exposeScrubber() {
+	c := &m.server.scrubbed
 	m.Counter("turnstone_scrub_bytes_total", "Bytes of stored files that were read in the background to find damage.", c.Bytes.Load)
 	m.Counter("turnstone_scrub_passes_total", "Completed passes over all stored files.", c.Passes.Load)
 	m.Counter("turnstone_scrub_damage_total", "Damaged files that were found, replaced or not.", c.Found.Load)

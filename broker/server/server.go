@@ -19,7 +19,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
@@ -70,6 +69,7 @@ type Server struct {
 	level       *slog.LevelVar
 	settings    *settings
 	passwords   passwordFiles
+	provisioner provisioner
 	peers       *peers                  // nil for a single node
 	expelled    *expulsion              // which ended the previous server of this process; nil for the first
 	end         context.CancelCauseFunc // begins the stop
@@ -80,10 +80,8 @@ type Server struct {
 	directoryID string // also that of the cluster which the directory has founded
 	management  *management.Service
 	admin       *httpapi.Server
-	metrics     *metrics.Registry
 	api         switchHandler
 	metricsOnly switchHandler
-	totals      latestTotals
 	sockets     *listener.Set
 	routes      []listener.Route // one for each of protocols
 	bound       []bound
@@ -93,7 +91,7 @@ type Server struct {
 	forced      bool           // it has stopped to become the only member of a new cluster
 	undo        []func() error // the steps of stop, which run in reverse order
 	running     crash.Group
-	endWatchdog func() // nil until it runs
+	endWatchdog func() error // nil until it runs
 
 	outage         atomic.Pointer[error] // why a member cannot serve; set by watchOutages
 	reloadFailures atomic.Uint64         // changed files that could not be used
@@ -173,7 +171,7 @@ func (s *Server) notify(ready bool) {
 func newServer(o Options) *Server {
 	s := &Server{options: o, level: new(slog.LevelVar)}
 	s.logger = newLogger(o.LogTo, o.Config.Log, s.level)
-	s.settings = &settings{}
+	s.settings, s.passwords.server, s.provisioner.server = &settings{server: s}, s, s
 	s.sockets = listener.New(listener.Options{
 		Config: o.Config, Logger: s.logger, MaxFiles: func() int64 { return shareFiles().connections },
 		HeaderTimeout: httpapi.HeaderTimeout, HeaderBytes: httpapi.HeaderBytes,
@@ -215,11 +213,11 @@ func (s *Server) start(ctx context.Context) error {
 		s.openHub,
 		s.startScrubber,
 		s.awaitRoster,
-		s.bootstrap,
-		s.openPasswordFiles,
-		s.loadDefinitions,
-		s.loadDeclared,
-		s.generateUser,
+		s.provisioner.bootstrap,
+		s.passwords.open,
+		s.provisioner.loadDefinitions,
+		s.provisioner.loadDeclared,
+		s.provisioner.generateUser,
 		s.startFrontEnds,
 		s.watchOutages,
 		s.startManagement,
@@ -250,7 +248,7 @@ func (s *Server) stop() error {
 	s.running.Wait()
 	s.sockets.Wait()
 	if s.endWatchdog != nil { // last: it ends a stop that is stuck
-		s.endWatchdog()
+		errs = append(errs, s.endWatchdog())
 	}
 	return errors.Join(errs...)
 }
@@ -315,4 +313,16 @@ func (s *Server) crashed(p *crash.Panic) {
 	}
 	crash.Log(s.logger, "the process ends without a clean stop because of an internal error; the next start recovers from the log; please report it", p, attrs...)
 	s.options.Crashed()
+}
+
+// background runs a function in a goroutine. The returned function closes stop, and waits until the function has returned.
+func background(run func(stop <-chan struct{})) (end func() error) {
+	var running crash.Group
+	stop := make(chan struct{})
+	running.Go(func() { run(stop) }) // ends when stop is closed
+	return func() error {
+		close(stop)
+		running.Wait()
+		return nil
+	}
 }

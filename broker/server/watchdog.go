@@ -6,7 +6,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // newWatchdog returns the watchdog of the hub.
@@ -22,13 +21,7 @@ func (s *Server) newWatchdog() *watchdog.Watchdog {
 
 // startWatchdog is the last step of a start, which may take any time.
 func (s *Server) startWatchdog(context.Context) error {
-	var running crash.Group
-	stop := make(chan struct{})
-	running.Go(func() { s.watchdog.Run(stop) }) // ends with endWatchdog
-	s.endWatchdog = func() {
-		close(stop)
-		running.Wait()
-	}
+	s.endWatchdog = background(s.watchdog.Run)
 	return nil
 }
 
@@ -51,19 +44,19 @@ func (s *Server) dead() []string {
 	return nil
 }
 
-func (s *Server) exposeWatchdog(m *metrics.Registry) {
-	m.Gauge("turnstone_stuck_components", "Components, such as a router or a shard, that have made no progress for health.stuckSeconds.",
-		func() float64 { return float64(s.watchdog.Verdict().Stuck) })
+func (m *monitor) exposeWatchdog(to *metrics.Registry) {
+	to.Gauge("turnstone_stuck_components", "Components, such as a router or a shard, that have made no progress for health.stuckSeconds.",
+		func() float64 { return float64(m.server.watchdog.Verdict().Stuck) })
 }
 
-// metricsHandler serves the default metrics. A stuck broker has only the process's and the watchdog's metrics: the others take
+// handler serves the default metrics. A stuck broker has only the process's and the watchdog's metrics: the others take
 // locks that may never be released.
-func (s *Server) metricsHandler() http.Handler {
-	lockFree := metrics.New(s.options.Version, s.options.Commit)
-	s.exposeWatchdog(lockFree)
-	all, few := s.metrics.Handler(), lockFree.Handler()
+func (m *monitor) handler() http.Handler {
+	lockFree := metrics.New(m.server.options.Version, m.server.options.Commit)
+	m.exposeWatchdog(lockFree)
+	all, few := m.Handler(), lockFree.Handler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.isStuck() {
+		if m.server.isStuck() {
 			few.ServeHTTP(w, r)
 		} else {
 			all.ServeHTTP(w, r)
