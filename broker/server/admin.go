@@ -52,14 +52,14 @@ func (s *Server) rabbitAPI() *rabbitapi.API {
 // logPage logs the address of the web page on each admin listener.
 func (s *Server) logPage() {
 	for _, b := range s.bound {
-		host, port, err := net.SplitHostPort(b.address)
-		if err != nil || !listener.Administrative(b.scheme) {
+		host, port, err := net.SplitHostPort(b.Address)
+		if err != nil || !listener.Administrative(b.Scheme) {
 			continue
 		}
 		if host == "" || net.ParseIP(host).IsUnspecified() {
 			host = "localhost"
 		}
-		s.logger.Info("web page", "url", b.scheme+"://"+net.JoinHostPort(host, port)+"/")
+		s.logger.Info("web page", "url", b.Scheme+"://"+net.JoinHostPort(host, port)+"/")
 	}
 }
 

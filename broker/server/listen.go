@@ -6,19 +6,17 @@ import (
 	"log/slog"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 
-// bound is one listener with its real address.
-type bound struct{ scheme, address string }
-
 // addresses returns the attributes of the log line "ready": per scheme, where it listens.
 func (s *Server) addresses() []any {
 	by := make(map[string][]string)
 	for _, b := range s.bound {
-		by[b.scheme] = append(by[b.scheme], b.address)
+		by[b.Scheme] = append(by[b.Scheme], b.Address)
 	}
 	var out []any
 	for _, scheme := range config.Schemes {
@@ -71,7 +69,7 @@ func (s *Server) listen(ctx context.Context, which func(scheme string) bool) err
 		if err != nil {
 			return fmt.Errorf("listen on %s: %w", raw, err)
 		}
-		s.bound = append(s.bound, bound{u.Scheme, l.Addr().String()})
+		s.bound = append(s.bound, client.Listener{Scheme: u.Scheme, Address: l.Addr().String()})
 		switch {
 		case listener.Administrative(u.Scheme):
 			s.onStop(s.sockets.ServeRequests(u.Scheme, l, &s.api, "h2", "http/1.1"))

@@ -84,8 +84,8 @@ func (b *managed) put(kind object.Kind, vhost, name string, spec any) {
 // address returns that of the listener of a scheme.
 func (b *managed) address(scheme string) string {
 	for _, l := range b.bound {
-		if l.scheme == scheme {
-			return l.address
+		if l.Scheme == scheme {
+			return l.Address
 		}
 	}
 	panic("no listener of scheme " + scheme)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"runtime/metrics"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -41,16 +42,9 @@ func (s *Server) node() client.Node {
 		n.FileLimit = int64(min(limit.Cur, math.MaxInt32))
 	}
 	if s.phase.Load() != starting { // until then the goroutine of Run adds listeners
-		n.Listeners = s.listeners()
+		n.Listeners = slices.Clone(s.bound)
 	}
 	return n
-}
-
-func (s *Server) listeners() (out []client.Listener) {
-	for _, b := range s.bound {
-		out = append(out, client.Listener{Scheme: b.scheme, Address: b.address})
-	}
-	return out
 }
 
 // openFiles returns how many file descriptors are open. Where they cannot be counted quickly, it returns the sockets.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport"
@@ -69,7 +70,7 @@ func (s *Server) listenPeers(ctx context.Context) error {
 		l.Close() //nolint:errcheck // it has accepted nothing
 		return fmt.Errorf("cluster.certificates (--peer-certs): %w", err)
 	}
-	s.bound = append(s.bound, bound{config.PeerScheme, l.Addr().String()})
+	s.bound = append(s.bound, client.Listener{Scheme: config.PeerScheme, Address: l.Addr().String()})
 	s.peers = &peers{Transport: t, name: name, address: address, logger: s.logger, refusals: map[string]sighting[replication.Reason]{}}
 	s.onStop(t.Close)
 	return nil

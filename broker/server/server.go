@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -84,7 +85,7 @@ type Server struct {
 	metricsOnly switchHandler
 	sockets     *listener.Set
 	routes      []listener.Route // one for each of protocols
-	bound       []bound
+	bound       []client.Listener
 
 	// Changed by the goroutine of Run.
 	phase       atomic.Int32
@@ -138,7 +139,7 @@ func (s *Server) run(ctx context.Context) (expelled *expulsion, err error) {
 		s.logPage()
 		s.logger.Info("ready", s.addresses()...)
 		if s.options.OnReady != nil {
-			s.options.OnReady(s.options.unfilteredLogger(), s.listeners())
+			s.options.OnReady(s.options.unfilteredLogger(), slices.Clone(s.bound))
 		}
 		s.notify(true)
 		<-ctx.Done()

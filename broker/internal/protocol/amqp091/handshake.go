@@ -90,7 +90,7 @@ const (
 // mechanisms returns those that can succeed on this connection.
 func (c *connection) mechanisms() []string {
 	m := []string{plainMechanism, amqplainMechanism}
-	if s := endpoint.TLSState(c.NetConn()); s != nil && auth.PeerCertificate(*s) != nil {
+	if c.Certificate() != nil {
 		m = append(m, externalMechanism)
 	}
 	if c.Config.Auth.Anonymous == "always" {
@@ -195,7 +195,7 @@ func (c *connection) logRefused(cause error) {
 
 // credentials reads the credentials in the response of a mechanism. The password is not kept anywhere but in them.
 func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits) (auth.Credentials, error) {
-	cr := auth.Credentials{Peer: endpoint.Peer(c.NetConn())}
+	cr := auth.Credentials{Peer: c.Peer()}
 	switch m.Mechanism {
 	case plainMechanism: // RFC 4616: authorisation identity NUL user NUL password
 		parts := bytes.Split(m.Response, []byte{0})
@@ -210,10 +210,7 @@ func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits
 		}
 		cr.User, cr.Password = text(t, "LOGIN"), text(t, "PASSWORD")
 	case externalMechanism:
-		if s := endpoint.TLSState(c.NetConn()); s != nil {
-			cr.Certificate = auth.PeerCertificate(*s)
-		}
-		if cr.Certificate == nil {
+		if cr.Certificate = c.Certificate(); cr.Certificate == nil {
 			return cr, errorf(frame.NotAllowed, "EXTERNAL needs a client certificate")
 		}
 	case anonymousMechanism:

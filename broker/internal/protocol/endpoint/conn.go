@@ -120,9 +120,6 @@ func (c *Conn) init(e *Endpoint, h Handler, conn net.Conn, ended func()) {
 	})
 }
 
-// NetConn returns the socket, for its addresses and its encryption.
-func (c *Conn) NetConn() net.Conn { return c.In.conn }
-
 // Since returns when the connection was accepted.
 func (c *Conn) Since() time.Time { return c.endpoint.began.Add(c.accepted) }
 

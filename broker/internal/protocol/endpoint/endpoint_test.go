@@ -45,8 +45,8 @@ func (p *peer) HandleInput() error {
 	case "fill":
 		p.Out.Write(make([]byte, 2*p.Config.Limits.OutboxBytes))
 	case "stall": // until the socket is closed
-		for _, err := p.NetConn().Write([]byte("unread")); err == nil; {
-			_, err = p.NetConn().Write([]byte("unread"))
+		for _, err := p.In.conn.Write([]byte("unread")); err == nil; {
+			_, err = p.In.conn.Write([]byte("unread"))
 		}
 	}
 	return nil

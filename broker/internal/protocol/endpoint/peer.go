@@ -3,8 +3,11 @@ package endpoint
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"net/netip"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
 // TLSState returns the state of a connection's encryption; nil when it has none. Besides *tls.Conn it knows anything with a
@@ -74,3 +77,14 @@ func Foreign(first []byte) string {
 	}
 	return ""
 }
+
+// Certificate returns the verified certificate that the client has shown; nil for none.
+func (c *Conn) Certificate() *x509.Certificate {
+	if s := TLSState(c.In.conn); s != nil {
+		return auth.PeerCertificate(*s)
+	}
+	return nil
+}
+
+// Peer returns the client's address as far as it gives the client rights; see the function Peer.
+func (c *Conn) Peer() netip.Addr { return Peer(c.In.conn) }

@@ -41,34 +41,24 @@ func (o *outgoing) handlePlainAcks(acks []byte) (err error) {
 	return err
 }
 
-func (o *outgoing) handlePuback(frame []byte) error {
+// handleAck handles a PUBACK, PUBREC or PUBCOMP. They have the same fields, but each has its own reason codes.
+func (o *outgoing) handleAck(frame []byte) (err error) {
 	var p packet.Puback
-	if err := p.Decode(frame, o.conn.version); err != nil {
+	kind := packet.TypeOf(frame)
+	switch v := o.conn.version; kind {
+	case packet.TypePuback:
+		err = p.Decode(frame, v)
+	case packet.TypePubrec:
+		err = (*packet.Pubrec)(&p).Decode(frame, v)
+	default:
+		err = (*packet.Pubcomp)(&p).Decode(frame, v)
+	}
+	if err != nil {
 		return err
 	}
-	return o.acknowledged(ack{kind: packet.TypePuback, id: p.PacketID})
-}
-
-func (o *outgoing) handlePubrec(frame []byte) error {
-	var p packet.Pubrec
-	if err := p.Decode(frame, o.conn.version); err != nil {
-		return err
-	}
-	return o.acknowledged(ack{kind: packet.TypePubrec, id: p.PacketID, reason: p.Reason})
-}
-
-func (o *outgoing) handlePubcomp(frame []byte) error {
-	var p packet.Pubcomp
-	if err := p.Decode(frame, o.conn.version); err != nil {
-		return err
-	}
-	return o.acknowledged(ack{kind: packet.TypePubcomp, id: p.PacketID})
-}
-
-func (o *outgoing) acknowledged(a ack) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.acknowledgedLocked(a)
+	return o.acknowledgedLocked(ack{kind: kind, id: p.PacketID, reason: p.Reason})
 }
 
 func (o *outgoing) acknowledgedLocked(a ack) error {

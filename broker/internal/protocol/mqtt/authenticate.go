@@ -9,7 +9,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -219,11 +218,7 @@ func (l *login) sameNaming(name string) (auth.Credentials, error) {
 }
 
 func (l *login) named(vhost, user string) auth.Credentials {
-	cr := auth.Credentials{User: user, Peer: endpoint.Peer(l.conn.NetConn()), VirtualHost: vhost, ClientID: l.conn.clientID}
-	if s := endpoint.TLSState(l.conn.NetConn()); s != nil {
-		cr.Certificate = auth.PeerCertificate(*s)
-	}
-	return cr
+	return auth.Credentials{User: user, Peer: l.conn.Peer(), VirtualHost: vhost, ClientID: l.conn.clientID, Certificate: l.conn.Certificate()}
 }
 
 // defaultVirtualHost is that of user names without one.

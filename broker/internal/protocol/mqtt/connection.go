@@ -185,14 +185,10 @@ func (c *connection) handle(frame []byte) error {
 	switch t := packet.TypeOf(frame); t {
 	case packet.TypePublish:
 		return c.publishing().handlePublish(frame)
-	case packet.TypePuback:
-		return c.outgoing.handlePuback(frame)
-	case packet.TypePubrec:
-		return c.outgoing.handlePubrec(frame)
+	case packet.TypePuback, packet.TypePubrec, packet.TypePubcomp:
+		return c.outgoing.handleAck(frame)
 	case packet.TypePubrel:
 		return c.publishing().handlePubrel(frame)
-	case packet.TypePubcomp:
-		return c.outgoing.handlePubcomp(frame)
 	case packet.TypeSubscribe:
 		return subscriber{c}.change(frame, subscriber.handleSubscribe)
 	case packet.TypeUnsubscribe:

@@ -32,7 +32,7 @@ func (s *Server) mechanisms() (all []string) {
 		all = append(all, externalMechanism)
 	}
 	all = append(all, auth.Mechanisms...)
-	if s.Authority.AllowsAnonymous(endpoint.Peer(s.Conn.NetConn())) {
+	if s.Authority.AllowsAnonymous(s.Conn.Peer()) {
 		all = append(all, anonymousMechanism)
 	}
 	return all
@@ -40,11 +40,7 @@ func (s *Server) mechanisms() (all []string) {
 
 // credentials returns the credentials that the connection itself has: the peer's address and certificate.
 func (s *Server) credentials() auth.Credentials {
-	cr := auth.Credentials{Peer: endpoint.Peer(s.Conn.NetConn())}
-	if state := endpoint.TLSState(s.Conn.NetConn()); state != nil {
-		cr.Certificate = auth.PeerCertificate(*state)
-	}
-	return cr
+	return auth.Credentials{Peer: s.Conn.Peer(), Certificate: s.Conn.Certificate()}
 }
 
 // logInImplicitly logs in a client that uses no SASL: by its certificate, or anonymously where that is allowed. 5 §5.3.2
@@ -77,11 +73,11 @@ func (s *Server) begin(mechanism string, response []byte) (out []byte, access *a
 		access, err = s.authenticate(cr)
 		return nil, access, err
 	case anonymousMechanism:
-		access, err = s.authenticate(auth.Credentials{Peer: endpoint.Peer(s.Conn.NetConn()), Anonymous: true})
+		access, err = s.authenticate(auth.Credentials{Peer: s.Conn.Peer(), Anonymous: true})
 		return nil, access, err
 	}
 	s.exchange, err = s.Authority.Begin(mechanism, func(name string) (auth.Credentials, error) {
-		return auth.Credentials{User: name, Peer: endpoint.Peer(s.Conn.NetConn())}, nil
+		return auth.Credentials{User: name, Peer: s.Conn.Peer()}, nil
 	})
 	if err != nil {
 		return nil, nil, err
