@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 )
 
-// subscriber returns the link as package subscription needs it.
+// subscriber returns the link as package address needs it.
 func (l *outgoing) subscriber() address.Subscriber {
 	c := l.session.conn
 	return address.Subscriber{Resolver: c.nodes(), Authority: c.endpoint.Hub.Authority(), Container: c.container, Link: l.name}

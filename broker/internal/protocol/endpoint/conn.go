@@ -59,7 +59,7 @@ type Handler interface {
 
 // A Conn is one client's connection, from its first byte to its last. A handler takes it through these steps:
 //
-//  1. Until the login, reads have the deadline of limits.connectTimeout, and memory counts as unauthenticated.
+//  1. Until the login, reads have the deadline of the connect timeout, and memory counts as unauthenticated.
 //  2. Admit waits for the end of an outage, and Enter connects the user to a virtual host.
 //  3. Open makes the connection live: it is listed, checked every second, and parked while it is idle.
 //  4. AwaitClose, in a protocol with a closing handshake, waits for the peer's answer.

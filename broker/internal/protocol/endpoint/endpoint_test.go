@@ -91,7 +91,7 @@ func start(t *testing.T) *Endpoint {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := New(Options{Hub: h, Logger: logger}, Wire{Name: "test", Heartbeat: []byte("♥"), ErrSilent: errSilent, OnTick: func() {}})
+	e := New(Options{Hub: h, Logger: logger}, Wire{Name: "test", Heartbeat: []byte("♥"), ErrSilent: errSilent})
 	e.Start()
 	t.Cleanup(func() {
 		if err := errors.Join(e.Shutdown(context.Background()), h.Close(context.Background())); err != nil {

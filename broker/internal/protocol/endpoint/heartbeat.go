@@ -52,7 +52,9 @@ func (e *Endpoint) tick(generation uint64) {
 		e.seconds.Add(1)
 		before := generation
 		generation = e.Hub.Authority().Generation()
-		e.wire.OnTick()
+		if e.wire.OnTick != nil {
+			e.wire.OnTick()
+		}
 		e.eachLive(func(c *Conn) { c.tick(generation != before) })
 	}
 }

@@ -81,7 +81,7 @@ type Wire struct {
 	Heartbeat []byte
 	// ErrSilent is the cause with which the connection of a silent peer is stopped.
 	ErrSilent error
-	// OnTick is called once a second, before Handler.Tick and by the same goroutine.
+	// OnTick is called once a second, before Handler.Tick and by the same goroutine; nil is allowed.
 	OnTick func()
 	// OnWrite is called with the number of bytes that a socket has taken; nil is allowed.
 	OnWrite func(n int)
