@@ -36,10 +36,11 @@ func TestEventsOfConnections(t *testing.T) {
 		return e
 	}
 	for end, want := range map[string]events.Disconnected{
-		"close": {Reason: events.ByClient, Code: 200, Text: "kthxbai"},
-		"cut":   {Reason: events.ConnectionLost},
-		"break": {Reason: events.ProtocolError, Code: 503, Text: "connection.tune-ok is not expected now"},
-		"rate":  {Reason: events.OverRate, Code: 320, Text: "the client publishes more than 0.01 messages per second"},
+		"close":   {Reason: events.ByClient, Code: 200, Text: "kthxbai"},
+		"silence": {Reason: events.KeepAlive, Text: "no heartbeat from the client"},
+		"cut":     {Reason: events.ConnectionLost},
+		"break":   {Reason: events.ProtocolError, Code: 503, Text: "connection.tune-ok is not expected now"},
+		"rate":    {Reason: events.OverRate, Code: 320, Text: "the client publishes more than 0.01 messages per second"},
 	} {
 		p := b.dial()
 		p.write([]byte(frame.ProtocolHeader))
@@ -47,6 +48,9 @@ func TestEventsOfConnections(t *testing.T) {
 		p.send(0, plain("ann", "pw"))
 		tune := expect[*frame.ConnectionTune](p)
 		tuned := &frame.ConnectionTuneOk{ChannelMax: tune.ChannelMax, FrameMax: tune.FrameMax}
+		if end == "silence" {
+			tuned.Heartbeat = 1
+		}
 		p.send(0, tuned)
 		p.send(0, &frame.ConnectionOpen{VirtualHost: "/"})
 		expect[*frame.ConnectionOpenOk](p)

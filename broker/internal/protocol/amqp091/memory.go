@@ -42,9 +42,9 @@ func (in *incoming) reserveContent() error {
 		return nil
 	}
 	n := int64(c.size) + int64(len(c.properties))
-	if !in.channel.conn.Account().TryTake(n) {
-		in.channel.conn.flush() // acknowledgements and messages before it do not wait, and may free memory
-		if err := endpoint.Reserve(in.channel.conn.Account(), n, "a message", &in.channel.conn.End); err != nil {
+	if !in.conn.Account().TryTake(n) {
+		in.conn.flush() // acknowledgements and messages before it do not wait, and may free memory
+		if err := endpoint.Reserve(in.conn.Account(), n, "a message", &in.conn.End); err != nil {
 			return &Error{Code: frame.ContentTooLarge, Text: err.Error(), Method: frame.BasicPublishID}
 		}
 	}
@@ -55,13 +55,13 @@ func (in *incoming) reserveContent() error {
 // submitBeforeWait precedes a message; see hub.Publisher.MustWait.
 func (in *incoming) submitBeforeWait() {
 	if !in.batching && in.publisher.MustWait() {
-		in.channel.conn.submit()
+		in.conn.submit()
 	}
 }
 
 // endContent forgets the message that was arriving. Its memory is released when the batch that may have it is submitted.
 func (in *incoming) endContent() {
-	in.channel.conn.completed += in.content.reserved
+	in.conn.completed += in.content.reserved
 	in.content = content{listed: in.content.listed}
 }
 

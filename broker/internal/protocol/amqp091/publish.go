@@ -16,6 +16,7 @@ import (
 
 // incoming is the side of a channel on which the client publishes. The reader owns it, except for confirmed.
 type incoming struct {
+	conn       *connection
 	channel    *channel
 	publisher  *hub.Publisher
 	last       lastPublish
@@ -75,7 +76,7 @@ func (in *incoming) handleBasicPublish(f frame.Frame) error {
 func (in *incoming) begin() {
 	if !in.content.listed {
 		in.content.listed = true
-		in.channel.conn.begun = append(in.channel.conn.begun, in.channel)
+		in.conn.begun = append(in.conn.begun, in.channel)
 	}
 }
 
@@ -91,7 +92,7 @@ func (in *incoming) contentHeader(payload []byte) error {
 	if h.Class != frame.ClassBasic {
 		return errorf(frame.UnexpectedFrame, "expected content header for class 60, got one for class %d instead", h.Class)
 	}
-	if limit := in.channel.conn.Config.Limits.MessageBytes; h.BodySize > uint64(limit) {
+	if limit := in.conn.Config.Limits.MessageBytes; h.BodySize > uint64(limit) {
 		return &Error{Code: frame.PreconditionFailed, Text: "message size " + strconv.FormatUint(h.BodySize, 10) + " is larger than configured max size " + strconv.FormatInt(limit, 10), Method: frame.BasicPublishID}
 	}
 	c.properties, c.size, c.step = h.Properties, h.BodySize, body
@@ -147,7 +148,7 @@ func (in *incoming) complete(payload []byte, owned bool) error {
 // publishMessage publishes a message with the channel's last method.
 func (in *incoming) publishMessage(p frame.Properties, payload []byte, owned bool) error {
 	s := &in.attributes.Summary
-	if err := p.Scan(in.channel.conn.tableLimits(), s); err != nil {
+	if err := p.Scan(in.conn.tableLimits(), s); err != nil {
 		return err
 	}
 	also, blind, err := mapping.ExtraKeysAMQP091(s.Headers)
@@ -161,8 +162,8 @@ func (in *incoming) publishMessage(p frame.Properties, payload []byte, owned boo
 	if err != nil {
 		return err
 	}
-	if s.UserID != nil && string(s.UserID) != in.channel.conn.Access.User() {
-		return errorf(frame.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", s.UserID, in.channel.conn.Access.User())
+	if s.UserID != nil && string(s.UserID) != in.conn.Access.User() {
+		return errorf(frame.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", s.UserID, in.conn.Access.User())
 	}
 	if string(s.ReplyTo) == replyTo {
 		if p, err = in.withReplyQueue(p); err != nil {
@@ -191,12 +192,12 @@ func (in *incoming) publishMessage(p frame.Properties, payload []byte, owned boo
 	}
 	if !in.sends {
 		in.sends = true
-		in.channel.conn.sends.Store(true)
-		in.channel.conn.Publishers.Add(1)
+		in.conn.sends.Store(true)
+		in.conn.Publishers.Add(1)
 	}
 	in.channel.touch()
 	routed, err := in.publisher.Publish(r, m, &in.attributes, token)
-	in.channel.conn.routed += in.publisher.TakeLoad()
+	in.conn.routed += in.publisher.TakeLoad()
 	in.batching = routed > 0 && !r.Delays
 	if errcode.CodeOf(err) == errcode.TooFast { // dropped, and counted
 		if in.confirming {
@@ -227,21 +228,21 @@ func expiry(expiration []byte) (int64, error) {
 // returnMessage returns a mandatory message that went to no queue. The confirm follows with the flush, so it comes later.
 func (in *incoming) returnMessage(m *message.Message) {
 	method := frame.BasicReturn{ReplyCode: uint16(frame.NoRoute), ReplyText: frame.NoRoute.String(), Exchange: m.Exchange, RoutingKey: m.Key}
-	in.channel.conn.Out.Append(func(dst []byte) []byte {
+	in.conn.Out.Append(func(dst []byte) []byte {
 		dst = frame.AppendMethod(dst, in.channel.number, &method)
-		return frame.AppendContent(dst, in.channel.number, frame.Properties(m.Properties), m.Payload, in.channel.conn.frameMax)
+		return frame.AppendContent(dst, in.channel.number, frame.Properties(m.Properties), m.Payload, in.conn.frameMax)
 	})
 }
 
 // confirm is the publisher's callback: it turns a range of tokens into as few methods as there can be.
 func (in *incoming) confirm(c hub.Confirmation) {
-	defer crash.ContainCallback(in.channel.conn)
+	defer crash.ContainCallback(in.conn)
 	in.channel.mu.Lock()
 	defer in.channel.mu.Unlock()
 	if in.channel.closed {
 		return
 	}
-	in.channel.conn.Out.Append(func(dst []byte) []byte {
+	in.conn.Out.Append(func(dst []byte) []byte {
 		for _, r := range c.Refused {
 			dst = in.appendAck(dst, r.Token-1)
 			dst = frame.AppendMethod(dst, in.channel.number, &frame.BasicNack{DeliveryTag: r.Token})
