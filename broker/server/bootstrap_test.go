@@ -16,7 +16,7 @@ import (
 // TestFirstUsersKeepVirtualHosts: an existing virtual host of a first user keeps its limits, and its owner does not fail the start.
 func TestFirstUsersKeepVirtualHosts(t *testing.T) {
 	for _, owner := range []string{"", "operator"} {
-		s, _ := withHub(t, 1)
+		s := withHub(t)
 		locked, err := object.New(object.KindVirtualHost, "", "locked", object.VirtualHostSpec{NoConnections: true})
 		if err != nil {
 			t.Fatal(err)
@@ -25,7 +25,7 @@ func TestFirstUsersKeepVirtualHosts(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.options.Config.Auth.BootstrapUsers = []config.BootstrapUser{{Name: "ann", Password: "secret", VirtualHosts: []string{"locked", "new"}}}
-		if err := s.bootstrap(t.Context()); err != nil {
+		if err := s.provisioner.bootstrap(t.Context()); err != nil {
 			t.Errorf("owner %q: %v", owner, err)
 			continue
 		}
@@ -67,12 +67,12 @@ func TestGuestIsKept(t *testing.T) {
 		"first user of the next start": {func(b broker) {
 			b.add("app", ordinary, true)
 			b.options.Config.Auth.BootstrapUsers = []config.BootstrapUser{{Name: "root", Password: "secret", Tags: administrator.Tags}}
-			if err := b.bootstrap(t.Context()); err != nil {
+			if err := b.provisioner.bootstrap(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}, "app root", false},
 	} {
-		s, _ := withHub(t, 1)
+		s := withHub(t)
 		logIn := func(from string) (*auth.Access, error) {
 			return s.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "guest", Password: "guest", VirtualHost: "/", Peer: netip.MustParseAddr(from)})
 		}

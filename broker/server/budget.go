@@ -1,40 +1,15 @@
 package server
 
-import (
-	"net"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	connection "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
-)
-
-// admitArrival counts the memory of a connection until its endpoint does. It closes a connection for which there is none.
-func (s *Server) admitArrival(conn net.Conn, secure bool) (_ *budget.Account, ok bool) {
-	socket := conn
-	if proxied, ok := conn.(interface{ Raw() net.Conn }); ok { // its own address would wait for the header of the PROXY protocol
-		socket = proxied.Raw()
-	}
-	account := s.hub.Budget().OpenArrival(socket.RemoteAddr())
-	if account.Take(connection.ReaderBytes, "a connection") != nil { // the budget counts the refusal
-		account.Close()
-		conn.Close() //nolint:errcheck // refused
-		s.traffic.leave()
-		return nil, false
-	}
-	if secure {
-		account.Add(connection.WrappedBytes)
-	}
-	return account, true
-}
+import "github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 
 // largestOwners is how many users and virtual hosts the metrics name.
 const largestOwners = 10
 
 // exposeBudget registers the metrics of the memory budget.
-func (s *Server) exposeBudget() {
-	b := s.hub.Budget()
-	s.metrics.Gauge("turnstone_memory_budget_bytes", "The memory that clients may cause: limits.memoryBudgetBytes, or its default.", func() float64 { return float64(b.Limit()) })
-	s.metrics.Group(metrics.Group{
+func (m *monitor) exposeBudget() {
+	b := m.hub.Budget()
+	m.Gauge("turnstone_memory_budget_bytes", "The memory that clients may cause: limits.memoryBudgetBytes, or its default.", func() float64 { return float64(b.Limit()) })
+	m.Group(metrics.Group{
 		Labels: []string{"kind"},
 		Metrics: []metrics.Metric{
 			{Name: "turnstone_memory_used_bytes", Help: "The part of the memory budget that is in use, by kind."},
@@ -48,16 +23,16 @@ func (s *Server) exposeBudget() {
 			}
 		},
 	})
-	s.metrics.Group(s.byOwner())
+	m.Group(m.byOwner())
 }
 
 // byOwner returns the metrics of the largest users and virtual hosts.
-func (s *Server) byOwner() metrics.Group {
+func (m *monitor) byOwner() metrics.Group {
 	return metrics.Group{
 		Labels:  []string{"owner", "name"},
 		Metrics: []metrics.Metric{{Name: "turnstone_memory_largest_bytes", Help: "The memory of the ten users and virtual hosts that hold most; owner is user or vhost."}},
 		Read: func(emit func(metrics.Sample)) {
-			for _, o := range s.hub.Budget().Largest(largestOwners) {
+			for _, o := range m.hub.Budget().Largest(largestOwners) {
 				owner := "user"
 				if o.VirtualHost {
 					owner = "vhost"

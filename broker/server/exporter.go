@@ -7,19 +7,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
-// metricsScheme is that of the listeners that serve metrics and health checks without a login.
-const metricsScheme = "metrics"
-
 // newExporter returns the exporter of the metrics under RabbitMQ's names.
-func (s *Server) newExporter() *exporter.Exporter {
+func (m *monitor) newExporter() *exporter.Exporter {
 	return exporter.New(exporter.Options{
-		Hub: s.hub, Version: s.options.Version, Name: s.amqp10.Node(), Counters: s.management.Counters, QueueTotals: s.queueTotals,
-		Connections: func() []link.Inspectable { return s.mqtt.AppendLive(s.amqp091.AppendLive(s.amqp10.AppendLive(nil))) },
+		Hub: m.hub, Version: m.server.options.Version, Name: m.hub.NodeName(), Counters: m.server.management.Counters, QueueTotals: m.queueTotals,
+		Connections: m.server.live,
 		Node: func() client.Node {
-			n := s.node()
+			n := m.server.node()
 			n.Memory = residentMemory()
 			return n
 		},
@@ -41,12 +37,12 @@ type latestTotals struct {
 }
 
 // queueTotals returns the sums over the queues that this node leads.
-func (s *Server) queueTotals() hub.QueueTotals {
-	l := &s.totals
+func (m *monitor) queueTotals() hub.QueueTotals {
+	l := &m.totals
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.totals.Queues <= maxExactQueues || time.Since(l.at) >= maxTotalsAge {
-		l.totals, l.at = s.hub.LedTotals(), time.Now()
+		l.totals, l.at = m.hub.LedTotals(), time.Now()
 	}
 	return l.totals
 }

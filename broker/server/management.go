@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"runtime/metrics"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -14,13 +15,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
-	link "github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // startManagement makes the management service and starts its sampler.
 func (s *Server) startManagement(ctx context.Context) error {
 	s.management = management.New(management.Options{
-		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.amqp10.Node(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
+		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
 		Connections: s.live, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})
@@ -28,17 +28,13 @@ func (s *Server) startManagement(ctx context.Context) error {
 	return nil
 }
 
-// live returns the authenticated connections of all protocols.
-func (s *Server) live() []link.Inspectable {
-	return s.mqtt.AppendLive(s.amqp091.AppendLive(s.amqp10.AppendLive(nil)))
-}
-
 // node returns the resources of the process that the hub does not know.
 func (s *Server) node() client.Node {
 	n := client.Node{
 		MemoryLimit: cmp.Or(cgroup.MemoryLimit(), machineMemory()), DiskFree: max(s.freeSpace(), 0),
-		Sockets: s.traffic.open.Load(), SocketLimit: s.traffic.limit.Load(), Problems: s.problems(),
+		Problems: s.problems(),
 	}
+	n.Sockets, n.SocketLimit = s.sockets.Sockets()
 	n.DiskUsed, n.DiskSize = s.storage()
 	n.Files = openFiles(n.Sockets)
 	var limit unix.Rlimit
@@ -46,16 +42,9 @@ func (s *Server) node() client.Node {
 		n.FileLimit = int64(min(limit.Cur, math.MaxInt32))
 	}
 	if s.phase.Load() != starting { // until then the goroutine of Run adds listeners
-		n.Listeners = s.listeners()
+		n.Listeners = slices.Clone(s.bound)
 	}
 	return n
-}
-
-func (s *Server) listeners() (out []client.Listener) {
-	for _, b := range s.bound {
-		out = append(out, client.Listener{Scheme: b.scheme, Address: b.address})
-	}
-	return out
 }
 
 // openFiles returns how many file descriptors are open. Where they cannot be counted quickly, it returns the sockets.

@@ -1,5 +1,5 @@
 // Package server assembles a broker: it locks the data directory, opens the hub, listens, passes connections to the
-// endpoints, applies changes of files, handles signals, and stops everything in the reverse order.
+// front ends, applies changes of files, handles signals, and stops everything in the reverse order.
 //
 // It decides nothing about messages or users. It ends everything that it starts: Run returns when every goroutine has.
 package server
@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,17 +20,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -69,46 +65,37 @@ type Options struct {
 // Server is one broker while it runs.
 type Server struct {
 	// Set by the steps of start, and safe for concurrent use afterwards.
-	options      Options
-	logger       *slog.Logger
-	level        *slog.LevelVar
-	certificates *certificates
-	settings     *settings
-	passwords    passwordFiles
-	peers        *peers                  // nil for a single node
-	expelled     *expulsion              // which ended the previous server of this process; nil for the first
-	end          context.CancelCauseFunc // begins the stop
-	hub          *hub.Hub
-	disk         *vfs.Watched // of the journal
-	watchdog     *watchdog.Watchdog
-	scrubbed     scrub.Totals
-	directoryID  string // also that of the cluster which the directory has founded
-	management   *management.Service
-	admin        *httpapi.Server
-	metrics      *metrics.Registry
-	api          switchHandler
-	metricsOnly  switchHandler
-	totals       latestTotals
-	mqtt         *mqtt.Endpoint
-	amqp091      *amqp091.Endpoint
-	amqp10       *amqp10.Endpoint
-	endpoints    map[string]endpoint // by protocol
-	bound        []bound
-	traffic      traffic
-	left         func() // traffic.leave, bound once
+	options     Options
+	logger      *slog.Logger
+	level       *slog.LevelVar
+	settings    *settings
+	passwords   passwordFiles
+	provisioner provisioner
+	peers       *peers                  // nil for a single node
+	expelled    *expulsion              // which ended the previous server of this process; nil for the first
+	end         context.CancelCauseFunc // begins the stop
+	hub         *hub.Hub
+	disk        *vfs.Watched // of the journal
+	watchdog    *watchdog.Watchdog
+	scrubbed    scrub.Totals
+	directoryID string // also that of the cluster which the directory has founded
+	management  *management.Service
+	admin       *httpapi.Server
+	api         switchHandler
+	metricsOnly switchHandler
+	sockets     *listener.Set
+	routes      []listener.Route // one for each of protocols
+	bound       []client.Listener
 
 	// Changed by the goroutine of Run.
 	phase       atomic.Int32
 	forced      bool           // it has stopped to become the only member of a new cluster
 	undo        []func() error // the steps of stop, which run in reverse order
 	running     crash.Group
-	endWatchdog func() // nil until it runs
+	endWatchdog func() error // nil until it runs
 
-	outage atomic.Pointer[error] // why a member cannot serve; set by watchOutages
-
-	// Shared by the listeners.
-	trusted  trusted  // load balancers
-	sniffing sniffing // connections whose protocol is not known yet
+	outage         atomic.Pointer[error] // why a member cannot serve; set by watchOutages
+	reloadFailures atomic.Uint64         // changed files that could not be used
 }
 
 // The phases of a server.
@@ -152,7 +139,7 @@ func (s *Server) run(ctx context.Context) (expelled *expulsion, err error) {
 		s.logPage()
 		s.logger.Info("ready", s.addresses()...)
 		if s.options.OnReady != nil {
-			s.options.OnReady(s.options.unfilteredLogger(), s.listeners())
+			s.options.OnReady(s.options.unfilteredLogger(), slices.Clone(s.bound))
 		}
 		s.notify(true)
 		<-ctx.Done()
@@ -185,11 +172,11 @@ func (s *Server) notify(ready bool) {
 func newServer(o Options) *Server {
 	s := &Server{options: o, level: new(slog.LevelVar)}
 	s.logger = newLogger(o.LogTo, o.Config.Log, s.level)
-	s.settings = &settings{}
-	s.trusted = newTrusted(o.Config.ProxyProtocol.TrustedNetworks)
-	s.traffic.logger = s.logger
-	s.traffic.setLimit(o.Config.Limits.Connections)
-	s.left = s.traffic.leave
+	s.settings, s.passwords.server, s.provisioner.server = &settings{server: s}, s, s
+	s.sockets = listener.New(listener.Options{
+		Config: o.Config, Logger: s.logger, MaxFiles: func() int64 { return shareFiles().connections },
+		HeaderTimeout: httpapi.HeaderTimeout, HeaderBytes: httpapi.HeaderBytes,
+	})
 	return s
 }
 
@@ -227,16 +214,15 @@ func (s *Server) start(ctx context.Context) error {
 		s.openHub,
 		s.startScrubber,
 		s.awaitRoster,
-		s.bootstrap,
-		s.openPasswordFiles,
-		s.loadDefinitions,
-		s.loadDeclared,
-		s.generateUser,
-		s.makeEndpoints,
+		s.provisioner.bootstrap,
+		s.passwords.open,
+		s.provisioner.loadDefinitions,
+		s.provisioner.loadDeclared,
+		s.provisioner.generateUser,
+		s.startFrontEnds,
 		s.watchOutages,
 		s.startManagement,
 		s.serveAdmin,
-		s.endSniffing,
 		s.listenClients,
 		s.watchFiles,
 		s.startSys,
@@ -261,8 +247,9 @@ func (s *Server) stop() error {
 		errs = append(errs, s.undo[i]())
 	}
 	s.running.Wait()
+	s.sockets.Wait()
 	if s.endWatchdog != nil { // last: it ends a stop that is stuck
-		s.endWatchdog()
+		errs = append(errs, s.endWatchdog())
 	}
 	return errors.Join(errs...)
 }
@@ -288,10 +275,11 @@ func (s *Server) openHub(ctx context.Context) error {
 	}
 	began := time.Now()
 	s.disk = vfs.NewWatched(vfs.NewBounded(vfs.OS, shareFiles().journal))
+	formats := mapping.Formats{Logger: s.logger}
 	h, err := hub.Open(hub.Options{
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
-		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, DeadLetter: s.deadLetter, Attributes: s.attributes, Group: s.group, Header: s.header,
-		Selector: s.selector, Annotate: s.annotate, JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
+		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, Formats: formats, Selector: filter.Compiler(formats),
+		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
 		LoginSources: auth.BuiltInSources(),
 	})
 	if err != nil {
@@ -311,24 +299,31 @@ func (s *Server) openHub(ctx context.Context) error {
 	return nil
 }
 
-// deadLetter and attributes are those of the protocol by which a message came.
-func deadLetter(m *message.Message, d hub.Death) hub.Dead {
-	if m.Encoding == message.AMQP10 {
-		return section.DeadLetter(m, d)
-	}
-	return amqp091.DeadLetter(m, d)
-}
-
-func attributes(m *message.Message) router.Attributes {
-	if m.Encoding == message.AMQP10 {
-		return section.AttributesOf(m)
-	}
-	return amqp091.Attributes(m)
-}
-
 // fatal ends the process without a clean stop: after a failed fsync the content of the disk is unknown, and the next start
 // reads it.
 func (s *Server) fatal(err error) {
 	s.logger.Error("journal failed; the process ends", "error", err)
 	s.options.Fatal()
+}
+
+// crashed ends the process after a panic in the state that all connections share.
+func (s *Server) crashed(p *crash.Panic) {
+	var attrs []any
+	if served, ok := p.Owner.(slog.LogValuer); ok {
+		attrs = []any{"connection", served}
+	}
+	crash.Log(s.logger, "the process ends without a clean stop because of an internal error; the next start recovers from the log; please report it", p, attrs...)
+	s.options.Crashed()
+}
+
+// background runs a function in a goroutine. The returned function closes stop, and waits until the function has returned.
+func background(run func(stop <-chan struct{})) (end func() error) {
+	var running crash.Group
+	stop := make(chan struct{})
+	running.Go(func() { run(stop) }) // ends when stop is closed
+	return func() error {
+		close(stop)
+		running.Wait()
+		return nil
+	}
 }

@@ -40,15 +40,17 @@ func (ch *channel) handleExchange(m frame.Method) error {
 		if m.Exchange == "" {
 			return errorf(frame.AccessRefused, "operation not permitted on the default exchange")
 		}
-		if err := ch.conn.host.DeleteExchange(ctx, ch.conn.access, m.Exchange, m.IfUnused); err != nil {
+		if err := ch.conn.Host.DeleteExchange(ctx, ch.conn.Access, m.Exchange, m.IfUnused); err != nil {
 			return err
 		}
 		ch.reply(m.NoWait, &frame.ExchangeDeleteOk{})
 		return nil
 	case *frame.ExchangeBind:
-		return ch.bindExchange(ctx, m)
+		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Bind, b, m.Arguments, m.NoWait, &frame.ExchangeBindOk{})
 	case *frame.ExchangeUnbind:
-		return ch.unbindExchange(ctx, m)
+		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Unbind, b, m.Arguments, m.NoWait, &frame.ExchangeUnbindOk{})
 	}
 	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
 }
@@ -68,28 +70,10 @@ func (ch *channel) declareExchange(ctx context.Context, m *frame.ExchangeDeclare
 		}
 		d.Spec = object.ExchangeSpec{Type: m.Type, Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: arguments}
 	}
-	if err := ch.conn.host.DeclareExchange(ctx, ch.conn.access, d); err != nil {
+	if err := ch.conn.Host.DeclareExchange(ctx, ch.conn.Access, d); err != nil {
 		return err
 	}
 	ch.reply(m.NoWait, &frame.ExchangeDeclareOk{})
-	return nil
-}
-
-func (ch *channel) bindExchange(ctx context.Context, m *frame.ExchangeBind) error {
-	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.origin}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Bind); err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.ExchangeBindOk{})
-	return nil
-}
-
-func (ch *channel) unbindExchange(ctx context.Context, m *frame.ExchangeUnbind) error {
-	b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey, Origin: ch.conn.origin}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Unbind); err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.ExchangeUnbindOk{})
 	return nil
 }
 
@@ -99,9 +83,11 @@ func (ch *channel) handleQueue(m frame.Method) error {
 	case *frame.QueueDeclare:
 		return ch.declareQueue(ctx, m)
 	case *frame.QueueBind:
-		return ch.bindQueue(ctx, m)
+		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Bind, b, m.Arguments, m.NoWait, &frame.QueueBindOk{})
 	case *frame.QueueUnbind:
-		return ch.unbindQueue(ctx, m)
+		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
+		return ch.bind(ch.conn.Host.Unbind, b, m.Arguments, false, &frame.QueueUnbindOk{})
 	case *frame.QueuePurge:
 		return ch.purge(m)
 	case *frame.QueueDelete:
@@ -114,7 +100,7 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 	if done, err := ch.declareReplies(m); done {
 		return err
 	}
-	d := hub.QueueDeclaration{Name: m.Queue, Exclusive: m.Exclusive, Passive: m.Passive, Origin: ch.conn.origin}
+	d := hub.QueueDeclaration{Name: m.Queue, Exclusive: m.Exclusive, Passive: m.Passive, Origin: ch.conn.Origin}
 	if m.Passive {
 		name, err := ch.queueName(m.Queue)
 		if err != nil {
@@ -128,7 +114,7 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 		}
 		d.Spec = object.QueueSpec{Durable: m.Durable, AutoDelete: m.AutoDelete, Arguments: arguments}
 	}
-	q, err := ch.conn.host.DeclareQueue(ctx, ch.conn.access, d)
+	q, err := ch.conn.Host.DeclareQueue(ctx, ch.conn.Access, d)
 	if err != nil {
 		return err
 	}
@@ -136,52 +122,30 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 	if m.NoWait {
 		return nil
 	}
-	n := hub.CountQueue(ch.conn.access, q)
+	n := hub.CountQueue(ch.conn.Access, q)
 	ch.send(&frame.QueueDeclareOk{Queue: q.Name(), MessageCount: uint32(n.Ready), ConsumerCount: uint32(n.Consumers)})
 	return nil
 }
 
-// queueBinding returns the binding that queue.bind and queue.unbind name. Without queue and key, the key is the queue's name
-// too. §1.7.2.3
-func (ch *channel) queueBinding(queue, exchange, key string) (hub.Binding, error) {
-	name, err := ch.queueName(queue)
-	if queue == "" && key == "" {
-		key = name
+// bind binds or unbinds, and sends the answer unless the client does not wait for it.
+func (ch *channel) bind(do func(context.Context, *auth.Access, hub.Binding) error, b hub.Binding, t frame.Table, noWait bool, ok frame.Method) (err error) {
+	if !b.ToExchange {
+		unnamed := b.Destination == "" && b.Key == ""
+		if b.Destination, err = ch.queueName(b.Destination); err != nil {
+			return err
+		}
+		if unnamed { // without queue and key, the key is the queue's name too. §1.7.2.3
+			b.Key = b.Destination
+		}
 	}
-	return hub.Binding{Source: exchange, Destination: name, Key: key, Origin: ch.conn.origin}, err
-}
-
-// bind binds or unbinds.
-func (ch *channel) bind(ctx context.Context, b hub.Binding, t frame.Table, do func(context.Context, *auth.Access, hub.Binding) error) error {
-	var err error
 	if b.Arguments, err = ch.arguments(t); err != nil {
 		return err
 	}
-	return do(ctx, ch.conn.access, b)
-}
-
-func (ch *channel) bindQueue(ctx context.Context, m *frame.QueueBind) error {
-	b, err := ch.queueBinding(m.Queue, m.Exchange, m.RoutingKey)
-	if err != nil {
-		return err
+	b.Origin = ch.conn.Origin
+	if err = do(context.Background(), ch.conn.Access, b); err == nil {
+		ch.reply(noWait, ok)
 	}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Bind); err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.QueueBindOk{})
-	return nil
-}
-
-func (ch *channel) unbindQueue(ctx context.Context, m *frame.QueueUnbind) error {
-	b, err := ch.queueBinding(m.Queue, m.Exchange, m.RoutingKey)
-	if err != nil {
-		return err
-	}
-	if err := ch.bind(ctx, b, m.Arguments, ch.conn.host.Unbind); err != nil {
-		return err
-	}
-	ch.send(&frame.QueueUnbindOk{})
-	return nil
+	return err
 }
 
 func (ch *channel) purge(m *frame.QueuePurge) error {
@@ -189,10 +153,10 @@ func (ch *channel) purge(m *frame.QueuePurge) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.conn.access.Read(name); err != nil {
+	if err := ch.conn.Access.Read(name); err != nil {
 		return err
 	}
-	q, err := ch.conn.host.Queue(name, ch.conn.origin)
+	q, err := ch.conn.Host.Queue(name, ch.conn.Origin)
 	if err != nil {
 		return err
 	}
@@ -209,7 +173,7 @@ func (ch *channel) deleteQueue(ctx context.Context, m *frame.QueueDelete) error 
 	if err != nil {
 		return err
 	}
-	n, err := ch.conn.host.DeleteQueue(ctx, ch.conn.access, name, ch.conn.origin, m.IfUnused, m.IfEmpty)
+	n, err := ch.conn.Host.DeleteQueue(ctx, ch.conn.Access, name, ch.conn.Origin, m.IfUnused, m.IfEmpty)
 	if err != nil {
 		return err
 	}

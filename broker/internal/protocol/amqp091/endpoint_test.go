@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
@@ -49,7 +50,7 @@ func start(t testing.TB, c config.Config) *broker {
 // startOn starts a broker on the data of a file system.
 func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	t.Helper()
-	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), JSONProperties: mapping.JSONProperties, DeadLetter: amqp091.DeadLetter, Attributes: amqp091.Attributes, Fatal: func(err error) { t.Errorf("journal: %v", err) }})
+	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), JSONProperties: mapping.JSONProperties, Formats: mapping.Formats{Logger: slog.Default()}, Fatal: func(err error) { t.Errorf("journal: %v", err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +58,7 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{TB: t, hub: h, endpoint: amqp091.New(h, slog.New(slog.DiscardHandler), "test"), address: l.Addr().String()}
+	b := &broker{TB: t, hub: h, endpoint: amqp091.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: l.Addr().String()}
 	var serving sync.WaitGroup
 	serving.Go(func() { // ends when the listener is closed
 		for {

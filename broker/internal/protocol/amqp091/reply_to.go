@@ -20,22 +20,22 @@ func (ch *channel) consumeReplies(s *consumer, o hub.ConsumerOptions) (err error
 	case ch.replies != nil && ch.consumers[ch.replies.tag] == ch.replies && !ch.isGone(ch.replies):
 		return errorf(frame.PreconditionFailed, "reply consumer already set")
 	}
-	if s.hub, err = ch.conn.host.ConsumeReplies(o); err == nil {
+	if s.hub, err = ch.conn.Host.ConsumeReplies(o); err == nil {
 		ch.replies = s
 	}
 	return err
 }
 
 // withReplyQueue returns the properties of a request with the queue in reply_to.
-func (ch *channel) withReplyQueue(p frame.Properties) (frame.Properties, error) {
-	if ch.replies == nil || ch.consumers[ch.replies.tag] != ch.replies {
+func (in *incoming) withReplyQueue(p frame.Properties) (frame.Properties, error) {
+	if in.channel.replies == nil || in.channel.consumers[in.channel.replies.tag] != in.channel.replies {
 		return nil, errorf(frame.PreconditionFailed, "fast reply consumer does not exist")
 	}
 	var b frame.Basic
 	if err := b.Decode(p); err != nil {
 		return nil, err
 	}
-	b.ReplyTo = []byte(ch.replies.hub.Queue().Name())
+	b.ReplyTo = []byte(in.channel.replies.hub.Queue().Name())
 	return b.Append(nil), nil
 }
 
@@ -45,8 +45,8 @@ func (ch *channel) declareReplies(m *frame.QueueDeclare) (bool, error) {
 	if m.Queue != replyTo && !strings.HasPrefix(m.Queue, replyTo+".") {
 		return false, nil
 	}
-	if m.Queue != replyTo && !ch.conn.host.HasReplyQueue(m.Queue) {
-		return true, errorf(frame.NotFound, "no queue '%s' in vhost '%s'", m.Queue, ch.conn.host.Name())
+	if m.Queue != replyTo && !ch.conn.Host.HasReplyQueue(m.Queue) {
+		return true, errorf(frame.NotFound, "no queue '%s' in vhost '%s'", m.Queue, ch.conn.Host.Name())
 	}
 	ch.reply(m.NoWait, &frame.QueueDeclareOk{Queue: m.Queue, ConsumerCount: 1})
 	return true, nil

@@ -118,7 +118,7 @@ func (l *outgoing) appendCredit(a queue.Credit) {
 func (l *outgoing) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	c := l.session.conn
 	defer crash.ContainCallback(c)
-	return l.appendDeliveries(ds) && c.backpressure.Writable(l.hub, c.out)
+	return l.appendDeliveries(ds) && c.backpressure.Writable(l.hub, c.Out)
 }
 
 // appendDeliveries reports whether the session takes more deliveries of the link.
@@ -131,7 +131,7 @@ func (l *outgoing) appendDeliveries(ds []queue.Delivery) bool {
 	}
 	sent := 0
 	if len(s.waiting) == 0 {
-		s.conn.out.Append(func(dst []byte) []byte {
+		s.conn.Out.Append(func(dst []byte) []byte {
 			for ; sent < len(ds) && len(s.waiting) == 0 && !l.gone; sent++ {
 				dst = s.appendDelivery(dst, l, &ds[sent])
 			}
@@ -144,16 +144,17 @@ func (l *outgoing) appendDeliveries(ds []queue.Delivery) bool {
 	for ; sent < len(ds); sent++ {
 		s.wait(undelivered{link: l, delivery: ds[sent]})
 	}
-	return s.hasRoom(l)
+	return l.hasRoom()
 }
 
 // hasRoom reports whether the session takes more deliveries now; if not, the consumer is resumed when it does. The lock is held.
-func (s *session) hasRoom(l *outgoing) bool {
+func (l *outgoing) hasRoom() bool {
+	s := l.session
 	switch {
 	case len(s.waiting) > 0:
 		s.paused = append(s.paused, l)
 		return false
-	case s.unsettled.Len() >= s.conn.config.Limits.UnackedPerChannel:
+	case s.unsettled.Len() >= s.conn.Config.Limits.UnackedPerChannel:
 		s.full = append(s.full, l)
 		return false
 	}
@@ -167,7 +168,7 @@ func (s *session) wait(w undelivered) {
 		w.head = append([]byte(nil), w.head...) // it is the scratch
 	}
 	s.waiting = append(s.waiting, w)
-	if err := s.conn.account.TakeUrgent(w.size(), "deliveries that wait for the incoming-window"); err != nil {
+	if err := s.conn.Account().TakeUrgent(w.size(), "deliveries that wait for the incoming-window"); err != nil {
 		s.conn.Stop(err)
 		return
 	}
@@ -190,7 +191,7 @@ func (s *session) sendWaiting() {
 	if len(s.waiting) == 0 || s.writable == 0 || s.closed {
 		return
 	}
-	s.conn.out.Append(func(dst []byte) []byte {
+	s.conn.Out.Append(func(dst []byte) []byte {
 		for len(s.waiting) > 0 {
 			w := &s.waiting[0]
 			done := w.link.gone
@@ -202,7 +203,7 @@ func (s *session) sendWaiting() {
 				break
 			}
 			counted := min(w.size(), s.waitingBytes)
-			s.conn.account.Add(-counted)
+			s.conn.Account().Add(-counted)
 			s.waitingBytes -= counted
 			*w = undelivered{}
 			s.waiting = s.waiting[1:]
@@ -250,7 +251,7 @@ func (s *session) appendTransfers(dst []byte, w *undelivered) ([]byte, bool) {
 		if !s.begin(w) {
 			return l.appendTooLarge(dst, len(w.head)+len(w.delivery.Message.Payload)), true
 		}
-		w.id = s.assignID(l, &w.delivery)
+		w.id = l.assignID(&w.delivery)
 		s.acquired(w)
 		s.tag = binary.BigEndian.AppendUint64(append(s.tag[:0], l.identity...), w.delivery.ID)
 		t.DeliveryID, t.DeliveryTag, t.MessageFormat, t.Settled = frame.Some(uint32(w.id)), s.tag, frame.Some[uint32](0), l.settled
@@ -288,7 +289,8 @@ func (s *session) begin(w *undelivered) bool {
 }
 
 // assignID gives a delivery its id and counts it; the lock is held.
-func (s *session) assignID(l *outgoing, d *queue.Delivery) uint64 {
+func (l *outgoing) assignID(d *queue.Delivery) uint64 {
+	s := l.session
 	l.count++
 	tag := d.Tag
 	switch {
@@ -298,7 +300,7 @@ func (s *session) assignID(l *outgoing, d *queue.Delivery) uint64 {
 		tag = uint64(l.count) // the hub has none
 	}
 	l.ids.Add(s.unsettled.Next())
-	return s.unsettled.Add(l, tag, s.conn.endpoint.seconds.Load())
+	return s.unsettled.Add(l, tag, s.conn.endpoint.Seconds())
 }
 
 // appendTooLarge detaches the link: its receiver does not take the message that is its next. The lock is held; the reader
@@ -339,9 +341,6 @@ func (l *outgoing) isGone() bool {
 // fail detaches the link for a reason.
 func (l *outgoing) fail(e *fault.Error) { l.endWith(e, terminus.Failed) }
 
-// stolen ends the link, whose terminus stays.
-func (l *outgoing) stolen(e *fault.Error) { l.endWith(e, terminus.Stolen) }
-
 func (l *outgoing) endWith(e *fault.Error, how terminus.Cause) {
 	l.session.conn.flush()
 	detachSent := l.isGone()
@@ -365,7 +364,7 @@ func (l *outgoing) leave(how terminus.Cause) {
 	}
 	l.gone, l.resuming, l.acquires = true, nil, nil
 	s.mu.Unlock()
-	s.abandon(l)
+	l.abandon()
 	if t == nil {
 		return
 	}
@@ -396,7 +395,7 @@ func (l *outgoing) suspend(t *linkEnd, how terminus.Cause) {
 		t.Link.holder, t.Link.session = l, s
 		return
 	}
-	s.drop(l)
+	l.drop()
 	if !keeps {
 		t.Release()
 	}

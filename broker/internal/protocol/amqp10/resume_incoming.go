@@ -166,7 +166,7 @@ func (l *incoming) suspendPart(t *linkEnd) {
 	}
 	carried := *d
 	t.Link.carried = &carried
-	c.endpoint.termini.KeepPart(t, terminus.Part{Tag: string(d.tag[:d.tagged]), Body: d.body}, &c.config.Limits)
+	c.endpoint.termini.KeepPart(t, terminus.Part{Tag: string(d.tag[:d.tagged]), Body: d.body}, &c.Config.Limits)
 }
 
 // handleDuplicate handles a complete delivery that the broker knows and does not publish again.
@@ -178,10 +178,10 @@ func (l *incoming) handleDuplicate(d *delivery) {
 		l.settle(r)
 	case d.state.IsOutcome(): // the sender's is definitive
 		l.settle(r)
-		s.sendOutcome(deliveryIDs{first: d.id, last: d.id}, d.state)
+		s.sendOutcome(d.id, false, d.state)
 	default:
 		if state := s.pending.Add(s, r, d.id); state.Code != 0 {
-			s.sendOutcome(deliveryIDs{first: d.id, last: d.id, second: true}, state)
+			s.sendOutcome(d.id, true, state)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package amqp10
 import (
 	"log/slog"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -21,6 +21,8 @@ type session struct {
 	conn      *connection
 	channel   uint16
 	consumers atomic.Int32 // see countConsumers
+
+	ledger outcome.Ledger // partly guarded by mu
 
 	// Owned by the reader.
 	publisher    *hub.Publisher // nil until something is published, and again while the connection is parked for long
@@ -33,8 +35,6 @@ type session struct {
 	declared     int                         // transactions of the session's coordinators
 	held         int64                       // bytes in them
 	published    uint64                      // deliveries that were given a token
-	newAwaits    []pendingOutcome            // since the last flush
-	unrouted     []deliveryIDs               // likewise
 	settling     []*outgoing                 // with deliveries settled since the last flush
 	pending      terminus.Pending            // deliveries of the peer that it has not settled, by their ids; nil for none
 	taken        []unacked.Settled[outgoing] // scratch of settle
@@ -43,11 +43,10 @@ type session struct {
 	touched      bool                        // in conn.touched
 	active       bool                        // it was, since the last shrink
 	ending       bool                        // end was sent: everything but the peer's is ignored
-	sends        bool                        // counted in conn.publishers
+	sends        bool                        // counted in conn.Publishers
 
 	// Shared with the hub's callbacks.
 	mu            sync.Mutex
-	awaits        []pendingOutcome      // guarded by mu
 	announced     window                // guarded by mu; received, as of the last flush
 	nextID        uint32                // guarded by mu; transfer-id of the next frame
 	writable      uint32                // guarded by mu; transfers that the peer takes
@@ -90,7 +89,7 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 	if err := p.Decode(f.Body, c.limits()); err != nil {
 		return err
 	}
-	if err := c.account.Take(sessionBytes, "a session"); err != nil {
+	if err := c.Account().Take(sessionBytes, "a session"); err != nil {
 		return exhausted(err)
 	}
 	s := &session{
@@ -102,8 +101,8 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 	c.sessionsMu.Lock()
 	c.sessions.Set(f.Channel, s)
 	c.sessionsMu.Unlock()
-	c.sessionCount.Add(1)
-	c.endpoint.hub.Stats().Churn.ChannelsOpened.Add(1)
+	c.Channels.Add(1)
+	c.endpoint.Hub.Stats().Churn.ChannelsOpened.Add(1)
 	c.send(f.Channel, &frame.Begin{
 		RemoteChannel: frame.Some(f.Channel), NextOutgoingID: firstID, IncomingWindow: incomingWindow, OutgoingWindow: outgoingWindow,
 		HandleMax: s.maxHandles() - 1,
@@ -113,7 +112,7 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 
 // maxHandles returns how many links a session may have.
 func (s *session) maxHandles() uint32 {
-	return uint32(min(s.conn.config.Limits.ConsumersPerChannel, math.MaxInt32))
+	return uint32(min(s.conn.Config.Limits.ConsumersPerChannel, math.MaxInt32))
 }
 
 // handle handles a frame of the session. An error that it returns ends the connection.
@@ -149,7 +148,7 @@ func (s *session) dispatch(d frame.Descriptor, f *frame.Frame) error {
 		return s.handleFlow(f)
 	}
 	s.conn.flush() // so that earlier frames take effect first
-	defer s.conn.in.Yield()
+	defer s.conn.In.Yield()
 	defer s.countConsumers()
 	switch d {
 	case frame.CodeAttach:
@@ -172,7 +171,7 @@ func (s *session) send(p frame.Performative) bool { return s.conn.send(s.channel
 // fail ends the session for a reason. 2 §2.5.4
 func (s *session) fail(e *fault.Error) {
 	s.conn.endpoint.stats.SessionErrors.Add(1)
-	s.conn.log(slog.LevelDebug, "session ended", "channel", s.channel, "error", e)
+	s.conn.Log(slog.LevelDebug, "session ended", "channel", s.channel, "error", e)
 	s.conn.flush()
 	s.ending = true
 	s.end()
@@ -183,12 +182,12 @@ func (s *session) remove() {
 	s.conn.sessionsMu.Lock()
 	s.conn.sessions.Delete(s.channel)
 	s.conn.sessionsMu.Unlock()
-	s.conn.sessionCount.Add(-1)
-	s.conn.account.Add(-sessionBytes)
+	s.conn.Channels.Add(-1)
+	s.conn.Account().Add(-sessionBytes)
 	if s.sends {
-		s.conn.publishers.Add(-1)
+		s.conn.Publishers.Add(-1)
 	}
-	s.conn.endpoint.hub.Stats().Churn.ChannelsClosed.Add(1)
+	s.conn.endpoint.Hub.Stats().Churn.ChannelsClosed.Add(1)
 }
 
 // end ends the links, which returns their deliveries to the queues. Nothing of the session but its end is sent afterwards.
@@ -197,9 +196,9 @@ func (s *session) end() {
 	s.mu.Lock()
 	again := s.closed
 	s.closed = true
-	s.conn.account.Add(-s.waitingBytes)
+	s.conn.Account().Add(-s.waitingBytes)
 	s.waiting, s.waitingBytes = nil, 0
-	s.awaits = slices.DeleteFunc(s.awaits, func(a pendingOutcome) bool { return a.entry == nil })
+	s.ledger.End()
 	s.mu.Unlock()
 	if again {
 		return
@@ -210,7 +209,7 @@ func (s *session) end() {
 	for _, l := range s.outgoing.All() {
 		crash.Each(s.conn, func() { l.leave(terminus.SessionEnded) })
 	}
-	s.conn.account.Add(-handleBytes * int64(s.incoming.Len()+s.outgoing.Len()))
+	s.conn.Account().Add(-handleBytes * int64(s.incoming.Len()+s.outgoing.Len()))
 	if s.publisher != nil {
 		s.publisher.Close()
 	}
@@ -240,7 +239,6 @@ func (s *session) flush() {
 	s.touched = false
 	s.flushSettled()
 	s.awaitOutcomes()
-	s.newAwaits, s.unrouted = s.newAwaits[:0], s.unrouted[:0]
 	if s.publisher != nil {
 		s.publisher.Submit()
 	}
@@ -251,10 +249,7 @@ func (s *session) awaitOutcomes() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.announced = s.received
-	if !s.closed {
-		s.awaits = append(s.awaits, s.newAwaits...)
-		s.appendReleased()
-	}
+	s.ledger.Flush(s.writer())
 }
 
 // waitForLimits blocks the reader while the session's publishers are over a limit, in transactions and outside.
@@ -289,7 +284,8 @@ func (s *session) shrink() {
 			l.to = destination{}
 		}
 	}
-	s.newAwaits, s.unrouted, s.settling, s.taken, s.exact, s.crediting = nil, nil, nil, nil, nil, nil
+	s.ledger.Shrink()
+	s.settling, s.taken, s.exact, s.crediting = nil, nil, nil, nil
 }
 
 // grant lets the peer send more, when its earlier transfers were handled.
@@ -331,7 +327,7 @@ func (s *session) appendFlow(p *frame.Flow) {
 	}
 	p.NextIncomingID, p.IncomingWindow = frame.Some(s.announced.next), s.announced.left
 	p.NextOutgoingID, p.OutgoingWindow = s.nextID, outgoingWindow
-	s.conn.out.Append(func(dst []byte) []byte {
+	s.conn.Out.Append(func(dst []byte) []byte {
 		dst, _ = frame.AppendFlow(dst, s.channel, p, s.conn.maxSent) // it fits into the smallest frame
 		return dst
 	})

@@ -32,7 +32,7 @@ func (c *connection) own(name terminus.Name) (*linkEnd, error) {
 		t, other := c.endpoint.termini.Own(name, c)
 		switch {
 		case other != nil:
-			c.log(slog.LevelDebug, "link is stolen", "link", name.Link, "from", other.conn.RemoteAddr().String())
+			c.Log(slog.LevelDebug, "link is stolen", "link", name.Link, "from", other.Address())
 			if err := c.steal(name, other); err != nil {
 				return nil, err
 			}
@@ -70,7 +70,7 @@ func (c *connection) steal(name terminus.Name, other *connection) error {
 	end, slow := time.NewTimer(stealGiveUpTimeout), time.NewTimer(stealTimeout)
 	defer end.Stop()
 	defer slow.Stop()
-	asked, stopping := c.tasks.Ready(), c.end.Done()
+	asked, stopping := c.tasks.Ready(), c.End.Done()
 	for {
 		select {
 		case <-done:
@@ -95,24 +95,19 @@ func (c *connection) handOver(name terminus.Name) {
 	}
 	t.Link.dropDeliveries()
 	t.Link = detachedLink{}
-	c.endpoint.termini.Suspend(t, terminus.Stolen, c.endpoint.now(), &c.config.Limits, true)
+	c.endpoint.termini.Suspend(t, terminus.Stolen, c.endpoint.now(), &c.Config.Limits, true)
 }
 
 // detachStolen ends the link of a terminus of this connection; it returns false if the terminus is gone with it.
 func (c *connection) detachStolen(t *linkEnd) bool {
-	e := stolen(t.Name.Link)
+	e := fault.Link(frame.Stolen, "link %q was attached again", t.Name.Link) // 2 §2.6.1
 	if t.Name.Role == frame.Sender {
 		if l := c.links.incoming.Get(t.Name.Link); l != nil {
-			l.stolen(e)
+			l.endWith(e, terminus.Stolen)
 		}
 	} else if l := c.links.outgoing.Get(t.Name.Link); l != nil {
-		l.stolen(e)
+		l.endWith(e, terminus.Stolen)
 	}
 	delete(c.suspended, t)
 	return c.endpoint.termini.Owned(t.Name, c) == t
-}
-
-// stolen is why a link ends whose name is attached again. 2 §2.6.1
-func stolen(name string) *fault.Error {
-	return fault.Link(frame.Stolen, "link %q was attached again", name)
 }

@@ -1,7 +1,6 @@
 package amqp10
 
 import (
-	"errors"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -16,7 +15,7 @@ func (e *Endpoint) serveDemands() {
 	var again <-chan time.Time // nil while no connection was asked
 	for {
 		select {
-		case <-e.connections.Stopping():
+		case <-e.Stopping():
 			return
 		case <-e.termini.Demanded():
 		case <-again:
@@ -24,7 +23,7 @@ func (e *Endpoint) serveDemands() {
 		again = nil
 		for _, d := range e.termini.Demands() {
 			if d.Owner == nil {
-				e.connections.Go(func() { e.surrender(d.Terminus) }) // ends when the hub has answered
+				e.Go(func() { e.surrender(d.Terminus) }) // ends when the hub has answered
 				continue
 			}
 			if d.Owner.demand(d); again == nil {
@@ -57,20 +56,11 @@ func (e *Endpoint) surrender(t *linkEnd) {
 	if leaveNode == nil {
 		return
 	}
-	e.connections.Go(func() { // ends when the hub has answered
+	e.Go(func() { // ends when the hub has answered
 		select {
 		case <-time.After(stealGiveUpTimeout):
-		case <-e.connections.Stopping():
+		case <-e.Stopping():
 		}
 		leaveNode()
 	})
-}
-
-// isInDoubt reports whether a refused message may be stored all the same. It has no outcome then, and the connection ends.
-func (s *session) isInDoubt(r hub.Refusal) bool {
-	lost := errors.Is(r.Err, hub.ErrClaimLost)
-	if lost {
-		s.conn.Stop(hub.ErrClaimLost)
-	}
-	return lost
 }

@@ -31,8 +31,8 @@ func (c *connection) acceptWill(w *packet.Will) error {
 	if err != nil {
 		return &refusal{packet.TopicNameInvalid, err}
 	}
-	if n := packet.Levels(topic); n > c.limits.TopicLevels {
-		return &refusal{packet.TopicNameInvalid, fmt.Errorf("will topic has %d levels, more than %d", n, c.limits.TopicLevels)}
+	if n := packet.Levels(topic); n > c.Config.Limits.TopicLevels {
+		return &refusal{packet.TopicNameInvalid, fmt.Errorf("will topic has %d levels, more than %d", n, c.Config.Limits.TopicLevels)}
 	}
 	kept := &will{Will: *w, wait: wait}
 	kept.Topic = string(topic)
@@ -56,14 +56,14 @@ func (c *connection) acceptWill(w *packet.Will) error {
 // session that ends with the connection, the log of a single node keeps only a retained will.
 func (c *connection) loggedWill() *hub.Will {
 	w := c.will
-	if w == nil || c.expiry == 0 && !w.Retain && !c.host.Clustered() {
+	if w == nil || c.expiry == 0 && !w.Retain && !c.Host.Clustered() {
 		return nil
 	}
 	var kept *hub.Will
 	route, m, err := c.composeWill(w)
 	if err == nil {
 		m.Owned = true // the will's bytes are its own
-		kept, err = c.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
+		kept, err = c.incoming.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
 	}
 	if err != nil {
 		c.will = nil
@@ -78,7 +78,7 @@ func (c *connection) keepWill(w *hub.Will) {
 		return
 	}
 	var err error
-	if c.kept, err = c.host.KeepWill(c.access, w); err != nil {
+	if c.kept, err = c.Host.KeepWill(c.Access, w); err != nil {
 		c.log(slog.LevelWarn, "cannot store will; it is lost if the broker crashes", errors.Join(fmt.Errorf("topic %q", c.will.Topic), err))
 	}
 }
@@ -122,33 +122,33 @@ func (c *connection) triggerWill() {
 		return
 	}
 	c.will = nil
-	c.startPublishing()
+	in := c.publishing()
 	if !c.session.HasWill() {
 		c.publishWill(w)
 		return
 	}
-	_, err := c.publisher.Route(c.exchange, []byte(w.Topic))
+	_, err := in.publisher.Route(in.exchange, []byte(w.Topic))
 	if err == nil || errcode.CodeOf(err) == errcode.Unavailable { // the leader of the session checks the permission, too
 		err = c.session.TriggerWill()
 	} else {
 		err = errors.Join(err, c.session.DiscardWill())
 	}
-	if err != nil && (!c.host.Clustered() || errcode.CodeOf(err) != errcode.Unavailable) { // otherwise the leader triggers it
+	if err != nil && (!c.Host.Clustered() || errcode.CodeOf(err) != errcode.Unavailable) { // otherwise the leader triggers it
 		c.logLostWill("cannot publish will", w, err)
 	}
 }
 
 // logLostWill warns of a will that has failed, unless it has gone with its virtual host.
 func (c *connection) logLostWill(text string, w *will, err error) {
-	if !c.host.Deleted() {
+	if !c.Host.Deleted() {
 		c.log(slog.LevelWarn, text, errors.Join(fmt.Errorf("topic %q", w.Topic), err))
 	}
 }
 
 // composeWill returns the message of a will, without its expiry.
 func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) {
-	c.startPublishing()
-	route, err := c.publisher.Route(c.exchange, []byte(w.Topic))
+	in := c.publishing()
+	route, err := in.publisher.Route(in.exchange, []byte(w.Topic))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -161,9 +161,9 @@ func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) 
 
 // publishWill publishes the will without rate limits, and returns when its queues have it. The reader has ended.
 func (c *connection) publishWill(w *will) {
-	stored := make(chan struct{})
-	c.publisher = c.host.NewPublisher(hub.PublisherOptions{
-		Access: c.access, Origin: c.origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
+	in, stored := c.incoming, make(chan struct{})
+	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
+		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
 	})
 	route, m, err := c.composeWill(w)
 	if err == nil {
@@ -171,21 +171,21 @@ func (c *connection) publishWill(w *will) {
 			m.Expiry = time.Now().Add(w.expiry).UnixMilli()
 		}
 		if w.wait > 0 {
-			c.publisher.Delay(w.wait)
+			in.publisher.Delay(w.wait)
 		}
-		_, err = c.publisher.Publish(route, m, nil, 0)
+		_, err = in.publisher.Publish(route, m, nil, 0)
 	}
 	if err != nil {
 		c.logLostWill("cannot publish will", w, err)
 		return
 	}
-	if c.kept != nil && c.publisher.Retain() != nil { // the disk is full
+	if c.kept != nil && in.publisher.Retain() != nil { // the disk is full
 		err = c.kept.Publish()
 	}
 	if err != nil {
 		c.logLostWill("cannot retain will", w, err)
 	}
-	c.publisher.Confirm(1)
-	c.publisher.Submit()
+	in.publisher.Confirm(1)
+	in.publisher.Submit()
 	<-stored // is closed also when the broker stops
 }

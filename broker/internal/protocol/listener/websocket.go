@@ -1,0 +1,105 @@
+package listener
+
+import (
+	"bufio"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/coder/websocket"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+)
+
+// webSocket upgrades requests and serves the subprotocol that they name.
+func (s *Set) webSocket(scheme string) http.Handler {
+	settings := s.Config.WebSocket
+	var names []string
+	byName := make(map[string]endpoint.FrontEnd)
+	for _, r := range s.routes {
+		for _, name := range r.Subprotocols {
+			names, byName[name] = append(names, name), r.FrontEnd
+		}
+	}
+	last := len(names) - 1
+	refusal := "subprotocol must be " + strings.Join(names[:last], ", ") + " or " + names[last]
+	slices.Sort(names)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if settings.Path != "" && r.URL.Path != settings.Path {
+			http.NotFound(w, r)
+			return
+		}
+		upgrade := &hijacker{ResponseWriter: w}
+		ws, err := websocket.Accept(upgrade, r, &websocket.AcceptOptions{
+			Subprotocols: names, // [MQTT-6.0.0-4]
+			// Unless origins are named, any page may connect: it then needs credentials of its own (see ambientCredentials).
+			InsecureSkipVerify: len(settings.Origins) == 0,
+			OriginPatterns:     settings.Origins,
+			CompressionMode:    websocket.CompressionDisabled,
+		})
+		if err != nil {
+			s.Logger.Debug("WebSocket handshake failed", "scheme", scheme, "peer", r.RemoteAddr, "error", err)
+			return // Accept has answered
+		}
+		conn := newWebSocketStream(ws, upgrade.socket)
+		defer conn.Close() //nolint:errcheck // it is closed already, unless the front end panicked
+		to := byName[ws.Subprotocol()]
+		if to == nil { // [MQTT-6.0.0-3]
+			conn.closeWith(websocket.StatusPolicyViolation, refusal) //nolint:errcheck // refused
+			return
+		}
+		to.Serve(newWebSocketConn(conn, r, settings.Origins), func() {}) // which cannot be parked: it returns with the end
+	})
+}
+
+// A hijacker remembers the socket that a handler takes over.
+type hijacker struct {
+	http.ResponseWriter
+	socket net.Conn
+}
+
+func (h *hijacker) Hijack() (_ net.Conn, buffers *bufio.ReadWriter, err error) {
+	h.socket, buffers, err = http.NewResponseController(h.ResponseWriter).Hijack()
+	return h.socket, buffers, err
+}
+
+// webSocketConn is a connection over WebSocket with the state of the TLS below it and the address of the client, which may be behind a proxy.
+type webSocketConn struct {
+	net.Conn
+	secure *tls.ConnectionState
+	peer   net.Addr
+	// foreign is set for a page from elsewhere in a browser: a loopback address gives it no rights.
+	foreign bool
+}
+
+// newWebSocketConn returns the connection of a handshake, without the credentials that a browser has added for a foreign page.
+func newWebSocketConn(conn net.Conn, r *http.Request, origins []string) *webSocketConn {
+	certificate, loopback := ambientCredentials(r, origins)
+	c := &webSocketConn{Conn: conn, secure: r.TLS, peer: peerOf(r, conn), foreign: !loopback}
+	if r.TLS != nil && !certificate {
+		c.secure = new(*r.TLS)
+		c.secure.PeerCertificates, c.secure.VerifiedChains = nil, nil
+	}
+	return c
+}
+
+// Foreign is for endpoint.Peer.
+func (c *webSocketConn) Foreign() bool { return c.foreign }
+
+// RemoteAddr implements net.Conn.
+func (c *webSocketConn) RemoteAddr() net.Addr { return c.peer }
+
+// peerOf returns the address of the client that made a request, or the connection's address if the request has none.
+func peerOf(r *http.Request, conn net.Conn) net.Addr {
+	a, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil {
+		return conn.RemoteAddr()
+	}
+	return net.TCPAddrFromAddrPort(a)
+}
+
+// TLS returns the state of the encryption; nil when there is none.
+func (c *webSocketConn) TLS() *tls.ConnectionState { return c.secure }
