@@ -86,13 +86,13 @@ func (b *Broker) Apply(ctx context.Context, owner string, changes ...object.Chan
 
 // Objects returns the broker's objects of a kind.
 func (b *Broker) Objects(kind object.Kind) []object.Object {
-	list, _ := b.hub.Objects("", kind)
+	list, _ := b.hub.Catalog().List("", kind)
 	return list
 }
 
 // Digest returns the digest of owner's objects of a kind.
 func (b *Broker) Digest(owner string, kind object.Kind) (string, error) {
-	all, _, err := b.hub.Digests(owner)
+	all, _, err := b.hub.Catalog().Digests(owner)
 	return all[kind].Digest, err
 }
 
@@ -133,7 +133,7 @@ func (b *Broker) Purge(vhost, queue string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	q, err := v.Queue(queue, 0)
+	q, err := v.Queues.Get(queue, 0)
 	if err != nil {
 		return 0, err
 	}

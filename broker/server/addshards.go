@@ -11,13 +11,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // AddShards raises the number of shards in the data directory of a stopped broker, and returns the number before.
 func AddShards(ctx context.Context, c config.Config, shards int) (before int, err error) {
 	err = maintain(c, "name one with --data, or set storage.shards for a new one", func(o hub.Options) error {
-		if before, err = hub.AddShards(ctx, o, shards); err != nil {
+		if before, err = offline.AddShards(ctx, o, shards); err != nil {
 			return fmt.Errorf("add shards to data directory %s: %w", c.DataDir, err)
 		}
 		return nil
@@ -44,10 +45,10 @@ func maintain(c config.Config, remedy string, fn func(hub.Options) error) (err e
 	if _, err := ownIdentity(c.DataDir, false); err != nil {
 		return err
 	}
-	return fn(offline(c))
+	return fn(offlineOptions(c))
 }
 
-// offline returns the options for the journal of a stopped broker.
-func offline(c config.Config) hub.Options {
+// offlineOptions returns the options for the journal of a stopped broker.
+func offlineOptions(c config.Config) hub.Options {
 	return hub.Options{Config: c, FS: vfs.NewBounded(vfs.OS, shareFiles().journal), Dir: filepath.Join(c.DataDir, journalFolder)}
 }

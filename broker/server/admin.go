@@ -42,7 +42,7 @@ func (s *Server) serveAdmin(context.Context) error {
 // rabbitAPI returns RabbitMQ's management API of this broker.
 func (s *Server) rabbitAPI() *rabbitapi.API {
 	return rabbitapi.New(rabbitapi.Options{
-		Management: s.management, Logger: s.logger, Version: s.options.Version, Node: s.hub.NodeName(), Members: s.hub.MemberNodes, FullNodes: s.hub.FullNodes,
+		Management: s.management, Logger: s.logger, Version: s.options.Version, Node: s.hub.Node().NodeName(), Members: s.hub.Node().MemberNodes, FullNodes: s.hub.Node().FullNodes,
 		Draining:              func() bool { return s.admin.Draining() },
 		ConsumerTimeoutMillis: func() int64 { return s.hub.Limits().ConsumerTimeoutMillis },
 		CertificateExpiries:   s.sockets.Certificates.Expiries,

@@ -24,8 +24,8 @@ type provisioner struct{ server *Server }
 // so that an owner that applies them later takes them over. One of several members creates none: their founder has.
 func (p *provisioner) bootstrap(ctx context.Context) error {
 	wanted := p.server.options.Config.Auth.BootstrapUsers
-	users, _ := p.server.hub.Users()
-	if !p.server.hub.Alone() {
+	users, _ := p.server.hub.Catalog().Users()
+	if !p.server.hub.Node().Alone() {
 		if users == 0 && len(wanted) > 0 {
 			p.server.logger.Warn("the first users are not created: this node is one of several members", "remedy", "turnstone user add")
 		}
@@ -50,7 +50,7 @@ func (p *provisioner) bootstrap(ctx context.Context) error {
 
 // administrators returns their number without the kept guest, which only stands in for the first one.
 func (p *provisioner) administrators() int {
-	_, n := p.server.hub.Users()
+	_, n := p.server.hub.Catalog().Users()
 	if p.server.hub.Authority().KeepsGuest() {
 		n--
 	}
@@ -61,7 +61,7 @@ func (p *provisioner) administrators() int {
 // fails in between chooses another one.
 func (p *provisioner) generateUser(ctx context.Context) error {
 	u := p.server.options.GeneratedUser
-	if u.Name == "" || p.administrators() > 0 || !p.server.hub.Alone() {
+	if u.Name == "" || p.administrators() > 0 || !p.server.hub.Node().Alone() {
 		return nil
 	}
 	u.Password = rand.Text()

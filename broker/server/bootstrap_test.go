@@ -29,7 +29,7 @@ func TestFirstUsersKeepVirtualHosts(t *testing.T) {
 			t.Errorf("owner %q: %v", owner, err)
 			continue
 		}
-		hosts, _ := s.hub.Objects("", object.KindVirtualHost)
+		hosts, _ := s.hub.Catalog().List("", object.KindVirtualHost)
 		if len(hosts) != 3 {
 			t.Errorf("owner %q: %d virtual hosts", owner, len(hosts))
 		}
@@ -90,7 +90,7 @@ func TestGuestIsKept(t *testing.T) {
 			}
 		}})
 		var names []string
-		users, _ := s.hub.Objects("", object.KindUser)
+		users, _ := s.hub.Catalog().List("", object.KindUser)
 		for _, u := range users {
 			names = append(names, u.Name)
 		}

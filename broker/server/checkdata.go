@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -128,9 +129,9 @@ func (c *Checked) checkJournal(o CheckOptions, survey *journal.Survey, source hu
 		}
 	}
 	o.Progress("replaying the log and reading the messages")
-	x, err := hub.Examine(readOnly(o.Dir))
+	x, err := offline.Examine(readOnly(o.Dir))
 	if c.Recovers = err == nil; !c.Recovers {
-		x = hub.Examination{}
+		x = offline.Examination{}
 	}
 	if c.take(x, survey); len(c.Damage) == before || errors.Is(err, feature.ErrNewer) { // otherwise it repeats a finding
 		if err == nil && len(x.Lost) > 0 {
@@ -142,7 +143,7 @@ func (c *Checked) checkJournal(o CheckOptions, survey *journal.Survey, source hu
 }
 
 // take sets the counts and losses. A journal that recovers needs no damaged record but for the messages that it names.
-func (c *Checked) take(x hub.Examination, survey *journal.Survey) {
+func (c *Checked) take(x offline.Examination, survey *journal.Survey) {
 	c.Objects, c.Messages, c.Retained, c.Lost = x.Objects, x.Messages, x.Retained, x.Lost
 	for _, f := range survey.Faults {
 		if f.Loses && !c.Recovers {
@@ -152,7 +153,7 @@ func (c *Checked) take(x hub.Examination, survey *journal.Survey) {
 }
 
 // salvage fills the new directory. Its identity is written last, so that no broker starts in an unfinished one.
-func salvage(o CheckOptions, survey *journal.Survey, source hub.Options) (x hub.Examination, err error) {
+func salvage(o CheckOptions, survey *journal.Survey, source hub.Options) (x offline.Examination, err error) {
 	if err := requireOutside(o.Salvage, o.Dir); err != nil {
 		return x, err
 	}
@@ -164,8 +165,8 @@ func salvage(o CheckOptions, survey *journal.Survey, source hub.Options) (x hub.
 	}
 	settings := config.Default()
 	settings.DataDir = o.Salvage
-	if x, err = hub.Salvage(survey, source, offline(settings)); err == nil {
-		if _, err = force(offline(settings)); errors.Is(err, replication.ErrNoMember) {
+	if x, err = offline.Salvage(survey, source, offlineOptions(settings)); err == nil {
+		if _, err = force(offlineOptions(settings)); errors.Is(err, replication.ErrNoMember) {
 			err = nil
 		}
 	}

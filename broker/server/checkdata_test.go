@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -64,7 +64,7 @@ func TestSalvageNamesTheLosses(t *testing.T) {
 	s, dir := newSite(t, false), t.TempDir()
 	s.check(s.run(dir, func(b *managed) {
 		s.store(b, "early", 0, 10)
-		b.hub.Checkpoint()
+		b.hub.Storage().Checkpoint()
 		s.store(b, "middle", 0, 3)
 		s.store(b, "late", 0, 2)
 	}))
@@ -94,7 +94,7 @@ func TestSalvageNamesTheLosses(t *testing.T) {
 				}
 			}
 			var unknown []int
-			for _, q := range b.hub.Inspect(hub.SalvagedVirtualHost) {
+			for _, q := range b.hub.Inspect(offline.SalvagedVirtualHost) {
 				unknown = append(unknown, q.Ready)
 			}
 			if slices.Sort(unknown); fmt.Sprint(unknown) != fmt.Sprint(slices.Sorted(slices.Values(c.unknown))) {
@@ -122,7 +122,7 @@ func TestSalvageWithoutAVirtualHost(t *testing.T) {
 	}
 	s.check(s.run(to, func(b *managed) {
 		n := 0
-		for _, q := range b.hub.Inspect(hub.SalvagedVirtualHost) {
+		for _, q := range b.hub.Inspect(offline.SalvagedVirtualHost) {
 			n += q.Ready
 		}
 		if n != 6 {

@@ -6,7 +6,7 @@ import (
 
 // exposeCluster registers the metrics that only a member of a cluster has.
 func (m *monitor) exposeCluster() {
-	if m.hub.Member() != 0 {
+	if m.hub.Node().Member() != 0 {
 		m.Group(m.ofCluster())
 		m.Group(m.byPeer())
 	}
@@ -30,13 +30,13 @@ func (m *monitor) ofCluster() metrics.Group {
 			{Name: "turnstone_cluster_slowdown", Help: "How many times longer than usual the timeouts between members are, because a member lacks processor time."},
 		},
 		Read: func(emit func(metrics.Sample)) {
-			v := m.hub.Members()
-			c, own := v.Census(), v.ProgressOf(m.hub.Member())
-			lost, lostByPeers := m.hub.LostLeases()
+			v := m.hub.Node().Members()
+			c, own := v.Census(), v.ProgressOf(m.hub.Node().Member())
+			lost, lostByPeers := m.hub.Node().LostLeases()
 			for i, value := range []float64{
-				float64(c.Members), float64(c.Responding), gaugeOf(m.hub.HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
+				float64(c.Members), float64(c.Responding), gaugeOf(m.hub.Node().HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
 				float64(v.Groups - own.CaughtUp), float64(own.LagBytes), float64(m.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
-				float64(m.hub.Slowdown()),
+				float64(m.hub.Node().Slowdown()),
 			} {
 				emit(metrics.Sample{Metric: i, Value: value})
 			}
@@ -45,7 +45,7 @@ func (m *monitor) ofCluster() metrics.Group {
 }
 
 func (m *monitor) terms() (sum uint64) {
-	for _, p := range m.hub.RaftProgress() {
+	for _, p := range m.hub.Storage().RaftProgress() {
 		sum += p.Term
 	}
 	return sum
@@ -61,14 +61,14 @@ func (m *monitor) byPeer() metrics.Group {
 		},
 		Labels: []string{"member"},
 		Read: func(emit func(metrics.Sample)) {
-			v := m.hub.Members()
+			v := m.hub.Node().Members()
 			for _, p := range v.ProgressByName() {
-				if p.Member == m.hub.Member() {
+				if p.Member == m.hub.Node().Member() {
 					continue
 				}
 				emit(metrics.Sample{Metric: responds, Value: gaugeOf(p.Responds), Labels: []string{p.Name}})
 				if p.Responds {
-					emit(metrics.Sample{Metric: skew, Value: m.hub.ClockAhead(p.Member).Seconds(), Labels: []string{p.Name}})
+					emit(metrics.Sample{Metric: skew, Value: m.hub.Node().ClockAhead(p.Member).Seconds(), Labels: []string{p.Name}})
 				}
 			}
 		},

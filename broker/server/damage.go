@@ -93,10 +93,10 @@ func (s *Server) guardData() (end func(), err error) {
 			s.logger.Warn("cannot record that the data directory has a journal", "error", err)
 		}
 	}
-	s.hub.MarkVersion()
+	s.hub.Storage().MarkVersion()
 	failed := false
 	witness := func() {
-		err := s.hub.RecordEnd(n.ID)
+		err := s.hub.Storage().RecordEnd(n.ID)
 		if err != nil && !failed {
 			s.logger.Warn("the next start may not notice if the journal loses its end", "error", err)
 		}
@@ -131,17 +131,17 @@ const keepSetAside = 24 * time.Hour
 // removeSetAside deletes the journals that the node had before it joined again, when the cluster does not need them and they
 // are old, or in the way.
 func (s *Server) removeSetAside() {
-	if s.peers == nil || s.hub.Alone() {
+	if s.peers == nil || s.hub.Node().Alone() {
 		return
 	}
-	dir, v := s.options.Config.DataDir, s.hub.Members()
+	dir, v := s.options.Config.DataDir, s.hub.Node().Members()
 	entries, _ := os.ReadDir(dir) // the next call tries again
 	for _, e := range entries {
 		info, err := e.Info()
 		if err != nil || !strings.HasPrefix(e.Name(), journalFolder+"-before-member-") {
 			continue
 		}
-		if !setAsideIsDue(time.Since(info.ModTime()), v.Settled(), s.hub.DiskFull(), v.QuorumWithout(s.hub.Member())) {
+		if !setAsideIsDue(time.Since(info.ModTime()), v.Settled(), s.hub.Node().DiskFull(), v.QuorumWithout(s.hub.Node().Member())) {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())

@@ -133,10 +133,10 @@ func (s *site) history() (stopped, killed string, older []string) {
 		s.check(s.run(stopped, func(b *managed) {
 			s.store(b, "q", stored, end)
 			if stored == 0 {
-				b.hub.Checkpoint()
+				b.hub.Storage().Checkpoint()
 			}
 			if stored = end; end == storedMessages {
-				s.check(b.hub.RecordEnd(b.directoryID)) // as it does after witnessInterval
+				s.check(b.hub.Storage().RecordEnd(b.directoryID)) // as it does after witnessInterval
 				killed = s.copyOf(stopped)
 			}
 		}))

@@ -21,7 +21,7 @@ func (p *provisioner) loadDeclared(ctx context.Context) error {
 	switch {
 	case p.server.options.Declared.Owner == "":
 		return nil
-	case p.server.hub.Alone():
+	case p.server.hub.Node().Alone():
 		return p.applyDeclared(ctx)
 	}
 	p.server.running.Go(func() { p.importWithQuorum(ctx, func() error { return p.applyDeclared(ctx) }) }) // ends with ctx at the latest
@@ -35,7 +35,7 @@ func (p *provisioner) applyDeclared(ctx context.Context) error {
 	for _, o := range d.Objects {
 		changes, wanted[o.Key] = append(changes, object.Change{Object: o}), true
 	}
-	present, _ := p.server.hub.Objects(d.Owner, "")
+	present, _ := p.server.hub.Catalog().List(d.Owner, "")
 	for _, o := range slices.DeleteFunc(present, func(o object.Object) bool { return wanted[o.Key] }) {
 		changes = append(changes, object.Change{Object: object.Object{Key: o.Key}, Delete: object.DeleteAlways})
 	}

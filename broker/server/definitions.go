@@ -44,7 +44,7 @@ func (p *provisioner) loadDefinitions(ctx context.Context) error {
 		}
 		return nil
 	}
-	if p.server.hub.Alone() {
+	if p.server.hub.Node().Alone() {
 		return all()
 	}
 	p.server.running.Go(func() { p.importWithQuorum(ctx, all) }) // ends with ctx at the latest
@@ -99,12 +99,12 @@ func (p *provisioner) importWithQuorum(ctx context.Context, load func() error) {
 }
 
 func (p *provisioner) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) error {
-	present, _ := p.server.hub.Objects("", "")
+	present, _ := p.server.hub.Catalog().List("", "")
 	imported.Keep(present, func(vhost string) bool {
 		v, err := p.server.hub.VirtualHost(vhost)
 		return err == nil && v.Unused()
 	})
-	if p.server.hub.AwaitsLevel(feature.Parameters) {
+	if p.server.hub.Node().AwaitsLevel(feature.Parameters) {
 		imported.OmitLabels()
 	}
 	report, err := definitions.Apply(imported, false, func(changes []object.Change) ([]object.Result, error) {
@@ -113,7 +113,7 @@ func (p *provisioner) importDefinitions(ctx context.Context, name string, import
 	if err != nil {
 		return fmt.Errorf("definitions: %s: %w", name, err)
 	}
-	if users, administrators := p.server.hub.Users(); users > 0 && administrators == 0 && p.server.options.GeneratedUser.Name == "" {
+	if users, administrators := p.server.hub.Catalog().Users(); users > 0 && administrators == 0 && p.server.options.GeneratedUser.Name == "" {
 		report.Skipped = append(report.Skipped, definitions.Locked)
 	}
 	for _, skipped := range report.Skipped {

@@ -12,7 +12,7 @@ import (
 // newExporter returns the exporter of the metrics under RabbitMQ's names.
 func (m *monitor) newExporter() *exporter.Exporter {
 	return exporter.New(exporter.Options{
-		Hub: m.hub, Version: m.server.options.Version, Name: m.hub.NodeName(), Counters: m.server.management.Counters, QueueTotals: m.queueTotals,
+		Hub: m.hub, Version: m.server.options.Version, Name: m.hub.Node().NodeName(), Counters: m.server.management.Counters, QueueTotals: m.queueTotals,
 		Connections: m.server.live,
 		Node: func() client.Node {
 			n := m.server.node()

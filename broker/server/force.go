@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 )
 
 // Forced is the result of ForceNewCluster.
@@ -40,7 +41,7 @@ func force(o hub.Options) (f Forced, err error) {
 		}
 	}
 	f.Cluster = newID()
-	tails, err := hub.ForceNewCluster(o, f.Cluster, seat)
+	tails, err := offline.ForceNewCluster(o, f.Cluster, seat)
 	if err != nil {
 		return f, fmt.Errorf("force a new cluster in data directory %s: %w", o.Config.DataDir, err)
 	}

@@ -20,7 +20,7 @@ import (
 // startManagement makes the management service and starts its sampler.
 func (s *Server) startManagement(ctx context.Context) error {
 	s.management = management.New(management.Options{
-		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
+		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.Node().NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
 		Connections: s.live, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})

@@ -109,13 +109,13 @@ func (s *Server) awaitRoster(ctx context.Context) error {
 	}
 	s.peers.setCluster(id)
 	s.api.Set(httpapi.NotReady(s.options.Version, "node is starting: it waits for the metadata of its cluster"))
-	if err := s.hub.AwaitCatalogue(ctx); err != nil {
+	if err := s.hub.Node().AwaitCatalogue(ctx); err != nil {
 		return err
 	}
-	if err := await(ctx, func() bool { _, listed := s.hub.Members().Roster.Member(s.hub.Member()); return listed }); err != nil {
+	if err := await(ctx, func() bool { _, listed := s.hub.Node().Members().Roster.Member(s.hub.Node().Member()); return listed }); err != nil {
 		return err
 	}
-	own, _ := s.hub.Members().Roster.Member(s.hub.Member())
+	own, _ := s.hub.Node().Members().Roster.Member(s.hub.Node().Member())
 	s.logger.Info("node is a member of a cluster", "cluster", id, "name", own.Name, "member", own.Number)
 	if c.Name != "" && c.Name != own.Name {
 		s.logger.Warn("cluster.name (--name) has no effect: a member keeps the name under which it was added", "cluster.name", c.Name, "name", own.Name)
@@ -142,7 +142,7 @@ func await(ctx context.Context, holds func() bool) error {
 
 // available reports whether the node has a lease, and all shards a leader.
 func (s *Server) available() bool {
-	_, err := s.hub.Outage()
+	_, err := s.hub.Node().Outage()
 	return err == nil
 }
 
@@ -151,10 +151,10 @@ func (s *Server) handOver() {
 	if s.peers == nil {
 		return
 	}
-	s.hub.HandOver(true)
+	s.hub.Node().HandOver(true)
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
-	if await(ctx, func() bool { v := s.hub.Members(); return !v.CanHandOver(s.hub.Member()) }) != nil {
+	if await(ctx, func() bool { v := s.hub.Node().Members(); return !v.CanHandOver(s.hub.Node().Member()) }) != nil {
 		s.logger.Warn("node stops although it still leads groups: the other members elect new leaders", "waited", handOverTimeout)
 	}
 }
@@ -165,7 +165,7 @@ const maxPace = 10 * time.Millisecond
 // disperse disconnects the clients of a stopping member one after the other, within a time, so that the other members do not get
 // them all at once.
 func (s *Server) disperse(within time.Duration) {
-	if s.hub.Alone() {
+	if s.hub.Node().Alone() {
 		return
 	}
 	clients, began := s.live(), time.Now()

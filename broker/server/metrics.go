@@ -35,12 +35,12 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_sessions_expired_total", "MQTT sessions that expired.", stats.Expired.Load)
 	m.Gauge("turnstone_subscriptions_suspended", "Subscriptions of MQTT sessions that are suspended because their users lack the permission.", m.once(m.hub.SuspendedSubscriptions))
 	m.Counter("turnstone_messages_withheld_total", "Queued messages withheld from MQTT sessions whose users lost the permission.", stats.Withheld.Load)
-	m.Gauge("turnstone_durable_body_bytes", "Bodies of durable messages kept in memory.", func() float64 { return float64(m.hub.BodyBytes()) })
+	m.Gauge("turnstone_durable_body_bytes", "Bodies of durable messages kept in memory.", func() float64 { return float64(m.hub.Storage().BodyBytes()) })
 	m.exposeBudget()
-	m.Gauge("turnstone_alarm_memory", "1 while publishers wait because messages fill limits.memoryBytes, or the share of their virtual host.", func() float64 { low, _ := m.hub.Alarms(); return gaugeOf(low) })
-	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := m.hub.Alarms(); return gaugeOf(low) })
-	m.Gauge("turnstone_metadata_revision", "Revision of the metadata.", func() float64 { return float64(m.hub.Revision()) })
-	m.Counter("turnstone_metadata_skipped_total", "Commands of the catalogue that were skipped because they cannot be decoded. The log names their objects.", m.hub.SkippedCommands)
+	m.Gauge("turnstone_alarm_memory", "1 while publishers wait because messages fill limits.memoryBytes, or the share of their virtual host.", func() float64 { low, _ := m.hub.Storage().Alarms(); return gaugeOf(low) })
+	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := m.hub.Storage().Alarms(); return gaugeOf(low) })
+	m.Gauge("turnstone_metadata_revision", "Revision of the metadata.", func() float64 { return float64(m.hub.Catalog().Revision()) })
+	m.Counter("turnstone_metadata_skipped_total", "Commands of the catalogue that were skipped because they cannot be decoded. The log names their objects.", m.hub.Catalog().Skipped)
 	m.Gauge("turnstone_sockets", "Open sockets of every listener.", func() float64 { open, _ := t.Sockets(); return float64(open) })
 	m.Counter("turnstone_sockets_accepted_total", "Sockets accepted by any listener.", t.Accepted.Load)
 	m.Counter("turnstone_sockets_refused_total", "Sockets closed at once because of limits.connections.", t.Refused.Load)
@@ -57,7 +57,7 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_user_connections_refused_total", "Connections refused because their user is at its connection limit.", stats.UserFull.Load)
 	m.Counter("turnstone_events_published_total", "Events of clients that were published below $events/.", stats.EventsPublished.Load)
 	m.Counter("turnstone_events_dropped_total", "Events of clients that were dropped because too many waited, or their node had lost its lease.", stats.EventsDropped.Load)
-	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(m.hub.JournalSegments()) })
+	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(m.hub.Storage().JournalSegments()) })
 	m.exposeWatchdog(m.Registry)
 	m.exposeJournal()
 	m.exposeScrubber()
@@ -75,7 +75,7 @@ func (m *monitor) expose() {
 // over the nodes is right.
 func (m *monitor) once(count func() int) func() float64 {
 	return func() float64 {
-		if !m.hub.IsMetadataLeader() {
+		if !m.hub.Node().IsMetadataLeader() {
 			return 0
 		}
 		return float64(count())
@@ -90,7 +90,7 @@ func gaugeOf(on bool) float64 {
 }
 
 func (m *monitor) exposeJournal() {
-	stats := m.hub.JournalStats
+	stats := m.hub.Storage().JournalStats
 	m.Counter("turnstone_journal_commits_total", "Group commits, with or without an fsync.", func() uint64 { return stats().Commits })
 	m.Counter("turnstone_journal_commits_without_fsync_total", "Group commits that confirmed messages before they were durable, as durability interval or none asks.", func() uint64 { return stats().Relaxed })
 	m.Gauge("turnstone_journal_unsynced_bytes", "Bytes that were confirmed and are not durable yet.", func() float64 { return float64(stats().Unsynced) })

@@ -38,7 +38,7 @@ func (s *Server) watchOutages(ctx context.Context) error {
 			if !leaves {
 				stayedAt = time.Now()
 			}
-			s.hub.SetLeaving(leaves && dismiss(s.live(), time.Since(stayedAt)))
+			s.hub.Node().SetLeaving(leaves && dismiss(s.live(), time.Since(stayedAt)))
 			switch {
 			case why != nil && lasted >= outageWarning && !warned:
 				warned = true
@@ -88,12 +88,12 @@ const forGood = time.Hour
 // findOutage adds two causes to those of the hub. The node is leaving. Or it has founded a cluster, never had a peer, and another cluster expects a member at its
 // address. It is most likely that member with an emptied data directory, whose clients would use queues that the real cluster never sees.
 func (s *Server) findOutage() (time.Duration, error) {
-	if roster := s.hub.Members().Roster; roster.Leaves(s.hub.Member()) || roster.Removed(s.hub.Member()) {
+	if roster := s.hub.Node().Members().Roster; roster.Leaves(s.hub.Node().Member()) || roster.Removed(s.hub.Node().Member()) {
 		return forGood, errLeaving
 	}
 	other, since := s.peers.currentStranger()
-	if since.IsZero() || s.hub.Incarnation() != s.directoryID || s.hub.Members().Roster.Next > membership.First+1 {
-		return s.hub.Outage()
+	if since.IsZero() || s.hub.Incarnation() != s.directoryID || s.hub.Node().Members().Roster.Next > membership.First+1 {
+		return s.hub.Node().Outage()
 	}
 	return time.Since(since), fmt.Errorf("it has founded a cluster of its own, but the member at %s of cluster %s expects a member here: "+
 		"start this node with --join and an empty data directory, or remove it from that cluster", other.address, other.cluster)

@@ -61,7 +61,7 @@ func (p *passwordFiles) open(ctx context.Context) error {
 	}
 	maps.Copy(p.taken, r.Taken)
 	p.restored = r.Restored
-	if p.server.hub.Alone() { // otherwise watchFiles does it: a start must not wait for a quorum
+	if p.server.hub.Node().Alone() { // otherwise watchFiles does it: a start must not wait for a quorum
 		p.reload(ctx)
 	}
 	return nil
@@ -69,7 +69,7 @@ func (p *passwordFiles) open(ctx context.Context) error {
 
 // reload takes the passwords of administrators whose files have changed.
 func (p *passwordFiles) reload(ctx context.Context) {
-	if time.Now().Before(p.retryAt) || !p.server.hub.Alone() && !p.server.available() {
+	if time.Now().Before(p.retryAt) || !p.server.hub.Node().Alone() && !p.server.available() {
 		return
 	}
 	p.retryAt = time.Time{}
@@ -148,7 +148,7 @@ func readPasswordRecord(dir string) (r passwordRecord, err error) {
 // created again as on the first day.
 func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser, password string) error {
 	key := object.Key{Kind: object.KindUser, Name: u.Name}
-	there, _ := p.server.hub.ObjectsIn("", object.KindUser, map[int]bool{key.Bucket(): true})
+	there, _ := p.server.hub.Catalog().Select("", object.KindUser, map[int]bool{key.Bucket(): true})
 	i := slices.IndexFunc(there, func(o object.Object) bool { return o.Key == key })
 	if i < 0 {
 		changes, err := firstUsers([]config.BootstrapUser{u})
@@ -163,7 +163,7 @@ func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser,
 	}
 	if !slices.Contains(spec.Tags, catalog.TagAdministrator) {
 		spec.Tags = append(spec.Tags, catalog.TagAdministrator)
-	} else if !p.server.hub.Alone() && auth.Verify(spec.PasswordHash, password) {
+	} else if !p.server.hub.Node().Alone() && auth.Verify(spec.PasswordHash, password) {
 		return nil // another member has set it; a second change would end the former password early
 	}
 	spec.PasswordHash, spec.Scram, spec.Previous = "", nil, nil // those of the present password

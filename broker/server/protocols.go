@@ -64,7 +64,7 @@ func (s *Server) drain() error {
 // letIn opens the front ends to clients, or closes them: then connected clients are asked to leave, as at a stop, and a
 // member hands over its leaderships.
 func (s *Server) letIn(open bool) {
-	s.hub.HandOver(!open)
+	s.hub.Node().HandOver(!open)
 	change, news := endpoint.FrontEnd.Pause, "draining: clients are asked to disconnect, and new ones are refused"
 	if open {
 		change, news = endpoint.FrontEnd.Resume, "draining ended: clients may connect again"

@@ -166,7 +166,7 @@ func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
 	}
 	settings := config.Default()
 	settings.DataDir, settings.Cluster = o.Dir, o.Cluster
-	if _, err = force(offline(settings)); err != nil && !errors.Is(err, replication.ErrNoMember) {
+	if _, err = force(offlineOptions(settings)); err != nil && !errors.Is(err, replication.ErrNoMember) {
 		return m, err
 	}
 	record.Finished, record.Backup, record.Unnamed = true, m.Time, err == nil && o.Cluster.Address == ""
@@ -183,7 +183,7 @@ func (s *Server) nameRestored(context.Context) error {
 	}
 	if s.peers != nil {
 		c.Cluster.Name, c.Cluster.Address = s.peers.name, s.peers.address
-		if _, err := force(offline(c)); err != nil {
+		if _, err := force(offlineOptions(c)); err != nil {
 			return err
 		}
 	}

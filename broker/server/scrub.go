@@ -8,7 +8,7 @@ import (
 
 // startScrubber begins to check the stored data in the background.
 func (s *Server) startScrubber(context.Context) error {
-	scrubber := s.hub.NewScrubber(&s.scrubbed)
+	scrubber := s.hub.Storage().NewScrubber(&s.scrubbed)
 	s.onStop(background(func(stop <-chan struct{}) { scrubber.Run(scrub.Delay, stop) }))
 	return nil
 }

@@ -57,7 +57,7 @@ func readJournal(dir string) error {
 
 func (s *Server) contents() Contents {
 	count := func(k object.Kind) int {
-		all, _ := s.hub.Objects("", k)
+		all, _ := s.hub.Catalog().List("", k)
 		return len(all)
 	}
 	t := s.hub.Totals()

@@ -27,7 +27,7 @@ func (s *Server) startWatchdog(context.Context) error {
 
 // actOnVerdict informs the other members. It ends a stuck process that is stopping: an orderly stop would wait for ever.
 func (s *Server) actOnVerdict(v watchdog.Verdict) {
-	s.hub.SetStuck(v.Stuck > 0)
+	s.hub.Node().SetStuck(v.Stuck > 0)
 	if v.Stuck > 0 && s.phase.Load() == stopping {
 		s.logger.Error("the process ends without a clean stop because it is stuck; the next start recovers from the log", "component", v.Cause)
 		s.options.Fatal()

@@ -91,7 +91,7 @@ var (
 	// shared has the prefixes of the functions through which connections change the shared state. Package hub has aliases
 	// of types of the others, so their methods are called without a function of the hub on the stack.
 	shared = []string{
-		layers + "hub.", layers + "hub/publish/batch.", layers + "hub/session.", layers + "hub/session/producer.",
+		layers + "hub.", layers + "hub/member.", layers + "hub/publish/batch.", layers + "hub/session.", layers + "hub/session/producer.",
 		layers + "engine/lifecycle.",
 		layers + "engine/shard.", layers + "engine/shard/client.", layers + "engine/shard/service.", layers + "engine/shard/state.",
 	}

@@ -29,7 +29,7 @@ func (f *failover) expectSessions(want int) {
 func TestCleanSessionsEndWithTheLease(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		for _, n := range f.nodes {
-			n.hub.HandOver(false)
+			n.hub.Node().HandOver(false)
 		}
 		time.Sleep(time.Minute)
 		for i := range 24 {
@@ -65,7 +65,7 @@ func TestFullDisksLetAClientLeave(t *testing.T) {
 		eventually(f.T, "the disks are full", func() bool {
 			p.send("", "ballast", durable(strings.Repeat(".", 30<<10)))
 			p.Submit()
-			return n.hub.Alarm() != ""
+			return n.hub.Storage().Alarm() != ""
 		})
 		time.Sleep(5 * time.Second)
 		v.end()

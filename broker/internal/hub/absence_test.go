@@ -101,7 +101,7 @@ func TestQueuesOutlastASilentNode(t *testing.T) {
 				if node == 0 { // the next leader cannot know which queues have consumers
 					return
 				}
-				if _, err := other.host.DeleteQueue(f.Context(), other.access, "auto", 1, true, false); errcode.CodeOf(err) != errcode.Precondition {
+				if _, err := other.host.Queues.Delete(f.Context(), other.access, "auto", 1, true, false); errcode.CodeOf(err) != errcode.Precondition {
 					f.Errorf("a deletion if unused: %v", err)
 				}
 			})
@@ -204,7 +204,7 @@ func TestLostLeasesAreReported(t *testing.T) {
 			t.Errorf("the logs have\n%s", &log.text)
 		}
 		for i, want := range map[int][2]uint64{0: {0, 1}, 2: {1, 0}} {
-			if own, others := f.nodes[i].hub.LostLeases(); [2]uint64{own, others} != want {
+			if own, others := f.nodes[i].hub.Node().LostLeases(); [2]uint64{own, others} != want {
 				t.Errorf("node %d counts %d and %d lost leases, want %v", i, own, others, want)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -26,7 +27,7 @@ func withShards(n int) config.Config {
 }
 
 func addShards(t *testing.T, fs vfs.FS, shards int) (before int, err error) {
-	return hub.AddShards(t.Context(), hub.Options{Config: small(), FS: fs, Dir: "data", Logger: digests.Logger(t, fs, nil)}, shards)
+	return offline.AddShards(t.Context(), hub.Options{Config: small(), FS: fs, Dir: "data", Logger: digests.Logger(t, fs, nil)}, shards)
 }
 
 // grown stops a broker, adds shards and starts it again.
@@ -36,13 +37,13 @@ func (b *bench) grown(fs vfs.FS, shards int, c config.Config) *bench {
 	_, err := addShards(b.T, fs, shards)
 	check(b.T, err)
 	b = open(b.T, fs, c)
-	if b.shards() != shards || b.hub.FeatureLevel() != feature.Replication {
-		b.Fatalf("%d shards at level %d, want %d", b.shards(), b.hub.FeatureLevel(), shards)
+	if b.shards() != shards || b.hub.Catalog().FeatureLevel() != feature.Replication {
+		b.Fatalf("%d shards at level %d, want %d", b.shards(), b.hub.Catalog().FeatureLevel(), shards)
 	}
 	return b
 }
 
-func (b *bench) shards() int { return len(b.hub.RaftProgress()) - 1 }
+func (b *bench) shards() int { return len(b.hub.Storage().RaftProgress()) - 1 }
 
 // tenants returns enough names that some change their shard whenever shards are added.
 func tenants(prefix string) (names []string) {
@@ -142,7 +143,7 @@ func TestAddedShardsKeepEverything(t *testing.T) {
 					b.populate(names)
 					for _, shards := range counts[1:] {
 						if checkpoints {
-							b.hub.Checkpoint()
+							b.hub.Storage().Checkpoint()
 						}
 						b = b.grown(fs, shards, c)
 						b.expectStored(names)
@@ -313,8 +314,8 @@ func TestAddShardsRefuses(t *testing.T) {
 		if before, err := addShards(t, fs, 4); before != 4 || err != nil {
 			t.Errorf("as many shards as there are: %d before, %v", before, err)
 		}
-		if b := open(t, fs, small()); b.shards() != 4 || b.hub.FeatureLevel() != feature.Base {
-			t.Errorf("%d shards at level %d", b.shards(), b.hub.FeatureLevel())
+		if b := open(t, fs, small()); b.shards() != 4 || b.hub.Catalog().FeatureLevel() != feature.Base {
+			t.Errorf("%d shards at level %d", b.shards(), b.hub.Catalog().FeatureLevel())
 		}
 	})
 }

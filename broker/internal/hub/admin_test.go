@@ -19,9 +19,9 @@ import (
 // request sends a request such as "GET /v1/status" to the admin APIs of a node.
 func (n *failoverNode) request(line string) *httptest.ResponseRecorder {
 	logger := slog.New(slog.DiscardHandler)
-	service := management.New(management.Options{Hub: n.hub, Logger: logger, Name: n.hub.NodeName(), Reach: func(string) error { return nil }})
+	service := management.New(management.Options{Hub: n.hub, Logger: logger, Name: n.hub.Node().NodeName(), Reach: func(string) error { return nil }})
 	api := rabbitapi.New(rabbitapi.Options{
-		Management: service, Logger: logger, Node: n.hub.NodeName(), Members: n.hub.MemberNodes, FullNodes: n.hub.FullNodes,
+		Management: service, Logger: logger, Node: n.hub.Node().NodeName(), Members: n.hub.Node().MemberNodes, FullNodes: n.hub.Node().FullNodes,
 		Draining: func() bool { return false }, ConsumerTimeoutMillis: func() int64 { return 0 },
 	})
 	method, path, _ := strings.Cut(line, " ")
@@ -73,7 +73,7 @@ func TestAdminAPIsShowOnlyVisibleChanges(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 			f.expectQueue("q", false, n)
 			w := n.request(line)
-			if _, noLease := cutOff.hub.Outage(); w.Code != want || noLease == nil {
+			if _, noLease := cutOff.hub.Node().Outage(); w.Code != want || noLease == nil {
 				f.Errorf("%s: %d %s; the node that has the queue serves: %t", line, w.Code, w.Body, noLease == nil)
 			}
 			f.clients.Wait()
@@ -84,7 +84,7 @@ func TestAdminAPIsShowOnlyVisibleChanges(t *testing.T) {
 func TestRabbitAPINamesTheMembers(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.nodes[0].queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{object.QueueType: object.QueueQuorum}})
-		a, b, c := f.nodes[0].hub.NodeName(), f.nodes[1].hub.NodeName(), f.nodes[2].hub.NodeName()
+		a, b, c := f.nodes[0].hub.Node().NodeName(), f.nodes[1].hub.Node().NodeName(), f.nodes[2].hub.Node().NodeName()
 		f.isolate(2)
 		time.Sleep(5 * time.Second)
 		var q struct {

@@ -14,14 +14,14 @@ import (
 // Connect counts one more connection in the virtual host of its access, if the limits of that and of the user allow.
 // The caller undoes it with VirtualHost.Disconnect.
 func (h *Hub) Connect(a *auth.Access) (*VirtualHost, error) {
-	if err := h.AwaitLease(context.Background()); err != nil { // the login may rest on a user or a permission that is gone
+	if err := h.node.AwaitLease(context.Background()); err != nil { // the login may rest on a user or a permission that is gone
 		return nil, err
 	}
 	v, err := h.VirtualHost(a.VirtualHost())
 	if err != nil {
 		return nil, err
 	}
-	h.usage.ShareRates(a.Account(), a.UserLimiter())
+	h.node.Usage().ShareRates(a.Account(), a.UserLimiter())
 	if err := h.mayConnectNow(a); err != nil {
 		h.Stats().ConnectsRefused.Add(1)
 		return nil, err
@@ -44,7 +44,7 @@ func (h *Hub) Connect(a *auth.Access) (*VirtualHost, error) {
 func (v *VirtualHost) count(a *auth.Access, maxOfHost int) error {
 	h, maxOfUser := v.hub, a.MaxConnections()
 	user, host := accountKey(a.Account()), v.usageKey()
-	if id := a.ClientID(); id != "" && (h.usage.Reached(user, maxOfUser) || h.usage.Reached(host, maxOfHost)) {
+	if id := a.ClientID(); id != "" && (h.node.Usage().Reached(user, maxOfUser) || h.node.Usage().Reached(host, maxOfHost)) {
 		// One of the counted connections may be this client's own, whose claim the replica lacks yet.
 		if err := h.store.CatchUp(context.Background(), h.store.ShardFor(v.Name(), id)); err != nil {
 			return err
@@ -55,8 +55,8 @@ func (v *VirtualHost) count(a *auth.Access, maxOfHost int) error {
 		more = 1
 	}
 	userLimit, hostLimit := above(maxOfUser, more), above(maxOfHost, more)
-	h.usage.AwaitRoom(user, userLimit)
-	h.usage.AwaitRoom(host, hostLimit)
+	h.node.Usage().AwaitRoom(user, userLimit)
+	h.node.Usage().AwaitRoom(host, hostLimit)
 	if room, ok := h.room(user, userLimit); !ok || !a.UserLimiter().AddConnection(room) {
 		h.Stats().UserFull.Add(1)
 		return errcode.Errorf(errcode.TooMany, "connection refused for %s: user connection limit (%d) is reached", throttle.DescribeUser(a), maxOfUser)
@@ -76,7 +76,7 @@ func (h *Hub) room(k quota.Key, limit int) (room int, ok bool) {
 	if limit == 0 {
 		return 0, true
 	}
-	room = limit - int(h.usage.Elsewhere(k))
+	room = limit - int(h.node.Usage().Elsewhere(k))
 	return room, room > 0
 }
 
@@ -120,7 +120,7 @@ type Teardown struct{ removed, left bool }
 func (t *Teardown) RemoveExclusive(v *VirtualHost, origin uint64) {
 	if v != nil && !t.removed {
 		t.removed = true
-		v.RemoveExclusiveQueues(origin)
+		v.Queues.RemoveExclusive(origin)
 	}
 }
 
@@ -158,4 +158,19 @@ type decodedHostSpec struct {
 // NewRateLimiter makes the rate limiter of one connection.
 func (h *Hub) NewRateLimiter(o RateLimiterOptions) *RateLimiter {
 	return throttle.New(h.authority, h.Stats(), o)
+}
+
+func accountKey(account string) quota.Key {
+	return quota.Key{Kind: quota.AccountConnections, Name: account}
+}
+
+func (v *VirtualHost) usageKey() quota.Key {
+	return quota.Key{Kind: quota.HostConnections, Name: v.Name()}
+}
+
+// report tells the other nodes of a connection that has come (1) or gone (-1).
+func (v *VirtualHost) report(a *auth.Access, change int) {
+	for _, k := range [...]quota.Key{accountKey(a.Account()), v.usageKey(), {Kind: quota.Clients}} {
+		v.hub.node.Usage().Add(k, change)
+	}
 }

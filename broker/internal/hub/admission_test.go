@@ -97,7 +97,7 @@ func TestNothingIsAllowed(t *testing.T) {
 		check(t, err)
 	}
 	declare := func(name string, durable bool) errcode.Code {
-		_, err := b.host.DeclareQueue(t.Context(), bob, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: durable}})
+		_, err := b.host.Queues.Declare(t.Context(), bob, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: durable}})
 		return errcode.CodeOf(err)
 	}
 	host(object.VirtualHostSpec{MaxQueues: 2})

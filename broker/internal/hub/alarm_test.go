@@ -35,9 +35,9 @@ func TestFullDiskHoldsPublishersBack(t *testing.T) {
 		}
 	}()
 	deadline := time.Now().Add(settleInterval)
-	for b.hub.Alarm() != "low on disk" {
+	for b.hub.Storage().Alarm() != "low on disk" {
 		if time.Now().After(deadline) {
-			t.Fatalf("the alarm is %q", b.hub.Alarm())
+			t.Fatalf("the alarm is %q", b.hub.Storage().Alarm())
 		}
 	}
 	other := b.publisher(message.AMQP091)
@@ -61,8 +61,8 @@ func TestFullDiskHoldsPublishersBack(t *testing.T) {
 		t.Fatal("publishers still wait though the disk has room")
 	}
 	refused := p.settle()
-	if b.hub.Alarm() != "" || waited < 100*time.Millisecond {
-		t.Errorf("alarm %q, the longest wait was %v", b.hub.Alarm(), waited)
+	if b.hub.Storage().Alarm() != "" || waited < 100*time.Millisecond {
+		t.Errorf("alarm %q, the longest wait was %v", b.hub.Storage().Alarm(), waited)
 	}
 	for _, r := range refused {
 		if errcode.CodeOf(r.Err) != errcode.Unavailable {
@@ -85,7 +85,7 @@ func TestSmallMessagesCountWithTheirPlace(t *testing.T) {
 		p.send("", "q", transientDelay("x"))
 	}
 	p.settle()
-	if n := b.hub.MemoryBytes(); n < many*message.Overhead {
+	if n := b.hub.Storage().MemoryBytes(); n < many*message.Overhead {
 		t.Errorf("%d messages of a byte count as %d bytes", many, n)
 	}
 }

@@ -32,14 +32,17 @@ func (h *Hub) Authorize(q AuthorizationRequest) (d auth.Decision, renamed string
 	case auth.ActionRead:
 		i.Read(q.Target)
 	case auth.ActionPublish:
-		renamed = h.decidePublish(i, q)
+		renamed = inquiry{h}.decidePublish(i, q)
 	case auth.ActionSubscribe:
-		renamed = h.decideSubscribe(i, q)
+		renamed = inquiry{h}.decideSubscribe(i, q)
 	}
 	return i.Decision, renamed
 }
 
-func (h *Hub) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name string) {
+// An inquiry is the hub as it answers Authorize.
+type inquiry struct{ *Hub }
+
+func (h inquiry) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name string) {
 	name = q.Target
 	if q.Exchange == "" {
 		q.Exchange = h.Config().MQTT.Exchange
@@ -62,7 +65,7 @@ func (h *Hub) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name strin
 	return name
 }
 
-func (h *Hub) decideSubscribe(i *auth.Inquiry, q AuthorizationRequest) (filter string) {
+func (h inquiry) decideSubscribe(i *auth.Inquiry, q AuthorizationRequest) (filter string) {
 	kind, rest, err := topic.Parse(q.Target)
 	switch {
 	case q.Exchange != "":
@@ -87,16 +90,16 @@ func (h *Hub) decideSubscribe(i *auth.Inquiry, q AuthorizationRequest) (filter s
 }
 
 // mappingIn returns the mapping of a virtual host; the default if it does not exist, which is refused anyway.
-func (h *Hub) mappingIn(vhost string) topic.Mapping {
+func (h inquiry) mappingIn(vhost string) topic.Mapping {
 	v, err := h.VirtualHost(vhost)
 	if err != nil {
 		return topic.SwapDots
 	}
-	return v.mapping()
+	return v.TopicMapping()
 }
 
 // decideName checks a topic or filter of MQTT, and renames it.
-func (h *Hub) decideName(i *auth.Inquiry, name string, check func(string, int) error, rename func(string) (string, error)) string {
+func (h inquiry) decideName(i *auth.Inquiry, name string, check func(string, int) error, rename func(string) (string, error)) string {
 	if err := check(name, h.Config().Limits.TopicLevels); err != nil {
 		i.Refuse(errcode.Errorf(errcode.BadTopic, "'%s' %v", name, err))
 		return name
@@ -110,7 +113,7 @@ func (h *Hub) decideName(i *auth.Inquiry, name string, check func(string, int) e
 }
 
 // decideExchange reports whether an exchange routes by topic. It refuses one that does not exist or accepts nothing from clients.
-func (h *Hub) decideExchange(i *auth.Inquiry, q AuthorizationRequest, publish bool) (byTopic bool) {
+func (h inquiry) decideExchange(i *auth.Inquiry, q AuthorizationRequest, publish bool) (byTopic bool) {
 	v, err := h.VirtualHost(q.VirtualHost)
 	if err != nil {
 		i.Refuse(fmt.Errorf("virtual host: %w", err))

@@ -96,9 +96,9 @@ func waitForFewSegments(b *bench, p *publisher, limit int) {
 	b.Helper()
 	b.queue("tick", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 1}})
 	deadline := time.Now().Add(settleInterval)
-	for b.hub.JournalSegments() > limit {
+	for b.hub.Storage().JournalSegments() > limit {
 		if time.Now().After(deadline) {
-			b.Fatalf("%d segments are left, want %d", b.hub.JournalSegments(), limit)
+			b.Fatalf("%d segments are left, want %d", b.hub.Storage().JournalSegments(), limit)
 		}
 		p.send("", "tick", durable("tick"))
 		p.settle()

@@ -79,7 +79,7 @@ func TestJoiningNodeRefusesBackup(t *testing.T) {
 				f.Errorf("a node that lacks a shard answers %d", w.Code)
 			}
 			f.heal()
-			eventually(f.T, "the node has joined", func() bool { return n.hub.CheckReplicas() == nil })
+			eventually(f.T, "the node has joined", func() bool { return n.hub.Node().CheckReplicas() == nil })
 		}
 		eventually(f.T, "the members are settled", func() bool { return f.isSettled(3) })
 		for _, n := range f.nodes[1:] {

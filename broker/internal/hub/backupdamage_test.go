@@ -13,7 +13,7 @@ import (
 func (n *failoverNode) scrubSuspects() *scrub.Totals {
 	var running crash.Group
 	totals, stop := new(scrub.Totals), make(chan struct{})
-	running.Go(func() { n.hub.NewScrubber(totals).Run(scrub.Delay, stop) })
+	running.Go(func() { n.hub.Storage().NewScrubber(totals).Run(scrub.Delay, stop) })
 	time.Sleep(20 * time.Second)
 	close(stop)
 	running.Wait()
@@ -30,7 +30,7 @@ func TestBackupNotesDamage(t *testing.T) {
 			n := f.nodes[0]
 			f.lead(n)
 			n.storeInQueue("the first one", "the second one")
-			n.hub.Checkpoint()
+			n.hub.Storage().Checkpoint()
 			spoil(f, n)
 			if _, m, _ := n.backUp(); !strings.Contains(m.Damage, suffix) {
 				f.Errorf("the backup of a damaged %s notes %q", suffix, m.Damage)

@@ -47,7 +47,7 @@ func (f *failover) files(disk vfs.FS, suffix string) (paths []string) {
 // comeBack starts a node that has stopped as its process would: again with Rejoin if it is expelled. It must end as a new member.
 func (f *failover) comeBack(old *failoverNode, disk *vfs.Crash, how ...startup) {
 	f.nodes = slices.DeleteFunc(f.nodes, func(n *failoverNode) bool { return n == old })
-	next, came := f.leaderOf(0).hub.Members().Roster.Next, make(chan *failoverNode, 1)
+	next, came := f.leaderOf(0).hub.Node().Members().Roster.Next, make(chan *failoverNode, 1)
 	f.clients.Go(func() {
 		expelled := make(chan struct{})
 		n := f.open(old.number, disk, append(how, func(o *hub.Options) { o.Peers.OnExpelled = func(error) { close(expelled) } })...)
@@ -61,7 +61,7 @@ func (f *failover) comeBack(old *failoverNode, disk *vfs.Crash, how ...startup) 
 	})
 	eventually(f.T, "the node is a new member", func() bool {
 		f.work()
-		return len(came) > 0 && f.isSettled(3) && f.nodes[0].hub.Members().Roster.Next > next
+		return len(came) > 0 && f.isSettled(3) && f.nodes[0].hub.Node().Members().Roster.Next > next
 	})
 	n := <-came
 	n.enter()
@@ -75,7 +75,7 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 			f.comeBack(n, vfs.NewCrash())
 		},
 		"restored from a backup": func(f *failover, n *failoverNode) {
-			s, err := n.hub.Image()
+			s, err := n.hub.Storage().Image()
 			check(f.T, err)
 			backup := copied(f.T, s)
 			repeat(20, f.work)
@@ -84,7 +84,7 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 			f.comeBack(n, vfs.NewCrash(), on(backup, "data"))
 		},
 		"without a checkpoint": func(f *failover, n *failoverNode) {
-			n.hub.Checkpoint()
+			n.hub.Storage().Checkpoint()
 			disk := f.powerOff(n)
 			for _, path := range f.files(disk, ".ckpt") {
 				check(f.T, disk.Remove(path))
@@ -92,7 +92,7 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 			f.comeBack(n, disk)
 		},
 		"with flipped checkpoints": func(f *failover, n *failoverNode) {
-			n.hub.Checkpoint()
+			n.hub.Storage().Checkpoint()
 			disk := f.powerOff(n)
 			for _, path := range f.files(disk, ".ckpt") {
 				disk.Flip(path, 60, 1)
@@ -171,7 +171,7 @@ func TestFlippedBodiesAreRepaired(t *testing.T) {
 		p.settle()
 		repeat(60, f.publish)
 		time.Sleep(5 * time.Second)
-		n.hub.Checkpoint()
+		n.hub.Storage().Checkpoint()
 		want := []string{"the dead one", "the delayed one", "the queued one"}
 		for _, text := range append(want, "the retained one", "the one of a session") {
 			f.flip(n, text)
@@ -268,11 +268,11 @@ func TestFullDisks(t *testing.T) {
 		fill := func(n *failoverNode) {
 			n.faults.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
 			eventually(f.T, "the disk is full", func() bool {
-				if f.submit(f.one(failoverQueues)); n.hub.Alarm() == "" {
+				if f.submit(f.one(failoverQueues)); n.hub.Storage().Alarm() == "" {
 					return false
 				}
 				time.Sleep(5 * time.Second) // compaction may make room
-				return n.hub.Alarm() != ""
+				return n.hub.Storage().Alarm() != ""
 			})
 		}
 		fill(f.nodes[0])

@@ -167,7 +167,7 @@ func TestNodeThatCannotApplyLosesItsLease(t *testing.T) {
 				leader.retain("t", "first")
 				f.takes(maxBarrier, "the first barrier", func() { leader.awaitVisible("t") })
 				for i := range 12 {
-					if _, err := n.hub.Outage(); err == nil || !strings.Contains(err.Error(), reason) {
+					if _, err := n.hub.Node().Outage(); err == nil || !strings.Contains(err.Error(), reason) {
 						f.Fatalf("outage: %v", err)
 					}
 					leader.retain("t", fmt.Sprint(i, strings.Repeat(" ", 20<<10)))
@@ -192,15 +192,15 @@ func TestNewLeaseWaitsForTheShards(t *testing.T) {
 		leader, n := f.nodes[0], f.nodes[2]
 		f.loses.Store(new(func(m replication.Message) bool {
 			const request = 2
-			return m.Parcel != nil && m.Parcel.Service == replication.Leases && m.Parcel.From == n.hub.Member() && m.Parcel.Data[0] == request
+			return m.Parcel != nil && m.Parcel.Service == replication.Leases && m.Parcel.From == n.hub.Node().Member() && m.Parcel.Data[0] == request
 		}))
 		time.Sleep(3300 * time.Millisecond)
 		f.starveOf(n, "t")
 		leader.retain("t", "v")
 		leader.awaitVisible("t")
 		f.loses.Store(nil)
-		if time.Sleep(2 * time.Second); n.serves() || len(leader.hub.LeaseHolders()) != 3 {
-			f.Fatalf("serves: %t; leases of %v", n.serves(), leader.hub.LeaseHolders())
+		if time.Sleep(2 * time.Second); n.serves() || len(leader.hub.Node().LeaseHolders()) != 3 {
+			f.Fatalf("serves: %t; leases of %v", n.serves(), leader.hub.Node().LeaseHolders())
 		}
 		f.heal()
 		f.awaitLeases()

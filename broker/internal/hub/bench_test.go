@@ -61,11 +61,11 @@ func benchHubOn(b *testing.B, fs vfs.FS, dir string) (*hub.Hub, *hub.VirtualHost
 // BenchmarkTransient is the hub's share of a transient message: route, enqueue, deliver to a waiting consumer.
 func BenchmarkTransient(b *testing.B) {
 	v, a := benchHub(b)
-	if _, err := v.DeclareQueue(context.Background(), a, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{}}); err != nil {
+	if _, err := v.Queues.Declare(context.Background(), a, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{}}); err != nil {
 		b.Fatal(err)
 	}
 	s := &counting{}
-	c, err := v.Consume(a, "q", hub.ConsumerOptions{Sink: s, NoAck: true})
+	c, err := v.Queues.Consume(a, "q", hub.ConsumerOptions{Sink: s, NoAck: true})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -116,11 +116,11 @@ func run(b *testing.B, p *hub.Publisher, exchange, key string, m message.Message
 // and settled, and then the next one comes. The journal is in memory.
 func BenchmarkDurable(b *testing.B) {
 	v, a := benchHub(b)
-	if _, err := v.DeclareQueue(context.Background(), a, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}}); err != nil {
+	if _, err := v.Queues.Declare(context.Background(), a, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}}); err != nil {
 		b.Fatal(err)
 	}
 	s := &counting{hit: make(chan int, 1000)}
-	c, err := v.Consume(a, "q", hub.ConsumerOptions{Tag: "c", Sink: s, Limit: 500})
+	c, err := v.Queues.Consume(a, "q", hub.ConsumerOptions{Tag: "c", Sink: s, Limit: 500})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -21,13 +20,13 @@ type Binding struct {
 }
 
 // Bind creates a binding if it does not exist. It is an object of the catalogue when both its ends are.
-func (v *VirtualHost) Bind(ctx context.Context, access *auth.Access, b Binding) error {
-	q, declared, err := v.ends(ctx, access, b)
+func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) error {
+	q, declared, err := xs.ends(ctx, access, b)
 	if err != nil {
 		return err
 	}
 	if b.ToExchange {
-		if err := v.mayBindExchange(access, b); err != nil {
+		if err := xs.mayBindExchange(access, b); err != nil {
 			return err
 		}
 	}
@@ -35,51 +34,44 @@ func (v *VirtualHost) Bind(ctx context.Context, access *auth.Access, b Binding) 
 		if there, err := q.Exists(); err != nil {
 			return err
 		} else if !there {
-			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), v.Name())
+			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), xs.host.Name())
 		}
 	}
-	if err := v.admitBinding(b, q); err != nil {
+	if err := xs.admitBinding(b, q); err != nil {
 		return err
 	}
 	if declared {
-		if err := v.hub.declare(ctx, object.KindBinding, v.Name(), b.spec().Name(), b.spec()); err != nil {
+		if err := xs.host.hub.editor().declare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec()); err != nil {
 			return err
 		}
-		if _, there := v.router.Exchange(b.Source); !there && v.hub.keeper == nil { // the exchange was deleted meanwhile with its last transient binding
-			return errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", b.Source, v.Name())
+		if _, there := xs.host.router.Exchange(b.Source); !there && !xs.host.hub.node.Clustered() { // the exchange was deleted meanwhile with its last transient binding
+			return errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", b.Source, xs.host.Name())
 		}
 		return nil
 	}
 	if b.ToExchange {
-		_, err = v.router.BindExchange(b.Source, b.Destination, b.Key, b.Arguments)
+		_, err = xs.host.router.BindExchange(b.Source, b.Destination, b.Key, b.Arguments)
 	} else {
-		_, err = v.router.Bind(b.Source, q, b.Key, b.Arguments)
-		if !v.has(q) {
-			v.router.RemoveTarget(q) // its other bindings were removed before
-			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), v.Name())
+		_, err = xs.host.router.Bind(b.Source, q, b.Key, b.Arguments)
+		if !xs.host.Queues.has(q) {
+			xs.host.router.RemoveTarget(q) // its other bindings were removed before
+			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), xs.host.Name())
 		}
 	}
 	return routerError(err)
 }
 
-// has reports whether a queue was not removed.
-func (v *VirtualHost) has(q *client.Queue) bool {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return v.queues[q.Name()] == q
-}
-
 // MayUnbind returns the error with which Unbind would refuse, and changes nothing.
-func (v *VirtualHost) MayUnbind(ctx context.Context, access *auth.Access, b Binding) error {
-	if _, _, err := v.ends(ctx, access, b); errcode.CodeOf(err) != errcode.NotFound {
+func (xs *Exchanges) MayUnbind(ctx context.Context, access *auth.Access, b Binding) error {
+	if _, _, err := xs.ends(ctx, access, b); errcode.CodeOf(err) != errcode.NotFound {
 		return err
 	}
 	return nil
 }
 
 // Unbind removes a binding; it is no error if there is none.
-func (v *VirtualHost) Unbind(ctx context.Context, access *auth.Access, b Binding) error {
-	q, declared, err := v.ends(ctx, access, b)
+func (xs *Exchanges) Unbind(ctx context.Context, access *auth.Access, b Binding) error {
+	q, declared, err := xs.ends(ctx, access, b)
 	if errcode.CodeOf(err) == errcode.NotFound {
 		return nil
 	}
@@ -87,26 +79,24 @@ func (v *VirtualHost) Unbind(ctx context.Context, access *auth.Access, b Binding
 		return err
 	}
 	if declared {
-		return v.hub.undeclare(ctx, object.KindBinding, v.Name(), b.spec().Name(), object.DeleteAlways)
+		return xs.host.hub.editor().undeclare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), object.DeleteAlways)
 	}
 	if b.ToExchange {
-		v.router.UnbindExchange(b.Source, b.Destination, b.Key, b.Arguments)
+		xs.host.router.UnbindExchange(b.Source, b.Destination, b.Key, b.Arguments)
 	} else {
-		v.router.Unbind(b.Source, q, b.Key, b.Arguments)
+		xs.host.router.Unbind(b.Source, q, b.Key, b.Arguments)
 	}
-	v.unbound()
+	xs.unbound()
 	return nil
 }
 
 // BindingsOf returns the bindings of a queue except that of the default exchange; none when there is no such queue.
-func (v *VirtualHost) BindingsOf(queue string) (all []Binding) {
-	v.mu.RLock()
-	q := v.queues[queue]
-	v.mu.RUnlock()
+func (xs *Exchanges) BindingsOf(queue string) (all []Binding) {
+	q := xs.host.Queues.Lookup(queue)
 	if q == nil {
 		return nil
 	}
-	for _, b := range v.router.BindingsOf(q) {
+	for _, b := range xs.host.router.BindingsOf(q) {
 		if b.Source == "" {
 			continue // every queue has it
 		}
@@ -116,8 +106,8 @@ func (v *VirtualHost) BindingsOf(queue string) (all []Binding) {
 }
 
 // BindingsTo returns the bindings whose destination is an exchange.
-func (v *VirtualHost) BindingsTo(exchange string) (all []Binding) {
-	for _, b := range v.router.BindingsTo(exchange) {
+func (xs *Exchanges) BindingsTo(exchange string) (all []Binding) {
+	for _, b := range xs.host.router.BindingsTo(exchange) {
 		all = append(all, Binding{Source: b.Source, Destination: exchange, ToExchange: true, Key: b.Key, Arguments: b.Arguments})
 	}
 	return all
@@ -125,43 +115,43 @@ func (v *VirtualHost) BindingsTo(exchange string) (all []Binding) {
 
 // unbound handles the end of bindings: declared exchanges that have lost their last one are deleted from the catalogue. Only the
 // leader of the metadata does so.
-func (v *VirtualHost) unbound() { v.unboundIn(v.router) }
+func (xs *Exchanges) unbound() { xs.unboundIn(xs.host.router) }
 
 // unboundIn is unbound for a posted change of the router.
-func (v *VirtualHost) unboundIn(r *routerTable) {
-	if !v.autoDeletes.Load() || !v.hub.metadata.IsLeader() || !r.HasAutoDeleted() && len(r.Abandoned()) == 0 || v.hub.stopping() {
+func (xs *Exchanges) unboundIn(r *routerTable) {
+	if !xs.autoDeletes.Load() || !xs.host.hub.metadata.IsLeader() || !r.HasAutoDeleted() && len(r.Abandoned()) == 0 || xs.host.hub.stopping() {
 		return
 	}
-	v.hub.running.Go(v.awaitUnbound) // ends when the catalogue has the change; its own changes lead here, so it cannot be waited for
+	xs.host.hub.running.Go(xs.awaitUnbound) // ends when the catalogue has the change; its own changes lead here, so it cannot be waited for
 }
 
-// expectExchange precedes the declaration of an exchange in the router.
-func (v *VirtualHost) expectExchange(spec object.ExchangeSpec) {
+// expect precedes the declaration of an exchange in the router.
+func (xs *Exchanges) expect(spec object.ExchangeSpec) {
 	if spec.AutoDelete {
-		v.autoDeletes.Store(true)
+		xs.autoDeletes.Store(true)
 	}
 }
 
 // awaitUnbound is the work of unbound.
-func (v *VirtualHost) awaitUnbound() {
-	v.hub.metadata.Exclusively(func() { v.deleteUnbound() }) //nolint:errcheck // it has logged its error, and the next change tries again
+func (xs *Exchanges) awaitUnbound() {
+	xs.host.hub.metadata.Exclusively(func() { xs.deleteUnbound() }) //nolint:errcheck // it has logged its error, and the next change tries again
 }
 
 // deleteUnbound is unbound for a function of metadata.Store.Exclusively. Every change of the metadata begins and
 // ends with it, so that a declaration never finds a deleted exchange in the catalogue.
-func (v *VirtualHost) deleteUnbound() error {
-	if !v.autoDeletes.Load() {
+func (xs *Exchanges) deleteUnbound() error {
+	if !xs.autoDeletes.Load() {
 		return nil // without a wait for the router
 	}
-	if names := v.router.TakeAutoDeleted(); len(names) > 0 {
-		if err := v.undeclareExchanges(names); err != nil {
-			v.router.ReturnAutoDeleted(names)
+	if names := xs.host.router.TakeAutoDeleted(); len(names) > 0 {
+		if err := xs.undeclare(names); err != nil {
+			xs.host.router.ReturnAutoDeleted(names)
 			return err
 		}
 	}
 	var tried []string
-	for names := v.router.Abandoned(); len(names) > 0 && !slices.Equal(names, tried); names = v.router.Abandoned() {
-		if err := v.undeclareExchanges(names); err != nil { // which may abandon their sources
+	for names := xs.host.router.Abandoned(); len(names) > 0 && !slices.Equal(names, tried); names = xs.host.router.Abandoned() {
+		if err := xs.undeclare(names); err != nil { // which may abandon their sources
 			return err
 		}
 		tried = names
@@ -169,14 +159,14 @@ func (v *VirtualHost) deleteUnbound() error {
 	return nil
 }
 
-func (v *VirtualHost) undeclareExchanges(names []string) error {
+func (xs *Exchanges) undeclare(names []string) error {
 	changes := make([]object.Change, len(names))
 	for i, x := range names {
-		changes[i] = deletion(object.KindExchange, v.Name(), x, object.DeleteAlways)
+		changes[i] = deletion(object.KindExchange, xs.host.Name(), x, object.DeleteAlways)
 	}
-	err := v.hub.metadata.ApplyHeld(changes)
+	err := xs.host.hub.metadata.ApplyHeld(changes)
 	if err != nil {
-		v.hub.logger.Warn("cannot delete auto-delete exchanges without bindings", "vhost", v.Name(), "exchanges", names, "error", err)
+		xs.host.hub.logger.Warn("cannot delete auto-delete exchanges without bindings", "vhost", xs.host.Name(), "exchanges", names, "error", err)
 	}
 	return err
 }
@@ -191,7 +181,7 @@ func (b Binding) spec() object.BindingSpec {
 
 // ends checks the permissions on both ends of a binding (write on the destination, read on the source), then the
 // ends themselves, and reports whether both are objects of the catalogue.
-func (v *VirtualHost) ends(ctx context.Context, access *auth.Access, b Binding) (q *client.Queue, declared bool, err error) {
+func (xs *Exchanges) ends(ctx context.Context, access *auth.Access, b Binding) (q *Queue, declared bool, err error) {
 	if b.Source == "" || b.ToExchange && b.Destination == "" {
 		return nil, false, errcode.Errorf(errcode.Refused, "operation not permitted on the default exchange")
 	}
@@ -201,36 +191,35 @@ func (v *VirtualHost) ends(ctx context.Context, access *auth.Access, b Binding) 
 	if err := access.Read(b.Source); err != nil {
 		return nil, false, err
 	}
-	source, err := v.existingExchange(ctx, b.Source)
+	source, err := xs.existing(ctx, b.Source)
 	if err != nil {
 		return nil, false, err
 	}
-	shared := v.hub.keeper != nil
 	if b.ToExchange {
-		to, err := v.existingExchange(ctx, b.Destination)
+		to, err := xs.existing(ctx, b.Destination)
 		if err != nil {
 			return nil, false, err
 		}
-		declared = to.Durable || shared
+		declared = xs.host.hub.node.Catalogues(to.Durable)
 	} else {
-		if q, err = v.queueFor(b.Destination, b.Origin); err != nil {
+		if q, err = xs.host.Queues.Get(b.Destination, b.Origin); err != nil {
 			return nil, false, err
 		}
 		declared = q.Durable()
 	}
-	if err := v.MayRead(access, b); err != nil {
+	if err := xs.MayRead(access, b); err != nil {
 		return nil, false, err
 	}
-	return q, declared && (source.Durable || shared), nil
+	return q, declared && xs.host.hub.node.Catalogues(source.Durable), nil
 }
 
 // MayRead returns why a client may not have the messages of a binding; nil when it may.
-func (v *VirtualHost) MayRead(access *auth.Access, b Binding) error {
+func (xs *Exchanges) MayRead(access *auth.Access, b Binding) error {
 	if err := access.Read(b.Source); err != nil {
 		return err
 	}
-	if source, _ := v.router.Exchange(b.Source); source.RoutesAs() == object.ExchangeTopic {
-		return access.SubscribeTo(b.Source, v.mapping().Topic(b.Key))
+	if source, _ := xs.host.router.Exchange(b.Source); source.RoutesAs() == object.ExchangeTopic {
+		return access.SubscribeTo(b.Source, xs.host.TopicMapping().Topic(b.Key))
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func TestEveryWayInChecksTheForm(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	b.queue("transient", object.QueueSpec{})
 	b.outcomes(object.Created, wish(object.KindQueue, "/", "durable", deepSpec(64)), wish(object.KindQueue, "/", "text", `{"arguments":{"a":"\"`+strings.Repeat("[", 99)+`"}}`))
-	revision := b.hub.Revision()
+	revision := b.hub.Catalog().Revision()
 	for _, spec := range []string{deepSpec(65), deepSpec(9996), `{"arguments":{"a":"` + strings.Repeat("x", 256<<10) + `"}}`} {
 		c := wish(object.KindQueue, "/", "q", spec)
 		b.outcomes(object.Refused, c)
@@ -69,11 +69,11 @@ func TestEveryWayInChecksTheForm(t *testing.T) {
 			t.Fatal(err)
 		}
 		for destination, durable := range map[string]bool{"transient": false, "durable": true} {
-			_, ofQueue := b.host.DeclareQueue(t.Context(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: durable, Arguments: s.Arguments}})
+			_, ofQueue := b.host.Queues.Declare(t.Context(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: durable, Arguments: s.Arguments}})
 			for i, err := range []error{
 				ofQueue,
-				b.host.DeclareExchange(t.Context(), b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "direct", Durable: durable, Arguments: s.Arguments}}),
-				b.host.Bind(t.Context(), b.access, hub.Binding{Source: "amq.headers", Destination: destination, Arguments: s.Arguments}),
+				b.host.Exchanges.Declare(t.Context(), b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "direct", Durable: durable, Arguments: s.Arguments}}),
+				b.host.Exchanges.Bind(t.Context(), b.access, hub.Binding{Source: "amq.headers", Destination: destination, Arguments: s.Arguments}),
 			} {
 				if errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("%s declaration %d with a spec of %d bytes: %v", destination, i, len(spec), err)
@@ -82,7 +82,7 @@ func TestEveryWayInChecksTheForm(t *testing.T) {
 		}
 	}
 	b.outcomes(object.Refused, wish(object.KindVirtualHost, "", "caf\xe9", "{}"), wish(object.KindPolicy, "/", "p", `{"pattern":"(?:`+strings.Repeat("a", 100)+`){1000}","definition":{"max-length":1}}`))
-	if b.hub.Revision() != revision {
+	if b.hub.Catalog().Revision() != revision {
 		t.Error("something was stored")
 	}
 }
@@ -108,8 +108,8 @@ func TestOlderCommandsOpen(t *testing.T) {
 				}
 			}
 			synctest.Wait()
-			if queues := h.Inspect("/"); len(queues) != 1 || queues[0].Policy != "large" || h.SkippedCommands() != 1 {
-				t.Errorf("start %d has %d queues, and has skipped %d commands", start, len(queues), h.SkippedCommands())
+			if queues := h.Inspect("/"); len(queues) != 1 || queues[0].Policy != "large" || h.Catalog().Skipped() != 1 {
+				t.Errorf("start %d has %d queues, and has skipped %d commands", start, len(queues), h.Catalog().Skipped())
 			}
 			if err := h.Close(t.Context()); err != nil || !strings.Contains(log.String(), `Queue \"poison\"`) {
 				t.Errorf("start %d: %v, with the log\n%s", start, err, &log)
@@ -131,7 +131,7 @@ func TestPoliciesOfOneChangeVisitEachQueueOnce(t *testing.T) {
 	for name, want := range map[string]int{"t7.q": 1, "t77.q": 2} {
 		p.send("", name, durable("a"))
 		p.send("", name, durable("b"))
-		if p.settle(); b.host.LookupQueue(name).Count().Ready != want {
+		if p.settle(); b.host.Queues.Lookup(name).Count().Ready != want {
 			t.Errorf("queue %s does not hold %d messages", name, want)
 		}
 	}
@@ -147,7 +147,7 @@ func TestDeletionsShareAnEntry(t *testing.T) {
 		b.hub.HoldChanges(func() {
 			for i := range clients {
 				all.Go(func() {
-					if _, err := b.host.DeleteQueue(t.Context(), b.access, fmt.Sprint("old", i), 1, false, i%2 == 0); err != nil {
+					if _, err := b.host.Queues.Delete(t.Context(), b.access, fmt.Sprint("old", i), 1, false, i%2 == 0); err != nil {
 						t.Error(err)
 					}
 				})
@@ -156,7 +156,7 @@ func TestDeletionsShareAnEntry(t *testing.T) {
 			synctest.Wait()
 		})
 		all.Wait()
-		if entries, left := b.hub.MetadataEntries()-before, len(b.host.Queues()); entries != 1 || left != clients {
+		if entries, left := b.hub.MetadataEntries()-before, len(b.host.Queues.All()); entries != 1 || left != clients {
 			t.Errorf("%d entries leave %d queues", entries, left)
 		}
 	})
@@ -170,7 +170,7 @@ func TestLargeChangesLetOthersPass(t *testing.T) {
 		overtaken := func(name string, large func()) {
 			var all sync.WaitGroup
 			var id uint64
-			before := b.hub.Revision()
+			before := b.hub.Catalog().Revision()
 			b.hub.HoldChanges(func() {
 				all.Go(large)
 				synctest.Wait()
@@ -186,8 +186,8 @@ func TestLargeChangesLetOthersPass(t *testing.T) {
 		overtaken("creation", func() {
 			b.outcomes(object.Created, append(changes, wish(object.KindQueue, "big", "q", `{"durable":true}`), host)...)
 		})
-		revision := b.hub.Revision()
-		if b.outcomes(object.Refused, undo(host)); b.hub.Revision() != revision {
+		revision := b.hub.Catalog().Revision()
+		if b.outcomes(object.Refused, undo(host)); b.hub.Catalog().Revision() != revision {
 			t.Error("a refused deletion has deleted objects")
 		}
 		b.outcomes(object.Updated, wish(object.KindVirtualHost, "", "big", "{}"))

@@ -15,12 +15,12 @@ type (
 
 // HasClaims reports whether the node is a member of a cluster whose feature level has claims.
 func (v *VirtualHost) HasClaims() bool {
-	return v.Clustered() && v.hub.FeatureLevel() >= feature.Claims
+	return v.Clustered() && v.hub.metadata.FeatureLevel() >= feature.Claims
 }
 
 // HasLease reports whether the node can be sure of its claims now.
 func (v *VirtualHost) HasLease() bool {
-	_, err := v.hub.Outage()
+	_, err := v.hub.node.Outage()
 	return err == nil
 }
 

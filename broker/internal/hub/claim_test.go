@@ -134,8 +134,8 @@ func TestWillsOfALostNode(t *testing.T) {
 		f.nodes[0].visit("delayed", 60, lastWords("delayed", 10*time.Second))
 		f.nodes[0].visit("returns", 60, lastWords("returns", 10*time.Second))
 		f.nodes[1].visit("stays", 0, lastWords("stays", 0))
-		f.nodes[1].hub.HandOver(false)
-		f.nodes[2].hub.HandOver(false)
+		f.nodes[1].hub.Node().HandOver(false)
+		f.nodes[2].hub.Node().HandOver(false)
 		f.kill(f.nodes[0])
 		n := f.nodes[2]
 		for _, step := range []struct {

@@ -22,14 +22,8 @@ func (h *Hub) Components() []watchdog.Component {
 	for _, s := range h.store.Shards() {
 		all = append(all, watchdog.Component{Name: s.Name, Probe: s.Probe, Steps: s.Group().Steps, Mark: watchdog.LabelMark(s.Name())})
 	}
-	if h.keeper != nil {
-		all = append(all,
-			watchdog.Component{Name: named("replication"), Probe: h.store.Replication().Probe, Mark: "broker/internal/cluster/replication."},
-			watchdog.Component{Name: named("the forwarding of requests"), Probe: h.store.ProbeForwarding, Mark: "broker/internal/engine/shard/shardrpc."},
-			watchdog.Component{Name: named("the renewal of the lease"), Probe: func() { h.keeper.Probe(h.store.Done()) }, Mark: "liveness.(*Keeper).Run"},
-		)
-	}
-	all = append(all, h.eachHost("a transient queue of virtual host %q", (*VirtualHost).probeQueues, "broker/internal/model/queue."))
+	all = append(all, h.node.Components()...)
+	all = append(all, h.eachHost("a transient queue of virtual host %q", func(v *VirtualHost) { v.Queues.probe() }, "broker/internal/model/queue."))
 	hosts := h.eachHost("virtual host %q", (*VirtualHost).probeLocks, "broker/internal/hub.")
 	hosts.Excused = h.logsWait
 	return append(all, hosts, watchdog.Component{
@@ -42,7 +36,7 @@ func named(name string) func() string { return func() string { return name } }
 
 // logsWait reports whether entries may wait for the disk, for space or for a quorum. It takes no lock.
 func (h *Hub) logsWait() bool {
-	v := h.Members()
+	v := h.node.Members()
 	return h.store.Journal().Behind() || h.store.Pressure().Disk.Blocked() || !v.HasQuorum()
 }
 
@@ -90,18 +84,18 @@ func (v *VirtualHost) probeRouter() {
 // maxProbedQueues is how many queues of a virtual host one probe visits.
 const maxProbedQueues = 2000
 
-// probeQueues passes through the locks of the next transient queues. They have no shard: clients run their code.
-func (v *VirtualHost) probeQueues() {
-	if !v.mu.TryRLock() { // probeLocks waits for this lock
+// probe passes through the locks of the next transient queues. They have no shard: clients run their code.
+func (qs *Queues) probe() {
+	if !qs.mu.TryRLock() { // probeLocks waits for this lock
 		return
 	}
-	all := v.listed.all
-	if v.probedQueues >= len(all) {
-		v.probedQueues = 0
+	all := qs.listed.all
+	if qs.probed >= len(all) {
+		qs.probed = 0
 	}
-	next := slices.Clone(all[v.probedQueues:min(v.probedQueues+maxProbedQueues, len(all))])
-	v.mu.RUnlock()
-	v.probedQueues += len(next)
+	next := slices.Clone(all[qs.probed:min(qs.probed+maxProbedQueues, len(all))])
+	qs.mu.RUnlock()
+	qs.probed += len(next)
 	for _, q := range next {
 		q.Unwrap().Probe()
 	}
@@ -113,6 +107,6 @@ func (v *VirtualHost) probeLocks() {
 	v.hub.authority.Probe()
 	v.sessions.Count()
 	v.state.Retained().Len()
-	v.mu.RLock()
-	defer v.mu.RUnlock()
+	v.Queues.mu.RLock()
+	defer v.Queues.mu.RUnlock()
 }

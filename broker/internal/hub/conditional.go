@@ -3,6 +3,8 @@ package hub
 import (
 	"cmp"
 	"context"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
@@ -15,7 +17,7 @@ import (
 
 // A premise is a queue whose condition must hold until the catalogue has decided about its deletion.
 type premise struct {
-	queue     *client.Queue
+	queue     *Queue
 	condition shard.Condition
 }
 
@@ -27,21 +29,20 @@ const (
 )
 
 // submitIf is submit for deletions whose queues are locked. In a cluster it holds their claims until the outcome is known.
-func (h *Hub) submitIf(ctx context.Context, r metadata.Request, premises []premise) ([]object.Result, error) {
-	if h.keeper == nil || r.DryRun || len(premises) == 0 {
-		return h.submit(ctx, r)
+func (h editor) submitIf(ctx context.Context, r metadata.Request, premises []premise) ([]object.Result, error) {
+	if !h.node.Clustered() || r.DryRun || len(premises) == 0 {
+		return h.node.Submit(ctx, r)
 	}
-	for r.Lease = h.keeper.Lease(); r.Lease == 0; r.Lease = h.keeper.Lease() { // the claims end with it
-		if err := h.AwaitLease(ctx); err != nil {
-			return nil, err
-		}
+	var err error
+	if r.Lease, err = h.node.Lease(ctx); err != nil { // the claims end with it
+		return nil, err
 	}
 	claims, err := claimDeletions(ctx, premises)
 	if err != nil {
 		release(claims)
 		return nil, err
 	}
-	results, err := h.submit(ctx, r)
+	results, err := h.node.Submit(ctx, r)
 	if errcode.CodeOf(err) == errcode.Unavailable {
 		h.releaseAfterOutcome(claims)
 	} else if !h.stopping() { // otherwise the outcome is unknown, too, and the end of the lease frees them
@@ -73,7 +74,7 @@ func release(claims []*client.DeletionClaim) {
 
 // releaseAfterOutcome releases the claims of a request that may still take effect, in the background. It has, or never will, once a
 // later request has had its turn.
-func (h *Hub) releaseAfterOutcome(claims []*client.DeletionClaim) {
+func (h editor) releaseAfterOutcome(claims []*client.DeletionClaim) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if h.closed.Load() {
@@ -81,7 +82,7 @@ func (h *Hub) releaseAfterOutcome(claims []*client.DeletionClaim) {
 	}
 	h.running.Go(func() { // ends when the leader of the metadata answers, or the broker stops
 		for {
-			if _, err := h.submit(context.Background(), metadata.Request{}); err == nil {
+			if _, err := h.node.Submit(context.Background(), metadata.Request{}); err == nil {
 				release(claims)
 				return
 			}
@@ -92,4 +93,49 @@ func (h *Hub) releaseAfterOutcome(claims []*client.DeletionClaim) {
 			}
 		}
 	})
+}
+
+// noObject is an id that no object has.
+const noObject = math.MaxUint64
+
+// applyAsMember is Apply in a cluster. The caller's node checks the conditions of deletions, since that asks the leaders of shards:
+// the leader of the metadata must not wait for them while it blocks other changes.
+func (h editor) applyAsMember(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+	if err := h.node.AwaitLease(ctx); err != nil {
+		return nil, err
+	}
+	changes := h.pinned(r.Changes)
+	locks := h.lockForDeletion(changes, r.DryRun)
+	var results []object.Result
+	err := locks.failure
+	if r.Changes = locks.Kept(); err == nil {
+		results, err = h.submitIf(ctx, r, locks.premises)
+	}
+	if errcode.CodeOf(err) == errcode.Precondition { // a second attempt refuses only that deletion
+		err = errcode.Wrapf(errcode.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
+	}
+	gone := make(map[object.Key]bool)
+	for i := range results {
+		gone[results[i].Key] = results[i].Outcome == object.Deleted
+	}
+	if locks.unlockExcept(gone); err != nil {
+		return nil, err
+	}
+	return locks.Answer(changes, results), nil
+}
+
+// pinned returns changes in which the conditional deletions of queues and virtual hosts name the objects that are about to be checked.
+func (h editor) pinned(changes []object.Change) []object.Change {
+	changes = slices.Clone(changes)
+	for i := range changes {
+		c := &changes[i]
+		if c.Delete == "" || c.Delete == object.DeleteAlways || c.Kind != object.KindQueue && c.Kind != object.KindVirtualHost {
+			continue
+		}
+		c.ID = noObject
+		if o, ok := h.metadata.Get(c.Key); ok && o.Revision <= h.metadata.Installed() {
+			c.ID = o.ID
+		}
+	}
+	return changes
 }

@@ -32,7 +32,7 @@ func TestConditionalDeletionOutlastsItsLock(t *testing.T) {
 				f.loseCalls(func(uint64) bool { return true })
 				var deletions sync.WaitGroup
 				deletions.Go(func() {
-					if _, err := n.host.DeleteQueue(f.Context(), n.access, "amqp", 1, false, true); (err != nil) != givesUp {
+					if _, err := n.host.Queues.Delete(f.Context(), n.access, "amqp", 1, false, true); (err != nil) != givesUp {
 						t.Error(err)
 					}
 				})

@@ -10,16 +10,16 @@ import (
 )
 
 // Consume adds a consumer to a queue; deliveries begin at once, possibly before Consume returns unless Paused is set.
-func (v *VirtualHost) Consume(access *auth.Access, name string, o client.ConsumerOptions) (*client.Consumer, error) {
+func (qs *Queues) Consume(access *auth.Access, name string, o client.ConsumerOptions) (*client.Consumer, error) {
 	if err := access.Read(name); err != nil {
 		return nil, err
 	}
-	q, err := v.queueFor(name, o.Origin)
+	q, err := qs.Get(name, o.Origin)
 	if err != nil {
 		return nil, err
 	}
 	if o.Passive && refusesGet(q.Spec().Arguments) {
-		return nil, errcode.Errorf(errcode.Locked, "cannot obtain access to locked queue '%s' in vhost '%s'. basic.get operations are not supported by quorum queues with single active consumer", name, v.Name())
+		return nil, errcode.Errorf(errcode.Locked, "cannot obtain access to locked queue '%s' in vhost '%s'. basic.get operations are not supported by quorum queues with single active consumer", name, qs.host.Name())
 	}
 	return q.Join(o)
 }
@@ -31,7 +31,7 @@ func refusesGet(a object.Arguments) bool {
 }
 
 // CountQueue returns the counts of a queue; zeros for a user without any permission on it.
-func CountQueue(access *auth.Access, q *client.Queue) shard.QueueStats {
+func CountQueue(access *auth.Access, q *Queue) shard.QueueStats {
 	if access.See(q.Name()) != nil {
 		return shard.QueueStats{}
 	}

@@ -14,7 +14,7 @@ func TestGetBesideASingleActiveConsumer(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	for kind, locked := range map[string]bool{"classic": false, "quorum": true} {
 		b.queue(kind, object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-queue-type": kind, "x-single-active-consumer": true}})
-		_, err := b.host.Consume(b.access, kind, hub.ConsumerOptions{Passive: true, Sink: newSink()})
+		_, err := b.host.Queues.Consume(b.access, kind, hub.ConsumerOptions{Passive: true, Sink: newSink()})
 		if locked && errcode.CodeOf(err) != errcode.Locked || !locked && err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}

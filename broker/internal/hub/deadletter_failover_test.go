@@ -31,7 +31,7 @@ func (c *trio) deadLetterOf(node int) func(*message.Message, hub.Death) hub.Dead
 // logDeaths raises the feature level, and declares the queue "in" whose dead letters go to the queue "out".
 func (b *bench) logDeaths(more object.Arguments) {
 	b.Helper()
-	check(b.T, b.hub.RaiseFeatureLevel(b.Context(), feature.Forwarding))
+	check(b.T, b.hub.Catalog().RaiseFeatureLevel(b.Context(), feature.Forwarding))
 	more["x-dead-letter-exchange"], more["x-dead-letter-routing-key"] = "", "out"
 	b.queue("out", object.QueueSpec{Durable: true})
 	b.queue("in", object.QueueSpec{Durable: true, Arguments: more})
@@ -108,8 +108,8 @@ func TestNewLeaderPublishesDeadLetters(t *testing.T) {
 						c.Error("the leader counts its first attempt as pending, or a follower has the message in its queue")
 					}
 					if checkpoint {
-						c.hubs[0].Checkpoint()
-						c.hubs[1].Checkpoint()
+						c.hubs[0].Storage().Checkpoint()
+						c.hubs[1].Storage().Checkpoint()
 						check(c.T, c.hubs[1].Close(c.Context()))
 						c.start(1)
 					}
@@ -200,7 +200,7 @@ func TestLoggedDeathsFollowTheStrategy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs := vfs.NewMemory()
 			b := open(t, fs, small())
-			check(t, b.hub.RaiseFeatureLevel(t.Context(), feature.Forwarding))
+			check(t, b.hub.Catalog().RaiseFeatureLevel(t.Context(), feature.Forwarding))
 			b.queue("in", letters("", "x-dead-letter-routing-key", "out", "x-dead-letter-strategy", strategy))
 			bodies, consumer := b.hold(2)
 			consumer.Settle(queue.Reject, hub.Range{From: 1, To: 2})

@@ -53,7 +53,7 @@ func TestDeadLettersWait(t *testing.T) {
 	exchange := func(b *bench) {
 		b.Helper()
 		spec := object.ExchangeSpec{Type: "fanout", Durable: true}
-		if err := b.host.DeclareExchange(b.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}); err != nil {
+		if err := b.host.Exchanges.Declare(b.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -116,7 +116,7 @@ func TestDeadLettersWait(t *testing.T) {
 						if err := b.hub.Audit(); err != nil {
 							t.Error(err)
 						}
-						b.hub.Checkpoint()
+						b.hub.Storage().Checkpoint()
 						b.close()
 						b = open(t, fs, small())
 						time.Sleep(20 * time.Second)
@@ -221,7 +221,7 @@ func TestManyDeadLettersWait(t *testing.T) {
 		if n := b.waiting("q"); n != count {
 			t.Fatalf("%d dead letters wait", n)
 		}
-		if n := b.hub.BodyBytes() + b.hub.MemoryBytes(); n != 0 {
+		if n := b.hub.Storage().BodyBytes() + b.hub.Storage().MemoryBytes(); n != 0 {
 			t.Errorf("they take %d bytes of memory", n)
 		}
 		b.queue("later", object.QueueSpec{Durable: true})
@@ -242,7 +242,7 @@ func TestDeadLettersGoToInternalExchanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, vfs.NewMemory(), small())
 		spec := object.ExchangeSpec{Type: "fanout", Durable: true, Internal: true}
-		if err := b.host.DeclareExchange(t.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}); err != nil {
+		if err := b.host.Exchanges.Declare(t.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}); err != nil {
 			t.Fatal(err)
 		}
 		b.queue("dead", object.QueueSpec{Durable: true})

@@ -50,7 +50,7 @@ func TestDeadLettersArriveOnce(t *testing.T) {
 // partlyDelivered leaves a dead letter of the queue "in" pending: the queue "healthy" has it, and the queue "full" has no room.
 func (b *bench) partlyDelivered() {
 	spec := object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true}
-	check(b.T, b.host.DeclareExchange(b.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}))
+	check(b.T, b.host.Exchanges.Declare(b.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}))
 	b.queue("in", letters("dlx"))
 	b.queue("healthy", object.QueueSpec{Durable: true})
 	b.queue("full", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 1, "x-overflow": "reject-publish"}})
@@ -67,7 +67,7 @@ func (b *bench) partlyDelivered() {
 // expectDeliveredOnce makes room for the dead letter of partlyDelivered.
 func (b *bench) expectDeliveredOnce() {
 	b.Helper()
-	_, err := b.host.LookupQueue("full").Purge()
+	_, err := b.host.Queues.Lookup("full").Purge()
 	check(b.T, err)
 	time.Sleep(2 * deadletter.RetryInterval)
 	if healthy, full := b.bodies("healthy"), b.bodies("full"); len(healthy) != 1 || !slices.Equal(full, healthy) || b.hub.DedupEntries() > 0 {
@@ -84,7 +84,7 @@ func TestReceiptsOfDeadLettersOutlastRestarts(t *testing.T) {
 			b.close()
 			b = open(t, fs, small())
 			time.Sleep(time.Second)
-			b.hub.Checkpoint()
+			b.hub.Storage().Checkpoint()
 		}
 		b.expectDeliveredOnce()
 	})
@@ -102,7 +102,7 @@ func TestReceiptsEndWithTheirQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, vfs.NewMemory(), small())
 		b.partlyDelivered()
-		_, err := b.host.DeleteQueue(t.Context(), b.access, "in", 1, false, false)
+		_, err := b.host.Queues.Delete(t.Context(), b.access, "in", 1, false, false)
 		check(t, err)
 		if time.Sleep(time.Second); b.hub.DedupEntries() > 0 {
 			t.Error("a receipt is left")

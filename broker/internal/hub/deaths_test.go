@@ -50,7 +50,7 @@ func openCounting(t *testing.T, fs vfs.FS, name string) (b *bench, peak func() i
 	var highest, sent atomic.Int64
 	count := func() {
 		if v := host.Load(); v != nil {
-			if q, err := v.Queue(name, 1); err == nil {
+			if q, err := v.Queues.Get(name, 1); err == nil {
 				highest.Store(max(highest.Load(), int64(q.Unwrap().DeadLetters().InHand())))
 			}
 		}
@@ -159,7 +159,7 @@ func TestRefusedMessagesCountAsMemory(t *testing.T) {
 		var highest atomic.Int64
 		b := openLettered(t, vfs.NewMemory(), func() {
 			if h := opened.Load(); h != nil {
-				highest.Store(max(highest.Load(), h.MemoryBytes()))
+				highest.Store(max(highest.Load(), h.Storage().MemoryBytes()))
 			}
 		})
 		opened.Store(b.hub)

@@ -127,7 +127,7 @@ func TestReceivedOnAnotherConnection(t *testing.T) {
 func (b *bench) bound(name, topic string, arguments object.Arguments) {
 	b.Helper()
 	b.queue(name, object.QueueSpec{Durable: true, Arguments: arguments})
-	if err := b.host.Bind(b.Context(), b.access, hub.Binding{Source: "amq.topic", Destination: name, Key: topic, Origin: 1}); err != nil {
+	if err := b.host.Exchanges.Bind(b.Context(), b.access, hub.Binding{Source: "amq.topic", Destination: name, Key: topic, Origin: 1}); err != nil {
 		b.Fatal(err)
 	}
 }

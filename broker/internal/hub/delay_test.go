@@ -215,7 +215,7 @@ func TestDelayedMessagesOutliveCheckpointsAndCompaction(t *testing.T) {
 		}
 		for round := range 3 {
 			p.turnOver("busy")
-			if n := b.hub.JournalSegments(); n > 12 {
+			if n := b.hub.Storage().JournalSegments(); n > 12 {
 				t.Errorf("round %d: %d segments", round, n)
 			}
 			b.close()
@@ -292,9 +292,9 @@ func TestDelayedMessagesGoWithTheirVirtualHost(t *testing.T) {
 		p.later(time.Hour, "", fmt.Sprint(i), transientDelay("x"))
 	}
 	p.settle()
-	used := b.hub.MemoryBytes()
+	used := b.hub.Storage().MemoryBytes()
 	host(object.DeleteAlways)
-	for deadline := time.Now().Add(settleInterval); b.hub.MemoryBytes() == used; {
+	for deadline := time.Now().Add(settleInterval); b.hub.Storage().MemoryBytes() == used; {
 		if time.Now().After(deadline) {
 			t.Fatal("the memory is still taken")
 		}
@@ -324,12 +324,12 @@ func TestDelayedMessagesAreRoutedWhenDue(t *testing.T) {
 		expired.Expiry = time.Now().Add(time.Second).UnixMilli()
 		p.later(time.Minute, "amq.fanout", "k", expired)
 		spec := object.ExchangeSpec{Type: "fanout", Durable: true}
-		if err := b.host.DeclareExchange(t.Context(), b.access, hub.ExchangeDeclaration{Name: "gone", Spec: spec}); err != nil {
+		if err := b.host.Exchanges.Declare(t.Context(), b.access, hub.ExchangeDeclaration{Name: "gone", Spec: spec}); err != nil {
 			t.Fatal(err)
 		}
 		p.later(time.Minute, "gone", "k", durable("x"))
 		p.settle()
-		if err := b.host.DeleteExchange(t.Context(), b.access, "gone", false); err != nil {
+		if err := b.host.Exchanges.Delete(t.Context(), b.access, "gone", false); err != nil {
 			t.Fatal(err)
 		}
 		b.queue("new", object.QueueSpec{Durable: true})

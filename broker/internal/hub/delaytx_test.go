@@ -32,7 +32,7 @@ func TestTransactionsWithDelays(t *testing.T) {
 			b.queue(n, object.QueueSpec{Durable: true})
 		}
 		p := b.publisher(message.AMQP091)
-		used := b.hub.MemoryBytes()
+		used := b.hub.Storage().MemoryBytes()
 		fill := func() {
 			for _, n := range txQueues {
 				p.putLater(time.Minute, n, durable(n))
@@ -57,7 +57,7 @@ func TestTransactionsWithDelays(t *testing.T) {
 		if err := p.Commit(nil); err != nil {
 			t.Fatal(err)
 		}
-		if n := b.hub.DelayedCount(); n != 0 || b.hub.MemoryBytes() != used {
+		if n := b.hub.DelayedCount(); n != 0 || b.hub.Storage().MemoryBytes() != used {
 			t.Errorf("%d messages wait after the rollback", n)
 		}
 		fill()
@@ -80,7 +80,7 @@ func TestTransactionsWithDelays(t *testing.T) {
 				t.Errorf("queue %s has %d messages, wanted %d", n, got, want)
 			}
 		}
-		if n := b.hub.DelayedCount(); n != 0 || b.hub.MemoryBytes() <= used {
+		if n := b.hub.DelayedCount(); n != 0 || b.hub.Storage().MemoryBytes() <= used {
 			t.Errorf("%d messages wait at last", n)
 		}
 		b.close()

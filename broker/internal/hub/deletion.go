@@ -19,7 +19,7 @@ type deletionLocks struct {
 	kept     []object.Change              // those that are left to plan, in order
 	refused  map[object.Key]object.Result // changes whose condition does not hold
 	losses   map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
-	locked   []*client.Queue
+	locked   []*Queue
 	premises []premise // of the kept changes
 	dryRun   bool      // check conditions, but lock nothing
 	silence  error     // why the leader of a shard gave no answer; no further one is asked
@@ -27,10 +27,10 @@ type deletionLocks struct {
 }
 
 // lockForDeletion checks the conditions of an application's deletions.
-func (h *Hub) lockForDeletion(changes []object.Change, dryRun bool) *deletionLocks {
-	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: dryRun, hub: h}
+func (h editor) lockForDeletion(changes []object.Change, dryRun bool) *deletionLocks {
+	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: dryRun, hub: h.Hub}
 	for _, c := range changes {
-		if earlier := f.premises; c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(h, c) {
+		if earlier := f.premises; c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(h.Hub, c) {
 			f.kept = append(f.kept, c)
 		} else {
 			f.premises = earlier
@@ -47,14 +47,14 @@ func (l *deletionLocks) mayDelete(h *Hub, c object.Change) bool {
 	case object.KindVirtualHost:
 		return l.host(h, c)
 	case object.KindUser:
-		n := h.authority.Connections(c.Name) + int(h.usage.Elsewhere(accountKey(c.Name)))
+		n := h.authority.Connections(c.Name) + int(h.node.Usage().Elsewhere(accountKey(c.Name)))
 		l.losses[c.Key] = object.Toll{Connections: n}
 		return n == 0 || c.Delete != object.DeleteIfUnused ||
 			l.refuse(c, object.ReasonInUse, l.losses[c.Key], "user '%s' has %d connections", c.Name, n)
 	case object.KindPolicy, object.KindOperatorPolicy:
 		n := 0
 		if c.Delete == object.DeleteIfUnused {
-			n = h.policyUses(c.Key)
+			n = h.editor().policyUses(c.Key)
 		}
 		return n == 0 || l.refuse(c, object.ReasonInUse, object.Toll{}, "%s applies to %d queues and exchanges", c.Key, n)
 	}
@@ -68,7 +68,7 @@ func (l *deletionLocks) refuse(c object.Change, reason object.Reason, t object.T
 }
 
 func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
-	v, q := h.queueOf(c.Key)
+	v, q := h.editor().queueOf(c.Key)
 	if q == nil || c.Delete == object.DeleteAlways && c.ID != 0 { // only the broker's own deletions have an id, and need no toll
 		return true
 	}
@@ -78,7 +78,7 @@ func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
 		on.Without = shard.AllMessages
 	}
 	asked, err := l.ask(q, on, !l.dryRun && c.Delete != object.DeleteAlways, &messages)
-	info := v.info(q) // after LockForDeletion, for which the queue's owner had to answer
+	info := v.Queues.info(q) // after LockForDeletion, for which the queue's owner had to answer
 	t := object.Toll{Messages: info.Ready + info.Unacked + info.DeadLetters, Consumers: info.Consumers}
 	switch {
 	case err == nil:
@@ -97,10 +97,10 @@ func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
 
 // ask is Queue.LockForDeletion. In a cluster it notes when the leader of the queue's shard gives no answer, which only a
 // condition needs.
-func (l *deletionLocks) ask(q *client.Queue, c shard.Condition, lock bool, messages *int) (asked client.LockResult, err error) {
+func (l *deletionLocks) ask(q *Queue, c shard.Condition, lock bool, messages *int) (asked client.LockResult, err error) {
 	if l.silence == nil {
 		asked, err = q.LockForDeletion(c, lock, messages)
-		if l.hub.keeper == nil || errcode.CodeOf(err) != errcode.Unavailable && !errors.Is(err, errcode.ErrClosed) {
+		if !l.hub.node.Clustered() || errcode.CodeOf(err) != errcode.Unavailable && !errors.Is(err, errcode.ErrClosed) {
 			return asked, err
 		}
 		l.silence = err
@@ -113,7 +113,7 @@ func (l *deletionLocks) ask(q *client.Queue, c shard.Condition, lock bool, messa
 }
 
 // add records a queue that is locked on a condition. A queue that another caller has locked is that caller's to unlock.
-func (l *deletionLocks) add(q *client.Queue, c shard.Condition, asked client.LockResult) {
+func (l *deletionLocks) add(q *Queue, c shard.Condition, asked client.LockResult) {
 	l.premises = append(l.premises, premise{q, c})
 	if asked.Mine {
 		l.locked = append(l.locked, q)
@@ -152,7 +152,7 @@ func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bo
 // emptyQueues reports whether no queue of a virtual host has messages; otherwise it refuses the change.
 func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.Toll, lock bool) bool {
 	empty := shard.Condition{Without: shard.AllMessages}
-	for _, q := range v.Queues() {
+	for _, q := range v.Queues.All() {
 		var messages int
 		asked, err := l.ask(q, empty, lock, &messages)
 		if err != nil {
@@ -168,8 +168,8 @@ func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.To
 
 // losses returns the losses from deleting a virtual host: messages, consumers and connections.
 func (v *VirtualHost) losses() object.Toll {
-	t := object.Toll{Connections: int(v.connections.Load()) + int(v.hub.usage.Elsewhere(v.usageKey())), Messages: v.state.Delayed()}
-	for _, q := range append(v.AppendQueues(nil), v.sessions.Queues()...) {
+	t := object.Toll{Connections: int(v.connections.Load()) + int(v.hub.node.Usage().Elsewhere(v.usageKey())), Messages: v.state.Delayed()}
+	for _, q := range append(v.Queues.Append(nil), v.sessions.Queues()...) {
 		info := q.Metrics()
 		t.Messages += info.Ready + info.Unacked + info.DeadLetters
 		t.Consumers += info.Consumers
@@ -218,8 +218,8 @@ func (l *deletionLocks) Answer(changes []object.Change, planned []object.Result)
 		case r.Outcome == object.Deleted:
 			r.Messages, r.Consumers, r.Connections = t.Messages, t.Consumers, t.Connections
 		case r.Reason == object.ReasonInequivalent:
-			if v, q := l.hub.queueOf(r.Key); q != nil {
-				info := v.info(q)
+			if v, q := l.hub.editor().queueOf(r.Key); q != nil {
+				info := v.Queues.info(q)
 				r.Messages, r.Consumers = info.Ready+info.Unacked, info.Consumers
 			}
 		}
@@ -229,13 +229,13 @@ func (l *deletionLocks) Answer(changes []object.Change, planned []object.Result)
 }
 
 // policyUses returns to how many queues and exchanges a policy applies.
-func (h *Hub) policyUses(policy object.Key) (n int) {
+func (h editor) policyUses(policy object.Key) (n int) {
 	v, err := h.VirtualHost(policy.VirtualHost)
 	if err != nil {
 		return 0
 	}
-	for _, q := range v.Queues() {
-		info := v.info(q)
+	for _, q := range v.Queues.All() {
+		info := v.Queues.info(q)
 		if name := info.Policy; policy.Kind == object.KindPolicy && name == policy.Name {
 			n++
 		}
@@ -254,7 +254,7 @@ func (h *Hub) policyUses(policy object.Key) (n int) {
 	return n
 }
 
-func (h *Hub) queueOf(k object.Key) (*VirtualHost, *client.Queue) {
+func (h editor) queueOf(k object.Key) (*VirtualHost, *Queue) {
 	if k.Kind != object.KindQueue {
 		return nil, nil
 	}
@@ -262,7 +262,5 @@ func (h *Hub) queueOf(k object.Key) (*VirtualHost, *client.Queue) {
 	if err != nil {
 		return nil, nil
 	}
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return v, v.queues[k.Name]
+	return v, v.Queues.Lookup(k.Name)
 }

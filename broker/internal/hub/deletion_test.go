@@ -126,7 +126,7 @@ func TestEmptyVirtualHost(t *testing.T) {
 	p.send("", "a", durable("2")) // a was asked first, and is not held still any more
 	p.settle()
 	for _, name := range []string{"a", "b"} {
-		q, err := b.host.Queue(name, 0)
+		q, err := b.host.Queues.Get(name, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,7 +221,7 @@ func TestFailedDeletionLosesNoMessage(t *testing.T) {
 		for condition, taken := range map[shard.Condition]int{{}: 1, {Unused: true}: 1, {Without: shard.AllMessages}: 0} {
 			b := open(t, vfs.NewMemory(), small())
 			b.queue("q", spec)
-			q, err := b.host.Queue("q", 0)
+			q, err := b.host.Queues.Get("q", 0)
 			if err != nil {
 				t.Fatal(err)
 			}

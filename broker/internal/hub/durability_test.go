@@ -59,7 +59,7 @@ func TestDurabilityOfQueues(t *testing.T) {
 }
 
 func bindTo(b *bench, queue string) error {
-	return b.host.Bind(b.Context(), b.access, hub.Binding{Source: "amq.fanout", Destination: queue, Origin: 1})
+	return b.host.Exchanges.Bind(b.Context(), b.access, hub.Binding{Source: "amq.fanout", Destination: queue, Origin: 1})
 }
 
 func check(t *testing.T, err error) {

@@ -60,7 +60,7 @@ func (h *Hub) publishEvents() {
 	defer h.events.End()
 	var list []events.Queued[eventSource]
 	for list = h.events.Take(list); list != nil; list = h.events.Take(list) {
-		leased := h.keeper == nil || h.keeper.AwaitLease(h.closing) == nil
+		leased := h.node.AwaitLeaseUntil(h.closing) == nil
 		for i := range list {
 			if from := list[i].Host; leased && from.claim.Err() == nil {
 				from.host.announce(&list[i].Event)

@@ -15,7 +15,7 @@ import (
 func (h *Hub) Audit() error {
 	var queues []*client.Queue
 	for _, v := range h.hosts {
-		queues = append(queues, v.Queues()...)
+		queues = append(queues, v.Queues.All()...)
 	}
 	return h.store.Audit(queues)
 }

@@ -219,7 +219,7 @@ func (f *failover) want(numbers []int) {
 	for _, i := range numbers {
 		seats = append(seats, membership.Seat{Name: address(i), Address: address(i)})
 	}
-	eventually(f.T, "the members are wanted", func() bool { return f.leaderOf(0).hub.WantMembers(f.Context(), seats) == nil })
+	eventually(f.T, "the members are wanted", func() bool { return f.leaderOf(0).hub.Node().WantMembers(f.Context(), seats) == nil })
 }
 
 // resize adds empty nodes, or removes random ones, and calls meanwhile until the change has ended.
@@ -266,7 +266,7 @@ func (f *failover) resizeInOrder(size int, meanwhile func()) {
 
 // isSettled reports whether the first node sees a cluster of a size that does not change.
 func (f *failover) isSettled(size int) bool {
-	v := f.nodes[0].hub.Members()
+	v := f.nodes[0].hub.Node().Members()
 	return len(v.Roster.Members) == size && v.Settled()
 }
 
@@ -341,14 +341,14 @@ func (f *failover) run(stop func() bool) {
 
 func (f *failover) wait() { time.Sleep(time.Duration(f.rng.IntN(1200)) * time.Millisecond) }
 
-func (f *failover) handOver() { f.anyNode().hub.HandOver(f.rng.IntN(2) == 0) }
+func (f *failover) handOver() { f.anyNode().hub.Node().HandOver(f.rng.IntN(2) == 0) }
 
 // gather moves all leaderships to one node.
 func (f *failover) gather() { f.gatherAt(f.anyNode()) }
 
 func (f *failover) gatherAt(leader *failoverNode) {
 	for _, n := range f.nodes {
-		n.hub.HandOver(n != leader)
+		n.hub.Node().HandOver(n != leader)
 	}
 }
 
@@ -384,7 +384,7 @@ func (f *failover) outage() {
 		time.Sleep(100 * time.Millisecond)
 	}
 	for _, n := range f.nodes {
-		n.hub.Checkpoint()
+		n.hub.Storage().Checkpoint()
 	}
 	f.wait()
 	f.heal()
@@ -463,13 +463,13 @@ func (f *failover) finish() {
 		if open := n.hub.OpenTransactions(); open > 0 {
 			f.violate("node %d has %d open transactions", n.number, open)
 		}
-		n.hub.Checkpoint() // logs the digests
+		n.hub.Storage().Checkpoint() // logs the digests
 	}
 }
 
 // checkTimers checks that nothing is left of what expires in seconds.
 func (f *failover) checkTimers(leader *failoverNode) {
-	for _, q := range leader.host.Queues() {
+	for _, q := range leader.host.Queues.All() {
 		if name := q.Name(); strings.Contains(name, "brief-") || name == "d-2" && q.Stats().Ready > 0 {
 			f.violate("%s has not expired: %+v", name, q.Stats())
 		}
@@ -481,7 +481,7 @@ func (n *failoverNode) describe() string {
 	s, _ := n.session("reader", true, newSink())
 	defer leave(s) //nolint:errcheck // the next node would take it over
 	var queues []string
-	for _, q := range n.host.Queues() {
+	for _, q := range n.host.Queues.All() {
 		if q.Durable() {
 			queues = append(queues, fmt.Sprintf("%s %d+%d", q.Name(), q.Stats().Ready, q.Stats().Unacked))
 		}

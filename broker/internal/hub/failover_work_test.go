@@ -159,7 +159,7 @@ func (f *failover) consume() {
 	n := f.nodeFor(name)
 	group := n.hub.GroupFor("/", name)
 	term := f.reign(n, group)
-	c, err := n.host.Consume(n.access, name, hub.ConsumerOptions{Passive: true, Sink: newSink(), Origin: 1})
+	c, err := n.host.Queues.Consume(n.access, name, hub.ConsumerOptions{Passive: true, Sink: newSink(), Origin: 1})
 	if f.refusal(err) {
 		return
 	}
@@ -215,7 +215,7 @@ func (f *failover) commitSlowly() {
 	var parts []*client.Part
 	var copies []copyOf
 	for _, name := range failoverQueues {
-		q, err := n.host.Queue(name, 1)
+		q, err := n.host.Queues.Get(name, 1)
 		check(f.T, err)
 		if slices.ContainsFunc(parts, func(p *client.Part) bool { return p.Shard == q.Shard() }) {
 			continue

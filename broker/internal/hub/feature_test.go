@@ -28,7 +28,7 @@ func expectRaised(t *testing.T, before, after map[string]string) {
 // closeAndAppend stops a broker and adds an entry to the log of its metadata.
 func (b *bench) closeAndAppend(fs vfs.FS, entry ...byte) {
 	b.Helper()
-	last := b.hub.RaftProgress()[0]
+	last := b.hub.Storage().RaftProgress()[0]
 	b.close()
 	j, err := journal.Open(journal.Options{FS: fs, Dir: "data", SegmentBytes: small().Storage.SegmentBytes})
 	if err != nil {
@@ -52,23 +52,23 @@ func TestFeatureLevelOnlyRises(t *testing.T) {
 				open(t, fs, small()).close()
 				before := recoveredDigests(t, fs)
 				b := open(t, fs, small())
-				if level := b.hub.FeatureLevel(); level != feature.Base {
+				if level := b.hub.Catalog().FeatureLevel(); level != feature.Base {
 					t.Fatalf("a single node has level %d", level)
 				}
-				if err := b.hub.RaiseFeatureLevel(t.Context(), feature.Supported+1); errcode.CodeOf(err) != errcode.Precondition {
+				if err := b.hub.Catalog().RaiseFeatureLevel(t.Context(), feature.Supported+1); errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("a level that is not supported: %v", err)
 				}
 				for _, level := range []feature.Level{feature.Replication, feature.Replication, feature.Base} {
-					if err := b.hub.RaiseFeatureLevel(t.Context(), level); err != nil {
+					if err := b.hub.Catalog().RaiseFeatureLevel(t.Context(), level); err != nil {
 						t.Fatal(err)
 					}
 				}
 				if checkpoint {
-					b.hub.Checkpoint()
+					b.hub.Storage().Checkpoint()
 				}
 				b.close()
 				expectRaised(t, before, recoveredDigests(t, fs))
-				if level := open(t, fs, small()).hub.FeatureLevel(); level != feature.Replication {
+				if level := open(t, fs, small()).hub.Catalog().FeatureLevel(); level != feature.Replication {
 					t.Errorf("level %d after a restart", level)
 				}
 			})

@@ -43,10 +43,10 @@ func withTrio(t *testing.T, first func(*testing.T) vfs.FS, test func(*trio)) {
 		for i := range c.hubs {
 			seats = append(seats, membership.Seat{Name: trioAddress(i), Address: trioAddress(i)})
 		}
-		check(t, c.hubs[0].WantMembers(t.Context(), seats))
+		check(t, c.hubs[0].Node().WantMembers(t.Context(), seats))
 		c.start(1)
 		c.start(2)
-		c.await("the growth", func() bool { return new(c.hubs[0].Members()).Settled() })
+		c.await("the growth", func() bool { return new(c.hubs[0].Node().Members()).Settled() })
 		test(c)
 	})
 }
@@ -170,12 +170,12 @@ func (c *trio) tenant(vhost, queue string) []object.Change {
 func (c *trio) expectSame() {
 	c.Helper()
 	c.await("the replication", func() bool {
-		return c.hubs[0].Revision() == c.hubs[1].Revision() && c.hubs[0].Revision() == c.hubs[2].Revision()
+		return c.hubs[0].Catalog().Revision() == c.hubs[1].Catalog().Revision() && c.hubs[0].Catalog().Revision() == c.hubs[2].Catalog().Revision()
 	})
-	want, _, err := c.hubs[0].Digests("owner")
+	want, _, err := c.hubs[0].Catalog().Digests("owner")
 	check(c.T, err)
 	for i, h := range c.hubs {
-		if got, _, _ := h.Digests("owner"); !maps.Equal(got, want) || metadataDigest(h) != metadataDigest(c.hubs[0]) {
+		if got, _, _ := h.Catalog().Digests("owner"); !maps.Equal(got, want) || metadataDigest(h) != metadataDigest(c.hubs[0]) {
 			c.Errorf("node %d has other objects than node 0", i)
 		}
 		compareLines(c.T, h.Installed(), c.hubs[0].Installed())
@@ -194,11 +194,11 @@ func (c *trio) expectInstalled(line string, want bool) {
 // watch collects the changes of a node from now on, until the test or the stream ends.
 func (c *trio) watch(i int) *watched {
 	w, h := new(watched), c.hubs[i]
-	revision := h.Revision()
+	revision := h.Catalog().Revision()
 	go func() { // ends with the test
 		for w.err == nil && c.Context().Err() == nil {
 			var changes []catalog.Change
-			changes, w.err = h.Changes(c.Context(), revision+uint64(len(w.changes)))
+			changes, w.err = h.Catalog().Changes(c.Context(), revision+uint64(len(w.changes)))
 			w.changes = append(w.changes, changes...)
 		}
 	}()
@@ -214,7 +214,7 @@ type watched struct {
 func TestFollowersInstallChanges(t *testing.T) {
 	withTrio(t, emptyDisk, func(c *trio) {
 		watches := []*watched{c.watch(0), c.watch(1), c.watch(2)}
-		before := c.hubs[0].Revision()
+		before := c.hubs[0].Catalog().Revision()
 		for round := range 4 {
 			leader, name := c.leader(), fmt.Sprint("tenant", round)
 			c.apply(leader, c.tenant(name, "q")...)
@@ -224,12 +224,12 @@ func TestFollowersInstallChanges(t *testing.T) {
 			c.expectSame()
 			c.expectInstalled(name+` binding "x" to "q"`, true)
 			c.expectInstalled(fmt.Sprint("tenant", round-1), false)
-			c.hubs[leader].HandOver(true)
+			c.hubs[leader].Node().HandOver(true)
 			c.leader(leader)
-			c.hubs[leader].HandOver(false)
+			c.hubs[leader].Node().HandOver(false)
 		}
 		for i, w := range watches {
-			if w.err != nil || len(w.changes) != int(c.hubs[0].Revision()-before) || !reflect.DeepEqual(w.changes, watches[0].changes) {
+			if w.err != nil || len(w.changes) != int(c.hubs[0].Catalog().Revision()-before) || !reflect.DeepEqual(w.changes, watches[0].changes) {
 				c.Errorf("the watch of node %d has %d changes: %v", i, len(w.changes), w.err)
 			}
 		}
@@ -276,15 +276,15 @@ func TestStalePlanIsNotApplied(t *testing.T) {
 		old := c.leader()
 		c.apply(old, c.tenant("kept", "q")...)
 		err := c.hubs[old].DeleteAfter(func() {
-			c.hubs[old].HandOver(true)
+			c.hubs[old].Node().HandOver(true)
 			next := c.leader(old)
 			c.apply(next, c.object(object.KindVirtualHost, "", "meanwhile", object.VirtualHostSpec{}))
 			for i, h := range c.hubs {
-				h.HandOver(i != old)
+				h.Node().HandOver(i != old)
 			}
 			c.await("the return", func() bool { // no plan chooses a node whose catalogue is behind
 				for _, h := range c.hubs {
-					h.Transfer(0, c.hubs[old].Member())
+					h.Transfer(0, c.hubs[old].Node().Member())
 				}
 				return c.hubs[old].LeadsMetadata()
 			})
@@ -342,7 +342,7 @@ func (c *trio) outrun(absent int) {
 	synctest.Wait()
 	for i, h := range c.hubs {
 		if i != absent {
-			h.Checkpoint()
+			h.Storage().Checkpoint()
 		}
 	}
 }
@@ -380,7 +380,7 @@ func TestLeaderDecidesAboutAutoDeleteExchanges(t *testing.T) {
 		leader := c.leader()
 		b := c.guest(leader)
 		exchange := hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true, AutoDelete: true}}
-		check(c.T, b.host.DeclareExchange(c.Context(), b.access, exchange))
+		check(c.T, b.host.Exchanges.Declare(c.Context(), b.access, exchange))
 		b.queue("transient", object.QueueSpec{})
 		b.bind("x", "transient", "")
 		bound := []object.Change{c.object(object.KindQueue, "/", "q", object.QueueSpec{Durable: true}), c.binding("/", "x", "q")}
@@ -391,8 +391,8 @@ func TestLeaderDecidesAboutAutoDeleteExchanges(t *testing.T) {
 		c.expectInstalled(`/ binding "x" to "q"`, true)
 
 		c.apply(leader, deletion(object.KindQueue, "/", "q", object.DeleteAlways))
-		_, err := b.host.DeleteQueue(c.Context(), b.access, "transient", 1, false, false)
-		check(c.T, errors.Join(err, b.host.DeclareExchange(c.Context(), b.access, exchange)))
+		_, err := b.host.Queues.Delete(c.Context(), b.access, "transient", 1, false, false)
+		check(c.T, errors.Join(err, b.host.Exchanges.Declare(c.Context(), b.access, exchange)))
 		c.expectSame()
 		c.expectInstalled(`/ exchange "x"`, true)
 
@@ -410,8 +410,8 @@ func TestNewLeaderDeletesUnboundExchanges(t *testing.T) {
 		b := c.guest(leader)
 		c.apply(leader, c.object(object.KindExchange, "/", "x", object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true, AutoDelete: true}),
 			c.object(object.KindQueue, "/", "q", object.QueueSpec{Durable: true}), c.binding("/", "x", "q"))
-		_, err := b.host.DeclareQueue(c.Context(), b.access, hub.QueueDeclaration{Name: "transient", Exclusive: true, Origin: 1})
-		check(c.T, errors.Join(err, b.host.Bind(c.Context(), b.access, hub.Binding{Source: "x", Destination: "transient", Origin: 1})))
+		_, err := b.host.Queues.Declare(c.Context(), b.access, hub.QueueDeclaration{Name: "transient", Exclusive: true, Origin: 1})
+		check(c.T, errors.Join(err, b.host.Exchanges.Bind(c.Context(), b.access, hub.Binding{Source: "x", Destination: "transient", Origin: 1})))
 		c.apply(leader, deletion(object.KindQueue, "/", "q", object.DeleteAlways))
 		b.close()
 		c.leader(leader)

@@ -9,13 +9,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 func force(fs vfs.FS) ([]raftgroup.Tail, error) {
-	return hub.ForceNewCluster(hub.Options{Config: small(), FS: fs, Dir: "data"}, "forced", membership.Seat{})
+	return offline.ForceNewCluster(hub.Options{Config: small(), FS: fs, Dir: "data"}, "forced", membership.Seat{})
 }
 
 // loseMajority leaves the disk of a member that did not found the cluster, and has every confirmed message.
@@ -49,8 +50,8 @@ func TestForceNewCluster(t *testing.T) {
 			f.Fatalf("the test needs an entry beyond a commit index: %+v", tails)
 		}
 		n := f.replace(survivor, disk)
-		if n.enter(); n.hub.Incarnation() != "forced" || !n.hub.Alone() {
-			f.Errorf("the node is a member of %q: %+v", n.hub.Incarnation(), n.hub.Members().Roster)
+		if n.enter(); n.hub.Incarnation() != "forced" || !n.hub.Node().Alone() {
+			f.Errorf("the node is a member of %q: %+v", n.hub.Incarnation(), n.hub.Node().Members().Roster)
 		}
 		f.wills = 1 // a start of a single node publishes it
 		repeat(10, f.work)

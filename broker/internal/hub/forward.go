@@ -23,7 +23,7 @@ func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) e
 	if err := access.Write(exchange); err != nil {
 		return err
 	}
-	if err := publish.CheckReserved(v.mapping(), filter); err != nil {
+	if err := publish.CheckReserved(v.TopicMapping(), filter); err != nil {
 		return err
 	}
 	// An exchange that does not exist yet may become a topic exchange.
@@ -34,7 +34,7 @@ func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) e
 }
 
 // mayDeadLetter reports whether a user may declare a queue with the dead-letter exchange that its arguments name, if any.
-func (v *VirtualHost) mayDeadLetter(access *auth.Access, name string, a object.Arguments) error {
+func (qs *Queues) mayDeadLetter(access *auth.Access, name string, a object.Arguments) error {
 	exchange, ok, err := a.Text("x-dead-letter-exchange")
 	if err != nil || !ok {
 		return precondition(err)
@@ -44,13 +44,13 @@ func (v *VirtualHost) mayDeadLetter(access *auth.Access, name string, a object.A
 	}
 	filter := everyTopic
 	if key, ok, _ := a.Text("x-dead-letter-routing-key"); ok {
-		filter = v.mapping().Topic(key)
+		filter = qs.host.TopicMapping().Topic(key)
 	}
-	return v.mayForward(access, exchange, filter)
+	return qs.host.mayForward(access, exchange, filter)
 }
 
 // mayDivert reports whether a user may declare an exchange with the alternate exchange that its arguments name, if any.
-func (v *VirtualHost) mayDivert(access *auth.Access, name string, a object.Arguments) error {
+func (xs *Exchanges) mayDivert(access *auth.Access, name string, a object.Arguments) error {
 	alternate, ok, err := a.Text(object.AlternateExchange)
 	if err != nil || !ok {
 		return precondition(err)
@@ -58,7 +58,7 @@ func (v *VirtualHost) mayDivert(access *auth.Access, name string, a object.Argum
 	if err := access.Read(name); err != nil {
 		return err
 	}
-	return v.mayForward(access, alternate, everyTopic)
+	return xs.host.mayForward(access, alternate, everyTopic)
 }
 
 // MayApplyPolicy reports whether a user may have the messages forwarded that a policy forwards, if any: it must be able to
@@ -80,7 +80,7 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 	}
 	if exchange, ok, _ := p.Definition.Text("dead-letter-exchange"); ok || p.Definition["dead-letter-routing-key"] != nil {
 		errs = append(errs, v.mayForward(access, exchange, everyTopic))
-		for _, q := range v.AppendQueues(nil) {
+		for _, q := range v.Queues.Append(nil) {
 			mayRead(q.Name())
 		}
 	}
@@ -95,14 +95,14 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 
 // mayBindExchange reports whether a user may have an exchange forward its messages to another one. The key of the binding
 // does not limit their topics: a message matches it by any key of CC and BCC, and continues with all of its keys.
-func (v *VirtualHost) mayBindExchange(access *auth.Access, b Binding) error {
-	source, _ := v.router.Exchange(b.Source)
+func (xs *Exchanges) mayBindExchange(access *auth.Access, b Binding) error {
+	source, _ := xs.host.router.Exchange(b.Source)
 	if kind := source.RoutesAs(); kind == object.ExchangeTopic || kind == object.ExchangeDirect {
-		if err := v.mayForward(access, b.Destination, v.mapping().Topic(b.Key)); err != nil { // the broker's own topics
+		if err := xs.host.mayForward(access, b.Destination, xs.host.TopicMapping().Topic(b.Key)); err != nil { // the broker's own topics
 			return err
 		}
 	}
-	return v.mayForward(access, b.Destination, everyTopic)
+	return xs.host.mayForward(access, b.Destination, everyTopic)
 }
 
 func precondition(err error) error {

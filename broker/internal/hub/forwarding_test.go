@@ -27,7 +27,7 @@ func withTraffic(t *testing.T, test func(*traffic)) {
 			withMembers(t, 3, func(f *failover) {
 				f.rng = rand.New(rand.NewPCG(seed, 18))
 				for _, n := range f.nodes {
-					n.hub.HandOver(false)
+					n.hub.Node().HandOver(false)
 				}
 				time.Sleep(5 * time.Second)
 				f.network.SetLatency(3 * time.Millisecond)
@@ -101,8 +101,8 @@ func TestConfirmsContinue(t *testing.T) {
 	} {
 		withMembers(t, 3, func(f *failover) {
 			newTraffic(f).declare("q", false, nil)
-			f.nodes[1].hub.HandOver(false)
-			f.nodes[2].hub.HandOver(false)
+			f.nodes[1].hub.Node().HandOver(false)
+			f.nodes[2].hub.Node().HandOver(false)
 			p := f.nodes[2].publisher(message.AMQP091)
 			lose(f)
 			f.takes(limit, "the next confirmation", func() {
@@ -120,7 +120,7 @@ func TestEveryWaitEndsInAMinority(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		n, got := f.nodes[2], newSink()
 		newTraffic(f).declare("q", false, nil)
-		q, err := n.host.Queue("q", 1)
+		q, err := n.host.Queues.Get("q", 1)
 		check(f.T, err)
 		getter := n.consume("q", got, hub.ConsumerOptions{Passive: true})
 		p, tx := n.publisher(message.AMQP091), n.publisher(message.AMQP091)
@@ -134,8 +134,11 @@ func TestEveryWaitEndsInAMinority(t *testing.T) {
 			func() error { _, err := q.Purge(); return err },
 			func() error { _, err := q.Exists(); return err },
 			func() error { getter.Get(); return getter.GetError() },
-			func() error { _, err := n.host.Consume(n.access, "q", hub.ConsumerOptions{Sink: got}); return err },
-			func() error { _, err := n.host.DeleteQueue(f.Context(), n.access, "q", 1, false, false); return err },
+			func() error {
+				_, err := n.host.Queues.Consume(n.access, "q", hub.ConsumerOptions{Sink: got})
+				return err
+			},
+			func() error { _, err := n.host.Queues.Delete(f.Context(), n.access, "q", 1, false, false); return err },
 		} {
 			go func() { errs <- call() }()
 		}
@@ -197,7 +200,7 @@ func TestAutoDeleteQueueGoesWithTheNodeOfItsConsumer(t *testing.T) {
 		time.Sleep(time.Second)
 		f.kill(f.nodes[0])
 		eventually(f.T, "the queue is gone", func() bool {
-			_, err := f.nodes[1].host.Queue("q", 1)
+			_, err := f.nodes[1].host.Queues.Get("q", 1)
 			return errcode.CodeOf(err) == errcode.NotFound
 		})
 	})
@@ -208,14 +211,14 @@ func TestLeaderWaitsForANewQueue(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		leader, client := f.nodes[1], f.nodes[2]
 		group := client.hub.GroupFor("/", "q")
-		f.nodes[0].hub.HandOver(true) // like the others, so that no plan moves a leadership
+		f.nodes[0].hub.Node().HandOver(true) // like the others, so that no plan moves a leadership
 		time.Sleep(time.Second)
-		f.nodes[0].hub.Transfer(group, leader.hub.Member())
+		f.nodes[0].hub.Transfer(group, leader.hub.Node().Member())
 		time.Sleep(200 * time.Millisecond)
 		f.starved.Store(&replica{address(leader.number), 0})
 		declared := make(chan error, 1)
 		go func() {
-			_, err := f.nodes[0].host.DeclareQueue(f.Context(), f.nodes[0].access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}})
+			_, err := f.nodes[0].host.Queues.Declare(f.Context(), f.nodes[0].access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}})
 			declared <- err
 		}()
 		time.Sleep(100 * time.Millisecond)
@@ -246,7 +249,7 @@ func TestEveryNodeShowsTheCounts(t *testing.T) {
 			f.Helper()
 			time.Sleep(time.Second)
 			for _, n := range f.nodes {
-				if m := n.host.LookupQueue("q").Metrics(); m.QueueStats != want || m.Published != 5 || m.Bytes != size*int64(want.Ready) {
+				if m := n.host.Queues.Lookup("q").Metrics(); m.QueueStats != want || m.Published != 5 || m.Bytes != size*int64(want.Ready) {
 					f.Errorf("node %d shows %+v, want %+v", n.number, m, want)
 				}
 			}
@@ -291,14 +294,14 @@ func (t *traffic) fill(nodes ...*failoverNode) {
 	eventually(t.T, "the disks are full", func() bool {
 		p.send("", "ballast", durable(strings.Repeat(".", 30<<10)))
 		p.Submit()
-		return nodes[0].hub.Alarm() != ""
+		return nodes[0].hub.Storage().Alarm() != ""
 	})
 	time.Sleep(3 * time.Second)
 	for _, n := range nodes {
 		n.faults.Clear()
 	}
 	p.await()
-	_, err := t.nodes[0].host.LookupQueue("ballast").Purge()
+	_, err := t.nodes[0].host.Queues.Lookup("ballast").Purge()
 	check(t.T, err)
 }
 
@@ -333,7 +336,7 @@ func TestDeposedLeaderAnswersNoGet(t *testing.T) {
 		p.settle()
 		d, _, _ := getter.Get()
 		f.network.SetLatency(20 * time.Millisecond)
-		n.hub.Transfer(n.hub.GroupFor("/", "q"), f.nodes[1].hub.Member())
+		n.hub.Transfer(n.hub.GroupFor("/", "q"), f.nodes[1].hub.Node().Member())
 		synctest.Wait()
 		getter.Settle(queue.Accept, hub.Range{From: d.Tag, To: d.Tag})
 		p.send("", "q", durable("second"))
@@ -370,7 +373,7 @@ func TestHungDiskResigns(t *testing.T) {
 		newTraffic(f).declare("q", false, nil)
 		first, hung := f.nodes[0], f.nodes[1]
 		hung.hang(20 * time.Second)
-		first.hub.Transfer(first.hub.GroupFor("/", "q"), hung.hub.Member())
+		first.hub.Transfer(first.hub.GroupFor("/", "q"), hung.hub.Node().Member())
 		time.Sleep(10 * time.Millisecond)
 		p := first.publisher(message.AMQP091)
 		f.takes(2*time.Second, "a confirmation", func() {

@@ -38,9 +38,9 @@ func TestJoinWhileAQueueGoes(t *testing.T) {
 func (b *bench) joins(origin uint64, spec object.QueueSpec) bool {
 	ctx := context.Background()
 	for {
-		_, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: "q", Spec: spec, Origin: origin})
+		_, err := b.host.Queues.Declare(ctx, b.access, hub.QueueDeclaration{Name: "q", Spec: spec, Origin: origin})
 		if err == nil || errcode.CodeOf(err) == errcode.NotFound {
-			err = b.host.Bind(ctx, b.access, hub.Binding{Source: "amq.fanout", Destination: "q", Origin: origin})
+			err = b.host.Exchanges.Bind(ctx, b.access, hub.Binding{Source: "amq.fanout", Destination: "q", Origin: origin})
 		}
 		if errcode.CodeOf(err) == errcode.NotFound {
 			continue // it went in between
@@ -50,7 +50,7 @@ func (b *bench) joins(origin uint64, spec object.QueueSpec) bool {
 			return false
 		}
 		s := newSink()
-		c, err := b.host.Consume(b.access, "q", hub.ConsumerOptions{Sink: s, Origin: origin})
+		c, err := b.host.Queues.Consume(b.access, "q", hub.ConsumerOptions{Sink: s, Origin: origin})
 		if errcode.CodeOf(err) == errcode.NotFound {
 			continue
 		}
@@ -106,12 +106,12 @@ func TestJoinWaitsForADeletion(t *testing.T) {
 		disk.stall()
 		deleted, joined := make(chan error, 1), make(chan error, 1)
 		go func() { // ends when the disk goes on
-			_, err := b.host.DeleteQueue(context.Background(), b.access, "q", 1, true, false)
+			_, err := b.host.Queues.Delete(context.Background(), b.access, "q", 1, true, false)
 			deleted <- err
 		}()
 		synctest.Wait()
 		go func() { // ends with the deletion
-			_, err := b.host.Consume(b.access, "q", hub.ConsumerOptions{Sink: newSink(), Origin: 1})
+			_, err := b.host.Queues.Consume(b.access, "q", hub.ConsumerOptions{Sink: newSink(), Origin: 1})
 			joined <- err
 		}()
 		synctest.Wait()

@@ -16,8 +16,8 @@ import (
 var guestKey = object.Key{Kind: object.KindUser, Name: auth.GuestName}
 
 // applyToUsers is Apply for changes of which some concern users.
-func (h *Hub) applyToUsers(ctx context.Context, r metadata.Request, keepGuest bool) ([]object.Result, error) {
-	if users, _ := h.Users(); users == 0 && keepGuest {
+func (h editor) applyToUsers(ctx context.Context, r metadata.Request, keepGuest bool) ([]object.Result, error) {
+	if users, _ := h.metadata.Users(); users == 0 && keepGuest {
 		needed, err := h.needsGuest(ctx, r)
 		if needed {
 			err = h.keepGuest(ctx)
@@ -34,7 +34,7 @@ func (h *Hub) applyToUsers(ctx context.Context, r metadata.Request, keepGuest bo
 }
 
 // needsGuest reports whether a request to a broker without users takes guest for one, or would create some and no administrator.
-func (h *Hub) needsGuest(ctx context.Context, r metadata.Request) (bool, error) {
+func (h editor) needsGuest(ctx context.Context, r metadata.Request) (bool, error) {
 	if changesOnlyGuest(r.Changes) {
 		return true, nil
 	}
@@ -57,7 +57,7 @@ func (h *Hub) needsGuest(ctx context.Context, r metadata.Request) (bool, error) 
 }
 
 // keepGuest creates the kept guest, with all permissions.
-func (h *Hub) keepGuest(ctx context.Context) error {
+func (h editor) keepGuest(ctx context.Context) error {
 	spec, err := auth.KeptGuest(h.Config().Auth.ScramIterations)
 	if err != nil {
 		return err
@@ -78,15 +78,15 @@ func (h *Hub) keepGuest(ctx context.Context) error {
 
 // EndKeptGuest deletes the kept guest if there is another administrator.
 func (h *Hub) EndKeptGuest(ctx context.Context) error {
-	if _, administrators := h.Users(); administrators < 2 || !h.Authority().KeepsGuest() {
+	if _, administrators := h.metadata.Users(); administrators < 2 || !h.Authority().KeepsGuest() {
 		return nil
 	}
 	h.logger.Info("guest is deleted: there is another administrator")
-	return h.changeGuest(ctx, object.Change{Object: object.Object{Key: guestKey}, Delete: object.DeleteAlways})
+	return h.editor().changeGuest(ctx, object.Change{Object: object.Object{Key: guestKey}, Delete: object.DeleteAlways})
 }
 
 // changeGuest applies changes of which the first concerns the user. The others may be refused: a virtual host may be gone.
-func (h *Hub) changeGuest(ctx context.Context, changes ...object.Change) error {
+func (h editor) changeGuest(ctx context.Context, changes ...object.Change) error {
 	results, err := h.applyInPortions(ctx, metadata.Request{Owner: catalog.Anyone, Changes: changes})
 	if err == nil && results[0].Reason != "" {
 		err = fmt.Errorf("change the user guest: %s", results[0].Message)

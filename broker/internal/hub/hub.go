@@ -36,17 +36,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/scatter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/member"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -54,8 +51,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
-	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -81,7 +76,7 @@ type Options struct {
 	JSONProperties []byte
 	// Now returns the time in milliseconds since 1970; nil is the real clock.
 	Now func() int64
-	// Peers connect the node with the other members of a cluster; nil for a single node.
+	// Peers connect the node with the other members of a cluster; nil for a standalone node.
 	Peers *Peers
 	// Version is that of the program, which the other members show.
 	Version string
@@ -116,11 +111,7 @@ type Hub struct {
 	origins        atomic.Uint64
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
 
-	keeper  *liveness.Keeper // nil on a single node; see cluster.go
-	relay   *metarpc.Relay   // likewise
-	usage   *quota.Tracker   // likewise
-	scatter *scatter.Node    // likewise
-	joins   bool             // the member has started without the catalogue of its cluster; see AwaitCatalogue
+	node *member.Node
 
 	metadata *metadata.Store
 	reserved []reservation           // while a change is made; see names.go
@@ -167,18 +158,15 @@ func open(o Options) (*Hub, error) {
 		h.closed.Store(true)
 		return nil, errors.Join(err, h.store.Journal().Close())
 	}
-	_, listed := h.metadata.Roster().Member(h.Member())
-	h.joins = !listed && !h.store.Founds()
+	h.node.Recovered()
 	h.running.Go(h.publishEvents) // ends when events is closed
 	if err := h.start(); err != nil {
 		return nil, errors.Join(err, h.Close(context.Background()))
 	}
 	h.running.Go(h.metadata.Follow)   // ends when Close stops the metadata
 	h.running.Go(h.followPermissions) // ends when the store stops
-	if err = h.ensureDefaults(); err == nil && h.keeper != nil {
-		err = h.startMember()
-	} else if err == nil {
-		err = h.deleteTransient()
+	if err = h.ensureDefaults(); err == nil {
+		err = h.node.Start()
 	}
 	if err != nil {
 		return nil, errors.Join(err, h.Close(context.Background()))
@@ -218,8 +206,8 @@ func newHub(o Options) (*Hub, error) {
 	}
 	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Logger: o.Logger}
 	if o.Peers != nil {
-		options.OnReceipt = func(r metadata.Receipt) { h.relay.HandleReceipt(r) }
-		options.OnSnapshot = func() { h.relay.HandleSnapshot() }
+		options.OnReceipt = func(r metadata.Receipt) { h.node.Relay().HandleReceipt(r) }
+		options.OnSnapshot = func() { h.node.Relay().HandleSnapshot() }
 	}
 	h.metadata = metadata.New(runtime{h}, options)
 	n, err := node.Open(node.Options{Config: o.Config, FS: o.FS, Dir: o.Dir, Logger: o.Logger, Now: o.Now, Fatal: o.Fatal, Incarnation: o.Incarnation, Peers: o.Peers})
@@ -232,16 +220,17 @@ func newHub(o Options) (*Hub, error) {
 		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
 		AwaitRevision: func(revision uint64) bool { return h.metadata.AwaitRevision(nil, revision) },
-		Settings:      func(q *shard.Queue) shard.Settings { return hostOf(client.QueueOf(q)).settings(client.QueueOf(q)) },
+		Settings: func(q *shard.Queue) shard.Settings {
+			return hostOf(client.QueueOf(q)).Queues.settings(client.QueueOf(q))
+		},
 	}, h.metadata.Ask, node.NewShutdownMarker(o.FS, o.Dir))
 	h.running = h.store.Running()
 	h.authority = auth.New(h.Configuration, o.LoginSources...)
 	h.parameters = h.Budget().Open(budget.Objects, "")
+	h.node = member.New(member.Options{Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()
-		h.prepareMember()
-		h.trackUsage(o.Version)
-		h.connectManagement()
+		h.origins.Store(client.FirstOrigin(h.node.Member(), n.Starts()))
 	}
 	return h, nil
 }
@@ -260,7 +249,7 @@ func (h *Hub) start() error {
 	if err := h.startMetadata(); err != nil {
 		return err
 	}
-	if err := h.store.Start(h.metadata.Leads(), h.connect); err != nil {
+	if err := h.store.Start(h.metadata.Leads(), h.node.Connect); err != nil {
 		return err
 	}
 	if err := transaction.Recover(h.store.Store); err != nil {
@@ -287,9 +276,7 @@ func (h *Hub) start() error {
 
 // serve starts the expiry of queues and sessions. The first may end while the last begin.
 func (v *VirtualHost) serve() {
-	v.mu.RLock()
-	queues := slices.Collect(maps.Values(v.queues))
-	v.mu.RUnlock()
+	queues := v.Queues.Append(nil)
 	for _, q := range queues {
 		q.Unwrap().Removal().BeginExpiry()
 	}
@@ -297,7 +284,8 @@ func (v *VirtualHost) serve() {
 	v.producers.Serve()
 }
 
-// Methods of the store that callers of the hub need.
+// Node returns the node's place in its cluster.
+func (h *Hub) Node() *member.Node { return h.node }
 
 // Config returns the current configuration.
 func (h *Hub) Config() config.Config { return h.store.Config() }
@@ -313,28 +301,6 @@ func (h *Hub) Stats() *Stats { return h.store.Stats() }
 
 // Budget returns the account of all memory that clients cause.
 func (h *Hub) Budget() *budget.Budget { return h.store.Budget() }
-
-// BodyBytes returns how many bytes of durable messages queues hold in memory, MemoryBytes how many of transient ones
-// the broker holds.
-func (h *Hub) BodyBytes() int64   { return h.store.BodyBytes() }
-func (h *Hub) MemoryBytes() int64 { return h.store.Pressure().Memory.Used() }
-
-// Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
-func (h *Hub) Alarm() string { return h.store.Pressure().Alarm() }
-
-// Alarms reports whether memory and disk are short.
-func (h *Hub) Alarms() (memory, disk bool) { return h.store.Pressure().Alarms() }
-
-// JournalStats returns the journal's counters, JournalSegments how many segments it holds.
-func (h *Hub) JournalStats() journal.Stats { return h.store.Journal().Stats() }
-func (h *Hub) JournalSegments() int        { return len(h.store.Journal().Segments()) }
-
-// RaftProgress returns the progress of the raft groups: the metadata's, whose ID is zero, and then the shards'.
-func (h *Hub) RaftProgress() []raftgroup.Progress { return h.store.Groups().Progress() }
-
-// Image returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
-// before. Until the image was read or closed, the disk keeps files that are replaced meanwhile, and Close of the hub waits.
-func (h *Hub) Image() (*raftgroup.Image, error) { return h.store.Image() }
 
 // ensureDefaults makes the virtual host "/" in a new data directory.
 func (h *Hub) ensureDefaults() error {
@@ -370,11 +336,7 @@ func (h *Hub) Close(context.Context) error {
 		v.sessions.Stop()
 		v.producers.Stop()
 	}
-	if h.keeper != nil {
-		h.store.EndForwarding()
-		h.keeper.Release()
-		h.relay.Close()
-	}
+	h.node.Leave()
 	return h.store.Close(h.metadata.Close)
 }
 

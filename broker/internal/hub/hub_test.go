@@ -68,7 +68,7 @@ func begin(t *testing.T, fs vfs.FS, c config.Config) *bench {
 
 func (b *bench) queue(name string, spec object.QueueSpec) *hub.Queue {
 	b.Helper()
-	q, err := b.host.DeclareQueue(context.Background(), b.access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: 1})
+	q, err := b.host.Queues.Declare(context.Background(), b.access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: 1})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -243,7 +243,7 @@ func (s *sink) expect(t *testing.T, bodies ...string) {
 func (b *bench) consume(name string, s *sink, o hub.ConsumerOptions) *hub.Consumer {
 	b.Helper()
 	o.Sink, o.Origin = s, 1
-	c, err := b.host.Consume(b.access, name, o)
+	c, err := b.host.Queues.Consume(b.access, name, o)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -343,9 +343,9 @@ func TestSpaceIsGivenBack(t *testing.T) {
 		p.settle()
 	}
 	deadline := time.Now().Add(settleInterval)
-	for b.hub.JournalSegments() > 8 {
+	for b.hub.Storage().JournalSegments() > 8 {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d segments are left", b.hub.JournalSegments())
+			t.Fatalf("%d segments are left", b.hub.Storage().JournalSegments())
 		}
 		p.send("", "busy", durable("tick"))
 		p.settle()
@@ -542,7 +542,7 @@ func TestDeleteQueue(t *testing.T) {
 	p := b.publisher(message.AMQP091)
 	p.send("", "q", durable("x"))
 	p.settle()
-	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, false, true); errcode.CodeOf(err) != errcode.Precondition {
+	if _, err := b.host.Queues.Delete(ctx, b.access, "q", 1, false, true); errcode.CodeOf(err) != errcode.Precondition {
 		t.Errorf("a queue with a message was deleted if-empty: %v", err)
 	}
 	s := newSink()
@@ -557,13 +557,13 @@ func TestDeleteQueue(t *testing.T) {
 	holder := newSink()
 	b.consume("held", holder, hub.ConsumerOptions{})
 	holder.expect(t, "y")
-	if _, err := b.host.DeleteQueue(ctx, b.access, "held", 1, false, true); err != nil {
+	if _, err := b.host.Queues.Delete(ctx, b.access, "held", 1, false, true); err != nil {
 		t.Errorf("if-empty: a queue whose only message is with a consumer was not deleted: %v", err)
 	}
-	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, true, false); errcode.CodeOf(err) != errcode.Precondition {
+	if _, err := b.host.Queues.Delete(ctx, b.access, "q", 1, true, false); errcode.CodeOf(err) != errcode.Precondition {
 		t.Errorf("a queue with a consumer was deleted if-unused: %v", err)
 	}
-	if _, err := b.host.DeleteQueue(ctx, b.access, "q", 1, false, false); err != nil {
+	if _, err := b.host.Queues.Delete(ctx, b.access, "q", 1, false, false); err != nil {
 		t.Fatal(err)
 	}
 	s.wait(t, "cancellation", func() bool { return s.cancelled })
@@ -582,30 +582,30 @@ func TestAutoDeleteAndExclusive(t *testing.T) {
 	c.Close()
 	deadline := time.Now().Add(settleInterval)
 	for {
-		if _, err := b.host.Queue("auto", 1); errcode.CodeOf(err) == errcode.NotFound {
+		if _, err := b.host.Queues.Get("auto", 1); errcode.CodeOf(err) == errcode.NotFound {
 			break
 		}
 		if time.Now().After(deadline) {
 			t.Fatal("an auto-delete queue outlives its consumer")
 		}
 	}
-	if _, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: "mine", Exclusive: true, Origin: 7}); err != nil {
+	if _, err := b.host.Queues.Declare(ctx, b.access, hub.QueueDeclaration{Name: "mine", Exclusive: true, Origin: 7}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.host.Queue("mine", 8); errcode.CodeOf(err) != errcode.Locked {
+	if _, err := b.host.Queues.Get("mine", 8); errcode.CodeOf(err) != errcode.Locked {
 		t.Errorf("another connection may use an exclusive queue: %v", err)
 	}
-	b.host.RemoveExclusiveQueues(7)
-	if _, err := b.host.Queue("mine", 7); errcode.CodeOf(err) != errcode.NotFound {
+	b.host.Queues.RemoveExclusive(7)
+	if _, err := b.host.Queues.Get("mine", 7); errcode.CodeOf(err) != errcode.NotFound {
 		t.Errorf("an exclusive queue outlives its connection: %v", err)
 	}
 }
 
 func TestChangeStream(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
-	_, revision := b.hub.Objects("", "")
+	_, revision := b.hub.Catalog().List("", "")
 	b.queue("q", object.QueueSpec{Durable: true})
-	changes, err := b.hub.Changes(context.Background(), revision)
+	changes, err := b.hub.Catalog().Changes(context.Background(), revision)
 	if err != nil || len(changes) != 1 || changes[0].After.Name != "q" {
 		t.Errorf("changes %+v, %v", changes, err)
 	}
@@ -645,9 +645,9 @@ func TestPublishersWaitForMemory(t *testing.T) {
 	}
 	<-done
 	deadline := time.Now().Add(settleInterval)
-	for b.hub.MemoryBytes() != 0 {
+	for b.hub.Storage().MemoryBytes() != 0 {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d bytes are still counted", b.hub.MemoryBytes())
+			t.Fatalf("%d bytes are still counted", b.hub.Storage().MemoryBytes())
 		}
 	}
 
@@ -676,21 +676,21 @@ func TestDurableAutoDeleteExchange(t *testing.T) {
 	declare := func() {
 		t.Helper()
 		x := hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "fanout", Durable: true, AutoDelete: true}}
-		if err := b.host.DeclareExchange(ctx, b.access, x); err != nil {
+		if err := b.host.Exchanges.Declare(ctx, b.access, x); err != nil {
 			t.Fatal(err)
 		}
 	}
 	declare()
 	b.queue("q", object.QueueSpec{Durable: true})
-	if err := b.host.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
+	if err := b.host.Exchanges.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.host.Unbind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
+	if err := b.host.Exchanges.Unbind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
 		t.Fatal(err)
 	}
 	deadline := time.Now().Add(settleInterval)
 	for {
-		if objects, _ := b.hub.Objects("", object.KindExchange); len(objects) == 0 {
+		if objects, _ := b.hub.Catalog().List("", object.KindExchange); len(objects) == 0 {
 			break
 		}
 		if time.Now().After(deadline) {

@@ -49,10 +49,10 @@ func TestImageOutlivesReplacedFiles(t *testing.T) {
 		all = append(all, b.queue(fmt.Sprint("q", i), object.QueueSpec{Durable: true}))
 	}
 	fill()
-	b.hub.Checkpoint()
+	b.hub.Storage().Checkpoint()
 	p.send("", "q0", durable("behind the checkpoint"))
 	p.settle()
-	s, err := b.hub.Image()
+	s, err := b.hub.Storage().Image()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestImageOutlivesReplacedFiles(t *testing.T) {
 			}
 		}
 		fill()
-		b.hub.Checkpoint()
+		b.hub.Storage().Checkpoint()
 	}
 	copy := copied(t, s)
 	names, err := copy.List("data")

@@ -27,7 +27,7 @@ func (h *Hub) places() map[string]inject.Place {
 		"route":  inRouter(true),
 		"queue": func(loop func()) {
 			if v, err := h.VirtualHost(object.DefaultVirtualHost); err == nil {
-				v.holdTransientQueue(loop)
+				v.Queues.holdTransientQueue(loop)
 			}
 		},
 		"catalogue": func(loop func()) { h.metadata.Post(func(*raftgroup.Group) { loop() }) },
@@ -40,10 +40,10 @@ func (h *Hub) places() map[string]inject.Place {
 }
 
 // holdTransientQueue runs a function under the lock of the newest queue, which must be transient.
-func (v *VirtualHost) holdTransientQueue(f func()) {
-	v.mu.RLock()
-	q := v.listed.all[len(v.listed.all)-1]
-	v.mu.RUnlock()
+func (qs *Queues) holdTransientQueue(f func()) {
+	qs.mu.RLock()
+	q := qs.listed.all[len(qs.listed.all)-1]
+	qs.mu.RUnlock()
 	if locked, ok := q.Unwrap().LockTransient(); ok {
 		defer locked.Unlock()
 		f()

@@ -51,7 +51,7 @@ func TestQueueChangesInPlace(t *testing.T) {
 		expect("dead", "1")
 
 		declare := func(a object.Arguments) error {
-			_, err := b.host.DeclareQueue(context.Background(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, Arguments: a}})
+			_, err := b.host.Queues.Declare(context.Background(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, Arguments: a}})
 			return err
 		}
 		if err := declare(nil); errcode.CodeOf(err) != errcode.Precondition {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -37,8 +36,8 @@ func (h *Hub) Inspect(host string) []QueueInfo {
 	slices.SortFunc(hosts, func(a, b *VirtualHost) int { return strings.Compare(a.Name(), b.Name()) })
 	var out []QueueInfo
 	for _, v := range hosts {
-		for _, q := range v.Queues() {
-			out = append(out, v.info(q))
+		for _, q := range v.Queues.All() {
+			out = append(out, v.Queues.info(q))
 		}
 	}
 	return out
@@ -53,22 +52,22 @@ type QueueTotals struct {
 }
 
 // Totals returns the sums over all queues, without a list of them.
-func (h *Hub) Totals() QueueTotals { return h.sum(func(*client.Queue) bool { return true }) }
+func (h *Hub) Totals() QueueTotals { return h.sum(func(*Queue) bool { return true }) }
 
 // LedTotals is Totals for the queues that this node leads: those of all nodes add up to the cluster's.
-func (h *Hub) LedTotals() QueueTotals { return h.sum(h.Leads) }
+func (h *Hub) LedTotals() QueueTotals { return h.sum(h.node.Leads) }
 
-func (h *Hub) sum(counts func(*client.Queue) bool) (t QueueTotals) {
+func (h *Hub) sum(counts func(*Queue) bool) (t QueueTotals) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for _, v := range h.hosts {
-		v.mu.RLock()
-		for _, q := range v.queues {
+		v.Queues.mu.RLock()
+		for _, q := range v.Queues.byName {
 			if counts(q) {
 				t.add(q)
 			}
 		}
-		v.mu.RUnlock()
+		v.Queues.mu.RUnlock()
 		for _, q := range v.sessions.Queues() {
 			if counts(q) {
 				t.add(q)
@@ -79,7 +78,7 @@ func (h *Hub) sum(counts func(*client.Queue) bool) (t QueueTotals) {
 	return t
 }
 
-func (t *QueueTotals) add(q *client.Queue) {
+func (t *QueueTotals) add(q *Queue) {
 	m := q.Metrics()
 	t.Queues++
 	t.Ready += m.Ready
@@ -111,7 +110,7 @@ func (h *Hub) RetainedCount() (n int) {
 
 // Unused reports whether the virtual host has no queues, including those of sessions, and no retained or delayed messages.
 func (v *VirtualHost) Unused() bool {
-	return len(v.Queues()) == 0 && v.state.RetainedCount() <= 0 && v.state.Delayed() == 0
+	return len(v.Queues.All()) == 0 && v.state.RetainedCount() <= 0 && v.state.Delayed() == 0
 }
 
 // SuspendedSubscriptions returns how many subscriptions of MQTT sessions are suspended, since their users lack the permission.

@@ -4,13 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -18,11 +15,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// hostOf returns the virtual host of a queue.
-func hostOf(q *client.Queue) *VirtualHost { return q.Hooks().(*VirtualHost) }
-
 // install applies changes of the catalogue to the running broker.
-func (h *Hub) install(changes []catalog.Change) {
+func (h runtime) install(changes []catalog.Change) {
 	h.authority.Expect(changes)
 	policies := make(pendingPolicies)
 	for _, c := range changes {
@@ -38,13 +32,13 @@ func (h *Hub) install(changes []catalog.Change) {
 
 // reportInstallation logs an error. The catalogue checked the change: the remaining errors are races with transient objects of the
 // same name.
-func (h *Hub) reportInstallation(c catalog.Change, err error) {
+func (h runtime) reportInstallation(c catalog.Change, err error) {
 	if err != nil && !h.stopping() {
 		h.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
 	}
 }
 
-func (h *Hub) installChange(c catalog.Change, policies pendingPolicies) error {
+func (h runtime) installChange(c catalog.Change, policies pendingPolicies) error {
 	o := c.Object()
 	switch o.Kind {
 	case object.KindVirtualHost:
@@ -65,18 +59,18 @@ func (h *Hub) installChange(c catalog.Change, policies pendingPolicies) error {
 	v.objects.Add(storedSize(c.After) - storedSize(c.Before))
 	switch o.Kind {
 	case object.KindExchange:
-		return v.installExchange(c, o)
+		return v.Exchanges.install(c, o)
 	case object.KindQueue:
-		return v.installQueue(c, o)
+		return v.Queues.install(c, o)
 	case object.KindBinding:
-		return v.installBinding(c, o)
+		return v.Exchanges.installBinding(c, o)
 	case object.KindTopicPolicy, object.KindPolicy, object.KindOperatorPolicy:
 		policies[v] = append(policies[v], c)
 	}
 	return nil
 }
 
-func (h *Hub) installHost(c catalog.Change) error {
+func (h runtime) installHost(c catalog.Change) error {
 	if c.After == nil {
 		return h.removeHost(c.Before.Name)
 	}
@@ -97,7 +91,7 @@ func (h *Hub) installHost(c catalog.Change) error {
 }
 
 // removeHost removes a virtual host. When it returns, its data in the log belongs to no virtual host any more.
-func (h *Hub) removeHost(name string) error {
+func (h runtime) removeHost(name string) error {
 	h.mu.Lock()
 	v := h.hosts[name]
 	delete(h.hosts, name)
@@ -114,63 +108,59 @@ func (h *Hub) removeHost(name string) error {
 
 // end removes all objects of a deleted virtual host.
 func (v *VirtualHost) end() {
-	v.mu.RLock()
-	queues := slices.Collect(maps.Values(v.queues))
-	v.mu.RUnlock()
+	queues := v.Queues.Append(nil)
 	v.state.DropTransientDelays()
 	for _, q := range queues {
-		v.remove(q)
+		v.Queues.remove(q)
 	}
 	v.producers.EndAll()
 	v.sessions.EndAll()
 }
 
-func (v *VirtualHost) installExchange(c catalog.Change, o *object.Object) error {
+func (xs *Exchanges) install(c catalog.Change, o *object.Object) error {
 	spec, err := object.Decode[object.ExchangeSpec](*o)
 	if err != nil {
 		return err
 	}
 	switch {
 	case c.After == nil:
-		v.postChange(c, func(r *routerTable) error {
-			if now, there := r.Exchange(o.Name); !there || !now.Durable && v.hub.keeper == nil && c.Lifetime == nil {
+		xs.postChange(c, func(r *routerTable) error {
+			if now, there := r.Exchange(o.Name); !there || !xs.host.hub.node.Catalogues(now.Durable) && c.Lifetime == nil {
 				return nil // it was deleted with its last binding
 			}
 			return r.Delete(o.Name, false)
 		})
 	case c.Before == nil:
-		v.expectExchange(spec)
-		v.postChange(c, func(r *routerTable) error { return r.Declare(o.Name, spec) })
-		v.followExchange(o.Name, spec)
+		xs.expect(spec)
+		xs.postChange(c, func(r *routerTable) error { return r.Declare(o.Name, spec) })
+		xs.followPolicies(o.Name, spec)
 	}
 	return nil
 }
 
 // postChange changes the router for a change of the catalogue. The changes of all other virtual hosts wait meanwhile, so it does
 // not wait for the router.
-func (v *VirtualHost) postChange(c catalog.Change, change func(*routerTable) error) {
-	v.router.Post(func(r *routerTable) { v.hub.reportInstallation(c, change(r)) })
+func (xs *Exchanges) postChange(c catalog.Change, change func(*routerTable) error) {
+	xs.host.router.Post(func(r *routerTable) { runtime{xs.host.hub}.reportInstallation(c, change(r)) })
 }
 
-func (v *VirtualHost) installQueue(c catalog.Change, o *object.Object) error {
+func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 	spec, err := object.Decode[object.QueueSpec](*o)
 	if err != nil {
 		return err
 	}
-	v.mu.RLock()
-	q := v.queues[o.Name]
-	v.mu.RUnlock()
+	q := qs.Lookup(o.Name)
 	switch {
 	case c.After == nil && q != nil && q.Identity() == c.Before.ID:
-		v.remove(q)
+		qs.remove(q)
 	case c.After != nil && q == nil:
-		v.discardIfAbandoned(v.addDeclared(o, spec, c.Lifetime), c.Lifetime)
+		qs.discardIfAbandoned(qs.addDeclared(o, spec, c.Lifetime), c.Lifetime)
 	case c.After != nil && c.Before == nil:
-		return fmt.Errorf("queue %q in vhost %q exists as a transient queue of a client", o.Name, v.Name())
+		return fmt.Errorf("queue %q in vhost %q exists as a transient queue of a client", o.Name, qs.host.Name())
 	case c.After != nil: // its object has changed
 		before := queueSize(q)
 		q.SetSpec(spec)
-		v.objects.Add(queueSize(q) - before)
+		qs.host.objects.Add(queueSize(q) - before)
 		q.Unwrap().Reconfigure()
 	}
 	return nil
@@ -178,28 +168,28 @@ func (v *VirtualHost) installQueue(c catalog.Change, o *object.Object) error {
 
 // addDeclared makes the running queue of an object. In a cluster each lives in a shard, and stays there when the node starts
 // without peers: the log of the shard has its id.
-func (v *VirtualHost) addDeclared(o *object.Object, spec object.QueueSpec, life *catalog.Lifetime) *client.Queue {
-	logged := spec.Durable || v.hub.keeper != nil || v.hub.FeatureLevel() >= feature.Forwarding
+func (qs *Queues) addDeclared(o *object.Object, spec object.QueueSpec, life *catalog.Lifetime) *Queue {
+	logged := qs.host.hub.node.Catalogues(spec.Durable) || qs.host.hub.metadata.FeatureLevel() >= feature.Forwarding
 	identity := shard.Identity{Declared: true, ID: o.ID, Durable: logged}
 	if life != nil {
 		identity.Exclusive = life.Origin
 	}
-	q := v.newQueue(o.Name, spec, identity)
-	v.mu.Lock()
-	v.addLocked(q)
-	v.mu.Unlock()
-	v.router.Post(func(r *routerTable) { r.AddQueue(o.Name, q) })
+	q := qs.newQueue(o.Name, spec, identity)
+	qs.mu.Lock()
+	qs.addLocked(q)
+	qs.mu.Unlock()
+	qs.host.router.Post(func(r *routerTable) { r.AddQueue(o.Name, q) })
 	q.Unwrap().Removal().BeginExpiry() // or VirtualHost.serve does
 	return q
 }
 
-func (v *VirtualHost) installBinding(c catalog.Change, o *object.Object) error {
+func (xs *Exchanges) installBinding(c catalog.Change, o *object.Object) error {
 	b, err := object.Decode[object.BindingSpec](*o)
 	if err != nil {
 		return err
 	}
 	if b.DestinationType == object.DestinationExchange {
-		v.postChange(c, func(r *routerTable) error {
+		xs.postChange(c, func(r *routerTable) error {
 			if c.After == nil {
 				r.UnbindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
 				return nil
@@ -209,16 +199,14 @@ func (v *VirtualHost) installBinding(c catalog.Change, o *object.Object) error {
 		})
 		return nil
 	}
-	v.mu.RLock()
-	q := v.queues[b.Destination]
-	v.mu.RUnlock()
+	q := xs.host.Queues.Lookup(b.Destination)
 	switch {
 	case q == nil && c.After == nil:
 		return nil // it was removed with its queue
 	case q == nil:
 		return fmt.Errorf("binding of missing queue %q", b.Destination)
 	}
-	v.postChange(c, func(r *routerTable) error {
+	xs.postChange(c, func(r *routerTable) error {
 		if c.After == nil {
 			r.Unbind(b.Source, q, b.RoutingKey, b.Arguments)
 			return nil
@@ -230,7 +218,7 @@ func (v *VirtualHost) installBinding(c catalog.Change, o *object.Object) error {
 }
 
 // declare applies one declaration of a client; the object then has no owner.
-func (h *Hub) declare(ctx context.Context, kind object.Kind, vhost, name string, spec any) error {
+func (h editor) declare(ctx context.Context, kind object.Kind, vhost, name string, spec any) error {
 	o, err := object.New(kind, vhost, name, spec)
 	if err != nil {
 		return err
@@ -239,7 +227,7 @@ func (h *Hub) declare(ctx context.Context, kind object.Kind, vhost, name string,
 }
 
 // undeclare deletes one object for a client.
-func (h *Hub) undeclare(ctx context.Context, kind object.Kind, vhost, name string, d object.Deletion) error {
+func (h editor) undeclare(ctx context.Context, kind object.Kind, vhost, name string, d object.Deletion) error {
 	return h.applyOne(ctx, deletion(kind, vhost, name, d))
 }
 
@@ -249,33 +237,33 @@ func deletion(kind object.Kind, vhost, name string, d object.Deletion) object.Ch
 }
 
 // undeclareQueue deletes the object of a queue, but not a later one of the same name. The queue is locked, unless there is no condition.
-func (h *Hub) undeclareQueue(ctx context.Context, q *client.Queue, c shard.Condition) error {
+func (h editor) undeclareQueue(ctx context.Context, q *Queue, c shard.Condition) error {
 	if c == (shard.Condition{}) {
 		return h.applyOne(ctx, deletionOfQueue(q))
 	}
 	return outcome(h.submitIf(ctx, h.clientRequest(deletionOfQueue(q)), []premise{{q, c}}))
 }
 
-func deletionOfQueue(q *client.Queue) object.Change {
+func deletionOfQueue(q *Queue) object.Change {
 	c := deletion(object.KindQueue, q.VirtualHost(), q.Name(), object.DeleteAlways)
 	c.ID = q.Identity()
 	return c
 }
 
-func (h *Hub) applyOne(ctx context.Context, c object.Change) error {
+func (h editor) applyOne(ctx context.Context, c object.Change) error {
 	return outcome(h.applyForClient(ctx, c))
 }
 
-func (h *Hub) applyForClient(ctx context.Context, changes ...object.Change) ([]object.Result, error) {
+func (h editor) applyForClient(ctx context.Context, changes ...object.Change) ([]object.Result, error) {
 	r := h.clientRequest(changes...)
 	if _, err := h.thin(ctx, r); err != nil {
 		return nil, err
 	}
-	return h.submit(ctx, r)
+	return h.node.Submit(ctx, r)
 }
 
-func (h *Hub) clientRequest(changes ...object.Change) metadata.Request {
-	return metadata.Request{Owner: clientOwner, Changes: changes, Client: h.keeper != nil}
+func (h editor) clientRequest(changes ...object.Change) metadata.Request {
+	return metadata.Request{Owner: clientOwner, Changes: changes, Client: h.node.Clustered()}
 }
 
 // outcome returns the error of an application with one change.

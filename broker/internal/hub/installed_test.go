@@ -18,13 +18,13 @@ func (h *Hub) Installed() string {
 		for _, x := range v.router.Exchanges() {
 			lines = append(lines, fmt.Sprintf("%s exchange %q %v\n", name, x.Name, x.Spec))
 		}
-		for _, q := range v.Queues() {
+		for _, q := range v.Queues.All() {
 			if !q.Declared() {
 				continue
 			}
 			policy := v.policies.Queue(q.Name(), q.Spec().Arguments, nil).Policy
 			lines = append(lines, fmt.Sprintf("%s queue %q with id %d in shard %d, policy %q\n", name, q.Name(), q.Identity(), q.Shard().Number(), policy))
-			for _, b := range v.BindingsOf(q.Name()) {
+			for _, b := range v.Exchanges.BindingsOf(q.Name()) {
 				lines = append(lines, fmt.Sprintf("%s binding %q to %q\n", name, b.Source, b.Destination))
 			}
 		}

@@ -26,28 +26,8 @@ func (h *Hub) VirtualHosts() []*VirtualHost {
 	return slices.SortedFunc(maps.Values(h.hosts), func(a, b *VirtualHost) int { return strings.Compare(a.Name(), b.Name()) })
 }
 
-// Object returns an object of the catalogue.
-func (h *Hub) Object(k object.Key) (object.Object, bool) { return h.metadata.Get(k) }
-
 // Spec returns the virtual host's spec.
 func (v *VirtualHost) Spec() object.VirtualHostSpec { return v.hub.hostSpec(v.Name()) }
-
-// AppendQueues appends the queues in any order, without those of MQTT sessions.
-func (v *VirtualHost) AppendQueues(dst []*Queue) []*Queue {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return append(dst, v.listed.all...)
-}
-
-// LookupQueue returns a queue, also an exclusive one; nil if there is none.
-func (v *VirtualHost) LookupQueue(name string) *Queue {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return v.queues[name]
-}
-
-// PoliciesOf returns a queue's arguments with the policies that apply to it.
-func (v *VirtualHost) PoliciesOf(q *Queue) policy.Applied { return v.applied(q) }
 
 // Policies returns the policies. The caller must not change them.
 func (v *VirtualHost) Policies() *policy.Set { return &v.policies }
@@ -63,7 +43,7 @@ func (v *VirtualHost) LoadRetained(page []*message.Message) []*message.Message {
 	return v.state.LoadRetained(page)
 }
 
-// CatchUpRetained waits until Retained has the messages of a filter that are committed. It returns at once on a single node.
+// CatchUpRetained waits until Retained has the messages of a filter that are committed. It returns at once on a standalone node.
 func (v *VirtualHost) CatchUpRetained(ctx context.Context, filter string) error {
 	return v.state.CatchUpRetained(ctx, filter)
 }
@@ -72,7 +52,7 @@ func (v *VirtualHost) CatchUpRetained(ctx context.Context, filter string) error 
 func (v *VirtualHost) Sessions() *session.Registry { return v.sessions }
 
 // TopicMapping returns how topics and routing keys are converted.
-func (v *VirtualHost) TopicMapping() topic.Mapping { return v.mapping() }
+func (v *VirtualHost) TopicMapping() topic.Mapping { return v.publishers.Mapping() }
 
 // MessageCounts returns how many retained messages of clients and how many delayed messages there are.
 func (v *VirtualHost) MessageCounts() (retained, delayed int) {
@@ -99,5 +79,8 @@ func (v *VirtualHost) Tap(ctx context.Context, access *auth.Access, filter strin
 		q.End()
 		return nil, routerError(err)
 	}
-	return func() { v.remove(q) }, nil
+	return func() { v.Queues.remove(q) }, nil
 }
+
+// Alarm returns which resources are short, so that the publishers of the virtual host wait; it is empty while there is enough of each.
+func (v *VirtualHost) Alarm() string { return v.hub.store.Pressure().AlarmOf(v.state.Memory()) }

@@ -25,11 +25,11 @@ func TestJoiningMemberAwaitsTheUsers(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(f.Context(), 3*time.Second)
 		defer cancel()
-		if err := joined.hub.AwaitCatalogue(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		if err := joined.hub.Node().AwaitCatalogue(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			f.Fatalf("the wait of a member without the users has ended with %v", err)
 		}
 		f.heal()
-		check(f.T, joined.hub.AwaitCatalogue(f.Context()))
+		check(f.T, joined.hub.Node().AwaitCatalogue(f.Context()))
 		joined.login("ann", "", "/")
 		guest := auth.Credentials{User: "guest", Password: "guest", Peer: netip.MustParseAddr("127.0.0.1")}
 		if _, err := joined.hub.Authority().Authenticate(f.Context(), guest); err == nil {
@@ -38,7 +38,7 @@ func TestJoiningMemberAwaitsTheUsers(t *testing.T) {
 
 		disk := f.powerOff(joined)
 		f.isolate(joined.number)
-		check(f.T, f.replace(joined, disk).hub.AwaitCatalogue(ctx)) // a restart needs no quorum
+		check(f.T, f.replace(joined, disk).hub.Node().AwaitCatalogue(ctx)) // a restart needs no quorum
 		f.heal()
 	})
 }

@@ -83,7 +83,7 @@ func TestLastValues(t *testing.T) {
 				confirmed[key] = v
 			}
 		}
-		q, err := b.host.Queue("q", 1)
+		q, err := b.host.Queues.Get("q", 1)
 		check(t, err)
 		if s := q.Count(); s.Ready > keys {
 			t.Errorf("round %d: %d messages of %d keys wait", round, s.Ready, keys)
@@ -145,7 +145,7 @@ func TestLastValueWithConsumer(t *testing.T) {
 				p.settle()
 			}
 			s.expect(t, "a:1")
-			q, err := b.host.Queue("q", 1)
+			q, err := b.host.Queues.Get("q", 1)
 			check(t, err)
 			if n := q.Count(); n.Ready != 2 || n.Unacked != 1 {
 				t.Errorf("%+v wait", n)
@@ -230,7 +230,7 @@ func TestBatchOfLastValues(t *testing.T) {
 func TestLastValueOfTopics(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	b.queue("q", object.QueueSpec{Arguments: object.Arguments{"x-last-value-key": arguments.RoutingKeyAsKey}})
-	check(t, b.host.Bind(b.Context(), b.access, hub.Binding{Source: "amq.topic", Destination: "q", Key: "#", Origin: 1}))
+	check(t, b.host.Exchanges.Bind(b.Context(), b.access, hub.Binding{Source: "amq.topic", Destination: "q", Key: "#", Origin: 1}))
 	p := b.publisher(message.AMQP091)
 	for i, key := range []string{"a.b", "a.c", "a.b", "a.c", "a"} {
 		p.send("amq.topic", key, durable(fmt.Sprint(i)))

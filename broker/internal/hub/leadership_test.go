@@ -19,7 +19,7 @@ import (
 func (c *trio) lead(node int) *bench {
 	c.Helper()
 	for i, h := range c.hubs {
-		h.HandOver(i != node)
+		h.Node().HandOver(i != node)
 	}
 	time.Sleep(handOverTime)
 	c.await("the transfer", func() bool {
@@ -51,7 +51,7 @@ func TestTimersMoveWithTheLeader(t *testing.T) {
 		c.isolate(0)
 		c.network.Cut(trioAddress(1), trioAddress(2))
 		before := c.guest(1).host.Contents()
-		if time.Sleep(2 * due); c.guest(1).host.Contents() != before || c.guest(1).host.LookupQueue("in").Stats().Ready != 1 {
+		if time.Sleep(2 * due); c.guest(1).host.Contents() != before || c.guest(1).host.Queues.Lookup("in").Stats().Ready != 1 {
 			c.Error("a follower has changed its state")
 		}
 		c.network.Heal()

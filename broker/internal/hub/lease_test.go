@@ -29,7 +29,7 @@ func withMembers(t *testing.T, size int, test func(*failover)) {
 }
 
 func (n *failoverNode) serves() bool {
-	_, err := n.hub.Outage()
+	_, err := n.hub.Node().Outage()
 	return err == nil
 }
 
@@ -52,8 +52,8 @@ func (f *failover) takes(most time.Duration, what string, do func()) {
 func TestSoleMemberHasALeaseAtOnce(t *testing.T) {
 	withMembers(t, 1, func(f *failover) {
 		n := f.nodes[0]
-		if !n.serves() || !n.hub.Founds() || n.hub.FeatureLevel() != feature.Supported {
-			f.Fatalf("serves: %t, founds: %t, level %d", n.serves(), n.hub.Founds(), n.hub.FeatureLevel())
+		if !n.serves() || !n.hub.Founds() || n.hub.Catalog().FeatureLevel() != feature.Supported {
+			f.Fatalf("serves: %t, founds: %t, level %d", n.serves(), n.hub.Founds(), n.hub.Catalog().FeatureLevel())
 		}
 		origin := n.hub.NewOrigin()
 		disk := f.powerOff(n)
@@ -69,8 +69,8 @@ func TestMembersShareTheIncarnation(t *testing.T) {
 		origins := make(map[uint64]bool)
 		for _, n := range f.nodes {
 			origin := n.hub.NewOrigin()
-			if n.hub.Incarnation() != address(0) || origins[origin] || origin >= 1<<53 || len(n.hub.LeaseHolders()) != 3 {
-				f.Errorf("node %d: incarnation %q, origin %d, leases of %v", n.number, n.hub.Incarnation(), origin, n.hub.LeaseHolders())
+			if n.hub.Incarnation() != address(0) || origins[origin] || origin >= 1<<53 || len(n.hub.Node().LeaseHolders()) != 3 {
+				f.Errorf("node %d: incarnation %q, origin %d, leases of %v", n.number, n.hub.Incarnation(), origin, n.hub.Node().LeaseHolders())
 			}
 			origins[origin] = true
 		}
@@ -81,11 +81,11 @@ func TestLeaseEndsUnderACut(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.isolate(2)
 		time.Sleep(5 * time.Second)
-		lasts, err := f.nodes[2].hub.Outage()
+		lasts, err := f.nodes[2].hub.Node().Outage()
 		if lasts < 2*time.Second || errcode.CodeOf(err) != errcode.Unavailable || !strings.Contains(err.Error(), "majority") {
 			f.Errorf("outage of %v: %v", lasts, err)
 		}
-		if holders := f.nodes[0].hub.LeaseHolders(); len(holders) != 2 || !f.nodes[1].serves() {
+		if holders := f.nodes[0].hub.Node().LeaseHolders(); len(holders) != 2 || !f.nodes[1].serves() {
 			f.Errorf("leases of %v", holders)
 		}
 		f.heal()
@@ -97,7 +97,7 @@ func TestOrderlyStopReleasesTheLease(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		n := f.nodes[2]
 		f.takes(200*time.Millisecond, "a stop", n.close)
-		if holders := f.nodes[0].hub.LeaseHolders(); len(holders) != 2 {
+		if holders := f.nodes[0].hub.Node().LeaseHolders(); len(holders) != 2 {
 			f.Errorf("leases of %v", holders)
 		}
 		f.replace(n, n.disk)
@@ -113,7 +113,7 @@ func TestLeasesOutliveTheLeader(t *testing.T) {
 		for range 500 {
 			time.Sleep(10 * time.Millisecond)
 			for _, n := range f.nodes[1:] {
-				if _, err := n.hub.Outage(); err != nil {
+				if _, err := n.hub.Node().Outage(); err != nil {
 					f.Fatalf("node %d: %v", n.number, err)
 				}
 			}

@@ -23,19 +23,19 @@ func TestLeavingMemberSurrendersItsLease(t *testing.T) {
 					patience *= replication.MaxSlowdown
 				}
 				for range 2 {
-					n.hub.SetLeaving(true)
-					if synctest.Wait(); n.hub.HasLease() {
+					n.hub.Node().SetLeaving(true)
+					if synctest.Wait(); n.hub.Node().HasLease() {
 						f.Fatal("a leaving member uses its lease")
 					}
 					time.Sleep(patience)
-					if holders := other.hub.LeaseHolders(); slices.Contains(holders, n.hub.Member()) {
+					if holders := other.hub.Node().LeaseHolders(); slices.Contains(holders, n.hub.Node().Member()) {
 						f.Fatalf("members %v hold leases", holders)
 					}
-					n.hub.SetLeaving(false)
+					n.hub.Node().SetLeaving(false)
 					f.awaitLeases()
 				}
 				for _, n := range f.nodes {
-					if own, others := n.hub.LostLeases(); own+others != 0 {
+					if own, others := n.hub.Node().LostLeases(); own+others != 0 {
 						f.Errorf("node %d counts %d and %d lost leases", n.number, own, others)
 					}
 				}

@@ -59,9 +59,9 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	first := &failoverNode{bench: &bench{T: t, hub: hubs[0]}, user: "guest"}
 	first.enter()
 	first.queue("before", object.QueueSpec{Durable: true})
-	eventually(t, "the members are wanted", func() bool { return hubs[0].WantMembers(t.Context(), seats) == nil })
+	eventually(t, "the members are wanted", func() bool { return hubs[0].Node().WantMembers(t.Context(), seats) == nil })
 	eventually(t, "the cluster has three members", func() bool {
-		v := hubs[0].Members()
+		v := hubs[0].Node().Members()
 		return len(v.Roster.Members) == 3 && v.Settled()
 	})
 	joining.Wait()

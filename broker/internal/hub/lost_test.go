@@ -19,7 +19,7 @@ func TestLostRetainedMessagesStopTheStart(t *testing.T) {
 		c.Storage.SegmentBytes = 64 << 10
 		b := open(t, fs, c)
 		b.publisher(message.MQTT).retains(300, 10, func(int) string { return strings.Repeat("x", 1000) })
-		b.hub.Checkpoint()
+		b.hub.Storage().Checkpoint()
 		if err := b.hub.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -103,7 +103,7 @@ func TestSurvivorIsASingleNode(t *testing.T) {
 				}
 				repeat(30, f.work)
 				f.finish()
-				if _, err := n.host.Queue("unused", 1); err == nil {
+				if _, err := n.host.Queues.Get("unused", 1); err == nil {
 					f.Error("the unused queue is still there")
 				}
 			})
@@ -159,7 +159,7 @@ func TestUnusedQueuesGoWhenOneNodeLeads(t *testing.T) {
 			n.queue(name, object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-expires": 20_000}})
 		}
 		for _, n := range f.nodes {
-			n.hub.HandOver(false)
+			n.hub.Node().HandOver(false)
 		}
 		time.Sleep(time.Minute)
 		n = f.leaderOf(1)

@@ -22,11 +22,11 @@ func TestDeletedQueueReleasesItsMemory(t *testing.T) {
 				p.send("", "q", message.Message{Payload: make([]byte, 100)})
 			}
 			p.settle()
-			if _, err := b.host.DeleteQueue(t.Context(), b.access, "q", 1, false, false); err != nil {
+			if _, err := b.host.Queues.Delete(t.Context(), b.access, "q", 1, false, false); err != nil {
 				t.Fatal(err)
 			}
 			kinds := b.hub.Budget().Kinds()
-			if n := b.hub.MemoryBytes() + kinds[budget.Transient].Bytes + kinds[budget.Backlog].Bytes; n != 0 {
+			if n := b.hub.Storage().MemoryBytes() + kinds[budget.Transient].Bytes + kinds[budget.Backlog].Bytes; n != 0 {
 				t.Errorf("%d bytes are still counted", n)
 			}
 		})

@@ -43,7 +43,7 @@ func (m *model) runScripts(home *site) {
 }
 
 func (s *script) run() bool {
-	defer s.home.host.RemoveExclusiveQueues(s.declaration.Origin)
+	defer s.home.host.Queues.RemoveExclusive(s.declaration.Origin)
 	defer s.closeConsumer()
 	steps := []func(*site) bool{s.declare}
 	for range s.rng.IntN(8) {
@@ -98,7 +98,7 @@ func (s *script) expectError(at *site, step string, err error, want errcode.Code
 }
 
 func (s *script) declare(at *site) bool {
-	_, err := at.host.DeclareQueue(context.Background(), at.access, s.declaration)
+	_, err := at.host.Queues.Declare(context.Background(), at.access, s.declaration)
 	return s.expect(at, "declare", err, nil, nil)
 }
 
@@ -106,7 +106,7 @@ func (s *script) declare(at *site) bool {
 func (s *script) find(at *site) (*hub.Queue, error) {
 	d := s.declaration
 	d.Passive = true
-	return at.host.DeclareQueue(context.Background(), at.access, d)
+	return at.host.Queues.Declare(context.Background(), at.access, d)
 }
 
 func (s *script) publish(at *site) bool {
@@ -137,7 +137,7 @@ func (s *script) purge(at *site) bool {
 }
 
 func (s *script) deleteIf(at *site, unused, empty bool) (int, error) {
-	return at.host.DeleteQueue(context.Background(), at.access, s.declaration.Name, s.declaration.Origin, unused, empty)
+	return at.host.Queues.Delete(context.Background(), at.access, s.declaration.Name, s.declaration.Origin, unused, empty)
 }
 
 func (s *script) deleteIfEmpty(at *site) bool {
@@ -150,7 +150,7 @@ func (s *script) deleteIfEmpty(at *site) bool {
 
 func (s *script) consume(at *site) bool {
 	got := newSink()
-	c, err := at.host.Consume(at.access, s.declaration.Name, hub.ConsumerOptions{Sink: got, Origin: s.declaration.Origin})
+	c, err := at.host.Queues.Consume(at.access, s.declaration.Name, hub.ConsumerOptions{Sink: got, Origin: s.declaration.Origin})
 	if s.consumer = c; !s.expect(at, "consume", err, nil, nil) {
 		return false
 	}
@@ -182,7 +182,7 @@ func (s *script) closeConsumer() {
 func (s *script) delete(at *site) bool {
 	if s.closeConsumer(); s.declaration.Spec.AutoDelete {
 		return s.await(at, "the end of "+s.declaration.Name, func() bool {
-			_, err := at.host.Queue(s.declaration.Name, s.declaration.Origin) // a declaration would keep it
+			_, err := at.host.Queues.Get(s.declaration.Name, s.declaration.Origin) // a declaration would keep it
 			return errcode.CodeOf(err) == errcode.NotFound || s.isVoid()
 		})
 	}
@@ -198,9 +198,9 @@ func (s *script) miss(at *site) bool {
 // deleteScriptQueues deletes the queues of the scripts that did not end. Exclusive ones must go by themselves.
 func (m *model) deleteScriptQueues() {
 	n := m.leaderOf(0)
-	for _, q := range n.host.Queues() {
+	for _, q := range n.host.Queues.All() {
 		if strings.HasPrefix(q.Name(), scriptPrefix) && !q.Exclusive() {
-			_, err := n.host.DeleteQueue(m.Context(), n.access, q.Name(), 1, false, false)
+			_, err := n.host.Queues.Delete(m.Context(), n.access, q.Name(), 1, false, false)
 			check(m.T, err)
 		}
 	}
@@ -210,7 +210,7 @@ func (m *model) deleteScriptQueues() {
 func (m *model) renew(s *site) {
 	d := hub.QueueDeclaration{Name: fmt.Sprint("expiring-", s.id), Spec: object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-expires": 2000}}}
 	for rng := m.newRand(); pause(rng, 1000, nil) && !m.quiet.Load() && !s.left.Load(); {
-		_, err := s.host.DeclareQueue(context.Background(), s.access, d)
+		_, err := s.host.Queues.Declare(context.Background(), s.access, d)
 		d.Passive = !m.failed(s, "declare "+d.Name, err) && !m.rough // an absent node cannot renew it
 	}
 }

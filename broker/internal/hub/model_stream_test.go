@@ -161,7 +161,7 @@ func (m *model) awaitEmptyStreams() {
 	for empty, deadline := 0, time.Now().Add(2*time.Minute); empty < 4; time.Sleep(500 * time.Millisecond) {
 		empty++
 		for _, k := range streams {
-			if c := n.host.LookupQueue(k.name).Count(); c.Ready+c.Unacked > 0 || n.hub.DelayedCount() > 0 {
+			if c := n.host.Queues.Lookup(k.name).Count(); c.Ready+c.Unacked > 0 || n.hub.DelayedCount() > 0 {
 				empty, left = 0, fmt.Sprintf("%s has %+v, %d are delayed", k.name, c, n.hub.DelayedCount())
 			}
 		}

@@ -96,7 +96,7 @@ func (k *taker) join() bool {
 		k.Select, k.Selector = has(colour), []byte(colour)
 	}
 	var err error
-	k.consumer, err = k.site.host.Consume(k.site.access, k.stream.name, k.ConsumerOptions)
+	k.consumer, err = k.site.host.Queues.Consume(k.site.access, k.stream.name, k.ConsumerOptions)
 	if k.isExcluded(err) || k.model.failed(k.site, "consume", err) {
 		return false
 	}

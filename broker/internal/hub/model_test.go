@@ -205,7 +205,7 @@ func (m *model) fault() {
 
 func (m *model) transfer() {
 	group := m.rng.IntN(1 + m.config.Storage.Shards)
-	m.leaderOf(group).hub.Transfer(group, m.anyNode().hub.Member())
+	m.leaderOf(group).hub.Transfer(group, m.anyNode().hub.Node().Member())
 }
 
 func (m *model) delay() { m.network.SetLatency(time.Duration(m.rng.IntN(15)) * time.Millisecond) }
@@ -266,7 +266,7 @@ func (m *model) restart() {
 	m.note("restart", n)
 	m.heal()
 	m.leave(n)()
-	n.hub.HandOver(true)
+	n.hub.Node().HandOver(true)
 	time.Sleep(handOverTime)
 	n.close()
 	m.replace(n, n.disk).enter()
@@ -289,7 +289,7 @@ func (m *model) leadBehind() {
 	m.starved.Store(&replica{address(n.number), 0})
 	m.pause(10_000)
 	for group := range m.config.Storage.Shards {
-		m.leaderOf(group+1).hub.Transfer(group+1, n.hub.Member())
+		m.leaderOf(group+1).hub.Transfer(group+1, n.hub.Node().Member())
 	}
 	m.pause(1000)
 	m.heal()
@@ -321,7 +321,7 @@ func (m *model) finish() {
 	time.Sleep(20 * time.Second) // transactions are forgotten, the log is compacted
 	for _, n := range m.nodes {
 		m.checkAccounts(n)
-		n.hub.Checkpoint() // logs the digests
+		n.hub.Storage().Checkpoint() // logs the digests
 	}
 	m.checkIdle()
 }
@@ -331,9 +331,9 @@ func (m *model) checkAccounts(n *failoverNode) {
 		m.violate("node %d: %v", n.number, err)
 	}
 	h, totals := n.hub, n.hub.Totals()
-	if h.BodyBytes() != 0 || h.MemoryBytes() != 0 || h.DelayedCount() != 0 || h.OpenTransactions() != 0 || totals != (hub.QueueTotals{Queues: len(streams)}) {
+	if h.Storage().BodyBytes() != 0 || h.Storage().MemoryBytes() != 0 || h.DelayedCount() != 0 || h.OpenTransactions() != 0 || totals != (hub.QueueTotals{Queues: len(streams)}) {
 		m.violate("node %d has %d bytes of bodies, %d in memory, %d delayed messages, %d transactions, and %+v",
-			n.number, h.BodyBytes(), h.MemoryBytes(), h.DelayedCount(), h.OpenTransactions(), totals)
+			n.number, h.Storage().BodyBytes(), h.Storage().MemoryBytes(), h.DelayedCount(), h.OpenTransactions(), totals)
 		for _, q := range h.Inspect("") {
 			m.Logf("%s has %d+%d messages and %d consumers", q.Name, q.Ready, q.Unacked, q.Consumers)
 		}
@@ -343,7 +343,7 @@ func (m *model) checkAccounts(n *failoverNode) {
 func (m *model) checkIdle() {
 	written := func() (bytes uint64) {
 		for _, n := range m.nodes {
-			bytes += n.hub.JournalStats().Bytes
+			bytes += n.hub.Storage().JournalStats().Bytes
 		}
 		return bytes
 	}

@@ -20,27 +20,27 @@ func (r runtime) Reserve(k object.Key, declared bool) bool {
 	if err != nil {
 		return true // the plan creates it, too
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.isTransient(k, declared) {
+	v.Queues.mu.Lock()
+	defer v.Queues.mu.Unlock()
+	if v.Queues.isTransient(k, declared) {
 		return false
 	}
-	if v.reserved == nil {
-		v.reserved = make(map[object.Key]struct{})
+	if v.Queues.reserved == nil {
+		v.Queues.reserved = make(map[object.Key]struct{})
 	}
-	v.reserved[k] = struct{}{}
+	v.Queues.reserved[k] = struct{}{}
 	r.reserved = append(r.reserved, reservation{v, k})
 	return true
 }
 
 // isTransient reports whether a client has a queue or an exchange of a name that is not in the catalogue; mu is held.
-func (v *VirtualHost) isTransient(k object.Key, declared bool) bool {
+func (qs *Queues) isTransient(k object.Key, declared bool) bool {
 	switch k.Kind {
 	case object.KindQueue:
-		q := v.queues[k.Name]
+		q := qs.byName[k.Name]
 		return q != nil && !q.Declared()
 	case object.KindExchange:
-		_, there := v.router.Exchange(k.Name)
+		_, there := qs.host.router.Exchange(k.Name)
 		return there && !declared
 	}
 	return false
@@ -49,26 +49,26 @@ func (v *VirtualHost) isTransient(k object.Key, declared bool) bool {
 // EndReservations releases the names that Reserve reserved.
 func (r runtime) EndReservations() {
 	for _, n := range r.reserved {
-		n.host.mu.Lock()
-		delete(n.host.reserved, n.key)
-		n.host.mu.Unlock()
+		n.host.Queues.mu.Lock()
+		delete(n.host.Queues.reserved, n.key)
+		n.host.Queues.mu.Unlock()
 	}
 	r.reserved = nil
 }
 
 // claimName calls fn, which makes a transient queue or exchange unless there is one of the name, with mu held. It
 // first waits for a change that creates an object of the name.
-func (v *VirtualHost) claimName(kind object.Kind, name string, fn func()) {
-	k := object.Key{Kind: kind, VirtualHost: v.Name(), Name: name}
-	v.mu.Lock()
-	defer v.mu.Unlock()
+func (qs *Queues) claimName(kind object.Kind, name string, fn func()) {
+	k := object.Key{Kind: kind, VirtualHost: qs.host.Name(), Name: name}
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
 	for {
-		if _, reserved := v.reserved[k]; !reserved {
+		if _, reserved := qs.reserved[k]; !reserved {
 			break
 		}
-		v.mu.Unlock()
-		v.hub.metadata.AwaitChange()
-		v.mu.Lock()
+		qs.mu.Unlock()
+		qs.host.hub.metadata.AwaitChange()
+		qs.mu.Lock()
 	}
 	fn()
 }

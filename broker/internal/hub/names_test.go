@@ -17,7 +17,7 @@ import (
 func TestTransientNamesAreTaken(t *testing.T) {
 	b, ctx := open(t, vfs.NewMemory(), small()), context.Background()
 	q := b.queue("q", object.QueueSpec{})
-	if err := b.host.DeclareExchange(ctx, b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: object.ExchangeFanout}}); err != nil {
+	if err := b.host.Exchanges.Declare(ctx, b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: object.ExchangeFanout}}); err != nil {
 		t.Fatal(err)
 	}
 	wanted := make(map[string]object.Object)
@@ -33,7 +33,7 @@ func TestTransientNamesAreTaken(t *testing.T) {
 		}
 	}
 	q.Discard()
-	if err := b.host.DeleteExchange(ctx, b.access, "x", false); err != nil {
+	if err := b.host.Exchanges.Delete(ctx, b.access, "x", false); err != nil {
 		t.Fatal(err)
 	}
 	for name, o := range wanted {
@@ -41,7 +41,7 @@ func TestTransientNamesAreTaken(t *testing.T) {
 			t.Errorf("%s, when the name is free: %+v", name, r)
 		}
 	}
-	if spec, err := b.host.Exchange(b.access, "x"); err != nil || spec.Type != object.ExchangeDirect {
+	if spec, err := b.host.Exchanges.Get(b.access, "x"); err != nil || spec.Type != object.ExchangeDirect {
 		t.Errorf("exchange: %+v, %v", spec, err)
 	}
 	b.queue("q", object.QueueSpec{Durable: true})
@@ -56,11 +56,11 @@ func TestTransientAndDurableAtOnce(t *testing.T) {
 		clients.Go(func() { // ends after all names
 			for i := range names {
 				name := fmt.Sprint("n", i)
-				_, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: durable}, Origin: 1})
+				_, err := b.host.Queues.Declare(ctx, b.access, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: durable}, Origin: 1})
 				if err != nil && errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("queue %s, durable %v: %v", name, durable, err)
 				}
-				err = b.host.DeclareExchange(ctx, b.access, hub.ExchangeDeclaration{Name: name, Spec: object.ExchangeSpec{Type: object.ExchangeFanout, Durable: durable}})
+				err = b.host.Exchanges.Declare(ctx, b.access, hub.ExchangeDeclaration{Name: name, Spec: object.ExchangeSpec{Type: object.ExchangeFanout, Durable: durable}})
 				if err != nil && errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("exchange %s, durable %v: %v", name, durable, err)
 				}
@@ -68,15 +68,15 @@ func TestTransientAndDurableAtOnce(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	all, _ := b.hub.Objects("", "")
+	all, _ := b.hub.Catalog().List("", "")
 	for _, o := range all {
 		switch o.Kind {
 		case object.KindQueue:
-			if q, err := b.host.Queue(o.Name, 1); err != nil || !q.Durable() {
+			if q, err := b.host.Queues.Get(o.Name, 1); err != nil || !q.Durable() {
 				t.Errorf("durable queue %s: %v", o.Name, err)
 			}
 		case object.KindExchange:
-			if x, err := b.host.Exchange(b.access, o.Name); err != nil || !x.Durable {
+			if x, err := b.host.Exchanges.Get(b.access, o.Name); err != nil || !x.Durable {
 				t.Errorf("durable exchange %s: %v", o.Name, err)
 			}
 		}

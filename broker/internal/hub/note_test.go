@@ -117,7 +117,7 @@ func TestAnnotationsOutliveCheckpoints(t *testing.T) {
 		s.wait(t, "the third again", func() bool { return len(s.got) == count+count/3 })
 		for range 2 {
 			p.turnOver("busy")
-			if n := b.hub.JournalSegments(); n > 12 {
+			if n := b.hub.Storage().JournalSegments(); n > 12 {
 				t.Errorf("%d segments", n)
 			}
 			if err := b.hub.Close(context.Background()); err != nil {
@@ -138,7 +138,7 @@ func TestAnnotationsOutliveCheckpoints(t *testing.T) {
 				}
 			}
 		}
-		if n := b.hub.MemoryBytes(); n == 0 {
+		if n := b.hub.Storage().MemoryBytes(); n == 0 {
 			t.Error("the annotations take no memory")
 		}
 		c.Settle(queue.Accept, hub.Range{From: 1, To: count})
@@ -146,7 +146,7 @@ func TestAnnotationsOutliveCheckpoints(t *testing.T) {
 		p.settle()
 		s.wait(t, "the later messages", func() bool { return len(s.got) == count+1 })
 		b.queue("notes", notes).Count() // behind the step that delivered it
-		if n := b.hub.MemoryBytes(); n != 0 {
+		if n := b.hub.Storage().MemoryBytes(); n != 0 {
 			t.Errorf("%d bytes are left", n)
 		}
 	})

@@ -96,7 +96,7 @@ func TestSessionBelongsToItsUser(t *testing.T) {
 				b.user("bob", object.UserLimits{})
 				b.leavesBehind("ann", "device", "salaries/#", "salaries/2026", "secret")
 				if c.checkpoint {
-					b.hub.Checkpoint()
+					b.hub.Storage().Checkpoint()
 				}
 				if err := b.hub.Close(context.Background()); err != nil {
 					t.Fatal(err)

@@ -23,7 +23,7 @@ func TestPanicInAQueueEndsTheProcess(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, vfs.NewMemory(), small())
 			b.queue("q", object.QueueSpec{})
-			c, err := b.host.Consume(b.access, "q", hub.ConsumerOptions{Sink: newSink(), Select: func(*queue.Item) (bool, int) { panic("in the queue") }})
+			c, err := b.host.Queues.Consume(b.access, "q", hub.ConsumerOptions{Sink: newSink(), Select: func(*queue.Item) (bool, int) { panic("in the queue") }})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -73,9 +73,9 @@ func TestSingleNodeIsMarkedOnlyWhileItHasNewerObjects(t *testing.T) {
 						h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data"})
 						check(t, err)
 						if change(h); checkpoint {
-							h.Checkpoint()
+							h.Storage().Checkpoint()
 						}
-						if level := h.FeatureLevel(); level != feature.Base {
+						if level := h.Catalog().FeatureLevel(); level != feature.Base {
 							t.Errorf("the level has risen to %d, and the shards with it", level)
 						}
 						check(t, h.Close(t.Context()))
@@ -90,7 +90,7 @@ func TestSingleNodeIsMarkedOnlyWhileItHasNewerObjects(t *testing.T) {
 						if err != nil || results[0].Outcome != object.Deleted {
 							t.Errorf("the deletion after a restart gives %+v, %v", results, err)
 						}
-						h.Checkpoint()
+						h.Storage().Checkpoint()
 					}))
 				})
 			})
@@ -122,11 +122,11 @@ func TestClusterStoresNewerObjectsAfterItsUpgrade(t *testing.T) {
 		}
 
 		f.replace(f.nodes[2], f.powerOff(f.nodes[2])) // the new user has ended the login of guest
-		eventually(t, "the level has risen", func() bool { return f.nodes[0].hub.FeatureLevel() == feature.Parameters })
+		eventually(t, "the level has risen", func() bool { return f.nodes[0].hub.Catalog().FeatureLevel() == feature.Parameters })
 		f.awaitLeases()
 		wantAll(t, f.nodes[1].hub, ofLevelFour...)
 		for _, o := range ofLevelFour {
-			if _, found := f.nodes[2].hub.Object(o.Key); !found {
+			if _, found := f.nodes[2].hub.Catalog().Get(o.Key); !found {
 				t.Errorf("another member lacks %s", o.Key)
 			}
 		}
@@ -147,7 +147,7 @@ func TestGlobalParametersAreBoundedAndCounted(t *testing.T) {
 		}
 		_, err := h.Apply(t.Context(), catalog.Anyone, changes, hub.ApplyOptions{})
 		check(t, err)
-		all, _ := h.Objects("", object.KindGlobalParameter)
+		all, _ := h.Catalog().List("", object.KindGlobalParameter)
 		if counted := h.Budget().Used() - before; len(all) != most || counted < most*size {
 			t.Errorf("%d parameters count as %d bytes", len(all), counted)
 		}
@@ -168,7 +168,7 @@ func TestMixedClusterCountsWholeMessages(t *testing.T) {
 		p.settle()
 		synctest.Wait()
 		for _, n := range f.nodes {
-			q := n.host.LookupQueue("q")
+			q := n.host.Queues.Lookup("q")
 			if got := q.Metrics(); got.Bytes != int64(got.Ready*len("q"+"m")) || q.Count().Ready != 1 {
 				f.Errorf("node %d shows %+v", n.number, got)
 			}

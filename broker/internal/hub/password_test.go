@@ -31,7 +31,7 @@ func TestPasswordsOfOneRequest(t *testing.T) {
 	hashes := func() map[string]string {
 		t.Helper()
 		out := make(map[string]string)
-		list, _ := b.hub.Objects("", object.KindUser)
+		list, _ := b.hub.Catalog().List("", object.KindUser)
 		for _, o := range list {
 			spec, err := object.Decode[object.UserSpec](o)
 			if err != nil {
@@ -44,7 +44,7 @@ func TestPasswordsOfOneRequest(t *testing.T) {
 	keys := func() map[string]int {
 		t.Helper()
 		out := make(map[string]int)
-		list, _ := b.hub.Objects("", object.KindUser)
+		list, _ := b.hub.Catalog().List("", object.KindUser)
 		for _, o := range list {
 			spec, err := object.Decode[object.UserSpec](o)
 			if err != nil {

@@ -4,9 +4,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // After a review there is a pause of reviewRest times its duration, and maxReviewRest at most: many changes, one
@@ -52,9 +49,4 @@ func (h *Hub) review() {
 	for _, v := range hosts {
 		v.sessions.Review()
 	}
-}
-
-// Withhold returns the deliveries that the user of a session may have.
-func (v *VirtualHost) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Delivery) []queue.Delivery {
-	return v.sessions.Withhold(q, c, ds)
 }

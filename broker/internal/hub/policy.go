@@ -22,32 +22,32 @@ func (p pendingPolicies) follow() {
 func (v *VirtualHost) followPolicies(changes []catalog.Change) {
 	effect := v.policies.Apply(changes)
 	v.policyChanges.Add(1) // first: a queue that the list lacks finds the number changed
-	for _, q := range v.AppendQueues(nil) {
+	for _, q := range v.Queues.Append(nil) {
 		if effect.Queue(q.Name(), q.Spec().Arguments) {
-			q.Unwrap().Configure(v.settings(q))
+			q.Unwrap().Configure(v.Queues.settings(q))
 		}
 		v.hub.metadata.CountChangeStep()
 	}
 	for _, x := range v.router.Exchanges() {
 		if effect.Exchange(x.Name) {
-			v.followExchange(x.Name, x.Spec)
+			v.Exchanges.followPolicies(x.Name, x.Spec)
 		}
 	}
 }
 
 // catchUpPolicies follows the addition of a queue that is no object. Seen is policyChanges before the queue was made.
-func (v *VirtualHost) catchUpPolicies(q *Queue, seen uint64) {
-	if v.policyChanges.Load() != seen {
+func (qs *Queues) catchUpPolicies(q *Queue, seen uint64) {
+	if qs.host.policyChanges.Load() != seen {
 		q.Unwrap().Reconfigure()
 	}
 }
 
-// followExchange sets the alternate of an exchange from the policies.
-func (v *VirtualHost) followExchange(name string, spec object.ExchangeSpec) {
+// followPolicies sets the alternate of an exchange from the policies.
+func (xs *Exchanges) followPolicies(name string, spec object.ExchangeSpec) {
 	if name == "" {
 		return // the default exchange never has one
 	}
-	v.hub.unknown.warn(v.hub.logger, catalog.UnknownExchangeArguments(spec.Arguments), "vhost", v.Name(), "exchange", name)
-	alternate, _, _ := v.policies.Exchange(name, spec.Arguments).Arguments.Text(object.AlternateExchange)
-	v.router.Post(func(r *routerTable) { r.SetAlternate(name, alternate) })
+	xs.host.hub.unknown.warn(xs.host.hub.logger, catalog.UnknownExchangeArguments(spec.Arguments), "vhost", xs.host.Name(), "exchange", name)
+	alternate, _, _ := xs.host.policies.Exchange(name, spec.Arguments).Arguments.Text(object.AlternateExchange)
+	xs.host.router.Post(func(r *routerTable) { r.SetAlternate(name, alternate) })
 }

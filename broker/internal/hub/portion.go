@@ -21,7 +21,7 @@ const (
 )
 
 // applyInPortions applies a request of any size, and returns the result of each change.
-func (h *Hub) applyInPortions(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+func (h editor) applyInPortions(ctx context.Context, r metadata.Request) ([]object.Result, error) {
 	a := catalog.Arrange(r.Changes)
 	portions := [][]int{a.Order}
 	if h.metadata.Weight(a.Changes...) > maxWhole && !r.DryRun { // a later portion of a dry run would miss the objects of the earlier ones
@@ -47,13 +47,13 @@ func (h *Hub) applyInPortions(ctx context.Context, r metadata.Request) ([]object
 	return a.Results, nil
 }
 
-func (h *Hub) applyPortion(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+func (h editor) applyPortion(ctx context.Context, r metadata.Request) ([]object.Result, error) {
 	tolls, err := h.thin(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	var results []object.Result
-	if h.keeper != nil {
+	if h.node.Clustered() {
 		results, err = h.applyAsMember(ctx, r)
 	} else {
 		results, err = h.metadata.Apply(ctx, r)
@@ -69,7 +69,7 @@ func (h *Hub) applyPortion(ctx context.Context, r metadata.Request) ([]object.Re
 
 // thin precedes a request. Where an unconditional deletion would take more than maxWhole objects with it, it deletes most of them in
 // portions, and returns the toll of that. A conditional deletion is never cut: if it is refused, it must have changed nothing.
-func (h *Hub) thin(ctx context.Context, r metadata.Request) (tolls map[object.Key]object.Toll, err error) {
+func (h editor) thin(ctx context.Context, r metadata.Request) (tolls map[object.Key]object.Toll, err error) {
 	for _, c := range r.Changes {
 		if c.Delete != object.DeleteAlways || r.DryRun || h.metadata.Dependents(c.Key) <= maxWhole {
 			continue
@@ -84,8 +84,8 @@ func (h *Hub) thin(ctx context.Context, r metadata.Request) (tolls map[object.Ke
 	return tolls, nil
 }
 
-func (h *Hub) deleteDependents(ctx context.Context, r metadata.Request, c object.Change) (t object.Toll, err error) {
-	if err := h.AwaitLease(ctx); err != nil { // an old catalogue may allow a deletion that the leader refuses
+func (h editor) deleteDependents(ctx context.Context, r metadata.Request, c object.Change) (t object.Toll, err error) {
+	if err := h.node.AwaitLease(ctx); err != nil { // an old catalogue may allow a deletion that the leader refuses
 		return t, err
 	}
 	if v, err := h.VirtualHost(c.Name); err == nil && c.Kind == object.KindVirtualHost {
@@ -97,7 +97,7 @@ func (h *Hub) deleteDependents(ctx context.Context, r metadata.Request, c object
 		if len(portion) == 0 {
 			break
 		}
-		results, err := h.submit(ctx, h.clientRequest(portion...))
+		results, err := h.node.Submit(ctx, h.clientRequest(portion...))
 		if err != nil {
 			return t, afterPortions(err, done)
 		}

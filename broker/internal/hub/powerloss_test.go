@@ -166,7 +166,7 @@ func lossRound(t *testing.T, disk *vfs.Crash, ledgers []*dedupSet, rng *rand.Ran
 	for _, l := range ledgers {
 		b.queue(l.name, object.QueueSpec{Durable: true})
 		s := &lossSink{dedupSet: l, given: make(chan []queue.Delivery, 1<<16), gone: make(map[int]bool)}
-		consumer, err := b.host.Consume(b.access, l.name, hub.ConsumerOptions{Tag: "c", Sink: s, Limit: 50 + rng.IntN(2000)})
+		consumer, err := b.host.Queues.Consume(b.access, l.name, hub.ConsumerOptions{Tag: "c", Sink: s, Limit: 50 + rng.IntN(2000)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,8 @@ package hub
 import (
 	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -18,7 +20,7 @@ func (h *Hub) recover() (err error) {
 	}
 	revision := h.metadata.Revision()
 	h.store.MakeShards(h.metadata.Slots(), revision == 0)
-	h.install(h.metadata.All(""))
+	runtime{h}.install(h.metadata.All(""))
 	h.metadata.BeginWatches()
 	messages, err := h.store.Recover(h.metadata.Group(), h.adoptClients)
 	h.metadata.ForgetPolicyChanges()
@@ -62,3 +64,25 @@ func (h *Hub) declaredQueues() map[uint64]bool {
 	}
 	return ids
 }
+
+// Parts are the storage of a hub that does not run, for package offline.
+type Parts struct {
+	Store    *lifecycle.Store
+	Metadata *metadata.Store
+	hub      *Hub
+}
+
+// OpenParts opens the journal, and recovers nothing.
+func OpenParts(o Options) (*Parts, error) {
+	h, err := newHub(o)
+	if err != nil {
+		return nil, err
+	}
+	return &Parts{h.store, h.metadata, h}, nil
+}
+
+// RecoverMetadata replays the log of the metadata.
+func (p *Parts) RecoverMetadata() error { return p.hub.recoverMetadata() }
+
+// StartMetadata starts the group of the metadata, after RecoverMetadata.
+func (p *Parts) StartMetadata() error { return p.hub.startMetadata() }

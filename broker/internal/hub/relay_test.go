@@ -50,14 +50,14 @@ func TestChangeThroughOneNodeIsOnAll(t *testing.T) {
 		f.takes(0, "changes, which wait for no tick,", func() {
 			for i, n := range f.nodes {
 				name := fmt.Sprint("x", i)
-				check(f.T, n.host.DeclareExchange(f.Context(), n.access, hub.ExchangeDeclaration{Name: name, Spec: fanout}))
+				check(f.T, n.host.Exchanges.Declare(f.Context(), n.access, hub.ExchangeDeclaration{Name: name, Spec: fanout}))
 				for _, other := range f.nodes {
 					if !other.hasExchange(name) {
 						f.Errorf("node %d lacks %s", other.number, name)
 					}
 				}
 				next := f.nodes[(i+1)%3]
-				check(f.T, next.host.DeleteExchange(f.Context(), next.access, name, false))
+				check(f.T, next.host.Exchanges.Delete(f.Context(), next.access, name, false))
 				for _, other := range f.nodes {
 					if other.hasExchange(name) {
 						f.Errorf("node %d still has %s", other.number, name)
@@ -132,11 +132,11 @@ func TestAnswersWaitForACutNode(t *testing.T) {
 			answered("the declaration", err)
 		})
 		synctest.Wait()
-		_, err := f.nodes[1].host.Exchange(f.nodes[1].access, "x")
+		_, err := f.nodes[1].host.Exchanges.Get(f.nodes[1].access, "x")
 		answered("a passive declaration", err)
 		f.clients.Wait()
 
-		f.takes(liveness.Timeout, "a refusal", func() { _, err = cut.host.Exchange(cut.access, "x") })
+		f.takes(liveness.Timeout, "a refusal", func() { _, err = cut.host.Exchanges.Get(cut.access, "x") })
 		_, refused := cut.hub.Connect(cut.access)
 		_, unchanged := cut.put(object.KindExchange, "/", "y", fanout)
 		for _, err := range []error{err, refused, unchanged} {
@@ -163,15 +163,15 @@ func TestDelayedCatalogue(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		want, revision, _ := f.nodes[0].hub.Digests("")
+		want, revision, _ := f.nodes[0].hub.Catalog().Digests("")
 		f.loses.Store(nil)
-		if has, err := late.hub.AwaitRevision(f.Context(), revision); !has {
+		if has, err := late.hub.Node().AwaitRevision(f.Context(), revision); !has {
 			f.Errorf("revision %d does not come: %v", revision, err)
 		}
 		f.lead(late)
 		f.awaitLeases()
 		for _, n := range f.nodes {
-			if got, _, _ := n.hub.Digests(""); got[object.KindExchange] != want[object.KindExchange] {
+			if got, _, _ := n.hub.Catalog().Digests(""); got[object.KindExchange] != want[object.KindExchange] {
 				f.Errorf("node %d has the exchanges %+v", n.number, got[object.KindExchange])
 			}
 		}

@@ -42,7 +42,7 @@ func TestRelease(t *testing.T) {
 		b.storeEverything(&r, 1)
 		restartWith(6)
 		b.storeEverything(&r, 2)
-		b.hub.Checkpoint()
+		b.hub.Storage().Checkpoint()
 		restartWith(7)
 		b.storeEverything(&r, 3)
 		b.release(&r)
@@ -65,7 +65,7 @@ func TestReleaseOfAMember(t *testing.T) {
 				break
 			}
 			n.queue("transient", object.QueueSpec{}) // the checkpoint has it, and the log its deletion
-			n.hub.Checkpoint()
+			n.hub.Storage().Checkpoint()
 			n.close()
 			n = f.replace(n, n.disk)
 			n.enter()
@@ -77,7 +77,7 @@ func TestReleaseOfAMember(t *testing.T) {
 // storeForwarded leaves a transient exchange, a refusal in a watermark, and an auto-delete queue that is in use.
 func (b *bench) storeForwarded(round int) {
 	b.Helper()
-	check(b.T, b.host.DeclareExchange(b.Context(), b.access, hub.ExchangeDeclaration{Name: "transient", Spec: object.ExchangeSpec{Type: object.ExchangeFanout}}))
+	check(b.T, b.host.Exchanges.Declare(b.Context(), b.access, hub.ExchangeDeclaration{Name: "transient", Spec: object.ExchangeSpec{Type: object.ExchangeFanout}}))
 	full, used := fmt.Sprint("refusing", round), fmt.Sprint("used", round)
 	b.queue(used, object.QueueSpec{Durable: true, AutoDelete: true})
 	b.consume(used, newSink(), hub.ConsumerOptions{})
@@ -113,7 +113,7 @@ func (b *bench) release(r *releasedDirectory) {
 func (b *bench) archive() []byte {
 	b.Helper()
 	time.Sleep(time.Second) // for records that no caller waits for
-	image, err := b.hub.Image()
+	image, err := b.hub.Storage().Image()
 	check(b.T, err)
 	var archive bytes.Buffer
 	z := gzip.NewWriter(&archive)

@@ -72,7 +72,7 @@ func recoveredDigests(t *testing.T, fs vfs.FS) map[string]string {
 }
 
 func metadataDigest(h *hub.Hub) string {
-	objects, revision := h.Objects("", "")
+	objects, revision := h.Catalog().List("", "")
 	sum := sha256.New()
 	fmt.Fprintln(sum, revision)
 	for _, o := range objects {
@@ -149,7 +149,7 @@ func TestReleasedDelays(t *testing.T) {
 func (b *bench) contents(sessions []string) string {
 	b.Helper()
 	var text strings.Builder
-	objects, _ := b.hub.Objects("", "")
+	objects, _ := b.hub.Catalog().List("", "")
 	for _, o := range objects {
 		spec := string(o.Spec)
 		if o.Kind == object.KindUser {

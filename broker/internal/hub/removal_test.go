@@ -33,17 +33,17 @@ func TestDeclareQueueThatGoes(t *testing.T) {
 				synctest.Wait()
 				declared, bound, found := make(chan *hub.Queue, 1), make(chan error, 1), make(chan error, 1)
 				go func() { // ends when the disk goes on, as the others do
-					q, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: "q", Spec: x.spec, Origin: 1})
+					q, err := b.host.Queues.Declare(ctx, b.access, hub.QueueDeclaration{Name: "q", Spec: x.spec, Origin: 1})
 					if err != nil {
 						t.Error(err)
 					}
 					declared <- q
 				}()
 				go func() {
-					bound <- b.host.Bind(ctx, b.access, hub.Binding{Source: "amq.fanout", Destination: "q", Origin: 1})
+					bound <- b.host.Exchanges.Bind(ctx, b.access, hub.Binding{Source: "amq.fanout", Destination: "q", Origin: 1})
 				}()
 				go func() {
-					_, err := b.host.DeclareQueue(ctx, b.access, hub.QueueDeclaration{Name: "q", Passive: true, Origin: 1})
+					_, err := b.host.Queues.Declare(ctx, b.access, hub.QueueDeclaration{Name: "q", Passive: true, Origin: 1})
 					found <- err
 				}()
 				synctest.Wait()
@@ -60,7 +60,7 @@ func TestDeclareQueueThatGoes(t *testing.T) {
 					}
 				}
 				synctest.Wait()
-				if _, err := b.host.Queue("q", 1); err != nil {
+				if _, err := b.host.Queues.Get("q", 1); err != nil {
 					t.Error(err)
 				}
 			})
@@ -79,7 +79,7 @@ func TestDeclareQueueBehindItsConsumer(t *testing.T) {
 					b.consume("q", newSink(), hub.ConsumerOptions{}).Close()
 					q := b.queue("q", spec)
 					synctest.Wait()
-					if there, err := b.host.Queue("q", 1); there != q {
+					if there, err := b.host.Queues.Get("q", 1); there != q {
 						t.Fatalf("round %d: the queue that was declared is gone: %v", i, err)
 					}
 				}
@@ -97,27 +97,27 @@ func TestDeclareExchangeThatGoes(t *testing.T) {
 		leave func(*bench) error
 	}{
 		"unbound": {object.QueueSpec{Durable: true}, func(b *bench) error {
-			return b.host.Unbind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1})
+			return b.host.Exchanges.Unbind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1})
 		}},
 		"queue deleted": {object.QueueSpec{Durable: true}, func(b *bench) error {
-			_, err := b.host.DeleteQueue(ctx, b.access, "q", 1, false, false)
+			_, err := b.host.Queues.Delete(ctx, b.access, "q", 1, false, false)
 			return err
 		}},
 		"transient queue deleted": {object.QueueSpec{}, func(b *bench) error {
-			_, err := b.host.DeleteQueue(ctx, b.access, "q", 1, false, false)
+			_, err := b.host.Queues.Delete(ctx, b.access, "q", 1, false, false)
 			return err
 		}},
 		"destination deleted": {object.QueueSpec{}, func(b *bench) error {
-			if err := b.host.DeclareExchange(ctx, b.access, hub.ExchangeDeclaration{Name: "y", Spec: object.ExchangeSpec{Type: "fanout"}}); err != nil {
+			if err := b.host.Exchanges.Declare(ctx, b.access, hub.ExchangeDeclaration{Name: "y", Spec: object.ExchangeSpec{Type: "fanout"}}); err != nil {
 				return err
 			}
-			if err := b.host.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "y", ToExchange: true}); err != nil {
+			if err := b.host.Exchanges.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "y", ToExchange: true}); err != nil {
 				return err
 			}
-			if err := b.host.Unbind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
+			if err := b.host.Exchanges.Unbind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
 				return err
 			}
-			return b.host.DeleteExchange(ctx, b.access, "y", false)
+			return b.host.Exchanges.Delete(ctx, b.access, "y", false)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -125,30 +125,30 @@ func TestDeclareExchangeThatGoes(t *testing.T) {
 			b := open(t, fs, small())
 			for range 20 {
 				b.queue("q", x.spec)
-				if err := b.host.DeclareExchange(ctx, b.access, exchange); err != nil {
+				if err := b.host.Exchanges.Declare(ctx, b.access, exchange); err != nil {
 					t.Fatal(err)
 				}
-				if err := b.host.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
+				if err := b.host.Exchanges.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
 					t.Fatal(err)
 				}
 				if err := x.leave(b); err != nil {
 					t.Fatal(err)
 				}
-				if _, err := b.host.Exchange(b.access, "x"); errcode.CodeOf(err) != errcode.NotFound {
+				if _, err := b.host.Exchanges.Get(b.access, "x"); errcode.CodeOf(err) != errcode.NotFound {
 					t.Fatalf("the exchange outlives its last binding: %v", err)
 				}
 			}
-			if err := b.host.DeclareExchange(ctx, b.access, exchange); err != nil {
+			if err := b.host.Exchanges.Declare(ctx, b.access, exchange); err != nil {
 				t.Fatal(err)
 			}
 			if err := b.hub.Close(ctx); err != nil { // operations in flight complete first
 				t.Fatal(err)
 			}
-			if _, err := b.host.Exchange(b.access, "x"); err != nil {
+			if _, err := b.host.Exchanges.Get(b.access, "x"); err != nil {
 				t.Error(err)
 			}
 			b = open(t, fs, small())
-			if _, err := b.host.Exchange(b.access, "x"); err != nil {
+			if _, err := b.host.Exchanges.Get(b.access, "x"); err != nil {
 				t.Errorf("after a restart: %v", err)
 			}
 		})
@@ -163,12 +163,12 @@ func TestUnequalDeclarationKeepsNothing(t *testing.T) {
 		b.queue("q", spec)
 		time.Sleep(800 * time.Millisecond)
 		other := hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}, Origin: 1}
-		if _, err := b.host.DeclareQueue(t.Context(), b.access, other); errcode.CodeOf(err) != errcode.Precondition {
+		if _, err := b.host.Queues.Declare(t.Context(), b.access, other); errcode.CodeOf(err) != errcode.Precondition {
 			t.Errorf("declared with other arguments: %v", err)
 		}
 		time.Sleep(300 * time.Millisecond)
 		synctest.Wait()
-		if _, err := b.host.Queue("q", 1); errcode.CodeOf(err) != errcode.NotFound {
+		if _, err := b.host.Queues.Get("q", 1); errcode.CodeOf(err) != errcode.NotFound {
 			t.Errorf("after its lease: %v", err)
 		}
 	})

@@ -23,8 +23,8 @@ func (f *failover) loseFor(service replication.Service) {
 // moveQueue hands the shard of a queue to a node.
 func (f *failover) moveQueue(name string, to *failoverNode) {
 	group := to.hub.GroupFor("/", name)
-	to.hub.HandOver(false)
-	f.leaderOf(group).hub.Transfer(group, to.hub.Member())
+	to.hub.Node().HandOver(false)
+	f.leaderOf(group).hub.Transfer(group, to.hub.Node().Member())
 	time.Sleep(time.Second)
 }
 
@@ -32,13 +32,13 @@ func TestAutoDeleteQueueOutlastsARepeatedJoin(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		newTraffic(f).declare("q", true, nil)
 		n := f.nodes[2]
-		n.host.LookupQueue("q").Count() // the node knows the leader
+		n.host.Queues.Lookup("q").Count() // the node knows the leader
 		f.loseFor(replication.Events)
 		c := n.consume("q", newSink(), hub.ConsumerOptions{})
 		f.moveQueue("q", f.nodes[1])
 		c.Close()
 		eventually(f.T, "the queue is gone", func() bool {
-			_, err := n.host.Queue("q", 1)
+			_, err := n.host.Queues.Get("q", 1)
 			return errcode.CodeOf(err) == errcode.NotFound
 		})
 	})
@@ -56,7 +56,7 @@ func TestDrainIsAnsweredOnce(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		newTraffic(f).declare("q", false, nil)
 		n, s := f.nodes[2], creditSink{newSink(), make(chan queue.Credit, 10)}
-		c, err := n.host.Consume(n.access, "q", hub.ConsumerOptions{Sink: s, Credited: true})
+		c, err := n.host.Queues.Consume(n.access, "q", hub.ConsumerOptions{Sink: s, Credited: true})
 		check(f.T, err)
 		c.Grant(5, true, false)
 		<-s.answers

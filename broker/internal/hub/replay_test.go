@@ -81,7 +81,7 @@ func (s *store) run(steps int, stop func() bool) {
 	do := []func(){
 		s.publish, s.publish, s.publish, s.publish, s.consume, s.consume, s.commit, s.retain, s.retain, s.expire, s.listen, s.talk, s.talk,
 		s.disturb, s.disturb, s.changePolicy, s.changeLimit, s.remove, s.tenancy, s.wait,
-		func() { s.hub.Checkpoint() }, s.restart,
+		func() { s.hub.Storage().Checkpoint() }, s.restart,
 	}
 	for range steps {
 		if do[s.rng.IntN(len(do))](); stop() {
@@ -360,7 +360,7 @@ func (s *store) changeLimit() {
 // Remove deletes a queue.
 func (s *store) remove() {
 	name := s.one(modelQueues)
-	if _, err := s.host.DeleteQueue(context.Background(), s.access, name, 1, false, false); err != nil {
+	if _, err := s.host.Queues.Delete(context.Background(), s.access, name, 1, false, false); err != nil {
 		s.Fatal(err)
 	}
 	delete(s.queues, name)
@@ -399,7 +399,7 @@ func (s *store) restart() {
 func (s *store) compare() {
 	s.Helper()
 	for _, name := range modelQueues {
-		if _, err := s.host.Queue(name, 1); err != nil {
+		if _, err := s.host.Queues.Get(name, 1); err != nil {
 			if len(s.queues[name]) > 0 {
 				s.Fatalf("queue %s: %v", name, err)
 			}

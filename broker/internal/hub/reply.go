@@ -15,15 +15,15 @@ const ReplyTo = catalog.ReplyTo
 
 // ConsumeReplies makes a queue for replies and its only consumer; the queue ends with the consumer. Its name, which
 // cannot be guessed, is the permission to publish to it.
-func (v *VirtualHost) ConsumeReplies(o client.ConsumerOptions) (*client.Consumer, error) {
-	if v.hub.keeper == nil {
-		return v.ConsumeLocalReplies(o)
+func (qs *Queues) ConsumeReplies(o client.ConsumerOptions) (*client.Consumer, error) {
+	if !qs.host.hub.node.Clustered() {
+		return qs.ConsumeLocalReplies(o)
 	}
 	d := replyQueue(o.Origin)
-	if err := v.admit(object.KindQueue, d.Name, nil); err != nil {
+	if err := qs.host.admit(object.KindQueue, d.Name, nil); err != nil {
 		return nil, err
 	}
-	q, err := v.makeSharedQueue(context.Background(), d)
+	q, err := qs.makeShared(context.Background(), d)
 	if err != nil {
 		return nil, err
 	}
@@ -35,27 +35,25 @@ func replyQueue(origin uint64) QueueDeclaration {
 }
 
 // ConsumeLocalReplies is ConsumeReplies for replies that only this node publishes.
-func (v *VirtualHost) ConsumeLocalReplies(o client.ConsumerOptions) (*client.Consumer, error) {
+func (qs *Queues) ConsumeLocalReplies(o client.ConsumerOptions) (*client.Consumer, error) {
 	d := replyQueue(o.Origin)
-	if err := v.admit(object.KindQueue, d.Name, nil); err != nil {
+	if err := qs.host.admit(object.KindQueue, d.Name, nil); err != nil {
 		return nil, err
 	}
-	seen := v.policyChanges.Load()
-	q := v.newQueue(d.Name, d.Spec, shard.Identity{Exclusive: d.Origin})
-	v.mu.Lock()
-	v.addLocked(q)
-	v.mu.Unlock()
-	v.catchUpPolicies(q, seen)
-	v.router.AddQueue(q.Name(), q)
+	seen := qs.host.policyChanges.Load()
+	q := qs.newQueue(d.Name, d.Spec, shard.Identity{Exclusive: d.Origin})
+	qs.mu.Lock()
+	qs.addLocked(q)
+	qs.mu.Unlock()
+	qs.catchUpPolicies(q, seen)
+	qs.host.router.AddQueue(q.Name(), q)
 	q.Unwrap().Removal().BeginExpiry()
 	return q.Join(o)
 }
 
 // HasReplyQueue reports whether there is a queue for replies of this name.
-func (v *VirtualHost) HasReplyQueue(name string) bool {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return isReplyQueue(name) && v.queues[name] != nil
+func (qs *Queues) HasReplyQueue(name string) bool {
+	return isReplyQueue(name) && qs.Lookup(name) != nil
 }
 
 func isReplyQueue(name string) bool { return strings.HasPrefix(name, ReplyTo+".") }

@@ -88,8 +88,8 @@ func TestRetainedMessagesReplacedSinceACheckpoint(t *testing.T) {
 					}
 					return large
 				})
-				b.hub.Checkpoint()
-				before := b.hub.JournalSegments()
+				b.hub.Storage().Checkpoint()
+				before := b.hub.Storage().JournalSegments()
 				want := make([]string, 0, topics)
 				for i := range topics {
 					switch name := fmt.Sprintf("t/%04d", i); {
@@ -109,7 +109,7 @@ func TestRetainedMessagesReplacedSinceACheckpoint(t *testing.T) {
 				}
 				p.settle()
 				time.Sleep(10 * time.Second) // the log is cleaned meanwhile
-				if n := b.hub.JournalSegments(); n >= before {
+				if n := b.hub.Storage().JournalSegments(); n >= before {
 					t.Fatalf("%d segments are left of %d", n, before)
 				}
 				for range 2 {

@@ -62,7 +62,7 @@ func TestLargeRetainedMessagesStayOnDisk(t *testing.T) {
 			t.Errorf("%s the payloads differ", when)
 		}
 		if when != "at first" {
-			b.hub.Checkpoint()
+			b.hub.Storage().Checkpoint()
 		}
 		b = b.reopen(disk)
 	}
@@ -154,8 +154,8 @@ func TestDelayedMessagesCountWithoutTheirBodies(t *testing.T) {
 	}
 	p.settle()
 	for range 2 {
-		if n := b.bytesOfKind(budget.Backlog) - before; n <= 0 || n > 2000 || b.hub.BodyBytes() != 0 {
-			t.Errorf("the backlog takes %d bytes, and bodies %d", n, b.hub.BodyBytes())
+		if n := b.bytesOfKind(budget.Backlog) - before; n <= 0 || n > 2000 || b.hub.Storage().BodyBytes() != 0 {
+			t.Errorf("the backlog takes %d bytes, and bodies %d", n, b.hub.Storage().BodyBytes())
 		}
 		b = b.reopen(disk)
 	}

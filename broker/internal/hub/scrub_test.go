@@ -18,7 +18,7 @@ func (f *failover) scrub(seconds int, meanwhile func()) []*scrub.Totals {
 	stop := make(chan struct{})
 	for _, n := range f.nodes {
 		totals := new(scrub.Totals)
-		s := n.hub.NewScrubber(totals)
+		s := n.hub.Storage().NewScrubber(totals)
 		all = append(all, totals)
 		running.Go(func() { s.Run(0, stop) })
 	}
@@ -53,7 +53,7 @@ func TestScrubRepairsFromPeers(t *testing.T) {
 		time.Sleep(time.Second)
 		for i, n := range f.nodes {
 			f.flip(n, bodies[i])
-			n.hub.Checkpoint()
+			n.hub.Storage().Checkpoint()
 			n.disk.Flip(f.files(n.disk, ".ckpt")[0], 60, 1)
 		}
 		compared := uint64(0)

@@ -84,7 +84,7 @@ func TestSmallerSegments(t *testing.T) {
 		busy(200, 200<<10)
 		time.Sleep(time.Minute) // the log is cleaned
 		synctest.Wait()
-		if n := b.hub.JournalSegments(); n > 16 {
+		if n := b.hub.Storage().JournalSegments(); n > 16 {
 			t.Errorf("%d segments are left", n)
 		}
 		for range kept {
@@ -111,9 +111,9 @@ func TestSmallMessagesAreNotMovedForEver(t *testing.T) {
 			p.settle()
 		}
 		time.Sleep(10 * time.Second)
-		before := b.hub.JournalStats().Bytes
+		before := b.hub.Storage().JournalStats().Bytes
 		time.Sleep(10 * time.Second)
-		if n := b.hub.JournalStats().Bytes - before; n > 0 {
+		if n := b.hub.Storage().JournalStats().Bytes - before; n > 0 {
 			t.Errorf("an idle broker has written %d bytes", n)
 		}
 	})

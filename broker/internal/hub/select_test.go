@@ -52,7 +52,7 @@ func TestSelectAndBrowse(t *testing.T) {
 			p.settle()
 			picker.expect(t, append(red, "more red")...)
 			consumer.Close()
-			q, err := b.host.Queue("q", 1)
+			q, err := b.host.Queues.Get("q", 1)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -66,7 +66,7 @@ func TestSelectAndBrowse(t *testing.T) {
 // BenchmarkSelect looks at a backlog on disk of which a tenth is wanted. The figure is for one message that is examined.
 func BenchmarkSelect(b *testing.B) {
 	_, v, a := benchHubOn(b, vfs.OS, b.TempDir())
-	if _, err := v.DeclareQueue(b.Context(), a, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}}); err != nil {
+	if _, err := v.Queues.Declare(b.Context(), a, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}}); err != nil {
 		b.Fatal(err)
 	}
 	confirmed := make(chan uint64, 1000)
@@ -94,7 +94,7 @@ func BenchmarkSelect(b *testing.B) {
 	b.ResetTimer()
 	for left := b.N; left > 0; left -= messages {
 		s := &counting{hit: make(chan int, messages)}
-		c, err := v.Consume(a, "q", hub.ConsumerOptions{Sink: s, Browse: true, Select: has("red")})
+		c, err := v.Queues.Consume(a, "q", hub.ConsumerOptions{Sink: s, Browse: true, Select: has("red")})
 		if err != nil {
 			b.Fatal(err)
 		}

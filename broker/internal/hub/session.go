@@ -24,13 +24,6 @@ func (v *VirtualHost) OpenProducer(ctx context.Context, owner auth.Identity, nam
 // Clustered reports whether the node is a member of a cluster, if only of one.
 func (v *VirtualHost) Clustered() bool { return v.state.Clustered() }
 
-// MayPublishWill reports whether the user of a session may still publish its will, as it could when the client
-// connected. For an unknown user, as in older logs, it returns true.
-func (v *VirtualHost) MayPublishWill(s *state.Session, m *message.Message) bool {
-	owner := s.Identity()
-	return owner == "" || v.mayPublish(v.hub.authority.AccessOf(owner, v.Name(), state.ClientOf(s.ClientID())), m)
-}
-
 // mayPublish reports whether a client, nil for a deleted user, may publish a message.
 func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 	switch {

@@ -43,7 +43,7 @@ func TestRepetitionToSharedSubscriptions(t *testing.T) {
 					p.Submit()
 				}
 				if between == "checkpoint" {
-					b.hub.Checkpoint()
+					b.hub.Storage().Checkpoint()
 				}
 				if restarts {
 					b = b.reopen(disk)

@@ -128,15 +128,15 @@ func newSize(kind object.Kind, name string, args object.Arguments) int64 {
 }
 
 // admitBinding is admit for a binding, which is not refused if it exists.
-func (v *VirtualHost) admitBinding(b Binding, q *Queue) error {
+func (xs *Exchanges) admitBinding(b Binding, q *Queue) error {
 	if err := catalog.CheckTransient(object.KindBinding, "", b.Arguments); err != nil {
 		return precondition(err)
 	}
 	size := newSize(object.KindBinding, b.Key, b.Arguments)
-	if v.objects.Fits(size) || v.router.Has(router.Binding[*Queue]{Source: b.Source, Target: q, ToExchange: b.ToExchange, Exchange: b.Destination, Key: b.Key, Arguments: b.Arguments}) {
+	if xs.host.objects.Fits(size) || xs.host.router.Has(router.Binding[*Queue]{Source: b.Source, Target: q, ToExchange: b.ToExchange, Exchange: b.Destination, Key: b.Key, Arguments: b.Arguments}) {
 		return nil
 	}
-	return v.hub.checkRoom(v.objects, size)
+	return xs.host.hub.checkRoom(xs.host.objects, size)
 }
 
 // Admission returns the check of the memory that the objects of one draft need together.

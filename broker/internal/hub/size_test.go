@@ -29,9 +29,9 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 		wishes(n, object.KindPolicy, "/", "policy-#", `{"pattern":"^tenant-#\\.(a|b)$","definition":{"max-length":1}}`),
 	}
 	for _, changes := range all {
-		heap, counted, written := liveHeap(), b.objectMemory(), b.hub.JournalStats().Bytes
+		heap, counted, written := liveHeap(), b.objectMemory(), b.hub.Storage().JournalStats().Bytes
 		b.outcomes(object.Created, changes...)
-		written = b.hub.JournalStats().Bytes - written // into memory
+		written = b.hub.Storage().JournalStats().Bytes - written // into memory
 		heap, counted = (liveHeap()-heap-int64(written))/n, (b.objectMemory()-counted)/n
 		t.Logf("%s %s: %d bytes, counted as %d", changes[0].Kind, changes[0].Spec, heap, counted)
 		if counted < heap*2/3 || counted > 4*heap {
@@ -62,21 +62,21 @@ func TestFullBudgetRefusesOnlyNewObjects(t *testing.T) {
 	b := open(t, vfs.NewMemory(), c)
 	kept, bound := wish(object.KindQueue, "/", "kept", `{"durable":true}`), hub.Binding{Source: "amq.direct", Destination: "kept", Key: "k"}
 	b.outcomes(object.Created, kept)
-	if err := b.host.Bind(t.Context(), b.access, bound); err != nil {
+	if err := b.host.Exchanges.Bind(t.Context(), b.access, bound); err != nil {
 		t.Fatal(err)
 	}
 	before := b.objectMemory()
 	var err error
 	for i := 0; err == nil && i < 1000; i++ {
-		_, err = b.host.DeclareQueue(t.Context(), b.access, hub.QueueDeclaration{Exclusive: true, Origin: 7})
+		_, err = b.host.Queues.Declare(t.Context(), b.access, hub.QueueDeclaration{Exclusive: true, Origin: 7})
 	}
 	full := b.hub.Budget().Open(budget.Transient, "/")
 	full.Add(c.Limits.MemoryBudgetBytes)
-	_, ofReplies := b.host.ConsumeReplies(hub.ConsumerOptions{Sink: newSink(), NoAck: true, Origin: 7})
+	_, ofReplies := b.host.Queues.ConsumeReplies(hub.ConsumerOptions{Sink: newSink(), NoAck: true, Origin: 7})
 	for i, err := range []error{
 		err, ofReplies,
-		b.host.DeclareExchange(t.Context(), b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "direct"}}),
-		b.host.Bind(t.Context(), b.access, hub.Binding{Source: "amq.direct", Destination: "kept", Key: "other"}),
+		b.host.Exchanges.Declare(t.Context(), b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: "direct"}}),
+		b.host.Exchanges.Bind(t.Context(), b.access, hub.Binding{Source: "amq.direct", Destination: "kept", Key: "other"}),
 	} {
 		if !errors.Is(err, budget.ErrExhausted) || errcode.CodeOf(err) != errcode.TooMany {
 			t.Errorf("declaration %d: %v", i, err)
@@ -87,10 +87,10 @@ func TestFullBudgetRefusesOnlyNewObjects(t *testing.T) {
 	}
 	b.outcomes(object.Unchanged, kept)
 	b.queue("kept", object.QueueSpec{Durable: true})
-	if err := b.host.Bind(t.Context(), b.access, bound); err != nil {
+	if err := b.host.Exchanges.Bind(t.Context(), b.access, bound); err != nil {
 		t.Errorf("an existing binding: %v", err)
 	}
-	if b.host.RemoveExclusiveQueues(7); b.objectMemory() != before {
+	if b.host.Queues.RemoveExclusive(7); b.objectMemory() != before {
 		t.Errorf("%d bytes are counted after the connection, and %d before", b.objectMemory(), before)
 	}
 	b.outcomes(object.Deleted, undo(kept))

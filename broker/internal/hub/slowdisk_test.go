@@ -63,7 +63,7 @@ func TestConnectWhileTheDiskIsSlow(t *testing.T) {
 					t.Errorf("the message goes to %d clients", n)
 				}
 				p.settle()
-				b.hub.Checkpoint()
+				b.hub.Storage().Checkpoint()
 				b = b.reopen(disk)
 				for i := range clients {
 					client := fmt.Sprint("client", i)

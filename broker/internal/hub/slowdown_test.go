@@ -29,8 +29,8 @@ func TestSlowClusterKeepsLeadersAndLeases(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		f.heal()
 		f.awaitLeases()
-		if _, lost := f.nodes[0].hub.LostLeases(); lost > 0 || terms() != before || f.nodes[0].hub.Slowdown() != replication.MaxSlowdown {
-			f.Errorf("%d lost leases and %d elections with a slowdown of %d", lost, terms()-before, f.nodes[0].hub.Slowdown())
+		if _, lost := f.nodes[0].hub.Node().LostLeases(); lost > 0 || terms() != before || f.nodes[0].hub.Node().Slowdown() != replication.MaxSlowdown {
+			f.Errorf("%d lost leases and %d elections with a slowdown of %d", lost, terms()-before, f.nodes[0].hub.Node().Slowdown())
 		}
 	})
 }

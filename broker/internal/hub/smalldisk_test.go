@@ -105,7 +105,7 @@ func emptyAFullDisk(t *testing.T, keeps int) {
 	p := &publisher{bench: b, encoding: message.AMQP091, came: make(chan struct{}, 1)}
 	p.Publisher = b.host.NewPublisher(hub.PublisherOptions{Access: b.access, Origin: 1, Encoding: message.AMQP091, Confirmed: p.confirmed, Ended: ended})
 	body := string(make([]byte, 100<<10))
-	for i := 1; b.hub.Alarm() == ""; i++ {
+	for i := 1; b.hub.Storage().Alarm() == ""; i++ {
 		to := "q"
 		if keeps > 0 && i%keeps == 0 {
 			to = "kept"
@@ -118,9 +118,9 @@ func emptyAFullDisk(t *testing.T, keeps int) {
 	s := newSink()
 	c := b.consume("q", s, hub.ConsumerOptions{NoAck: true})
 	c.Resume()
-	for until := time.Now().Add(settleInterval); b.hub.Alarm() != ""; time.Sleep(time.Second / 10) {
+	for until := time.Now().Add(settleInterval); b.hub.Storage().Alarm() != ""; time.Sleep(time.Second / 10) {
 		if time.Now().After(until) {
-			t.Fatalf("the disk is full of %d segments, and the queue has %+v", b.hub.JournalSegments(), c.Queue().Stats())
+			t.Fatalf("the disk is full of %d segments, and the queue has %+v", b.hub.Storage().JournalSegments(), c.Queue().Stats())
 		}
 	}
 	late := b.publisher(message.AMQP091)
@@ -143,7 +143,7 @@ func TestStopOnAFullDisk(t *testing.T) {
 		p.later(time.Minute, "", "q", durable("due"))
 		p.settle()
 		disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
-		for b.hub.Alarm() == "" {
+		for b.hub.Storage().Alarm() == "" {
 			p.send("", "filler", durable(string(make([]byte, 200<<10))))
 			p.Submit()
 			p.await()

@@ -115,7 +115,7 @@ func TestReturningLeaderForgetsDiscardWhenEmpty(t *testing.T) {
 		f.lead(f.nodes[0])
 		_, err := q.Purge()
 		check(f.T, err)
-		if time.Sleep(time.Second); n.host.LookupQueue("q") == nil {
+		if time.Sleep(time.Second); n.host.Queues.Lookup("q") == nil {
 			f.Error("the queue is gone")
 		}
 	})

@@ -25,7 +25,7 @@ func (b *bench) events(kinds ...object.EventKind) {
 
 func (b *bench) bind(exchange, queue, key string) {
 	b.Helper()
-	if err := b.host.Bind(context.Background(), b.access, hub.Binding{Source: exchange, Destination: queue, Key: key, Origin: 1}); err != nil {
+	if err := b.host.Exchanges.Bind(context.Background(), b.access, hub.Binding{Source: exchange, Destination: queue, Key: key, Origin: 1}); err != nil {
 		b.Fatal(err)
 	}
 }

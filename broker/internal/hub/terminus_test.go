@@ -29,7 +29,7 @@ func TestSubscriptionOutlastsItsEarlierNode(t *testing.T) {
 		earlier, later := f.nodes[1], f.nodes[2]
 		expect := func(name string, exists bool) {
 			f.Helper()
-			if (later.host.LookupQueue(name) != nil) != exists {
+			if (later.host.Queues.Lookup(name) != nil) != exists {
 				f.Fatalf("queue %s exists: %t", name, !exists)
 			}
 		}

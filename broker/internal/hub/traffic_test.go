@@ -59,7 +59,7 @@ func (t *traffic) declare(name string, autoDelete bool, a object.Arguments) {
 	t.leaderOf(0).queue(name, object.QueueSpec{Durable: true, AutoDelete: autoDelete, Arguments: a})
 	for _, n := range t.nodes {
 		eventually(t.T, "all nodes have the queue", func() bool {
-			_, err := n.host.Queue(name, 1)
+			_, err := n.host.Queues.Get(name, 1)
 			return err == nil
 		})
 	}
@@ -149,7 +149,7 @@ func (t *traffic) receive(n *failoverNode, name string, h habit, shared *atomic.
 	r := &receiver{habit: h, traffic: t, node: n, queue: name, shared: shared, browsed: make(map[string]bool)}
 	h.Sink, h.Origin = r, 1
 	var err error
-	r.consumer, err = n.host.Consume(n.access, name, h.ConsumerOptions)
+	r.consumer, err = n.host.Queues.Consume(n.access, name, h.ConsumerOptions)
 	check(t.T, err)
 	r.consumer.Resume()
 	return r
@@ -373,7 +373,7 @@ func (t *traffic) finish(n *failoverNode) {
 		t.violate("%d of %d messages were browsed", seen, ready)
 	}
 	t.receive(n, "browsed", habit{ordered: true}, nil).start()
-	for _, q := range n.host.Queues() {
+	for _, q := range n.host.Queues.All() {
 		eventually(t.T, q.Name()+" is empty", func() bool { return q.Count().Ready+q.Count().Unacked == 0 || t.Failed() })
 	}
 	time.Sleep(time.Second)
@@ -394,7 +394,7 @@ func (t *traffic) finish(n *failoverNode) {
 	for _, n := range t.nodes {
 		if !n.off.Load() {
 			check(t.T, n.hub.Audit())
-			n.hub.Checkpoint() // logs the digests
+			n.hub.Storage().Checkpoint() // logs the digests
 		}
 	}
 }
@@ -403,7 +403,7 @@ func (t *traffic) finish(n *failoverNode) {
 func (t *traffic) transferAll(lasts time.Duration) {
 	for range lasts / (100 * time.Millisecond) {
 		group := t.rng.IntN(1 + t.config.Storage.Shards)
-		t.leaderOf(group).hub.Transfer(group, t.anyNode().hub.Member())
+		t.leaderOf(group).hub.Transfer(group, t.anyNode().hub.Node().Member())
 		time.Sleep(100 * time.Millisecond)
 	}
 }

@@ -29,7 +29,7 @@ type transfer struct {
 func withTransfer(t *testing.T, test func(*transfer)) {
 	withMembers(t, 3, func(f *failover) {
 		for _, n := range f.nodes {
-			n.hub.HandOver(false)
+			n.hub.Node().HandOver(false)
 		}
 		time.Sleep(5 * time.Second)
 		x := &transfer{failover: f}
@@ -185,7 +185,7 @@ func TestPreparedRejectionIsInCheckpoints(t *testing.T) {
 		x.loseRequests(x.target)
 		done := x.commit(queue.Reject)
 		time.Sleep(time.Second)
-		x.participant.hub.Checkpoint()
+		x.participant.hub.Storage().Checkpoint()
 		x.participant.close()
 		restarted := x.replace(x.participant, x.participant.disk)
 		x.lead(restarted)

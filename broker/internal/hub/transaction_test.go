@@ -37,7 +37,7 @@ var txQueues = []string{"tx-a", "tx-b", "tx-c", "tx-d", "tx-e"}
 
 func (b *bench) ready(name string) int {
 	b.Helper()
-	q, err := b.host.DeclareQueue(context.Background(), b.access, hub.QueueDeclaration{Name: name, Passive: true, Origin: 1})
+	q, err := b.host.Queues.Declare(context.Background(), b.access, hub.QueueDeclaration{Name: name, Passive: true, Origin: 1})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -189,7 +189,7 @@ func TestRefusedTransactionKeepsTransientMessages(t *testing.T) {
 func TestDeletedQueueReleasesPreparedMessages(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	b.queue("q", object.QueueSpec{Durable: true})
-	q, err := b.host.Queue("q", 1)
+	q, err := b.host.Queues.Get("q", 1)
 	check(t, err)
 	m := durable("prepared")
 	m.Encoding, m.Owned = message.AMQP091, true

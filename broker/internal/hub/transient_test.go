@@ -15,14 +15,14 @@ import (
 // exclusive declares an exclusive queue for a new connection.
 func (n *failoverNode) exclusive(name string, gone func()) (origin uint64, err error) {
 	origin = n.hub.NewOrigin()
-	_, err = n.host.DeclareQueue(n.Context(), n.access, hub.QueueDeclaration{Name: name, Exclusive: true, Origin: origin, Gone: gone})
+	_, err = n.host.Queues.Declare(n.Context(), n.access, hub.QueueDeclaration{Name: name, Exclusive: true, Origin: origin, Gone: gone})
 	return origin, err
 }
 
 // transients declares the transient exchange "x" and the transient queue "q", and binds them.
 func (n *failoverNode) transients() {
 	spec := object.ExchangeSpec{Type: object.ExchangeFanout, AutoDelete: true}
-	check(n.T, n.host.DeclareExchange(n.Context(), n.access, hub.ExchangeDeclaration{Name: "x", Spec: spec}))
+	check(n.T, n.host.Exchanges.Declare(n.Context(), n.access, hub.ExchangeDeclaration{Name: "x", Spec: spec}))
 	n.queue("q", object.QueueSpec{})
 	n.bind("x", "q", "")
 }
@@ -30,7 +30,7 @@ func (n *failoverNode) transients() {
 func (f *failover) expectQueue(name string, want bool, nodes ...*failoverNode) {
 	f.Helper()
 	for _, n := range nodes {
-		if has := n.host.LookupQueue(name) != nil; has != want {
+		if has := n.host.Queues.Lookup(name) != nil; has != want {
 			f.Errorf("node %d has queue %q: %t", n.number, name, has)
 		}
 	}
@@ -55,7 +55,7 @@ func TestExclusiveNameHasOneOwner(t *testing.T) {
 				f.Fatalf("%d connections own the queue", owners.Load())
 			}
 			for i, n := range f.nodes {
-				n.host.RemoveExclusiveQueues(origins[i])
+				n.host.Queues.RemoveExclusive(origins[i])
 			}
 			f.expectQueue("mine", false, f.nodes...)
 		}
@@ -86,7 +86,7 @@ func TestExclusiveQueueEndsAfterAnOutage(t *testing.T) {
 		check(f.T, err)
 		f.isolate(0)
 		f.isolate(1)
-		f.takes(2200*time.Millisecond, "the end of a connection", func() { n.host.RemoveExclusiveQueues(origin) })
+		f.takes(2200*time.Millisecond, "the end of a connection", func() { n.host.Queues.RemoveExclusive(origin) })
 		time.Sleep(15 * time.Second)
 		f.heal()
 		f.awaitLeases()
@@ -102,11 +102,11 @@ func TestLateExclusiveQueueIsDeleted(t *testing.T) {
 		origin := n.hub.NewOrigin()
 		f.loseCalls(func(uint64) bool { return true })
 		f.clients.Go(func() {
-			_, err := n.host.DeclareQueue(f.Context(), n.access, hub.QueueDeclaration{Name: "mine", Exclusive: true, Origin: origin})
+			_, err := n.host.Queues.Declare(f.Context(), n.access, hub.QueueDeclaration{Name: "mine", Exclusive: true, Origin: origin})
 			check(f.T, err)
 		})
 		synctest.Wait()
-		n.host.RemoveExclusiveQueues(origin)
+		n.host.Queues.RemoveExclusive(origin)
 		f.loses.Store(nil)
 		f.clients.Wait()
 		synctest.Wait()
@@ -117,14 +117,14 @@ func TestLateExclusiveQueueIsDeleted(t *testing.T) {
 func TestTransientObjectsAreHidden(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		n := f.nodes[1]
-		digests, revision, _ := n.hub.Digests("")
-		objects, _ := n.hub.Objects("", "")
+		digests, revision, _ := n.hub.Catalog().Digests("")
+		objects, _ := n.hub.Catalog().List("", "")
 		f.nodes[0].transients()
-		if q := n.host.LookupQueue("q"); q == nil || q.Spec().Durable || len(n.host.BindingsOf("q")) != 1 {
+		if q := n.host.Queues.Lookup("q"); q == nil || q.Spec().Durable || len(n.host.Exchanges.BindingsOf("q")) != 1 {
 			f.Fatal("another node lacks the queue as declared")
 		}
-		after, _, _ := n.hub.Digests("")
-		listed, _ := n.hub.Objects("", "")
+		after, _, _ := n.hub.Catalog().Digests("")
+		listed, _ := n.hub.Catalog().List("", "")
 		if len(listed) != len(objects) || after[object.KindQueue] != digests[object.KindQueue] || after[object.KindBinding] != digests[object.KindBinding] {
 			f.Errorf("objects %v, digests %v", listed, after)
 		}
@@ -137,7 +137,7 @@ func TestTransientObjectsAreHidden(t *testing.T) {
 		}
 		_, err := n.put(object.KindExchange, "/", "durable", fanout)
 		check(f.T, err)
-		if changes, err := n.hub.Changes(f.Context(), revision); err != nil || len(changes) != 1 {
+		if changes, err := n.hub.Catalog().Changes(f.Context(), revision); err != nil || len(changes) != 1 {
 			f.Errorf("a watch gets %d changes and %v", len(changes), err)
 		}
 	})
@@ -147,7 +147,7 @@ func TestTransientExchangeEndsWithItsLastBinding(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.nodes[0].transients()
 		n := f.nodes[1]
-		check(f.T, n.host.Unbind(f.Context(), n.access, hub.Binding{Source: "x", Destination: "q"}))
+		check(f.T, n.host.Exchanges.Unbind(f.Context(), n.access, hub.Binding{Source: "x", Destination: "q"}))
 		for _, n := range f.nodes {
 			if n.hasExchange("x") {
 				f.Errorf("node %d still has the exchange", n.number)
@@ -161,7 +161,7 @@ func TestTransientObjectsEndWithTheLastProcess(t *testing.T) {
 		f.nodes[0].transients()
 		for i := range f.nodes {
 			f.expectQueue("q", true, f.nodes...)
-			f.nodes[i].hub.Checkpoint()
+			f.nodes[i].hub.Storage().Checkpoint()
 			f.replace(f.nodes[i], f.powerOff(f.nodes[i])).enter()
 			f.awaitLeases()
 			time.Sleep(2 * time.Second)
@@ -182,7 +182,7 @@ func TestTransientObjectsEndWithASoleMember(t *testing.T) {
 				_, err := n.exclusive("mine", nil)
 				check(f.T, err)
 				n = f.replace(n, f.powerOff(n), how...)
-				if n.enter(); len(n.host.Queues()) > 0 || n.hasExchange("x") {
+				if n.enter(); len(n.host.Queues.All()) > 0 || n.hasExchange("x") {
 					f.Errorf("left:\n%s", n.hub.Installed())
 				}
 				n.transients()
@@ -194,10 +194,10 @@ func TestTransientObjectsEndWithASoleMember(t *testing.T) {
 func TestReplyQueueIsOnAllNodes(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		n := f.nodes[0]
-		c, err := n.host.ConsumeReplies(hub.ConsumerOptions{Sink: newSink(), NoAck: true, Origin: n.hub.NewOrigin()})
+		c, err := n.host.Queues.ConsumeReplies(hub.ConsumerOptions{Sink: newSink(), NoAck: true, Origin: n.hub.NewOrigin()})
 		check(f.T, err)
 		name := c.Queue().Name()
-		if !f.nodes[1].host.HasReplyQueue(name) {
+		if !f.nodes[1].host.Queues.HasReplyQueue(name) {
 			f.Errorf("another node lacks %s", name)
 		}
 		c.Close()

@@ -1,10 +1,12 @@
 package hub
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/member"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
@@ -67,3 +69,9 @@ func IsInDoubt(err error) bool { return transaction.IsInDoubt(err) }
 
 // ErrClaimLost refuses the requests of a client that another node may serve by now. It must not be answered: the client repeats them there.
 var ErrClaimLost = client.ErrClaimLost
+
+// Peers of Options.
+type Peers = node.Peers
+
+// NodeName returns the name of a member, or of a host, in the form of RabbitMQ's nodes.
+func NodeName(name string) string { return member.NodeName(name) }

@@ -79,24 +79,24 @@ func TestAlarmsOfFullDisks(t *testing.T) {
 			eventually(f.T, "the disk is full", func() bool {
 				p.send("", "ballast", durable(strings.Repeat(".", 4<<10)))
 				p.Submit()
-				return n.hub.DiskFull()
+				return n.hub.Node().DiskFull()
 			})
 			time.Sleep(3 * time.Second)
-			if got := []string{a.hub.Alarm(), b.hub.Alarm(), c.hub.Alarm()}; !slices.Equal(got, want) {
+			if got := []string{a.hub.Storage().Alarm(), b.hub.Storage().Alarm(), c.hub.Storage().Alarm()}; !slices.Equal(got, want) {
 				f.Errorf("the alarms are %q, want %q", got, want)
 			}
 		}
 		fill(c, "", "", "low on disk")
-		if got := a.hub.FullNodes(); a.hub.OthersHaveRoom() || !c.hub.OthersHaveRoom() || !slices.Equal(got, []string{c.hub.NodeName()}) {
-			f.Errorf("the full nodes are %q; the others have room: %v", got, c.hub.OthersHaveRoom())
+		if got := a.hub.Node().FullNodes(); a.hub.Node().OthersHaveRoom() || !c.hub.Node().OthersHaveRoom() || !slices.Equal(got, []string{c.hub.Node().NodeName()}) {
+			f.Errorf("the full nodes are %q; the others have room: %v", got, c.hub.Node().OthersHaveRoom())
 		}
 		fill(b, "low on disk on other nodes of the cluster", "low on disk", "low on disk")
-		if c.hub.OthersHaveRoom() {
+		if c.hub.Node().OthersHaveRoom() {
 			f.Error("one of three members counts as enough room")
 		}
 		b.faults.Clear()
 		c.faults.Clear()
-		eventually(f.T, "the alarms end", func() bool { return a.hub.Alarm()+b.hub.Alarm()+c.hub.Alarm() == "" })
+		eventually(f.T, "the alarms end", func() bool { return a.hub.Storage().Alarm()+b.hub.Storage().Alarm()+c.hub.Storage().Alarm() == "" })
 		p.await()
 	})
 }
@@ -132,7 +132,7 @@ func TestClockSkewIsShown(t *testing.T) {
 		c.close()
 		c = f.replace(c, c.disk, func(o *hub.Options) { o.Now = func() int64 { return time.Now().Add(skew).UnixMilli() } })
 		time.Sleep(3 * time.Second)
-		got := []time.Duration{a.hub.ClockAhead(b.hub.Member()), a.hub.ClockAhead(c.hub.Member()), c.hub.ClockAhead(a.hub.Member())}
+		got := []time.Duration{a.hub.Node().ClockAhead(b.hub.Node().Member()), a.hub.Node().ClockAhead(c.hub.Node().Member()), c.hub.Node().ClockAhead(a.hub.Node().Member())}
 		if !slices.Equal(got, []time.Duration{0, skew, -skew}) {
 			f.Errorf("the clocks differ by %v", got)
 		}

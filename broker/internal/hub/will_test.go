@@ -66,7 +66,7 @@ func (b *bench) breaks(s *hub.Session) {
 func (b *bench) declareWillQueue() {
 	b.Helper()
 	b.queue("heirs", object.QueueSpec{Durable: true})
-	if err := b.host.Bind(context.Background(), b.access, hub.Binding{Source: "amq.topic", Destination: "heirs", Key: "w"}); err != nil {
+	if err := b.host.Exchanges.Bind(context.Background(), b.access, hub.Binding{Source: "amq.topic", Destination: "heirs", Key: "w"}); err != nil {
 		b.Fatal(err)
 	}
 }
@@ -290,7 +290,7 @@ func TestWillsOutliveCheckpointsAndCompaction(t *testing.T) {
 		for round := range 2 {
 			p := b.publisher(message.AMQP091)
 			p.turnOver("busy")
-			if n := b.hub.JournalSegments(); n > 12 {
+			if n := b.hub.Storage().JournalSegments(); n > 12 {
 				t.Errorf("round %d: %d segments", round, n)
 			}
 			b.close()

@@ -38,7 +38,7 @@ func TestDrainingABacklogYieldsItsShard(t *testing.T) {
 		}
 	}
 	s := &stepSink{left: n, steps: make(map[int]bool), done: make(chan struct{})}
-	c, err := b.host.Consume(b.access, "q", hub.ConsumerOptions{Sink: s, NoAck: true, Origin: 1})
+	c, err := b.host.Queues.Consume(b.access, "q", hub.ConsumerOptions{Sink: s, NoAck: true, Origin: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -134,7 +134,7 @@ func (s *scrape) writeIdentity(to sink) {
 
 // clusterName returns the label by which dashboards group nodes: the id of the cluster, or the name of a single node.
 func (s *scrape) clusterName() string {
-	if s.options.Hub.Member() == 0 {
+	if s.options.Hub.Node().Member() == 0 {
 		return s.options.Name
 	}
 	return s.options.Hub.Incarnation()

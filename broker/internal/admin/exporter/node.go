@@ -77,11 +77,11 @@ var nodeTable = table[node]{
 func readNode(s *scrape) node {
 	h := s.options.Hub
 	n := node{
-		Counters: s.options.Counters(), resources: s.options.Node(), raft: sumRaftGroups(s), journalBytes: h.JournalStats().Bytes,
-		messageMemoryLeft: h.Limits().MemoryBytes - h.MemoryBytes(), uptime: time.Since(s.started),
+		Counters: s.options.Counters(), resources: s.options.Node(), raft: sumRaftGroups(s), journalBytes: h.Storage().JournalStats().Bytes,
+		messageMemoryLeft: h.Limits().MemoryBytes - h.Storage().MemoryBytes(), uptime: time.Since(s.started),
 	}
-	n.memoryAlarm, n.diskAlarm = h.Alarms()
-	members := new(h.Members()).Census()
+	n.memoryAlarm, n.diskAlarm = h.Storage().Alarms()
+	members := new(h.Node().Members()).Census()
 	n.unreachablePeers = members.Members - members.Responding
 	if s.view == detailed { // no family has the totals of objects
 		return n

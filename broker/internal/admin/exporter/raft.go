@@ -9,7 +9,7 @@ import (
 // raftTable has a row for each raft group. RabbitMQ has a group for each quorum queue; here the queues share the groups of
 // the shards, so the label "queue" names a shard, or the metadata.
 var raftTable = table[raftgroup.Progress]{
-	rows:   func(s *scrape) []raftgroup.Progress { return s.options.Hub.RaftProgress() },
+	rows:   func(s *scrape) []raftgroup.Progress { return s.options.Hub.Storage().RaftProgress() },
 	labels: func(to []label, p *raftgroup.Progress) []label { return append(to, label{"queue", groupName(p.Group)}) },
 	total:  sumRaftGroups,
 	metrics: []metric[raftgroup.Progress]{
@@ -40,7 +40,7 @@ func groupName(id uint32) string {
 
 // sumRaftGroups returns the sums of the groups' terms and indexes, and the maximum of their latencies and segments.
 func sumRaftGroups(s *scrape) (sum raftgroup.Progress) {
-	for _, p := range s.options.Hub.RaftProgress() {
+	for _, p := range s.options.Hub.Storage().RaftProgress() {
 		sum.Term += p.Term
 		sum.Written += p.Written
 		sum.Committed += p.Committed

@@ -26,7 +26,7 @@ func (s *Server) apply(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return answer(w, http.StatusOK, client.ApplyResponse{Incarnation: s.Hub.Incarnation(), Revision: s.Hub.Revision(), Results: results})
+	return answer(w, http.StatusOK, client.ApplyResponse{Incarnation: s.Hub.Incarnation(), Revision: s.Hub.Catalog().Revision(), Results: results})
 }
 
 func applyOptions(r *http.Request) (hub.ApplyOptions, error) {
@@ -64,9 +64,9 @@ func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
 	out := client.ObjectList{Incarnation: s.Hub.Incarnation()}
 	var list []object.Object
 	if owner := r.URL.Query().Get("owner"); buckets == nil {
-		list, out.Revision = s.Hub.Objects(owner, kind)
+		list, out.Revision = s.Hub.Catalog().List(owner, kind)
 	} else {
-		list, out.Revision = s.Hub.ObjectsIn(owner, kind, buckets)
+		list, out.Revision = s.Hub.Catalog().Select(owner, kind, buckets)
 	}
 	if err := callerOf(r).Reserve(int64(len(list))*int64(unsafe.Sizeof(object.Object{})), "a list"); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (s *Server) digest(w http.ResponseWriter, r *http.Request) error {
 	out := client.Digests{Incarnation: s.Hub.Incarnation()}
 	owner := r.URL.Query().Get("owner")
 	if kind != "" {
-		buckets, revision, err := s.Hub.BucketDigests(owner, kind)
+		buckets, revision, err := s.Hub.Catalog().BucketDigests(owner, kind)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (s *Server) digest(w http.ResponseWriter, r *http.Request) error {
 		}
 		return answer(w, http.StatusOK, out)
 	}
-	byKind, revision, err := s.Hub.Digests(owner)
+	byKind, revision, err := s.Hub.Catalog().Digests(owner)
 	if err != nil {
 		return err
 	}

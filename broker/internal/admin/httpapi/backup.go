@@ -28,11 +28,11 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	if err := s.roomForBackup(); err != nil {
 		return failf(http.StatusServiceUnavailable, "%v", err)
 	}
-	m := backup.Manifest{Version: s.Version, Incarnation: s.Hub.Incarnation(), Time: time.Now().UTC(), HasPeers: !s.Hub.Alone()}
-	if err := s.Hub.CheckReplicas(); err != nil {
+	m := backup.Manifest{Version: s.Version, Incarnation: s.Hub.Incarnation(), Time: time.Now().UTC(), HasPeers: !s.Hub.Node().Alone()}
+	if err := s.Hub.Node().CheckReplicas(); err != nil {
 		return err
 	}
-	if err := s.Hub.CatchUp(r.Context()); err != nil { // without a quorum, a backup is needed more than ever
+	if err := s.Hub.Node().CatchUp(r.Context()); err != nil { // without a quorum, a backup is needed more than ever
 		m.Behind = err.Error()
 		s.Logger.Warn("backup may lack what other members have confirmed", "reason", err)
 		w.Header().Set(client.BackupBehind, m.Behind)
@@ -44,7 +44,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	image, err := s.Hub.Image()
+	image, err := s.Hub.Storage().Image()
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (p *pace) check(now time.Time, read int64) error {
 // roomForBackup returns an error when the disk has no room for the files that a backup holds. Two segments are left to
 // publishers.
 func (s *Server) roomForBackup() error {
-	if _, alarm := s.Hub.Alarms(); alarm && (s.Hub.Alone() || s.Hub.DiskFull()) {
+	if _, alarm := s.Hub.Storage().Alarms(); alarm && (s.Hub.Node().Alone() || s.Hub.Node().DiskFull()) {
 		return errors.New("the disk is full, and a backup would hold back space: make room first")
 	}
 	if free, minimum := s.Free(), 2*s.Hub.Configuration().Storage.SegmentBytes; free >= 0 && free < minimum {

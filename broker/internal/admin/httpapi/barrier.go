@@ -21,7 +21,7 @@ func isLocal(path string) bool {
 
 // serveLinearizably serves a request whose answer depends on the catalogue.
 func (s *Server) serveLinearizably(w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter)) {
-	if err := s.Hub.AwaitLease(r.Context()); err != nil {
+	if err := s.Hub.Node().AwaitLease(r.Context()); err != nil {
 		s.refuse(w, r, err)
 		return
 	}
@@ -44,7 +44,7 @@ func (b *barrierWriter) WriteHeader(code int) {
 	}
 	b.begun = true
 	if b.reportsLook(code) {
-		b.err = b.server.Hub.AwaitVisible(b.request.Context())
+		b.err = b.server.Hub.Node().AwaitVisible(b.request.Context())
 	}
 	if b.err != nil {
 		b.server.refuse(b.ResponseWriter, b.request, b.err)

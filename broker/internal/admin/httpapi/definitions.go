@@ -32,7 +32,7 @@ func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error
 			return failf(http.StatusNotFound, "%v", err)
 		}
 	}
-	all, _ := s.Hub.Objects("", "")
+	all, _ := s.Hub.Catalog().List("", "")
 	if err := callerOf(r).Reserve(exportSize(all, vhost), "an export"); err != nil {
 		return err
 	}
@@ -69,12 +69,12 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return failf(http.StatusBadRequest, "%v", err)
 	}
-	present, _ := s.Hub.Objects("", "")
+	present, _ := s.Hub.Catalog().List("", "")
 	imported.Keep(present, s.unused)
-	if s.Hub.AwaitsLevel(feature.Parameters) {
+	if s.Hub.Node().AwaitsLevel(feature.Parameters) {
 		imported.OmitLabels()
 	}
-	usersBefore, _ := s.Hub.Users()
+	usersBefore, _ := s.Hub.Catalog().Users()
 	options.KeepGuest = true
 	report, err := definitions.Apply(imported, options.DryRun, func(changes []object.Change) ([]object.Result, error) {
 		return s.Hub.Apply(r.Context(), catalog.Anyone, changes, options)
@@ -85,7 +85,7 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	if usersBefore == 0 && imported.HasUsers() {
 		report.Translated = append(report.Translated, definitions.FirstUsers)
 	}
-	if users, administrators := s.Hub.Users(); users > 0 && administrators == 0 {
+	if users, administrators := s.Hub.Catalog().Users(); users > 0 && administrators == 0 {
 		report.Skipped = append(report.Skipped, definitions.Locked)
 	}
 	switch {

@@ -31,7 +31,7 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) error {
 	if s.Draining() {
 		problems = append(slices.Clip(problems), drainingProblem)
 	}
-	if s.Hub.OthersHaveRoom() {
+	if s.Hub.Node().OthersHaveRoom() {
 		problems = append(slices.Clip(problems), "the disk of this node is full, and the other members store messages without it: enlarge the disk")
 	}
 	return answerCheck(w, client.Health{Version: s.Version, Problems: problems, Stuck: len(problems) > 0 && s.Stuck != nil && s.Stuck()})

@@ -365,7 +365,7 @@ func TestWatchEndsWithItsPermission(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			began := false
-			err := a.client(t, "eye").Watch(ctx, a.hub.Revision(), func(e client.Event) error {
+			err := a.client(t, "eye").Watch(ctx, a.hub.Catalog().Revision(), func(e client.Event) error {
 				switch {
 				case e.Object != nil:
 					t.Errorf("the user is notified of %s", e.Object.Key)

@@ -40,7 +40,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return nil // too far behind, or the broker stops: the next request of the peer gets the error
 		}
-		if s.Hub.AwaitLease(ctx) != nil {
+		if s.Hub.Node().AwaitLease(ctx) != nil {
 			return nil // a bookmark would say that nothing has changed
 		}
 		if _, err := s.require(r, monitoring); err != nil {
@@ -62,7 +62,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 // the broker cannot begin.
 func (s *Server) since(r *http.Request) (uint64, error) {
 	if r.URL.Query().Get("since") == "" {
-		return s.Hub.Revision(), nil
+		return s.Hub.Catalog().Revision(), nil
 	}
 	since, err := s.awaitRevision(r, "since")
 	if err != nil {
@@ -70,7 +70,7 @@ func (s *Server) since(r *http.Request) (uint64, error) {
 	}
 	done, cancel := context.WithCancel(r.Context())
 	cancel() // Changes returns at once
-	if _, err := s.Hub.Changes(done, since); err != nil {
+	if _, err := s.Hub.Catalog().Changes(done, since); err != nil {
 		if errors.Is(err, hub.ErrCompacted) {
 			return 0, failf(http.StatusGone, "changes after revision %d are not kept any more: list the objects and watch from there", since)
 		}
@@ -90,9 +90,9 @@ func (s *Server) awaitRevision(r *http.Request, parameter string) (uint64, error
 	if err != nil {
 		return 0, failf(http.StatusBadRequest, "%s: %q is not a revision", parameter, raw)
 	}
-	has, err := s.Hub.AwaitRevision(r.Context(), revision)
+	has, err := s.Hub.Node().AwaitRevision(r.Context(), revision)
 	if err == nil && !has {
-		err = failf(http.StatusGone, "revision %d is newer than this broker's %d: its data was replaced; list the objects and watch from there", revision, s.Hub.Revision())
+		err = failf(http.StatusGone, "revision %d is newer than this broker's %d: its data was replaced; list the objects and watch from there", revision, s.Hub.Catalog().Revision())
 	}
 	return revision, err
 }
@@ -101,7 +101,7 @@ func (s *Server) awaitRevision(r *http.Request, parameter string) (uint64, error
 func (s *Server) changes(ctx context.Context, since uint64) ([]catalog.Change, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.BookmarkEvery)
 	defer cancel()
-	return s.Hub.Changes(ctx, since)
+	return s.Hub.Catalog().Changes(ctx, since)
 }
 
 // stream writes lines; after an error it writes no more.

@@ -107,10 +107,10 @@ func bindingOf(limits *config.Limits, v *hub.VirtualHost, spec object.BindingSpe
 	var present []hub.Binding
 	switch spec.DestinationType {
 	case object.DestinationQueue:
-		present = v.BindingsOf(b.Destination)
+		present = v.Exchanges.BindingsOf(b.Destination)
 	case object.DestinationExchange:
 		b.ToExchange, b.Destination = true, exchangeNamed(b.Destination)
-		present = v.BindingsTo(b.Destination)
+		present = v.Exchanges.BindingsTo(b.Destination)
 	default:
 		return b, false, errcode.Errorf(errcode.Invalid, "destinationType %q is neither %s nor %s", spec.DestinationType, object.DestinationQueue, object.DestinationExchange)
 	}
@@ -136,7 +136,7 @@ func (s *Service) Bind(ctx context.Context, c *Caller, vhost string, spec object
 	if err != nil {
 		return client.Declared{}, err
 	}
-	if err := v.Bind(ctx, access, b); err != nil {
+	if err := v.Exchanges.Bind(ctx, access, b); err != nil {
 		return client.Declared{}, err
 	}
 	return client.Declared{Created: !existed}, nil
@@ -153,9 +153,9 @@ func (s *Service) Unbind(ctx context.Context, c *Caller, vhost string, spec obje
 		return err
 	}
 	if existed {
-		return v.Unbind(ctx, access, b)
+		return v.Exchanges.Unbind(ctx, access, b)
 	}
-	if err := v.MayUnbind(ctx, access, b); err != nil { // see DeleteQueue
+	if err := v.Exchanges.MayUnbind(ctx, access, b); err != nil { // see DeleteQueue
 		return err
 	}
 	return errcode.Errorf(errcode.NotFound, "no binding of %s '%s' to exchange '%s' with key '%s' in vhost '%s'", spec.DestinationType, b.Destination, b.Source, b.Key, v.Name())

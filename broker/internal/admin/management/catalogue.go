@@ -72,7 +72,7 @@ func (s *Service) Objects(c *Caller, q Query) (List[object.Object], error) {
 	}
 	type row = *object.Object
 	var rows []row
-	all, _ := s.hub.Objects("", q.Kind)
+	all, _ := s.hub.Catalog().List("", q.Kind)
 	sees := c.seesObjects()
 	shown := slices.DeleteFunc(all, func(o object.Object) bool { return !selects(q.VirtualHost, o.VirtualHost) || !sees(o.Key) })
 	if len(shown) < len(all)/2 {
@@ -101,7 +101,7 @@ func (s *Service) Object(c *Caller, k object.Key) (object.Object, error) {
 	if err := s.enter(c, Management); err != nil {
 		return object.Object{}, err
 	}
-	o, ok := s.hub.Object(k)
+	o, ok := s.hub.Catalog().Get(k)
 	if !ok || !c.seesObjects()(k) {
 		return object.Object{}, errcode.Errorf(errcode.NotFound, "no %s", k)
 	}
@@ -216,7 +216,7 @@ func findTargets(out *client.PolicyPreview, v *hub.VirtualHost, o object.Object)
 			add(object.KindExchange, x.Name, &out.Exchanges, func(s *policy.Set) string { return s.Exchange(x.Name, x.Spec.Arguments).Policy })
 		}
 	}
-	queues := v.AppendQueues(nil)
+	queues := v.Queues.Append(nil)
 	slices.SortFunc(queues, func(a, b *hub.Queue) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, q := range queues {
 		add(object.KindQueue, q.Name(), &out.Queues, func(s *policy.Set) string {

@@ -67,7 +67,7 @@ func (cl *Cluster) closeEverywhere(ctx context.Context, r closeRequest) (client.
 		return closed, nil
 	}
 	request, _ := json.Marshal(r)
-	responses, err := cl.hub.AskPeers(ctx, request)
+	responses, err := cl.hub.Node().AskPeers(ctx, request)
 	for _, response := range responses {
 		var there client.Closed
 		if json.Unmarshal(response, &there) == nil {

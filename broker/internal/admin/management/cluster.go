@@ -55,13 +55,13 @@ type reports struct {
 
 // Name returns the global parameter with the name of the cluster. Without it, the cluster is named after its first node.
 func (cl *Cluster) Name() string {
-	if o, ok := cl.hub.Object(object.Key{Kind: object.KindGlobalParameter, Name: object.ClusterName}); ok {
+	if o, ok := cl.hub.Catalog().Get(object.Key{Kind: object.KindGlobalParameter, Name: object.ClusterName}); ok {
 		var name string
 		if spec, err := object.Decode[object.GlobalParameterSpec](o); err == nil && json.Unmarshal(spec.Value, &name) == nil {
 			return name
 		}
 	}
-	if all, _ := cl.hub.MemberNodes(); len(all) > 0 {
+	if all, _ := cl.hub.Node().MemberNodes(); len(all) > 0 {
 		return slices.Min(all)
 	}
 	return cl.options.Name
@@ -121,7 +121,7 @@ func (cl *Cluster) peerReports(ctx context.Context) ([]report, []client.Counters
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.at) >= maxReportAge {
-		members, _ := cl.hub.MemberNodes()
+		members, _ := cl.hub.Node().MemberNodes()
 		r.takeLocked(cl.askForReports(ctx), members)
 	}
 	return r.latest, slices.Collect(maps.Values(r.counted))
@@ -129,13 +129,13 @@ func (cl *Cluster) peerReports(ctx context.Context) ([]report, []client.Counters
 
 // askForReports returns the responses of the peers. A node that cannot serve does not wait for them: its own state is urgent then.
 func (cl *Cluster) askForReports(ctx context.Context) [][]byte {
-	if _, err := cl.hub.Outage(); err != nil {
+	if _, err := cl.hub.Node().Outage(); err != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout) // other requests use the result
 	defer cancel()
 	request, _ := json.Marshal(peerRequest{Report: true})
-	responses, _ := cl.hub.AskPeers(ctx, request) // a silent member is only missing
+	responses, _ := cl.hub.Node().AskPeers(ctx, request) // a silent member is only missing
 	return responses
 }
 
@@ -174,7 +174,7 @@ type peerRequest struct {
 
 // ServePeers responds to the management services of the other nodes, until ctx ends. A single node returns at once.
 func (s *Service) ServePeers(ctx context.Context) {
-	s.hub.ServePeers(ctx, func(request []byte) (response []byte) {
+	s.hub.Node().ServePeers(ctx, func(request []byte) (response []byte) {
 		var r peerRequest
 		switch {
 		case json.Unmarshal(request, &r) != nil:

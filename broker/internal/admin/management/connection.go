@@ -87,7 +87,7 @@ func (s *Service) findConnection(c *Caller, id uint64) (endpoint.Inspectable, er
 	switch {
 	case id != 0 && len(found) > 0:
 		return found[0], nil
-	case s.hub.Alone():
+	case s.hub.Node().Alone():
 		return nil, errcode.Errorf(errcode.NotFound, "no connection %d", id)
 	}
 	return nil, errcode.Errorf(errcode.NotFound, "no connection %d on this node: each member of a cluster shows its own", id)

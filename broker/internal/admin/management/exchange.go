@@ -100,7 +100,7 @@ func (s *Service) DeclareExchange(ctx context.Context, c *Caller, vhost, name st
 		return client.Declared{}, err
 	}
 	_, existed := v.Router().Exchange(name)
-	if err := v.DeclareExchange(ctx, access, hub.ExchangeDeclaration{Name: name, Spec: spec}); err != nil {
+	if err := v.Exchanges.Declare(ctx, access, hub.ExchangeDeclaration{Name: name, Spec: spec}); err != nil {
 		return client.Declared{}, err
 	}
 	return client.Declared{Name: name, Created: !existed}, nil
@@ -116,10 +116,10 @@ func (s *Service) DeleteExchange(ctx context.Context, c *Caller, vhost, name str
 	if err := access.Configure(name); err != nil {
 		return err
 	}
-	if _, err := v.Exchange(access, name); err != nil { // see DeleteQueue
+	if _, err := v.Exchanges.Get(access, name); err != nil { // see DeleteQueue
 		return err
 	}
-	if err := v.DeleteExchange(ctx, access, name, ifUnused); err != nil {
+	if err := v.Exchanges.Delete(ctx, access, name, ifUnused); err != nil {
 		return err
 	}
 	s.options.logAction(c, "exchange deleted", "vhost", v.Name(), "exchange", name)

@@ -15,7 +15,7 @@ func TestMoveReportsStopOfBroker(t *testing.T) {
 	f.publish("from", 2)
 	user := must(f.client(f.root, "/"))
 	m := &move{
-		host: user.Host(), source: must(user.Consume("from")), target: user.Host().LookupQueue("to"), left: 2,
+		host: user.Host(), source: must(user.Consume("from")), target: user.Host().Queues.Lookup("to"), left: 2,
 		batch: user.NewBatch(t.Context(), message.AMQP091),
 	}
 	if err := f.hub.Close(t.Context()); err != nil {

@@ -32,34 +32,34 @@ func (cl *Cluster) Members(c *Caller) (client.Members, error) {
 	if err := cl.enter(c, Monitoring); err != nil {
 		return client.Members{}, err
 	}
-	return cl.members(cl.hub.Members()), nil
+	return cl.members(cl.hub.Node().Members()), nil
 }
 
 // QuorumCritical reports whether the other members have no quorum without this node. A single node has no others.
 func (cl *Cluster) QuorumCritical() bool {
-	v := cl.hub.Members()
-	return v.Needs(cl.hub.Member())
+	v := cl.hub.Node().Members()
+	return v.Needs(cl.hub.Node().Member())
 }
 
 func (cl *Cluster) enter(c *Caller, t Tag) error {
 	if err := c.Require(t); err != nil {
 		return err
 	}
-	if cl.hub.Member() == 0 {
+	if cl.hub.Node().Member() == 0 {
 		return errSingleNode
 	}
 	return nil
 }
 
 func (cl *Cluster) members(v membership.View) client.Members {
-	own, _ := v.Roster.Member(cl.hub.Member())
+	own, _ := v.Roster.Member(cl.hub.Node().Member())
 	out := client.Members{Cluster: cl.hub.Incarnation(), Node: own.Name, Settled: v.Settled(), Members: []client.Member{}}
-	holders := cl.hub.LeaseHolders() // without a quorum the log cannot record that a lease has ended
-	if _, err := cl.hub.Outage(); err != nil {
+	holders := cl.hub.Node().LeaseHolders() // without a quorum the log cannot record that a lease has ended
+	if _, err := cl.hub.Node().Outage(); err != nil {
 		holders = slices.DeleteFunc(holders, func(m uint64) bool { return m == own.Number })
 	}
-	clients := cl.hub.Usage().ByPeer(quota.Key{Kind: quota.Clients})
-	clients[own.Number] = cl.hub.Usage().Here(quota.Key{Kind: quota.Clients})
+	clients := cl.hub.Node().Usage().ByPeer(quota.Key{Kind: quota.Clients})
+	clients[own.Number] = cl.hub.Node().Usage().Here(quota.Key{Kind: quota.Clients})
 	for _, p := range v.Progress() {
 		m := client.Member{
 			Name: p.Name, Address: p.Address, Number: p.Member, State: string(p.State), Responds: p.Responds,
@@ -75,10 +75,10 @@ func (cl *Cluster) members(v membership.View) client.Members {
 }
 
 func (cl *Cluster) versionOf(member uint64) string {
-	if member == cl.hub.Member() {
+	if member == cl.hub.Node().Member() {
 		return cl.options.Version
 	}
-	return cl.hub.Usage().Version(member)
+	return cl.hub.Node().Usage().Version(member)
 }
 
 // obstacle returns why a node is not a voter that responds and makes progress; it is empty for such a voter, and for a node that leaves.
@@ -126,13 +126,13 @@ func (cl *Cluster) SetMembers(ctx context.Context, c *Caller, wanted client.Want
 	if err != nil {
 		return client.Members{}, errcode.Errorf(errcode.Invalid, "cannot change the members: %v", err)
 	}
-	before := cl.hub.Members()
+	before := cl.hub.Node().Members()
 	if err := before.CheckWish(seats); err != nil {
 		return client.Members{}, errcode.Errorf(errcode.Precondition, "cannot change the members: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wishTimeout)
 	defer cancel()
-	if err := cl.hub.WantMembers(ctx, seats); err != nil {
+	if err := cl.hub.Node().WantMembers(ctx, seats); err != nil {
 		if ctx.Err() != nil {
 			err = errUnconfirmed
 		}
@@ -150,7 +150,7 @@ func (cl *Cluster) awaitWish(ctx context.Context, after uint64, wanted []client.
 	tick := time.NewTicker(raftgroup.TickInterval / 4)
 	defer tick.Stop()
 	for {
-		v := cl.hub.Members()
+		v := cl.hub.Node().Members()
 		if m := cl.members(v); v.Roster.Revision > after && slices.Equal(m.Wanted(), wanted) {
 			return m, nil
 		}
@@ -181,7 +181,7 @@ func (cl *Cluster) ForceNewCluster(_ context.Context, c *Caller, r client.ForceR
 	if err := cl.enter(c, Administrator); err != nil {
 		return client.Members{}, err
 	}
-	v := cl.hub.Members()
+	v := cl.hub.Node().Members()
 	switch {
 	case !r.AcceptDataLoss:
 		return client.Members{}, errcode.Errorf(errcode.Invalid, "data that only other members have would be lost: start a majority of them if you can, or set acceptDataLoss")

@@ -37,7 +37,7 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 	if err := m.batch.Check("", r.To); err != nil {
 		return client.Moved{}, err
 	}
-	if m.target = v.LookupQueue(r.To); m.target == nil {
+	if m.target = v.Queues.Lookup(r.To); m.target == nil {
 		return client.Moved{}, noQueue(v, r.To)
 	}
 	if m.source, err = user.Consume(r.From); err != nil {

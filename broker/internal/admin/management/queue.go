@@ -31,7 +31,7 @@ func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 		numbers: queueNumbers(&s.sampler.tracks),
 		texts: map[string]func(row) string{
 			"name": row.Name, "vhost": row.VirtualHost, "type": func(r row) string { return typeOf(r.Spec()) },
-			"policy": func(r row) string { return byName[r.VirtualHost()].PoliciesOf(r).Policy },
+			"policy": func(r row) string { return byName[r.VirtualHost()].Queues.PoliciesOf(r).Policy },
 		},
 		item: func(r row) client.Queue { return s.describeQueue(byName[r.VirtualHost()], r, q.History) },
 	}
@@ -42,7 +42,7 @@ func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 func (c *Caller) queuesOf(hosts []*hub.VirtualHost, sessions bool) (all []*hub.Queue) {
 	owns := c.owns()
 	for _, v := range hosts {
-		if all = v.AppendQueues(all); !sessions {
+		if all = v.Queues.Append(all); !sessions {
 			continue
 		}
 		for _, session := range v.Sessions().Clients() {
@@ -86,7 +86,7 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 	m, spec := q.Metrics(), q.Spec()
 	out := client.Queue{
 		QueueState: client.QueueState{
-			VirtualHost: v.Name(), Name: q.Name(), Spec: spec, Exclusive: q.Exclusive(), Leader: s.hub.LeaderOf(q),
+			VirtualHost: v.Name(), Name: q.Name(), Spec: spec, Exclusive: q.Exclusive(), Leader: s.hub.Node().LeaderOf(q),
 			Ready: m.Ready, Unacked: m.Unacked, DeadLetters: m.DeadLetters, Bytes: m.Bytes, Consumers: m.Consumers,
 			Published: m.Published, Delivered: m.Delivered, Settled: m.Settled,
 		},
@@ -94,7 +94,7 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 	}
 	out.Rates, out.History = s.sampler.tracks.ofQueue(q, history)
 	if !out.Session {
-		applied := v.PoliciesOf(q)
+		applied := v.Queues.PoliciesOf(q)
 		out.Policy, out.OperatorPolicy = applied.Policy, applied.Operator
 		out.Definition, out.Effective = v.Policies().Definition(applied), applied.Arguments
 		out.Owner = s.hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: v.Name(), Name: q.Name()})
@@ -107,7 +107,7 @@ const sessionQueuePrefix = "mqtt-subscription-"
 
 // findQueue returns a queue to look at, which may be exclusive or belong to a session.
 func (c *Caller) findQueue(v *hub.VirtualHost, name string) (*hub.Queue, error) {
-	if q := v.LookupQueue(name); q != nil {
+	if q := v.Queues.Lookup(name); q != nil {
 		return q, nil
 	}
 	if id, ok := strings.CutPrefix(name, sessionQueuePrefix); ok {
@@ -157,8 +157,8 @@ func (s *Service) DeclareQueue(ctx context.Context, c *Caller, vhost, name strin
 	if err := checkDeclaration(s.hub.Limits(), name, spec.Arguments); err != nil {
 		return client.Declared{}, err
 	}
-	before := v.LookupQueue(name)
-	q, err := v.DeclareQueue(ctx, access, hub.QueueDeclaration{Name: name, Spec: spec})
+	before := v.Queues.Lookup(name)
+	q, err := v.Queues.Declare(ctx, access, hub.QueueDeclaration{Name: name, Spec: spec})
 	if err != nil {
 		return client.Declared{}, err
 	}
@@ -174,10 +174,10 @@ func (s *Service) DeleteQueue(ctx context.Context, c *Caller, vhost, name string
 	if err := access.Configure(name); err != nil {
 		return client.Removed{}, err
 	}
-	if _, err := v.Queue(name, noConnection); err != nil { // it must then delete nothing, also no queue that is declared meanwhile
+	if _, err := v.Queues.Get(name, noConnection); err != nil { // it must then delete nothing, also no queue that is declared meanwhile
 		return client.Removed{}, err
 	}
-	n, err := v.DeleteQueue(ctx, access, name, noConnection, on.IfUnused, on.IfEmpty)
+	n, err := v.Queues.Delete(ctx, access, name, noConnection, on.IfUnused, on.IfEmpty)
 	if err != nil {
 		return client.Removed{}, err
 	}
@@ -194,7 +194,7 @@ func (s *Service) Purge(c *Caller, vhost, name string) (client.Removed, error) {
 	if err := access.Read(name); err != nil {
 		return client.Removed{}, err
 	}
-	q, err := v.Queue(name, noConnection)
+	q, err := v.Queues.Get(name, noConnection)
 	if err != nil {
 		return client.Removed{}, err
 	}

@@ -18,8 +18,8 @@ func (s *Service) Status(c *Caller) (client.Status, error) {
 	if err != nil {
 		return client.Status{}, err
 	}
-	out := client.Status{Version: s.options.Version, Name: s.options.Name, Clustered: s.hub.Member() != 0, Time: time.Now().UTC(), Totals: s.sampler.census(maxCensusAge).sum(hosts)}
-	out.MemoryAlarm, out.DiskAlarm = s.hub.Alarms()
+	out := client.Status{Version: s.options.Version, Name: s.options.Name, Clustered: s.hub.Node().Member() != 0, Time: time.Now().UTC(), Totals: s.sampler.census(maxCensusAge).sum(hosts)}
+	out.MemoryAlarm, out.DiskAlarm = s.hub.Storage().Alarms()
 	if c.Has(Monitoring) {
 		out.Rates, out.Counters, out.Node = s.sampler.series.currentRates(), new(s.Counters()), new(s.node())
 	} else if samples := s.sampler.tracks.samplesOf(hosts); len(samples) > 0 {
@@ -33,7 +33,7 @@ func (s *Service) node() client.Node {
 	n := s.options.Node()
 	n.Started, n.UptimeSeconds = s.started.UTC(), int64(time.Since(s.started).Seconds())
 	n.PID, n.Processors, n.Goroutines = os.Getpid(), runtime.GOMAXPROCS(0), runtime.NumGoroutine()
-	n.Memory, n.MessageMemory, n.MessageMemoryLimit = s.options.Memory(), s.hub.MemoryBytes(), s.hub.Limits().MemoryBytes
+	n.Memory, n.MessageMemory, n.MessageMemoryLimit = s.options.Memory(), s.hub.Storage().MemoryBytes(), s.hub.Limits().MemoryBytes
 	n.BudgetUsed, n.Budget = s.hub.Budget().Used(), s.hub.Budget().Limit()
 	return n
 }

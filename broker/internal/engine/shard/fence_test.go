@@ -24,7 +24,7 @@ func forwarding(t *testing.T, test func(*bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{T: t, fs: vfs.NewMemory()}
 		b.open()
-		if err := b.hub.RaiseFeatureLevel(t.Context(), feature.Forwarding); err != nil {
+		if err := b.hub.Catalog().RaiseFeatureLevel(t.Context(), feature.Forwarding); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second) // the shards follow lazily
@@ -35,7 +35,7 @@ func forwarding(t *testing.T, test func(*bench)) {
 // autoDelete declares a durable auto-delete queue.
 func (b *bench) autoDelete() *client.Queue {
 	b.Helper()
-	q, err := b.host.DeclareQueue(b.Context(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, AutoDelete: true}, Origin: 1})
+	q, err := b.host.Queues.Declare(b.Context(), b.access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, AutoDelete: true}, Origin: 1})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func (b *bench) fill(disk *vfs.Faulty, queue string) {
 		b.Fatal(err)
 	}
 	m := message.Message{Key: queue, Encoding: message.AMQP091, Durable: true, QoS: 1, Payload: make([]byte, 200<<10)}
-	for full := false; !full; _, full = b.hub.Alarms() {
+	for full := false; !full; _, full = b.hub.Storage().Alarms() {
 		if _, err := p.Publish(r, &m, nil, 0); err != nil {
 			b.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestFullDiskKeepsSettlementsAndDecisions(t *testing.T) {
 		q := b.queue("q", nil)
 		b.queue("filler", nil)
 		b.publish("q", "settled", 0)
-		c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
+		c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 		b.queue("filler", nil)
 		b.makeHost("gone")
 		b.publish("q", "returned", 0)
-		c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
+		c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -180,7 +180,7 @@ func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 		b.audit()
 		disk.Clear()
 		b.reopen()
-		if q, err := b.host.Queue("q", 0); err != nil || q.Count().Ready != 1 {
+		if q, err := b.host.Queues.Get("q", 0); err != nil || q.Count().Ready != 1 {
 			t.Errorf("the message that came back: %v", err)
 		}
 		time.Sleep(time.Minute)

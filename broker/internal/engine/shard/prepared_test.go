@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -37,7 +38,7 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q, err := v.ConsumeReplies(client.ConsumerOptions{Sink: noSink{}})
+		q, err := v.Queues.ConsumeReplies(client.ConsumerOptions{Sink: noSink{}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +73,7 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 		if err := h.Close(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := hub.AddShards(t.Context(), hub.Options{Config: c, FS: fs, Dir: "data", Logger: digests.Logger(t, fs, nil)}, shardsAfterwards); err != nil {
+		if _, err := offline.AddShards(t.Context(), hub.Options{Config: c, FS: fs, Dir: "data", Logger: digests.Logger(t, fs, nil)}, shardsAfterwards); err != nil {
 			t.Fatal(err)
 		}
 		h, v = start()
@@ -97,7 +98,7 @@ func TestDelaysOfAPartCountOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	c, err := b.host.ConsumeReplies(client.ConsumerOptions{Sink: noSink{}})
+	c, err := b.host.Queues.ConsumeReplies(client.ConsumerOptions{Sink: noSink{}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ func TestDeclareQueueWhoseRemovalFailed(t *testing.T) {
 			spec := object.QueueSpec{Durable: durable, AutoDelete: true}
 			q := b.declare("q", spec)
 			shard.Spare(q.Unwrap(), true)
-			c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}})
+			c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -30,7 +30,7 @@ func TestDeclareQueueWhoseRemovalFailed(t *testing.T) {
 			}
 			shard.Spare(q.Unwrap(), false)
 			q.AwaitRemoval()
-			if _, err := b.host.Queue("q", 1); (err == nil) != again {
+			if _, err := b.host.Queues.Get("q", 1); (err == nil) != again {
 				t.Errorf("durable %v, declared again %v: %v", durable, again, err)
 			}
 		}

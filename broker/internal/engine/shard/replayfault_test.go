@@ -32,7 +32,7 @@ func TestReplayFaultLosesNothing(t *testing.T) {
 	}
 	restore()
 	b.open()
-	c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
+	c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 	if err != nil {
 		t.Fatal(err)
 	}

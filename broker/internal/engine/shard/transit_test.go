@@ -74,7 +74,7 @@ func (b *bench) reopen() {
 func (b *bench) audit() {
 	b.Helper()
 	synctest.Wait()
-	if all := b.host.Queues(); len(all) > 0 {
+	if all := b.host.Queues.All(); len(all) > 0 {
 		if err := all[0].Shard().Store().Audit(all); err != nil {
 			b.Error(err)
 		}
@@ -88,7 +88,7 @@ func (b *bench) queue(name string, a object.Arguments) *client.Queue {
 
 func (b *bench) declare(name string, spec object.QueueSpec) *client.Queue {
 	b.Helper()
-	q, err := b.host.DeclareQueue(context.Background(), b.access, hub.QueueDeclaration{Name: name, Spec: spec})
+	q, err := b.host.Queues.Declare(context.Background(), b.access, hub.QueueDeclaration{Name: name, Spec: spec})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestTransactionOnItsWayIsInCheckpoints(t *testing.T) {
 				for i := range 3 {
 					b.publish("q", fmt.Sprint(i), 0)
 				}
-				c, err := b.host.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
+				c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -53,7 +53,7 @@ func hangDisk(t *testing.T, meanwhile func(*hub.Hub)) {
 		disk.Inject(vfs.Fault{Op: vfs.OpSync, Times: 1, Hang: hang})
 		declared := make(chan error, 1)
 		go func() { // ends when the disk goes on
-			_, err := v.DeclareQueue(context.Background(), access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}})
+			_, err := v.Queues.Declare(context.Background(), access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}})
 			declared <- err
 		}()
 		synctest.Wait()

@@ -11,7 +11,7 @@ import (
 // In a cluster every session is in the log of a shard, so every node has it, with its subscriptions in the router. A connection holds the
 // claim of its client id from Open until Release. A takeover asks it to end, on whichever node it is, and waits for that.
 
-// Claim returns the claim under which the connection publishes; nil on a single node.
+// Claim returns the claim under which the connection publishes; nil on a standalone node.
 func (s *Session) Claim() *client.Claim { return s.state.Claim() }
 
 // Release lets the client's next connection have the session. It follows Close and the decision about the will.

@@ -25,7 +25,7 @@ func (c *Client) awaitEnd() {
 	}
 }
 
-// retryEndInterval is the time before a single node writes the end of a session again that its log has refused.
+// retryEndInterval is the time before a standalone node writes the end of a session again that its log has refused.
 const retryEndInterval = 5 * time.Second
 
 // endLater ends a closed session again.

@@ -1,6 +1,6 @@
 // Package session has the MQTT sessions of virtual hosts: clients with their subscriptions, including shared and exclusive ones,
 // their connections coming and going, their expiry, and the effects of changed permissions. State that must outlive a crash is in
-// package shard; packages hub and publisher call this one.
+// package shard; packages hub and publish call this one.
 package session
 
 import (

@@ -183,7 +183,7 @@ func (c *Client) redistribute(shares []string, from uint64) (next uint64, err er
 func compareIDs(a, b queue.Delivery) int { return cmp.Compare(a.ID, b.ID) }
 
 // forwardForgotten forwards the messages that none of the shares matches. They came by a subscription that ended before a restart, which
-// the log of a single node does not record. Every group that matches gets one of QoS 1, since a duplicate is better than a loss. One of
+// the log of a standalone node does not record. Every group that matches gets one of QoS 1, since a duplicate is better than a loss. One of
 // QoS 2 is forwarded only if there is no choice.
 func (c *Client) forwardForgotten(shares []string, left []queue.Delivery) error {
 	if len(left) == 0 {

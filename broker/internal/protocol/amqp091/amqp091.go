@@ -54,7 +54,7 @@ func New(o endpoint.Options) *Endpoint {
 	e := new(Endpoint)
 	e.Endpoint = endpoint.New(o, endpoint.Wire{
 		Name: "amqp091", FrameSize: frame.Size, Heartbeat: frame.AppendHeartbeat(nil), ErrSilent: errHeartbeat,
-		OnTick: func() { e.outage, e.alarmed = e.Blocked(), e.Hub.Alarm() != "" },
+		OnTick: func() { e.outage, e.alarmed = e.Blocked(), e.Hub.Storage().Alarm() != "" },
 	})
 	e.Start()
 	return e

@@ -76,7 +76,7 @@ func TestDefaultQueueType(t *testing.T) {
 	must(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"x-queue-type": "quorum"}))
 	host := must(b.hub.VirtualHost("jobs"))
 	for name, want := range map[string]any{"q": "quorum", "old": "classic", "short": nil} {
-		if got := must(host.Queue(name, 0)).Spec().Arguments[object.QueueType]; got != want {
+		if got := must(host.Queues.Get(name, 0)).Spec().Arguments[object.QueueType]; got != want {
 			t.Errorf("queue %s has the type %v, want %v", name, got, want)
 		}
 	}
@@ -92,7 +92,7 @@ func TestUncomparedArguments(t *testing.T) {
 	} {
 		must(ch.QueueDeclare(x.kind, true, false, false, false, amqp.Table{"x-queue-type": x.kind}))
 		must(ch.QueueDeclare(x.kind, true, false, false, false, amqp.Table{"x-queue-type": x.kind, x.ignored: 3, "x-consumer-timeout": 60000}))
-		if got := must(must(b.hub.VirtualHost("/")).Queue(x.kind, 0)).Spec().Arguments; len(got) != 1 {
+		if got := must(must(b.hub.VirtualHost("/")).Queues.Get(x.kind, 0)).Spec().Arguments; len(got) != 1 {
 			t.Errorf("the arguments became %v", got)
 		}
 		expectClose(t, b, x.compared, 406, func(ch *amqp.Channel) error {
@@ -118,7 +118,7 @@ func TestUnusualValues(t *testing.T) {
 	if d := receive(t, "delivery", must(ch.Consume("q", "", true, false, false, false, nil))); d.Expiration != "+500000" {
 		t.Errorf("the expiration is %q", d.Expiration)
 	}
-	q := must(must(b.hub.VirtualHost("jobs")).Queue("q", 0))
+	q := must(must(b.hub.VirtualHost("jobs")).Queues.Get("q", 0))
 	if ms, _ := q.ConsumerTimeout(); ms != object.MaxMillis || q.Spec().Arguments[object.QueueType] != object.QueueQuorum {
 		t.Errorf("the queue has a timeout of %d ms and the arguments %v", ms, q.Spec().Arguments)
 	}

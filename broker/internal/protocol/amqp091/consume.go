@@ -81,7 +81,7 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	if name == replyTo {
 		err = ch.consumeReplies(s, o)
 	} else {
-		s.hub, err = ch.conn.Host.Consume(ch.conn.Access, name, o)
+		s.hub, err = ch.conn.Host.Queues.Consume(ch.conn.Access, name, o)
 	}
 	if err != nil {
 		return err
@@ -283,7 +283,7 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 	if err := ch.conn.Access.Read(name); err != nil {
 		return nil, err
 	}
-	q, err := ch.conn.Host.Queue(name, ch.conn.Origin)
+	q, err := ch.conn.Host.Queues.Get(name, ch.conn.Origin)
 	if err != nil {
 		return nil, err
 	}
@@ -305,7 +305,7 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 		return nil, err
 	}
 	s := &consumer{channel: ch, noAck: noAck}
-	s.hub, err = ch.conn.Host.Consume(ch.conn.Access, name, hub.ConsumerOptions{Sink: s, NoAck: noAck, Passive: true, Origin: ch.conn.Origin})
+	s.hub, err = ch.conn.Host.Queues.Consume(ch.conn.Access, name, hub.ConsumerOptions{Sink: s, NoAck: noAck, Passive: true, Origin: ch.conn.Origin})
 	if err != nil {
 		return nil, err
 	}

@@ -40,17 +40,17 @@ func (ch *channel) handleExchange(m frame.Method) error {
 		if m.Exchange == "" {
 			return errorf(frame.AccessRefused, "operation not permitted on the default exchange")
 		}
-		if err := ch.conn.Host.DeleteExchange(ctx, ch.conn.Access, m.Exchange, m.IfUnused); err != nil {
+		if err := ch.conn.Host.Exchanges.Delete(ctx, ch.conn.Access, m.Exchange, m.IfUnused); err != nil {
 			return err
 		}
 		ch.reply(m.NoWait, &frame.ExchangeDeleteOk{})
 		return nil
 	case *frame.ExchangeBind:
 		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Bind, b, m.Arguments, m.NoWait, &frame.ExchangeBindOk{})
+		return ch.bind(ch.conn.Host.Exchanges.Bind, b, m.Arguments, m.NoWait, &frame.ExchangeBindOk{})
 	case *frame.ExchangeUnbind:
 		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Unbind, b, m.Arguments, m.NoWait, &frame.ExchangeUnbindOk{})
+		return ch.bind(ch.conn.Host.Exchanges.Unbind, b, m.Arguments, m.NoWait, &frame.ExchangeUnbindOk{})
 	}
 	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
 }
@@ -70,7 +70,7 @@ func (ch *channel) declareExchange(ctx context.Context, m *frame.ExchangeDeclare
 		}
 		d.Spec = object.ExchangeSpec{Type: m.Type, Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: arguments}
 	}
-	if err := ch.conn.Host.DeclareExchange(ctx, ch.conn.Access, d); err != nil {
+	if err := ch.conn.Host.Exchanges.Declare(ctx, ch.conn.Access, d); err != nil {
 		return err
 	}
 	ch.reply(m.NoWait, &frame.ExchangeDeclareOk{})
@@ -84,10 +84,10 @@ func (ch *channel) handleQueue(m frame.Method) error {
 		return ch.declareQueue(ctx, m)
 	case *frame.QueueBind:
 		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Bind, b, m.Arguments, m.NoWait, &frame.QueueBindOk{})
+		return ch.bind(ch.conn.Host.Exchanges.Bind, b, m.Arguments, m.NoWait, &frame.QueueBindOk{})
 	case *frame.QueueUnbind:
 		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Unbind, b, m.Arguments, false, &frame.QueueUnbindOk{})
+		return ch.bind(ch.conn.Host.Exchanges.Unbind, b, m.Arguments, false, &frame.QueueUnbindOk{})
 	case *frame.QueuePurge:
 		return ch.purge(m)
 	case *frame.QueueDelete:
@@ -114,7 +114,7 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 		}
 		d.Spec = object.QueueSpec{Durable: m.Durable, AutoDelete: m.AutoDelete, Arguments: arguments}
 	}
-	q, err := ch.conn.Host.DeclareQueue(ctx, ch.conn.Access, d)
+	q, err := ch.conn.Host.Queues.Declare(ctx, ch.conn.Access, d)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (ch *channel) purge(m *frame.QueuePurge) error {
 	if err := ch.conn.Access.Read(name); err != nil {
 		return err
 	}
-	q, err := ch.conn.Host.Queue(name, ch.conn.Origin)
+	q, err := ch.conn.Host.Queues.Get(name, ch.conn.Origin)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (ch *channel) deleteQueue(ctx context.Context, m *frame.QueueDelete) error 
 	if err != nil {
 		return err
 	}
-	n, err := ch.conn.Host.DeleteQueue(ctx, ch.conn.Access, name, ch.conn.Origin, m.IfUnused, m.IfEmpty)
+	n, err := ch.conn.Host.Queues.Delete(ctx, ch.conn.Access, name, ch.conn.Origin, m.IfUnused, m.IfEmpty)
 	if err != nil {
 		return err
 	}

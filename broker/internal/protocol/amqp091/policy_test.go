@@ -123,7 +123,7 @@ func TestExpiresByPolicy(t *testing.T) {
 	must(ch.Consume("used", "", false, false, false, false, nil))
 	b.apply(policyObject(object.KindPolicy, "leases", object.PolicySpec{Pattern: "used$", Definition: object.Arguments{"expires": 200}}))
 	for deadline := time.Now().Add(10 * time.Second); ; {
-		_, err := must(b.hub.VirtualHost("/")).Queue("unused", 0)
+		_, err := must(b.hub.VirtualHost("/")).Queues.Get("unused", 0)
 		if err != nil {
 			break
 		}
@@ -131,7 +131,7 @@ func TestExpiresByPolicy(t *testing.T) {
 			t.Fatal("the queue is still there")
 		}
 	}
-	if _, err := must(b.hub.VirtualHost("/")).Queue("used", 0); err != nil {
+	if _, err := must(b.hub.VirtualHost("/")).Queues.Get("used", 0); err != nil {
 		t.Errorf("a queue with a consumer: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ func (ch *channel) consumeReplies(s *consumer, o hub.ConsumerOptions) (err error
 	case ch.replies != nil && ch.consumers[ch.replies.tag] == ch.replies && !ch.isGone(ch.replies):
 		return errorf(frame.PreconditionFailed, "reply consumer already set")
 	}
-	if s.hub, err = ch.conn.Host.ConsumeReplies(o); err == nil {
+	if s.hub, err = ch.conn.Host.Queues.ConsumeReplies(o); err == nil {
 		ch.replies = s
 	}
 	return err
@@ -45,7 +45,7 @@ func (ch *channel) declareReplies(m *frame.QueueDeclare) (bool, error) {
 	if m.Queue != replyTo && !strings.HasPrefix(m.Queue, replyTo+".") {
 		return false, nil
 	}
-	if m.Queue != replyTo && !ch.conn.Host.HasReplyQueue(m.Queue) {
+	if m.Queue != replyTo && !ch.conn.Host.Queues.HasReplyQueue(m.Queue) {
 		return true, errorf(frame.NotFound, "no queue '%s' in vhost '%s'", m.Queue, ch.conn.Host.Name())
 	}
 	ch.reply(m.NoWait, &frame.QueueDeclareOk{Queue: m.Queue, ConsumerCount: 1})

@@ -80,7 +80,7 @@ type Stats struct {
 
 // New starts an endpoint, which the caller must shut down.
 func New(o endpoint.Options) *Endpoint {
-	e := &Endpoint{node: o.Hub.NodeName(), termini: terminus.NewRegistry[connection, detachedLink](o.Logger)}
+	e := &Endpoint{node: o.Hub.Node().NodeName(), termini: terminus.NewRegistry[connection, detachedLink](o.Logger)}
 	e.Endpoint = endpoint.New(o, endpoint.Wire{
 		Name: "amqp10", FrameSize: frame.Size, Heartbeat: frame.AppendHeartbeat(nil), ErrSilent: errSilent, OnTick: e.expire,
 	})

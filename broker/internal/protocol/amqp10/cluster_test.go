@@ -35,10 +35,10 @@ func withCluster(t *testing.T, test func(*cluster)) {
 		joining.Go(func() { k.b = k.start("b") })
 		joining.Go(func() { k.c = k.start("c") })
 		seats := []membership.Seat{{Name: "a", Address: "a"}, {Name: "b", Address: "b"}, {Name: "c", Address: "c"}}
-		k.await("the members are wanted", func() bool { return k.a.hub.WantMembers(t.Context(), seats) == nil })
+		k.await("the members are wanted", func() bool { return k.a.hub.Node().WantMembers(t.Context(), seats) == nil })
 		joining.Wait()
 		k.await("the cluster has three members", func() bool {
-			v := k.a.hub.Members()
+			v := k.a.hub.Node().Members()
 			return len(v.Roster.Members) == len(seats) && v.Settled()
 		})
 		k.lead(k.a)
@@ -82,7 +82,7 @@ func (k *cluster) await(what string, holds func() bool) {
 // lead moves all leaderships to a node, and then lets any node take them.
 func (k *cluster) lead(leader *broker) {
 	for _, b := range []*broker{k.a, k.b, k.c} {
-		b.hub.HandOver(b != leader)
+		b.hub.Node().HandOver(b != leader)
 	}
 	time.Sleep(3 * time.Second)
 }
@@ -91,7 +91,7 @@ func (k *cluster) lead(leader *broker) {
 func (k *cluster) lose(lost *broker) {
 	for _, b := range []*broker{k.a, k.b, k.c} {
 		k.network.Cut(lost.address, b.address)
-		b.hub.HandOver(false)
+		b.hub.Node().HandOver(false)
 	}
 }
 

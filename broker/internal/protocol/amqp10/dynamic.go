@@ -33,7 +33,7 @@ func (l *link) joinNode(queue string) error {
 	n := c.endpoint.termini.FindNode(c.Host, queue)
 	switch {
 	case n == nil: // none, or one that has gone since the queue was found
-		if _, err := c.Host.Queue(queue, c.Origin); errcode.CodeOf(err) == errcode.NotFound {
+		if _, err := c.Host.Queues.Get(queue, c.Origin); errcode.CodeOf(err) == errcode.NotFound {
 			return err
 		}
 		return nil

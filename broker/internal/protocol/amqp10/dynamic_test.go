@@ -13,7 +13,7 @@ func (b *broker) nodes() int { return len(b.queues("amq.gen-")) }
 
 // at is the queue of an address.
 func (b *broker) at(address string) (*hub.Queue, error) {
-	return must(b.hub.VirtualHost("/")).Queue(strings.TrimPrefix(address, "/queues/"), 0)
+	return must(b.hub.VirtualHost("/")).Queues.Get(strings.TrimPrefix(address, "/queues/"), 0)
 }
 
 // withPolicy are the properties of a dynamic node with a lifetime policy.
@@ -207,7 +207,7 @@ func TestDynamicNodesAreBounded(t *testing.T) {
 	refused(frame.ResourceLimitExceeded, &frame.Attach{Source: source()})
 	p.detach(0, true)
 	p.attach(&frame.Attach{Name: "c", Handle: 0, Role: frame.Receiver, Source: source()})
-	for _, q := range must(b.hub.VirtualHost("/")).Queues() { // as an administrator may
+	for _, q := range must(b.hub.VirtualHost("/")).Queues.All() { // as an administrator may
 		q.Discard()
 	}
 	for range 2 {

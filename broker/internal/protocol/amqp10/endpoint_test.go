@@ -169,7 +169,7 @@ func (b *broker) counts(name string) hub.QueueStats {
 	b.Helper()
 	host, err := b.hub.VirtualHost("/")
 	check(b, err)
-	q, err := host.Queue(name, 0)
+	q, err := host.Queues.Get(name, 0)
 	check(b, err)
 	return q.Count()
 }
@@ -227,7 +227,7 @@ func (b *broker) watch(name string) (*watcher, *hub.Consumer) {
 	access, err := b.hub.Authority().Authenticate(soon(b), auth.Credentials{User: "guest", Password: "guest", Peer: netip.MustParseAddr("127.0.0.1"), VirtualHost: "/"})
 	check(b, err)
 	w := &watcher{gone: make(chan struct{})}
-	c, err := must(b.hub.VirtualHost("/")).Consume(access, name, hub.ConsumerOptions{Sink: w, Credited: true})
+	c, err := must(b.hub.VirtualHost("/")).Queues.Consume(access, name, hub.ConsumerOptions{Sink: w, Credited: true})
 	if errcode.CodeOf(err) == errcode.NotFound {
 		return nil, nil
 	}

@@ -194,7 +194,7 @@ func (b *broker) share(topic string, members ...*amqp.Receiver) {
 
 // queues are the names of queues with a prefix.
 func (b *broker) queues(prefix string) (names []string) {
-	for _, q := range must(b.hub.VirtualHost("/")).Queues() {
+	for _, q := range must(b.hub.VirtualHost("/")).Queues.All() {
 		if strings.HasPrefix(q.Name(), prefix) {
 			names = append(names, q.Name())
 		}

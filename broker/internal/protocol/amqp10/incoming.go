@@ -185,7 +185,7 @@ func (l *incoming) watchQueue() error {
 		return nil
 	}
 	c := l.session.conn
-	stop, there := c.Host.OnQueueRemoved(l.node.Queue, func() { c.runOnReader(l.onQueueDeleted) })
+	stop, there := c.Host.Queues.OnRemoved(l.node.Queue, func() { c.runOnReader(l.onQueueDeleted) })
 	if !there {
 		return fault.Link(frame.ResourceDeleted, "the queue %q was deleted", l.node.Queue)
 	}

@@ -14,7 +14,7 @@ import (
 func (l *outgoing) consumeAnswers() (err error) {
 	l.answering = true
 	o := l.options()
-	l.hub, err = l.session.conn.Host.ConsumeLocalReplies(o)
+	l.hub, err = l.session.conn.Host.Queues.ConsumeLocalReplies(o)
 	return err
 }
 

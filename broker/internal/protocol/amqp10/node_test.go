@@ -215,7 +215,7 @@ func TestTopics(t *testing.T) {
 	second = must(s.NewReceiver(soon(t), "news.fr", durable)) // another topic now
 	send("not wanted any more")
 	check(t, second.Close(soon(t))) // which ends the subscription
-	if _, err := must(b.hub.VirtualHost("/")).Queue("amqp-subscription/client/sub", 0); err == nil {
+	if _, err := must(b.hub.VirtualHost("/")).Queues.Get("amqp-subscription/client/sub", 0); err == nil {
 		t.Error("the subscription is there after it was closed")
 	}
 }
@@ -235,7 +235,7 @@ func TestUnsubscribe(t *testing.T) {
 	}
 	p.send(0, &frame.Detach{Handle: 1, Closed: true})
 	expect[*frame.Detach](p)
-	if _, err := must(b.hub.VirtualHost("/")).Queue("amqp-subscription/test/sub", 0); err == nil {
+	if _, err := must(b.hub.VirtualHost("/")).Queues.Get("amqp-subscription/test/sub", 0); err == nil {
 		t.Error("the subscription is still there")
 	}
 }

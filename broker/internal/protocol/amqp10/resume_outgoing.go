@@ -113,7 +113,7 @@ func (l *outgoing) reuseConsumer(name string, o hub.ConsumerOptions) (took bool,
 // identify determines the identity of the link's queue.
 func (l *outgoing) identify(name string) {
 	c := l.session.conn
-	q, err := c.Host.Queue(name, c.Origin)
+	q, err := c.Host.Queues.Get(name, c.Origin)
 	if l.identity == nil || err != nil || !q.Durable() && !l.terminus.IsMovable() {
 		l.identity, l.exact = nil, false
 		return

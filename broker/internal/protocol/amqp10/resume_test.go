@@ -859,7 +859,7 @@ func TestDurableSubscriptionResumes(t *testing.T) {
 	}
 	p.send(0, &frame.Detach{Handle: 0, Closed: true})
 	expect[*frame.Detach](p)
-	if _, err := must(b.hub.VirtualHost("/")).Queue("amqp-subscription/c/sub", 0); err == nil {
+	if _, err := must(b.hub.VirtualHost("/")).Queues.Get("amqp-subscription/c/sub", 0); err == nil {
 		t.Error("the subscription is there after it was closed")
 	}
 }

@@ -112,7 +112,7 @@ func TestSelectorOfSubscription(t *testing.T) {
 	}
 	host := must(b.hub.VirtualHost("/"))
 	handled(t, s)
-	for _, q := range host.Queues() {
+	for _, q := range host.Queues.All() {
 		if n := q.Count(); n != (hub.QueueStats{Consumers: 1}) {
 			t.Errorf("queue %s has %+v", q.Name(), n)
 		}

@@ -193,7 +193,7 @@ func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err er
 	if took, err := l.reuseConsumer(name, o); took || err != nil {
 		return err
 	}
-	l.hub, err = l.session.conn.Host.Consume(l.session.conn.Access, name, o)
+	l.hub, err = l.session.conn.Host.Queues.Consume(l.session.conn.Access, name, o)
 	l.terminus.Release() // of another source: not before, since it may be the last consumer of its queue
 	var e *errcode.Error
 	if errors.As(err, &e) && e.Code == errcode.Refused { // in exclusive use

@@ -465,7 +465,7 @@ func (b *broker) empties(name string) {
 	if n := b.counts(name).Unacked; n != 0 {
 		b.Fatalf("%d messages of %s are not settled", n, name)
 	}
-	must(must(must(b.hub.VirtualHost("/")).Queue(name, 0)).Purge())
+	must(must(must(b.hub.VirtualHost("/")).Queues.Get(name, 0)).Purge())
 }
 
 // TestCoordinatorEnds: a transaction is rolled back with the link that declared it, however that ends.

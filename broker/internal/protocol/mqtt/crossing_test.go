@@ -69,10 +69,10 @@ func testRefusedMessage(t *testing.T, durable bool) {
 	v, a := b.other()
 	ctx := context.Background()
 	full := object.QueueSpec{Durable: durable, Arguments: object.Arguments{"x-max-length": int64(2), "x-overflow": "reject-publish"}}
-	if _, err := v.DeclareQueue(ctx, a, hub.QueueDeclaration{Name: "q", Spec: full}); err != nil {
+	if _, err := v.Queues.Declare(ctx, a, hub.QueueDeclaration{Name: "q", Spec: full}); err != nil {
 		t.Fatal(err)
 	}
-	if err := v.Bind(ctx, a, hub.Binding{Source: "amq.topic", Destination: "q", Key: "t"}); err != nil {
+	if err := v.Exchanges.Bind(ctx, a, hub.Binding{Source: "amq.topic", Destination: "q", Key: "t"}); err != nil {
 		t.Fatal(err)
 	}
 	p := b.connected("p", true)
@@ -95,11 +95,11 @@ func TestLostConsumersOfQueueCount(t *testing.T) {
 		"dead": nil,
 		"q":    {"x-delivery-limit": int64(1), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"},
 	} {
-		if _, err := v.DeclareQueue(t.Context(), a, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: true, Arguments: arguments}}); err != nil {
+		if _, err := v.Queues.Declare(t.Context(), a, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: true, Arguments: arguments}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := v.Bind(t.Context(), a, hub.Binding{Source: "amq.topic", Destination: "q", Key: "t"}); err != nil {
+	if err := v.Exchanges.Bind(t.Context(), a, hub.Binding{Source: "amq.topic", Destination: "q", Key: "t"}); err != nil {
 		t.Fatal(err)
 	}
 	p := b.connected("p", true)
@@ -114,7 +114,7 @@ func TestLostConsumersOfQueueCount(t *testing.T) {
 	c := b.connected("c", true)
 	c.subscribe("$queue/dead", 1)
 	c.expect(`publish dead "x" qos=1 id=65535`)
-	q, err := v.Queue("q", 0)
+	q, err := v.Queues.Get("q", 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -95,7 +95,7 @@ func (qs *queueConsumers) consume(filter, name string, qos uint8) error {
 
 func (qs *queueConsumers) consumeLocked(filter, name string, qos uint8) error {
 	q := &queueConsumer{connection: qs.conn, filter: filter, qos: min(qos, maxQueueQoS)}
-	consumer, err := qs.conn.Host.Consume(qs.conn.Access, name, hub.ConsumerOptions{
+	consumer, err := qs.conn.Host.Queues.Consume(qs.conn.Access, name, hub.ConsumerOptions{
 		Tag: qs.conn.clientID, Sink: q, NoAck: q.qos == 0, Limit: int(qs.conn.inFlight), Flow: qs.shareFlow(), Origin: qs.conn.Origin,
 	})
 	if err != nil {

@@ -62,7 +62,7 @@ func TestIdentifierOfARefusedMessageIsFreeOnEveryNode(t *testing.T) {
 // TestNodeWithoutALeaseRefusesNoExchange: the message may be the repetition of one that is stored.
 func TestNodeWithoutALeaseRefusesNoExchange(t *testing.T) {
 	withTrio(t, func(c *trio) {
-		c.nodes[2].hub.HandOver(true)
+		c.nodes[2].hub.Node().HandOver(true)
 		time.Sleep(time.Second)
 		p := c.resumable(2, "p")
 		c.isolate(2)

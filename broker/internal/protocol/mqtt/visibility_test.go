@@ -55,12 +55,12 @@ func withTrio(t *testing.T, test func(*trio)) {
 			seats = append(seats, membership.Seat{Name: nodeName(i), Address: nodeName(i)})
 			joining.Go(func() { c.start(i) })
 		}
-		if err := c.nodes[0].hub.WantMembers(t.Context(), seats); err != nil {
+		if err := c.nodes[0].hub.Node().WantMembers(t.Context(), seats); err != nil {
 			t.Fatal(err)
 		}
 		joining.Wait()
 		time.Sleep(10 * time.Second) // for votes, leases and the balance of leaderships
-		if level := c.nodes[2].hub.FeatureLevel(); level < feature.Claims {
+		if level := c.nodes[2].hub.Catalog().FeatureLevel(); level < feature.Claims {
 			t.Fatalf("the cluster has level %d", level)
 		}
 		c.network.SetLatency(linkLatency)
@@ -195,7 +195,7 @@ func TestStaleNodeAcknowledgesNothingAfterSuback(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTrio(t, func(c *trio) {
-				c.nodes[2].hub.HandOver(true)
+				c.nodes[2].hub.Node().HandOver(true)
 				time.Sleep(time.Second)
 				s, p := c.client(0, "s"), c.client(2, "p")
 				p.publishAcknowledged("t", "before", false) // the connection keeps the route
@@ -216,7 +216,7 @@ func TestStaleNodeAcknowledgesNothingAfterSuback(t *testing.T) {
 // barrier without it. The message must not be stored behind the back of the subscriber.
 func TestRetainedMessageOfASkippedNode(t *testing.T) {
 	withTrio(t, func(c *trio) {
-		c.nodes[2].hub.HandOver(true)
+		c.nodes[2].hub.Node().HandOver(true)
 		time.Sleep(time.Second)
 		s, p := c.client(0, "s"), c.client(2, "p")
 		p.publishAcknowledged("t", "old", true)

@@ -21,7 +21,7 @@ type Delivery struct {
 
 // Consume returns a consumer of a queue that the user may read. The caller must close it.
 func (c *Client) Consume(name string) (*Consumer, error) {
-	consumer, err := c.host.Consume(c.access, name, hub.ConsumerOptions{Passive: true}) // a passive consumer needs no sink
+	consumer, err := c.host.Queues.Consume(c.access, name, hub.ConsumerOptions{Passive: true}) // a passive consumer needs no sink
 	if err != nil {
 		return nil, err
 	}

@@ -139,14 +139,14 @@ func (f figure) key() quota.Key { return quota.Key{Kind: quota.Statistic, Name: 
 // share reports figures to the other nodes.
 func (b *bulletin) share(figures ...figure) {
 	for _, f := range figures {
-		b.Hub.Usage().Set(f.key(), f.value)
+		b.Hub.Node().Usage().Set(f.key(), f.value)
 	}
 }
 
 // total shares a figure, and returns its sum over all nodes.
 func (b *bulletin) total(f figure) uint64 {
 	b.share(f)
-	return f.value + b.Hub.Usage().Elsewhere(f.key())
+	return f.value + b.Hub.Node().Usage().Elsewhere(f.key())
 }
 
 func (b *bulletin) connected() figure {

@@ -30,7 +30,7 @@ type Producer struct {
 // State returns the producer's state in the shards.
 func (p *Producer) State() client.Producer { return p.state }
 
-// Claim returns the claim that Open has acquired; nil on a single node.
+// Claim returns the claim that Open has acquired; nil on a standalone node.
 func (p *Producer) Claim() *client.Claim { return p.state.Claim() }
 
 // SetExpiry changes the expiry of an open producer; see Registry.Open.

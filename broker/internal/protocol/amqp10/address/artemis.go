@@ -29,7 +29,7 @@ func parseQualified(name, address, queue string) (Node, error) {
 
 // createQualified creates a queue of an address, bound to it so that it gets all messages.
 func (r Resolver) createQualified(n Node) error {
-	exchange, err := r.Host.Exchange(r.Access, n.address)
+	exchange, err := r.Host.Exchanges.Get(r.Access, n.address)
 	switch {
 	case errcode.CodeOf(err) != errcode.NotFound:
 		if err != nil {
@@ -49,21 +49,21 @@ func (r Resolver) createQualified(n Node) error {
 func (r Resolver) createAddress(name string) (object.ExchangeSpec, error) {
 	ctx := context.Background()
 	spec := object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true}
-	if err := r.Host.DeclareExchange(ctx, r.Access, hub.ExchangeDeclaration{Name: name, Spec: spec}); err != nil {
+	if err := r.Host.Exchanges.Declare(ctx, r.Access, hub.ExchangeDeclaration{Name: name, Spec: spec}); err != nil {
 		return spec, err
 	}
-	return spec, r.Host.Bind(ctx, r.Access, hub.Binding{Source: r.TopicExchange, Destination: name, ToExchange: true, Key: name, Origin: r.Origin})
+	return spec, r.Host.Exchanges.Bind(ctx, r.Access, hub.Binding{Source: r.TopicExchange, Destination: name, ToExchange: true, Key: name, Origin: r.Origin})
 }
 
 // createBound creates a durable queue that gets all messages of an exchange.
 func (r Resolver) createBound(queue, to string, exchange object.ExchangeSpec) error {
 	d := hub.QueueDeclaration{Name: queue, Spec: object.QueueSpec{Durable: true}, Origin: r.Origin}
-	if _, err := r.Host.DeclareQueue(context.Background(), r.Access, d); err != nil {
+	if _, err := r.Host.Queues.Declare(context.Background(), r.Access, d); err != nil {
 		return err
 	}
 	key := ""
 	if exchange.RoutesAs() == object.ExchangeTopic {
 		key = "#"
 	}
-	return r.Host.Bind(context.Background(), r.Access, hub.Binding{Source: to, Destination: queue, Key: key, Origin: r.Origin})
+	return r.Host.Exchanges.Bind(context.Background(), r.Access, hub.Binding{Source: to, Destination: queue, Key: key, Origin: r.Origin})
 }

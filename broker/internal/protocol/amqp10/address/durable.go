@@ -24,10 +24,10 @@ func (s Subscriber) EnsureDurable(n Node, source *frame.Source, onReplace func()
 	if err := s.declareDurable(queue, source, onReplace); err != nil {
 		return "", err
 	}
-	for _, b := range s.Host.BindingsOf(queue) {
+	for _, b := range s.Host.Exchanges.BindingsOf(queue) {
 		if _, differ := b.Arguments.Differ(n.Arguments); b.Source != n.Exchange || b.Key != n.Key || differ {
 			b.Origin = s.Origin
-			if err := s.Host.Unbind(context.Background(), s.Access, b); err != nil {
+			if err := s.Host.Exchanges.Unbind(context.Background(), s.Access, b); err != nil {
 				return "", err
 			}
 		}
@@ -42,8 +42,8 @@ func (s Subscriber) EnsureDurable(n Node, source *frame.Source, onReplace func()
 // the user may resume.
 func (s Subscriber) FindDurable() (queue string, source *frame.Source) {
 	queue = s.durableQueue()
-	bindings := s.Host.BindingsOf(queue)
-	if q, err := s.Host.Queue(queue, s.Origin); err != nil || len(bindings) == 0 || !s.mayResume(q) {
+	bindings := s.Host.Exchanges.BindingsOf(queue)
+	if q, err := s.Host.Queues.Get(queue, s.Origin); err != nil || len(bindings) == 0 || !s.mayResume(q) {
 		return "", nil
 	}
 	b := bindings[0]
@@ -64,7 +64,7 @@ func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace 
 	if (spec.Durable || s.Host.HasClaims()) && source.ExpiryPolicy != frame.ExpireNever {
 		spec.Arguments["x-expires"] = max(int64(source.Timeout), 1) * 1000
 	}
-	q, err := s.Host.Queue(name, s.Origin)
+	q, err := s.Host.Queues.Get(name, s.Origin)
 	if err == nil {
 		old := q.Spec()
 		had, _, _ := old.Arguments.Int("x-expires")
@@ -73,7 +73,7 @@ func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace 
 			return nil
 		}
 		onReplace()
-		_, err := s.Host.DeleteQueue(context.Background(), s.Access, name, s.Origin, true, false)
+		_, err := s.Host.Queues.Delete(context.Background(), s.Access, name, s.Origin, true, false)
 		if errcode.CodeOf(err) == errcode.Precondition {
 			return fault.Link(frame.ResourceLocked, "the subscription %q of container %q is in use", s.Link, s.Container)
 		}
@@ -83,7 +83,7 @@ func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace 
 	} else if errcode.CodeOf(err) != errcode.NotFound {
 		return err
 	}
-	_, err = s.Host.DeclareQueue(context.Background(), s.Access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin})
+	_, err = s.Host.Queues.Declare(context.Background(), s.Access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin})
 	return err
 }
 

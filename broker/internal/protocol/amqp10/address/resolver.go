@@ -38,7 +38,7 @@ func (r Resolver) lookUp(n Node) Node {
 		return Node{Kind: Queue, Queue: n.literal}
 	}
 	if n.Ambiguous && !r.hasQueue(n.Queue) {
-		if _, err := r.Host.Exchange(r.Access, n.Queue); err == nil {
+		if _, err := r.Host.Exchanges.Get(r.Access, n.Queue); err == nil {
 			return Node{Kind: Exchange, Exchange: n.Queue}
 		}
 	}
@@ -47,13 +47,13 @@ func (r Resolver) lookUp(n Node) Node {
 
 // hasQueue reports whether there is a queue that the user may know of, were it another connection's own.
 func (r Resolver) hasQueue(name string) bool {
-	_, err := r.Host.FindQueue(r.Access, name, r.Origin)
+	_, err := r.Host.Queues.Find(r.Access, name, r.Origin)
 	return err == nil || errcode.CodeOf(err) == errcode.Locked
 }
 
 // EnsureQueue finds the queue of a node, and creates it if the address asks for that.
 func (r Resolver) EnsureQueue(n Node) error {
-	_, err := r.Host.Queue(n.Queue, r.Origin)
+	_, err := r.Host.Queues.Get(n.Queue, r.Origin)
 	switch {
 	case err == nil, errcode.CodeOf(err) == errcode.Locked: // whether it may be used is decided later
 		return nil
@@ -66,13 +66,13 @@ func (r Resolver) EnsureQueue(n Node) error {
 	case !n.create:
 		return err
 	}
-	_, err = r.Host.DeclareQueue(context.Background(), r.Access, hub.QueueDeclaration{Name: n.Queue, Spec: object.QueueSpec{Durable: true}, Origin: r.Origin})
+	_, err = r.Host.Queues.Declare(context.Background(), r.Access, hub.QueueDeclaration{Name: n.Queue, Spec: object.QueueSpec{Durable: true}, Origin: r.Origin})
 	return err
 }
 
 // CreateExclusive creates a queue of the connection's own with a name of the broker's choice.
 func (r Resolver) CreateExclusive() (name string, err error) {
-	q, err := r.Host.DeclareQueue(context.Background(), r.Access, hub.QueueDeclaration{Exclusive: true, Origin: r.Origin})
+	q, err := r.Host.Queues.Declare(context.Background(), r.Access, hub.QueueDeclaration{Exclusive: true, Origin: r.Origin})
 	if err != nil {
 		return "", err
 	}

@@ -39,8 +39,8 @@ func parseServiceBus(name string) (n Node, ok bool) {
 func (r Resolver) lookUpDeadLetters(n Node) Node {
 	of := n.Queue
 	n.Queue = of + deadLetterSuffix
-	if q, err := r.Host.FindQueue(r.Access, of, r.Origin); err == nil {
-		if to := r.Host.DeadLetterQueue(q); to != "" {
+	if q, err := r.Host.Queues.Find(r.Access, of, r.Origin); err == nil {
+		if to := r.Host.Queues.DeadLetterQueue(q); to != "" {
 			n.Queue = to
 		}
 	}
@@ -49,7 +49,7 @@ func (r Resolver) lookUpDeadLetters(n Node) Node {
 
 // createSubscription creates the queue of a subscription, bound to its topic so that it gets all messages.
 func (r Resolver) createSubscription(n Node) error {
-	exchange, err := r.Host.Exchange(r.Access, n.topic)
+	exchange, err := r.Host.Exchanges.Get(r.Access, n.topic)
 	switch {
 	case errcode.CodeOf(err) == errcode.NotFound:
 		return fault.Link(frame.NotFound, "there is no queue %q, and no exchange %q to which it could be bound: a topic of Service Bus is an exchange", n.Queue, n.topic)

@@ -66,11 +66,11 @@ func sharedArguments(n Node, filters frame.Map) object.Arguments {
 // ensureShared creates the queue and its binding where they are missing.
 func (s Subscriber) ensureShared(name string, n Node, spec object.QueueSpec) error {
 	d := hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin}
-	q, err := s.Host.Queue(name, s.Origin)
+	q, err := s.Host.Queues.Get(name, s.Origin)
 	if err == nil {
 		if _, differ := q.Spec().Arguments.Differ(spec.Arguments); differ {
 			// The client has changed the subscription: it is another one, if no other link uses it.
-			_, err = s.Host.DeleteQueue(context.Background(), s.Access, name, s.Origin, true, false)
+			_, err = s.Host.Queues.Delete(context.Background(), s.Access, name, s.Origin, true, false)
 			if errcode.CodeOf(err) == errcode.Precondition {
 				return fault.Link(frame.ResourceLocked, "the shared subscription %q is in use with another address or other filters", s.Link)
 			}
@@ -78,20 +78,20 @@ func (s Subscriber) ensureShared(name string, n Node, spec object.QueueSpec) err
 		}
 	}
 	if q == nil || errcode.CodeOf(err) == errcode.NotFound {
-		_, err = s.Host.DeclareQueue(context.Background(), s.Access, d)
+		_, err = s.Host.Queues.Declare(context.Background(), s.Access, d)
 	}
-	if err == nil && len(s.Host.BindingsOf(name)) == 0 {
+	if err == nil && len(s.Host.Exchanges.BindingsOf(name)) == 0 {
 		err = s.Bind(name, n)
 	}
 	if err == nil {
-		err = s.Host.MayRead(s.Access, hub.Binding{Source: n.Exchange, Key: n.Key})
+		err = s.Host.Exchanges.MayRead(s.Access, hub.Binding{Source: n.Exchange, Key: n.Key})
 	}
 	return err
 }
 
 // LeaveShared deletes the queue of a shared subscription unless another link consumes from it.
 func (s Subscriber) LeaveShared(queue string) error {
-	_, err := s.Host.DeleteQueue(context.Background(), s.Access, queue, s.Origin, true, false)
+	_, err := s.Host.Queues.Delete(context.Background(), s.Access, queue, s.Origin, true, false)
 	if errcode.CodeOf(err) == errcode.Precondition || errors.Is(err, errcode.ErrClosed) {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (s Subscriber) LeaveShared(queue string) error {
 func (s Subscriber) FindShared() (queue string, source *frame.Source) {
 	_, kind, _ := strings.Cut(s.Link, shareDelimiter)
 	queue = s.sharedQueue(strings.HasPrefix(kind, GlobalCapability), true)
-	if _, err := s.Host.Queue(queue, s.Origin); err != nil || !s.mayRead(queue) {
+	if _, err := s.Host.Queues.Get(queue, s.Origin); err != nil || !s.mayRead(queue) {
 		return "", nil
 	}
 	return queue, durableSource(QueueAddress(queue), TopicCapability, SharedCapability)

@@ -19,12 +19,12 @@ type Subscriber struct {
 
 // Bind binds a queue to the exchange of a node.
 func (s Subscriber) Bind(queue string, n Node) error {
-	return s.Host.Bind(context.Background(), s.Access, hub.Binding{Source: n.Exchange, Destination: queue, Key: n.Key, Arguments: n.Arguments, Origin: s.Origin})
+	return s.Host.Exchanges.Bind(context.Background(), s.Access, hub.Binding{Source: n.Exchange, Destination: queue, Key: n.Key, Arguments: n.Arguments, Origin: s.Origin})
 }
 
 // mayRead reports whether the user of the connection may read all that a queue is bound to.
 func (s Subscriber) mayRead(queue string) bool {
-	return !slices.ContainsFunc(s.Host.BindingsOf(queue), func(b hub.Binding) bool { return s.Host.MayRead(s.Access, b) != nil })
+	return !slices.ContainsFunc(s.Host.Exchanges.BindingsOf(queue), func(b hub.Binding) bool { return s.Host.Exchanges.MayRead(s.Access, b) != nil })
 }
 
 // durableSource returns the source of a subscription that lasts until its link is closed.

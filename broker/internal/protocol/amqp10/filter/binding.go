@@ -50,7 +50,7 @@ func (fs *Set) Bind(r address.Resolver, n address.Node) (address.Node, error) {
 		return n, nil
 	}
 	b := fs.binding
-	switch x, err := r.Host.Exchange(r.Access, n.Exchange); {
+	switch x, err := r.Host.Exchanges.Get(r.Access, n.Exchange); {
 	case err != nil:
 		return n, err
 	case x.Type != b.kind:

@@ -57,7 +57,7 @@ func (mn Node) bind(fields frame.Map) reply {
 	if !ok {
 		return badRequest("a binding needs source, and destination_queue or destination_exchange")
 	}
-	if err := mn.Host.Bind(context.Background(), mn.Access, b); err != nil {
+	if err := mn.Host.Exchanges.Bind(context.Background(), mn.Access, b); err != nil {
 		return refusal(err)
 	}
 	return reply{status: statusNoContent}
@@ -103,7 +103,7 @@ func (mn Node) unbind(last string) reply {
 			continue
 		}
 		b.Origin = mn.Origin
-		if err := mn.Host.Unbind(context.Background(), mn.Access, b); err != nil {
+		if err := mn.Host.Exchanges.Unbind(context.Background(), mn.Access, b); err != nil {
 			return refusal(err)
 		}
 	}
@@ -119,9 +119,9 @@ func (mn Node) bindingsBetween(wanted hub.Binding) (all []hub.Binding, err error
 	if err := mn.Access.Write(wanted.Destination); err != nil {
 		return nil, err
 	}
-	list := mn.Host.BindingsOf(wanted.Destination)
+	list := mn.Host.Exchanges.BindingsOf(wanted.Destination)
 	if wanted.ToExchange {
-		list = mn.Host.BindingsTo(wanted.Destination)
+		list = mn.Host.Exchanges.BindingsTo(wanted.Destination)
 	}
 	for _, b := range list {
 		if b.Source == wanted.Source {

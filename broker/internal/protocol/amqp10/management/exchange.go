@@ -25,11 +25,11 @@ func (mn Node) performExchange(verb, name string, fields frame.Map) reply {
 		d := hub.ExchangeDeclaration{Name: name, Spec: object.ExchangeSpec{
 			Type: kind, Durable: flag(fields, "durable", true), AutoDelete: flag(fields, "auto_delete", false), Internal: flag(fields, "internal", false), Arguments: arguments(fields),
 		}}
-		if err := mn.Host.DeclareExchange(ctx, mn.Access, d); err != nil {
+		if err := mn.Host.Exchanges.Declare(ctx, mn.Access, d); err != nil {
 			return refusal(err)
 		}
 	case "DELETE":
-		if err := mn.Host.DeleteExchange(ctx, mn.Access, name, false); err != nil {
+		if err := mn.Host.Exchanges.Delete(ctx, mn.Access, name, false); err != nil {
 			return refusal(err)
 		}
 	case "GET":
@@ -41,7 +41,7 @@ func (mn Node) performExchange(verb, name string, fields frame.Map) reply {
 }
 
 func (mn Node) describeExchange(name string) reply {
-	spec, err := mn.Host.Exchange(mn.Access, name)
+	spec, err := mn.Host.Exchanges.Get(mn.Access, name)
 	if err != nil {
 		return refusal(err)
 	}

@@ -20,7 +20,7 @@ func (mn Node) performQueue(verb string, parts []string, fields frame.Map) reply
 	name := parts[0]
 	switch verb {
 	case "GET":
-		q, err := mn.Host.FindQueue(mn.Access, name, mn.Origin)
+		q, err := mn.Host.Queues.Find(mn.Access, name, mn.Origin)
 		if err != nil {
 			return refusal(err)
 		}
@@ -28,7 +28,7 @@ func (mn Node) performQueue(verb string, parts []string, fields frame.Map) reply
 	case "PUT":
 		return mn.declareQueue(name, fields)
 	case "DELETE":
-		n, err := mn.Host.DeleteQueue(context.Background(), mn.Access, name, mn.Origin, false, false)
+		n, err := mn.Host.Queues.Delete(context.Background(), mn.Access, name, mn.Origin, false, false)
 		if err != nil {
 			return refusal(err)
 		}
@@ -46,7 +46,7 @@ func (mn Node) purge(name string) reply {
 	if err := mn.Access.Read(name); err != nil {
 		return refusal(err)
 	}
-	q, err := mn.Host.Queue(name, mn.Origin)
+	q, err := mn.Host.Queues.Get(name, mn.Origin)
 	if err != nil {
 		return refusal(err)
 	}
@@ -64,10 +64,10 @@ func (mn Node) declareQueue(name string, fields frame.Map) reply {
 		d.Spec.Durable = false
 	}
 	status := statusCreated
-	if _, err := mn.Host.Queue(name, mn.Origin); err == nil {
+	if _, err := mn.Host.Queues.Get(name, mn.Origin); err == nil {
 		status = statusOK
 	}
-	q, err := mn.Host.DeclareQueue(context.Background(), mn.Access, d)
+	q, err := mn.Host.Queues.Declare(context.Background(), mn.Access, d)
 	if err != nil {
 		return refusal(err)
 	}
@@ -105,10 +105,10 @@ func (mn Node) describeQueue(q *hub.Queue) []byte {
 
 // nodesOf returns the nodes of a queue. Clients need a leader: during an election this node stands for it.
 func (mn Node) nodesOf(q *hub.Queue) (leader string, replicas []string) {
-	if replicas, _ = mn.Hub.MemberNodes(); replicas == nil {
+	if replicas, _ = mn.Hub.Node().MemberNodes(); replicas == nil {
 		replicas = []string{mn.Broker}
 	}
-	if name := mn.Hub.LeaderOf(q); name != "" {
+	if name := mn.Hub.Node().LeaderOf(q); name != "" {
 		return hub.NodeName(name), replicas
 	}
 	return mn.Broker, replicas

@@ -68,7 +68,7 @@ func (r *Registry[C, L]) declareNode(c Client, n *DynamicNode) error {
 	if n.shared {
 		d.Spec = declaration(n.policy)
 	}
-	q, err := c.Host.DeclareQueue(context.Background(), c.Access, d)
+	q, err := c.Host.Queues.Declare(context.Background(), c.Access, d)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {

@@ -23,7 +23,7 @@ func declaration(policy frame.Descriptor) object.QueueSpec {
 
 // findShared is FindNode in a cluster. No client can choose the name of a generated queue.
 func findShared(host *hub.VirtualHost, name string) *DynamicNode {
-	q := host.LookupQueue(name)
+	q := host.Queues.Lookup(name)
 	if q == nil || !strings.HasPrefix(name, "amq.gen-") {
 		return nil
 	}
@@ -39,7 +39,7 @@ func findShared(host *hub.VirtualHost, name string) *DynamicNode {
 func (n *DynamicNode) createShared(c Client) error {
 	err := n.joinShared(true)
 	if err != nil {
-		c.Host.DeleteQueue(context.Background(), c.Access, n.Name(), c.Origin, false, false) //nolint:errcheck // the first error says why
+		c.Host.Queues.Delete(context.Background(), c.Access, n.Name(), c.Origin, false, false) //nolint:errcheck // the first error says why
 	}
 	return err
 }

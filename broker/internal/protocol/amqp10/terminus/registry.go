@@ -188,8 +188,8 @@ func (t *Terminus[C, L]) deleteQueue() error {
 	case t.IsMovable() && t.claim.Err() != nil:
 		return nil
 	case t.Lasts() && t.expiresAt != 0 && (t.claim == nil || !t.host.HasLease()):
-		return t.host.ExpireQueue(context.Background(), t.access, t.Queue, t.origin)
+		return t.host.Queues.Expire(context.Background(), t.access, t.Queue, t.origin)
 	}
-	_, err := t.host.DeleteQueue(context.Background(), t.access, t.Queue, t.origin, t.IsMovable() && t.expiresAt != 0, false)
+	_, err := t.host.Queues.Delete(context.Background(), t.access, t.Queue, t.origin, t.IsMovable() && t.expiresAt != 0, false)
 	return err
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
@@ -13,19 +12,19 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-func (v *VirtualHost) newQueue(name string, spec object.QueueSpec, i shard.Identity) *client.Queue {
-	v.hub.unknown.warn(v.hub.logger, catalog.UnknownQueueArguments(spec.Arguments), "vhost", v.Name(), "queue", name)
-	v.hub.Stats().Churn.QueuesCreated.Add(1)
-	q := v.state.NewQueue(name, spec, i)
+func (qs *Queues) newQueue(name string, spec object.QueueSpec, i shard.Identity) *Queue {
+	qs.host.hub.unknown.warn(qs.host.hub.logger, catalog.UnknownQueueArguments(spec.Arguments), "vhost", qs.host.Name(), "queue", name)
+	qs.host.hub.Stats().Churn.QueuesCreated.Add(1)
+	q := qs.host.state.NewQueue(name, spec, i)
 	q.NoteIgnored(ignored.InQueueArguments(spec.Arguments))
 	return q
 }
 
 // settings returns the current settings of a queue.
-func (v *VirtualHost) settings(q *client.Queue) shard.Settings {
-	a := v.applied(q).Arguments
-	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, v.hub.Configuration()), Timeout: -1}
-	s.DeadLetter = v.publishers.DeadLetterExchange(q, a)
+func (qs *Queues) settings(q *Queue) shard.Settings {
+	a := qs.PoliciesOf(q).Arguments
+	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, qs.host.hub.Configuration()), Timeout: -1}
+	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, a)
 	if ms, ok, _ := a.Int("x-consumer-timeout"); ok {
 		s.Timeout = min(ms, object.MaxMillis) // clients write the largest number for "never", which timers cannot hold
 	}
@@ -34,14 +33,14 @@ func (v *VirtualHost) settings(q *client.Queue) shard.Settings {
 	return s
 }
 
-// applied returns a queue's arguments with the policies that apply to it; those of topic policies are defaults.
-func (v *VirtualHost) applied(q *client.Queue) policy.Applied {
-	defaults := v.hub.authority.QueueArguments(v.Name(), q.Name())
-	return v.policies.Queue(q.Name(), q.Spec().Arguments, defaults)
+// PoliciesOf returns a queue's arguments with the policies that apply to it; those of topic policies are defaults.
+func (qs *Queues) PoliciesOf(q *Queue) policy.Applied {
+	defaults := qs.host.hub.authority.QueueArguments(qs.host.Name(), q.Name())
+	return qs.host.policies.Queue(q.Name(), q.Spec().Arguments, defaults)
 }
 
 // equivalent compares a declaration with the queue, by RabbitMQ's rules and with its error texts.
-func equivalent(q *client.Queue, d QueueDeclaration, compare catalog.Equivalence) error {
+func equivalent(q *Queue, d QueueDeclaration, compare catalog.Equivalence) error {
 	spec := q.Spec()
 	differ := func(field string, want, have any) error {
 		return errcode.Errorf(errcode.Precondition, "inequivalent arg '%s' for queue '%s' in vhost '%s': received '%v' but current is '%v'", field, q.Name(), q.VirtualHost(), want, have)
@@ -61,8 +60,8 @@ func equivalent(q *client.Queue, d QueueDeclaration, compare catalog.Equivalence
 }
 
 // DeadLetterQueue returns the queue that gets a queue's dead letters through the default exchange; empty for none.
-func (v *VirtualHost) DeadLetterQueue(q *client.Queue) string {
-	a := v.applied(q).Arguments
+func (qs *Queues) DeadLetterQueue(q *Queue) string {
+	a := qs.PoliciesOf(q).Arguments
 	key, _, _ := a.Text("x-dead-letter-routing-key")
 	if exchange, has, _ := a.Text("x-dead-letter-exchange"); has && exchange == "" {
 		return key
@@ -70,15 +69,15 @@ func (v *VirtualHost) DeadLetterQueue(q *client.Queue) string {
 	return ""
 }
 
-func (v *VirtualHost) info(q *client.Queue) QueueInfo {
+func (qs *Queues) info(q *Queue) QueueInfo {
 	m := q.Metrics()
 	info := QueueInfo{
-		VirtualHost: v.Name(), Name: q.Name(), Spec: q.Spec(), Exclusive: q.Exclusive(), Session: q.IsSession(), Leader: v.hub.LeaderOf(q), Led: v.hub.Leads(q),
+		VirtualHost: qs.host.Name(), Name: q.Name(), Spec: q.Spec(), Exclusive: q.Exclusive(), Session: q.IsSession(), Leader: qs.host.hub.node.LeaderOf(q), Led: qs.host.hub.node.Leads(q),
 		Ready: m.Ready, Unacked: m.Unacked, Consumers: m.Consumers, DeadLetters: m.DeadLetters, Bytes: m.Bytes,
 		Published: m.Published, Delivered: m.Delivered, Settled: m.Settled,
 	}
 	if !info.Session {
-		applied := v.applied(q)
+		applied := qs.PoliciesOf(q)
 		info.Policy, info.OperatorPolicy = applied.Policy, applied.Operator
 	}
 	return info

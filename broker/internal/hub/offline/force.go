@@ -1,11 +1,11 @@
-package hub
+package offline
 
 import (
 	"cmp"
-	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -13,7 +13,7 @@ import (
 // ForceNewCluster makes the data directory of a stopped member the only member of a cluster with another id, and returns the ends of its
 // logs as it found them. All entries are kept, since those beyond the known commit index may have been confirmed. Entries that only other
 // members have are lost. After a failure or a crash it must be called again. The member takes the name and address of a seat, unless that is zero.
-func ForceNewCluster(o Options, clusterID string, seat membership.Seat) ([]raftgroup.Tail, error) {
+func ForceNewCluster(o hub.Options, clusterID string, seat membership.Seat) ([]raftgroup.Tail, error) {
 	size, err := journal.NewestSegmentBytes(o.FS, o.Dir) // the caller may lack the broker's configuration
 	if err != nil {
 		return nil, err
@@ -21,26 +21,17 @@ func ForceNewCluster(o Options, clusterID string, seat membership.Seat) ([]raftg
 	o.Config.Storage.SegmentBytes, o.Peers = cmp.Or(size, o.Config.Storage.SegmentBytes), nil
 	var member uint64
 	var tails []raftgroup.Tail
-	err = offline(o, func(h *Hub) (err error) {
-		member, tails, err = replication.ForceNewCluster(h.store.Journal(), h.store.Groups(), clusterID)
+	err = withParts(o, func(h *hub.Parts) (err error) {
+		member, tails, err = replication.ForceNewCluster(h.Store.Journal(), h.Store.Groups(), clusterID)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return tails, offline(o, func(h *Hub) error { // only now the metadata replays its whole log, with the newest roster
-		if err := h.recoverMetadata(); err != nil {
+	return tails, withParts(o, func(h *hub.Parts) error { // only now the metadata replays its whole log, with the newest roster
+		if err := h.RecoverMetadata(); err != nil {
 			return err
 		}
-		return h.metadata.ForceSoleMember(member, seat)
+		return h.Metadata.ForceSoleMember(member, seat)
 	})
-}
-
-// offline calls a function with a hub whose journal is open, and none of whose groups runs.
-func offline(o Options, fn func(*Hub) error) error {
-	h, err := newHub(o)
-	if err != nil {
-		return err
-	}
-	return errors.Join(fn(h), h.store.Journal().Close())
 }

@@ -1,4 +1,4 @@
-package hub
+package offline
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -30,7 +31,7 @@ func (x *Examination) lose(format string, args ...any) {
 }
 
 // Examine recovers the journal of a stopped broker as a start does, and reads all its messages. It fails if recovery does.
-func Examine(o Options) (Examination, error) {
+func Examine(o hub.Options) (Examination, error) {
 	var x examiner
 	err := x.run(o)
 	return x.Examination, err
@@ -38,7 +39,7 @@ func Examine(o Options) (Examination, error) {
 
 // Salvage copies what is left of a surveyed journal into a new one at o.Dir, which a broker can open. A member's journal needs
 // ForceNewCluster afterwards.
-func Salvage(from *journal.Survey, source, o Options) (Examination, error) {
+func Salvage(from *journal.Survey, source, o hub.Options) (Examination, error) {
 	o.Config.Storage.SegmentBytes = cmp.Or(from.SegmentBytes, o.Config.Storage.SegmentBytes)
 	j, err := journal.Open(journal.Options{FS: o.FS, Dir: o.Dir, SegmentBytes: o.Config.Storage.SegmentBytes, Manual: true})
 	if err != nil {
@@ -72,29 +73,29 @@ const SalvagedVirtualHost = "salvaged"
 type examiner struct {
 	Examination
 	groups  []raftgroup.Salvaged // nil unless it salvages
-	member  uint64               // zero for a single node
+	member  uint64               // zero for a standalone node
 	trusted uint64               // the revision before the first lost entry of the metadata
 	names   map[uint64]string    // of the queues up to that revision, by id
 }
 
-func (x *examiner) run(o Options) error {
+func (x *examiner) run(o hub.Options) error {
 	size, err := journal.NewestSegmentBytes(o.FS, o.Dir)
 	if err != nil {
 		return err
 	}
 	o.Config.Storage.SegmentBytes = max(size, minExaminedSegment)
-	return offline(o, func(h *Hub) (err error) {
-		defer h.store.RefuseReplay(&err)
-		if err := h.metadata.Recover(x.metadataGroup(h)); err != nil {
+	return withParts(o, func(h *hub.Parts) (err error) {
+		defer h.Store.RefuseReplay(&err)
+		if err := h.Metadata.Recover(x.metadataGroup(h)); err != nil {
 			return fmt.Errorf("recover metadata: %w", err)
 		}
 		x.listQueues(h)
-		h.store.MakeShards(h.metadata.Slots(), h.store.ShardGroups() == 0)
+		h.Store.MakeShards(h.Metadata.Slots(), h.Store.ShardGroups() == 0)
 		var onSkip func(uint32, uint64, any)
 		if x.groups != nil {
 			onSkip = x.skipped
 		}
-		shards, err := h.store.Examine(onSkip)
+		shards, err := h.Store.Examine(onSkip)
 		if err != nil {
 			return err
 		}
@@ -127,17 +128,17 @@ func (m watchedMetadata) Apply(e raftgroup.Entry, proposal any) {
 	m.Machine.Apply(e, proposal)
 }
 
-func (x *examiner) metadataGroup(h *Hub) func(raftgroup.Machine, func(*raftgroup.Write), func(bool)) (*raftgroup.Group, error) {
+func (x *examiner) metadataGroup(h *hub.Parts) func(raftgroup.Machine, func(*raftgroup.Write), func(bool)) (*raftgroup.Group, error) {
 	if x.groups == nil {
-		return h.store.MetadataGroup
+		return h.Store.MetadataGroup
 	}
-	distrust := func() { x.trusted = min(x.trusted, h.metadata.Revision()) }
+	distrust := func() { x.trusted = min(x.trusted, h.Metadata.Revision()) }
 	return func(m raftgroup.Machine, notify func(*raftgroup.Write), leading func(bool)) (*raftgroup.Group, error) {
 		m = raftgroup.Tolerant{Machine: m, OnSkip: func(index uint64, cause any) {
 			distrust()
 			x.skipped(0, index, cause)
 		}}
-		return h.store.MetadataGroup(watchedMetadata{m, func(index uint64) {
+		return h.Store.MetadataGroup(watchedMetadata{m, func(index uint64) {
 			if index > x.groups[0].Sound {
 				distrust()
 			}
@@ -145,12 +146,12 @@ func (x *examiner) metadataGroup(h *Hub) func(raftgroup.Machine, func(*raftgroup
 	}
 }
 
-func (x *examiner) listQueues(h *Hub) {
-	if x.trusted = min(x.trusted, h.metadata.Revision()); x.groups == nil {
-		x.trusted = h.metadata.Revision()
+func (x *examiner) listQueues(h *hub.Parts) {
+	if x.trusted = min(x.trusted, h.Metadata.Revision()); x.groups == nil {
+		x.trusted = h.Metadata.Revision()
 	}
 	x.names = make(map[uint64]string)
-	for _, c := range h.metadata.All(object.KindQueue) {
+	for _, c := range h.Metadata.All(object.KindQueue) {
 		if o := c.After; o.ID <= x.trusted {
 			x.names[o.ID] = fmt.Sprintf("queue %q in vhost %q", o.Name, o.VirtualHost)
 		}
@@ -220,7 +221,7 @@ func lengthOf(items *queue.Snapshot) (n int) {
 }
 
 // save makes the salvaged states the checkpoints of their groups, so that no start meets the gaps.
-func (x *examiner) save(h *Hub, shards []lifecycle.Examined) error {
+func (x *examiner) save(h *hub.Parts, shards []lifecycle.Examined) error {
 	unknown := make(map[uint64]int) // numbers of messages by queue id
 	for _, s := range shards {
 		for _, q := range s.State.Queues {
@@ -243,7 +244,7 @@ func (x *examiner) save(h *Hub, shards []lifecycle.Examined) error {
 }
 
 // saveMetadata declares a queue for each unknown one that has messages, and returns the new ids by the old ones.
-func (x *examiner) saveMetadata(h *Hub, unknown map[uint64]int) (ids map[uint64]uint64, err error) {
+func (x *examiner) saveMetadata(h *hub.Parts, unknown map[uint64]int) (ids map[uint64]uint64, err error) {
 	var added []object.Object
 	add := func(kind object.Kind, vhost, name string, spec any) object.Key {
 		o, failed := object.New(kind, vhost, name, spec)
@@ -256,7 +257,7 @@ func (x *examiner) saveMetadata(h *Hub, unknown map[uint64]int) (ids map[uint64]
 	keys := make(map[uint64]object.Key)
 	for _, id := range slices.Sorted(maps.Keys(unknown)) {
 		if unknown[id] > 0 {
-			name := fmt.Sprintf("queue-%d-%d", h.metadata.Revision(), id) // differs from the names of an earlier salvage
+			name := fmt.Sprintf("queue-%d-%d", h.Metadata.Revision(), id) // differs from the names of an earlier salvage
 			add(object.KindVirtualHost, "", SalvagedVirtualHost, object.VirtualHostSpec{})
 			keys[id] = add(object.KindQueue, SalvagedVirtualHost, name, object.QueueSpec{Durable: true})
 			x.lose("the name of a queue: queue %q in vhost %q has its %s", name, SalvagedVirtualHost, counted(unknown[id], "message", "messages"))
@@ -265,20 +266,20 @@ func (x *examiner) saveMetadata(h *Hub, unknown map[uint64]int) (ids map[uint64]
 	if err != nil {
 		return nil, err
 	}
-	deleted, err := h.metadata.Salvage(added, x.member)
+	deleted, err := h.Metadata.Salvage(added, x.member)
 	for _, k := range deleted {
 		x.lose("%s, which refers to a lost object", k)
 	}
 	ids = make(map[uint64]uint64)
 	for id := range unknown {
-		o, _ := h.metadata.Get(keys[id])
+		o, _ := h.Metadata.Get(keys[id])
 		ids[id] = o.ID
 	}
 	return ids, err
 }
 
-func (x *examiner) count(h *Hub, shards []lifecycle.Examined) {
-	x.Objects = len(h.metadata.All(""))
+func (x *examiner) count(h *hub.Parts, shards []lifecycle.Examined) {
+	x.Objects = len(h.Metadata.All(""))
 	for _, s := range shards {
 		for _, q := range slices.Concat(s.State.Queues, s.State.DeadLetters) {
 			x.Messages += lengthOf(q.Items)

@@ -1,0 +1,164 @@
+package hub
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// QueueDeclaration is a request for a queue. With an empty name the broker makes one up.
+type QueueDeclaration struct {
+	Name      string
+	Spec      object.QueueSpec
+	Exclusive bool
+	Passive   bool
+	Origin    uint64 // the declaring connection
+	Gone      func() // for a new transient queue: called after its removal. It must not call the hub
+}
+
+// declareAttempts is how often a declaration makes a queue that other clients delete at once, before it fails.
+const declareAttempts = 100
+
+// Declare creates a queue unless it exists as declared, and returns it. One that is about to be removed counts
+// as gone, so that the returned queue stays until there is another reason to remove it.
+func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDeclaration) (*Queue, error) {
+	d.Spec.Arguments = catalog.WithoutUndefinedType(d.Spec.Arguments)
+	generated := !d.Passive && d.Name == ""
+	if generated {
+		d.Name = "amq.gen-" + randomName()
+	}
+	if !d.Passive {
+		if err := access.Configure(d.Name); err != nil {
+			return nil, err
+		}
+		qs.host.hub.Stats().Churn.QueuesDeclared.Add(1)
+	}
+	for attempt := 0; ; attempt++ {
+		q, err := qs.declared(ctx, access, d)
+		if errcode.CodeOf(err) != errcode.NotFound || d.Passive || generated && attempt > 0 || attempt == declareAttempts {
+			return q, err
+		}
+		if !generated && strings.HasPrefix(d.Name, "amq.") {
+			return nil, errcode.Errorf(errcode.Refused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
+		}
+		if err := qs.mayDeadLetter(access, d.Name, d.Spec.Arguments); err != nil {
+			return nil, err
+		}
+		if err := qs.checkRoom(d.Name); err != nil {
+			return nil, err
+		}
+		if err := qs.host.admit(object.KindQueue, d.Name, d.Spec.Arguments); err != nil {
+			return nil, err
+		}
+		if q, err := qs.make(ctx, d); q != nil || err != nil {
+			return q, err
+		}
+	}
+}
+
+// checkRoom checks whether the virtual host may have one more queue. The catalogue checks the durable ones again;
+// transient queues, which it does not know, are counted only here.
+func (qs *Queues) checkRoom(name string) error {
+	spec := qs.host.hub.hostSpec(qs.host.Name())
+	if spec.NoQueues {
+		return errcode.Errorf(errcode.TooMany, "cannot declare queue '%s' in vhost '%s': its noQueues is set", name, qs.host.Name())
+	}
+	qs.mu.RLock()
+	n := len(qs.byName) - qs.replies
+	qs.mu.RUnlock()
+	if spec.MaxQueues > 0 && n >= spec.MaxQueues {
+		return errcode.Errorf(errcode.TooMany, "cannot declare queue '%s' in vhost '%s': queue limit in vhost '%s' (%d) is reached", name, qs.host.Name(), qs.host.Name(), spec.MaxQueues)
+	}
+	return nil
+}
+
+// declared returns the queue of a declaration, and renews its lease.
+func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDeclaration) (*Queue, error) {
+	compare := qs.host.equivalence()
+	if d.Passive {
+		if err := maySeeQueue(access, d.Name); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		q, err := qs.find(ctx, d.Name, d.Origin)
+		if err != nil {
+			return nil, err
+		}
+		var differs error
+		if !d.Passive {
+			differs = equivalent(q, d, compare)
+		}
+		exists := q.Redeclare
+		if differs != nil {
+			exists = q.Exists
+		}
+		switch there, err := exists(); {
+		case err != nil:
+			return nil, err
+		case there && differs != nil:
+			return nil, differs
+		case there:
+			return q, nil
+		case qs.host.hub.node.Clustered():
+			qs.awaitCatalogue(q)
+		}
+	}
+}
+
+// make makes a queue unless there is one of its name. If it returns neither a queue nor an error, the caller looks for it.
+func (qs *Queues) make(ctx context.Context, d QueueDeclaration) (*Queue, error) {
+	if d.Spec.Durable && !d.Exclusive {
+		d.Spec.Arguments = catalog.WithDefaultType(d.Spec, qs.host.hub.hostSpec(qs.host.Name()).DefaultQueueType)
+	}
+	if qs.host.hub.node.Clustered() {
+		return qs.makeShared(ctx, d)
+	}
+	return nil, qs.makeOwn(ctx, d)
+}
+
+// makeOwn is makeQueue on a standalone node.
+func (qs *Queues) makeOwn(ctx context.Context, d QueueDeclaration) error {
+	if d.Spec.Durable && !d.Exclusive {
+		err := qs.host.hub.editor().declare(ctx, object.KindQueue, qs.host.Name(), d.Name, d.Spec)
+		if err != nil && qs.Lookup(d.Name) != nil { // another client has declared it meanwhile
+			return nil
+		}
+		return err
+	}
+	if err := qs.host.hub.checkQueue(d.Spec); err != nil {
+		return err
+	}
+	identity := shard.Identity{OnRemoved: d.Gone}
+	if d.Exclusive {
+		identity.Exclusive = d.Origin
+	}
+	seen := qs.host.policyChanges.Load()
+	q := qs.newQueue(d.Name, d.Spec, identity)
+	faster := false // another connection has declared it meanwhile
+	qs.claimName(object.KindQueue, d.Name, func() {
+		if faster = qs.byName[d.Name] != nil; !faster {
+			qs.addLocked(q)
+		}
+	})
+	if faster {
+		return nil
+	}
+	qs.catchUpPolicies(q, seen)
+	qs.host.router.AddQueue(d.Name, q)
+	q.Unwrap().Removal().BeginExpiry()
+	return nil
+}
+
+func randomName() string {
+	var b [16]byte
+	rand.Read(b[:])
+	return base64.RawURLEncoding.EncodeToString(b[:])
+}

@@ -1,0 +1,58 @@
+package hub
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
+)
+
+// Storage shows and maintains the data of a hub, on disk and in memory.
+type Storage struct{ store *lifecycle.Store }
+
+// Storage returns the hub's storage.
+func (h *Hub) Storage() Storage { return Storage{h.store} }
+
+// BodyBytes returns how many bytes of durable messages queues hold in memory.
+func (s Storage) BodyBytes() int64 { return s.store.BodyBytes() }
+
+// MemoryBytes returns how many bytes of transient messages the broker holds.
+func (s Storage) MemoryBytes() int64 { return s.store.Pressure().Memory.Used() }
+
+// Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
+func (s Storage) Alarm() string { return s.store.Pressure().Alarm() }
+
+// Alarms reports whether memory and disk are short.
+func (s Storage) Alarms() (memory, disk bool) { return s.store.Pressure().Alarms() }
+
+// JournalStats returns the journal's counters.
+func (s Storage) JournalStats() journal.Stats { return s.store.Journal().Stats() }
+
+// JournalSegments returns how many segments the journal has.
+func (s Storage) JournalSegments() int { return len(s.store.Journal().Segments()) }
+
+// RaftProgress returns the progress of the raft groups: the metadata's, whose ID is zero, and then the shards'.
+func (s Storage) RaftProgress() []raftgroup.Progress { return s.store.Groups().Progress() }
+
+// Image returns the journal's directory as a crash of the process would leave it now, with everything that was confirmed
+// before. Until the image was read or closed, the disk keeps files that are replaced meanwhile, and Close of the hub waits.
+func (s Storage) Image() (*raftgroup.Image, error) { return s.store.Image() }
+
+// RecordEnd is journal.Journal.RecordEnd.
+func (s Storage) RecordEnd(owner string) error { return s.store.Journal().RecordEnd(owner) }
+
+// MarkVersion gives the metadata a checkpoint of the present format, unless it has one. Version 0.1.0 reads that file first and
+// refuses it for its format. Otherwise it would take the records and checkpoints of shards for damage.
+func (s Storage) MarkVersion() { s.store.UpgradeMetadataCheckpoint() }
+
+// Checkpoint makes a checkpoint of every group.
+func (s Storage) Checkpoint() { s.store.Checkpoint() }
+
+// NewScrubber returns a scrubber for the hub's data. Its Run must end before Close.
+func (s Storage) NewScrubber(totals *scrub.Totals) *scrub.Scrubber {
+	return s.store.NewScrubber(totals)
+}
+
+// IsDamage reports whether Open has failed because the data directory lacks data that it once had.
+func IsDamage(err error) bool { return node.IsDamage(err) }
