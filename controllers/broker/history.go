@@ -32,7 +32,8 @@ const (
 	annotationOpenAdmin = "messaging.turnstone.dev/open-admin" // "true": its admin port is open to all by default
 	annotationRestored  = "messaging.turnstone.dev/restored"   // the source of the backup with which its data began
 	// annotationReplicas is on all claims of a broker with a peer listener: the number of pods that its cluster needs. A claim whose
-	// ordinal is not below that is one of a removed member.
+	// ordinal is not below that is one of a removed member. The claims last as long as any data: through a hibernation, the loss of a
+	// volume, and a MessageBroker that is created again.
 	annotationReplicas = "messaging.turnstone.dev/replicas"
 )
 

@@ -1,6 +1,9 @@
 // Package replica decides how the pods of a broker change: which members the cluster should have, when
 // pods may go, and which pod restarts next. It has pure functions of what package broker has observed, so every change can be
 // resumed from the pods alone.
+//
+// The operator evicts pods itself, and the StatefulSet has the strategy OnDelete. The alternative, a partitioned rolling update,
+// cannot replace a broken pod below healthy pods, and does not see a drain that runs at the same time.
 package replica
 
 import (

@@ -18,7 +18,8 @@ import (
 )
 
 // The settings of a member are variables, not keys of the configuration file: an image without clusters ignores them, and
-// they are the same for any number of replicas, so scaling restarts nothing.
+// they are the same for any number of replicas, so scaling restarts nothing. Only TURNSTONE_JOIN takes its value from the ConfigMap,
+// so that it can change while the template stays the same.
 
 // PortPeer is the port at which the pods of a broker reach each other.
 const PortPeer = 25671

@@ -6,7 +6,8 @@ import (
 )
 
 // A member of a cluster answers from its own copy of the catalogue. The answers are linearizable because the member has a lease
-// before it looks, and because it responds only when all holders of leases have what it saw.
+// before it looks, and because it responds only when all holders of leases have what it saw. So the operator never acts on an old
+// copy. Routes about the node itself need no quorum.
 
 // localPaths are the routes, and the folders of routes, that concern the node itself. They work without a quorum.
 var localPaths = []string{

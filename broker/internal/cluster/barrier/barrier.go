@@ -1,6 +1,6 @@
 // Package barrier makes the changes of shards visible on all members of a cluster before their clients get an answer. It runs a
 // visibility.Barrier over parcels, on demand; package liveness does the same for the catalogue. It has no goroutine, and package
-// shard calls it.
+// shard calls it. Shards change far more often than the catalogue, so nodes answer questions here instead of reporting every index.
 //
 // A node has one round under way, for all callers that came before it began:
 //

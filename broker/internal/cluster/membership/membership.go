@@ -1,6 +1,7 @@
 // Package membership decides who belongs to a cluster and who leads its groups. It has the roster, which is state of group 0, and
 // pure functions from a View of the cluster to the next step. Every node evaluates them and takes the steps for the groups that
-// it leads, so any later leader continues from the state that it finds. Package replication calls them.
+// it leads, so any later leader continues from the state that it finds. Package replication calls them. No node gives another node an
+// order, which would have to be delivered and repeated: a step that is lost is planned again.
 //
 // A membership change has these steps:
 //

@@ -41,7 +41,8 @@ func (v *View) fillSeat() (Roster, bool) {
 	return Roster{}, false
 }
 
-// applicant returns the process that asks for a seat and has no number yet.
+// applicant returns the process that asks for a seat and has no number yet. A number is given to one process, so a copy of an empty
+// directory cannot take the same number again.
 func (v *View) applicant(seat Seat) (Applicant, bool) {
 	for _, a := range v.Applicants {
 		numbered := slices.ContainsFunc(v.Roster.Members, func(m Member) bool { return m.Process == a.Process })

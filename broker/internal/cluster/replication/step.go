@@ -158,7 +158,8 @@ func (n *Node) transfer(id int, to uint64) {
 }
 
 // handleFailures gives up the node when a replica is damaged and the other members can do without it. Until they can, its other
-// replicas go on. A replica that has ended for another reason needs only a restart.
+// replicas go on. A replica that has ended for another reason needs only a restart. The node joins again as a whole, because all
+// groups share the journal and damage seldom stays in one group.
 func (n *Node) handleFailures(own *membership.Report) {
 	for id, g := range *n.groups.Load() {
 		s := g.state.Load()

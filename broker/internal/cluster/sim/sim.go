@@ -1,4 +1,4 @@
-// Package sim runs the core of a cluster under one seed, in one goroutine: packages journal, cluster, compaction, membership and
+// Package sim runs the core of a cluster under one seed, in one goroutine: packages journal, raftgroup, compaction, membership and
 // replication as the broker has them, on virtual disks, a virtual network and virtual clocks. A run that finds a violation is
 // repeated by its seed.
 //

@@ -6,6 +6,7 @@ import (
 	"fmt"
 )
 
+// A layout must fit into an invitation, because a new member makes its shards before it has a log. So no table is stored.
 // The tables follow from their numbers of shards, so Initial and Grow are part of the format. An encoded layout is
 //
 //	shards uvarint | for each later table: shards uvarint, revision uvarint

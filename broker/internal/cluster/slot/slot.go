@@ -16,7 +16,8 @@ const MaxShards = 256
 // minSlots is the smallest number of slots, at which the shares of MaxShards shards differ by a quarter at most.
 const minSlots = 1024
 
-// A Layout has every table that a data directory has had. It is immutable.
+// A Layout has every table that a data directory has had. It is immutable. A declared queue follows the table that was in force at
+// its id, so queues stay where they are when shards are added; only retained messages move.
 type Layout struct {
 	tables []table // oldest first; all have the same number of slots
 }

@@ -1,9 +1,10 @@
 // Package transport is the link between the nodes of a cluster: it implements node.Transport with one TLS connection for each
 // pair. It proves that the other end has a certificate of the cluster's authority; package replication decides whether that node
-// is a member. Package wire has the format.
+// is a member. It decides by heartbeats and not in the handshake, so the simulator covers those checks. Package wire has the format.
 //
 // A node dials each address to which it sends, and either end's connection serves both. Messages are dropped while there is none.
-// Those of one wire.Class arrive in order or not at all, also across connections.
+// Those of one wire.Class arrive in order or not at all, also across connections. Either end must be able to dial, because a joining
+// node does not know which member will invite it.
 package transport
 
 import (

@@ -32,7 +32,8 @@ type Loss struct {
 	ExclusiveQueues int
 }
 
-// Leases are the part of the replicated state of group 0 that lists the leases, at most one for each member, by number.
+// Leases are the part of the replicated state of group 0 that lists the leases, at most one for each member, by number. They are in
+// the log so that a new leader never renews a lease that has been fenced.
 type Leases []Lease
 
 // Apply applies the record of an entry, which has only one. A record that does not follow from the present state changes nothing.

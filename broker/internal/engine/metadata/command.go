@@ -11,7 +11,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// Nothing enters the log that cannot be applied: the leader decodes each command as every replica will, before it proposes it.
+// Nothing enters the log that cannot be applied: the leader decodes each command as every replica will, before it proposes it. An
+// entry that cannot be applied would end every member, at every start.
 
 // A plannedCommand is a command with its decoded form.
 type plannedCommand struct {

@@ -41,7 +41,8 @@ func (s *Store) commitProposal(ctx context.Context, p *proposal) ([]catalog.Chan
 	return p.applied, nil
 }
 
-// propose runs on the owner of the group.
+// propose runs on the owner of the group. It proposes a plan only in the leadership in which the plan was made: another leader may
+// have changed the catalogue since.
 func (s *Store) propose(g *raftgroup.Group, p *proposal) {
 	s.awaited = p
 	switch {

@@ -140,7 +140,8 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 // ErrMemberLeft refuses a message of a shared subscription for a session that has ended.
 var ErrMemberLeft = errcode.Errorf(errcode.Unavailable, "the member of a shared subscription has just left")
 
-// logs reports whether a message is written to the log. In a cluster all are: a change of leader must lose none.
+// logs reports whether a message is written to the log. In a cluster all are: a change of leader must lose none. Leaders change
+// without any failure too, for balance.
 func (s *Shard) logs(m *message.Message) bool { return m.Durable || s.store.Clustered() }
 
 // beginEnqueue appends the item of a message on its way to its queue, with an ID of its own.

@@ -9,7 +9,8 @@ import (
 
 // In a cluster the catalogue also has the transient objects of clients: queues that are exclusive or not durable, exchanges that are
 // not durable, and their bindings. Only the plans of clients, and View.All, see them. For everything else they are names that are taken,
-// as on a single node, whose catalogue does not have them.
+// as on a single node, whose catalogue does not have them. So their names are unique in the cluster, and they need no second path
+// between the nodes.
 
 // ReplyTo is the prefix of the names of queues for direct replies, without its final dot.
 const ReplyTo = "amq.rabbitmq.reply-to"

@@ -1,7 +1,8 @@
 package queue
 
 // A consumer gets the items of a level in order, except for those that count as redelivered. Deliveries that were undone would break
-// that: another consumer may have got later items meanwhile.
+// that: another consumer may have got later items meanwhile. So an undone delivery goes to a consumer that has no later item, or else
+// counts as redelivered.
 
 // A Mark is the newest item of a priority that has reached a consumer.
 type Mark struct {

@@ -9,7 +9,8 @@ import (
 
 // Replicas compare their states by digests. The leader captures its state at its newest entry and names that entry to its peers, which
 // capture theirs when they have applied it. Sums are computed off the owner's goroutine. Nothing is written to the log, and a replica
-// that has passed the entry, or whose version does not know the message, does not answer.
+// that has passed the entry, or whose version does not know the message, does not answer. So a comparison needs no feature level, and
+// a replica that misses a comparison takes part in the next.
 
 // A Digest asks for the digest of a replica's state after an entry, or brings it.
 type Digest struct {

@@ -2,7 +2,8 @@
 // slowly, and has the replicas of each group compare their digests (compare.go).
 //
 // It repairs nothing itself. A damaged checkpoint is written again from memory. A damaged segment is evacuated by the compactor: new
-// checkpoints make its log unnecessary, its live entries are moved, those that cannot be read come from a peer, and the file is released.
+// checkpoints make its log unnecessary, its live entries are moved, those that cannot be read come from a peer, and the file is
+// released. A segment is never patched: evacuation serves headers, footers, and dead and live entries alike, with or without peers.
 package scrub
 
 import (

@@ -1,5 +1,5 @@
 // Package metarpc brings the changes of the metadata from any member of a cluster to its leader, and makes each take effect at
-// most once. The hub calls it.
+// most once. The hub calls it. A declaration that took effect twice could undo another client's deletion.
 //
 // A call is for one term. Its caller sends it again and again, and the leader of that term makes it once and keeps the response
 // (server.go). When a later leader reports, the caller installs what that one began with. If the call has taken effect, its receipt is

@@ -9,6 +9,9 @@
 //   - The requests of a holder name its lease, and no shard takes one behind the fence of that lease.
 //   - A release is written when all requests of the holder have their outcomes. So none takes effect after the next holder has begun.
 //   - A process has at most one Claim of a name at a time, even if it has lost it.
+//
+// So requests need no epoch of their own, and a new leader knows every holder without asking. A node that loses its lease ends the
+// connections that hold claims, because another node may have continued their sessions.
 package claim
 
 import (

@@ -11,7 +11,8 @@ import (
 
 // A leader gives up the consumers of a silent node after two seconds, so that others get their deliveries. But the node may only pause:
 // its clients then stay connected, and it registers their consumers again. So the queues that they may use do not count as unused until
-// the node has registered, or its process has ended, or its clients must have been disconnected.
+// the node has registered, or its process has ended, or its clients must have been disconnected. A second delivery does less harm
+// than the deletion of a queue.
 
 // An absence is the time in which a leader lacks the consumers of a node that may still have some.
 type absence struct {

@@ -27,7 +27,9 @@ func (k *Consumer) handle(e *Event) {
 // active reports whether the consumer gets messages without Get.
 func (k *Consumer) active() bool { return !k.options.Passive && !k.stopped }
 
-// deliver passes deliveries to the sink, as far as its memory and the flow have room. The others go back to the queue.
+// deliver passes deliveries to the sink, as far as its memory and the flow have room. The others go back to the queue. A flow is the
+// prefetch limit that several consumers share. Their node enforces it, because lending credit to leaders would cost each message a
+// round trip, and would favour the consumers near a leader.
 func (k *Consumer) deliver(ds []queue.Delivery) {
 	var u Update
 	fitting, promised := k.fitting(ds)

@@ -1,6 +1,9 @@
 // Package shardrpc lets the clients of a node use a shard whichever node leads it, and through changes of the leader. It has the
 // node's side of that, a Client with its consumers, and the messages in both directions with their wire format. The leader's side
-// is in package shard. The node of the leader takes the same path, without the encoding.
+// is in package service. The node of the leader takes the same path, without the encoding.
+//
+// All requests of a node to a shard form one sequence, so a get stays behind the publish that preceded it. Events are never repeated,
+// so the leader keeps no buffer of them.
 //
 //	Client ── Envelope: one numbered Request ──► leader    in order and once; package sequence
 //	Client ◄── Events: outcomes, deliveries ──── Outlet    in order, or the client notices a gap
