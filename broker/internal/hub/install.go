@@ -16,40 +16,40 @@ import (
 )
 
 // install applies changes of the catalogue to the running broker.
-func (h runtime) install(changes []catalog.Change) {
-	h.authority.Expect(changes)
+func (r runtime) install(changes []catalog.Change) {
+	r.authority.Expect(changes)
 	policies := make(pendingPolicies)
 	for _, c := range changes {
 		if c.After != nil && catalog.IsTopology(c.After.Kind) {
 			policies.follow() // a new queue or exchange begins with their settings
 		}
-		h.reportInstallation(c, h.installChange(c, policies))
-		h.authority.Update(c)
-		h.metadata.CountChangeStep()
+		r.reportInstallation(c, r.installChange(c, policies))
+		r.authority.Update(c)
+		r.metadata.CountChangeStep()
 	}
 	policies.follow()
 }
 
 // reportInstallation logs an error. The catalogue checked the change: the remaining errors are races with transient objects of the
 // same name.
-func (h runtime) reportInstallation(c catalog.Change, err error) {
-	if err != nil && !h.stopping() {
-		h.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
+func (r runtime) reportInstallation(c catalog.Change, err error) {
+	if err != nil && !r.stopping() {
+		r.logger.Error("cannot apply metadata change", "revision", c.Revision, "error", err)
 	}
 }
 
-func (h runtime) installChange(c catalog.Change, policies pendingPolicies) error {
+func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error {
 	o := c.Object()
 	switch o.Kind {
 	case object.KindVirtualHost:
-		return h.installHost(c)
+		return r.installHost(c)
 	case object.KindUser:
 		return nil // package auth reads it
 	case object.KindGlobalParameter:
-		h.parameters.Add(storedSize(c.After) - storedSize(c.Before))
+		r.parameters.Add(storedSize(c.After) - storedSize(c.Before))
 		return nil
 	}
-	v, err := h.VirtualHost(o.VirtualHost)
+	v, err := r.VirtualHost(o.VirtualHost)
 	if err != nil {
 		if c.After == nil {
 			return nil // it was deleted with its virtual host
@@ -70,20 +70,20 @@ func (h runtime) installChange(c catalog.Change, policies pendingPolicies) error
 	return nil
 }
 
-func (h runtime) installHost(c catalog.Change) error {
+func (r runtime) installHost(c catalog.Change) error {
 	if c.After == nil {
-		return h.removeHost(c.Before.Name)
+		return r.removeHost(c.Before.Name)
 	}
 	spec, err := object.Decode[object.VirtualHostSpec](*c.After)
 	if err != nil {
 		return err
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	v := h.hosts[c.After.Name]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v := r.hosts[c.After.Name]
 	if v == nil {
-		v = h.newHost(c.After.Name)
-		h.hosts[c.After.Name] = v
+		v = r.newHost(c.After.Name)
+		r.hosts[c.After.Name] = v
 	}
 	v.enabledEvents.Store(events.Mask(spec.Events...))
 	v.publishers.SetKeepsDots(spec.TopicMapping == object.MappingRabbitMQ)
@@ -91,18 +91,18 @@ func (h runtime) installHost(c catalog.Change) error {
 }
 
 // removeHost removes a virtual host. When it returns, its data in the log belongs to no virtual host any more.
-func (h runtime) removeHost(name string) error {
-	h.mu.Lock()
-	v := h.hosts[name]
-	delete(h.hosts, name)
-	h.mu.Unlock()
+func (r runtime) removeHost(name string) error {
+	r.mu.Lock()
+	v := r.hosts[name]
+	delete(r.hosts, name)
+	r.mu.Unlock()
 	if v == nil {
 		return nil
 	}
 	v.objects.Close()
 	v.state.Remove()
 	err := v.state.Drop()() // a new host of the name waits for metadata.Store.change, like all changes of the metadata
-	h.running.Go(v.end)     // ends when its queues and sessions are gone
+	r.running.Go(v.end)     // ends when its queues and sessions are gone
 	return err
 }
 

@@ -29,11 +29,11 @@ type Request struct {
 // order of changes. When it returns, the change is durable and in force on this node. The error concerns all of them; on a node
 // that does not lead it has errcode.Unavailable.
 func (s *Store) Apply(ctx context.Context, r Request) ([]object.Result, error) {
-	return s.enqueue(&applyRequest{ctx: ctx, Request: r})
+	return s.writer().enqueue(&applyRequest{ctx: ctx, Request: r})
 }
 
 // enqueue waits until a request has had its turn.
-func (s *Store) enqueue(a *applyRequest) ([]object.Result, error) {
+func (s writer) enqueue(a *applyRequest) ([]object.Result, error) {
 	if !s.IsLeader() && !s.stopped() {
 		return nil, errNotLeading
 	}
@@ -139,7 +139,7 @@ func (q *applyQueue) take() []*applyRequest {
 }
 
 // applyTogether makes one entry of the log for applications, brings it into force, and ends them.
-func (s *Store) applyTogether(all []*applyRequest) {
+func (s writer) applyTogether(all []*applyRequest) {
 	if s.stopped() {
 		fail(all, errcode.ErrClosed)
 		return
@@ -181,7 +181,7 @@ func (s *Store) applyTogether(all []*applyRequest) {
 }
 
 // refuses ends a request that may not be planned, and reports whether it has.
-func (s *Store) refuses(a *applyRequest) bool {
+func (s writer) refuses(a *applyRequest) bool {
 	if err := s.admit(a); err != nil {
 		a.end(nil, err)
 	}
@@ -209,9 +209,9 @@ func hostsOf(all []*applyRequest) (hosts []string) {
 // ApplyHeld deletes objects of any owner, also transient ones, for Runtime.DeleteUnbound, or for a function of Exclusively.
 func (s *Store) ApplyHeld(changes []object.Change) error {
 	a := &applyRequest{Request: Request{Owner: catalog.Anyone, Changes: changes, Client: true}}
-	p, err := s.planTogether([]*applyRequest{a}, [][]object.Change{changes})
+	p, err := s.writer().planTogether([]*applyRequest{a}, [][]object.Change{changes})
 	if err == nil && p.command != nil {
-		_, err = s.commitCommand(context.Background(), commandEntry(p.command), p.command)
+		_, err = s.writer().commitCommand(context.Background(), commandEntry(p.command), p.command)
 	}
 	return err
 }
@@ -224,7 +224,7 @@ type plan struct {
 }
 
 // planTogether plans applications on top of one another; kept are the remaining changes of each.
-func (s *Store) planTogether(all []*applyRequest, kept [][]object.Change) (p plan, err error) {
+func (s writer) planTogether(all []*applyRequest, kept [][]object.Change) (p plan, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var own *passwords // of the current application

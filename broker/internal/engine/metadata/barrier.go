@@ -15,10 +15,10 @@ func (s *Store) CatchUpUntil(ended <-chan struct{}) bool {
 	var index, applied uint64
 	for {
 		if index == 0 {
-			index = s.readIndex(ended)
+			index = s.installer().readIndex(ended)
 		}
 		if s.Ask(func(g *raftgroup.Group) { applied = g.Applied() }); index != 0 && applied >= index {
-			return s.awaitInstalled(ended)
+			return s.installer().awaitInstalled(ended)
 		}
 		select {
 		case <-time.After(raftgroup.TickInterval):
@@ -31,7 +31,7 @@ func (s *Store) CatchUpUntil(ended <-chan struct{}) bool {
 }
 
 // readIndex returns the commit index of the leader; zero if none responds.
-func (s *Store) readIndex(ended <-chan struct{}) uint64 {
+func (s installer) readIndex(ended <-chan struct{}) uint64 {
 	answer := make(chan uint64, 1)
 	s.loop.Do(func(g *raftgroup.Group) { g.ReadIndex(func(index uint64, _ error) { answer <- index }) })
 	select {
@@ -45,7 +45,7 @@ func (s *Store) readIndex(ended <-chan struct{}) uint64 {
 }
 
 // awaitInstalled waits until Follow has installed the entries that are applied.
-func (s *Store) awaitInstalled(ended <-chan struct{}) bool {
+func (s installer) awaitInstalled(ended <-chan struct{}) bool {
 	installed := make(chan struct{})
 	select {
 	case s.barriers <- installed:

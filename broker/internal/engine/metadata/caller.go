@@ -39,11 +39,11 @@ var ErrOutdated = errors.New("the call is outdated")
 
 // ApplyFor is Apply for a member of the cluster. The change is not begun after ctx has ended.
 func (s *Store) ApplyFor(ctx context.Context, c Caller, r Request) ([]object.Result, error) {
-	return s.enqueue(&applyRequest{ctx: ctx, Request: r, caller: &c})
+	return s.writer().enqueue(&applyRequest{ctx: ctx, Request: r, caller: &c})
 }
 
 // admit returns why a request may not be planned now; change is held.
-func (s *Store) admit(a *applyRequest) error {
+func (s writer) admit(a *applyRequest) error {
 	c := a.caller
 	switch {
 	case c == nil:
@@ -66,10 +66,10 @@ func (s *Store) admit(a *applyRequest) error {
 func (s *Store) NewHosts(changes []object.Change) (names []string, revision uint64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.newHostsLocked(changes), s.state.Revision()
+	return s.writer().newHostsLocked(changes), s.state.Revision()
 }
 
-func (s *Store) newHostsLocked(changes []object.Change) (names []string) {
+func (s writer) newHostsLocked(changes []object.Change) (names []string) {
 	for i := range changes {
 		if c := &changes[i]; c.Kind == object.KindVirtualHost && c.Delete == "" {
 			if _, exists := s.state.Get(c.Key); !exists {
@@ -81,7 +81,7 @@ func (s *Store) newHostsLocked(changes []object.Change) (names []string) {
 }
 
 // clientOf returns the client of a request; nil if it has none.
-func (s *Store) clientOf(a *applyRequest) *catalog.Client {
+func (s writer) clientOf(a *applyRequest) *catalog.Client {
 	if !a.Client {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (s *Store) clientOf(a *applyRequest) *catalog.Client {
 }
 
 // entryFor returns the entry with a command and the receipts of its callers.
-func (s *Store) entryFor(all []*applyRequest, p plan) []byte {
+func (s writer) entryFor(all []*applyRequest, p plan) []byte {
 	if p.level > s.FeatureLevel() { // only a single node allows that, and it has no callers
 		return markedEntry(p.level, p.command)
 	}
@@ -117,24 +117,24 @@ func (s *Store) entryFor(all []*applyRequest, p plan) []byte {
 }
 
 // applyCalls applies an entry with receipts.
-func (s *Store) applyCalls(data []byte) ([]catalog.Change, error) {
+func (m machine) applyCalls(data []byte) ([]catalog.Change, error) {
 	size, n := binary.Uvarint(data)
 	if n <= 0 || size > uint64(len(data)-n) {
 		return nil, errors.New("receipts are cut short")
 	}
 	encoded := data[n:][:size]
-	command, err := s.decode(data[n:][size:])
+	command, err := m.decode(data[n:][size:])
 	if err != nil { // first: the caller of a command that is skipped must find no receipt
 		return nil, err
 	}
-	if s.recovered && s.o.OnReceipt != nil {
+	if m.recovered && m.o.OnReceipt != nil {
 		var receipts []Receipt
 		if err := json.Unmarshal(encoded, &receipts); err != nil {
 			return nil, fmt.Errorf("decode receipts: %w", err)
 		}
 		for _, r := range receipts {
-			s.o.OnReceipt(r)
+			m.o.OnReceipt(r)
 		}
 	}
-	return s.applyCommand(command), nil
+	return m.applyCommand(command), nil
 }

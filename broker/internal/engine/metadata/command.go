@@ -21,7 +21,7 @@ type plannedCommand struct {
 }
 
 // commitCommand is commit for an entry with a command.
-func (s *Store) commitCommand(ctx context.Context, entry, command []byte) ([]catalog.Change, error) {
+func (s writer) commitCommand(ctx context.Context, entry, command []byte) ([]catalog.Change, error) {
 	decoded, err := catalog.Decode(command)
 	if err != nil {
 		return nil, errcode.Errorf(errcode.Invalid, "the changes could not be read back from the log, so none was made: %v", err)
@@ -30,24 +30,24 @@ func (s *Store) commitCommand(ctx context.Context, entry, command []byte) ([]cat
 }
 
 // decode decodes the command of an entry, unless this node has done that for its proposal. The owner of the group calls it.
-func (s *Store) decode(encoded []byte) (*catalog.Command, error) {
-	if p := s.awaited; p != nil && p.command != nil && bytes.Equal(p.command.encoded, encoded) {
+func (m machine) decode(encoded []byte) (*catalog.Command, error) {
+	if p := m.awaited; p != nil && p.command != nil && bytes.Equal(p.command.encoded, encoded) {
 		return p.command.decoded, nil
 	}
 	return catalog.Decode(encoded)
 }
 
 // applyCommand applies a command of the catalogue.
-func (s *Store) applyCommand(command *catalog.Command) []catalog.Change {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	changes := s.state.Execute(command)
+func (m machine) applyCommand(command *catalog.Command) []catalog.Change {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	changes := m.state.Execute(command)
 	for _, c := range changes {
 		if c.After == nil && c.Before.Kind == object.KindVirtualHost {
-			s.hostDeleted = c.Revision
+			m.hostDeleted = c.Revision
 		}
 	}
-	s.revision.Store(s.state.Revision())
+	m.revision.Store(m.state.Revision())
 	return changes
 }
 
@@ -56,12 +56,12 @@ const maxReported = 20
 
 // skips reports whether an entry that has failed with an error is void. Older versions could commit a command that no version can
 // decode. They ended before they applied it or answered its request, so nothing builds on it, and every replica skips it alike.
-func (s *Store) skips(index uint64, err error) bool {
+func (m machine) skips(index uint64, err error) bool {
 	undecodable, is := errors.AsType[*catalog.UndecodableError](err)
 	if is {
 		objects := undecodable.Objects
-		s.skipped.Add(1)
-		s.o.Logger.Error("skipping a command of the catalogue that cannot be decoded: its request was never confirmed; correct its objects, and apply them again",
+		m.skipped.Add(1)
+		m.o.Logger.Error("skipping a command of the catalogue that cannot be decoded: its request was never confirmed; correct its objects, and apply them again",
 			"entry", index, "count", len(objects), "objects", fmt.Sprint(objects[:min(len(objects), maxReported)]), "error", undecodable.Err)
 	}
 	return is

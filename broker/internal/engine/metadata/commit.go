@@ -20,12 +20,17 @@ type proposal struct {
 	done    chan error
 }
 
+// A writer is a Store as it plans changes and has them committed. It runs on the goroutines of the callers.
+type writer struct{ *Store }
+
+func (s *Store) writer() writer { return writer{s} }
+
 // commit writes an entry of the log, and returns its changes of objects when it is in force. It follows beginChange.
-func (s *Store) commit(ctx context.Context, entry []byte) ([]catalog.Change, error) {
+func (s writer) commit(ctx context.Context, entry []byte) ([]catalog.Change, error) {
 	return s.commitProposal(ctx, &proposal{entry: entry})
 }
 
-func (s *Store) commitProposal(ctx context.Context, p *proposal) ([]catalog.Change, error) {
+func (s writer) commitProposal(ctx context.Context, p *proposal) ([]catalog.Change, error) {
 	s.checkLevel(p.entry[0])
 	p.tenure, p.done = s.plannedIn, make(chan error, 1)
 	if !s.loop.Do(func(g *raftgroup.Group) { s.propose(g, p) }) {
@@ -37,31 +42,31 @@ func (s *Store) commitProposal(ctx context.Context, p *proposal) ([]catalog.Chan
 	if s.CountChangeStep(); err != nil {
 		return nil, err
 	}
-	s.install(ctx)
+	s.installer().install(ctx)
 	return p.applied, nil
 }
 
 // propose runs on the owner of the group. It proposes a plan only in the leadership in which the plan was made: another leader may
 // have changed the catalogue since.
-func (s *Store) propose(g *raftgroup.Group, p *proposal) {
+func (s writer) propose(g *raftgroup.Group, p *proposal) {
 	s.awaited = p
 	switch {
 	case p.tenure != s.tenure.Load():
-		s.answer(errNotLeading)
+		s.machine().answer(errNotLeading)
 	case s.stopped() && g.HasPeers():
-		s.answer(errcode.ErrClosed)
+		s.machine().answer(errcode.ErrClosed)
 	default:
 		if err := g.Propose(raftgroup.Proposal{Data: p.entry, Essential: true, Tag: p}); err != nil {
-			s.answer(p.refusal(err))
+			s.machine().answer(p.refusal(err))
 		}
 	}
 }
 
 // answer ends the wait for a proposal, if there is one. Should its entry be applied later, Follow installs it.
-func (s *Store) answer(err error) {
-	if s.awaited != nil {
-		s.awaited.done <- err
-		s.awaited = nil
+func (m machine) answer(err error) {
+	if m.awaited != nil {
+		m.awaited.done <- err
+		m.awaited = nil
 	}
 }
 
@@ -79,7 +84,7 @@ func (p *proposal) refusal(err error) error {
 }
 
 // checkLevel panics if entries of a kind are above the feature level, other than the entry that raises it.
-func (s *Store) checkLevel(kind byte) {
+func (s writer) checkLevel(kind byte) {
 	if needed, known := levels[kind]; !known || needed > s.FeatureLevel() && kind != kindFeatureLevel {
 		panic(fmt.Sprintf("metadata entry of kind %d at feature level %d", kind, s.FeatureLevel()))
 	}

@@ -28,10 +28,10 @@ func (s *Store) RaiseFeatureLevel(ctx context.Context, level feature.Level) erro
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	if err := s.beginChange(ctx); err != nil {
+	if err := s.writer().beginChange(ctx); err != nil {
 		return err
 	}
-	_, err := s.commit(ctx, featureLevelEntry(level))
+	_, err := s.writer().commit(ctx, featureLevelEntry(level))
 	return err
 }
 
@@ -49,10 +49,10 @@ func cutLevel(data []byte) (_ feature.Level, rest []byte, err error) {
 	return level, data[n:], err
 }
 
-func (s *Store) applyFeatureLevel(data []byte) error {
+func (m machine) applyFeatureLevel(data []byte) error {
 	level, _, err := cutLevel(data)
-	if err == nil && level > s.FeatureLevel() {
-		s.level.Store(uint32(level))
+	if err == nil && level > m.FeatureLevel() {
+		m.level.Store(uint32(level))
 	}
 	return err
 }
@@ -62,7 +62,7 @@ func (s *Store) applyFeatureLevel(data []byte) error {
 // object exists. Older versions refuse the mark as written by a newer one.
 
 // allowedLevel returns the highest feature level that the objects of a request may need.
-func (s *Store) allowedLevel(a *applyRequest) feature.Level {
+func (s writer) allowedLevel(a *applyRequest) feature.Level {
 	if a.caller == nil {
 		return feature.Readable
 	}

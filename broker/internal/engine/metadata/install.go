@@ -40,8 +40,13 @@ func (q *updateQueue) take() []update {
 	return list
 }
 
+// An installer is a Store as it brings committed changes into force in the running broker.
+type installer struct{ *Store }
+
+func (s *Store) installer() installer { return installer{s} }
+
 // install brings the queued updates into force; change is held.
-func (s *Store) install(ctx context.Context) {
+func (s installer) install(ctx context.Context) {
 	for _, u := range s.updates.take() {
 		if u.raisesLevel {
 			s.runtime.FollowFeatureLevel()
@@ -64,7 +69,7 @@ func (s *Store) Follow() {
 	for {
 		select {
 		case <-s.behind:
-			s.Exclusively(s.deleteAllUnbound)
+			s.Exclusively(s.installer().deleteAllUnbound)
 		case installed := <-s.barriers:
 			s.Exclusively(func() {})
 			close(installed)
@@ -75,14 +80,14 @@ func (s *Store) Follow() {
 }
 
 // wakeFollow has Follow run once more.
-func (s *Store) wakeFollow() {
+func (s installer) wakeFollow() {
 	select {
 	case s.behind <- struct{}{}:
 	default:
 	}
 }
 
-func (s *Store) deleteAllUnbound() {
+func (s installer) deleteAllUnbound() {
 	hosts, _ := s.List("", object.KindVirtualHost)
 	names := make([]string, len(hosts))
 	for i := range hosts {

@@ -27,23 +27,23 @@ func (s *Store) IsLeader() bool { return s.tenure.Load() != 0 }
 func (s *Store) Term() uint64 { return s.tenure.Load() }
 
 // leading is raftgroup.GroupOptions.Leading.
-func (s *Store) leading(leads bool) {
-	defer s.progress.Broadcast()
+func (m machine) leading(leads bool) {
+	defer m.progress.Broadcast()
 	if !leads {
-		s.tenure.Store(0)
-		s.answer(errDeposed) // without a quorum its outcome would never be known
+		m.tenure.Store(0)
+		m.answer(errDeposed) // without a quorum its outcome would never be known
 		return
 	}
-	s.tenure.Store(s.group.Term())
-	s.lead.Do(func() { close(s.leads) })
-	s.wakeFollow()
+	m.tenure.Store(m.group.Term())
+	m.lead.Do(func() { close(m.leads) })
+	m.installer().wakeFollow()
 }
 
 // beginChange brings the running broker up to date, and fails unless this node leads; change is held.
-func (s *Store) beginChange(ctx context.Context) error {
+func (s writer) beginChange(ctx context.Context) error {
 	s.CountChangeStep()
 	s.plannedIn = s.tenure.Load() // first: the entries of earlier leaders are queued by then
-	s.install(ctx)
+	s.installer().install(ctx)
 	if s.plannedIn == 0 {
 		return errNotLeading
 	}
@@ -56,7 +56,7 @@ func (s *Store) Stop() {
 	close(s.stop)
 	s.loop.Do(func(g *raftgroup.Group) {
 		if g.HasPeers() {
-			s.answer(errcode.ErrClosed)
+			s.machine().answer(errcode.ErrClosed)
 		}
 	})
 }

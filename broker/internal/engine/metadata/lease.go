@@ -22,7 +22,7 @@ type leaseProposal func()
 // ProposeLease proposes the record of a lease without waiting for it, if this node still leads in a term. If the group refuses
 // it, its owner calls onRefused, which must not block. The feature level is feature.Forwarding at least.
 func (s *Store) ProposeLease(term uint64, record visibility.Lease, onRefused func()) {
-	s.checkLevel(kindLease)
+	s.writer().checkLevel(kindLease)
 	s.loop.Do(func(g *raftgroup.Group) {
 		p := raftgroup.Proposal{Data: record.Append([]byte{kindLease}), Essential: true, Tag: leaseProposal(onRefused)}
 		if s.Term() == term && g.Propose(p) != nil {
@@ -43,12 +43,12 @@ func (s *Store) ConfirmTerm(term uint64, onConfirmed func()) {
 	})
 }
 
-func (s *Store) applyLease(index uint64, data []byte) error {
+func (m machine) applyLease(index uint64, data []byte) error {
 	record, err := visibility.DecodeLease(data)
 	if err == nil {
-		leases := slices.Clone(s.Leases())
+		leases := slices.Clone(m.Leases())
 		leases.Apply(index, record)
-		s.leases.Store(&leases)
+		m.leases.Store(&leases)
 	}
 	return err
 }

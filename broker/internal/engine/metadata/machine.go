@@ -57,7 +57,7 @@ func (m machine) Apply(e raftgroup.Entry, proposed any) {
 		m.answer(nil)
 	case m.recovered:
 		m.updates.add(u)
-		m.wakeFollow()
+		m.installer().wakeFollow()
 	default:
 		m.rememberPolicies(e.Index, applied)
 	}
@@ -111,3 +111,5 @@ func (m machine) Dropped(proposed any, err error) {
 		refused()
 	}
 }
+
+func (s *Store) machine() machine { return machine{s} }

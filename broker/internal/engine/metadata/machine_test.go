@@ -21,14 +21,14 @@ func TestEveryKindHasALevel(t *testing.T) {
 
 func TestNothingAboveTheFeatureLevelIsWritten(t *testing.T) {
 	s := New(nil, Options{})
-	s.checkLevel(kindCommand)
-	s.checkLevel(kindFeatureLevel)
+	s.writer().checkLevel(kindCommand)
+	s.writer().checkLevel(kindFeatureLevel)
 	defer func() {
 		if recover() == nil {
 			t.Error("slot tables may be written at the base level")
 		}
 	}()
-	s.checkLevel(kindSlots)
+	s.writer().checkLevel(kindSlots)
 }
 
 func FuzzApplyCalls(f *testing.F) {
@@ -42,7 +42,7 @@ func FuzzApplyCalls(f *testing.F) {
 		if bytes.Contains(bytes.ToLower(data), []byte("put")) {
 			t.Skip("the catalogue trusts the objects that it has planned")
 		}
-		if _, err := s.applyCalls(data); err == nil && receipts > len(data) {
+		if _, err := s.machine().applyCalls(data); err == nil && receipts > len(data) {
 			t.Errorf("%d bytes have %d receipts", len(data), receipts)
 		}
 	})

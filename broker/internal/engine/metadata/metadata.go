@@ -124,7 +124,7 @@ func New(r Runtime, o Options) *Store {
 
 // Recover reads the objects. Group makes the group of the log with a machine and its callbacks.
 func (s *Store) Recover(group func(raftgroup.Machine, func(*raftgroup.Write), func(leading bool)) (*raftgroup.Group, error)) error {
-	g, err := group(machine{s}, s.loop.Notify, s.leading)
+	g, err := group(machine{s}, s.loop.Notify, s.machine().leading)
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (s *Store) AwaitChange() {
 func (s *Store) Exclusively(fn func()) {
 	s.change.Lock()
 	defer s.change.Unlock()
-	if s.beginChange(context.Background()) == nil {
+	if s.writer().beginChange(context.Background()) == nil {
 		fn()
 	}
 }
@@ -253,6 +253,6 @@ func (s *Store) Thin(r Request, c object.Change, n int) []object.Change {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	d := s.state.Draft(catalog.Passwords{})
-	d.For(s.clientOf(&applyRequest{Request: r}))
+	d.For(s.writer().clientOf(&applyRequest{Request: r}))
 	return d.Thin(r.Owner, c, n)
 }

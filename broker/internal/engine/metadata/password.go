@@ -19,7 +19,7 @@ type passwords struct {
 
 // preparePasswords hashes and verifies the passwords of changes. It fails if ctx ends before that is done: the plan would
 // otherwise do the rest while it blocks all other changes.
-func (s *Store) preparePasswords(ctx context.Context, changes []object.Change) (*passwords, error) {
+func (s writer) preparePasswords(ctx context.Context, changes []object.Change) (*passwords, error) {
 	p := &passwords{
 		iterations: s.o.ScramIterations(),
 		hashes:     make(map[string][]string), keys: make(map[string][][]string), right: make(map[[2]string]bool),
@@ -70,7 +70,7 @@ func (p *passwords) prepare(present, wanted object.UserSpec) error {
 }
 
 // user returns the stored spec of a user; the zero spec if there is no such user.
-func (s *Store) user(k object.Key) object.UserSpec {
+func (s writer) user(k object.Key) object.UserSpec {
 	o, ok := s.Get(k)
 	if !ok {
 		return object.UserSpec{}

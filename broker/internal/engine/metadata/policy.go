@@ -20,14 +20,14 @@ func IsPolicy(k object.Kind) bool {
 }
 
 // rememberPolicies keeps the changes of policies of an entry that is replayed.
-func (s *Store) rememberPolicies(index uint64, changes []catalog.Change) {
+func (m machine) rememberPolicies(index uint64, changes []catalog.Change) {
 	for _, c := range changes {
 		if IsPolicy(c.Object().Kind) {
-			s.policyChanges = append(s.policyChanges, PolicyChange{index, c})
+			m.policyChanges = append(m.policyChanges, PolicyChange{index, c})
 		}
 	}
-	if n := len(s.policyChanges); n > 2*maxPolicyChanges {
-		s.policyChanges = append([]PolicyChange(nil), s.policyChanges[n-maxPolicyChanges:]...)
+	if n := len(m.policyChanges); n > 2*maxPolicyChanges {
+		m.policyChanges = append([]PolicyChange(nil), m.policyChanges[n-maxPolicyChanges:]...)
 	}
 }
 

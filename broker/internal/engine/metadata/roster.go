@@ -30,17 +30,17 @@ func (s *Store) ProposeRoster(r membership.Roster) {
 func (s *Store) SetRoster(ctx context.Context, r membership.Roster) error {
 	s.change.Lock()
 	defer s.change.Unlock()
-	if err := s.beginChange(ctx); err != nil {
+	if err := s.writer().beginChange(ctx); err != nil {
 		return err
 	}
-	return s.commitRoster(ctx, r)
+	return s.writer().commitRoster(ctx, r)
 }
 
 // WantMembers stores which nodes should be the members, if this node leads in a term and ctx has not ended.
 func (s *Store) WantMembers(ctx context.Context, term uint64, seats []membership.Seat) error {
 	s.change.Lock()
 	defer s.change.Unlock()
-	if err := cmp.Or(s.beginChange(ctx), ctx.Err()); err != nil {
+	if err := cmp.Or(s.writer().beginChange(ctx), ctx.Err()); err != nil {
 		return err
 	}
 	if term != s.plannedIn {
@@ -50,10 +50,10 @@ func (s *Store) WantMembers(ctx context.Context, term uint64, seats []membership
 	if err != nil {
 		return errcode.Errorf(errcode.Precondition, "cannot change the members: %v", err)
 	}
-	return s.commitRoster(ctx, r)
+	return s.writer().commitRoster(ctx, r)
 }
 
-func (s *Store) commitRoster(ctx context.Context, r membership.Roster) error {
+func (s writer) commitRoster(ctx context.Context, r membership.Roster) error {
 	if _, err := s.commit(ctx, rosterEntry(r)); err != nil {
 		return err
 	}
@@ -69,16 +69,16 @@ func (s *Store) Post(fn func(*raftgroup.Group)) { s.loop.Post(fn) }
 func rosterEntry(r membership.Roster) []byte { return append([]byte{kindRoster}, r.Encode()...) }
 
 // applyRoster applies a roster if it follows the present one. That of a checkpoint replaces any.
-func (s *Store) applyRoster(data []byte, restores bool) error {
+func (m machine) applyRoster(data []byte, restores bool) error {
 	r, err := membership.Decode(data)
-	if err != nil || !restores && !r.Follows(s.Roster()) {
+	if err != nil || !restores && !r.Follows(m.Roster()) {
 		return err
 	}
 	level, err := feature.Parse(uint64(r.Level))
 	if err != nil {
 		return err
 	}
-	s.level.Store(uint32(max(level, s.FeatureLevel())))
-	s.roster.Store(&r)
+	m.level.Store(uint32(max(level, m.FeatureLevel())))
+	m.roster.Store(&r)
 	return nil
 }

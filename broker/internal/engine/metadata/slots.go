@@ -26,10 +26,10 @@ func (s *Store) AddShards(ctx context.Context, current *slot.Layout, shards int)
 	}
 	s.change.Lock()
 	defer s.change.Unlock()
-	if err := s.beginChange(ctx); err != nil {
+	if err := s.writer().beginChange(ctx); err != nil {
 		return err
 	}
-	_, err = s.commit(ctx, slotsEntry(next))
+	_, err = s.writer().commit(ctx, slotsEntry(next))
 	return err
 }
 

@@ -18,7 +18,7 @@ func (s *Store) All(kind object.Kind) []catalog.Change { return s.view(kind).All
 // DeleteEnded deletes the transient objects whose lifetime has ended under the present leases. It fails unless this node leads.
 func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) bool) error {
 	var deletions []object.Change
-	err := s.whileLeading(func() error {
+	err := s.writer().whileLeading(func() error {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		leases := s.Leases()
@@ -26,8 +26,8 @@ func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) boo
 		return nil
 	})
 	for some := range slices.Chunk(deletions, maxEnded) { // other changes take their turns in between
-		err = s.whileLeading(func() error {
-			defer s.deleteAllUnbound()
+		err = s.writer().whileLeading(func() error {
+			defer s.installer().deleteAllUnbound()
 			return s.ApplyHeld(some)
 		})
 		if err != nil {
@@ -38,7 +38,7 @@ func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) boo
 }
 
 // whileLeading is Exclusively with the error of the function, or the error of a node that does not lead.
-func (s *Store) whileLeading(fn func() error) error {
+func (s writer) whileLeading(fn func() error) error {
 	s.change.Lock()
 	defer s.change.Unlock()
 	if err := s.beginChange(context.Background()); err != nil {

@@ -8,6 +8,7 @@ import (
 
 // In a cluster every node times the expiry of every session, so that a change of leader does not begin it anew. But only the leader of a
 // session's shard acts: it ends a session whose time is over, and reports a client that was lost with its node and triggers its will.
+// It acts under the claim, so a client that returns at that moment has either the whole session or none.
 // Also on a standalone node, it forwards the messages of shared subscriptions that an absent client may no longer read.
 
 const (

@@ -69,6 +69,7 @@ const (
 // RunResolver ends the transactions that the loss of a node left open, until the store stops. Every node runs it on its own
 // replicas, and writes to the shards that it leads: the leader of a coordinator aborts a transaction whose node is lost or
 // that stays undecided, and the leader of each part resolves it when the node's replica of the coordinator has the outcome.
+// So shards need not ask across nodes. A decide needs the coordinator's own part, which is why an abort can be forgotten.
 func RunResolver(store *client.Store) {
 	r := resolver{store: store, shards: store.Shards()}
 	next := time.NewTimer(resolveInterval)
