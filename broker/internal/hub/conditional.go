@@ -28,7 +28,7 @@ const (
 	releaseTimeout = time.Second
 )
 
-// submitIf is submit for deletions whose queues are locked. In a cluster it holds their claims until the outcome is known.
+// submitIf is member.Node.Submit for deletions whose queues are locked. In a cluster it holds their claims until the outcome is known.
 func (h editor) submitIf(ctx context.Context, r metadata.Request, premises []premise) ([]object.Result, error) {
 	if !h.node.Clustered() || r.DryRun || len(premises) == 0 {
 		return h.node.Submit(ctx, r)

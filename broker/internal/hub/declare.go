@@ -79,7 +79,7 @@ func (qs *Queues) checkRoom(name string) error {
 	return nil
 }
 
-// declared returns the queue of a declaration, and renews its lease.
+// declared returns the queue of a declaration, and renews its x-expires.
 func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDeclaration) (*Queue, error) {
 	compare := qs.host.equivalence()
 	if d.Passive {
@@ -124,7 +124,7 @@ func (qs *Queues) make(ctx context.Context, d QueueDeclaration) (*Queue, error) 
 	return nil, qs.makeOwn(ctx, d)
 }
 
-// makeOwn is makeQueue on a standalone node.
+// makeOwn is make on a standalone node.
 func (qs *Queues) makeOwn(ctx context.Context, d QueueDeclaration) error {
 	if d.Spec.Durable && !d.Exclusive {
 		err := qs.host.hub.editor().declare(ctx, object.KindQueue, qs.host.Name(), d.Name, d.Spec)

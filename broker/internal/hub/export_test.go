@@ -86,4 +86,9 @@ func (h *Hub) Transfer(group int, to uint64) {
 func (h *Hub) Founds() bool { return h.store.Founds() }
 
 // DedupEntries returns how many deduplication entries the node's shards have.
-func (h *Hub) DedupEntries() int { return h.store.DedupEntries() }
+func (h *Hub) DedupEntries() (n int) {
+	for _, s := range h.store.Shards() {
+		s.Ask(func(s *shard.Shard) { n += len(s.Replica.Dedup.Table) })
+	}
+	return n
+}

@@ -12,7 +12,7 @@ type QueueInfo struct {
 	VirtualHost, Name             string
 	Spec                          object.QueueSpec
 	Policy, OperatorPolicy        string // that apply to the queue; empty for none
-	Leader                        string // see Hub.LeaderOf
+	Leader                        string // see member.Node.LeaderOf
 	Led                           bool   // by this node
 	Exclusive                     bool
 	Session                       bool // it is the queue of an MQTT session

@@ -19,7 +19,7 @@ import (
 // discardInterval is the time between two attempts to delete the queues of a client that has left.
 const discardInterval = time.Second
 
-// makeShared is makeQueue in a cluster, for a queue of any kind.
+// makeShared is make in a cluster, for a queue of any kind.
 func (qs *Queues) makeShared(ctx context.Context, d QueueDeclaration) (*Queue, error) {
 	o, err := object.New(object.KindQueue, qs.host.Name(), d.Name, d.Spec)
 	if err != nil {

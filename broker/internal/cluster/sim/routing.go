@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 )
 
-// routing is the workload that drives packages forward and visibility as the broker does. Clients on all nodes publish to one topic,
+// routing is the workload that drives packages sequence and visibility as the broker does. Clients on all nodes publish to one topic,
 // subscribe to it and unsubscribe (client.go). Each node routes from its own copy under a lease (router.go), and sends its requests to
 // the leaders of the shards (shard.go); group 0 is a shard, too. This file has what the clients may expect.
 type routing struct {

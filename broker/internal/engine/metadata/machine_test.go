@@ -33,7 +33,7 @@ func TestNothingAboveTheFeatureLevelIsWritten(t *testing.T) {
 
 func FuzzApplyCalls(f *testing.F) {
 	caller := []*applyRequest{{caller: &Caller{Call: 7}}}
-	f.Add(new(Store).entryFor(caller, plan{results: [][]object.Result{{{Outcome: object.Unchanged}}}, command: []byte(`{"steps":[]}`)})[1:])
+	f.Add(new(Store).writer().entryFor(caller, plan{results: [][]object.Result{{{Outcome: object.Unchanged}}}, command: []byte(`{"steps":[]}`)})[1:])
 	f.Add([]byte{200, 1, '['})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		receipts := 0

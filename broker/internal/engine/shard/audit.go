@@ -69,11 +69,3 @@ func bodyBytes(q *Queue) (inMemory, inCache int64) {
 	}
 	return inMemory, inCache
 }
-
-// DedupEntries returns how many deduplication entries the shards have.
-func (st *Store) DedupEntries() (n int) {
-	for _, s := range st.shards {
-		s.Ask(func(s *Shard) { n += len(s.Replica.Dedup.Table) })
-	}
-	return n
-}

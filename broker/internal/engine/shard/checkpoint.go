@@ -53,7 +53,7 @@ func (s *Shard) Restore(g *raftgroup.Group, r *raftgroup.CheckpointReader) error
 		return s.Replica.Restore(c)
 	}
 	s.beginCheck(func() *checkpoint.State { return c })
-	if err := s.Replica.Replace(c); err != nil {
+	if err := s.replace(c); err != nil {
 		return err
 	}
 	s.Replica.Queues.MarkMaybeDelivered() // the skipped entries may have said so
@@ -80,4 +80,10 @@ func (s *Shard) GroupOptions() raftgroup.GroupOptions {
 		s.Replica.EachRef(first, last, func(ref queue.Ref) { fn(ref.Index, ref.At, int64(ref.Share)) })
 	}}
 	return o
+}
+
+// replace replaces the state of a follower. The new state may have bodies that the cached entries lack.
+func (s *Shard) replace(c *checkpoint.State) error {
+	s.bodies.Reset()
+	return s.Replica.Replace(c)
 }

@@ -7,8 +7,8 @@ import (
 )
 
 // The state of a shard follows from its log alone. So a deletion in the catalogue takes effect in a shard only when
-// the log of the shard has it: dropVirtualHost for a virtual host with its retained and delayed messages, sessions,
-// producers and wills, and deleteQueue for a queue. A later virtual host of the same name finds none of them after a
+// the log of the shard has it: DropVirtualHost for a virtual host with its retained and delayed messages, sessions,
+// producers and wills, and DeleteQueue for a queue. A later virtual host of the same name finds none of them after a
 // restart, since a deletion is confirmed only when every shard has recorded it.
 //
 // If the process ended in between, recovery finds data in a log whose owner the catalogue lacks. It is kept as it

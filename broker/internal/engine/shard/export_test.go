@@ -118,7 +118,7 @@ func ReplaceState(sess *state.Session, meanwhile func()) {
 	h.Observe(&state.Observers{SessionObserver: onChange{o.SessionObserver, meanwhile}, ProducerObserver: o.ProducerObserver})
 	QueueOf(sess.Queue()).shard.Ask(func(s *Shard) {
 		s.Group().ResetLive()
-		must(s.Replica.Replace(s.Replica.Snapshot()().Pack()))
+		must(s.replace(s.Replica.Snapshot()().Pack()))
 	})
 }
 

@@ -163,7 +163,7 @@ func (s leadership) rebuild() error {
 	rebuilt := replica.Snapshot()().Pack()
 	s.ServeGroup()
 	s.Group().ResetLive()
-	must(s.Replica.Replace(rebuilt))
+	must(s.replace(rebuilt))
 	return nil
 }
 
@@ -172,6 +172,6 @@ func (s leadership) rebuild() error {
 func (s leadership) followHosts() {
 	if s.Replica.HasSupersededHosts() {
 		s.Group().ResetLive()
-		must(s.Replica.Replace(s.Replica.Snapshot()().Pack()))
+		must(s.replace(s.Replica.Snapshot()().Pack()))
 	}
 }

@@ -17,7 +17,8 @@ type RecordOp struct {
 	Done       func(error)        // called on the shard's goroutine; nil when no caller waits
 	// Stores lets the log refuse the records like messages. Otherwise they are written again after such a refusal.
 	Stores bool
-	// Observed has the records applied like those of another leader, so that the observers of this node learn of them too.
+	// Observed is for the request of a node. Its records are applied like those of another leader, so that the observers of this
+	// node learn of them too.
 	Observed bool
 
 	// The result of records that begin a session or a producer.
@@ -63,7 +64,9 @@ func (o *RecordOp) Run(s *Shard, now int64) {
 	} else {
 		s.OnCommit(o)
 	}
-	s.ProposeIfFull(now)
+	if !o.Observed { // otherwise the service proposes the entry, with the watermark of the request
+		s.ProposeIfFull(now)
+	}
 }
 
 func (o *RecordOp) write(s *Shard, now int64, rec record.Record) {

@@ -44,7 +44,7 @@ type Options struct {
 	// CompileSelector returns the filter of a ConsumerOptions.Selector, which may come from another node. The filter belongs
 	// to one consumer.
 	CompileSelector func(selector []byte) (queue.Filter, error)
-	// Annotate returns the annotations of an item with those of Consumer.SettleAnnotated added. It must change neither its
+	// Annotate returns the annotations of an item with those of queue.SettleAnnotated added. It must change neither its
 	// arguments nor, later, its result.
 	Annotate func(old, added []byte) []byte
 	// CatchUp waits until the catalogue of the node is current and in force. It returns false if the broker stops.
@@ -68,7 +68,7 @@ type Options struct {
 	}
 	// Settings returns the current settings of a queue. The queue's owner calls it.
 	Settings func(*Queue) Settings
-	// SettingsAt returns the settings that a queue had when an entry of a shard was written; see undecided.go.
+	// SettingsAt returns the settings that a queue had when an entry of a shard was written; see state/undecided.go.
 	SettingsAt func(g *raftgroup.Group, index uint64, q *Queue) Settings
 }
 

@@ -135,7 +135,7 @@ func (q *view) Ignored() ignored.Set { return ignored.Set(q.live.ignored.Load())
 // Shared returns the shared subscription that the queue represents; nil for other queues.
 func (q *view) Shared() any { return q.shared }
 
-// Rechecks reports whether a delivery needs that check.
+// Rechecks reports whether a delivery needs a check of the permission; see SessionQueue.Recheck.
 func (q *view) Rechecks(d *queue.Delivery) bool { return d.ID < q.recheckBelow.Load() }
 
 // SetOrigin sets the connection that Origin returns.

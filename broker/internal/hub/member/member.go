@@ -85,8 +85,8 @@ func (n *Node) Connect() error {
 	return n.store.Connect(n.metadata, owners, n.store.Slots())
 }
 
-// Start begins to keep a lease. A standalone node deletes the transient objects that a cluster has left in its catalogue instead.
-// The sole member of a cluster has one afterwards; others do not wait for their peers.
+// Start begins to keep a lease. The sole member of a cluster has a lease afterwards; other members do not wait for their peers.
+// A standalone node deletes the transient objects that a cluster has left in its catalogue instead.
 func (n *Node) Start() error {
 	if !n.Clustered() {
 		return n.metadata.DeleteEnded(func(*catalog.Lifetime, visibility.Leases) bool { return true })

@@ -29,7 +29,7 @@ func AddShards(ctx context.Context, o hub.Options, shards int) (before int, err 
 		return 0, err
 	}
 	if h.Store.HasPeers(h.Metadata.Roster()) || h.Metadata.Group().HasPeers() {
-		return 0, errors.New("it is a member of a cluster, and only a standalone node can add shards")
+		return 0, errors.New("it is a member of a cluster, and only a single node can add shards")
 	}
 	if h.Metadata.Revision() == 0 {
 		return 0, errors.New("no broker has started in it yet: set storage.shards instead")

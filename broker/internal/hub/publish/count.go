@@ -1,6 +1,6 @@
 package publish
 
-// counts are the messages that a publisher has not added to the totals yet; see stats.Messages.
+// counts are the messages that a publisher has not added to the totals yet; see counters.Messages.
 type counts struct {
 	published, copies    uint64
 	unroutable, returned uint32 // the latter are among the former

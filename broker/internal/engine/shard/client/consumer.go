@@ -29,7 +29,7 @@ type CreditSink interface {
 	Credit(c *Consumer, s queue.Credit)
 }
 
-// ConsumerOptions of VirtualHost.Consume.
+// ConsumerOptions of Queue.Join.
 type ConsumerOptions struct {
 	Tag       string
 	Sink      Sink

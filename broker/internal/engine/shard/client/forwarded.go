@@ -146,17 +146,18 @@ func (forwarded) stage(h *Host, _ *message.Message) Staging {
 	return Staging{write: h.store.cluster.barrier.BeginWrite()}
 }
 
-func (forwarded) retain(s *Shard, c *Claim, o *shard.RetainOp, staging Staging) {
-	r := &shardrpc.Retain{Host: s.store.reference(o.Host.Host), Message: o.Message, Reports: o.Reports}
+func (forwarded) retain(h *Host, c *Claim, m *message.Message, staging Staging, token uint64, reply shard.Reply) {
+	s := h.store.ShardFor(h.Name(), m.Topic())
+	r := &shardrpc.Retain{Host: s.store.reference(h.State()), Message: m, Reports: staging.reports}
 	s.rpc.Publish(s.under(c, r), func(refusals []sequence.Refusal, err error) {
 		if err = s.outcome(refusals, err); len(refusals) > 0 && refusals[0].Reason == shardrpc.ReasonUnretained {
-			err = o.Host.ErrTooManyRetained()
+			err = h.ErrTooManyRetained()
 		}
 		if err != nil {
-			o.Reply.Refuse(nil, o.Token, err)
+			reply.Refuse(nil, token, err)
 		}
 		s.store.cluster.barrier.EndWrite(staging.write)
-		o.Reply.Done()
+		reply.Done()
 	})
 }
 

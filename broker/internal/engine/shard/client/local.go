@@ -22,7 +22,10 @@ func (local) stage(h *Host, m *message.Message) Staging {
 	return Staging{version: h.Retained().Stage(m.Topic(), m)}
 }
 
-func (local) retain(s *Shard, _ *Claim, o *shard.RetainOp, _ Staging) { s.Post(o) }
+func (local) retain(h *Host, _ *Claim, m *message.Message, staging Staging, token uint64, reply shard.Reply) {
+	o := &shard.RetainOp{Host: h.Host, Message: m, Version: staging.version, Reply: reply, Token: token, Reports: staging.reports}
+	h.store.ShardFor(h.Name(), m.Topic()).Post(o)
+}
 
 func (local) writePart(p *Part, prepare *state.Part, done chan<- error) {
 	o := &shard.PartOp{Part: &p.Part, Prepare: prepare, Done: done}

@@ -58,8 +58,7 @@ func (h *Host) Retain(c *Claim, m *message.Message, staging Staging, token uint6
 	if staging.write != 0 {
 		t = forwarded{}
 	}
-	o := &shard.RetainOp{Host: h.Host, Message: m, Version: staging.version, Reply: reply, Token: token, Reports: staging.reports}
-	t.retain(h.store.ShardFor(h.Name(), m.Topic()), c, o, staging)
+	t.retain(h, c, m, staging, token, reply)
 }
 
 // CatchUpRetained waits until Retained has the committed messages that match some filters; see Store.CatchUp.

@@ -83,10 +83,12 @@ func (s *Shard) Abort(id record.TransactionID) <-chan error {
 	return s.write(local{}, &record.Abort{ID: id})
 }
 
-// GiveUp is Abort for the process that runs the transaction, and will not decide it. It does not wait. Below feature.Replication it has
-// no effect: the next start ends the transaction.
+// GiveUp is Abort for the process that runs the transaction, and will not decide it. It does not wait. Without forwarding no part
+// can come late, so nothing is written.
 func (s *Shard) GiveUp(id record.TransactionID) {
-	s.transport().write(s, nil, &record.Abort{ID: id}, nil)
+	if s.store.forwards.Load() {
+		forwarded{}.write(s, nil, &record.Abort{ID: id}, nil)
+	}
 }
 
 // Forget removes a transaction from its coordinator when all its parts are resolved.

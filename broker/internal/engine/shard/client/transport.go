@@ -18,7 +18,7 @@ type transport interface {
 	enqueue(s *Shard, c *Claim, items []shard.Enqueue, reply shard.Reply)
 	// stage and retain are Host.Stage and Host.Retain.
 	stage(h *Host, m *message.Message) Staging
-	retain(s *Shard, c *Claim, o *shard.RetainOp, staging Staging)
+	retain(h *Host, c *Claim, m *message.Message, staging Staging, token uint64, reply shard.Reply)
 	// writePart writes the part of a transaction; prepare is nil if the part is the whole transaction.
 	writePart(p *Part, prepare *state.Part, done chan<- error)
 	// write writes a record about a transaction or about deduplication. Done may be nil.

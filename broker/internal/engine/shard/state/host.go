@@ -18,7 +18,7 @@ type Host struct {
 
 	name      string
 	retained  *retain.Store
-	observers atomic.Pointer[Observers] // nil until Declare
+	observers atomic.Pointer[Observers] // nil until Observe
 	deleted   atomic.Bool
 	announced atomic.Int64    // retained messages of the broker itself, which do not count against the limit
 	delayed   atomic.Int64    // messages that wait for their time

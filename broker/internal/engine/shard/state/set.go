@@ -70,7 +70,7 @@ func (s *Set) Hosts() []*Host {
 	return slices.Collect(maps.Values(s.hosts))
 }
 
-// AddHost returns a new virtual host of the catalogue, with the data that the logs have for it. Host.Declare follows.
+// AddHost returns a new virtual host of the catalogue, with the data that the logs have for it. Host.Observe follows.
 func (s *Set) AddHost(name string) *Host {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +135,7 @@ func (r *Replica) hostOf(name string) *Host {
 	return h
 }
 
-// Hosts returns the virtual hosts by the names that the log has used. Only the leader changes the map, when it writes a deletion.
+// Hosts returns the virtual hosts by the names that the log has used. A leader adds a host whose deletion it writes.
 func (r *Replica) Hosts() map[string]*Host { return r.hosts }
 
 // HasSupersededHosts reports whether the replica has data of a virtual host whose name the catalogue has given to a new host.

@@ -45,8 +45,10 @@ func (r *Registry) producerOf(saved *state.Producer) *Producer {
 	handle := client.Producer{Producer: saved}
 	p := r.producers[saved.Name()]
 	if p == nil || p.state != handle && !handle.IsMisplaced() {
-		p = &Producer{registry: r, name: saved.Name(), state: handle}
-		r.producers[p.name] = p
+		p = &Producer{registry: r, name: saved.Name(), state: handle, ended: saved.Ended()}
+		if !p.ended { // otherwise another node has ended it while this node's claim was lost
+			r.producers[p.name] = p
+		}
 	}
 	return p
 }
