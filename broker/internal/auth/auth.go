@@ -4,7 +4,8 @@
 // Credentials of a peer and get an Access, which they and the hub ask before every operation. An Access follows the
 // changes: a revoked right is refused from then on.
 //
-// A chain of login sources, each an Authenticator, turns credentials into a Principal. Package server chooses the chain.
+// A chain of login sources, each an Authenticator, turns credentials into a Principal. Package server chooses the chain,
+// as hub.Options.LoginSources.
 //
 // Answers hold until Authority.Generation changes, so that a publisher asks once per destination and not per message.
 package auth

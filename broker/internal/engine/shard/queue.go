@@ -58,7 +58,7 @@ func (q *Queue) Shard() *Shard { return q.shard }
 // Host returns the queue's virtual host. It is safe for concurrent use.
 func (q *Queue) Host() *Host { return q.host }
 
-// Touch has the shard run the effects of a durable queue at the end of its round.
+// Touch has the shard call FinishStep at the end of its round, which delivers the messages of a durable queue.
 func (q *Queue) Touch() {
 	if !q.marked {
 		q.marked = true

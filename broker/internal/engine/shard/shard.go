@@ -8,7 +8,7 @@
 //	shard           runs operations, and delivers
 //	shard/state     the state that follows from the log
 //
-// # How a message passes through a shard
+// # How a message passes through a shard (broker/main.go has the steps between nodes)
 //
 //	client   Shard.Enqueue          the messages of a batch for one shard become one operation
 //	shard    EnqueueOp.Run          finds room in the queues and writes the messages into an entry of the log

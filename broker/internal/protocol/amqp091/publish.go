@@ -196,7 +196,7 @@ func (in *incoming) publishMessage(p frame.Properties, payload []byte, owned boo
 		in.conn.Publishers.Add(1)
 	}
 	in.channel.touch()
-	routed, err := in.publisher.Publish(r, m, &in.attributes, token)
+	routed, err := in.publisher.Publish(r, m, &in.attributes, token) // into the batch, which is submitted at the end of the read
 	in.conn.routed += in.publisher.TakeLoad()
 	in.batching = routed > 0 && !r.Delays
 	if errcode.CodeOf(err) == errcode.TooFast { // dropped, and counted

@@ -62,6 +62,7 @@ func (r *agentReply) Refuse(q *shard.Queue, token uint64, err error) {
 	}
 }
 
+// Done does nothing: the client learns the outcome from its watermark; see service.Flush.
 func (*agentReply) Done() {}
 
 // itemsOf returns the items of a request with the queues of this node. Their tokens are their indexes plus one. Delayed ones are counted.

@@ -30,6 +30,7 @@ import (
 
 // A service implements shard.Service for one term. The shard's goroutine owns it.
 //
+// A watermark names the last request of a node that has taken effect, so that any leader skips repetitions.
 // All records of a request are in one entry, which ends with the watermark of its agent. A request without records needs none.
 // Its outcome is sent when the entries before it are committed, like that of any other.
 type service struct {

@@ -8,6 +8,8 @@
 //	Client ── Envelope: one numbered Request ──► leader    in order and once; package sequence
 //	Client ◄── Events: outcomes, deliveries ──── Outlet    in order, or the client notices a gap
 //
+// receive.go takes the events, delivery.go passes deliveries to their Sink, and consumer.go sends the updates of consumers.
+//
 // The log of the shard knows which requests have taken effect. The consumers are known only to their node and to the leader's memory.
 // So a client has one remedy for a new leader, a gap, and a leader that has given it up: it begins an epoch, with a Register
 // that describes all its consumers, and repeats its calls. The invariants:
