@@ -1,9 +1,10 @@
 package barrier
 
 import (
-	"encoding/binary"
+	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // A message is the data of a parcel: its kind, and then all fields in unsigned LEB128, the positions up to the end. Those that a kind
@@ -26,30 +27,27 @@ const (
 	hurry                  // to all, for the leaders of the shards; it has no answer
 )
 
+var errMalformed = errors.New("a message of the barrier is malformed")
+
+func (m *message) code(c *codec.Codec, shards int) {
+	codec.Byte(c, &m.kind)
+	c.Require(m.kind >= ask && m.kind <= hurry)
+	codec.Numbers(c, &m.round, &m.process)
+	codec.Tail(c, (*[]visibility.Position)(&m.wanted), shards, func(p *visibility.Position) {
+		codec.Numbers(c, &p.Source, &p.Number)
+		c.Require(p.Source < uint64(shards))
+	})
+}
+
 func (m *message) encode() []byte {
-	data := binary.AppendUvarint(binary.AppendUvarint([]byte{byte(m.kind)}, m.round), m.process)
-	for _, p := range m.wanted {
-		data = binary.AppendUvarint(binary.AppendUvarint(data, p.Source), p.Number)
-	}
-	return data
+	var c codec.Codec
+	m.code(&c, 0)
+	return c.Out
 }
 
 // decode is the reverse of encode, in a cluster with so many shards.
 func decode(data []byte, shards int) (m message, ok bool) {
-	if len(data) == 0 || kind(data[0]) < ask || kind(data[0]) > hurry {
-		return m, false
-	}
-	m.kind, data, ok = kind(data[0]), data[1:], true
-	number := func() uint64 {
-		v, n := binary.Uvarint(data)
-		ok, data = ok && n > 0, data[max(n, 0):]
-		return v
-	}
-	m.round, m.process = number(), number()
-	for ok && len(data) > 0 {
-		p := visibility.Position{Source: number(), Number: number()}
-		ok = ok && p.Source < uint64(shards) && len(m.wanted) < shards
-		m.wanted = append(m.wanted, p)
-	}
-	return m, ok
+	c := codec.Reading(data, errMalformed)
+	m.code(&c, shards)
+	return m, c.Err() == nil
 }

@@ -1,12 +1,12 @@
 package replication
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -46,22 +46,22 @@ func (id *Identity) mark(member uint64) Mark {
 // Remembers returns up to which position the journal of a member is known to have been durable.
 func (id *Identity) Remembers(member uint64) journal.Position { return id.mark(member).End }
 
+func (id *Identity) code(c *codec.Codec) {
+	codec.Numbers(c, &id.Member, &id.Start)
+	codec.Number(c, &id.Groups)
+	c.Require(id.Groups >= 0 && id.Groups <= maxGroups)
+	c.Text(&id.Cluster)
+	slot.Code(c, &id.Slots)
+	codec.Tail(c, &id.marks, codec.Unlimited, func(m *Mark) {
+		codec.Numbers(c, &m.Member, &m.Process, &m.End.Segment)
+		codec.Number(c, &m.End.Offset)
+	})
+}
+
 func (id *Identity) record() journal.Record {
-	var data []byte
-	for _, n := range [...]uint64{id.Member, id.Start, uint64(id.Groups), uint64(len(id.Cluster))} {
-		data = binary.AppendUvarint(data, n)
-	}
-	var slots []byte
-	if id.Slots != nil {
-		slots = id.Slots.Append(nil)
-	}
-	data = append(binary.AppendUvarint(append(data, id.Cluster...), uint64(len(slots))), slots...)
-	for _, m := range id.marks {
-		for _, n := range [...]uint64{m.Member, m.Process, m.End.Segment, uint64(m.End.Offset)} {
-			data = binary.AppendUvarint(data, n)
-		}
-	}
-	return journal.Record{Type: journal.Node, Data: data}
+	var c codec.Codec
+	id.code(&c)
+	return journal.Record{Type: journal.Node, Data: c.Out}
 }
 
 // ReadIdentity returns the identity in a journal that was just opened, if it has one.
@@ -83,36 +83,9 @@ func MemberOf(r journal.Record) (uint64, error) {
 var errIdentity = fmt.Errorf("the identity of the node cannot be read: %w", raftgroup.ErrDamaged)
 
 func decodeIdentity(data []byte) (id Identity, err error) {
-	number := func(limit uint64) uint64 {
-		v, n := binary.Uvarint(data)
-		if n <= 0 || v > limit {
-			data, err = nil, errIdentity
-			return 0
-		}
-		data = data[n:]
-		return v
-	}
-	const any64, any32 = 1<<64 - 1, 1<<32 - 1
-	id.Member, id.Start, id.Groups = number(any64), number(any64), int(number(maxGroups))
-	block := func() (b []byte) {
-		n := number(any32)
-		if n > uint64(len(data)) {
-			data, err = nil, errIdentity
-			return nil
-		}
-		b, data = data[:n], data[n:]
-		return b
-	}
-	id.Cluster = string(block())
-	if slots := block(); len(slots) > 0 {
-		if id.Slots, err = slot.Decode(slots); err != nil {
-			return id, errIdentity
-		}
-	}
-	for len(data) > 0 {
-		id.marks = append(id.marks, Mark{number(any64), number(any64), journal.Position{Segment: number(any64), Offset: uint32(number(any32))}})
-	}
-	return id, err
+	c := codec.Reading(data, errIdentity)
+	id.code(&c)
+	return id, c.Err()
 }
 
 // maxGroups bounds the groups that an identity or an invitation may name.

@@ -147,13 +147,13 @@ func TestRequestAllocatesNothing(t *testing.T) {
 	}
 }
 
-type codec interface {
+type encoded interface {
 	Append([]byte) []byte
 	Decode([]byte) ([]byte, error)
 }
 
 // fuzzCodec checks that whatever is decoded survives another encoding.
-func fuzzCodec(f *testing.F, seed, one, other codec) {
+func fuzzCodec(f *testing.F, seed, one, other encoded) {
 	f.Add(seed.Append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if _, err := one.Decode(data); err != nil {

@@ -1,9 +1,10 @@
 package slot
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // A layout must fit into an invitation, because a new member makes its shards before it has a log. So no table is stored.
@@ -13,9 +14,9 @@ import (
 
 // Append appends the encoded layout.
 func (l *Layout) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, uint64(l.tables[0].count()))
+	dst = codec.AppendNumbers(dst, uint64(l.tables[0].count()))
 	for _, t := range l.tables[1:] {
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(t.count())), t.after)
+		dst = codec.AppendNumbers(dst, uint64(t.count()), t.after)
 	}
 	return dst
 }
@@ -24,22 +25,32 @@ var errInvalid = errors.New("slot tables are invalid")
 
 // Decode is the reverse of Append.
 func Decode(src []byte) (l *Layout, err error) {
-	var numbers []uint64
-	for len(src) > 0 {
-		number, n := binary.Uvarint(src)
-		if n <= 0 {
-			return nil, errInvalid
-		}
-		numbers, src = append(numbers, number), src[n:]
-	}
-	if len(numbers)%2 == 0 || numbers[0] < 1 || numbers[0] > MaxShards {
+	r := codec.NewReader(src, errInvalid)
+	first := r.AtMost(MaxShards)
+	if first == 0 {
 		return nil, errInvalid
 	}
-	l = Initial(int(numbers[0]))
-	for rest := numbers[1:]; len(rest) > 0; rest = rest[2:] {
-		if l, err = l.Grow(int(min(rest[0], MaxShards+1)), rest[1]); err != nil {
+	for l = Initial(int(first)); r.More(); {
+		shards, after := r.Uvarint(), r.Uvarint()
+		if r.Err() != nil {
+			return nil, errInvalid
+		}
+		if l, err = l.Grow(int(min(shards, MaxShards+1)), after); err != nil {
 			return nil, fmt.Errorf("%w: %w", errInvalid, err)
 		}
 	}
 	return l, nil
+}
+
+// Code codes a layout behind its length. A nil layout has no bytes.
+func Code(c *codec.Codec, l **Layout) {
+	var encoded []byte
+	if *l != nil {
+		encoded = (*l).Append(nil)
+	}
+	if c.Bytes(&encoded); c.Reads() && len(encoded) > 0 {
+		var err error
+		*l, err = Decode(encoded)
+		c.Require(err == nil)
+	}
 }

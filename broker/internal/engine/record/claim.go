@@ -1,6 +1,6 @@
 package record
 
-import "encoding/binary"
+import "github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 
 // A ClaimName is the name of a claim; see package claim.
 type ClaimName struct{ VirtualHost, Name string }
@@ -26,25 +26,14 @@ type Release struct {
 	EventVersion uint64
 }
 
-func appendClaim(dst []byte, kind byte, r *Claim) []byte {
-	dst = appendText(appendText(append(dst, kind), r.VirtualHost), r.Name)
-	for _, n := range [...]uint64{r.Member, r.Lease, r.Token, r.Origin} {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	if r.Serves {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
+func (r *Claim) code(c *codec.Codec) {
+	c.Text(&r.VirtualHost)
+	c.Text(&r.Name)
+	codec.Numbers(c, &r.Member, &r.Lease, &r.Token, &r.Origin)
+	c.Bool(&r.Serves)
 }
 
-func appendRelease(dst []byte, r *Release) []byte {
-	return binary.AppendUvarint(appendClaim(dst, kindRelease, &r.Claim), r.EventVersion)
-}
-
-func (d *decoder) claim(kind byte) Record {
-	r := &Claim{ClaimName{d.text(), d.text()}, Holder{d.number(), d.number(), d.number(), d.number(), d.atMost(1) == 1}}
-	if kind == kindRelease {
-		return &Release{*r, d.number()}
-	}
-	return r
+func (r *Release) code(c *codec.Codec) {
+	r.Claim.code(c)
+	codec.Number(c, &r.EventVersion)
 }

@@ -3,6 +3,8 @@ package record
 import (
 	"encoding/binary"
 	"math"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // MessageID is a producer's ID of a message that is stored once: an MQTT packet identifier, or a tag.
@@ -53,53 +55,44 @@ type EndProducer struct {
 // AppendDedup writes a Dedup.
 func AppendDedup(dst []byte, k DedupKey, shards uint16) []byte {
 	if k.Tag == "" {
-		dst = binary.AppendUvarint(append(dst, kindDedupPacket), k.Producer)
-		return binary.AppendUvarint(dst, uint64(k.Packet))
+		return codec.AppendNumbers(append(dst, kindDedupPacket), k.Producer, uint64(k.Packet))
 	}
-	dst = binary.AppendUvarint(append(dst, kindDedupTag), k.Producer)
-	return appendText(binary.AppendUvarint(dst, uint64(shards)), k.Tag)
+	return codec.AppendText(codec.AppendNumbers(append(dst, kindDedupTag), k.Producer, uint64(shards)), k.Tag)
 }
 
-func (d *decoder) dedup(kind byte) *Dedup {
-	r := &Dedup{DedupKey: DedupKey{Producer: d.number()}}
+func readDedup(d *codec.Reader, kind byte) *Dedup {
+	r := &Dedup{DedupKey: DedupKey{Producer: d.Uvarint()}}
 	if kind == kindDedupPacket {
-		r.Packet = uint16(d.atMost(math.MaxUint16))
+		r.Packet = uint16(d.AtMost(math.MaxUint16))
 		return r
 	}
-	r.Shards, r.Tag = uint16(d.atMost(math.MaxUint16)), d.tag()
+	r.Shards, r.Tag = uint16(d.AtMost(math.MaxUint16)), readTag(d)
 	return r
 }
 
-func appendDedupShare(dst []byte, r *DedupShare) []byte {
-	dst = binary.AppendUvarint(append(dst, kindDedupShare), r.Producer)
-	dst = appendText(binary.AppendUvarint(dst, uint64(r.Packet)), r.Tag)
-	return binary.AppendUvarint(dst, uint64(r.Share))
+func (r *DedupShare) code(c *codec.Codec) {
+	codec.Number(c, &r.Producer)
+	codec.Number(c, &r.Packet)
+	c.Text(&r.Tag)
+	codec.Number(c, &r.Share)
 }
 
-func (d *decoder) dedupShare() *DedupShare {
-	k := DedupKey{Producer: d.number(), MessageID: MessageID{Packet: uint16(d.atMost(math.MaxUint16)), Tag: d.text()}}
-	return &DedupShare{DedupKey: k, Share: uint32(d.atMost(math.MaxUint32))}
-}
-
-func (d *decoder) tag() string {
-	t := d.text()
-	if t == "" {
-		d.fail(errShort)
-	}
+func readTag(d *codec.Reader) string {
+	t := d.Text()
+	d.Require(t != "")
 	return t
 }
 
-// AppendComplete writes a Complete. The messages have packet identifiers, or all have tags.
-func AppendComplete(dst []byte, producer uint64, messages []MessageID) []byte {
+// appendComplete writes a Complete. The messages have packet identifiers, or all have tags.
+func appendComplete(dst []byte, r *Complete) []byte {
 	kind := kindCompletePackets
-	if len(messages) > 0 && messages[0].Tag != "" {
+	if len(r.Messages) > 0 && r.Messages[0].Tag != "" {
 		kind = kindCompleteTags
 	}
-	dst = binary.AppendUvarint(append(dst, kind), producer)
-	dst = binary.AppendUvarint(dst, uint64(len(messages)))
-	for _, m := range messages {
+	dst = codec.AppendNumbers(append(dst, kind), r.Producer, uint64(len(r.Messages)))
+	for _, m := range r.Messages {
 		if kind == kindCompleteTags {
-			dst = appendText(dst, m.Tag)
+			dst = codec.AppendText(dst, m.Tag)
 		} else {
 			dst = binary.AppendUvarint(dst, uint64(m.Packet))
 		}
@@ -107,33 +100,26 @@ func AppendComplete(dst []byte, producer uint64, messages []MessageID) []byte {
 	return dst
 }
 
-func (d *decoder) complete(kind byte) *Complete {
-	r := &Complete{Producer: d.number()}
-	for range d.count(1) {
+func readComplete(d *codec.Reader, kind byte) *Complete {
+	r := &Complete{Producer: d.Uvarint()}
+	for range d.Count(1) {
 		if kind == kindCompleteTags {
-			r.Messages = append(r.Messages, MessageID{Tag: d.tag()})
+			r.Messages = append(r.Messages, MessageID{Tag: readTag(d)})
 		} else {
-			r.Messages = append(r.Messages, MessageID{Packet: uint16(d.atMost(math.MaxUint16))})
+			r.Messages = append(r.Messages, MessageID{Packet: uint16(d.AtMost(math.MaxUint16))})
 		}
 	}
 	return r
 }
 
-// AppendProducer writes a Producer.
-func AppendProducer(dst []byte, vhost string, id uint64, expiry uint32, name string) []byte {
-	dst = binary.AppendUvarint(appendText(append(dst, kindProducer), vhost), id)
-	return appendText(binary.AppendUvarint(dst, uint64(expiry)), name)
+func (r *Producer) code(c *codec.Codec) {
+	c.Text(&r.VirtualHost)
+	codec.Number(c, &r.ID)
+	codec.Number(c, &r.Expiry)
+	c.Text(&r.Name)
 }
 
-// AppendEndProducer writes an EndProducer.
-func AppendEndProducer(dst []byte, vhost string, id uint64) []byte {
-	return binary.AppendUvarint(appendText(append(dst, kindEndProducer), vhost), id)
-}
-
-func (d *decoder) producer(kind byte) Record {
-	vhost, id := d.text(), d.number()
-	if kind == kindEndProducer {
-		return &EndProducer{VirtualHost: vhost, ID: id}
-	}
-	return &Producer{VirtualHost: vhost, ID: id, Expiry: uint32(d.atMost(math.MaxUint32)), Name: d.text()}
+func (r *EndProducer) code(c *codec.Codec) {
+	c.Text(&r.VirtualHost)
+	codec.Number(c, &r.ID)
 }

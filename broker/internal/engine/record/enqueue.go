@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // Enqueue puts a message into queues of the shard. For each queue it has the values decided when it was written: the item's
@@ -84,20 +85,19 @@ type itemHead struct {
 	qos         uint8 // with its flags
 }
 
-func (d *decoder) enqueue(e *Enqueue, m *message.Message, at uint32, undecided bool) *Enqueue {
-	n := d.count(3)
-	heads := d.rest
+func (e *Enqueue) read(d *codec.Reader, m *message.Message, at uint32, undecided bool) *Enqueue {
+	n := d.Count(3)
+	again := *d
 	for range n {
-		d.itemHead(undecided)
+		readItemHead(d, undecided)
 	}
-	d.nested(m.Decode)
+	d.Resume(m.Decode(d.Rest()))
 	e.Message, e.Items, e.Undecided = m, e.Items[:0], undecided
-	if d.err != nil {
+	if d.Err() != nil {
 		return nil
 	}
-	again := decoder{rest: heads}
 	for range n {
-		h := again.itemHead(undecided)
+		h := readItemHead(&again, undecided)
 		it := NewItem(e.Message, h.qos)
 		it.ID, it.Durable, it.Message = h.item, true, nil
 		it.Ref = queue.Ref{At: at, Share: Share(it.Size, n)}
@@ -110,20 +110,16 @@ func (d *decoder) enqueue(e *Enqueue, m *message.Message, at uint32, undecided b
 	return e
 }
 
-func (d *decoder) itemHead(undecided bool) (h itemHead) {
-	h.queue, h.item, h.qos = d.number(), d.number(), d.octet()
+func readItemHead(d *codec.Reader, undecided bool) (h itemHead) {
+	h.queue, h.item, h.qos = d.Uvarint(), d.Uvarint(), d.Byte()
 	if undecided {
 		h.qos &^= itemFlags &^ deliveryFlags
 	}
 	if h.qos&flagExpiry != 0 {
-		h.expiry = d.signed()
+		h.expiry = d.Varint()
 	}
 	if h.qos&flagKey != 0 {
-		if len(d.rest) < 8 {
-			d.fail(errShort)
-			return h
-		}
-		h.key, d.rest = binary.LittleEndian.Uint64(d.rest), d.rest[8:]
+		h.key = d.Uint64()
 	}
 	return h
 }
@@ -134,12 +130,10 @@ func DecodeEnqueued(data []byte, m *message.Message) (is bool, err error) {
 	if len(data) == 0 || data[0] != kindEnqueue && data[0] != kindEnqueue1 {
 		return false, nil
 	}
-	d := decoder{rest: data[1:]}
-	for range d.count(3) {
-		d.itemHead(data[0] == kindEnqueue1)
+	d := codec.NewReader(data[1:], errShort)
+	for range d.Count(3) {
+		readItemHead(&d, data[0] == kindEnqueue1)
 	}
-	if d.err == nil {
-		_, d.err = m.Decode(d.rest)
-	}
-	return true, d.err
+	d.Resume(m.Decode(d.Rest()))
+	return true, d.Err()
 }

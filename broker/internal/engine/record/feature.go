@@ -1,9 +1,9 @@
 package record
 
 import (
-	"encoding/binary"
 	"math"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
@@ -71,14 +71,12 @@ func LevelOf(data []byte) feature.Level { return levelOfKind[data[0]] }
 // FeatureLevel raises the feature level of a shard.
 type FeatureLevel struct{ Level feature.Level }
 
-func appendFeatureLevel(dst []byte, level feature.Level) []byte {
-	return binary.AppendUvarint(append(dst, kindFeatureLevel), uint64(level))
-}
-
-func (d *decoder) featureLevel() *FeatureLevel {
-	level, err := feature.Parse(d.number())
-	if err != nil {
-		d.fail(err)
+func (r *FeatureLevel) code(c *codec.Codec) {
+	if !c.Reads() {
+		codec.Number(c, &r.Level)
+		return
 	}
-	return &FeatureLevel{Level: level}
+	var err error
+	r.Level, err = feature.Parse(c.In.Uvarint())
+	c.In.Fail(err)
 }

@@ -1,9 +1,8 @@
 package record
 
 import (
-	"encoding/binary"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // Watermark advances the watermark of a member's process. Its entry has the requests that it stands for.
@@ -21,24 +20,7 @@ type InUse struct {
 // MaybeDelivered records that an earlier leader may have delivered every item that the shard has at this point of its log.
 type MaybeDelivered struct{}
 
-func appendInUse(dst []byte, r *InUse) []byte {
-	dst = binary.AppendUvarint(append(dst, kindInUse), r.Queue)
-	if r.Used {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
-}
-
-// nested reads fields whose encoding belongs to another package.
-func (d *decoder) nested(decode func(src []byte) (rest []byte, err error)) {
-	rest, err := decode(d.rest)
-	if d.rest = rest; err != nil {
-		d.fail(err)
-	}
-}
-
-func (d *decoder) fence() *Fence {
-	r := new(Fence)
-	d.nested(r.Decode)
-	return r
+func (r *InUse) code(c *codec.Codec) {
+	codec.Number(c, &r.Queue)
+	c.Bool(&r.Used)
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // Settle removes items from a queue.
@@ -92,32 +93,19 @@ func appendRuns(dst []byte, q uint64, items []queue.Item) []byte {
 	return dst
 }
 
-func (d *decoder) runs(s *Settle) {
-	s.Queue, s.Runs = d.number(), s.Runs[:0]
-	for range d.count(2) {
-		first, further := d.number(), d.number()
+func (s *Settle) read(d *codec.Reader) *Settle {
+	s.Queue, s.Runs = d.Uvarint(), s.Runs[:0]
+	for range d.Count(2) {
+		first, further := d.Uvarint(), d.Uvarint()
 		s.Runs = append(s.Runs, Run{first, first + further})
 	}
+	return s
 }
 
-func (d *decoder) receive() *Receive {
-	var s Settle
-	d.runs(&s)
-	return (*Receive)(&s)
-}
-
-func (d *decoder) reject() *Reject {
-	var s Settle
-	d.runs(&s)
-	return (*Reject)(&s)
-}
-
-func (d *decoder) dead() *Dead {
-	r := &Dead{Reason: queue.DeathReason(d.octet())}
-	if r.Reason > queue.DeliveryLimit {
-		d.fail(errShort)
-	}
-	d.runs(&r.Settle)
+func readDead(d *codec.Reader) *Dead {
+	r := &Dead{Reason: queue.DeathReason(d.Byte())}
+	d.Require(r.Reason <= queue.DeliveryLimit)
+	r.read(d)
 	return r
 }
 
@@ -132,10 +120,10 @@ func AppendReturn(dst []byte, q uint64, items []queue.Return) []byte {
 	return dst
 }
 
-func (d *decoder) returns(r *Return) *Return {
-	r.Queue, r.Items = d.number(), r.Items[:0]
-	for range d.count(2) {
-		r.Items = append(r.Items, queue.Return{ID: d.number(), Count: uint32(min(d.number(), math.MaxUint32))})
+func (r *Return) read(d *codec.Reader) *Return {
+	r.Queue, r.Items = d.Uvarint(), r.Items[:0]
+	for range d.Count(2) {
+		r.Items = append(r.Items, queue.Return{ID: d.Uvarint(), Count: uint32(min(d.Uvarint(), math.MaxUint32))})
 	}
 	return r
 }
@@ -158,8 +146,7 @@ func AppendAnnotations(dst []byte, q uint64, items []queue.Return) []byte {
 // appendAnnotate writes the annotations that items have in common.
 func appendAnnotate(dst []byte, q uint64, items []queue.Return) []byte {
 	dst = binary.AppendUvarint(append(dst, kindAnnotate), q)
-	dst = binary.AppendUvarint(dst, uint64(len(items[0].Annotations)))
-	dst = append(dst, items[0].Annotations...)
+	dst = codec.AppendText(dst, items[0].Annotations)
 	dst = binary.AppendUvarint(dst, uint64(len(items)))
 	for i := range items {
 		dst = binary.AppendUvarint(dst, items[i].ID)
@@ -167,10 +154,10 @@ func appendAnnotate(dst []byte, q uint64, items []queue.Return) []byte {
 	return dst
 }
 
-func (d *decoder) annotate() *Annotate {
-	r := &Annotate{Queue: d.number(), Annotations: d.bytes()}
-	for range d.count(1) {
-		r.Items = append(r.Items, d.number())
+func readAnnotate(d *codec.Reader) *Annotate {
+	r := &Annotate{Queue: d.Uvarint(), Annotations: d.Bytes()}
+	for range d.Count(1) {
+		r.Items = append(r.Items, d.Uvarint())
 	}
 	return r
 }

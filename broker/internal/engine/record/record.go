@@ -1,7 +1,7 @@
 // Package record is the encoding of a shard's log. An entry of the log is the time of its proposal and a list of records, each of
 // which is one change of the shard's state. Package shard writes them, and applies them again when it replays the log.
 //
-// An Append function writes each kind of record, and a Reader returns it as a value:
+// Append writes a record, and a Reader returns it as a value. The records that messages cause have their own Append functions.
 //
 //	entry           time varint (ms since 1970) | record…
 //	enqueue         1 | count uvarint | count × (queue uvarint | item uvarint | qos u8) | message; no longer written
@@ -54,7 +54,7 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
@@ -112,59 +112,115 @@ func Begin(dst []byte, now int64) []byte { return binary.AppendVarint(dst, now) 
 // Append writes a record from its decoded form. The records of queues and of the parts of transactions are written from
 // their items instead, by their own functions.
 func Append(dst []byte, rec Record) []byte {
+	c := &codec.Codec{Out: dst} // a call through the interface coded would move it to the heap
 	switch r := rec.(type) {
 	case *Session:
-		return AppendSession(dst, r.VirtualHost, r.State)
+		r.code(begin(c, kindSession))
 	case *ChangeSession:
-		return AppendChangeSession(dst, r.VirtualHost, r.State, r.Removed)
+		r.code(begin(c, kindChangeSession))
 	case *EndSession:
-		return AppendEndSession(dst, r.VirtualHost, r.State)
+		r.code(begin(c, kindEndSession))
 	case *Owner:
-		return AppendOwner(dst, r.ID, r.Identity)
+		r.code(begin(c, kindOwner))
 	case *KeepWill:
-		return AppendWill(dst, r.VirtualHost, r.Queue, &r.Will)
+		r.code(begin(c, kindWill))
 	case *ResolveWill:
-		return AppendResolveWill(dst, r.VirtualHost, r.Queue, r.State, r.Due)
+		r.code(begin(c, kindResolveWill))
 	case *Retain:
-		return AppendRetain(dst, r.VirtualHost, r.Message)
+		r.code(begin(c, kindRetain))
+	case *DedupShare:
+		r.code(begin(c, kindDedupShare))
+	case *Producer:
+		r.code(begin(c, kindProducer))
+	case *EndProducer:
+		r.code(begin(c, kindEndProducer))
+	case *Decide:
+		r.code(begin(c, kindDecide))
+	case *Abort:
+		r.code(begin(c, kindAbort))
+	case *Resolve:
+		r.code(begin(c, kindResolve))
+	case *Forget:
+		r.code(begin(c, kindForget))
+	case *DropVirtualHost:
+		r.code(begin(c, kindDropVirtualHost))
+	case *FeatureLevel:
+		r.code(begin(c, kindFeatureLevel))
+	case *InUse:
+		r.code(begin(c, kindInUse))
+	case *Claim:
+		r.code(begin(c, kindClaim))
+	case *Release:
+		r.code(begin(c, kindRelease))
 	case *Delay:
 		return AppendDelay(dst, r.VirtualHost, r.Due, r.ExtraKeys, r.Message)
 	case *Dedup:
 		return AppendDedup(dst, r.DedupKey, r.Shards)
-	case *DedupShare:
-		return appendDedupShare(dst, r)
 	case *Complete:
-		return AppendComplete(dst, r.Producer, r.Messages)
-	case *Producer:
-		return AppendProducer(dst, r.VirtualHost, r.ID, r.Expiry, r.Name)
-	case *EndProducer:
-		return AppendEndProducer(dst, r.VirtualHost, r.ID)
-	case *Decide:
-		return AppendDecide(dst, r.ID)
-	case *Abort:
-		return appendID(dst, kindAbort, r.ID)
-	case *Resolve:
-		return AppendResolve(dst, r.ID, r.Commits)
-	case *Forget:
-		return AppendForget(dst, r.ID)
-	case *DropVirtualHost:
-		return AppendDropVirtualHost(dst, r.Name)
-	case *FeatureLevel:
-		return appendFeatureLevel(dst, r.Level)
+		return appendComplete(dst, r)
 	case *Watermark:
 		return r.Append(append(dst, kindWatermark))
 	case *Fence:
 		return r.Append(append(dst, kindFence))
-	case *InUse:
-		return appendInUse(dst, r)
-	case *Claim:
-		return appendClaim(dst, kindClaim, r)
-	case *Release:
-		return appendRelease(dst, r)
 	case *MaybeDelivered:
 		return append(dst, kindMaybeDelivered)
+	default:
+		panic(fmt.Sprintf("record: cannot append %T", rec))
 	}
-	panic(fmt.Sprintf("record: cannot append %T", rec))
+	return c.Out
+}
+
+func begin(c *codec.Codec, kind byte) *codec.Codec {
+	c.Out = append(c.Out, kind)
+	return c
+}
+
+// A coded record has one function for writing and reading its fields.
+type coded interface{ code(*codec.Codec) }
+
+// newCoded returns an empty record of a kind, at an offset of its entry. It returns nil for a kind that is not coded.
+func newCoded(kind byte, at uint32) coded {
+	switch kind {
+	case kindSession:
+		return new(Session)
+	case kindChangeSession:
+		return new(ChangeSession)
+	case kindEndSession:
+		return new(EndSession)
+	case kindOwner:
+		return new(Owner)
+	case kindWill:
+		return &KeepWill{Offset: at}
+	case kindResolveWill:
+		return new(ResolveWill)
+	case kindRetain, kindRetain1:
+		return &Retain{Offset: at, Undecided: kind == kindRetain1}
+	case kindDedupShare:
+		return new(DedupShare)
+	case kindProducer:
+		return new(Producer)
+	case kindEndProducer:
+		return new(EndProducer)
+	case kindDecide:
+		return new(Decide)
+	case kindAbort:
+		return new(Abort)
+	case kindResolve:
+		return new(Resolve)
+	case kindForget:
+		return new(Forget)
+	case kindDropVirtualHost:
+		return new(DropVirtualHost)
+	case kindFeatureLevel:
+		return new(FeatureLevel)
+	case kindInUse:
+		return new(InUse)
+	case kindClaim:
+		return new(Claim)
+	case kindRelease:
+		return new(Release)
+	}
+	return nil
 }
 
 // Reader reads the records of an entry. Records, which alias the entry, are valid until the next one is read.
@@ -181,6 +237,8 @@ type Reader struct {
 	settle    Settle
 	returned  Return
 	watermark Watermark
+
+	codec codec.Codec // of the record that is being read
 }
 
 // Reset begins to read an entry.
@@ -257,181 +315,64 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 	if len(src) == 0 {
 		return nil, nil, errShort
 	}
-	d := decoder{rest: src[1:]}
+	r.codec = codec.Reading(src[1:], errShort)
+	d := &r.codec.In
 	switch kind := src[0]; kind {
 	case kindEnqueue, kindEnqueue1:
-		rec = d.enqueue(&r.enqueue, &r.message, at, kind == kindEnqueue1)
+		rec = r.enqueue.read(d, &r.message, at, kind == kindEnqueue1)
 	case kindSettle:
-		d.runs(&r.settle)
-		rec = &r.settle
+		rec = r.settle.read(d)
 	case kindReceive:
-		rec = d.receive()
+		rec = (*Receive)(new(Settle).read(d))
 	case kindReject:
-		rec = d.reject()
+		rec = (*Reject)(new(Settle).read(d))
 	case kindDead:
-		rec = d.dead()
+		rec = readDead(d)
 	case kindReturn:
-		rec = d.returns(&r.returned)
+		rec = r.returned.read(d)
 	case kindAnnotate:
-		rec = d.annotate()
+		rec = readAnnotate(d)
 	case kindDeleteQueue:
-		rec = &DeleteQueue{Queue: d.number()}
+		rec = &DeleteQueue{Queue: d.Uvarint()}
 	case kindDedupPacket, kindDedupTag:
-		rec = d.dedup(kind)
-	case kindDedupShare:
-		rec = d.dedupShare()
+		rec = readDedup(d, kind)
 	case kindCompletePackets, kindCompleteTags:
-		rec = d.complete(kind)
-	case kindPrepare, kindDecide, kindAbort, kindResolve, kindForget:
-		rec = d.transaction(kind)
-	case kindSession, kindEndSession, kindChangeSession:
-		rec = d.session(kind)
-	case kindOwner:
-		rec = &Owner{ID: d.number(), Identity: d.identity()}
-	case kindProducer, kindEndProducer:
-		rec = d.producer(kind)
-	case kindRetain, kindRetain1:
-		rec = &Retain{Offset: at, VirtualHost: d.text(), Message: d.message(), Undecided: kind == kindRetain1}
+		rec = readComplete(d, kind)
+	case kindPrepare:
+		rec = readPrepare(d)
 	case kindDelay:
-		rec = d.delay(at)
+		rec = readDelay(d, at)
 	case kindDue:
-		rec = d.due()
-	case kindWill:
-		rec = d.will(at)
-	case kindResolveWill:
-		rec = d.resolveWill()
-	case kindDropVirtualHost:
-		rec = &DropVirtualHost{Name: d.text()}
-	case kindFeatureLevel:
-		rec = d.featureLevel()
+		rec = readDue(d)
 	case kindWatermark:
-		d.nested(r.watermark.Decode)
+		d.Resume(r.watermark.Decode(d.Rest()))
 		rec = &r.watermark
 	case kindFence:
-		rec = d.fence()
-	case kindInUse:
-		rec = &InUse{Queue: d.number(), Used: d.atMost(1) == 1}
-	case kindClaim, kindRelease:
-		rec = d.claim(kind)
+		fence := new(Fence)
+		d.Resume(fence.Decode(d.Rest()))
+		rec = fence
 	case kindMaybeDelivered:
 		rec = &MaybeDelivered{}
 	default:
-		return nil, nil, fmt.Errorf("command %d is unknown: %w", kind, feature.ErrNewer)
+		fields := newCoded(kind, at)
+		if fields == nil {
+			return nil, nil, fmt.Errorf("command %d is unknown: %w", kind, feature.ErrNewer)
+		}
+		fields.code(&r.codec)
+		rec = fields
 	}
-	if d.err != nil {
-		return nil, nil, d.err
+	if d.Err() != nil {
+		return nil, nil, d.Err()
 	}
-	return rec, d.rest, nil
+	return rec, d.Rest(), nil
 }
 
-// decoder reads fields. After an error it returns zeros; err is the first one.
-type decoder struct {
-	rest []byte
-	err  error
-}
-
-func (d *decoder) fail(err error) {
-	if d.err == nil {
-		d.err, d.rest = err, nil
+// codeMessage codes a message. A message that was read aliases the entry.
+func codeMessage(c *codec.Codec, m **message.Message) {
+	if c.Reads() {
+		*m = new(message.Message)
+		c.In.Resume((*m).Decode(c.In.Rest()))
+	} else {
+		c.Out = (*m).Append(c.Out)
 	}
-}
-
-func (d *decoder) number() uint64 {
-	n, w := binary.Uvarint(d.rest)
-	if w <= 0 {
-		d.fail(errShort)
-		return 0
-	}
-	d.rest = d.rest[w:]
-	return n
-}
-
-// atMost reads a number and refuses one above a limit.
-func (d *decoder) atMost(limit uint64) uint64 {
-	n := d.number()
-	if n > limit {
-		d.fail(errShort)
-		return 0
-	}
-	return n
-}
-
-// count reads the number of the following elements, each of which takes at least some bytes.
-func (d *decoder) count(minimum int) int {
-	n := d.number()
-	if n > uint64(len(d.rest)/minimum) {
-		d.fail(errShort)
-		return 0
-	}
-	return int(n)
-}
-
-func (d *decoder) signed() int64 {
-	n, w := binary.Varint(d.rest)
-	if w <= 0 {
-		d.fail(errShort)
-		return 0
-	}
-	d.rest = d.rest[w:]
-	return n
-}
-
-func (d *decoder) octet() byte {
-	if len(d.rest) == 0 {
-		d.fail(errShort)
-		return 0
-	}
-	b := d.rest[0]
-	d.rest = d.rest[1:]
-	return b
-}
-
-// bytes reads a text that aliases the entry.
-func (d *decoder) bytes() []byte {
-	n := d.number()
-	if n > uint64(len(d.rest)) {
-		d.fail(errShort)
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
-func (d *decoder) text() string { return string(d.bytes()) }
-
-func (d *decoder) message() *message.Message {
-	if d.err != nil {
-		return nil
-	}
-	m, rest, err := message.Decode(d.rest)
-	if err != nil {
-		d.fail(err)
-		return nil
-	}
-	d.rest = rest
-	return &m
-}
-
-func (d *decoder) state() (s SessionState) {
-	if d.err != nil {
-		return s
-	}
-	s, rest, err := DecodeSession(d.rest)
-	if err != nil {
-		d.fail(err)
-		return SessionState{}
-	}
-	d.rest = rest
-	return s
-}
-
-// ref reads a position in the log.
-func (d *decoder) ref() queue.Ref {
-	return queue.Ref{Index: d.number(), At: uint32(d.atMost(1<<32 - 1)), Share: uint32(d.atMost(1<<32 - 1))}
-}
-
-// appendText writes a text after its length.
-func appendText(dst []byte, s string) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }

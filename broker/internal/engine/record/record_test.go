@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 const sessionQueue = 1<<63 | 3
@@ -178,18 +179,18 @@ func exampleEntry() []byte {
 	e = exampleEnqueue(exampleEnqueue1(e, m), m)
 	e = AppendSettle(e, 7, []queue.Item{{ID: 4}, {ID: 5}, {ID: 6}, {ID: 2}, {ID: 9}})
 	e = AppendReceive(e, 7, []queue.Item{{ID: 4}})
-	e = AppendSession(e, "/", SessionState{ClientID: "c", QueueID: 5, Subscriptions: map[string]router.Options{"x/#": {QoS: 1, NoLocal: true}}})
-	e = AppendChangeSession(e, "/", SessionState{ClientID: "c", QueueID: 5, Expiry: 9, Subscriptions: map[string]router.Options{"y": {QoS: 2}}}, []string{"x/#", "z"})
-	e = AppendEndSession(e, "/", SessionState{ClientID: "c", QueueID: 5})
-	e = m.Append(appendText(append(e, kindRetain1), "tenant"))
-	e = AppendRetain(e, "tenant", m)
+	e = Append(e, &Session{"/", SessionState{ClientID: "c", QueueID: 5, Subscriptions: map[string]router.Options{"x/#": {QoS: 1, NoLocal: true}}}})
+	e = Append(e, &ChangeSession{Session{"/", SessionState{ClientID: "c", QueueID: 5, Expiry: 9, Subscriptions: map[string]router.Options{"y": {QoS: 2}}}}, []string{"x/#", "z"}})
+	e = Append(e, &EndSession{"/", SessionState{ClientID: "c", QueueID: 5}})
+	e = m.Append(codec.AppendText(append(e, kindRetain1), "tenant"))
+	e = Append(e, &Retain{VirtualHost: "tenant", Message: m})
 	id := TransactionID{1, 2, 3}
 	e = AppendDelay(e, "tenant", 1_700_000_060_000, []string{"b", "c"}, m)
 	e = AppendDelayed(BeginDue(e, "/", 2), 1_700_000_000_000, queue.Ref{Index: 5, At: 9, Share: 8})
 	e = AppendDelayed(e, -1, queue.Ref{})
-	e = AppendWill(e, "/", 5, &Will{Message: m, Delay: 1000, Wait: 2000, Lifetime: 3000})
-	e = AppendResolveWill(e, "/", 5, WillScheduled, 1_700_000_001_000)
-	e = AppendDropVirtualHost(e, "left")
+	e = Append(e, &KeepWill{VirtualHost: "/", Queue: 5, Will: Will{Message: m, Delay: 1000, Wait: 2000, Lifetime: 3000}})
+	e = Append(e, &ResolveWill{"/", 5, WillScheduled, 1_700_000_001_000})
+	e = Append(e, &DropVirtualHost{"left"})
 	e = AppendDeleteQueue(e, 9)
 	e = AppendDead(e, 7, queue.Expired, []queue.Item{{ID: 10}, {ID: 11}})
 	e = AppendPrepare(e, id, 12, 4)
@@ -198,14 +199,14 @@ func exampleEntry() []byte {
 	e = exampleEnqueue(e, m)
 	e = AppendDelay(e, "/", 1_700_000_090_000, nil, m)
 	e = AppendPrepare(e, id, 1, 0)
-	e = AppendForget(AppendResolve(AppendDecide(e, id), id, true), id)
+	e = Append(Append(Append(e, &Decide{id}), &Resolve{id, true}), &Forget{id})
 	e = AppendDedup(e, DedupKey{5, MessageID{Packet: 7}}, 0)
-	e = AppendComplete(e, 5, []MessageID{{Packet: 7}, {Packet: 8}})
-	e = AppendProducer(e, "/", 6, 60, "amqp/ann/container/link")
+	e = Append(e, &Complete{5, []MessageID{{Packet: 7}, {Packet: 8}}})
+	e = Append(e, &Producer{"/", 6, 60, "amqp/ann/container/link"})
 	e = AppendDedup(e, DedupKey{6, MessageID{Tag: "tag\x00"}}, 2)
-	e = AppendComplete(e, 6, []MessageID{{Tag: "a"}, {Tag: "b"}})
-	e = AppendEndProducer(e, "/", 6)
-	e = AppendOwner(e, 5, "user/17/ann")
+	e = Append(e, &Complete{6, []MessageID{{Tag: "a"}, {Tag: "b"}}})
+	e = Append(e, &EndProducer{"/", 6})
+	e = Append(e, &Owner{5, "user/17/ann"})
 	refusals := []sequence.Refusal{{Request: 8, Token: 4, Reason: 1}}
 	e = Append(e, &Watermark{sequence.Watermark{Origin: sequence.Origin{Member: 2, Process: 77}, Last: 9, Received: 7, Refusals: refusals}})
 	e = Append(e, &Fence{sequence.Fence{Member: 2, Lease: 300}})

@@ -1,11 +1,11 @@
 package record
 
 import (
-	"encoding/binary"
 	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // Session is the record of an MQTT session.
@@ -63,76 +63,41 @@ type ResolveWill struct {
 	Due         int64 // milliseconds since 1970
 }
 
-// AppendSession writes a Session.
-func AppendSession(dst []byte, vhost string, s SessionState) []byte {
-	return s.Append(appendText(append(dst, kindSession), vhost))
-}
-
-// AppendEndSession writes an EndSession.
-func AppendEndSession(dst []byte, vhost string, s SessionState) []byte {
-	return s.Append(appendText(append(dst, kindEndSession), vhost))
-}
-
-// AppendChangeSession writes a ChangeSession.
-func AppendChangeSession(dst []byte, vhost string, s SessionState, removed []string) []byte {
-	dst = s.Append(appendText(append(dst, kindChangeSession), vhost))
-	dst = binary.AppendUvarint(dst, uint64(len(removed)))
-	for _, f := range removed {
-		dst = appendText(dst, f)
+func (r *Session) code(c *codec.Codec) {
+	if c.Text(&r.VirtualHost); !c.Reads() {
+		c.Out = r.State.Append(c.Out)
+		return
 	}
-	return dst
+	state, rest, err := DecodeSession(c.In.Rest())
+	r.State = state
+	c.In.Resume(rest, err)
 }
 
-func (d *decoder) session(kind byte) Record {
-	s := &Session{VirtualHost: d.text(), State: d.state()}
-	switch kind {
-	case kindSession:
-		return s
-	case kindEndSession:
-		return (*EndSession)(s)
-	}
-	c := &ChangeSession{Session: *s}
-	for range d.count(1) {
-		c.Removed = append(c.Removed, d.text())
-	}
-	return c
+func (r *EndSession) code(c *codec.Codec) { (*Session)(r).code(c) }
+
+func (r *ChangeSession) code(c *codec.Codec) {
+	r.Session.code(c)
+	codec.List(c, &r.Removed, codec.Unlimited, c.Text)
 }
 
-// AppendOwner writes an Owner.
-func AppendOwner(dst []byte, id uint64, owner auth.Identity) []byte {
-	return appendText(binary.AppendUvarint(append(dst, kindOwner), id), string(owner))
+func (r *Owner) code(c *codec.Codec) {
+	codec.Number(c, &r.ID)
+	c.Text((*string)(&r.Identity))
 }
 
-func (d *decoder) identity() auth.Identity { return auth.Identity(d.text()) }
-
-// AppendWill writes a KeepWill.
-func AppendWill(dst []byte, vhost string, queue uint64, w *Will) []byte {
-	dst = appendText(append(dst, kindWill), vhost)
-	for _, n := range []uint64{queue, uint64(w.Delay), uint64(w.Wait), uint64(w.Lifetime)} {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return w.Message.Append(dst)
+func (r *KeepWill) code(c *codec.Codec) {
+	const limit = math.MaxInt64 / 4 // sums of the durations are times, too
+	c.Text(&r.VirtualHost)
+	codec.Number(c, &r.Queue)
+	codec.Numbers(c, &r.Delay, &r.Wait, &r.Lifetime)
+	c.Require(max(uint64(r.Delay), uint64(r.Wait), uint64(r.Lifetime)) <= limit)
+	codeMessage(c, &r.Message)
 }
 
-func (d *decoder) will(at uint32) *KeepWill {
-	const limit = math.MaxInt64 / 4 // sums of them are times, too
-	r := &KeepWill{Offset: at, VirtualHost: d.text(), Queue: d.number()}
-	r.Delay, r.Wait, r.Lifetime = int64(d.atMost(limit)), int64(d.atMost(limit)), int64(d.atMost(limit))
-	r.Message = d.message()
-	return r
-}
-
-// AppendResolveWill writes a ResolveWill.
-func AppendResolveWill(dst []byte, vhost string, queue uint64, state WillState, due int64) []byte {
-	dst = appendText(append(dst, kindResolveWill), vhost)
-	dst = append(binary.AppendUvarint(dst, queue), byte(state))
-	return binary.AppendVarint(dst, due)
-}
-
-func (d *decoder) resolveWill() *ResolveWill {
-	r := &ResolveWill{VirtualHost: d.text(), Queue: d.number(), State: WillState(d.octet()), Due: d.signed()}
-	if r.State > WillReleased {
-		d.fail(errShort)
-	}
-	return r
+func (r *ResolveWill) code(c *codec.Codec) {
+	c.Text(&r.VirtualHost)
+	codec.Number(c, &r.Queue)
+	codec.Byte(c, &r.State)
+	codec.Signed(c, &r.Due)
+	c.Require(r.State <= WillReleased)
 }

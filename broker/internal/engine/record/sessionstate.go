@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // A SessionState is the durable record of an MQTT session: the broker's knowledge of a client when neither its
@@ -38,10 +39,8 @@ const (
 //
 // where client id and filter are a uvarint length and bytes.
 func (s SessionState) Append(dst []byte) []byte {
-	dst = appendSessionText(dst, s.ClientID)
-	dst = binary.AppendUvarint(dst, s.QueueID)
-	dst = binary.AppendUvarint(dst, uint64(s.Expiry))
-	dst = binary.AppendUvarint(dst, uint64(len(s.Subscriptions)+len(s.FormerShares)))
+	dst = codec.AppendText(dst, s.ClientID)
+	dst = codec.AppendNumbers(dst, s.QueueID, uint64(s.Expiry), uint64(len(s.Subscriptions)+len(s.FormerShares)))
 	for _, filter := range slices.Sorted(maps.Keys(s.Subscriptions)) {
 		o := s.Subscriptions[filter]
 		var flags byte
@@ -51,38 +50,30 @@ func (s SessionState) Append(dst []byte) []byte {
 		if o.RetainAsPublished {
 			flags |= flagRetainAsPublished
 		}
-		dst = appendSessionText(dst, filter)
+		dst = codec.AppendText(dst, filter)
 		dst = append(dst, o.QoS, flags)
 		dst = binary.AppendUvarint(dst, uint64(o.SubscriptionID))
 	}
 	for _, filter := range s.FormerShares {
-		dst = append(appendSessionText(dst, filter), 0, flagFormer, 0)
+		dst = append(codec.AppendText(dst, filter), 0, flagFormer, 0)
 	}
 	return dst
-}
-
-func appendSessionText(dst []byte, s string) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(s)))
-	return append(dst, s...)
 }
 
 var errShortSession = errors.New("session record is cut short")
 
 // DecodeSession reads a state that Append wrote and returns the bytes after it. The state does not alias src.
 func DecodeSession(src []byte) (s SessionState, rest []byte, err error) {
-	c := sessionCursor{src: src}
-	s.ClientID = c.text()
-	s.QueueID = c.number()
-	s.Expiry = uint32(c.number())
-	n := c.number()
-	if n > uint64(len(c.src)) { // a subscription has three bytes at least
-		return SessionState{}, nil, errShortSession
-	}
+	d := codec.NewReader(src, errShortSession)
+	s.ClientID = d.Text()
+	s.QueueID = d.Uvarint()
+	s.Expiry = uint32(d.Uvarint())
+	n := d.Count(1)
 	if n > 0 {
 		s.Subscriptions = make(map[string]router.Options, n)
 	}
 	for range n {
-		filter, qos, flags, id := c.text(), c.octet(), c.octet(), c.number()
+		filter, qos, flags, id := d.Text(), d.Byte(), d.Byte(), d.Uvarint()
 		if flags&flagFormer != 0 {
 			s.FormerShares = append(s.FormerShares, filter)
 			continue
@@ -94,45 +85,8 @@ func DecodeSession(src []byte) (s SessionState, rest []byte, err error) {
 			SubscriptionID:    uint32(id),
 		}
 	}
-	if c.short {
-		return SessionState{}, nil, errShortSession
+	if d.Err() != nil {
+		return SessionState{}, nil, d.Err()
 	}
-	return s, c.src, nil
-}
-
-// sessionCursor reads fields and records whether one was missing.
-type sessionCursor struct {
-	src   []byte
-	short bool
-}
-
-func (c *sessionCursor) number() uint64 {
-	n, w := binary.Uvarint(c.src)
-	if w <= 0 {
-		c.short, c.src = true, nil
-		return 0
-	}
-	c.src = c.src[w:]
-	return n
-}
-
-func (c *sessionCursor) octet() byte {
-	if len(c.src) == 0 {
-		c.short = true
-		return 0
-	}
-	b := c.src[0]
-	c.src = c.src[1:]
-	return b
-}
-
-func (c *sessionCursor) text() string {
-	n := c.number()
-	if n > uint64(len(c.src)) {
-		c.short, c.src = true, nil
-		return ""
-	}
-	s := string(c.src[:n])
-	c.src = c.src[n:]
-	return s
+	return s, d.Rest(), nil
 }

@@ -2,7 +2,8 @@ package record
 
 import (
 	"bytes"
-	"encoding/binary"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // TransactionID identifies a transaction for ever.
@@ -39,50 +40,29 @@ type Forget struct{ ID TransactionID }
 
 // AppendPrepare writes a Prepare for a number of records, which follow.
 func AppendPrepare(dst []byte, id TransactionID, coordinator, records int) []byte {
-	dst = binary.AppendUvarint(appendID(dst, kindPrepare, id), uint64(coordinator))
-	return binary.AppendUvarint(dst, uint64(records))
+	return codec.AppendNumbers(append(append(dst, kindPrepare), id[:]...), uint64(coordinator), uint64(records))
 }
 
-// AppendDecide writes a Decide.
-func AppendDecide(dst []byte, id TransactionID) []byte { return appendID(dst, kindDecide, id) }
+func readPrepare(d *codec.Reader) *Prepare {
+	r := new(Prepare)
+	copy(r.ID[:], d.Take(len(r.ID)))
+	r.Coordinator, r.records = int(d.AtMost(1<<16)), uint64(d.Count(1))
+	return r
+}
 
-// AppendResolve writes a Resolve.
-func AppendResolve(dst []byte, id TransactionID, commits bool) []byte {
-	dst = appendID(dst, kindResolve, id)
-	if commits {
-		return append(dst, 1)
+func (r *Decide) code(c *codec.Codec) { c.Array(r.ID[:]) }
+func (r *Abort) code(c *codec.Codec)  { c.Array(r.ID[:]) }
+func (r *Forget) code(c *codec.Codec) { c.Array(r.ID[:]) }
+
+func (r *Resolve) code(c *codec.Codec) {
+	if c.Array(r.ID[:]); c.Reads() {
+		r.Commits = c.In.Byte() == 1
+	} else {
+		c.Bool(&r.Commits)
 	}
-	return append(dst, 0)
-}
-
-// AppendForget writes a Forget.
-func AppendForget(dst []byte, id TransactionID) []byte { return appendID(dst, kindForget, id) }
-
-func appendID(dst []byte, kind byte, id TransactionID) []byte {
-	return append(append(dst, kind), id[:]...)
 }
 
 // inTransactions reports whether a part of a transaction can have records of a kind.
 func inTransactions(kind byte) bool {
 	return kind == kindEnqueue || kind == kindEnqueue1 || kind == kindSettle || kind == kindReject || kind == kindDue || kind == kindDelay
-}
-
-func (d *decoder) transaction(kind byte) Record {
-	var id TransactionID
-	if copy(id[:], d.rest) < len(id) {
-		d.fail(errShort)
-		return nil
-	}
-	d.rest = d.rest[len(id):]
-	switch kind {
-	case kindDecide:
-		return &Decide{id}
-	case kindAbort:
-		return &Abort{id}
-	case kindForget:
-		return &Forget{id}
-	case kindResolve:
-		return &Resolve{id, d.octet() == 1}
-	}
-	return &Prepare{ID: id, Coordinator: int(d.atMost(1 << 16)), records: uint64(d.count(1))}
 }

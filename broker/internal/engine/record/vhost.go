@@ -2,18 +2,17 @@ package record
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // DropVirtualHost records that a virtual host was deleted: the shard has no data of it any more.
 type DropVirtualHost struct{ Name string }
 
-// AppendDropVirtualHost writes a DropVirtualHost.
-func AppendDropVirtualHost(dst []byte, vhost string) []byte {
-	return appendText(append(dst, kindDropVirtualHost), vhost)
-}
+func (r *DropVirtualHost) code(c *codec.Codec) { c.Text(&r.Name) }
 
 // Retain makes a message the retained one of its topic; an empty payload clears the topic.
 type Retain struct {
@@ -24,9 +23,9 @@ type Retain struct {
 	Undecided bool
 }
 
-// AppendRetain writes a Retain.
-func AppendRetain(dst []byte, vhost string, m *message.Message) []byte {
-	return m.Append(appendText(append(dst, kindRetain), vhost))
+func (r *Retain) code(c *codec.Codec) {
+	c.Text(&r.VirtualHost)
+	codeMessage(c, &r.Message)
 }
 
 // Delay makes a message wait for its time.
@@ -45,21 +44,22 @@ func (r *Delay) Ref(index uint64) queue.Ref {
 
 // AppendDelay writes a Delay.
 func AppendDelay(dst []byte, vhost string, due int64, extraKeys []string, m *message.Message) []byte {
-	dst = appendText(append(dst, kindDelay), vhost)
+	dst = codec.AppendText(append(dst, kindDelay), vhost)
 	dst = binary.AppendVarint(dst, due)
 	dst = binary.AppendUvarint(dst, uint64(len(extraKeys)))
 	for _, key := range extraKeys {
-		dst = appendText(dst, key)
+		dst = codec.AppendText(dst, key)
 	}
 	return m.Append(dst)
 }
 
-func (d *decoder) delay(at uint32) *Delay {
-	r := &Delay{Offset: at, VirtualHost: d.text(), Due: d.signed()}
-	for range d.count(1) {
-		r.ExtraKeys = append(r.ExtraKeys, d.text())
+func readDelay(d *codec.Reader, at uint32) *Delay {
+	r := &Delay{Offset: at, VirtualHost: d.Text(), Due: d.Varint()}
+	for range d.Count(1) {
+		r.ExtraKeys = append(r.ExtraKeys, d.Text())
 	}
-	r.Message = d.message()
+	r.Message = new(message.Message)
+	d.Resume(r.Message.Decode(d.Rest()))
 	return r
 }
 
@@ -77,21 +77,19 @@ type Delayed struct {
 
 // BeginDue begins a Due with a number of messages. AppendDelayed follows for each.
 func BeginDue(dst []byte, vhost string, messages int) []byte {
-	return binary.AppendUvarint(appendText(append(dst, kindDue), vhost), uint64(messages))
+	return binary.AppendUvarint(codec.AppendText(append(dst, kindDue), vhost), uint64(messages))
 }
 
 // AppendDelayed writes a message of a Due.
 func AppendDelayed(dst []byte, due int64, ref queue.Ref) []byte {
-	dst = binary.AppendVarint(dst, due)
-	dst = binary.AppendUvarint(dst, ref.Index)
-	dst = binary.AppendUvarint(dst, uint64(ref.At))
-	return binary.AppendUvarint(dst, uint64(ref.Share))
+	return codec.AppendNumbers(binary.AppendVarint(dst, due), ref.Index, uint64(ref.At), uint64(ref.Share))
 }
 
-func (d *decoder) due() *Due {
-	r := &Due{VirtualHost: d.text()}
-	for range d.count(4) {
-		r.Messages = append(r.Messages, Delayed{Due: d.signed(), Ref: d.ref()})
+func readDue(d *codec.Reader) *Due {
+	r := &Due{VirtualHost: d.Text()}
+	for range d.Count(4) {
+		due, ref := d.Varint(), queue.Ref{Index: d.Uvarint(), At: uint32(d.AtMost(math.MaxUint32)), Share: uint32(d.AtMost(math.MaxUint32))}
+		r.Messages = append(r.Messages, Delayed{Due: due, Ref: ref})
 	}
 	return r
 }

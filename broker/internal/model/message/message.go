@@ -11,6 +11,7 @@ import (
 	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // Encoding is the protocol in whose form Key and Properties are.
@@ -176,16 +177,11 @@ func (m *Message) Append(dst []byte) []byte {
 	if m.Expiry != 0 {
 		dst = binary.AppendVarint(dst, m.Expiry)
 	}
-	dst = appendBytes(dst, m.Exchange)
-	dst = appendBytes(dst, m.Key)
-	dst = appendBytes(dst, m.Publisher)
-	dst = appendBytes(dst, m.Properties)
-	return appendBytes(dst, m.Payload)
-}
-
-func appendBytes[T string | []byte](dst []byte, b T) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(b)))
-	return append(dst, b...)
+	dst = codec.AppendText(dst, m.Exchange)
+	dst = codec.AppendText(dst, m.Key)
+	dst = codec.AppendText(dst, m.Publisher)
+	dst = codec.AppendText(dst, m.Properties)
+	return codec.AppendText(dst, m.Payload)
 }
 
 var errShort = errors.New("message is cut short")

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // A page has some items of one level of a backlog, packed: bodies that are in the log are not in the page. It is immutable,
@@ -155,96 +157,49 @@ var errPage = errors.New("a page of items is damaged")
 // unpack appends the items of a page to dst; if it cannot decode the page, it returns an error, and dst is unchanged.
 func unpack(dst []Item, data []byte) ([]Item, error) {
 	start := len(dst)
-	c := pageCursor{rest: data}
+	c := codec.NewReader(data, errPage)
 	var p packer
-	for len(c.rest) > 0 {
+	for c.More() {
 		it := Item{Durable: true}
-		flags := c.byte()
+		flags := c.Byte()
 		it.ID = p.id + 1
 		if flags&pagedGap != 0 {
-			it.ID = p.id + 2 + c.uvarint()
+			it.ID = p.id + 2 + c.Uvarint()
 		}
 		it.Ref.Index = p.index
 		if flags&pagedEntry != 0 {
-			it.Ref.Index += c.uvarint()
+			it.Ref.Index += c.Uvarint()
 			p.at = 0
 		}
-		it.Ref.At = p.at + uint32(c.uvarint())
+		it.Ref.At = p.at + uint32(c.Uvarint())
 		if flags&pagedSize != 0 {
-			p.sizes = c.uvarint()
+			p.sizes = c.Uvarint()
 		}
 		it.Size, it.Head = uint32(p.sizes), uint16(p.sizes>>headShift)
 		if it.Ref.Share = it.Size; flags&pagedShare != 0 {
-			it.Ref.Share = uint32(c.uvarint())
+			it.Ref.Share = uint32(c.Uvarint())
 		}
 		if flags&pagedExpiry != 0 {
-			it.Expiry = p.expiry + c.varint()
+			it.Expiry = p.expiry + c.Varint()
 			p.expiry = it.Expiry
 		}
 		if flags&pagedExtra != 0 {
-			it.QoS, it.Priority = c.byte(), c.byte()
+			it.QoS, it.Priority = c.Byte(), c.Byte()
 			kind := it.QoS
 			it.Received, it.Flags = kind&pagedReceived != 0, Flags(kind)&pagedFlags
 			it.QoS &^= pagedReceived | pagedKey | uint8(pagedFlags)
-			it.Count = uint32(c.uvarint())
+			it.Count = uint32(c.Uvarint())
 			if kind&pagedKey != 0 {
-				it.Key = c.eight()
+				it.Key = c.Uint64()
 			}
 			it.SetFlag(Retained, flags&pagedRetained != 0)
 			it.Returned = flags&pagedReturned != 0
 		}
-		if c.bad || it.ID <= p.id || uint32(it.Head) > it.Size {
+		if c.Err() != nil || it.ID <= p.id || uint32(it.Head) > it.Size {
 			return dst[:start], errPage
 		}
 		p.id, p.index, p.at = it.ID, it.Ref.Index, it.Ref.At
 		dst = append(dst, it)
 	}
 	return dst, nil
-}
-
-// pageCursor reads fields; after the first missing one all are zero.
-type pageCursor struct {
-	rest []byte
-	bad  bool
-}
-
-func (c *pageCursor) byte() byte {
-	if len(c.rest) == 0 {
-		c.bad = true
-		return 0
-	}
-	b := c.rest[0]
-	c.rest = c.rest[1:]
-	return b
-}
-
-// eight returns a number of eight bytes.
-func (c *pageCursor) eight() uint64 {
-	if len(c.rest) < 8 {
-		c.bad, c.rest = true, nil
-		return 0
-	}
-	n := binary.LittleEndian.Uint64(c.rest)
-	c.rest = c.rest[8:]
-	return n
-}
-
-func (c *pageCursor) uvarint() uint64 {
-	v, n := binary.Uvarint(c.rest)
-	return v * c.took(n)
-}
-
-func (c *pageCursor) varint() int64 {
-	v, n := binary.Varint(c.rest)
-	return v * int64(c.took(n))
-}
-
-// took skips the n bytes of a number; if there was none, it returns 0 and ends the reading.
-func (c *pageCursor) took(n int) uint64 {
-	if n <= 0 {
-		c.bad, c.rest = true, nil
-		return 0
-	}
-	c.rest = c.rest[n:]
-	return 1
 }

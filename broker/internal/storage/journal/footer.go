@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
@@ -143,12 +144,12 @@ var errFooter = errors.New("the footer cannot be read")
 
 // eachIndexed calls fn for each record in the data of a footer.
 func eachIndexed(data []byte, t trailer, fn func(Indexed) error) error {
-	c := cursor{data: data}
+	c := codec.NewReader(data, errFooter)
 	end, count := uint64(headerSize), uint32(0)
-	for len(c.data) > 0 {
-		gap := c.uvarint()
-		kind, group, term, index, length := Type(c.byte()), c.uvarint(), c.uvarint(), c.uvarint(), c.uvarint()
-		if c.bad || gap > uint64(t.offset) || length > uint64(t.offset) || group > 1<<32-1 || kind <= Node && !kind.callers() && kind != Free {
+	for c.More() {
+		gap := c.Uvarint()
+		kind, group, term, index, length := Type(c.Byte()), c.Uvarint(), c.Uvarint(), c.Uvarint(), c.Uvarint()
+		if c.Err() != nil || gap > uint64(t.offset) || length > uint64(t.offset) || group > 1<<32-1 || kind <= Node && !kind.callers() && kind != Free {
 			return errFooter
 		}
 		if kind > Node {
@@ -167,32 +168,6 @@ func eachIndexed(data []byte, t trailer, fn func(Indexed) error) error {
 		return errFooter
 	}
 	return nil
-}
-
-// cursor reads fields; after the first missing one all are zero.
-type cursor struct {
-	data []byte
-	bad  bool
-}
-
-func (c *cursor) uvarint() uint64 {
-	v, n := binary.Uvarint(c.data)
-	if n <= 0 {
-		c.bad, c.data = true, nil
-		return 0
-	}
-	c.data = c.data[n:]
-	return v
-}
-
-func (c *cursor) byte() byte {
-	if len(c.data) == 0 {
-		c.bad = true
-		return 0
-	}
-	b := c.data[0]
-	c.data = c.data[1:]
-	return b
 }
 
 // Index calls fn for each record of a segment, without the data of the records if it is sealed. Batch records are

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // carried are the newest HardState and Checkpoint records of each group and the newest Node and Free records. The first
@@ -92,10 +94,10 @@ var errFree = errors.New("the list of released segments cannot be read")
 
 func decodeFreed(data []byte) (freed, error) {
 	f := make(freed)
-	c := cursor{data: data}
-	for last := uint64(0); len(c.data) > 0; {
-		step := c.uvarint()
-		if c.bad || step == 0 || last+step < last {
+	c := codec.NewReader(data, errFree)
+	for last := uint64(0); c.More(); {
+		step := c.Uvarint()
+		if step == 0 || last+step < last {
 			return nil, errFree
 		}
 		last += step

@@ -1,10 +1,10 @@
 package raftgroup
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -30,19 +30,18 @@ func (vs voids) remaining(j *journal.Journal) voids {
 // append writes each void as its first place and the distance to its last, in unsigned LEB128.
 func (vs voids) append(dst []byte) []byte {
 	for _, v := range vs {
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(v.first)), uint64(v.last-v.first))
+		dst = codec.AppendNumbers(dst, uint64(v.first), uint64(v.last-v.first))
 	}
 	return dst
 }
 
+var errVoids = fmt.Errorf("list of overwritten entries: %w", ErrDamaged)
+
 func decodeVoids(src []byte) (vs voids, err error) {
-	for len(src) > 0 {
-		first, n := binary.Uvarint(src)
-		length, m := binary.Uvarint(src[max(n, 0):])
-		if n <= 0 || m <= 0 {
-			return nil, fmt.Errorf("list of overwritten entries: %w", ErrDamaged)
-		}
-		vs, src = append(vs, void{place(first), place(first + length)}), src[n+m:]
+	r := codec.NewReader(src, errVoids)
+	for r.More() {
+		first, length := r.Uvarint(), r.Uvarint()
+		vs = append(vs, void{place(first), place(first + length)})
 	}
-	return vs, nil
+	return vs, r.Err()
 }

@@ -35,9 +35,9 @@ func (e *Encoder) Begin(m *replication.Message) error {
 	for _, b := range c.bodies {
 		size += int64(len(b))
 	}
-	if size > e.maxMessage || len(c.bodies) > maxBodies || len(c.head) > maxHead {
+	if size > e.maxMessage || len(c.bodies) > maxBodies || len(c.Out) > maxHead {
 		clear(c.bodies)
-		return fmt.Errorf("a message of %d bytes in %d parts is too large", size+int64(len(c.head)), len(c.bodies)+1)
+		return fmt.Errorf("a message of %d bytes in %d parts is too large", size+int64(len(c.Out)), len(c.bodies)+1)
 	}
 	e.busy, e.part, e.offset = true, 0, 0
 	return nil
@@ -45,7 +45,7 @@ func (e *Encoder) Begin(m *replication.Message) error {
 
 // WriteFrame writes the next frame, with at most limit bytes after its header, and returns its size. The encoder must be busy.
 func (e *Encoder) WriteFrame(w io.Writer, limit int) (int, error) {
-	h, part := header{kind: frameHead, class: e.class}, e.coder.head
+	h, part := header{kind: frameHead, class: e.class}, e.coder.Out
 	if e.part < len(e.coder.bodies) {
 		h.kind, part = frameBody, e.coder.bodies[e.part]
 	}

@@ -41,20 +41,20 @@ func (c *coder) report(r *membership.Report) {
 	c.numbers(&r.Member, &r.Revision)
 	number(c, &r.Supports)
 	list(c, &r.Replicas, maxGroups, (*coder).replica)
-	c.flag(&r.Full)
-	c.flag(&r.Unfit)
+	c.Bool(&r.Full)
+	c.Bool(&r.Unfit)
 	if c.more() {
-		c.flag(&r.Stuck)
+		c.Bool(&r.Stuck)
 	}
 }
 
 func (c *coder) replica(r *membership.Replica) {
-	c.block(func() {
+	c.Block(func() {
 		c.numbers(&r.Term, &r.Applied, &r.MembersIndex)
-		c.flag(&r.Leads)
-		c.flag(&r.Stable)
-		c.flag(&r.Stalled)
-		c.flag(&r.Failed)
+		c.Bool(&r.Leads)
+		c.Bool(&r.Stable)
+		c.Bool(&r.Stalled)
+		c.Bool(&r.Failed)
 		c.members(&r.Members.Voters)
 		c.members(&r.Members.Learners)
 		c.members(&r.Members.Outgoing)
@@ -73,15 +73,5 @@ func (c *coder) lag(l *raftgroup.Lag) {
 func (c *coder) invitation(i *replication.Invitation) {
 	c.numbers(&i.Process, &i.Member)
 	number(c, &i.Groups)
-	var slots []byte
-	if i.Slots != nil {
-		slots = i.Slots.Append(nil)
-	}
-	if c.bytes(&slots); !c.decoding || len(slots) == 0 {
-		return
-	}
-	var err error
-	if i.Slots, err = slot.Decode(slots); err != nil {
-		c.fail()
-	}
+	slot.Code(&c.Codec, &i.Slots)
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // The versions of the format that this program speaks.
@@ -40,7 +42,7 @@ func (c *coder) hello(h *Hello) {
 func (h Hello) Append(dst []byte) []byte {
 	var c coder
 	c.hello(&h)
-	return append(binary.BigEndian.AppendUint16(append(dst, magic...), uint16(len(c.head))), c.head...)
+	return append(binary.BigEndian.AppendUint16(append(dst, magic...), uint16(len(c.Out))), c.Out...)
 }
 
 // ReadHello reads a hello, and nothing after it.
@@ -53,11 +55,12 @@ func ReadHello(r io.Reader) (h Hello, err error) {
 	if string(start[:len(magic)]) != magic || length > maxHello {
 		return h, fmt.Errorf("%w: the other end does not begin like a peer", ErrMalformed)
 	}
-	c := coder{decoding: true, head: make([]byte, length)}
-	if _, err := io.ReadFull(r, c.head); err != nil {
+	head := make([]byte, length)
+	if _, err := io.ReadFull(r, head); err != nil {
 		return h, err
 	}
-	if c.hello(&h); c.failed || h.Address == "" {
+	c := coder{Codec: codec.Reading(head, ErrMalformed)}
+	if c.hello(&h); c.Err() != nil || h.Address == "" {
 		return Hello{}, fmt.Errorf("%w: the hello lacks a field", ErrMalformed)
 	}
 	return h, nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -45,14 +46,14 @@ func kindOf(m *replication.Message) kind {
 
 // encode replaces the coder's head and bodies by those of a message.
 func (c *coder) encode(m *replication.Message) {
-	*c = coder{head: c.head[:0], bodies: c.bodies[:0]}
+	*c = coder{Codec: codec.Codec{Out: c.Out[:0]}, bodies: c.bodies[:0]}
 	c.message(m)
 }
 
 // decode returns a message, and whether this version knows its kind. It ignores further fields and bodies.
 func (c *coder) decode(head []byte, bodies [][]byte) (m replication.Message, known bool, err error) {
-	*c = coder{decoding: true, head: head, bodies: bodies}
-	if known = c.message(&m); c.failed {
+	*c = coder{Codec: codec.Reading(head, ErrMalformed), bodies: bodies}
+	if known = c.message(&m); c.Err() != nil {
 		return replication.Message{}, false, fmt.Errorf("%w: a message lacks a field, or has one out of range", ErrMalformed)
 	}
 	return m, known, nil

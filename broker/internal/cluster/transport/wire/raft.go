@@ -22,12 +22,12 @@ type raftValues struct {
 func (c *coder) raftValues(v *raftValues) {
 	number(c, &v.kind)
 	c.numbers(&v.to, &v.from, &v.term, &v.logTerm, &v.index, &v.commit, &v.rejectHint)
-	c.flag(&v.reject)
+	c.Bool(&v.reject)
 }
 
 // raft leaves out Vote and Responses, which only messages to the local storage have.
 func (c *coder) raft(p **raftpb.Message) {
-	if m := *p; !c.decoding {
+	if m := *p; !c.Reads() {
 		c.raftValues(&raftValues{
 			m.GetType(), m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetRejectHint(), m.GetReject(),
 		})
@@ -40,7 +40,7 @@ func (c *coder) raft(p **raftpb.Message) {
 		}
 	}
 	m := *p
-	c.bytes(&m.Context)
+	c.Bytes(&m.Context)
 	list(c, &m.Entries, len(c.bodies), (*coder).entry)
 	optional(c, &m.Snapshot, (*coder).snapshot)
 }
@@ -49,10 +49,8 @@ func (c *coder) entry(p **raftpb.Entry) {
 	term, index, kind := (*p).GetTerm(), (*p).GetIndex(), (*p).GetType()
 	c.numbers(&term, &index)
 	number(c, &kind)
-	if c.decoding {
-		if kind < raftpb.EntryNormal || kind > raftpb.EntryConfChangeV2 {
-			c.fail()
-		}
+	if c.Reads() {
+		c.Require(kind >= raftpb.EntryNormal && kind <= raftpb.EntryConfChangeV2)
 		e := &struct { // one allocation
 			raftpb.Entry
 			term, index uint64
@@ -65,13 +63,13 @@ func (c *coder) entry(p **raftpb.Entry) {
 }
 
 func (c *coder) snapshot(s *raftpb.Snapshot) {
-	c.bytes(&s.Data)
+	c.Bytes(&s.Data)
 	optional(c, &s.Metadata, (*coder).snapshotMetadata)
 }
 
 func (c *coder) snapshotMetadata(m *raftpb.SnapshotMetadata) {
 	index, term := m.GetIndex(), m.GetTerm()
-	if c.numbers(&index, &term); c.decoding {
+	if c.numbers(&index, &term); c.Reads() {
 		m.Index, m.Term = &index, &term
 	}
 	optional(c, &m.ConfState, (*coder).confState)
@@ -83,7 +81,7 @@ func (c *coder) confState(s *raftpb.ConfState) {
 	c.members(&s.VotersOutgoing)
 	c.members(&s.LearnersNext)
 	autoLeave := s.GetAutoLeave()
-	if c.flag(&autoLeave); c.decoding {
+	if c.Bool(&autoLeave); c.Reads() {
 		s.AutoLeave = &autoLeave
 	}
 }

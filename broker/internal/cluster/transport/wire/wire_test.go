@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -214,11 +215,11 @@ func TestUnknownThingsAreSkipped(t *testing.T) {
 
 // The report of cd1b7cc ends before Stuck.
 func TestReportOfAnOlderVersion(t *testing.T) {
-	older := coder{decoding: true, head: []byte{2, 7, 3, 0, 0, 1}}
+	older := coder{Codec: codec.Reading([]byte{2, 7, 3, 0, 0, 1}, ErrMalformed)}
 	var got membership.Report
 	older.report(&got)
-	if want := (membership.Report{Member: 2, Revision: 7, Supports: 3, Unfit: true}); older.failed || !reflect.DeepEqual(got, want) {
-		t.Errorf("decoded %+v, failed %v", got, older.failed)
+	if want := (membership.Report{Member: 2, Revision: 7, Supports: 3, Unfit: true}); older.Err() != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("decoded %+v, failed %v", got, older.Err())
 	}
 }
 
@@ -273,7 +274,7 @@ func FuzzHead(f *testing.F) {
 	for _, m := range samples() {
 		var c coder
 		c.encode(&m)
-		f.Add(c.head, uint8(len(c.bodies)))
+		f.Add(c.Out, uint8(len(c.bodies)))
 	}
 	f.Fuzz(func(t *testing.T, head []byte, bodies uint8) {
 		if m, known, _ := new(coder).decode(head, make([][]byte, bodies)); known {

@@ -1,10 +1,11 @@
 package liveness
 
 import (
-	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // A message is the data of a parcel: its kind, and then all fields in unsigned LEB128, the silent members up to the end. Those that
@@ -38,32 +39,25 @@ const (
 // maxSilent bounds the members that a request names. A change of members has ten at most.
 const maxSilent = 32
 
+var errMalformed = errors.New("a message about leases is malformed")
+
+func (m *message) code(c *codec.Codec) {
+	codec.Byte(c, &m.kind)
+	c.Require(m.kind >= report && m.kind <= surrender)
+	codec.Numbers(c, &m.installed, &m.applied, &m.term, &m.process)
+	codec.Number(c, &m.sent)
+	codec.Number(c, &m.number)
+	codec.Tail(c, &m.silent, maxSilent, func(member *uint64) { codec.Number(c, member) })
+}
+
 func (m *message) encode() []byte {
-	data := []byte{byte(m.kind)}
-	for _, n := range append([]uint64{m.installed, m.applied, m.term, m.process, uint64(m.sent), m.number}, m.silent...) {
-		data = binary.AppendUvarint(data, n)
-	}
-	return data
+	var c codec.Codec
+	m.code(&c)
+	return c.Out
 }
 
 func decode(data []byte) (m message, ok bool) {
-	const fixed = 6
-	if len(data) == 0 || kind(data[0]) < report || kind(data[0]) > surrender {
-		return m, false
-	}
-	var fields []uint64
-	for rest := data[1:]; len(rest) > 0; {
-		v, n := binary.Uvarint(rest)
-		if n <= 0 || len(fields) == fixed+maxSilent {
-			return m, false
-		}
-		fields, rest = append(fields, v), rest[n:]
-	}
-	if len(fields) < fixed {
-		return m, false
-	}
-	return message{
-		kind: kind(data[0]), installed: fields[0], applied: fields[1], term: fields[2],
-		process: fields[3], sent: time.Duration(fields[4]), number: fields[5], silent: fields[fixed:],
-	}, true
+	c := codec.Reading(data, errMalformed)
+	m.code(&c)
+	return m, c.Err() == nil
 }

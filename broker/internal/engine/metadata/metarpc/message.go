@@ -1,12 +1,12 @@
 package metarpc
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -32,24 +32,22 @@ const (
 	kindResponse
 )
 
-func (h header) encode(body []byte) (data []byte) {
-	for _, n := range [...]uint64{h.kind, h.number, h.process, h.oldest, h.term, h.lease, h.dropped, uint64(h.within)} {
-		data = binary.AppendUvarint(data, n)
-	}
-	return append(data, body...)
+func (h *header) code(c *codec.Codec) {
+	codec.Numbers(c, &h.kind, &h.number, &h.process, &h.oldest, &h.term, &h.lease, &h.dropped)
+	codec.Number(c, &h.within)
+}
+
+func (h header) encode(body []byte) []byte {
+	var c codec.Codec
+	h.code(&c)
+	return append(c.Out, body...)
 }
 
 func decode(data []byte) (h header, body []byte, ok bool) {
-	var within uint64
-	for _, field := range [...]*uint64{&h.kind, &h.number, &h.process, &h.oldest, &h.term, &h.lease, &h.dropped, &within} {
-		v, n := binary.Uvarint(data)
-		if n <= 0 {
-			return header{}, nil, false
-		}
-		*field, data = v, data[n:]
-	}
-	h.within = time.Duration(within)
-	return h, data, (h.kind == kindCall || h.kind == kindResponse) && len(data) <= maxBody
+	c := codec.Reading(data, errMalformed)
+	h.code(&c)
+	body = c.In.Rest()
+	return h, body, c.Err() == nil && (h.kind == kindCall || h.kind == kindResponse) && len(body) <= maxBody
 }
 
 // A request has one of its fields.

@@ -73,12 +73,12 @@ func (s *stage) Account() *budget.Account { return s.account }
 func (s *stage) Cancelled()               { s.got = append(s.got, "cancelled") }
 
 func parcel(s Stamp, events ...*Event) []byte {
-	var c codec
+	var c coder
 	c.stamp(new(int), &s)
 	for _, e := range events {
 		c.event(e, nil)
 	}
-	return c.data
+	return c.Out
 }
 
 func (s *stage) receive(stamp Stamp, events ...*Event) {

@@ -98,7 +98,7 @@ type Outlet struct {
 
 	client *Client           // if that is on the leader's node
 	send   func(data []byte) // otherwise
-	codec  codec             // has the events since the last Flush
+	coder  coder             // has the events since the last Flush
 	used   bool              // since the last Flush
 	size   int               // of the last parcel
 }
@@ -132,15 +132,15 @@ func (o *Outlet) Send(e *Event) {
 	}
 	if !o.used {
 		o.stamp.Sequence++
-		o.used, o.codec = true, codec{}
-		o.codec.grow(max(e.sizeHint(), o.size/2))
-		o.codec.stamp(&o.shard, &o.stamp)
+		o.used, o.coder = true, coder{}
+		o.coder.grow(max(e.sizeHint(), o.size/2))
+		o.coder.stamp(&o.shard, &o.stamp)
 	}
 	if e != nil {
-		o.codec.grow(e.sizeHint())
-		o.codec.event(e, nil)
+		o.coder.grow(e.sizeHint())
+		o.coder.event(e, nil)
 	}
-	if len(o.codec.data) >= maxParcel {
+	if len(o.coder.Out) >= maxParcel {
 		o.Flush()
 	}
 }
@@ -148,8 +148,8 @@ func (o *Outlet) Send(e *Event) {
 // Flush sends the events that wait.
 func (o *Outlet) Flush() {
 	if o.used {
-		o.send(o.codec.data)
-		o.used, o.size, o.codec = false, min(len(o.codec.data), maxParcel), codec{}
+		o.send(o.coder.Out)
+		o.used, o.size, o.coder = false, min(len(o.coder.Out), maxParcel), coder{}
 	}
 }
 

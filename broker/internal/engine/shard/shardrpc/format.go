@@ -77,13 +77,13 @@ func newRequest(kind uint8) Request {
 
 // Encode returns the parcel with an envelope for a shard. It lacks the origin, which the link knows.
 func (e *Envelope) Encode(shard int) []byte {
-	var c codec
+	var c coder
 	if e.Request != nil {
 		c.grow(e.Request.Size())
 	}
 	number(&c, &shard)
 	e.code(&c)
-	return c.data
+	return c.Out
 }
 
 // ShardOf returns the shard that a parcel with an envelope or with events is about; -1 if it names none.
@@ -96,69 +96,69 @@ func ShardOf(data []byte) int {
 
 // Decode is the reverse of Encode. Ahead is by how many milliseconds the sender's clock is ahead. Nothing aliases the parcel.
 func (e *Envelope) Decode(data []byte, ahead int64) error {
-	c := codec{data: data, reads: true, ahead: ahead}
+	c := reading(data, ahead)
 	number(&c, new(int))
 	e.code(&c)
-	return c.err
+	return c.Err()
 }
 
-func (e *Envelope) code(c *codec) {
+func (e *Envelope) code(c *coder) {
 	numbers(c, &e.Number, &e.Received, &e.Term, &e.Lease, &e.Epoch)
 	kind := kindOf(e.Request)
-	if number(c, &kind); c.reads {
+	if number(c, &kind); c.Reads() {
 		e.Request = newRequest(kind)
-		c.require(e.Request != nil || kind == kindProbe)
+		c.Require(e.Request != nil || kind == kindProbe)
 	}
 	if e.Request != nil {
 		e.Request.code(c)
 	}
 }
 
-func (r *Leased) code(c *codec) {
+func (r *Leased) code(c *coder) {
 	kind := kindOf(r.Request)
 	number(c, &r.Lease)
-	if number(c, &kind); c.reads {
+	if number(c, &kind); c.Reads() {
 		r.Request = newRequest(kind)
 	}
-	if c.require(r.Request != nil && kind != kindLeased); c.err == nil {
+	if c.Require(r.Request != nil && kind != kindLeased); c.Err() == nil {
 		r.Request.code(c)
 	}
 }
 
-func (r *Change) code(c *codec) {
+func (r *Change) code(c *coder) {
 	r.Host.code(c)
-	c.bytes(&r.Entry)
+	c.Bytes(&r.Entry)
 	number(c, &r.Forwarded)
 	decides := r.Will != nil
-	if c.flags(&decides); !decides {
+	if c.Flags(&decides); !decides {
 		return
 	}
-	if c.reads {
+	if c.Reads() {
 		r.Will = new(Will)
 	}
 	number(c, &r.Will.Queue)
 	number(c, &r.Will.Event)
 }
 
-func (h *Host) code(c *codec) {
-	c.text(&h.Name)
+func (h *Host) code(c *coder) {
+	c.Text(&h.Name)
 	number(c, &h.Revision)
 }
 
-func (r *Enqueue) code(c *codec) {
+func (r *Enqueue) code(c *coder) {
 	r.Host.code(c)
 	var keeper message.Keeper
 	var last *message.Message
-	list(c, &r.Items, func(c *codec, it *Item) {
+	list(c, &r.Items, func(c *coder, it *Item) {
 		number(c, &it.Queue)
 		number(c, &it.QoS)
 		same, once, delayed := it.Message == last, it.Dedup != nil, it.Delay != nil
-		c.flags(&same, &once, &delayed)
-		c.require(last != nil || !same)
+		c.Flags(&same, &once, &delayed)
+		c.Require(last != nil || !same)
 		if !same {
 			c.message(it.Message)
 		}
-		if last = it.Message; c.reads {
+		if last = it.Message; c.Reads() {
 			last = readItem(c, r.Items, &keeper, same, once, delayed)
 		}
 		if once {
@@ -166,15 +166,15 @@ func (r *Enqueue) code(c *codec) {
 		}
 		if delayed {
 			c.time(&it.Delay.Due)
-			list(c, &it.Delay.ExtraKeys, (*codec).text)
+			list(c, &it.Delay.ExtraKeys, (*coder).Text)
 		}
 	})
 }
 
 // readItem completes the last of the items with its message, and makes its optional parts.
-func readItem(c *codec, items []Item, keeper *message.Keeper, same, once, delayed bool) *message.Message {
+func readItem(c *coder, items []Item, keeper *message.Keeper, same, once, delayed bool) *message.Message {
 	it := &items[len(items)-1]
-	if same && c.err == nil {
+	if same && c.Err() == nil {
 		it.Message = items[len(items)-2].Message
 	} else {
 		it.Message = keeper.Clone(&c.last, max(1, cap(items)-len(items)+1))
@@ -188,31 +188,31 @@ func readItem(c *codec, items []Item, keeper *message.Keeper, same, once, delaye
 	return it.Message
 }
 
-func codeDedup(c *codec, it *Item) {
+func codeDedup(c *coder, it *Item) {
 	d := it.Dedup
 	number(c, &it.Share)
 	number(c, &d.Producer)
 	numbers(c, &d.Packet, &d.Shards)
-	c.text(&d.Tag)
-	c.flags(&d.Repeated)
+	c.Text(&d.Tag)
+	c.Flags(&d.Repeated)
 }
 
-func (r *Retain) code(c *codec) {
+func (r *Retain) code(c *coder) {
 	r.Host.code(c)
-	if c.message(r.Message); c.reads {
+	if c.message(r.Message); c.Reads() {
 		r.Message = c.last.Clone()
 	}
-	if r.Reports || c.reads && len(c.data) > 0 { // it ends its envelope, and earlier versions ignore what follows
-		c.flags(&r.Reports)
+	if r.Reports || c.Reads() && c.In.More() { // it ends its envelope, and earlier versions ignore what follows
+		c.Flags(&r.Reports)
 	}
 }
 
-func (r *Part) code(c *codec) {
+func (r *Part) code(c *coder) {
 	r.Enqueue.code(c)
-	list(c, &r.Settle, func(c *codec, s *Settlement) { s.code(c) })
+	list(c, &r.Settle, func(c *coder, s *Settlement) { s.code(c) })
 	rejects := len(r.Reject) > 0
-	if c.flags(&r.IsMove, &r.IgnoreLimits, &r.Prepares, &rejects); rejects {
-		list(c, &r.Reject, func(c *codec, s *Settlement) { s.code(c) })
+	if c.Flags(&r.IsMove, &r.IgnoreLimits, &r.Prepares, &rejects); rejects {
+		list(c, &r.Reject, func(c *coder, s *Settlement) { s.code(c) })
 	}
 	for i := range r.ID {
 		number(c, &r.ID[i])
@@ -220,7 +220,7 @@ func (r *Part) code(c *codec) {
 	number(c, &r.Coordinator)
 }
 
-func (s *Settlement) code(c *codec) {
+func (s *Settlement) code(c *coder) {
 	numbers(c, &s.Queue, &s.Consumer)
 	list(c, &s.Runs, codeRun)
 }
@@ -228,43 +228,43 @@ func (s *Settlement) code(c *codec) {
 // maxDeliveries bounds the deliveries of all runs in a parcel, and with that the work that a few bytes can ask for.
 const maxDeliveries = 1 << 26
 
-func codeRun(c *codec, r *queue.Run) {
+func codeRun(c *coder, r *queue.Run) {
 	numbers(c, &r.Tag, &r.ID)
 	numbers(c, &r.Length, &r.Count)
 	c.deliveries += uint64(r.Length)
-	c.require(r.Length > 0 && c.deliveries <= maxDeliveries && r.Tag > 0 && max(r.Tag, r.ID) <= math.MaxInt64-uint64(r.Length))
+	c.Require(r.Length > 0 && c.deliveries <= maxDeliveries && r.Tag > 0 && max(r.Tag, r.ID) <= math.MaxInt64-uint64(r.Length))
 }
 
 // code has the record as an entry of its own.
-func (r *Write) code(c *codec) {
+func (r *Write) code(c *coder) {
 	var entry []byte
-	if !c.reads {
+	if !c.Reads() {
 		entry = record.Append(binary.AppendVarint(nil, 0), r.Record)
 	}
-	if c.bytes(&entry); !c.reads {
+	if c.Bytes(&entry); !c.Reads() {
 		return
 	}
 	var in record.Reader
 	err := in.Reset(entry)
-	if c.require(err == nil && in.More()); c.err == nil {
+	if c.Require(err == nil && in.More()); c.Err() == nil {
 		r.Record, err = in.Next()
-		c.require(err == nil)
+		c.Require(err == nil)
 	}
 }
 
-func (r *Update) code(c *codec) {
+func (r *Update) code(c *coder) {
 	numbers(c, &r.Round, &r.NextTag, &r.Window)
 	codeMarks(c, &r.Marks)
 	r.Settlement.code(c)
 	codeOutcome(c, &r.Outcome)
-	c.bytes(&r.Annotations)
+	c.Bytes(&r.Annotations)
 	codeChange(c, &r.Change)
-	c.flags(&r.Waits, &r.Uses, &r.Receives)
+	c.Flags(&r.Waits, &r.Uses, &r.Receives)
 }
 
-func codeOutcome(c *codec, o *queue.Outcome) {
+func codeOutcome(c *coder, o *queue.Outcome) {
 	number(c, o)
-	c.require(*o <= queue.FailUndeliverable)
+	c.Require(*o <= queue.FailUndeliverable)
 }
 
 const (
@@ -301,10 +301,10 @@ func kindOfChange(r queue.Request) uint8 {
 	return changeNone
 }
 
-func codeChange(c *codec, v *queue.Request) {
+func codeChange(c *coder, v *queue.Request) {
 	change, kind := *v, kindOfChange(*v)
 	number(c, &kind)
-	if c.require(int(kind) < len(changes)); c.reads && c.err == nil {
+	if c.Require(int(kind) < len(changes)); c.Reads() && c.Err() == nil {
 		change = changes[kind]
 	}
 	switch r := change.(type) {
@@ -313,66 +313,66 @@ func codeChange(c *codec, v *queue.Request) {
 		change = r
 	case queue.GrantCredit:
 		number(c, &r.UpTo)
-		c.flags(&r.Drain, &r.Ask)
+		c.Flags(&r.Drain, &r.Ask)
 		change = r
 	case queue.Redeliver:
 		list(c, &r.Tags, number[uint64])
-		c.flags(&r.Only)
+		c.Flags(&r.Only)
 		change = r
 	}
-	if c.reads {
+	if c.Reads() {
 		*v = change
 	}
 }
 
-func (r *Register) code(c *codec) {
+func (r *Register) code(c *coder) {
 	number(c, &r.Epoch)
-	list(c, &r.Consumers, func(c *codec, r *Registration) {
+	list(c, &r.Consumers, func(c *coder, r *Registration) {
 		r.Settlement.code(c)
 		r.Options.code(c)
 		numbers(c, &r.Order, &r.Round, &r.NextTag, &r.Window, &r.Asks)
-		c.require(r.NextTag > 0 && r.NextTag <= math.MaxInt64)
+		c.Require(r.NextTag > 0 && r.NextTag <= math.MaxInt64)
 		numbers(c, &r.Given, &r.UpTo)
-		c.flags(&r.Stopped, &r.Suspended, &r.Drain, &r.Ask, &r.OnlyAgain)
+		c.Flags(&r.Stopped, &r.Suspended, &r.Drain, &r.Ask, &r.OnlyAgain)
 		list(c, &r.Again, number[uint64])
 		codeMarks(c, &r.Marks)
 	})
 }
 
-func codeMarks(c *codec, marks *queue.Marks) {
-	list(c, (*[]queue.Mark)(marks), func(c *codec, m *queue.Mark) {
+func codeMarks(c *coder, marks *queue.Marks) {
+	list(c, (*[]queue.Mark)(marks), func(c *coder, m *queue.Mark) {
 		number(c, &m.Priority)
 		number(c, &m.ID)
 	})
-	c.require(len(*marks) <= 1+math.MaxUint8)
+	c.Require(len(*marks) <= 1+math.MaxUint8)
 }
 
-func (o *Options) code(c *codec) {
+func (o *Options) code(c *coder) {
 	numbers(c, &o.Limit, &o.Priority)
 	leased := o.Lease != 0
-	c.flags(&o.Exclusive, &o.Credited, &o.Passive, &o.Discard, &o.Browse, &leased)
-	if c.bytes(&o.Selector); leased {
+	c.Flags(&o.Exclusive, &o.Credited, &o.Passive, &o.Discard, &o.Browse, &leased)
+	if c.Bytes(&o.Selector); leased {
 		number(c, &o.Lease)
 	}
 }
 
-func (r *Call) code(c *codec) {
+func (r *Call) code(c *coder) {
 	numbers(c, &r.Epoch, &r.ID, &r.Queue, &r.Consumer, &r.Before)
 	number(c, &r.Operation)
-	c.require(r.Operation < operations)
+	c.Require(r.Operation < operations)
 	r.Options.code(c)
 	list(c, &r.Numbers, number[uint64])
 	number(c, &r.Without)
-	c.flags(&r.Unused, &r.On)
+	c.Flags(&r.Unused, &r.On)
 }
 
-func (c *codec) stamp(shard *int, s *Stamp) {
+func (c *coder) stamp(shard *int, s *Stamp) {
 	number(c, shard)
 	numbers(c, &s.Term, &s.Epoch, &s.Sequence)
 }
 
 // event codes an event. Deliveries that were read lack their messages, which are in messages, in the same order.
-func (c *codec) event(e *Event, messages *[]message.Message) {
+func (c *coder) event(e *Event, messages *[]message.Message) {
 	number(c, &e.Kind)
 	switch e.Kind {
 	case Done:
@@ -383,8 +383,8 @@ func (c *codec) event(e *Event, messages *[]message.Message) {
 	case Resend:
 	case Delivered:
 		numbers(c, &e.Consumer, &e.Round)
-		list(c, &e.Deliveries, func(c *codec, d *queue.Delivery) {
-			if codeDelivery(c, d); c.reads {
+		list(c, &e.Deliveries, func(c *coder, d *queue.Delivery) {
+			if codeDelivery(c, d); c.Reads() {
 				*messages = append(*messages, c.last)
 			}
 		})
@@ -392,71 +392,69 @@ func (c *codec) event(e *Event, messages *[]message.Message) {
 		numbers(c, &e.Consumer, &e.Round, &e.Asks)
 		numbers(c, &e.Credit.Given, &e.Credit.Left, &e.Credit.Drained)
 		number(c, &e.Credit.Available)
-		c.flags(&e.Credit.Drain)
+		c.Flags(&e.Credit.Drain)
 	case Cancelled:
 		number(c, &e.Consumer)
 	case Counted:
 		backlogs := slices.ContainsFunc(e.Counts, func(n Counts) bool { return n.Backlog })
-		c.flags(&e.All, &backlogs)
-		list(c, &e.Counts, func(c *codec, n *Counts) {
+		c.Flags(&e.All, &backlogs)
+		list(c, &e.Counts, func(c *coder, n *Counts) {
 			numbers(c, &n.Queue, &n.Published, &n.Delivered, &n.Settled)
 			numbers(c, &n.Unacked, &n.Consumers)
-			c.require(n.Unacked >= 0 && n.Consumers >= 0)
+			c.Require(n.Unacked >= 0 && n.Consumers >= 0)
 			if backlogs {
-				c.flags(&n.Backlog)
+				c.Flags(&n.Backlog)
 			}
 		})
 	case Answered:
-		if number(c, &e.Call); c.reads {
+		if number(c, &e.Call); c.Reads() {
 			e.Result = new(Result)
 		}
 		e.Result.code(c)
 	default:
-		c.require(false)
+		c.Require(false)
 	}
 }
 
-func codeWatermark(c *codec, w *sequence.Watermark) {
-	if !c.reads {
-		c.data = w.Append(c.data)
+func codeWatermark(c *coder, w *sequence.Watermark) {
+	if !c.Reads() {
+		c.Out = w.Append(c.Out)
 		return
 	}
 	*w = sequence.Watermark{}
-	rest, err := w.Decode(c.data)
-	c.data = rest
-	c.require(err == nil)
+	c.resume(w.Decode(c.In.Rest()))
 }
 
-func codeDelivery(c *codec, d *queue.Delivery) {
+func codeDelivery(c *coder, d *queue.Delivery) {
 	numbers(c, &d.Tag, &d.ID)
-	c.require(max(d.Tag, d.ID) < math.MaxInt64) // they come back in runs
+	c.Require(max(d.Tag, d.ID) < math.MaxInt64) // they come back in runs
 	numbers(c, &d.Count, &d.Size)
 	numbers(c, &d.Priority, &d.QoS)
 	c.time(&d.Expiry)
 	retained, shared := d.Has(queue.Retained), d.Has(queue.Shared)
-	c.flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received)
-	if c.reads {
+	c.Flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received)
+	if c.Reads() {
 		d.SetFlag(queue.Retained, retained)
 		d.SetFlag(queue.Shared, shared)
 	}
-	c.bytes(&d.Annotations)
+	c.Bytes(&d.Annotations)
 	c.message(d.Message)
 }
 
-func (r *Result) code(c *codec) {
+func (r *Result) code(c *coder) {
 	number(c, &r.Code)
-	c.text(&r.Text)
+	c.Text(&r.Text)
 	delivers := r.Delivery.Message != nil
-	c.flags(&r.Gone, &r.Busy, &r.OK, &delivers)
+	c.Flags(&r.Gone, &r.Busy, &r.OK, &delivers)
 	numbers(c, &r.Ready, &r.Unacked, &r.Consumers, &r.Removed, &r.Unreadable)
 	numbers(c, &r.Before, &r.Order, &r.NextTag)
-	c.require(r.NextTag <= math.MaxInt64)
+	c.Require(r.NextTag <= math.MaxInt64)
 	list(c, &r.Runs, codeRun)
 	list(c, &r.Standby, number[uint64])
 	if !delivers {
 		return
 	}
-	if codeDelivery(c, &r.Delivery); c.reads {
+	if codeDelivery(c, &r.Delivery); c.Reads() {
 		r.Delivery.Message = c.last.Clone()
 	}
 }

@@ -156,19 +156,19 @@ func eachEvent(fn func(*Event)) {
 }
 
 func encodeEvent(e *Event) []byte {
-	var c codec
+	var c coder
 	c.event(e, nil)
-	return c.data
+	return c.Out
 }
 
 func decodeEvent(data []byte, ahead int64) (*Event, error) {
-	c, e := codec{data: data, reads: true, ahead: ahead}, new(Event)
+	c, e := reading(data, ahead), new(Event)
 	var messages []message.Message
 	c.event(e, &messages)
 	for i := range messages {
 		e.Deliveries[i].Message = &messages[i]
 	}
-	return e, c.err
+	return e, c.Err()
 }
 
 // endsWithOption reports whether a request without its last byte is a request of an earlier version.

@@ -21,16 +21,16 @@ type scratch struct {
 
 // ReceiveEvents handles a parcel of an Outlet on a member. Ahead is by how many milliseconds that member's clock is ahead.
 func (c *Client) ReceiveEvents(member uint64, data []byte, ahead int64) error {
-	in := codec{data: data, reads: true, ahead: ahead}
+	in := reading(data, ahead)
 	var s Stamp
-	if in.stamp(new(int), &s); in.err != nil {
-		return in.err
+	if in.stamp(new(int), &s); in.Err() != nil {
+		return in.Err()
 	}
 	r := c.begin(member, s)
 	defer r.end()
-	for e := &c.scratch.event; len(in.data) > 0; {
+	for e := &c.scratch.event; in.In.More(); {
 		messages := c.scratch.messages[:0]
-		if in.event(e, &messages); in.err != nil {
+		if in.event(e, &messages); in.Err() != nil {
 			r.gap = true
 			break
 		}
@@ -41,7 +41,7 @@ func (c *Client) ReceiveEvents(member uint64, data []byte, ahead int64) error {
 		clear(messages) // they alias the parcel
 		c.scratch.messages, e.Result = messages, nil
 	}
-	return in.err
+	return in.Err()
 }
 
 func (c *Client) receiveLocal(s Stamp, e *Event) {

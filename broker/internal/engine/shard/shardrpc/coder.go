@@ -1,0 +1,67 @@
+package shardrpc
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+)
+
+var errMalformed = errors.New("a message between a shard and its client is malformed")
+
+// A coder is a codec that also codes times and messages.
+type coder struct {
+	codec.Codec
+	// ahead is by how many milliseconds the writer's clock is ahead of the reader's.
+	ahead int64
+	last  message.Message // read last: the next message may share its strings
+
+	deliveries uint64 // of the runs so far
+}
+
+func reading(data []byte, ahead int64) coder {
+	return coder{Codec: codec.Reading(data, errMalformed), ahead: ahead}
+}
+
+func (c *coder) grow(n int) { c.Out = slices.Grow(c.Out, n) }
+
+func number[T codec.Integer](c *coder, v *T) { codec.Number(&c.Codec, v) }
+
+func numbers[T codec.Integer](c *coder, all ...*T) { codec.Numbers(&c.Codec, all...) }
+
+// time codes milliseconds since 1970, and converts them to the reader's clock. Zero is never.
+func (c *coder) time(v *int64) {
+	if number(c, v); c.Reads() {
+		*v = c.convert(*v)
+	}
+}
+
+func (c *coder) convert(t int64) int64 {
+	if converted := t - c.ahead; t != 0 && converted > 0 {
+		return converted
+	}
+	return t
+}
+
+func list[T any](c *coder, v *[]T, element func(*coder, *T)) {
+	codec.List(&c.Codec, v, codec.Unlimited, func(e *T) { element(c, e) })
+}
+
+// message writes a message, or reads one into last. That aliases the input.
+func (c *coder) message(m *message.Message) {
+	if !c.Reads() {
+		c.Out = binary.AppendUvarint(m.Append(c.Out), m.Origin)
+		return
+	}
+	c.resume(c.last.Decode(c.In.Rest()))
+	number(c, &c.last.Origin)
+	c.last.Expiry = c.convert(c.last.Expiry)
+}
+
+// resume continues behind the fields that another package has decoded. Its error becomes errMalformed.
+func (c *coder) resume(rest []byte, err error) {
+	c.Require(err == nil)
+	c.In.Resume(rest, nil)
+}
