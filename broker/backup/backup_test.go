@@ -16,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // file is a member of an archive.
@@ -171,9 +172,9 @@ func TestExtractPassesErrorsOn(t *testing.T) {
 			t.Errorf("a source that fails after %d bytes: %v", n, err)
 		}
 	}
-	for _, op := range []vfs.Op{vfs.OpCreate, vfs.OpPreallocate, vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir} {
-		disk := vfs.NewFaulty(vfs.NewMemory())
-		disk.Inject(vfs.Fault{Op: op, After: 1, Err: syscall.ENOSPC})
+	for _, op := range []vfstest.Op{vfstest.OpCreate, vfstest.OpPreallocate, vfstest.OpWrite, vfstest.OpSync, vfstest.OpSyncDir} {
+		disk := vfstest.NewFaulty(vfs.NewMemory())
+		disk.Inject(vfstest.Fault{Op: op, After: 1, Err: syscall.ENOSPC})
 		if _, err := backup.Extract(bytes.NewReader(whole), disk, "data", nil); !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("a disk that fails to %s: %v", op, err)
 		}

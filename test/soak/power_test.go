@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/server"
 )
 
@@ -44,7 +45,7 @@ func serveOnCrashDisk(file string, seed uint64) error {
 		return err
 	}
 	dir := filepath.Join(c.DataDir, "journal")
-	disk := &crashDisk{Crash: vfs.NewCrash(), seed: seed}
+	disk := &crashDisk{Crash: vfstest.NewCrash(), seed: seed}
 	if err := copyFiles(disk.Crash, vfs.OS, dir); err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func serveOnCrashDisk(file string, seed uint64) error {
 
 // crashDisk is a disk on which nothing becomes durable after the power loss, so that no client gets a confirm for a lost message.
 type crashDisk struct {
-	*vfs.Crash
+	*vfstest.Crash
 	seed  uint64
 	power sync.RWMutex // held for reading while something becomes durable; locked for good by the power loss
 }

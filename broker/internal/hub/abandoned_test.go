@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -58,7 +58,7 @@ func TestFullDisksLetAClientLeave(t *testing.T) {
 		v := f.nodes[1].visit(id, 0, nil)
 		n.queue("ballast", object.QueueSpec{Durable: true})
 		for _, n := range f.nodes {
-			n.faults.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 			defer n.faults.Clear()
 		}
 		p := n.publisher(message.AMQP091)
@@ -106,7 +106,7 @@ func TestDeduplicationEndsWithItsVirtualHost(t *testing.T) {
 // TestLateSessionOfAnOlderShard: a node applies the changes of a session after its successor has begun in an added shard.
 func TestLateSessionOfAnOlderShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, disk := newCluster(t, 1, func(text string) { t.Error(text) }), vfs.NewCrash()
+		f, disk := newCluster(t, 1, func(text string) { t.Error(text) }), vfstest.NewCrash()
 		b, names := open(t, disk, withShards(1)), tenants("client")
 		for _, name := range names {
 			b.session(name, false, newSink())

@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -184,7 +184,7 @@ func TestLostLeasesAreReported(t *testing.T) {
 		f.startups = []startup{func(o *hub.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		}}
-		f.nodes = []*failoverNode{f.open(0, vfs.NewCrash(), founds)}
+		f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds)}
 		f.nodes[0].enter()
 		f.resizeInOrder(3, func() {})
 		f.awaitLeases()

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
@@ -267,16 +268,16 @@ func TestOverdueMessageClearsAMovedTopic(t *testing.T) {
 // TestPowerLossWhileShardsAreAdded cuts the power before each disk operation of AddShards and of the start after it.
 func TestPowerLossWhileShardsAreAdded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		original := vfs.NewCrash()
+		original := vfstest.NewCrash()
 		b, names := open(t, original, withShards(2)), tenants("name")
 		b.declareWillQueue()
 		b.populate(names)
 		b.close()
 
 		var mu sync.Mutex
-		var losses []*vfs.Crash
+		var losses []*vfstest.Crash
 		disk := original.PowerLoss(0)
-		disk.Before = func(vfs.Op, string) {
+		disk.Before = func(vfstest.Op, string) {
 			mu.Lock()
 			defer mu.Unlock()
 			losses = append(losses, disk.PowerLoss(uint64(len(losses))))
@@ -322,7 +323,7 @@ func TestAddShardsRefuses(t *testing.T) {
 
 // TestRetainedMessagesOfADeletedHostDoNotMove adds shards after a power loss in the middle of a deletion.
 func TestRetainedMessagesOfADeletedHostDoNotMove(t *testing.T) {
-	disk := &moments{Crash: vfs.NewCrash()}
+	disk := &moments{Crash: vfstest.NewCrash()}
 	b := open(t, disk, withShards(1))
 	b.tenant("")
 	b.inhabit()

@@ -9,17 +9,18 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // TestFullDiskHoldsPublishersBack: with a full disk publishers of stored messages wait, others and consumers continue, and
 // when there is room again everything that was not refused is there.
 func TestFullDiskHoldsPublishersBack(t *testing.T) {
-	disk := vfs.NewFaulty(vfs.NewMemory())
+	disk := vfstest.NewFaulty(vfs.NewMemory())
 	b := open(t, disk, small())
 	b.queue("stored", object.QueueSpec{Durable: true})
 	b.queue("transient", object.QueueSpec{})
-	disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+	disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	p := b.publisher(message.AMQP091)
 	const maxMessages = 1000
 	body := string(make([]byte, 64<<10))

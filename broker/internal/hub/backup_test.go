@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // backUp asks a node for a backup. It returns the response, and the manifest and the journal of the archive in it.
@@ -65,7 +66,7 @@ func TestJoiningNodeRefusesBackup(t *testing.T) {
 		f.starved.Store(&replica{address(1), 1})
 		joined := make(chan *failoverNode, 2)
 		for _, number := range []int{1, 2} {
-			f.clients.Go(func() { joined <- f.open(number, vfs.NewCrash()) })
+			f.clients.Go(func() { joined <- f.open(number, vfstest.NewCrash()) })
 		}
 		f.want([]int{0, 1, 2})
 		for range 2 {

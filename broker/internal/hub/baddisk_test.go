@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -45,7 +46,7 @@ func (f *failover) files(disk vfs.FS, suffix string) (paths []string) {
 }
 
 // comeBack starts a node that has stopped as its process would: again with Rejoin if it is expelled. It must end as a new member.
-func (f *failover) comeBack(old *failoverNode, disk *vfs.Crash, how ...startup) {
+func (f *failover) comeBack(old *failoverNode, disk *vfstest.Crash, how ...startup) {
 	f.nodes = slices.DeleteFunc(f.nodes, func(n *failoverNode) bool { return n == old })
 	next, came := f.leaderOf(0).hub.Node().Members().Roster.Next, make(chan *failoverNode, 1)
 	f.clients.Go(func() {
@@ -72,7 +73,7 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 	for name, spoil := range map[string]func(*failover, *failoverNode){
 		"emptied": func(f *failover, n *failoverNode) {
 			f.powerOff(n)
-			f.comeBack(n, vfs.NewCrash())
+			f.comeBack(n, vfstest.NewCrash())
 		},
 		"restored from a backup": func(f *failover, n *failoverNode) {
 			s, err := n.hub.Storage().Image()
@@ -81,7 +82,7 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 			repeat(20, f.work)
 			time.Sleep(time.Second)
 			f.powerOff(n)
-			f.comeBack(n, vfs.NewCrash(), on(backup, "data"))
+			f.comeBack(n, vfstest.NewCrash(), on(backup, "data"))
 		},
 		"without a checkpoint": func(f *failover, n *failoverNode) {
 			n.hub.Storage().Checkpoint()
@@ -122,10 +123,10 @@ func TestMemberWithABadDiskJoinsAgain(t *testing.T) {
 		"in a real directory": func(f *failover, n *failoverNode) {
 			f.powerOff(n)
 			dir := filepath.Join(f.TempDir(), "data")
-			f.comeBack(n, vfs.NewCrash(), on(vfs.OS, dir))
+			f.comeBack(n, vfstest.NewCrash(), on(vfs.OS, dir))
 			n = f.nodes[2]
 			n.close()
-			f.comeBack(n, vfs.NewCrash(), on(vfs.OS, dir), rejoins)
+			f.comeBack(n, vfstest.NewCrash(), on(vfs.OS, dir), rejoins)
 			if aside, _ := filepath.Glob(dir + "-before-member-*/*" + segmentSuffix); len(aside) == 0 {
 				f.Error("the old data is not kept")
 			}
@@ -266,7 +267,7 @@ func TestFullDisks(t *testing.T) {
 	withThree(t, func(f *failover) {
 		f.clients.Wait()
 		fill := func(n *failoverNode) {
-			n.faults.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 			eventually(f.T, "the disk is full", func() bool {
 				if f.submit(f.one(failoverQueues)); n.hub.Storage().Alarm() == "" {
 					return false

@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // maxBarrier is how long a barrier may wait for a node that does not apply.
@@ -145,7 +145,7 @@ func TestNodeThatCannotApplyLosesItsLease(t *testing.T) {
 	for name, disturb := range map[string]func(*failover, *failoverNode){
 		"hung disk": func(_ *failover, n *failoverNode) { n.hang(away) },
 		"full disk": func(f *failover, n *failoverNode) {
-			n.faults.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 			for range 30 {
 				f.nodes[0].retain("t", strings.Repeat(" ", 20<<10))
 			}

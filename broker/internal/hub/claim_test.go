@@ -16,7 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // A visitor is an MQTT connection to a member of a cluster, which ends when it is asked to.
@@ -318,7 +318,7 @@ func TestExpiryBeginsWithTheLevelOfClaims(t *testing.T) {
 	defer func() { feature.Readable = feature.Supported }()
 	feature.Readable = feature.Forwarding
 	synctest.Test(t, func(t *testing.T) {
-		f, disk := newCluster(t, 1, func(text string) { t.Error(text) }), vfs.NewCrash()
+		f, disk := newCluster(t, 1, func(text string) { t.Error(text) }), vfstest.NewCrash()
 		b := open(t, disk, small())
 		_, _, err := b.host.OpenSession(t.Context(), hub.SessionOptions{ClientID: "c", Expiry: 60, Access: b.access, Sink: newSink()})
 		check(t, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -84,7 +85,7 @@ func TestPublishedOnTwoConnections(t *testing.T) {
 // whatever connection. [MQTT5-4.3.3-4]
 func TestReceivedOnAnotherConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		b := open(t, disk, small())
 		got := newSink()
 		s, _ := b.session("s", false, got)
@@ -96,7 +97,7 @@ func TestReceivedOnAnotherConnection(t *testing.T) {
 		p.settle()
 		got.expect(t, "one")
 		hang := make(chan struct{})
-		disk.Inject(vfs.Fault{Op: vfs.OpSync, Hang: hang})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Hang: hang})
 		pubrec := received(s, 1, 1)
 		next := newSink()
 		go func() { // ends when all others wait
@@ -211,11 +212,11 @@ func TestIdentifierOfARefusedMessage(t *testing.T) {
 
 // TestRepeatedBeforeItIsStored: a resent message gets the same result as the original.
 func TestRepeatedBeforeItIsStored(t *testing.T) {
-	disk := vfs.NewFaulty(vfs.NewMemory())
+	disk := vfstest.NewFaulty(vfs.NewMemory())
 	b := open(t, disk, small())
 	b.bound("q", "t", nil)
 	s, _ := b.session("publisher", false, newSink())
-	disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+	disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	b.queue("filler", object.QueueSpec{Durable: true})
 	for filler, body := b.publisher(message.AMQP091), string(make([]byte, 64<<10)); len(filler.refused) == 0; {
 		filler.send("", "filler", durable(body))
@@ -233,7 +234,7 @@ func TestRepeatedBeforeItIsStored(t *testing.T) {
 
 // TestReleasedTwice: PUBCOMP waits until the log knows that an exchange is over, whichever PUBREL it answers.
 func TestReleasedTwice(t *testing.T) {
-	disk := vfs.NewFaulty(vfs.NewMemory())
+	disk := vfstest.NewFaulty(vfs.NewMemory())
 	b := open(t, disk, small())
 	b.bound("q", "t", nil)
 	s, _ := b.session("publisher", false, newSink())
@@ -241,7 +242,7 @@ func TestReleasedTwice(t *testing.T) {
 	p.once(s, 1, "t", "one")
 	p.settle()
 	hang := make(chan struct{})
-	disk.Inject(vfs.Fault{Op: vfs.OpSync, Hang: hang})
+	disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Hang: hang})
 	first, second := release(s, 1), release(s, 1)
 	select {
 	case <-first: //nolint:errcheck // that it comes counts
@@ -334,7 +335,7 @@ func TestReceivedBeforeACrash(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		released := len(second.got)
-		var after []*vfs.Crash // with and without the last write
+		var after []*vfstest.Crash // with and without the last write
 		for seed := range uint64(8) {
 			after = append(after, disk.PowerLoss(seed))
 		}

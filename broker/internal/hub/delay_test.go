@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -120,7 +121,7 @@ func TestDelayedMessagesOutliveARestart(t *testing.T) {
 // a time, while the power goes at any moment: each that was confirmed is in each of its queues once.
 func TestDelayedMessagesOutlivePowerLossOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewCrash()
+		disk := vfstest.NewCrash()
 		loss := lossOf(disk)
 		for round := range seed.Rounds[uint64](40) {
 			rng := rand.New(rand.NewPCG(seed.First()+round, 9))
@@ -137,7 +138,7 @@ func TestDelayedMessagesOutlivePowerLossOnce(t *testing.T) {
 			loss.seed = rng.Uint64()
 			loss.at.Store(1 + rng.Int64N(80))
 			confirmed, sent := 0, 0
-			var left *vfs.Crash
+			var left *vfstest.Crash
 			for left == nil {
 				for range 1 + rng.IntN(5) {
 					p.later(time.Duration(rng.IntN(3))*time.Millisecond, "amq.fanout", fmt.Sprint("k", rng.IntN(9)), durable("x"))

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -147,7 +148,7 @@ func TestDelaysInTransactionsAreBounded(t *testing.T) {
 // settlements, its messages and its delayed messages in several shards. After the commit it has all.
 func TestDelaysInTransactionsOutlivePowerLoss(t *testing.T) {
 	for _, queues := range [][]string{{"tx-a"}, txQueues} { // one entry, and two steps
-		disk := &moments{Crash: vfs.NewCrash(), each: 4}
+		disk := &moments{Crash: vfstest.NewCrash(), each: 4}
 		b := open(t, disk, small())
 		for _, n := range txQueues {
 			b.queue(n, object.QueueSpec{Durable: true})

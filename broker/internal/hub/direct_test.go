@@ -13,7 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -181,7 +181,7 @@ func withClocks(t *testing.T, behind time.Duration, test func(*failover)) {
 			offset := time.Duration(slices.Index([]string{address(0), address(1), address(2)}, o.Peers.Name)) * behind
 			o.Now = func() int64 { return time.Now().Add(-offset).UnixMilli() }
 		})
-		f.nodes = []*failoverNode{f.open(0, vfs.NewCrash(), founds)}
+		f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds)}
 		f.nodes[0].enter()
 		f.resizeInOrder(3, func() {})
 		f.awaitLeases()

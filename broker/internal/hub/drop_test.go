@@ -12,14 +12,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // moments is a disk that records the state that a power loss would leave before and after every fsync, from watch on.
 type moments struct {
-	*vfs.Crash
+	*vfstest.Crash
 	mu    sync.Mutex
-	taken []*vfs.Crash
+	taken []*vfstest.Crash
 	on    bool
 	each  int // number of possible disk states to record at each moment; zero means one
 }
@@ -151,7 +152,7 @@ func (b *bench) remains() (retained, delayed, others int) {
 // TestNothingIsLeftToTheNextVirtualHost: a virtual host has nothing of a deleted one of its name, wherever in its deletion
 // the broker lost its power.
 func TestNothingIsLeftToTheNextVirtualHost(t *testing.T) {
-	disk := &moments{Crash: vfs.NewCrash()}
+	disk := &moments{Crash: vfstest.NewCrash()}
 	b := open(t, disk, small())
 	b.tenant("")
 	b.inhabit()

@@ -7,17 +7,17 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // TestDurabilityOfQueues: a message routed only to relaxed queues is confirmed without an fsync; one queue that is not
 // relaxed is enough to need one.
 func TestDurabilityOfQueues(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	var syncs atomic.Int64
-	disk.Before = func(op vfs.Op, _ string) {
-		if op == vfs.OpSync {
+	disk.Before = func(op vfstest.Op, _ string) {
+		if op == vfstest.OpSync {
 			syncs.Add(1)
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
@@ -75,8 +76,8 @@ type failoverNode struct {
 	*bench
 	number int
 	user   string
-	disk   *vfs.Crash
-	faults *vfs.Faulty // on top of disk
+	disk   *vfstest.Crash
+	faults *vfstest.Faulty // on top of disk
 	// mayLeave is set when the cluster has a reason to expel the node.
 	mayLeave atomic.Bool
 	off      atomic.Bool // its disk has lost power
@@ -123,7 +124,7 @@ func newCluster(t *testing.T, seed uint64, report func(string)) *failover {
 
 // found starts the first node, with the queues and clients of the ledger.
 func (f *failover) found() {
-	t, first := f.T, f.open(0, vfs.NewCrash(), founds)
+	t, first := f.T, f.open(0, vfstest.NewCrash(), founds)
 	first.enter()
 	f.nodes = []*failoverNode{first}
 	for _, name := range failoverQueues {
@@ -169,8 +170,8 @@ func (p powered) Handle(ctx context.Context, r slog.Record) error {
 	return p.Handler.Handle(ctx, r)
 }
 
-func (f *failover) open(number int, disk *vfs.Crash, how ...startup) *failoverNode {
-	n, name := &failoverNode{number: number, user: f.user, disk: disk, faults: vfs.NewFaulty(disk)}, address(number)
+func (f *failover) open(number int, disk *vfstest.Crash, how ...startup) *failoverNode {
+	n, name := &failoverNode{number: number, user: f.user, disk: disk, faults: vfstest.NewFaulty(disk)}, address(number)
 	o := hub.Options{
 		Config: f.config, FS: n.faults, Dir: "data", Incarnation: name, Formats: bodyFormats{},
 		Selector: func(text []byte) (queue.Filter, error) { return has(string(text)), nil },
@@ -245,7 +246,7 @@ func (f *failover) resizeInOrder(size int, meanwhile func()) {
 	for i, number := 0, 0; i < len(added); number++ {
 		if at := i; !slices.Contains(numbers, number) {
 			numbers, i = append(numbers, number), i+1
-			joining.Go(func() { added[at] = f.open(number, vfs.NewCrash()) })
+			joining.Go(func() { added[at] = f.open(number, vfstest.NewCrash()) })
 		}
 	}
 	f.want(numbers)
@@ -406,7 +407,7 @@ func (f *failover) hang() { f.anyNode().hang(time.Duration(f.rng.IntN(5000)) * t
 
 func (n *failoverNode) hang(d time.Duration) {
 	over := make(chan struct{})
-	n.faults.Inject(vfs.Fault{Op: vfs.OpSync, Hang: over})
+	n.faults.Inject(vfstest.Fault{Op: vfstest.OpSync, Hang: over})
 	time.AfterFunc(d, func() { close(over) })
 }
 
@@ -418,7 +419,7 @@ func (f *failover) crash() {
 }
 
 // powerOff returns the disk of a node after a power loss. The old hub must stop without a quorum.
-func (f *failover) powerOff(n *failoverNode) *vfs.Crash {
+func (f *failover) powerOff(n *failoverNode) *vfstest.Crash {
 	f.isolate(n.number)
 	n.off.Store(true)
 	f.lost.Store(n.hub, true)
@@ -429,7 +430,7 @@ func (f *failover) powerOff(n *failoverNode) *vfs.Crash {
 }
 
 // replace starts a node that has stopped.
-func (f *failover) replace(old *failoverNode, disk *vfs.Crash, how ...startup) *failoverNode {
+func (f *failover) replace(old *failoverNode, disk *vfstest.Crash, how ...startup) *failoverNode {
 	n := f.open(old.number, disk, how...)
 	f.nodes[slices.Index(f.nodes, old)] = n
 	return n

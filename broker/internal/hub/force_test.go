@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
@@ -20,7 +21,7 @@ func force(fs vfs.FS) ([]raftgroup.Tail, error) {
 }
 
 // loseMajority leaves the disk of a member that did not found the cluster, and has every confirmed message.
-func (f *failover) loseMajority() (survivor *failoverNode, disk *vfs.Crash) {
+func (f *failover) loseMajority() (survivor *failoverNode, disk *vfstest.Crash) {
 	f.found()
 	founder := f.nodes[0]
 	f.resize(3, f.publish)
@@ -65,9 +66,9 @@ func TestForceNewCluster(t *testing.T) {
 func TestForceNewClusterAgain(t *testing.T) {
 	withSeeds(t, func(f *failover) {
 		survivor, disk := f.loseMajority()
-		var disks []*vfs.Crash
-		disk.Before = func(op vfs.Op, _ string) {
-			if op == vfs.OpSync {
+		var disks []*vfstest.Crash
+		disk.Before = func(op vfstest.Op, _ string) {
+			if op == vfstest.OpSync {
 				disks = append(disks, disk.PowerLoss(f.rng.Uint64()))
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -288,7 +288,7 @@ func TestOneCutLink(t *testing.T) {
 func (t *traffic) fill(nodes ...*failoverNode) {
 	t.declare("ballast", false, nil)
 	for _, n := range nodes {
-		n.faults.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+		n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	}
 	p := t.nodes[0].publisher(message.AMQP091)
 	eventually(t.T, "the disks are full", func() bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -74,15 +75,15 @@ func (b *bench) joins(origin uint64, spec object.QueueSpec) bool {
 
 // stalling is a disk whose fsyncs wait, from stall until goOn.
 type stalling struct {
-	*vfs.Crash
+	*vfstest.Crash
 	stalled  atomic.Bool
 	released chan struct{} // closed by goOn
 }
 
 func newStalling() *stalling {
-	d := &stalling{Crash: vfs.NewCrash(), released: make(chan struct{})}
-	d.Before = func(op vfs.Op, _ string) {
-		if op == vfs.OpSync && d.stalled.Load() {
+	d := &stalling{Crash: vfstest.NewCrash(), released: make(chan struct{})}
+	d.Before = func(op vfstest.Op, _ string) {
+		if op == vfstest.OpSync && d.stalled.Load() {
 			<-d.released
 		}
 	}

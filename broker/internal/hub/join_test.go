@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // TestJoiningMemberAwaitsTheUsers: a new member is in its own roster while it lacks the users.
 func TestJoiningMemberAwaitsTheUsers(t *testing.T) {
 	withSeeds(t, func(f *failover) {
-		first := f.open(0, vfs.NewCrash(), founds)
+		first := f.open(0, vfstest.NewCrash(), founds)
 		f.nodes = []*failoverNode{first}
 		f.resize(3, func() {})
 		f.lead(first)

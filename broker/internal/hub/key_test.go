@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -57,7 +58,7 @@ func drain(t *testing.T, b *bench, name string) (bodies []string) {
 // after a power loss during publishing, and when the log has a checkpoint and the bodies are only on disk.
 func TestLastValues(t *testing.T) {
 	const keys = 40
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	rng := rand.New(rand.NewPCG(1, 2))
 	c := small()
 	c.Storage.SegmentBytes = 256 << 10

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -73,7 +74,7 @@ func TestTimersMoveWithTheLeader(t *testing.T) {
 func TestUnreadableMessagesComeFromAPeer(t *testing.T) {
 	for _, delay := range []time.Duration{0, time.Minute} {
 		t.Run(fmt.Sprint("delayed by ", delay), func(t *testing.T) {
-			disk := vfs.NewFaulty(vfs.NewMemory())
+			disk := vfstest.NewFaulty(vfs.NewMemory())
 			withTrio(t, func(*testing.T) vfs.FS { return disk }, func(c *trio) {
 				c.lead(1).queue("q", object.QueueSpec{Durable: true})
 				p := c.guest(1).publisher(message.AMQP091)
@@ -81,7 +82,7 @@ func TestUnreadableMessagesComeFromAPeer(t *testing.T) {
 				p.send("", "q", durable("repaired"))
 				p.settle()
 				b, got := c.lead(0), newSink()
-				disk.Inject(vfs.Fault{Op: vfs.OpRead, Times: 1, Err: syscall.EIO})
+				disk.Inject(vfstest.Fault{Op: vfstest.OpRead, Times: 1, Err: syscall.EIO})
 				b.consume("q", got, hub.ConsumerOptions{})
 				time.Sleep(delay)
 				if synctest.Wait(); delay == 0 && len(got.bodies) > 0 {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // withMembers runs a test on a cluster without objects, whose nodes have leases. The first node leads all groups.
@@ -17,7 +17,7 @@ func withMembers(t *testing.T, size int, test func(*failover)) {
 		defer time.Sleep(time.Minute) // ends the calls of a test that fails
 		f := newCluster(t, 1, func(text string) { t.Error(text) })
 		f.config.Storage.SegmentBytes = 128 << 10
-		f.nodes = []*failoverNode{f.open(0, vfs.NewCrash(), founds)}
+		f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds)}
 		f.nodes[0].enter()
 		if size > 1 {
 			f.resizeInOrder(size, func() {})

@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
@@ -26,7 +26,7 @@ func linkedOptions(t *testing.T, certificates, name string, join bool) (hub.Opti
 	t.Cleanup(func() { check(t, transport.Close()) })
 	fail := func(err error) { t.Errorf("%s: %v", name, err) }
 	return hub.Options{
-		Config: c, FS: vfs.NewCrash(), Dir: "data", Incarnation: name, Logger: digests.Logger(t, certificates, nil), Fatal: fail,
+		Config: c, FS: vfstest.NewCrash(), Dir: "data", Incarnation: name, Logger: digests.Logger(t, certificates, nil), Fatal: fail,
 		Peers: &hub.Peers{Name: name, Address: address, Transport: transport, Join: join, Cancel: t.Context().Done(), OnExpelled: fail},
 	}, transport
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -119,7 +119,7 @@ func TestGrowReleasedData(t *testing.T) {
 				r, fs := unpackReleased(t, name)
 				f := newCluster(t, 1, func(text string) { t.Error(text) })
 				f.config, f.user = small(), r.User
-				f.nodes = []*failoverNode{f.open(0, vfs.NewCrash(), founds, on(fs, "data"))}
+				f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds, on(fs, "data"))}
 				f.resize(3, func() {})
 				f.nodes[0], f.nodes[2] = f.nodes[2], f.nodes[0]
 				n, want := f.nodes[0], string(readReleased(t, name, ".txt"))

@@ -13,7 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -107,7 +107,7 @@ func newModel(t *testing.T, seed uint64, rough bool) *model {
 		m.config.Storage.SegmentBytes = 128 << 10
 		m.startups = []startup{skewed}
 	}
-	m.nodes = []*failoverNode{m.open(0, vfs.NewCrash(), founds)}
+	m.nodes = []*failoverNode{m.open(0, vfstest.NewCrash(), founds)}
 	m.nodes[0].enter()
 	m.resizeInOrder(3, func() {})
 	m.awaitLeases()
@@ -246,7 +246,7 @@ func (m *model) cycle(nodes ...*failoverNode) {
 		m.leave(n)
 		n.off.Store(true)
 	}
-	var disks []*vfs.Crash
+	var disks []*vfstest.Crash
 	for _, n := range nodes {
 		disks = append(disks, n.disk.PowerLoss(m.rng.Uint64()))
 	}
@@ -277,7 +277,7 @@ func (m *model) restart() {
 func (m *model) fillDisk() {
 	n := m.anyNode()
 	m.note("full disk", n)
-	n.faults.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+	n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	time.AfterFunc(8*time.Second, n.faults.Clear)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -32,7 +33,7 @@ func (b *bench) noted(name string) (d queue.Delivery, ok bool) {
 // TestAnnotationsOutlivePowerLoss: the log always has a message's annotations together with its delivery count. They are removed
 // with the message when a transaction over several shards settles it.
 func TestAnnotationsOutlivePowerLoss(t *testing.T) {
-	disk := &moments{Crash: vfs.NewCrash()}
+	disk := &moments{Crash: vfstest.NewCrash()}
 	b := open(t, disk, small())
 	for _, n := range txQueues {
 		b.queue(n, object.QueueSpec{Durable: true})
@@ -189,10 +190,10 @@ func TestManyAnnotations(t *testing.T) {
 
 // TestAnnotationsOfRelaxedQueues: annotations are as durable as the messages of their queue.
 func TestAnnotationsOfRelaxedQueues(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	var syncs atomic.Int64
-	disk.Before = func(op vfs.Op, _ string) {
-		if op == vfs.OpSync {
+	disk.Before = func(op vfstest.Op, _ string) {
+		if op == vfstest.OpSync {
 			syncs.Add(1)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -103,7 +104,7 @@ func TestClusterStoresNewerObjectsAfterItsUpgrade(t *testing.T) {
 	feature.Readable = feature.Claims
 	synctest.Test(t, func(t *testing.T) {
 		f := newCluster(t, 1, func(text string) { t.Error(text) })
-		f.nodes = []*failoverNode{f.open(0, vfs.NewCrash(), founds)}
+		f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds)}
 		f.nodes[0].enter()
 		f.resizeInOrder(3, func() {})
 

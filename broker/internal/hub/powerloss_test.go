@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -127,7 +127,7 @@ func (s *lossSink) run(t *testing.T, rng *rand.Rand) {
 // TestPowerLoss repeatedly cuts the power under load; the seed decides which unsynced writes survive. Confirmed, unsettled
 // messages are present afterwards, in order. A message settled before a confirmed publish is not redelivered.
 func TestPowerLoss(t *testing.T) {
-	disk, ledgers := vfs.NewCrash(), []*dedupSet{}
+	disk, ledgers := vfstest.NewCrash(), []*dedupSet{}
 	for i := range 3 {
 		ledgers = append(ledgers, &dedupSet{name: fmt.Sprint("q", i), confirmed: make(map[int]bool), unsure: make(map[int]bool), settled: make(map[int]bool)})
 	}
@@ -157,7 +157,7 @@ func TestPowerLossNoticesALyingDisk(t *testing.T) {
 
 // lossRound loads a broker for a while and returns the disk after a power loss at some moment, with the clients' view at
 // that moment. The broker is then stopped; its later work is ignored.
-func lossRound(t *testing.T, disk *vfs.Crash, ledgers []*dedupSet, rng *rand.Rand) (left *vfs.Crash, known []*dedupSet) {
+func lossRound(t *testing.T, disk *vfstest.Crash, ledgers []*dedupSet, rng *rand.Rand) (left *vfstest.Crash, known []*dedupSet) {
 	t.Helper()
 	disk.Lying = *lossLying
 	b := open(t, disk, small())
@@ -190,7 +190,7 @@ func lossRound(t *testing.T, disk *vfs.Crash, ledgers []*dedupSet, rng *rand.Ran
 }
 
 // underLoad publishes to all queues and takes the power away at some moment, sometimes with messages on their way.
-func underLoad(b *bench, disk *vfs.Crash, sinks []*lossSink, rng *rand.Rand) (left *vfs.Crash, known []*dedupSet) {
+func underLoad(b *bench, disk *vfstest.Crash, sinks []*lossSink, rng *rand.Rand) (left *vfstest.Crash, known []*dedupSet) {
 	publishers := make([]*publisher, len(sinks))
 	for i := range publishers {
 		publishers[i] = b.publisher(message.AMQP091)
@@ -220,7 +220,7 @@ func underLoad(b *bench, disk *vfs.Crash, sinks []*lossSink, rng *rand.Rand) (le
 	}
 }
 
-func checkDrained(t *testing.T, disk *vfs.Crash, ledgers []*dedupSet) {
+func checkDrained(t *testing.T, disk *vfstest.Crash, ledgers []*dedupSet) {
 	t.Helper()
 	b := open(t, disk, small())
 	for _, l := range ledgers {

@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // TestPurgedMessagesDoNotReturn: a purge is durable once it has returned.
 func TestPurgedMessagesDoNotReturn(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	b := open(t, disk, small())
 	q := b.queue("q", object.QueueSpec{Durable: true})
 	p := b.publisher(message.AMQP091)

@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -54,7 +55,7 @@ func TestReleaseOfAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, r := newCluster(t, 1, func(text string) { t.Error(text) }), releasedDirectory{Made: time.Now().Unix(), User: "ann"}
 		f.config = small()
-		n := f.open(0, vfs.NewCrash(), founds)
+		n := f.open(0, vfstest.NewCrash(), founds)
 		f.nodes = []*failoverNode{n}
 		n.enter()
 		n.bench.user(r.User, object.UserLimits{})

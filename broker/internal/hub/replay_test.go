@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
@@ -44,7 +44,7 @@ func TestReplay(t *testing.T) {
 type store struct {
 	*bench
 	rng    *rand.Rand
-	disk   *vfs.Crash
+	disk   *vfstest.Crash
 	config config.Config
 	next   int // message
 
@@ -68,7 +68,7 @@ var (
 
 func newStore(t *testing.T, seed uint64) *store {
 	s := &store{
-		rng: rand.New(rand.NewPCG(seed, 9)), disk: vfs.NewCrash(), config: small(),
+		rng: rand.New(rand.NewPCG(seed, 9)), disk: vfstest.NewCrash(), config: small(),
 		queues: make(map[string][]stored), retained: make(map[string]string), sessions: make(map[string][]string),
 	}
 	s.config.Storage.SegmentBytes = 8 << 10

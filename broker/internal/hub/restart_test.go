@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -167,7 +168,7 @@ func TestDeliveriesBeforeARestart(t *testing.T) {
 			}
 		}
 	}
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	b := open(t, disk, small())
 	b.queue("q", object.QueueSpec{Durable: true})
 	p := b.publisher(message.AMQP091)

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -108,14 +109,14 @@ func TestRetainedMessageMeetsSubscriber(t *testing.T) {
 // TestRefusedRetainedMessage: a retained message without subscribers is confirmed when it is stored, and refused when it is
 // not.
 func TestRefusedRetainedMessage(t *testing.T) {
-	disk := vfs.NewFaulty(vfs.NewMemory())
+	disk := vfstest.NewFaulty(vfs.NewMemory())
 	b := open(t, disk, small())
 	p := b.publisher(message.MQTT)
 	p.send("amq.topic", "t", retained(1, "old"))
 	if refused := p.settle(); len(refused) != 0 {
 		t.Fatalf("refused %v", refused)
 	}
-	disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+	disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	b.queue("q", object.QueueSpec{Durable: true})
 	for filler, body := b.publisher(message.AMQP091), string(make([]byte, 64<<10)); len(filler.refused) == 0; {
 		filler.send("", "q", durable(body))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -27,7 +27,7 @@ func TestDeletedHostReleasesItsSessions(t *testing.T) {
 	}{"single node": {withoutPeers, 1}, "sole member": {founds, 1}, "three members": {founds, 3}} {
 		t.Run(name, func(t *testing.T) {
 			withSeeds(t, func(f *failover) {
-				n := f.open(0, vfs.NewCrash(), c.how)
+				n := f.open(0, vfstest.NewCrash(), c.how)
 				if f.nodes = []*failoverNode{n}; c.nodes > 1 {
 					f.resize(c.nodes, func() {})
 				}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -99,9 +100,9 @@ func TestSentWithoutPubrec(t *testing.T) {
 func TestStrandedMessageStaysIfItsNewMemberLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var watched atomic.Pointer[bench]
-		disk, proceed := vfs.NewCrash(), make(chan struct{})
-		disk.Before = func(op vfs.Op, _ string) {
-			if b := watched.Load(); b != nil && op == vfs.OpSync && b.hub.SuspendedSubscriptions() > 0 {
+		disk, proceed := vfstest.NewCrash(), make(chan struct{})
+		disk.Before = func(op vfstest.Op, _ string) {
+			if b := watched.Load(); b != nil && op == vfstest.OpSync && b.hub.SuspendedSubscriptions() > 0 {
 				<-proceed
 			}
 		}

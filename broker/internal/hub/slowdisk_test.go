@@ -10,12 +10,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // hang lets the disk answer no fsync for a while.
-func hang(disk *vfs.Faulty, d time.Duration) {
+func hang(disk *vfstest.Faulty, d time.Duration) {
 	answers := make(chan struct{})
-	disk.Inject(vfs.Fault{Op: vfs.OpSync, Times: 1, Hang: answers})
+	disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Times: 1, Hang: answers})
 	time.AfterFunc(d, func() { close(answers) })
 }
 
@@ -25,7 +26,7 @@ func TestConnectWhileTheDiskIsSlow(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		t.Run(fmt.Sprintf("clean %v", clean), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := vfs.NewFaulty(vfs.NewMemory())
+				disk := vfstest.NewFaulty(vfs.NewMemory())
 				b := open(t, disk, small())
 				connect := func(client string, clean bool) (*hub.Session, error) {
 					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

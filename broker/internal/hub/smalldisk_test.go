@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -135,14 +136,14 @@ func emptyAFullDisk(t *testing.T, keeps int) {
 // TestStopOnAFullDisk: due messages that the disk has no room for do not delay the stop, and come after the next start.
 func TestStopOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		b := open(t, disk, small())
 		b.queue("q", object.QueueSpec{Durable: true})
 		b.queue("filler", object.QueueSpec{Durable: true})
 		p := b.publisher(message.AMQP091)
 		p.later(time.Minute, "", "q", durable("due"))
 		p.settle()
-		disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 		for b.hub.Storage().Alarm() == "" {
 			p.send("", "filler", durable(string(make([]byte, 200<<10))))
 			p.Submit()

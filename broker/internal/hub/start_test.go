@@ -9,20 +9,20 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // slow is a disk whose fsyncs take a while from the moment on when slow is set: one shard then leads its group long before another.
 type slow struct {
-	*vfs.Crash
+	*vfstest.Crash
 	slow atomic.Bool
 }
 
 func newSlow() *slow {
-	d := &slow{Crash: vfs.NewCrash()}
-	d.Before = func(op vfs.Op, _ string) {
-		if op == vfs.OpSync && d.slow.Load() {
+	d := &slow{Crash: vfstest.NewCrash()}
+	d.Before = func(op vfstest.Op, _ string) {
+		if op == vfstest.OpSync && d.slow.Load() {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}

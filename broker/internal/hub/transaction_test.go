@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -238,7 +239,7 @@ func TestKeep(t *testing.T) {
 // moment: the number of messages must not change.
 func TestTransactionsOutlivePowerLossAsAWhole(t *testing.T) {
 	const messages = 20
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	loss := lossOf(disk)
 	b := open(t, disk, small())
 	for _, n := range txQueues {
@@ -272,12 +273,12 @@ func TestTransactionsOutlivePowerLossAsAWhole(t *testing.T) {
 type powerLoss struct {
 	at   atomic.Int64 // operations until then
 	seed uint64
-	left chan *vfs.Crash
+	left chan *vfstest.Crash
 }
 
-func lossOf(disk *vfs.Crash) *powerLoss {
-	l := &powerLoss{left: make(chan *vfs.Crash, 1)}
-	disk.Before = func(vfs.Op, string) {
+func lossOf(disk *vfstest.Crash) *powerLoss {
+	l := &powerLoss{left: make(chan *vfstest.Crash, 1)}
+	disk.Before = func(vfstest.Op, string) {
 		if l.at.Add(-1) == 0 {
 			l.left <- disk.PowerLoss(l.seed)
 		}
@@ -287,7 +288,7 @@ func lossOf(disk *vfs.Crash) *powerLoss {
 
 // moveUntilLoss moves messages in transactions, and returns the disk after a power loss at a moment that may lie in the
 // middle of one.
-func moveUntilLoss(b *bench, loss *powerLoss, rng *rand.Rand) *vfs.Crash {
+func moveUntilLoss(b *bench, loss *powerLoss, rng *rand.Rand) *vfstest.Crash {
 	b.Helper()
 	p := b.publisher(message.AMQP091)
 	loss.seed = rng.Uint64()

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -55,7 +56,7 @@ func TestUnreadableMessagesStay(t *testing.T) {
 	for name, take := range take {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk, c := vfs.NewFaulty(vfs.NewMemory()), small()
+				disk, c := vfstest.NewFaulty(vfs.NewMemory()), small()
 				c.Limits.BodyCacheBytes = 1 // the log alone has them
 				b := open(t, disk, c)
 				b.queue("q", object.QueueSpec{Durable: true})
@@ -67,7 +68,7 @@ func TestUnreadableMessagesStay(t *testing.T) {
 					p.send("", "q", durable(want[i]))
 				}
 				p.settle()
-				disk.Inject(vfs.Fault{Op: vfs.OpRead, Times: 1, Err: syscall.EIO})
+				disk.Inject(vfstest.Fault{Op: vfstest.OpRead, Times: 1, Err: syscall.EIO})
 				got := take(b)
 				if n := len(got); name == "dead letters" && n != messages || name != "dead letters" && n != messages-1 {
 					t.Errorf("%q came", got)

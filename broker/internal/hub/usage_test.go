@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -75,7 +75,7 @@ func TestAlarmsOfFullDisks(t *testing.T) {
 		a.queue("ballast", object.QueueSpec{Durable: true})
 		p := a.publisher(message.AMQP091)
 		fill := func(n *failoverNode, want ...string) {
-			n.faults.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 			eventually(f.T, "the disk is full", func() bool {
 				p.send("", "ballast", durable(strings.Repeat(".", 4<<10)))
 				p.Submit()

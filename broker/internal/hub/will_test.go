@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -84,7 +85,7 @@ func (b *bench) read() []string {
 }
 
 // loss cuts the power, reopens the broker and waits for its background work.
-func (b *bench) loss(disk **vfs.Crash) *bench {
+func (b *bench) loss(disk **vfstest.Crash) *bench {
 	b.Helper()
 	time.Sleep(10 * time.Millisecond) // the settlements are written by then
 	left := (*disk).PowerLoss(1)
@@ -98,7 +99,7 @@ func (b *bench) loss(disk **vfs.Crash) *bench {
 
 func TestWillsOutliveAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewCrash()
+		disk := vfstest.NewCrash()
 		b := open(t, disk, small())
 		b.declareWillQueue()
 		b.willing("at once", "at once", 0)
@@ -190,7 +191,7 @@ func TestWillOfAUserWithoutPermission(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := vfs.NewCrash()
+				disk := vfstest.NewCrash()
 				b := open(t, disk, small())
 				b.declareWillQueue()
 				for _, user := range []string{"ann", "other"} {
@@ -315,7 +316,7 @@ func TestWillsOutliveCheckpointsAndCompaction(t *testing.T) {
 // comes once, one that was taken back never.
 func TestWillsOutlivePowerLossOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewCrash()
+		disk := vfstest.NewCrash()
 		loss := lossOf(disk)
 		next := 0
 		for round := range seed.Rounds[uint64](40) {
@@ -326,7 +327,7 @@ func TestWillsOutlivePowerLossOnce(t *testing.T) {
 			loss.seed = rng.Uint64()
 			loss.at.Store(1 + rng.Int64N(80))
 			must, may := make(map[string]bool), make(map[string]bool)
-			var left *vfs.Crash
+			var left *vfstest.Crash
 			for left == nil {
 				body := fmt.Sprint(next)
 				next++

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/internal/sparse"
 )
 
 // Memory is a file system in memory. It outlives the journals that use it, as a disk outlives a process.
@@ -16,7 +18,7 @@ type Memory struct {
 // memoryData is a file.
 type memoryData struct {
 	mu      sync.RWMutex
-	content content
+	content sparse.Content
 }
 
 // NewMemory makes an empty file system.
@@ -90,26 +92,26 @@ func (m *Memory) Remove(name string) error {
 func (d *memoryData) ReadAt(p []byte, off int64) (int, error) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.content.readAt(p, off)
+	return d.content.ReadAt(p, off)
 }
 
 func (d *memoryData) WriteAt(p []byte, off int64) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.content.writeAt(p, off), nil
+	return d.content.WriteAt(p, off), nil
 }
 
 func (d *memoryData) Preallocate(size int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.content.extend(size)
+	d.content.Extend(size)
 	return nil
 }
 
 func (d *memoryData) Size() (int64, error) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.content.size, nil
+	return d.content.Size(), nil
 }
 
 func (d *memoryData) Sync() error  { return nil }

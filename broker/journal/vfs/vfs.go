@@ -1,5 +1,5 @@
-// Package vfs is the small part of a file system that the journal needs, so that tests can replace the real one by
-// memory, a power loss or a failing disk.
+// Package vfs is the small part of a file system that the journal needs, so that memory can replace the real disk.
+// Package vfstest adds a power loss and a failing disk.
 package vfs
 
 import "io"

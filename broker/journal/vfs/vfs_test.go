@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // TestImplementationsAgree runs the same operations on each file system.
 func TestImplementationsAgree(t *testing.T) {
-	for name, fs := range map[string]vfs.FS{"os": vfs.OS, "memory": vfs.NewMemory(), "crash": vfs.NewCrash(), "faulty": vfs.NewFaulty(vfs.NewMemory()), "bounded": vfs.NewBounded(vfs.OS, 0)} {
+	for name, fs := range map[string]vfs.FS{"os": vfs.OS, "memory": vfs.NewMemory(), "crash": vfstest.NewCrash(), "faulty": vfstest.NewFaulty(vfs.NewMemory()), "bounded": vfs.NewBounded(vfs.OS, 0)} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			a, b := filepath.Join(dir, "a"), filepath.Join(dir, "b")
@@ -61,7 +62,7 @@ func must[T any](v T, err error) func(*testing.T) T {
 
 // TestPowerLoss looks at the states that many seeds give: synced data is always there, the rest sometimes, by sectors.
 func TestPowerLoss(t *testing.T) {
-	fs := vfs.NewCrash()
+	fs := vfstest.NewCrash()
 	f := must(fs.Create("d/f"))(t)
 	must(f.WriteAt([]byte("sure"), 0))(t)
 	if err := errors.Join(f.Sync(), fs.SyncDir("d")); err != nil {
@@ -90,9 +91,9 @@ func TestPowerLoss(t *testing.T) {
 }
 
 func TestFaultsCount(t *testing.T) {
-	fs := vfs.NewFaulty(vfs.NewMemory())
+	fs := vfstest.NewFaulty(vfs.NewMemory())
 	f := must(fs.Create("f"))(t)
-	fs.Inject(vfs.Fault{Op: vfs.OpWrite, After: 1, Times: 2, Err: syscall.EIO, Short: 3})
+	fs.Inject(vfstest.Fault{Op: vfstest.OpWrite, After: 1, Times: 2, Err: syscall.EIO, Short: 3})
 	for i, want := range []error{nil, syscall.EIO, syscall.EIO, nil} {
 		n, err := f.WriteAt([]byte("text"), 0)
 		if !errors.Is(err, want) || want != nil && n != 3 {

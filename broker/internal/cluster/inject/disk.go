@@ -12,24 +12,25 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // syncTime is added to each sync. On a tmpfs a power loss would otherwise hardly ever find a write that is not durable.
 const syncTime = 2 * time.Millisecond
 
-// A disk is a real file system whose changes are repeated in a vfs.Crash, which knows what a power loss leaves of them.
+// A disk is a real file system whose changes are repeated in a vfstest.Crash, which knows what a power loss leaves of them.
 // The files that the process finds at its start count as durable.
 type disk struct {
 	vfs.FS
 	hang sync.RWMutex // locked while the disk hangs
 
 	mu    sync.Mutex // held during a change, and for ever after a power loss
-	model *vfs.Crash
+	model *vfstest.Crash
 	dirs  map[string]bool // guarded by mu; those of the model's files
 }
 
 func openDisk(files vfs.FS, root string) (*disk, error) {
-	d := &disk{FS: files, model: vfs.NewCrash(), dirs: map[string]bool{}}
+	d := &disk{FS: files, model: vfstest.NewCrash(), dirs: map[string]bool{}}
 	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || filepath.Dir(name) == root { // the journal is in a subdirectory
 			return err

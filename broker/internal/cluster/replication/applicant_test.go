@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 func TestApplicantTakesOnlyItsInvitation(t *testing.T) {
@@ -32,7 +32,7 @@ func TestApplicantTakesOnlyItsInvitation(t *testing.T) {
 }
 
 func TestJoinSetsOldDataAside(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	old, id := replication.Identity{Cluster: "c", Member: 2, Groups: 3}, replication.Identity{Cluster: "c", Member: 4, Groups: 3}
 	j := must(replication.Join(journalOptions(disk), old))
 	if err := j.AppendNow(journal.Record{Type: journal.HardState, Term: 5}); err != nil {

@@ -7,21 +7,21 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 func TestRefusals(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(n *node, old *vfs.Crash)
+		change func(n *node, old *vfstest.Crash)
 		want   replication.Reason
 		expels bool
 	}{
-		{"restart", func(*node, *vfs.Crash) {}, 0, false},
-		{"other cluster", func(n *node, _ *vfs.Crash) { n.cluster = "other" }, replication.OtherCluster, false},
-		{"old version", func(n *node, _ *vfs.Crash) { n.supports = feature.Base }, replication.OldVersion, false},
-		{"old disk", func(n *node, old *vfs.Crash) { n.disk = old }, replication.OldDisk, true},
-		{"removed", func(n *node, _ *vfs.Crash) { n.s.roster.Members = n.s.roster.Members[:2] }, replication.Removed, true},
+		{"restart", func(*node, *vfstest.Crash) {}, 0, false},
+		{"other cluster", func(n *node, _ *vfstest.Crash) { n.cluster = "other" }, replication.OtherCluster, false},
+		{"old version", func(n *node, _ *vfstest.Crash) { n.supports = feature.Base }, replication.OldVersion, false},
+		{"old disk", func(n *node, old *vfstest.Crash) { n.disk = old }, replication.OldDisk, true},
+		{"removed", func(n *node, _ *vfstest.Crash) { n.s.roster.Members = n.s.roster.Members[:2] }, replication.Removed, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newStage(t)

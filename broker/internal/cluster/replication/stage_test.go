@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 const groups = 3
@@ -40,7 +41,7 @@ func newStage(t *testing.T) *stage {
 		s.roster.Members = append(s.roster.Members, membership.Member{Number: member, Name: address, Address: address})
 		s.roster.Wanted = append(s.roster.Wanted, membership.Seat{Name: address, Address: address, Member: member})
 		n := &node{s: s, address: address, member: member, cluster: "c", supports: feature.Replication}
-		n.start(vfs.NewCrash())
+		n.start(vfstest.NewCrash())
 		s.nodes = append(s.nodes, n)
 	}
 	s.await("the leaderships are balanced", func() bool { return !slices.ContainsFunc(s.nodes, func(n *node) bool { return len(n.led()) != 1 }) })
@@ -98,7 +99,7 @@ type node struct {
 	hung     bool // its journal commits nothing
 
 	process  uint64
-	disk     *vfs.Crash
+	disk     *vfstest.Crash
 	journal  *journal.Journal
 	groups   []*raftgroup.Group
 	inbox    []func() // of the groups' owners
@@ -117,7 +118,7 @@ func must[T any](v T, err error) T {
 }
 
 // start replaces the node's process by one on a disk.
-func (n *node) start(disk *vfs.Crash) {
+func (n *node) start(disk *vfstest.Crash) {
 	n.s.processes++
 	n.process, n.disk, n.groups, n.inbox = n.s.processes, disk, nil, nil
 	n.journal = must(journal.Open(journalOptions(disk)))

@@ -9,17 +9,17 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // disk is the volume of a node.
 type disk struct {
-	*vfs.Crash
-	faulty *vfs.Faulty // as the process sees it
-	armed  int         // operations until the power fails; zero is never
-	hangs  int64       // until when no write becomes durable
-	copy   *vfs.Crash  // as it was some time ago; nil for none
-	tears  bool        // the next power loss keeps only the beginning of a write
+	*vfstest.Crash
+	faulty *vfstest.Faulty // as the process sees it
+	armed  int             // operations until the power fails; zero is never
+	hangs  int64           // until when no write becomes durable
+	copy   *vfstest.Crash  // as it was some time ago; nil for none
+	tears  bool            // the next power loss keeps only the beginning of a write
 
 	suspect bool // it may have overwritten entries, or pieces of an unfinished snapshot
 	loss
@@ -34,8 +34,8 @@ type loss struct {
 
 // mount prepares the disk for a new process, whose start a power loss may end, too.
 func (d *disk) mount(w *world) {
-	d.Lying, d.faulty = w.o.Controls.LyingDisk, vfs.NewFaulty(d.Crash)
-	d.Before = func(vfs.Op, string) {
+	d.Lying, d.faulty = w.o.Controls.LyingDisk, vfstest.NewFaulty(d.Crash)
+	d.Before = func(vfstest.Op, string) {
 		if d.armed > 0 {
 			if d.armed--; d.armed == 0 {
 				panic(powerLoss{})
@@ -58,7 +58,7 @@ func (d *disk) losePower(w *world) {
 }
 
 // saveCopy may return a copy of the disk, if its member has peers.
-func (d *disk) saveCopy(w *world) *vfs.Crash {
+func (d *disk) saveCopy(w *world) *vfstest.Crash {
 	if !w.operator.redundant || d.damaged || w.chance(40) {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (w *world) destroy(n *node) {
 		w.note("emptied disks", n)
 		w.weather.lost = n.process.member
 		n.end()
-		n.disk = disk{Crash: vfs.NewCrash()}
+		n.disk = disk{Crash: vfstest.NewCrash()}
 	default:
 		w.flip(n)
 	}
@@ -92,7 +92,7 @@ func (w *world) whole() bool {
 }
 
 // restore puts an old copy in place of a disk, or starts a clone on it. Peers can notice that only if they remember a later end.
-func (w *world) restore(n *node, copied *vfs.Crash) {
+func (w *world) restore(n *node, copied *vfstest.Crash) {
 	id, end, opens := w.inspect(copied)
 	if !opens || id.Member != n.process.member || !w.remembered(id.Member, end) {
 		return
@@ -110,7 +110,7 @@ func (w *world) restore(n *node, copied *vfs.Crash) {
 }
 
 // inspect returns identity and end of the journal on a disk, without changing it.
-func (w *world) inspect(d *vfs.Crash) (id replication.Identity, end journal.Position, opens bool) {
+func (w *world) inspect(d *vfstest.Crash) (id replication.Identity, end journal.Position, opens bool) {
 	j, err := journal.Open(journal.Options{FS: d.Durable(), Dir: dir, SegmentBytes: w.settings.segmentBytes, Manual: true})
 	if err == nil {
 		id, _, err = replication.ReadIdentity(j)
@@ -179,7 +179,7 @@ func (n *node) rot(data []byte) (found bool) {
 func (w *world) reuseID(n *node) {
 	id := replication.Identity{Cluster: clusterID, Member: n.process.member, Groups: w.settings.groups}
 	n.end()
-	n.disk = disk{Crash: vfs.NewCrash()}
+	n.disk = disk{Crash: vfstest.NewCrash()}
 	n.disk.mount(w)
 	n.guard(func() { n.join(id) })
 }

@@ -4,7 +4,7 @@ import (
 	"syscall"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // weather alternates between storms of faults and calm. Whatever it is, a node may fail right after a step of a membership change.
@@ -91,7 +91,9 @@ var faults = []fault{
 	{"leadership transfers", (*world).transfer},
 	{"leadership transfers", (*world).transfer},
 	{"hung disks", func(w *world, n *node) { n.disk.hangs = w.now + w.between(200, 3000) }},
-	{"full disks", func(_ *world, n *node) { n.disk.faulty.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC}) }},
+	{"full disks", func(_ *world, n *node) {
+		n.disk.faulty.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
+	}},
 	{"failing disks", (*world).failDisk},
 	{"", (*world).destroy},
 	{"", (*world).destroy},
@@ -146,7 +148,7 @@ func (w *world) transfer(to *node) {
 
 // failDisk has one write or fsync fail: of the journal, which ends the process, or of a checkpoint.
 func (w *world) failDisk(n *node) {
-	n.disk.faulty.Inject(vfs.Fault{
-		Op: pick(w.rng, vfs.OpSync, vfs.OpWrite), Name: pick(w.rng, "", ".part"), Times: 1, Err: syscall.EIO, Short: w.rng.IntN(1000),
+	n.disk.faulty.Inject(vfstest.Fault{
+		Op: pick(w.rng, vfstest.OpSync, vfstest.OpWrite), Name: pick(w.rng, "", ".part"), Times: 1, Err: syscall.EIO, Short: w.rng.IntN(1000),
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // node is one machine: a disk, a clock, and the process that runs on it.
@@ -56,7 +57,7 @@ const (
 
 func newNode(w *world, number int) *node {
 	return &node{
-		w: w, number: number, address: fmt.Sprint("n", number), disk: disk{Crash: vfs.NewCrash()}, clock: newClock(w),
+		w: w, number: number, address: fmt.Sprint("n", number), disk: disk{Crash: vfstest.NewCrash()}, clock: newClock(w),
 		version: pick(w.rng, oldVersion, newVersion), joins: number > 0,
 	}
 }

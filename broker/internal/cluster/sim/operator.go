@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // operator takes the cluster through the sizes of Options, and upgrades it on the way. It deletes a machine as soon as the roster
@@ -136,7 +136,7 @@ func (o *operator) deleteRemoved(w *world) {
 			continue // it runs until its peers expel it
 		}
 		if n.end(); w.chance(80) {
-			n.disk = disk{Crash: vfs.NewCrash()}
+			n.disk = disk{Crash: vfstest.NewCrash()}
 		}
 		if rest := pick(w.rng, o.seats...); w.chance(30) && rest.running() {
 			rest.crash()

@@ -18,13 +18,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // fill lets the journal refuse messages.
-func (b *bench) fill(disk *vfs.Faulty, queue string) {
+func (b *bench) fill(disk *vfstest.Faulty, queue string) {
 	b.Helper()
-	disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+	disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	p := b.host.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: message.AMQP091})
 	r, err := p.Route(nil, []byte(queue))
 	if err != nil {
@@ -44,7 +45,7 @@ func (b *bench) fill(disk *vfs.Faulty, queue string) {
 // the same entry still hold, and a transaction that was decided takes effect.
 func TestFullDiskKeepsSettlementsAndDecisions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		b := &bench{T: t, fs: disk}
 		b.open()
 		q := b.queue("q", nil)
@@ -105,7 +106,7 @@ func clientBeside(q *client.Queue) string {
 // TestFullDiskEndsSessions: a session ends when the disk is full, also if its end shares an entry with messages.
 func TestFullDiskEndsSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		b := &bench{T: t, fs: disk}
 		b.open()
 		q := b.queue("filler", nil)
@@ -141,7 +142,7 @@ func TestFullDiskEndsSessions(t *testing.T) {
 // a delivery count (which reopen compares), the state of a will, and the tombstone of a virtual host.
 func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		b := &bench{T: t, fs: disk}
 		b.open()
 		q := b.queue("q", object.Arguments{"x-queue-type": "quorum"})
@@ -193,7 +194,7 @@ func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 // TestFullDiskKeepsRetainedMessagesThatAreDue: a delayed message or a will that is to be retained waits until the disk has room.
 func TestFullDiskKeepsRetainedMessagesThatAreDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		b := &bench{T: t, fs: disk}
 		b.open()
 		q := b.queue("filler", nil)
@@ -233,7 +234,7 @@ func TestFullDiskKeepsRetainedMessagesThatAreDue(t *testing.T) {
 // go to another one, also when the disk is full at that time. [MQTT5-4.8.2-5]
 func TestFullDiskKeepsMessagesOfSharedSubscriptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		b := &bench{T: t, fs: disk}
 		b.open()
 		b.queue("filler", nil)

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
@@ -34,7 +35,7 @@ func TestHungDiskEndsTheProcess(t *testing.T) {
 // hangDisk calls meanwhile during an fsync that does not return, and expects the end of the process.
 func hangDisk(t *testing.T, meanwhile func(*hub.Hub)) {
 	synctest.Test(t, func(t *testing.T) {
-		disk, fatal := vfs.NewFaulty(vfs.NewMemory()), make(chan error, 1)
+		disk, fatal := vfstest.NewFaulty(vfs.NewMemory()), make(chan error, 1)
 		c := config.Default()
 		c.Storage.SegmentBytes, c.Limits.MessageBytes = 1<<20, 256<<10
 		h, err := hub.Open(hub.Options{Config: c, FS: disk, Dir: "data", Logger: digests.Logger(t, disk, nil), Fatal: func(err error) { fatal <- err }})
@@ -50,7 +51,7 @@ func hangDisk(t *testing.T, meanwhile func(*hub.Hub)) {
 			t.Fatal(err)
 		}
 		hang, began := make(chan struct{}), time.Now()
-		disk.Inject(vfs.Fault{Op: vfs.OpSync, Times: 1, Hang: hang})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Times: 1, Hang: hang})
 		declared := make(chan error, 1)
 		go func() { // ends when the disk goes on
 			_, err := v.Queues.Declare(context.Background(), access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}})

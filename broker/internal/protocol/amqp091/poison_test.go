@@ -5,7 +5,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -85,7 +85,7 @@ func TestDeliveryLimit(t *testing.T) {
 
 // TestDeliveryCountOutlivesRestart: a stop of the broker does not count, and the earlier count is in the log.
 func TestDeliveryCountOutlivesRestart(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	b := startOn(t, defaults(), disk)
 	_, ch := b.client()
 	must(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"x-queue-type": "quorum"}))

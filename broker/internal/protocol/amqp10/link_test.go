@@ -11,7 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -449,7 +449,7 @@ func TestCreditAndDrain(t *testing.T) {
 // TestAnnotationsOutliveRestart: an annotation that modified outcomes put into a durable message is there after a loss of power, of a name
 // the last one alone, and goes to the dead-letter exchange with it. 3 §3.4.5
 func TestAnnotationsOutliveRestart(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	b := startOn(t, defaults(), disk)
 	b.queue("dead", nil)
 	b.queue("q", object.Arguments{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
@@ -537,7 +537,7 @@ func TestOutcomesOfDeliveries(t *testing.T) {
 // TestUndeliverableHere: without a dead-letter exchange, a message that one link cannot take waits for others, also across a restart, and the
 // link continues with the messages behind it. 3 §3.4.5
 func TestUndeliverableHere(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	b := startOn(t, defaults(), disk)
 	b.queue("q", nil)
 	_, s := b.client()

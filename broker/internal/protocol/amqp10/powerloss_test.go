@@ -3,20 +3,20 @@ package amqp10_test
 import (
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // losses is a disk that keeps the state that a loss of power would leave at each of its operations, while it records.
 type losses struct {
-	*vfs.Crash
-	left      []*vfs.Crash // belongs to the holder of recording, and to the test when it is off
+	*vfstest.Crash
+	left      []*vfstest.Crash // belongs to the holder of recording, and to the test when it is off
 	recording chan bool
 }
 
 func newLosses() *losses {
-	d := &losses{Crash: vfs.NewCrash(), recording: make(chan bool, 1)}
+	d := &losses{Crash: vfstest.NewCrash(), recording: make(chan bool, 1)}
 	d.recording <- false
-	d.Before = func(vfs.Op, string) {
+	d.Before = func(vfstest.Op, string) {
 		on := <-d.recording
 		if on {
 			for range 3 { // possible states of the disk at this moment

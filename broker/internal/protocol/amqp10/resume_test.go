@@ -10,7 +10,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -563,7 +563,7 @@ func (p *peer) expectOutcome(id uint32, code frame.Descriptor) {
 func TestResumeSender(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		t.Run(fmt.Sprint("crash=", crash), func(t *testing.T) {
-			disk := vfs.NewCrash()
+			disk := vfstest.NewCrash()
 			b := startOn(t, defaults(), disk)
 			b.queue("q", nil, "amq.direct", "both")
 			b.queue("other", nil, "amq.direct", "both")
@@ -620,7 +620,7 @@ func TestResumeSender(t *testing.T) {
 
 // TestRefusedDeliveriesAreRemembered: a sender learns of these outcomes, too, and that they are of no delivery in the log.
 func TestRefusedDeliveriesAreRemembered(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	b := startOn(t, defaults(), disk)
 	b.queue("full", map[string]any{"x-max-length": 1, "x-overflow": "reject-publish"}, "amq.direct", "full")
 	p := b.as("c")
@@ -831,7 +831,7 @@ func TestUnsettledIsBounded(t *testing.T) {
 // TestDurableSubscriptionResumes: a receiver learns after a loss of power the state of its deliveries, and gets each of them
 // once.
 func TestDurableSubscriptionResumes(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	b := startOn(t, defaults(), disk)
 	source := &frame.Source{Address: "news", Durable: frame.DurabilityUnsettledState, ExpiryPolicy: frame.ExpireNever, Capabilities: []string{"topic"}}
 	p := b.as("c")

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -14,9 +14,9 @@ import (
 func newSlowBroker(t *testing.T) *broker {
 	b := newBroker(t)
 	b.stop()
-	disk := vfs.NewCrash()
-	disk.Before = func(op vfs.Op, _ string) {
-		if op == vfs.OpSync {
+	disk := vfstest.NewCrash()
+	disk.Before = func(op vfstest.Op, _ string) {
+		if op == vfstest.OpSync {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}

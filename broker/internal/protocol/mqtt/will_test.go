@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -27,10 +27,10 @@ func TestWillOfAConnectionThatIsNotAccepted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBroker(t)
 				b.stop()
-				disk := vfs.NewCrash()
+				disk := vfstest.NewCrash()
 				var slow atomic.Bool
-				disk.Before = func(op vfs.Op, _ string) {
-					if op == vfs.OpSync && slow.Load() {
+				disk.Before = func(op vfstest.Op, _ string) {
+					if op == vfstest.OpSync && slow.Load() {
 						time.Sleep(time.Second)
 					}
 				}
@@ -80,7 +80,7 @@ func TestWillOfASessionResumedWithoutExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t)
 		b.stop()
-		disk := vfs.NewCrash()
+		disk := vfstest.NewCrash()
 		b.fs = disk
 		b.start()
 		b.queue("w", "w")

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // text is a state that records the results of its operations. Its log has their names.
@@ -153,10 +154,10 @@ func TestLazyActionsWaitForCompany(t *testing.T) {
 // TestFullDiskRefusesMessagesAlone: an entry with messages is refused on a full disk, and its other records are written again.
 func TestFullDiskRefusesMessagesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		s, stop := start(t, disk)
 		defer stop()
-		disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 		big := write{name: string(make([]byte, 200<<10)), message: true}
 		for len(s.refused) == 0 {
 			s.Post(big)
@@ -178,7 +179,7 @@ func TestFullDiskRefusesMessagesAlone(t *testing.T) {
 // TestQuiesceWaitsForTheLog: it returns when everything is applied, and gives up when the disk hangs.
 func TestQuiesceWaitsForTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		s, stop := start(t, disk)
 		defer stop()
 		quiesce := func() (rests bool) {
@@ -193,7 +194,7 @@ func TestQuiesceWaitsForTheLog(t *testing.T) {
 		}
 		s.expect(t, "x is durable")
 		hang := make(chan struct{})
-		disk.Inject(vfs.Fault{Op: vfs.OpSync, Times: 1, Hang: hang})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Times: 1, Hang: hang})
 		if quiesce() {
 			t.Error("the state rests while the disk hangs")
 		}
@@ -219,10 +220,10 @@ func (b bulk) Run(t *text, now int64) {
 func TestCongestionHoldsPublishersBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const total = 70 << 20 / commit.MaxEntry
-		disk, hang := vfs.NewFaulty(vfs.NewMemory()), make(chan struct{})
+		disk, hang := vfstest.NewFaulty(vfs.NewMemory()), make(chan struct{})
 		s, stop := start(t, disk)
 		defer stop()
-		disk.Inject(vfs.Fault{Op: vfs.OpSync, Hang: hang})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Hang: hang})
 		posted, ran, ticked := 0, 0, false
 		go func() { // ends when the disk goes on
 			for ; posted < total; posted++ {

@@ -7,12 +7,13 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // After a power loss at any step the journal is whole, damaged or empty: an older one would have forgotten votes.
 func TestSetAsideNeverLeavesAnOlderJournal(t *testing.T) {
 	const segment, entries = 4 << 10, 12
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	j := open(t, disk, "log", segment)
 	for i := range uint64(entries) {
 		add(t, j, i, strings.Repeat("x", segment/4))
@@ -26,7 +27,7 @@ func TestSetAsideNeverLeavesAnOlderJournal(t *testing.T) {
 		defer closed(t, j)
 		return len(replay(t, j)), nil
 	}
-	disk.Before = func(op vfs.Op, name string) {
+	disk.Before = func(op vfstest.Op, name string) {
 		for seed := range uint64(16) {
 			if n, err := count(disk.PowerLoss(seed), "log"); n != 0 && n != entries || err != nil && !errors.As(err, new(*journal.DamageError)) {
 				t.Fatalf("before %s of %s: %d entries, %v", op, name, n, err)

@@ -6,13 +6,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 func TestAppendDoesNotWaitForAHungDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk, hang := vfs.NewFaulty(vfs.NewMemory()), make(chan struct{})
+		disk, hang := vfstest.NewFaulty(vfs.NewMemory()), make(chan struct{})
 		j := open(t, disk, "log", 4<<20)
-		disk.Inject(vfs.Fault{Op: vfs.OpSync, Hang: hang})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Hang: hang})
 		records := []journal.Record{{Type: journal.Entry, Data: make([]byte, 1<<20)}}
 		for appended := 1; appended <= 70; appended++ {
 			j.Append(records, func([]journal.Position, error) {})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -114,7 +115,7 @@ func verify(fs vfs.FS, appended, confirmed, released uint64) (recovered uint64, 
 // with the first violation.
 func crashes(seed uint64, lying, relaxed bool, stride int) (checked int, violation error) {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	disk.Lying = lying
 	h := &history{segments: make(map[uint64]uint64)}
 	if relaxed {
@@ -122,7 +123,7 @@ func crashes(seed uint64, lying, relaxed bool, stride int) (checked int, violati
 	}
 	var mu sync.Mutex // the journal's goroutines all come here
 	count := 0
-	disk.Before = func(op vfs.Op, name string) {
+	disk.Before = func(op vfstest.Op, name string) {
 		mu.Lock()
 		defer mu.Unlock()
 		if count++; violation != nil || count%stride != 0 {

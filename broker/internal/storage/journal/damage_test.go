@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 func isDamage(err error) bool { return errors.As(err, new(*journal.DamageError)) }
@@ -74,7 +75,7 @@ func TestNewerDataAreNoDamage(t *testing.T) {
 
 // TestVerify flips each bit position of the used bytes in turn, in a sealed segment and in the newest.
 func TestVerify(t *testing.T) {
-	disk := vfs.NewCrash()
+	disk := vfstest.NewCrash()
 	j := open(t, disk, "d", 4096)
 	defer closed(t, j)
 	add(t, j, 1, "sealed")
@@ -102,11 +103,11 @@ func TestVerify(t *testing.T) {
 // TestSealFailsOnAFullDisk: Seal must not wait for space, since only its caller can free some. CheckSpace does not foresee this fault.
 func TestSealFailsOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		j := open(t, disk, "log", 4096)
 		add(t, j, 1, "before")
 		synctest.Wait() // the spares are made
-		disk.Inject(vfs.Fault{Op: vfs.OpRename, Err: syscall.ENOSPC})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpRename, Err: syscall.ENOSPC})
 		sealed := make(chan error, 1)
 		go func() { sealed <- j.Seal(1) }() // ends at the latest when the disk has room
 		if synctest.Wait(); len(sealed) == 0 {

@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // TestDurability counts fsyncs: a relaxed append is done without one, an interval brings one, and an append that needs one takes
 // along the earlier ones.
 func TestDurability(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewCrash()
+		disk := vfstest.NewCrash()
 		var syncs atomic.Int64
-		disk.Before = func(op vfs.Op, _ string) {
-			if op == vfs.OpSync {
+		disk.Before = func(op vfstest.Op, _ string) {
+			if op == vfstest.OpSync {
 				syncs.Add(1)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 func open(t *testing.T, fs vfs.FS, dir string, segment int64) *journal.Journal {
@@ -387,14 +388,14 @@ func TestReleasedSegmentsAreUsedAgain(t *testing.T) {
 
 func TestReadKeepsAReleasedSegment(t *testing.T) {
 	hang := make(chan struct{})
-	disk := vfs.NewFaulty(vfs.NewMemory())
+	disk := vfstest.NewFaulty(vfs.NewMemory())
 	j := open(t, disk, "log", 4096)
 	var at []journal.Position
 	for i := range uint64(8) {
 		at = append(at, add(t, j, i, strings.Repeat("x", 1000)))
 	}
 	// Files that recycle or Open opens are named by where they began: the first segment is the first spare.
-	disk.Inject(vfs.Fault{Op: vfs.OpRead, Times: 1, Hang: hang})
+	disk.Inject(vfstest.Fault{Op: vfstest.OpRead, Times: 1, Hang: hang})
 	read := make(chan error, 1)
 	go func() { // ends when hang is closed
 		r, err := j.Read(at[0], nil)
@@ -428,15 +429,15 @@ func TestReadKeepsAReleasedSegment(t *testing.T) {
 }
 
 func TestFullDiskRefusesAndRecovers(t *testing.T) {
-	for _, c := range []vfs.Fault{
-		{Op: vfs.OpPreallocate, Err: syscall.ENOSPC},
-		{Op: vfs.OpCreate, Err: syscall.EACCES},
-		{Op: vfs.OpCreate, Err: syscall.EROFS},
-		{Op: vfs.OpRename, Err: syscall.EROFS},
+	for _, c := range []vfstest.Fault{
+		{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC},
+		{Op: vfstest.OpCreate, Err: syscall.EACCES},
+		{Op: vfstest.OpCreate, Err: syscall.EROFS},
+		{Op: vfstest.OpRename, Err: syscall.EROFS},
 	} {
 		t.Run(fmt.Sprint(c.Op, c.Err), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := vfs.NewFaulty(vfs.NewMemory())
+				disk := vfstest.NewFaulty(vfs.NewMemory())
 				j := open(t, disk, "log", 4096)
 				add(t, j, 0, "first")
 				synctest.Wait() // the spares are made
@@ -450,12 +451,12 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 						break // it waits for space
 					}
 				}
-				if c.Op != vfs.OpRename { // CheckSpace tries nothing
+				if c.Op != vfstest.OpRename { // CheckSpace tries nothing
 					if err := j.CheckSpace(); !errors.Is(err, journal.ErrFull) || !errors.Is(err, c.Err) || !strings.Contains(err.Error(), "log") {
 						t.Errorf("a full disk gives %v", err)
 					}
 				}
-				if index < 6 && c.Op != vfs.OpRename || index == 100 {
+				if index < 6 && c.Op != vfstest.OpRename || index == 100 {
 					t.Errorf("%d records were written to a full disk with a reserve of two segments", index)
 				}
 				if j.Stats().Refused == 0 {
@@ -489,7 +490,7 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 // TestMakeRoom: a full disk has the space of spare segments for a checkpoint, one at a time, and keeps the last one for the log.
 func TestMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		j := open(t, disk, "log", 4096)
 		add(t, j, 0, "first")
 		spares := func(want int) {
@@ -505,7 +506,7 @@ func TestMakeRoom(t *testing.T) {
 			}
 		}
 		spares(3)
-		disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 		for left := 2; left > 0; left-- {
 			done, ok := j.FreeSpare()
 			if !ok {
@@ -529,11 +530,11 @@ func TestMakeRoom(t *testing.T) {
 // TestReserveIsForAFullDisk: while it is not known whether the disk has room for another segment, appends wait and leave the reserve alone.
 func TestReserveIsForAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		j := open(t, disk, "log", 4096)
 		synctest.Wait()
 		hang := make(chan struct{})
-		disk.Inject(vfs.Fault{Op: vfs.OpPreallocate, Hang: hang})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Hang: hang})
 		appended := make(chan int)
 		go func() { // ends when all is appended
 			for n := range 20 {
@@ -556,15 +557,15 @@ func TestReserveIsForAFullDisk(t *testing.T) {
 }
 
 func TestFailedSyncIsFatalAndNotRetried(t *testing.T) {
-	for _, op := range []vfs.Op{vfs.OpSync, vfs.OpWrite} {
+	for _, op := range []vfstest.Op{vfstest.OpSync, vfstest.OpWrite} {
 		t.Run(string(op), func(t *testing.T) {
-			disk, fatal := vfs.NewFaulty(vfs.NewMemory()), 0
+			disk, fatal := vfstest.NewFaulty(vfs.NewMemory()), 0
 			j, err := journal.Open(journal.Options{FS: disk, Dir: "log", SegmentBytes: 1 << 16, OnFatal: func(error) { fatal++ }})
 			if err != nil {
 				t.Fatal(err)
 			}
 			add(t, j, 0, "good")
-			disk.Inject(vfs.Fault{Op: op, Times: 1, Err: syscall.EIO, Short: 60})
+			disk.Inject(vfstest.Fault{Op: op, Times: 1, Err: syscall.EIO, Short: 60})
 			for i := range uint64(3) {
 				if _, err := try(j, entry(1+i, "bad")); !errors.Is(err, syscall.EIO) {
 					t.Errorf("append %d gives %v", i, err)
@@ -574,7 +575,7 @@ func TestFailedSyncIsFatalAndNotRetried(t *testing.T) {
 			if fatal != 1 {
 				t.Errorf("fatal was called %d times", fatal)
 			}
-			if got := replay(t, open(t, disk, "log", 1<<16)); got[0] != "0:good" || op == vfs.OpWrite && len(got) != 1 {
+			if got := replay(t, open(t, disk, "log", 1<<16)); got[0] != "0:good" || op == vfstest.OpWrite && len(got) != 1 {
 				t.Errorf("recovered %q", got)
 			}
 		})
@@ -606,14 +607,14 @@ func TestSegmentsTakeTheLongestRecord(t *testing.T) {
 func TestHungSyncShows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang := make(chan struct{})
-		disk := vfs.NewFaulty(vfs.NewMemory())
+		disk := vfstest.NewFaulty(vfs.NewMemory())
 		j := open(t, disk, "log", 1<<16)
 		add(t, j, 0, "good")
 		synctest.Wait()
 		if p := j.Stats().SyncPending; p != 0 {
 			t.Errorf("an idle journal syncs for %v", p)
 		}
-		disk.Inject(vfs.Fault{Op: vfs.OpSync, Times: 1, Hang: hang})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Times: 1, Hang: hang})
 		done := make(chan error, 1)
 		j.Append([]journal.Record{entry(1, "slow")}, func(_ []journal.Position, err error) { done <- err })
 		time.Sleep(5 * time.Second) // of the bubble's clock

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // A replay that takes minutes logs its progress; a short one logs nothing.
@@ -17,7 +17,7 @@ func TestReplayReportsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		const segment = 1 << 20
-		j, err := journal.Open(journal.Options{FS: vfs.NewCrash(), Dir: "log", SegmentBytes: segment, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		j, err := journal.Open(journal.Options{FS: vfstest.NewCrash(), Dir: "log", SegmentBytes: segment, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}

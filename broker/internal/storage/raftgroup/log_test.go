@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 func TestLaggingFollowerIsServedFromMemory(t *testing.T) {
 	s := newStage(t, 3, raftgroup.Options{})
 	s.isolate(3)
 	s.commit(padded(10, 1000)...)
-	s.member(1).faulty.Inject(vfs.Fault{Op: vfs.OpRead, Err: syscall.EIO})
+	s.member(1).faulty.Inject(vfstest.Fault{Op: vfstest.OpRead, Err: syscall.EIO})
 	s.heal()
 	s.awaitCopy(3)
 	if err, snapshot := s.member(1).Err(), slices.ContainsFunc(s.delivered, isChunk); err != nil || snapshot {

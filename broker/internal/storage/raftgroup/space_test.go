@@ -7,7 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // foreign is an entry of another group.
@@ -15,7 +15,7 @@ var foreign = journal.Record{Type: journal.Entry, Group: 2, Data: make([]byte, s
 
 // fill uses up the disk, but for the journal's reserve.
 func (r *replica) fill() {
-	r.faulty.Inject(vfs.Fault{Op: vfs.OpPreallocate, Err: syscall.ENOSPC})
+	r.faulty.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	for r.journal.CheckSpace() == nil {
 		if err := r.journal.AppendNow(foreign); err != nil {
 			r.s.Fatal(err)

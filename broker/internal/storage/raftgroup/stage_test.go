@@ -14,7 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 const (
@@ -49,7 +49,7 @@ func newStage(t *testing.T, voters int, o raftgroup.Options) *stage {
 // add starts the next member on an empty disk.
 func (s *stage) add(voters ...uint64) *replica {
 	s.Helper()
-	r := &replica{s: s, id: uint64(len(s.replicas) + 1), voters: voters, disk: vfs.NewCrash()}
+	r := &replica{s: s, id: uint64(len(s.replicas) + 1), voters: voters, disk: vfstest.NewCrash()}
 	s.replicas = append(s.replicas, r)
 	r.restart()
 	return r
@@ -194,11 +194,11 @@ type replica struct {
 	s      *stage
 	id     uint64
 	voters []uint64
-	disk   *vfs.Crash
+	disk   *vfstest.Crash
 	down   bool // its process does not run
 	hung   bool // its journal commits nothing
 
-	faulty  *vfs.Faulty // the disk as the process sees it
+	faulty  *vfstest.Faulty // the disk as the process sees it
 	journal *journal.Journal
 	store   *raftgroup.Store
 	machine *machine
@@ -215,7 +215,7 @@ func (r *replica) restart() {
 
 func (r *replica) start() (err error) {
 	*r = replica{s: r.s, id: r.id, voters: r.voters, disk: r.disk.Durable(), machine: &machine{outcomes: make(map[string]error)}}
-	r.faulty = vfs.NewFaulty(r.disk)
+	r.faulty = vfstest.NewFaulty(r.disk)
 	if r.journal, err = journal.Open(journal.Options{FS: r.faulty, Dir: "log", SegmentBytes: segmentBytes, Manual: true}); err != nil {
 		return err
 	}

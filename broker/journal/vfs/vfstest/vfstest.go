@@ -1,10 +1,13 @@
-package vfs
+// Package vfstest has file systems for tests and simulations: Faulty fails or hangs on request, and Crash simulates a power loss.
+package vfstest
 
 import (
 	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // Op is an operation that changes the file system.
@@ -37,7 +40,7 @@ type Fault struct {
 
 // Faulty makes operations of another file system fail.
 type Faulty struct {
-	FS
+	vfs.FS
 
 	hanging atomic.Int64
 
@@ -46,7 +49,7 @@ type Faulty struct {
 }
 
 // NewFaulty wraps a file system that does not fail yet.
-func NewFaulty(fs FS) *Faulty { return &Faulty{FS: fs} }
+func NewFaulty(fs vfs.FS) *Faulty { return &Faulty{FS: fs} }
 
 // Inject adds a fault.
 func (f *Faulty) Inject(fault Fault) {
@@ -104,7 +107,7 @@ func (f *Faulty) match(op Op, name string) *Fault {
 }
 
 // Create makes a new file.
-func (f *Faulty) Create(name string) (File, error) {
+func (f *Faulty) Create(name string) (vfs.File, error) {
 	if _, err := f.check(OpCreate, name); err != nil {
 		return nil, err
 	}
@@ -112,15 +115,15 @@ func (f *Faulty) Create(name string) (File, error) {
 }
 
 // Open opens an existing file.
-func (f *Faulty) Open(name string) (File, error) {
+func (f *Faulty) Open(name string) (vfs.File, error) {
 	if _, err := f.check(OpOpen, name); err != nil {
 		return nil, err
 	}
 	return f.wrap(name)(f.FS.Open(name))
 }
 
-func (f *Faulty) wrap(name string) func(File, error) (File, error) {
-	return func(file File, err error) (File, error) {
+func (f *Faulty) wrap(name string) func(vfs.File, error) (vfs.File, error) {
+	return func(file vfs.File, err error) (vfs.File, error) {
 		if err != nil {
 			return nil, err
 		}
@@ -153,7 +156,7 @@ func (f *Faulty) SyncDir(dir string) error {
 }
 
 type faultyFile struct {
-	File
+	vfs.File
 	fs   *Faulty
 	name string
 }

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"maps"
@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/internal/sparse"
 )
 
 // Crash is a file system in memory that simulates a power loss. Writes are visible at once and durable after Sync;
@@ -32,9 +35,9 @@ type nameChange struct {
 // crashFile is the content of a file; guarded by Crash.mu.
 type crashFile struct {
 	fs      *Crash
-	name    string  // for Before
-	now     content // as programs see it
-	stable  content // as of the last Sync
+	name    string         // for Before
+	now     sparse.Content // as programs see it
+	stable  sparse.Content // as of the last Sync
 	changes []fileChange
 }
 
@@ -71,7 +74,7 @@ func (c *Crash) PowerLoss(seed uint64) *Crash {
 	left := NewCrash()
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		data := names[name].survivors(rng)
-		f := &crashFile{fs: left, name: name, now: data, stable: data.clone()}
+		f := &crashFile{fs: left, name: name, now: data, stable: data.Clone()}
 		left.names[name], left.stable[name] = f, f
 	}
 	return left
@@ -83,7 +86,7 @@ func (c *Crash) Durable() *Crash {
 	defer c.mu.Unlock()
 	left := NewCrash()
 	for name, from := range c.stable {
-		f := &crashFile{fs: left, name: name, now: from.stable.clone(), stable: from.stable.clone()}
+		f := &crashFile{fs: left, name: name, now: from.stable.Clone(), stable: from.stable.Clone()}
 		left.names[name], left.stable[name] = f, f
 	}
 	return left
@@ -97,8 +100,8 @@ func (c *Crash) Torn(bytes int) *Crash {
 	for name, from := range c.stable {
 		if len(from.changes) > 0 {
 			f, first := left.names[name], from.changes[0]
-			f.stable.writeAt(first.data[:min(bytes, len(first.data))], first.at)
-			f.now = f.stable.clone()
+			f.stable.WriteAt(first.data[:min(bytes, len(first.data))], first.at)
+			f.now = f.stable.Clone()
 		}
 	}
 	return left
@@ -109,14 +112,14 @@ func (c *Crash) Flip(name string, at int64, bits byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f := c.names[name]
-	if f == nil || at >= f.stable.size {
+	if f == nil || at >= f.stable.Size() {
 		return
 	}
-	for _, data := range [...]*content{&f.now, &f.stable} {
+	for _, data := range [...]*sparse.Content{&f.now, &f.stable} {
 		var b [1]byte
-		data.readAt(b[:], at) //nolint:errcheck,gosec // it is within the file
+		data.ReadAt(b[:], at) //nolint:errcheck,gosec // it is within the file
 		b[0] ^= bits
-		data.writeAt(b[:], at)
+		data.WriteAt(b[:], at)
 	}
 }
 
@@ -132,20 +135,20 @@ func (n *nameChange) apply(names map[string]*crashFile) {
 }
 
 // survivors returns the stable content with a random part of the changes since.
-func (f *crashFile) survivors(rng *rand.Rand) content {
-	left := f.stable.clone()
+func (f *crashFile) survivors(rng *rand.Rand) sparse.Content {
+	left := f.stable.Clone()
 	keep := []float64{0, 0.5, 0.9, 1}[rng.IntN(4)]
 	for _, change := range f.changes {
 		if change.data == nil {
 			if rng.Float64() < keep {
-				left.extend(change.size)
+				left.Extend(change.size)
 			}
 			continue
 		}
 		for at, rest := change.at, change.data; len(rest) > 0; {
 			n := min(int64(len(rest)), sector-at%sector)
 			if rng.Float64() < keep {
-				left.writeAt(rest[:n], at)
+				left.WriteAt(rest[:n], at)
 			}
 			at, rest = at+n, rest[n:]
 		}
@@ -171,7 +174,7 @@ func (c *Crash) List(dir string) ([]string, error) {
 }
 
 // Create makes a new file.
-func (c *Crash) Create(name string) (File, error) {
+func (c *Crash) Create(name string) (vfs.File, error) {
 	c.before(OpCreate, name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +192,7 @@ func (c *Crash) change(n nameChange) {
 }
 
 // Open opens an existing file.
-func (c *Crash) Open(name string) (File, error) {
+func (c *Crash) Open(name string) (vfs.File, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if f := c.names[name]; f != nil {
@@ -243,7 +246,7 @@ func (f *crashFile) label() string {
 func (f *crashFile) ReadAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	return f.now.readAt(p, off)
+	return f.now.ReadAt(p, off)
 }
 
 func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
@@ -251,14 +254,14 @@ func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	f.changes = append(f.changes, fileChange{at: off, data: append([]byte{}, p...)})
-	return f.now.writeAt(p, off), nil
+	return f.now.WriteAt(p, off), nil
 }
 
 func (f *crashFile) Preallocate(size int64) error {
 	f.fs.before(OpPreallocate, f.label())
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	f.now.extend(size)
+	f.now.Extend(size)
 	f.changes = append(f.changes, fileChange{size: size})
 	return nil
 }
@@ -266,7 +269,7 @@ func (f *crashFile) Preallocate(size int64) error {
 func (f *crashFile) Size() (int64, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	return f.now.size, nil
+	return f.now.Size(), nil
 }
 
 func (f *crashFile) Sync() error {
@@ -275,8 +278,8 @@ func (f *crashFile) Sync() error {
 	defer f.fs.mu.Unlock()
 	if !f.fs.Lying {
 		for _, c := range f.changes {
-			f.stable.extend(c.size)
-			f.stable.writeAt(c.data, c.at)
+			f.stable.Extend(c.size)
+			f.stable.WriteAt(c.data, c.at)
 		}
 		f.changes = nil
 	}

@@ -1,4 +1,5 @@
-package vfs
+// Package sparse holds the content of a file in memory, for vfs.Memory and the file systems of package vfstest.
+package sparse
 
 import (
 	"bytes"
@@ -6,18 +7,24 @@ import (
 	"slices"
 )
 
-// content is the content of a file in memory. Like a sparse file it takes no space for the zeros at its end:
+// Content is the content of a file in memory. Like a sparse file it takes no space for the zeros at its end:
 // segments of the journal are reserved, and mostly stay empty in tests.
-type content struct {
+type Content struct {
 	data []byte // up to the last byte that is not zero, or further
 	size int64
 }
 
-func (c *content) clone() content { return content{data: slices.Clone(c.data), size: c.size} }
+// Size returns the length of the file.
+func (c *Content) Size() int64 { return c.size }
 
-func (c *content) extend(size int64) { c.size = max(c.size, size) }
+// Clone returns a copy.
+func (c *Content) Clone() Content { return Content{data: slices.Clone(c.data), size: c.size} }
 
-func (c *content) readAt(p []byte, off int64) (int, error) {
+// Extend makes the file at least so long.
+func (c *Content) Extend(size int64) { c.size = max(c.size, size) }
+
+// ReadAt implements io.ReaderAt.
+func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 	if off >= c.size {
 		return 0, io.EOF
 	}
@@ -36,9 +43,10 @@ func (c *content) readAt(p []byte, off int64) (int, error) {
 // smallFile is the size up to which a file gets all its memory at once.
 const smallFile = 32 << 10
 
-func (c *content) writeAt(p []byte, off int64) int {
+// WriteAt writes p at an offset, and returns its length.
+func (c *Content) WriteAt(p []byte, off int64) int {
 	end := off + int64(len(p))
-	c.extend(end)
+	c.Extend(end)
 	if off >= int64(len(c.data)) && isZero(p) {
 		return len(p)
 	}
