@@ -150,7 +150,7 @@ step_unit() { ## unit tests and scenarios, with few random rounds and without th
   # The slowest packages come first. With one thread each, the packages spend less time on waking threads.
   local slow='LostMajority|EmptiedFounderDoesNotServeAlone|ForceARunningSurvivor|OnlyTheFounder(Founds|Restores)|PasswordFileOfAMember'
   slow+='|DefinitionsWaitForAQuorum|OldCopyJoinsAgain|CloseConnectionsOfAllNodes|StopSpreadsDisconnects|PowerLossWhileShardsAreAdded'
-  in_product -short -p 4 -cpu 1 -parallel 4 -skip "Controls\$|^Test($slow)\$" ./broker/{internal/hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
+  in_product -short -p 4 -cpu 1 -parallel 4 -skip "InjectedBugs\$|^Test($slow)\$" ./broker/{internal/hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
 }
 step_unit-long() { ## the same with all tests and rounds, and without the tag faults; the tests of the benchmark
   go test -tags invariants -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
@@ -162,7 +162,7 @@ step_layers() { ## the order of imports, and the owners of goroutines
   in_test ./layers
 }
 step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package bugs
-  in_product -run 'Controls$' ./broker/internal/cluster/sim ./broker/internal/hub
+  in_product -run 'InjectedBugs$' ./broker/internal/cluster/sim ./broker/internal/hub
 }
 step_race() { ## the race detector on storage, replication and the shards, without their slowest tests
   local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
@@ -231,7 +231,7 @@ step_exhaustion() { ## greedy clients of all protocols under a memory limit of 5
 step_cluster() { ## clusters of processes: the checkers, two scenarios and the injected bugs
   can_make_networks
   in_test ./cluster/{history,network}
-  in_test -parallel 2 ./cluster -run 'TestScenariosAndControls/^(churn|stopped-router|leader-fsync|no-barrier)$'
+  in_test -parallel 2 ./cluster -run 'TestScenariosAndInjectedBugs/^(churn|stopped-router|leader-fsync|no-barrier)$'
 }
 step_cluster-long() { ## the same with all scenarios
   can_make_networks

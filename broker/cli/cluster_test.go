@@ -57,7 +57,7 @@ func newCluster(t *testing.T) (a, b, c *member) {
 	b.launch("--join")
 	c.launch("--join")
 	a.launch().await("ready")
-	a.expect(0, "the members are a, b, c", "members", "add", b.seat(), c.seat())
+	a.expect(0, "the members are a, b, c", "members", "add", b.voterSlot(), c.voterSlot())
 	for _, m := range all {
 		m.awaitReadiness("")
 	}
@@ -96,7 +96,7 @@ func (m *member) wipe() {
 	}
 }
 
-func (m *member) seat() string { return m.name + "=" + m.peer }
+func (m *member) voterSlot() string { return m.name + "=" + m.peer }
 
 // expect runs a command, checks its exit code and a part of its output, and returns the output.
 func expect(t *testing.T, code int, part string, args ...string) string {
@@ -161,7 +161,7 @@ func TestMembersChange(t *testing.T) {
 	all := newMembers(t, "a", "b", "c", "d")
 	a, b, c, d := all[0], all[1], all[2], all[3]
 	b.launch("--join").await(waitsToJoin)
-	b.awaitReadiness("turnstone members add " + b.seat())
+	b.awaitReadiness("turnstone members add " + b.voterSlot())
 	if r, err := http.Get("http://" + b.http + "/healthz"); err != nil || r.Body.Close() != nil || r.StatusCode != http.StatusOK { //nolint:noctx // the test's timeout ends it
 		t.Fatalf("health of a node that waits: %v, %v", r, err)
 	}
@@ -170,17 +170,17 @@ func TestMembersChange(t *testing.T) {
 	a.launch().await("ready")
 	a.expect(0, "created", "queues", "declare", "orders")
 
-	a.expect(1, "1, 3 or 5 members, not 2: add or remove two at a time", "members", "add", b.seat())
-	a.expect(1, "name or the address of another", "members", "add", b.seat(), "c="+b.peer)
-	a.expect(1, "want HOST:PORT", "members", "add", b.seat(), "c=127.0.0.1")
+	a.expect(1, "1, 3 or 5 members, not 2: add or remove two at a time", "members", "add", b.voterSlot())
+	a.expect(1, "name or the address of another", "members", "add", b.voterSlot(), "c="+b.peer)
+	a.expect(1, "want HOST:PORT", "members", "add", b.voterSlot(), "c=127.0.0.1")
 	a.expect(2, "want NAME=HOST:PORT", "members", "add", "b")
 	a.expect(1, `"x" is not a member`, "members", "remove", "x")
-	a.expect(1, "none of the nodes is a member", "members", "replace", "a", b.seat())
+	a.expect(1, "none of the nodes is a member", "members", "replace", "a", b.voterSlot())
 
-	a.expect(0, "changing the members to a, b, c", "members", "add", b.seat(), "c="+d.peer, "--no-wait") // nothing listens there
+	a.expect(0, "changing the members to a, b, c", "members", "add", b.voterSlot(), "c="+d.peer, "--no-wait") // nothing listens there
 	a.awaitMembers("connection refused")
 	c.launch("--join")
-	a.expect(0, "the members are a, b, c", "members", "add", c.seat())
+	a.expect(0, "the members are a, b, c", "members", "add", c.voterSlot())
 	a.expect(1, `is the address of member "b"`, "members", "replace", "b", "x="+b.peer)
 	for _, m := range all[:3] {
 		m.awaitReadiness("")
@@ -189,7 +189,7 @@ func TestMembersChange(t *testing.T) {
 	c.expect(0, `"leader":"`, "queues", "-o", "json")
 
 	d.launch("--join")
-	a.expect(0, "a was removed", "members", "replace", "a", d.seat())
+	a.expect(0, "a was removed", "members", "replace", "a", d.voterSlot())
 	a.awaitReadiness("node was removed")
 	a.expect(1, "this node was removed", "members")
 	a.stop()
@@ -381,7 +381,7 @@ func TestLostMajority(t *testing.T) {
 		m.wipe()
 		m.launch("--join")
 	}
-	b.expect(0, "the members are b, a, c", "members", "add", a.seat(), c.seat())
+	b.expect(0, "the members are b, a, c", "members", "add", a.voterSlot(), c.voterSlot())
 	c.awaitReadiness("")
 	c.expect(0, "kept", "queues", "get", "orders")
 }
@@ -485,11 +485,11 @@ func TestLeavingMemberSendsItsClientsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed := conn.NotifyClose(make(chan *amqp.Error, 1))
-	b.expect(0, "", "members", "replace", "a", newMembers(t, "absent")[0].seat(), "--no-wait")
+	b.expect(0, "", "members", "replace", "a", newMembers(t, "absent")[0].voterSlot(), "--no-wait")
 	a.awaitReadiness("it is being removed")
 	if e := <-closed; e == nil || e.Code != amqp.ConnectionForced {
 		t.Errorf("the connection has ended with %v", e)
 	}
-	b.expect(0, "", "members", "replace", "absent", a.seat())
+	b.expect(0, "", "members", "replace", "absent", a.voterSlot())
 	a.awaitReadiness("")
 }

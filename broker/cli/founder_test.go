@@ -72,7 +72,7 @@ func TestOnlyTheFounderFounds(t *testing.T) {
 	a.expectWaiting(false)
 	b.await(waitsToJoin)
 	b.expectWaiting(true)
-	a.expect(0, "the members are a, b, c", "members", "add", b.seat(), c.seat())
+	a.expect(0, "the members are a, b, c", "members", "add", b.voterSlot(), c.voterSlot())
 	b.awaitReadiness("")
 	b.expectWaiting(false)
 	b.fill()
@@ -141,7 +141,7 @@ func TestOnlyTheFounderRestores(t *testing.T) {
 	if after.Cluster == before.Cluster || len(after.Members) != 1 || after.Members[0].Name != x.name || after.Members[0].Address != x.peer {
 		t.Fatalf("the members are %+v after %+v", after, before)
 	}
-	x.expect(0, "the members are x, b, z", "members", "add", y.seat(), z.seat())
+	x.expect(0, "the members are x, b, z", "members", "add", y.voterSlot(), z.voterSlot())
 	z.awaitReadiness("")
 	z.expect(0, "kept", "queues", "get", "orders")
 
@@ -191,7 +191,7 @@ func TestForceARunningSurvivor(t *testing.T) {
 		t.Errorf("the members are %+v after %+v", after, before)
 	}
 	b.expectForce(api, true, http.StatusConflict, "a majority")
-	b.expect(0, "the members are b, a, c", "members", "add", a.seat(), c.seat())
+	b.expect(0, "the members are b, a, c", "members", "add", a.voterSlot(), c.voterSlot())
 	c.awaitReadiness("")
 	c.expect(0, "kept", "queues", "get", "orders")
 	b.stop()

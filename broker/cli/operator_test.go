@@ -52,7 +52,7 @@ func TestInterruptedChangeSaysThatItGoesOn(t *testing.T) {
 	all := newMembers(t, "a", "b", "c")
 	a, b, c := all[0], all[1], all[2]
 	a.launch().await("ready")
-	add := launch(t, command("members", "add", b.seat(), c.seat(), "--url", "http://"+a.http))
+	add := launch(t, command("members", "add", b.voterSlot(), c.voterSlot(), "--url", "http://"+a.http))
 	<-add.lines // the first progress
 	add.signal(os.Interrupt)
 	if code, log := add.end(), fmt.Sprint(add.past); code != exitFailed || !strings.Contains(log, "interrupted, but the change goes on") {

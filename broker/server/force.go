@@ -34,14 +34,14 @@ func ForceNewCluster(c config.Config) (f Forced, err error) {
 // force is ForceNewCluster in a directory that the caller has locked. The member takes the name and the peer address of the
 // configuration, as far as it has them; with an address and no name, it takes the host's name.
 func force(o hub.Options) (f Forced, err error) {
-	seat := membership.Seat{Name: o.Config.Cluster.Name}
-	if seat.Address = o.Config.Cluster.Address; seat.Address != "" {
-		if seat.Name, err = o.Config.Cluster.NodeName(); err != nil {
+	voterSlot := membership.VoterSlot{Name: o.Config.Cluster.Name}
+	if voterSlot.Address = o.Config.Cluster.Address; voterSlot.Address != "" {
+		if voterSlot.Name, err = o.Config.Cluster.NodeName(); err != nil {
 			return f, err
 		}
 	}
 	f.Cluster = newID()
-	tails, err := offline.ForceNewCluster(o, f.Cluster, seat)
+	tails, err := offline.ForceNewCluster(o, f.Cluster, voterSlot)
 	if err != nil {
 		return f, fmt.Errorf("force a new cluster in data directory %s: %w", o.Config.DataDir, err)
 	}

@@ -137,8 +137,8 @@ func (p *peers) currentStranger() (other stranger, since time.Time) {
 
 // reach returns why the node at an address cannot be a peer; nil if no reason is known.
 func (p *peers) reach(address string) error {
-	if link := p.Link(address); !link.Connected && link.Err != nil {
-		return fmt.Errorf("cannot connect: %w", link.Err)
+	if state := p.State(address); !state.Connected && state.Err != nil {
+		return fmt.Errorf("cannot connect: %w", state.Err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -117,7 +117,7 @@ func TestScaling(t *testing.T) {
 		{"ok, unclaimed, ok", 1, 1, false},
 	} {
 		ps := podsOf(t, c.pods)
-		if got := ps.Wish(c.replicas); !slices.Equal(got, ps.seats(c.wish)) {
+		if got := ps.Wish(c.replicas); !slices.Equal(got, ps.voterSlots(c.wish)) {
 			t.Errorf("%s to %d: the wish is %v, want %d members", c.pods, c.replicas, got, c.wish)
 		}
 		if got := ps.SettledAt(c.replicas); got != c.settled {

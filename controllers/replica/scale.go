@@ -14,8 +14,8 @@ func (ps Pods) Wish(replicas int) []admin.WantedMember {
 	if !ps.hasVoterBelow(replicas) || ps.losesLastVolume(replicas) { // the others can leave when the first pods have the data for good
 		replicas = len(ps)
 	}
-	if seats := ps.seats(replicas); !slices.Equal(seats, ps.View().Wanted()) {
-		return seats
+	if voterSlots := ps.voterSlots(replicas); !slices.Equal(voterSlots, ps.View().Wanted()) {
+		return voterSlots
 	}
 	return nil
 }
@@ -45,13 +45,13 @@ func (ps Pods) hasVoterBelow(replicas int) bool {
 func (ps Pods) losesLastVolume(replicas int) bool { return replicas == 1 && ps[0].LosesVolume }
 
 // areWanted reports whether the cluster, of which there is a view, wants exactly these pods as its members.
-func (ps Pods) areWanted() bool { return slices.Equal(ps.View().Wanted(), ps.seats(len(ps))) }
+func (ps Pods) areWanted() bool { return slices.Equal(ps.View().Wanted(), ps.voterSlots(len(ps))) }
 
-func (ps Pods) seats(replicas int) (seats []admin.WantedMember) {
+func (ps Pods) voterSlots(replicas int) (voterSlots []admin.WantedMember) {
 	for _, p := range ps[:replicas] {
-		seats = append(seats, admin.WantedMember{Name: p.Name, Address: p.Address})
+		voterSlots = append(voterSlots, admin.WantedMember{Name: p.Name, Address: p.Address})
 	}
-	return seats
+	return voterSlots
 }
 
 // SettledAt reports whether the first pods are the only members, so that the others and their volumes may go. Each of those that
@@ -60,8 +60,8 @@ func (ps Pods) SettledAt(replicas int) bool {
 	if replicas > len(ps) || ps.losesLastVolume(replicas) || slices.ContainsFunc(ps, ps.isForeign) {
 		return false
 	}
-	seats := ps.seats(replicas)
+	voterSlots := ps.voterSlots(replicas)
 	return !slices.ContainsFunc(ps[:replicas], func(p Pod) bool {
-		return !p.hasLease() || !p.View.Settled || !slices.Equal(p.View.Wanted(), seats)
+		return !p.hasLease() || !p.View.Settled || !slices.Equal(p.View.Wanted(), voterSlots)
 	})
 }

@@ -98,7 +98,7 @@ func (r *round) cutPower() error {
 	defer r.cluster.Network.Reconnect()
 	return r.takeDown("power-loss", r.victims(), func(n *brokers.Node) {
 		n.CutPower(r.random.Uint64())
-		r.cutLinks([]*brokers.Node{n}, r.cluster.Nodes)
+		r.cutConnections([]*brokers.Node{n}, r.cluster.Nodes)
 	})
 }
 
@@ -113,7 +113,7 @@ func (r *round) freeze() error {
 	return r.sleep(d)
 }
 
-func (r *round) cutLinks(from, to []*brokers.Node) {
+func (r *round) cutConnections(from, to []*brokers.Node) {
 	for _, a := range from {
 		for _, b := range to {
 			r.cluster.Network.Cut(a.Host, b.Host)
@@ -137,10 +137,10 @@ func (r *round) cut() error {
 	d, direction := r.outage(), pick(r, "to", "from", "to and from", "to and from")
 	r.note("cut", "%v %s %v for %v", from, direction, to, d)
 	if direction != "from" {
-		r.cutLinks(from, to)
+		r.cutConnections(from, to)
 	}
 	if direction != "to" {
-		r.cutLinks(to, from)
+		r.cutConnections(to, from)
 	}
 	defer r.cluster.Network.Reconnect()
 	return r.sleep(d)

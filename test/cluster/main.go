@@ -34,7 +34,7 @@ var (
 	size         = flag.Int("nodes", 0, "members at the start of a round, 3 or 5 (default: the seed decides)")
 	faultNames   = flag.String("faults", "", "kinds of faults, separated by commas (default: all of "+names(faults)+")")
 	scenarioName = flag.String("scenario", "", "run one scenario instead of random faults: "+names(scenarios))
-	controlName  = flag.String("control", "", "break a promise of the broker, and succeed only if the checker notices: "+names(controls))
+	bugName      = flag.String("control", "", "break a promise of the broker, and succeed only if the checker notices: "+names(injectedBugs))
 	oldBinary    = flag.String("old-turnstone", "", "the broker from which the scenario rolling-upgrade starts (default: the present one at a lower feature level)")
 	binary       = flag.String("turnstone", "", "a broker that was built with -tags faults (default: build one)")
 )
@@ -68,8 +68,8 @@ func run(ctx context.Context) error {
 		}
 	}
 	switch {
-	case *controlName != "":
-		return runControl(ctx, p, *controlName, *duration)
+	case *bugName != "":
+		return runInjectedBug(ctx, p, *bugName, *duration)
 	case *scenarioName != "":
 		return runScenario(ctx, p, *scenarioName)
 	}

@@ -19,10 +19,10 @@ import (
 
 // A plan describes a round.
 type plan struct {
-	seed    uint64
-	size    int // zero lets the seed decide
-	binary  string
-	control string
+	seed        uint64
+	size        int // zero lets the seed decide
+	binary      string
+	injectedBug string
 	// old, if set, is the version that founds the cluster. The script then starts the clients of MQTT.
 	old    *brokers.Version
 	output io.Writer
@@ -59,7 +59,7 @@ func (p plan) run(ctx context.Context) (*result, error) {
 	r.size = cmp.Or(p.size, pick(r, 3, 3, 5))
 	shards := pick(r, 2, 4, 4, 16)
 	fmt.Fprintf(p.output, "seed %d: %d nodes, %d shards\n", p.seed, r.size, shards)
-	r.cluster, err = brokers.New(ctx, brokers.Options{Binary: p.binary, Dir: dir, Shards: shards, Control: p.control, History: r.history, OnCrash: cancel})
+	r.cluster, err = brokers.New(ctx, brokers.Options{Binary: p.binary, Dir: dir, Shards: shards, InjectedBug: p.injectedBug, History: r.history, OnCrash: cancel})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
@@ -128,7 +128,7 @@ func (r *round) begin() error {
 
 func (r *round) startMQTT() error {
 	err := r.clients.StartMQTT(r.ctx)
-	if r.churnFrom = r.history.Now(); err == nil && r.control == "" { // the churn would delay the finding of a control
+	if r.churnFrom = r.history.Now(); err == nil && r.injectedBug == "" { // the churn would delay the finding of an injected bug
 		r.clients.StartChurn(r.ctx)
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
 )
 
-func TestScenariosAndControls(t *testing.T) {
+func TestScenariosAndInjectedBugs(t *testing.T) {
 	if err := network.Check(); err != nil {
 		t.Skip(err)
 	}
@@ -29,7 +29,7 @@ func TestScenariosAndControls(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(scenarios)) {
 		run(name, func(t *testing.T, p plan) error { return runScenario(t.Context(), p, name) })
 	}
-	for name := range controls {
-		run(name, func(t *testing.T, p plan) error { return runControl(t.Context(), p, name, 5*time.Minute) })
+	for name := range injectedBugs {
+		run(name, func(t *testing.T, p plan) error { return runInjectedBug(t.Context(), p, name, 5*time.Minute) })
 	}
 }

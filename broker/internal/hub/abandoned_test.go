@@ -43,7 +43,9 @@ func TestCleanSessionsEndWithTheLease(t *testing.T) {
 			}
 			return n
 		}
-		f.loses.Store(new(func(m replication.Message) bool { return m.Parcel != nil && m.Parcel.Service == replication.Leases }))
+		f.loses.Store(new(func(m replication.Message) bool {
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases
+		}))
 		eventually(f.T, "a lease is fenced", func() bool { return held() < 24 })
 		f.loses.Store(nil)
 		time.Sleep(5 * time.Second)

@@ -91,7 +91,7 @@ func TestCallersShareReadsAndRounds(t *testing.T) {
 		f.network.SetLatency(time.Millisecond)
 		var sent atomic.Int64
 		f.loses.Store(new(func(m replication.Message) bool {
-			if m.Group.Raft.GetType() == raftpb.MsgReadIndex || m.Parcel != nil && m.Parcel.Service == replication.Barriers {
+			if m.Group.Raft.GetType() == raftpb.MsgReadIndex || m.PeerMessage != nil && m.PeerMessage.Service == replication.Barriers {
 				sent.Add(1)
 			}
 			return false
@@ -192,7 +192,7 @@ func TestNewLeaseWaitsForTheShards(t *testing.T) {
 		leader, n := f.nodes[0], f.nodes[2]
 		f.loses.Store(new(func(m replication.Message) bool {
 			const request = 2
-			return m.Parcel != nil && m.Parcel.Service == replication.Leases && m.Parcel.From == n.hub.Node().Member() && m.Parcel.Data[0] == request
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases && m.PeerMessage.From == n.hub.Node().Member() && m.PeerMessage.Data[0] == request
 		}))
 		time.Sleep(3300 * time.Millisecond)
 		f.starveOf(n, "t")

@@ -232,8 +232,8 @@ func TestOneNodeGivesAnExclusiveSubscription(t *testing.T) {
 	})
 }
 
-// TestTakeoversAmongLostParcels: of connections that come to all nodes at once, one is left, and it gets the messages.
-func TestTakeoversAmongLostParcels(t *testing.T) {
+// TestTakeoversAmongLostPeerMessages: of connections that come to all nodes at once, one is left, and it gets the messages.
+func TestTakeoversAmongLostPeerMessages(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		first := f.nodes[0].visit("c", 60, nil)
 		f.nodes[0].subscribes(first.Session, "t", 1)
@@ -241,7 +241,7 @@ func TestTakeoversAmongLostParcels(t *testing.T) {
 		f.loses.Store(new(func(m replication.Message) bool {
 			mu.Lock()
 			defer mu.Unlock()
-			return m.Parcel != nil && m.Parcel.Service == replication.Claims && f.rng.IntN(2) == 0
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Claims && f.rng.IntN(2) == 0
 		}))
 		all := make([]*visitor, 6)
 		var coming sync.WaitGroup

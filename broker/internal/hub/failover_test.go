@@ -35,7 +35,7 @@ var (
 	failoverSteps = flag.Int("failover.steps", 400, "operations with each seed")
 )
 
-// TestFailover grows a broker to three nodes, and runs random clients while leaderships move, links are cut, disks hang and
+// TestFailover grows a broker to three nodes, and runs random clients while leaderships move, connections are cut, disks hang and
 // nodes lose power. The log turns over all the time, so nodes that were away get snapshots. The seed fixes the operations,
 // not the order of goroutines.
 func TestFailover(t *testing.T) {
@@ -99,7 +99,7 @@ func (l lossy) Send(to string, m replication.Message) {
 	if loses := l.cluster.loses.Load(); loses != nil && (*loses)(m) {
 		return
 	}
-	if s := l.cluster.starved.Load(); s == nil || m.Heartbeat != nil || m.Parcel != nil || *s != (replica{to, m.Group.Group}) {
+	if s := l.cluster.starved.Load(); s == nil || m.Heartbeat != nil || m.PeerMessage != nil || *s != (replica{to, m.Group.Group}) {
 		l.Transport.Send(to, m)
 	}
 }
@@ -216,11 +216,11 @@ func eventually(t *testing.T, what string, holds func() bool) {
 
 // want asks the leader of the metadata for the members with some numbers.
 func (f *failover) want(numbers []int) {
-	var seats []membership.Seat
+	var voterSlots []membership.VoterSlot
 	for _, i := range numbers {
-		seats = append(seats, membership.Seat{Name: address(i), Address: address(i)})
+		voterSlots = append(voterSlots, membership.VoterSlot{Name: address(i), Address: address(i)})
 	}
-	eventually(f.T, "the members are wanted", func() bool { return f.leaderOf(0).hub.Node().WantMembers(f.Context(), seats) == nil })
+	eventually(f.T, "the members are wanted", func() bool { return f.leaderOf(0).hub.Node().WantMembers(f.Context(), voterSlots) == nil })
 }
 
 // resize adds empty nodes, or removes random ones, and calls meanwhile until the change has ended.

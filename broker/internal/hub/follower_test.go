@@ -39,11 +39,11 @@ func withTrio(t *testing.T, first func(*testing.T) vfs.FS, test func(*trio)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &trio{T: t, disks: [3]vfs.FS{first(t), vfs.NewMemory(), vfs.NewMemory()}}
 		c.start(0)
-		var seats []membership.Seat
+		var voterSlots []membership.VoterSlot
 		for i := range c.hubs {
-			seats = append(seats, membership.Seat{Name: trioAddress(i), Address: trioAddress(i)})
+			voterSlots = append(voterSlots, membership.VoterSlot{Name: trioAddress(i), Address: trioAddress(i)})
 		}
-		check(t, c.hubs[0].Node().WantMembers(t.Context(), seats))
+		check(t, c.hubs[0].Node().WantMembers(t.Context(), voterSlots))
 		c.start(1)
 		c.start(2)
 		c.await("the growth", func() bool { return new(c.hubs[0].Node().Members()).Settled() })

@@ -17,7 +17,7 @@ import (
 )
 
 func force(fs vfs.FS) ([]raftgroup.Tail, error) {
-	return offline.ForceNewCluster(hub.Options{Config: small(), FS: fs, Dir: "data"}, "forced", membership.Seat{})
+	return offline.ForceNewCluster(hub.Options{Config: small(), FS: fs, Dir: "data"}, "forced", membership.VoterSlot{})
 }
 
 // loseMajority leaves the disk of a member that did not found the cluster, and has every confirmed message.

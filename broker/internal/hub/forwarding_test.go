@@ -47,11 +47,11 @@ func TestClientsOutlastTransfers(t *testing.T) {
 	})
 }
 
-func TestClientsOutlastLostParcels(t *testing.T) {
+func TestClientsOutlastLostPeerMessages(t *testing.T) {
 	withTraffic(t, func(t *traffic) {
 		t.begin(t.nodes)
 		t.loses.Store(new(func(m replication.Message) bool {
-			return m.Parcel != nil && m.Parcel.Service >= replication.Requests && chance.IntN(100) == 0
+			return m.PeerMessage != nil && m.PeerMessage.Service >= replication.Requests && chance.IntN(100) == 0
 		}))
 		time.Sleep(2 * time.Second)
 		t.transferAll(3 * time.Second)
@@ -262,8 +262,8 @@ func TestEveryNodeShowsTheCounts(t *testing.T) {
 	})
 }
 
-// TestOneCutLink: one of its two nodes goes without a lease and leads nothing, and the others go on.
-func TestOneCutLink(t *testing.T) {
+// TestOneCutConnection: one of its two nodes goes without a lease and leads nothing, and the others go on.
+func TestOneCutConnection(t *testing.T) {
 	withTraffic(t, func(t *traffic) {
 		t.shuffle()
 		t.network.Cut(address(t.nodes[0].number), address(t.nodes[1].number))

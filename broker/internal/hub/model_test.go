@@ -21,7 +21,7 @@ import (
 func TestModelUnderChanges(t *testing.T) {
 	withModel(t, false, func(m *model) {
 		for range *failoverSteps / 10 {
-			m.any(m.transfer, m.transfer, m.transfer, m.transfer, m.transfer, m.transfer, m.delay, m.loseParcels)
+			m.any(m.transfer, m.transfer, m.transfer, m.transfer, m.transfer, m.transfer, m.delay, m.losePeerMessages)
 			m.pause(300)
 		}
 		m.restart()
@@ -195,7 +195,7 @@ func (m *model) note(what string, n *failoverNode) {
 }
 
 func (m *model) fault() {
-	m.any(m.transfer, m.delay, m.loseParcels, m.cutLink, m.cutOff, m.cutOff, m.losePower, m.losePower, m.blackOut, m.hang, m.fillDisk,
+	m.any(m.transfer, m.delay, m.losePeerMessages, m.cutConnection, m.cutOff, m.cutOff, m.losePower, m.losePower, m.blackOut, m.hang, m.fillDisk,
 		m.leadBehind, m.restart, m.heal)
 	for range 3 {
 		m.transfer()
@@ -210,14 +210,14 @@ func (m *model) transfer() {
 
 func (m *model) delay() { m.network.SetLatency(time.Duration(m.rng.IntN(15)) * time.Millisecond) }
 
-func (m *model) loseParcels() {
+func (m *model) losePeerMessages() {
 	percent := m.rng.IntN(3)
 	m.loses.Store(new(func(p replication.Message) bool {
-		return p.Parcel != nil && p.Parcel.Service >= replication.Requests && chance.IntN(100) < percent
+		return p.PeerMessage != nil && p.PeerMessage.Service >= replication.Requests && chance.IntN(100) < percent
 	}))
 }
 
-func (m *model) cutLink() {
+func (m *model) cutConnection() {
 	m.heal()
 	m.shuffle()
 	m.note("one link is cut", m.nodes[0])

@@ -144,7 +144,7 @@ func TestPowerLoss(t *testing.T) {
 	checkDrained(t, disk, ledgers)
 }
 
-// TestPowerLossNoticesALyingDisk is the control: it runs TestPowerLoss in a process of its own, where it must fail.
+// TestPowerLossNoticesALyingDisk injects a bug: it runs TestPowerLoss in a process of its own, where it must fail.
 func TestPowerLossNoticesALyingDisk(t *testing.T) {
 	if *lossLying {
 		return // it is that process

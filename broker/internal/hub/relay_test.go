@@ -38,10 +38,10 @@ func (n *failoverNode) hasExchange(name string) bool {
 	return ok
 }
 
-// loseCalls has the network lose the parcels of calls that a function selects.
+// loseCalls has the network lose the peer messages of calls that a function selects.
 func (f *failover) loseCalls(lose func(from uint64) bool) {
 	f.loses.Store(new(func(m replication.Message) bool {
-		return m.Parcel != nil && m.Parcel.Service == replication.Calls && lose(m.Parcel.From)
+		return m.PeerMessage != nil && m.PeerMessage.Service == replication.Calls && lose(m.PeerMessage.From)
 	}))
 }
 

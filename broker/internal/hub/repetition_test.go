@@ -14,9 +14,9 @@ import (
 
 // Requests that a node repeats, since their answers were lost or their leader has changed.
 
-// loseFor has the network lose the parcels of a service for half a second.
+// loseFor has the network lose the peer messages of a service for half a second.
 func (f *failover) loseFor(service replication.Service) {
-	f.loses.Store(new(func(m replication.Message) bool { return m.Parcel != nil && m.Parcel.Service == service }))
+	f.loses.Store(new(func(m replication.Message) bool { return m.PeerMessage != nil && m.PeerMessage.Service == service }))
 	time.AfterFunc(500*time.Millisecond, func() { f.loses.Store(nil) })
 }
 

@@ -66,7 +66,7 @@ func (x *transfer) assignRoles() {
 func (x *transfer) loseRequests(name string) {
 	shard := x.client.hub.GroupFor("/", name) - 1
 	x.loses.Store(new(func(m replication.Message) bool {
-		return m.Parcel != nil && m.Parcel.Service == replication.Requests && shardrpc.ShardOf(m.Parcel.Data) == shard
+		return m.PeerMessage != nil && m.PeerMessage.Service == replication.Requests && shardrpc.ShardOf(m.PeerMessage.Data) == shard
 	}))
 }
 

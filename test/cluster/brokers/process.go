@@ -62,8 +62,8 @@ func (n *Node) command(l Launch) *exec.Cmd {
 	if n.version.Level != 0 {
 		injected = append(injected, fmt.Sprint("level ", n.version.Level))
 	}
-	if c.options.Control != "" {
-		injected = append(injected, "control "+c.options.Control)
+	if c.options.InjectedBug != "" {
+		injected = append(injected, "control "+c.options.InjectedBug)
 	}
 	cmd.Env = []string{"INJECT=" + strings.Join(injected, ";")}
 	return cmd

@@ -91,7 +91,7 @@ func (cl *Cluster) obstacle(v *membership.View, p membership.Progress) string {
 	case p.State == membership.Leaving, p.State == membership.Voter && p.Responds:
 		return ""
 	case !p.Responds:
-		return cl.absence(v, p.Seat)
+		return cl.absence(v, p.VoterSlot)
 	case v.Roster.Voters() == nil:
 		return "the copy begins when all new nodes have responded"
 	case p.CaughtUp < v.Groups:
@@ -100,18 +100,18 @@ func (cl *Cluster) obstacle(v *membership.View, p membership.Progress) string {
 	return "has caught up, and becomes a voter together with the other new members"
 }
 
-// absence returns why no member responds for a seat.
-func (cl *Cluster) absence(v *membership.View, seat membership.Seat) string {
-	if i := slices.IndexFunc(v.Applicants, func(a membership.Applicant) bool { return a.Address == seat.Address }); i >= 0 {
+// absence returns why no member responds for a voter slot.
+func (cl *Cluster) absence(v *membership.View, voterSlot membership.VoterSlot) string {
+	if i := slices.IndexFunc(v.JoiningNodes, func(a membership.JoiningNode) bool { return a.Address == voterSlot.Address }); i >= 0 {
 		switch {
-		case v.Applicants[i].Supports < v.Roster.Level:
+		case v.JoiningNodes[i].Supports < v.Roster.Level:
 			return "its version is too old for this cluster: upgrade it"
-		case !v.QuorumWithout(seat.Member):
+		case !v.QuorumWithout(voterSlot.Member):
 			return "it has no data, and can join when the other members have a quorum"
 		}
 		return "is joining"
 	}
-	if err := cl.options.Reach(seat.Address); err != nil {
+	if err := cl.options.Reach(voterSlot.Address); err != nil {
 		return err.Error()
 	}
 	return "does not respond"
@@ -122,17 +122,17 @@ func (cl *Cluster) SetMembers(ctx context.Context, c *Caller, wanted client.Want
 	if err := cl.enter(c, Administrator); err != nil {
 		return client.Members{}, err
 	}
-	seats, err := seatsOf(wanted.Members)
+	voterSlots, err := voterSlotsOf(wanted.Members)
 	if err != nil {
 		return client.Members{}, errcode.Errorf(errcode.Invalid, "cannot change the members: %v", err)
 	}
 	before := cl.hub.Node().Members()
-	if err := before.CheckWish(seats); err != nil {
+	if err := before.CheckWish(voterSlots); err != nil {
 		return client.Members{}, errcode.Errorf(errcode.Precondition, "cannot change the members: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wishTimeout)
 	defer cancel()
-	if err := cl.hub.Node().WantMembers(ctx, seats); err != nil {
+	if err := cl.hub.Node().WantMembers(ctx, voterSlots); err != nil {
 		if ctx.Err() != nil {
 			err = errUnconfirmed
 		}
@@ -162,8 +162,8 @@ func (cl *Cluster) awaitWish(ctx context.Context, after uint64, wanted []client.
 	}
 }
 
-func seatsOf(wanted []client.WantedMember) ([]membership.Seat, error) {
-	var seats []membership.Seat
+func voterSlotsOf(wanted []client.WantedMember) ([]membership.VoterSlot, error) {
+	var voterSlots []membership.VoterSlot
 	for _, m := range wanted {
 		if err := config.CheckMemberName(m.Name); err != nil {
 			return nil, err
@@ -171,9 +171,9 @@ func seatsOf(wanted []client.WantedMember) ([]membership.Seat, error) {
 		if err := config.CheckPeerAddress(m.Address); err != nil {
 			return nil, fmt.Errorf("member %q: %w", m.Name, err)
 		}
-		seats = append(seats, membership.Seat{Name: m.Name, Address: m.Address})
+		voterSlots = append(voterSlots, membership.VoterSlot{Name: m.Name, Address: m.Address})
 	}
-	return seats, membership.CheckSeats(seats)
+	return voterSlots, membership.CheckVoterSlots(voterSlots)
 }
 
 // ForceNewCluster has a member without a quorum start again as the only member of a new cluster, and returns the former members.

@@ -47,7 +47,7 @@ func (b *Barrier) answerLocked() {
 			continue
 		}
 		m := message{kind: answer, round: q.round, process: q.from.ID}
-		b.o.Peers.SendParcel(q.from.Member, replication.Barriers, m.encode())
+		b.o.Peers.SendPeerMessage(q.from.Member, replication.Barriers, m.encode())
 	}
 }
 

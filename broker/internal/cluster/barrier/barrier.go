@@ -1,5 +1,5 @@
 // Package barrier makes the changes of shards visible on all members of a cluster before their clients get an answer. It runs a
-// visibility.Barrier over parcels, on demand; package liveness does the same for the catalogue. It has no goroutine, and package
+// visibility.Barrier over peer messages, on demand; package liveness does the same for the catalogue. It has no goroutine, and package
 // shard calls it. Shards change far more often than the catalogue, so nodes answer questions here instead of reporting every index.
 //
 // A node has one round under way, for all callers that came before it began:
@@ -20,10 +20,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 )
 
-// Peers are the links to the other members; see replication.Node.
+// Peers are the connections to the other members; see replication.Node.
 type Peers interface {
 	Self() replication.Process
-	SendParcel(member uint64, s replication.Service, data []byte) bool
+	SendPeerMessage(member uint64, s replication.Service, data []byte) bool
 	Broadcast(s replication.Service, data []byte)
 }
 
@@ -64,7 +64,7 @@ type round struct {
 	passed chan struct{}
 }
 
-// New returns a barrier. The caller passes the parcels of replication.Barriers to Receive, and calls Tick.
+// New returns a barrier. The caller passes the peer messages of replication.Barriers to Receive, and calls Tick.
 func New(o Options) *Barrier {
 	return &Barrier{
 		o: o, self: visibility.Process(o.Peers.Self()),

@@ -13,15 +13,15 @@ import (
 
 const shards = 2
 
-// stage has three processes with leases. Parcels and reads move only in settle.
+// stage has three processes with leases. Peer messages and reads move only in settle.
 type stage struct {
 	*testing.T
-	nodes   []*node
-	leases  visibility.Leases
-	now     time.Time
-	pending []func()
-	parcels int
-	readErr error
+	nodes        []*node
+	leases       visibility.Leases
+	now          time.Time
+	pending      []func()
+	peerMessages int
+	readErr      error
 }
 
 type node struct {
@@ -30,7 +30,7 @@ type node struct {
 	process   replication.Process
 	applied   [shards]uint64
 	announced []int
-	deaf      bool // it gets no parcels
+	deaf      bool // it gets no peer messages
 }
 
 func newStage(t *testing.T) *stage {
@@ -56,9 +56,9 @@ func (s *stage) start(member, process uint64) *node {
 
 func (n *node) Self() replication.Process { return n.process }
 
-func (n *node) SendParcel(member uint64, _ replication.Service, data []byte) bool {
+func (n *node) SendPeerMessage(member uint64, _ replication.Service, data []byte) bool {
 	s := n.stage
-	s.parcels++
+	s.peerMessages++
 	s.pending = append(s.pending, func() {
 		if to := s.nodes[member-1]; !to.deaf {
 			to.Receive(n.process, data)
@@ -70,7 +70,7 @@ func (n *node) SendParcel(member uint64, _ replication.Service, data []byte) boo
 func (n *node) Broadcast(service replication.Service, data []byte) {
 	for _, to := range n.stage.nodes {
 		if to != n {
-			n.SendParcel(to.process.Member, service, data)
+			n.SendPeerMessage(to.process.Member, service, data)
 		}
 	}
 }
@@ -140,12 +140,12 @@ func TestCallersShareRounds(t *testing.T) {
 		n.apply(0, 2)
 		n.apply(1, 2)
 	}
-	if s.expect(last, true, "all have applied"); s.parcels != 8 {
-		t.Errorf("%d parcels, want two questions and two answers for each of two rounds", s.parcels)
+	if s.expect(last, true, "all have applied"); s.peerMessages != 8 {
+		t.Errorf("%d parcels, want two questions and two answers for each of two rounds", s.peerMessages)
 	}
 }
 
-func TestLostParcelsAndReadsAreRepeated(t *testing.T) {
+func TestLostPeerMessagesAndReadsAreRepeated(t *testing.T) {
 	for name, lose := range map[string]func(*stage, bool){
 		"question": func(s *stage, on bool) { s.nodes[1].deaf = on },
 		"answer":   func(s *stage, on bool) { s.nodes[0].deaf = on },

@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
-// A message is the data of a parcel: its kind, and then all fields in unsigned LEB128, the positions up to the end. Those that a kind
+// A message is the data of a peer message: its kind, and then all fields in unsigned LEB128, the positions up to the end. Those that a kind
 // does not use are zero.
 //
 //	kind u8 | round | process | (shard | index)...

@@ -57,7 +57,7 @@ func (v *View) successor(group int, led map[uint64]int) (best uint64) {
 	id, leader := v.Leader(group)
 	for _, r := range v.Reports {
 		m := r.Member
-		able := m != id && !r.Unfit && v.Roster.seats(m) && slices.Contains(leader.Members.Voters, m) && v.caughtUp(m, group)
+		able := m != id && !r.Unfit && v.Roster.hasSlot(m) && slices.Contains(leader.Members.Voters, m) && v.caughtUp(m, group)
 		if able && (best == 0 || led[m] < led[best]) {
 			best = m
 		}

@@ -32,7 +32,7 @@ type Roster struct {
 	Members  []Member `json:"members"` // by number
 	Next     uint64   `json:"next"`    // the number of the next member; a lower one that no member has was removed
 
-	Wanted      []Seat        `json:"wanted"`
+	Wanted      []VoterSlot   `json:"wanted"`
 	Level       feature.Level `json:"level"`       // whose record kinds may be written
 	WantedLevel feature.Level `json:"wantedLevel"` // to which it rises when all members support it
 }
@@ -47,18 +47,18 @@ type Member struct {
 	Process uint64 `json:"process,omitempty,string"`
 }
 
-// A Seat is a node that should be a voter of all groups.
-type Seat struct {
+// A VoterSlot is a node that should be a voter of all groups.
+type VoterSlot struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
-	Member  uint64 `json:"member,omitempty"` // who has the seat; zero until the node has responded
+	Member  uint64 `json:"member,omitempty"` // who has the voter slot; zero until the node has responded
 }
 
 // Found returns the first roster of a node, which has been the only member.
 func Found(name, address string) Roster {
 	return Roster{
 		Members: []Member{{Number: First, Name: name, Address: address}}, Next: First + 1,
-		Wanted: []Seat{{Name: name, Address: address, Member: First}},
+		Wanted: []VoterSlot{{Name: name, Address: address, Member: First}},
 		Level:  feature.Replication, WantedLevel: feature.Replication,
 	}
 }
@@ -71,52 +71,52 @@ func (r Roster) next() Roster {
 }
 
 // Want returns the roster with other wanted nodes, given by name and address. A node keeps its member as long as it keeps its name.
-func (r Roster) Want(seats []Seat) (Roster, error) {
-	if err := CheckSeats(seats); err != nil {
+func (r Roster) Want(slots []VoterSlot) (Roster, error) {
+	if err := CheckVoterSlots(slots); err != nil {
 		return r, err
 	}
 	n := r.next()
-	n.Wanted = slices.Clone(seats)
+	n.Wanted = slices.Clone(slots)
 	for i := range n.Wanted {
-		seat := &n.Wanted[i]
-		seat.Member = 0
+		slot := &n.Wanted[i]
+		slot.Member = 0
 		for k := range n.Members { // the newest of the name
-			if m := &n.Members[k]; m.Name == seat.Name {
-				seat.Member, m.Address = m.Number, seat.Address
+			if m := &n.Members[k]; m.Name == slot.Name {
+				slot.Member, m.Address = m.Number, slot.Address
 			}
 		}
 	}
-	if !slices.ContainsFunc(n.Wanted, func(s Seat) bool { return s.Member != 0 }) {
+	if !slices.ContainsFunc(n.Wanted, func(s VoterSlot) bool { return s.Member != 0 }) {
 		return r, errors.New("none of the nodes is a member: keep one of the present members, and remove it in a later change")
 	}
 	return n, nil
 }
 
-// CheckSeats returns an error unless a list of nodes could be the members of any cluster.
-func CheckSeats(seats []Seat) error {
-	if n := len(seats); n != 1 && n != 3 && n != 5 {
+// CheckVoterSlots returns an error unless a list of nodes could be the members of any cluster.
+func CheckVoterSlots(slots []VoterSlot) error {
+	if n := len(slots); n != 1 && n != 3 && n != 5 {
 		return fmt.Errorf("a cluster has 1, 3 or 5 members, not %d: add or remove two at a time, or replace one", n)
 	}
-	for i, s := range seats {
+	for i, s := range slots {
 		if s.Name == "" || s.Address == "" {
 			return fmt.Errorf("member %d of the list needs a name and an address", i+1)
 		}
-		if slices.ContainsFunc(seats[:i], func(o Seat) bool { return o.Name == s.Name || o.Address == s.Address }) {
+		if slices.ContainsFunc(slots[:i], func(o VoterSlot) bool { return o.Name == s.Name || o.Address == s.Address }) {
 			return fmt.Errorf("member %q has the name or the address of another one", s.Name)
 		}
 	}
 	return nil
 }
 
-// Only returns the roster without any other member than one, which takes the name and address of a seat unless that is zero.
-func (r Roster) Only(number uint64, seat Seat) (Roster, error) {
+// Only returns the roster without any other member than one, which takes the name and address of a voter slot unless that is zero.
+func (r Roster) Only(number uint64, slot VoterSlot) (Roster, error) {
 	m, ok := r.Member(number)
 	if !ok {
 		return r, fmt.Errorf("member %d is not in its own roster: it was removed, or had not finished joining", number)
 	}
-	m.Name, m.Address = cmp.Or(seat.Name, m.Name), cmp.Or(seat.Address, m.Address)
+	m.Name, m.Address = cmp.Or(slot.Name, m.Name), cmp.Or(slot.Address, m.Address)
 	n := r.next()
-	n.Members, n.Wanted = []Member{m}, []Seat{{Name: m.Name, Address: m.Address, Member: number}}
+	n.Members, n.Wanted = []Member{m}, []VoterSlot{{Name: m.Name, Address: m.Address, Member: number}}
 	return n, nil
 }
 
@@ -146,7 +146,7 @@ func (r Roster) Removed(number uint64) bool {
 	return !is && number < r.Next
 }
 
-// Voters returns the numbers of the wanted members in rising order; nil while a seat has none.
+// Voters returns the numbers of the wanted members in rising order; nil while a voter slot has none.
 func (r Roster) Voters() []uint64 {
 	voters := make([]uint64, len(r.Wanted))
 	for i, s := range r.Wanted {
@@ -161,11 +161,11 @@ func (r Roster) Voters() []uint64 {
 // Leaves reports whether a member is no longer wanted, and the cluster will remove it.
 func (r Roster) Leaves(member uint64) bool {
 	_, listed := r.Member(member)
-	return listed && !r.seats(member)
+	return listed && !r.hasSlot(member)
 }
 
-func (r Roster) seats(member uint64) bool {
-	return slices.ContainsFunc(r.Wanted, func(s Seat) bool { return s.Member == member })
+func (r Roster) hasSlot(member uint64) bool {
+	return slices.ContainsFunc(r.Wanted, func(s VoterSlot) bool { return s.Member == member })
 }
 
 // Encode returns the roster as the log and checkpoints have it.

@@ -10,26 +10,26 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 )
 
-func seat(n uint64) membership.Seat {
-	return membership.Seat{Name: fmt.Sprint("n", n), Address: fmt.Sprint("a", n)}
+func slot(n uint64) membership.VoterSlot {
+	return membership.VoterSlot{Name: fmt.Sprint("n", n), Address: fmt.Sprint("a", n)}
 }
 
 func TestWantRefusals(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		seats []membership.Seat
+		slots []membership.VoterSlot
 		want  string
 	}{
 		{"none", nil, "1, 3 or 5"},
-		{"two", []membership.Seat{seat(1), seat(2)}, "1, 3 or 5"},
-		{"seven", []membership.Seat{seat(1), seat(2), seat(3), seat(4), seat(5), seat(6), seat(7)}, "1, 3 or 5"},
-		{"no name", []membership.Seat{seat(1), seat(2), {Address: "a3"}}, "needs a name and an address"},
-		{"no address", []membership.Seat{{Name: "n1"}}, "needs a name and an address"},
-		{"name twice", []membership.Seat{seat(1), seat(2), {Name: "n2", Address: "a3"}}, "of another one"},
-		{"address twice", []membership.Seat{seat(1), seat(2), {Name: "n3", Address: "a1"}}, "of another one"},
-		{"no present member", []membership.Seat{{Name: "n2", Address: "a2", Member: 1}}, "none of the nodes is a member"},
+		{"two", []membership.VoterSlot{slot(1), slot(2)}, "1, 3 or 5"},
+		{"seven", []membership.VoterSlot{slot(1), slot(2), slot(3), slot(4), slot(5), slot(6), slot(7)}, "1, 3 or 5"},
+		{"no name", []membership.VoterSlot{slot(1), slot(2), {Address: "a3"}}, "needs a name and an address"},
+		{"no address", []membership.VoterSlot{{Name: "n1"}}, "needs a name and an address"},
+		{"name twice", []membership.VoterSlot{slot(1), slot(2), {Name: "n2", Address: "a3"}}, "of another one"},
+		{"address twice", []membership.VoterSlot{slot(1), slot(2), {Name: "n3", Address: "a1"}}, "of another one"},
+		{"no present member", []membership.VoterSlot{{Name: "n2", Address: "a2", Member: 1}}, "none of the nodes is a member"},
 	} {
-		if _, err := membership.Found("n1", "a1").Want(c.seats); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := membership.Found("n1", "a1").Want(c.slots); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
@@ -37,11 +37,11 @@ func TestWantRefusals(t *testing.T) {
 
 func TestWantKeepsMembersByName(t *testing.T) {
 	old := membership.Found("n1", "a1")
-	r, err := old.Want([]membership.Seat{seat(2), {Name: "n1", Address: "moved"}, seat(3)})
+	r, err := old.Want([]membership.VoterSlot{slot(2), {Name: "n1", Address: "moved"}, slot(3)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []membership.Seat{seat(2), {Name: "n1", Address: "moved", Member: 1}, seat(3)}; !slices.Equal(r.Wanted, want) {
+	if want := []membership.VoterSlot{slot(2), {Name: "n1", Address: "moved", Member: 1}, slot(3)}; !slices.Equal(r.Wanted, want) {
 		t.Errorf("wanted: %v", r.Wanted)
 	}
 	if r.Members[0].Address != "moved" || old.Members[0].Address != "a1" || !r.Follows(old) || r.Follows(r) {

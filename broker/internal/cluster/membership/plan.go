@@ -8,7 +8,7 @@ import (
 
 // NextRoster returns the roster that the leader of group 0 should propose, if there is one.
 func (v *View) NextRoster() (Roster, bool) {
-	for _, next := range [...]func() (Roster, bool){v.fillSeat, v.removeMember, v.raiseLevel} {
+	for _, next := range [...]func() (Roster, bool){v.fillVoterSlot, v.removeMember, v.raiseLevel} {
 		if r, ok := next(); ok {
 			return r, true
 		}
@@ -16,23 +16,23 @@ func (v *View) NextRoster() (Roster, bool) {
 	return Roster{}, false
 }
 
-// fillSeat gives a seat whose member does not respond to an earlier member of its name that does, or to an applicant. That sets
+// fillVoterSlot gives a voter slot whose member does not respond to an earlier member of its name that does, or to a joining node. That sets
 // its old data aside when it gets its number, so the other members must have a quorum.
-func (v *View) fillSeat() (Roster, bool) {
-	for i, seat := range v.Roster.Wanted {
-		if v.report(seat.Member) != nil {
+func (v *View) fillVoterSlot() (Roster, bool) {
+	for i, slot := range v.Roster.Wanted {
+		if v.report(slot.Member) != nil {
 			continue
 		}
 		for _, m := range v.Roster.Members {
-			if m.Name == seat.Name && v.report(m.Number) != nil {
+			if m.Name == slot.Name && v.report(m.Number) != nil {
 				r := v.Roster.next()
 				r.Wanted[i].Member = m.Number
 				return r, true
 			}
 		}
-		if a, ok := v.applicant(seat); ok && v.QuorumWithout(seat.Member) {
+		if a, ok := v.joiningNode(slot); ok && v.QuorumWithout(slot.Member) {
 			r := v.Roster.next()
-			r.Members = append(r.Members, Member{Number: r.Next, Name: seat.Name, Address: seat.Address, Process: a.Process})
+			r.Members = append(r.Members, Member{Number: r.Next, Name: slot.Name, Address: slot.Address, Process: a.Process})
 			r.Wanted[i].Member = r.Next
 			r.Next++
 			return r, true
@@ -41,21 +41,21 @@ func (v *View) fillSeat() (Roster, bool) {
 	return Roster{}, false
 }
 
-// applicant returns the process that asks for a seat and has no number yet. A number is given to one process, so a copy of an empty
+// joiningNode returns the process that asks for a voter slot and has no number yet. A number is given to one process, so a copy of an empty
 // directory cannot take the same number again.
-func (v *View) applicant(seat Seat) (Applicant, bool) {
-	for _, a := range v.Applicants {
+func (v *View) joiningNode(slot VoterSlot) (JoiningNode, bool) {
+	for _, a := range v.JoiningNodes {
 		numbered := slices.ContainsFunc(v.Roster.Members, func(m Member) bool { return m.Process == a.Process })
-		if a.Address == seat.Address && !numbered && a.Supports >= v.Roster.Level {
+		if a.Address == slot.Address && !numbered && a.Supports >= v.Roster.Level {
 			return a, true
 		}
 	}
-	return Applicant{}, false
+	return JoiningNode{}, false
 }
 
 func (v *View) removeMember() (Roster, bool) {
 	for i, m := range v.Roster.Members {
-		if !v.Roster.seats(m.Number) && v.isOut(m.Number) {
+		if !v.Roster.hasSlot(m.Number) && v.isOut(m.Number) {
 			r := v.Roster.next()
 			r.Members = slices.Delete(r.Members, i, i+1)
 			return r, true

@@ -73,7 +73,7 @@ func TestMemberIsRemovedWhenNoVoterCanAskIt(t *testing.T) {
 	}
 }
 
-func TestApplicantGetsANewNumber(t *testing.T) {
+func TestJoiningNodeGetsANewNumber(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*view)
@@ -82,12 +82,12 @@ func TestApplicantGetsANewNumber(t *testing.T) {
 		{"the seat's member is silent", func(v *view) { v.silence(3) }, true},
 		{"the seat's member responds", func(*view) {}, false},
 		{"the others have no quorum", func(v *view) { v.silence(2, 3) }, false},
-		{"its version is too old", func(v *view) { v.silence(3); v.Applicants[0].Supports = feature.Base }, false},
-		{"it has another address", func(v *view) { v.silence(3); v.Applicants[0].Address = "other" }, false},
+		{"its version is too old", func(v *view) { v.silence(3); v.JoiningNodes[0].Supports = feature.Base }, false},
+		{"it has another address", func(v *view) { v.silence(3); v.JoiningNodes[0].Address = "other" }, false},
 		{"it has a number", func(v *view) { v.silence(3); v.Roster.Members[2].Process = 77 }, false},
 	} {
 		v := newView(3, voters(1, 2, 3), 1, 2, 3)
-		v.Applicants = []membership.Applicant{{Address: "a3", Process: 77, Supports: feature.Replication}}
+		v.JoiningNodes = []membership.JoiningNode{{Address: "a3", Process: 77, Supports: feature.Replication}}
 		c.change(v)
 		r, ok := v.NextRoster()
 		if m, _ := r.Member(4); ok != c.want || ok && (m.Process != 77 || r.Wanted[2].Member != 4 || r.Next != 5) {

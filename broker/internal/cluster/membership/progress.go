@@ -22,7 +22,7 @@ const (
 
 // Progress is the standing of a wanted node or a member.
 type Progress struct {
-	Seat
+	VoterSlot
 	State    State
 	Responds bool
 	Full     bool // its disk
@@ -36,12 +36,12 @@ type Progress struct {
 // Progress returns that of the wanted nodes, followed by that of the members that leave.
 func (v *View) Progress() []Progress {
 	var all []Progress
-	for _, seat := range v.Roster.Wanted {
-		all = append(all, v.progress(seat))
+	for _, slot := range v.Roster.Wanted {
+		all = append(all, v.progress(slot))
 	}
 	for _, m := range v.Roster.Members {
-		if !v.Roster.seats(m.Number) {
-			p := v.progress(Seat{Name: m.Name, Address: m.Address, Member: m.Number})
+		if !v.Roster.hasSlot(m.Number) {
+			p := v.progress(VoterSlot{Name: m.Name, Address: m.Address, Member: m.Number})
 			p.State = Leaving
 			all = append(all, p)
 		}
@@ -94,30 +94,30 @@ func (v *View) Census() Census {
 	return c
 }
 
-func (v *View) progress(seat Seat) Progress {
-	if seat.Member == 0 {
-		return Progress{Seat: seat, State: Waiting}
+func (v *View) progress(slot VoterSlot) Progress {
+	if slot.Member == 0 {
+		return Progress{VoterSlot: slot, State: Waiting}
 	}
-	p := Progress{Seat: seat, State: Voter}
-	if r := v.report(seat.Member); r != nil {
+	p := Progress{VoterSlot: slot, State: Voter}
+	if r := v.report(slot.Member); r != nil {
 		p.Responds, p.Full, p.Stuck = true, r.Full, r.Stuck
 	}
 	for g := range v.Groups {
-		if !slices.Contains(v.newestMembers(g).Voters, seat.Member) {
+		if !slices.Contains(v.newestMembers(g).Voters, slot.Member) {
 			p.State = Copying
 		}
-		if v.caughtUp(seat.Member, g) {
+		if v.caughtUp(slot.Member, g) {
 			p.CaughtUp++
 		}
 		id, leader := v.Leader(g)
 		if leader == nil {
 			continue
 		}
-		if id == seat.Member {
+		if id == slot.Member {
 			p.Leads = append(p.Leads, g)
 		}
 		for _, l := range leader.Lags {
-			if l.Member == seat.Member && l.Bytes != raftgroup.Unreachable {
+			if l.Member == slot.Member && l.Bytes != raftgroup.Unreachable {
 				p.LagBytes += l.Bytes
 			}
 		}
@@ -137,23 +137,23 @@ func (v *View) newestMembers(group int) (m raftgroup.Members) {
 }
 
 // CheckWish returns an error if the cluster could not reach the wanted nodes with the members that respond now.
-func (v *View) CheckWish(seats []Seat) error {
-	wanted, err := v.Roster.Want(seats)
+func (v *View) CheckWish(slots []VoterSlot) error {
+	wanted, err := v.Roster.Want(slots)
 	if err != nil {
 		return err
 	}
 	var absent []string
-	for _, seat := range wanted.Wanted {
-		if seat.Member != 0 && !v.responds(seat.Name) {
-			absent = append(absent, seat.Name)
+	for _, slot := range wanted.Wanted {
+		if slot.Member != 0 && !v.responds(slot.Name) {
+			absent = append(absent, slot.Name)
 		}
 		for _, m := range v.Roster.Members {
-			if m.Address == seat.Address && m.Name != seat.Name && v.report(m.Number) != nil {
-				return fmt.Errorf("%s is the address of member %q: keep that name, or give %q another address", m.Address, m.Name, seat.Name)
+			if m.Address == slot.Address && m.Name != slot.Name && v.report(m.Number) != nil {
+				return fmt.Errorf("%s is the address of member %q: keep that name, or give %q another address", m.Address, m.Name, slot.Name)
 			}
 		}
 	}
-	if len(absent) > len(seats)/2 {
+	if len(absent) > len(slots)/2 {
 		return errors.New("the new members would have no quorum, for lack of a response from " + strings.Join(absent, ", ") + ": keep members that respond")
 	}
 	return nil

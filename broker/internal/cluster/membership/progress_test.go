@@ -11,7 +11,7 @@ import (
 
 func TestProgress(t *testing.T) {
 	v := newView(4, raftgroup.Members{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}, 1, 2, 4)
-	v.Roster.Wanted = append(v.Roster.Wanted, seat(5))
+	v.Roster.Wanted = append(v.Roster.Wanted, slot(5))
 	v.lag(1, 4)
 	v.silence(2)
 	var got []string
@@ -26,8 +26,8 @@ func TestProgress(t *testing.T) {
 
 func TestReplacedMemberHasNoName(t *testing.T) {
 	v := newView(4, voters(1, 2, 3), 1, 2, 4)
-	v.Roster.Members[2].Name = seat(4).Name
-	v.Roster.Wanted = append(v.Roster.Wanted, seat(5))
+	v.Roster.Members[2].Name = slot(4).Name
+	v.Roster.Wanted = append(v.Roster.Wanted, slot(5))
 	var got []uint64
 	for _, p := range v.ProgressByName() {
 		got = append(got, p.Member)
@@ -40,20 +40,22 @@ func TestReplacedMemberHasNoName(t *testing.T) {
 func TestWishNeedsAQuorum(t *testing.T) {
 	v := newView(5, voters(1, 2, 3, 4, 5), 1, 2, 3, 4, 5)
 	v.silence(4, 5)
-	renamed := func(m uint64) membership.Seat { return membership.Seat{Name: "new", Address: seat(m).Address} }
+	renamed := func(m uint64) membership.VoterSlot {
+		return membership.VoterSlot{Name: "new", Address: slot(m).Address}
+	}
 	for _, c := range []struct {
-		seats   []membership.Seat
+		slots   []membership.VoterSlot
 		allowed bool
 	}{
-		{[]membership.Seat{seat(1), seat(2), seat(4)}, true},
-		{[]membership.Seat{seat(1), seat(4), seat(5)}, false},
-		{[]membership.Seat{seat(4)}, false},
-		{[]membership.Seat{seat(1), seat(6), seat(7)}, true},
-		{[]membership.Seat{seat(1), seat(2), renamed(4)}, true},
-		{[]membership.Seat{seat(1), seat(2), renamed(3)}, false},
+		{[]membership.VoterSlot{slot(1), slot(2), slot(4)}, true},
+		{[]membership.VoterSlot{slot(1), slot(4), slot(5)}, false},
+		{[]membership.VoterSlot{slot(4)}, false},
+		{[]membership.VoterSlot{slot(1), slot(6), slot(7)}, true},
+		{[]membership.VoterSlot{slot(1), slot(2), renamed(4)}, true},
+		{[]membership.VoterSlot{slot(1), slot(2), renamed(3)}, false},
 	} {
-		if err := v.CheckWish(c.seats); (err == nil) != c.allowed {
-			t.Errorf("%v: %v", c.seats, err)
+		if err := v.CheckWish(c.slots); (err == nil) != c.allowed {
+			t.Errorf("%v: %v", c.slots, err)
 		}
 	}
 }

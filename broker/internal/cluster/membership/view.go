@@ -29,8 +29,8 @@ type Replica struct {
 // MaxLag is how many bytes a replica may be behind its leader to count as caught up.
 const MaxLag = 1 << 20
 
-// An Applicant is a process without a member number that has responded at the address of a seat.
-type Applicant struct {
+// A JoiningNode is a process without a member number that has responded at the address of a voter slot.
+type JoiningNode struct {
 	Address  string
 	Process  uint64
 	Supports feature.Level
@@ -38,10 +38,10 @@ type Applicant struct {
 
 // A View is one node's knowledge of its cluster.
 type View struct {
-	Roster     Roster
-	Groups     int
-	Reports    []*Report // of the members that respond, the node itself included, by number
-	Applicants []Applicant
+	Roster       Roster
+	Groups       int
+	Reports      []*Report // of the members that respond, the node itself included, by number
+	JoiningNodes []JoiningNode
 }
 
 func (v *View) report(member uint64) *Report {

@@ -19,7 +19,7 @@ func newView(n uint64, now raftgroup.Members, wanted ...uint64) *view {
 	v := &view{membership.View{Groups: groups, Roster: membership.Roster{Revision: 1, Next: n + 1}}}
 	v.Roster.Level, v.Roster.WantedLevel = feature.Replication, feature.Replication
 	for m := uint64(1); m <= n; m++ {
-		s := seat(m)
+		s := slot(m)
 		v.Roster.Members = append(v.Roster.Members, membership.Member{Number: m, Name: s.Name, Address: s.Address})
 		v.Reports = append(v.Reports, &membership.Report{Member: m, Revision: 1, Supports: feature.Replication, Replicas: make([]membership.Replica, groups)})
 		if s.Member = m; slices.Contains(wanted, m) {

@@ -91,7 +91,7 @@ func (t *Transport) Listen(receive func(replication.Message), _ func(address str
 	}
 }
 
-// Send passes a message on. It is lost if the link is cut, or the receiver is absent or far behind.
+// Send passes a message on. It is lost if the connection is cut, or the receiver is absent or far behind.
 func (t *Transport) Send(address string, m replication.Message) {
 	n := t.network
 	n.mu.Lock()

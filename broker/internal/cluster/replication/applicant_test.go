@@ -10,7 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
-func TestApplicantTakesOnlyItsInvitation(t *testing.T) {
+func TestJoiningNodeTakesOnlyItsInvitation(t *testing.T) {
 	for _, c := range []struct {
 		name, cluster  string
 		invitation     *replication.Invitation
@@ -23,7 +23,7 @@ func TestApplicantTakesOnlyItsInvitation(t *testing.T) {
 		{"of another cluster", "other", &replication.Invitation{Process: 7, Member: 4, Groups: 3}, false, false},
 	} {
 		answers := false
-		a := replication.Applicant{Cluster: "c", Endpoint: replication.Endpoint{Process: 7, Send: func(string, replication.Message) { answers = true }}}
+		a := replication.JoiningNode{Cluster: "c", Endpoint: replication.Endpoint{Process: 7, Send: func(string, replication.Message) { answers = true }}}
 		id, joins := a.Receive(replication.Message{Heartbeat: &replication.Heartbeat{Cluster: c.cluster, Report: &membership.Report{}, Invitation: c.invitation}})
 		if answers != c.answers || joins != c.joins || joins && id.Member != 4 {
 			t.Errorf("%s: answers: %t; joins: %t, as %+v", c.name, answers, joins, id)

@@ -22,7 +22,7 @@ func ForceNewCluster(j *journal.Journal, s *raftgroup.Store, clusterID string) (
 	if !known {
 		return 0, nil, ErrNoMember
 	}
-	id.Cluster, id.marks = clusterID, nil
+	id.Cluster, id.positions = clusterID, nil
 	records := []journal.Record{id.record()}
 	for group := range uint32(id.Groups) {
 		tail, forced, err := s.ForceSoleVoter(group, id.Member)

@@ -10,7 +10,7 @@ import (
 )
 
 func FuzzDecodeIdentity(f *testing.F) {
-	id := Identity{Cluster: "c", Member: 2, Start: 3, Groups: 4, marks: []Mark{{1, 1 << 63, journal.Position{Segment: 5, Offset: 600}}}}
+	id := Identity{Cluster: "c", Member: 2, Start: 3, Groups: 4, positions: []DurablePosition{{1, 1 << 63, journal.Position{Segment: 5, Offset: 600}}}}
 	data := id.record().Data
 	for n := range len(data) + 1 {
 		f.Add(data[:n])

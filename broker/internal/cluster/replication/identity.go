@@ -25,26 +25,26 @@ type Identity struct {
 	Groups  int
 	Slots   *slot.Layout // of the shards: a new member needs them before it has any log. Nil if there are none
 
-	marks []Mark
+	positions []DurablePosition
 }
 
-// A Mark is the position up to which the journal of a peer is known to have been durable, and the process that said so.
-type Mark struct {
+// A DurablePosition is the position up to which the journal of a peer is known to have been durable, and the process that said so.
+type DurablePosition struct {
 	Member, Process uint64
 	End             journal.Position
 }
 
-func (id *Identity) mark(member uint64) Mark {
-	for _, m := range id.marks {
+func (id *Identity) durablePosition(member uint64) DurablePosition {
+	for _, m := range id.positions {
 		if m.Member == member {
 			return m
 		}
 	}
-	return Mark{}
+	return DurablePosition{}
 }
 
 // Remembers returns up to which position the journal of a member is known to have been durable.
-func (id *Identity) Remembers(member uint64) journal.Position { return id.mark(member).End }
+func (id *Identity) Remembers(member uint64) journal.Position { return id.durablePosition(member).End }
 
 func (id *Identity) code(c *codec.Codec) {
 	codec.Numbers(c, &id.Member, &id.Start)
@@ -52,7 +52,7 @@ func (id *Identity) code(c *codec.Codec) {
 	c.Require(id.Groups >= 0 && id.Groups <= maxGroups)
 	c.Text(&id.Cluster)
 	slot.Code(c, &id.Slots)
-	codec.Tail(c, &id.marks, codec.Unlimited, func(m *Mark) {
+	codec.Tail(c, &id.positions, codec.Unlimited, func(m *DurablePosition) {
 		codec.Numbers(c, &m.Member, &m.Process, &m.End.Segment)
 		codec.Number(c, &m.End.Offset)
 	})
@@ -100,19 +100,19 @@ const (
 	changedProcess        // a process has started
 )
 
-// remember keeps the highest mark of each other member.
-func (n *Node) remember(m Mark) {
-	marks := &n.identity.marks
-	i := slices.IndexFunc(*marks, func(o Mark) bool { return o.Member == m.Member })
+// remember keeps the highest durable position of each other member.
+func (n *Node) remember(m DurablePosition) {
+	positions := &n.identity.positions
+	i := slices.IndexFunc(*positions, func(o DurablePosition) bool { return o.Member == m.Member })
 	switch {
 	case i < 0 && (m.Member == n.identity.Member || n.catalogue.Roster().Removed(m.Member)):
 	case i < 0:
-		*marks, n.unsaved = append(*marks, m), changedProcess
-	case (*marks)[i].End.Compare(m.End) >= 0:
-	case (*marks)[i].Process != m.Process:
-		(*marks)[i], n.unsaved = m, changedProcess
+		*positions, n.unsaved = append(*positions, m), changedProcess
+	case (*positions)[i].End.Compare(m.End) >= 0:
+	case (*positions)[i].Process != m.Process:
+		(*positions)[i], n.unsaved = m, changedProcess
 	default:
-		(*marks)[i], n.unsaved = m, max(n.unsaved, changedEnd)
+		(*positions)[i], n.unsaved = m, max(n.unsaved, changedEnd)
 	}
 }
 
@@ -152,7 +152,7 @@ func (n *Node) saveIdentity(roster membership.Roster) {
 	if n.unsaved == changedEnd {
 		n.progress.records++
 	}
-	n.identity.marks = slices.DeleteFunc(n.identity.marks, func(m Mark) bool { return roster.Removed(m.Member) })
+	n.identity.positions = slices.DeleteFunc(n.identity.positions, func(m DurablePosition) bool { return roster.Removed(m.Member) })
 	n.unsaved = unchanged
 	n.saving.Store(true)
 	j.Append([]journal.Record{n.identity.record()}, func([]journal.Position, error) { n.saving.Store(false) }) // an error ends the process

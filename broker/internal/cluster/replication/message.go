@@ -10,36 +10,36 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
-// A Message goes from one node to another: a heartbeat, a refusal, a parcel, or else a message of a group. Messages may be lost, repeated
+// A Message goes from one node to another: a heartbeat, a refusal, a peer message, or else a message of a group. Messages may be lost, repeated
 // and reordered. Neither end changes one after it was sent.
 type Message struct {
-	Process   uint64 // of the sender
-	To        uint64 // the process for which a parcel or a message of a group is meant
-	Heartbeat *Heartbeat
-	Refusal   *Refusal
-	Parcel    *Parcel
-	Group     raftgroup.Message
+	Process     uint64 // of the sender
+	To          uint64 // the process for which a peer message or a message of a group is meant
+	Heartbeat   *Heartbeat
+	Refusal     *Refusal
+	PeerMessage *PeerMessage
+	Group       raftgroup.Message
 }
 
-// A Heartbeat says who a process is, and how it is. That of an Applicant has only its address and level.
+// A Heartbeat says who a process is, and how it is. That of a JoiningNode has only its address and level.
 type Heartbeat struct {
 	Address  string
 	Supports feature.Level
 
-	Cluster       string
-	Sequence      uint64           // rises within the process
-	StartEnd, End journal.Position // up to which the journal was durable at the start, and is now
-	Clock         int64            // milliseconds since 1970
-	Report        *membership.Report
-	Marks         []Mark // that the sender remembers
+	Cluster          string
+	Sequence         uint64           // rises within the process
+	StartEnd, End    journal.Position // up to which the journal was durable at the start, and is now
+	Clock            int64            // milliseconds since 1970
+	Report           *membership.Report
+	DurablePositions []DurablePosition // that the sender remembers
 
 	Accepted   uint64      // the process of the receiver that the sender has accepted; zero for none
-	Invitation *Invitation // for an applicant
+	Invitation *Invitation // for a joining node
 }
 
-// An Invitation makes an applicant a member.
+// An Invitation makes a joining node a member.
 type Invitation struct {
-	Process uint64 // of the applicant
+	Process uint64 // of the joining node
 	Member  uint64
 	Groups  int
 	Slots   *slot.Layout

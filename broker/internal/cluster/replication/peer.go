@@ -24,17 +24,17 @@ type peer struct {
 	offset *atomic.Int64 // see ClockAhead
 }
 
-// applicant is a process that has asked for a seat.
-type applicant struct {
-	membership.Applicant
+// joiningNode is a process that has asked for a voter slot.
+type joiningNode struct {
+	membership.JoiningNode
 	silent int
 }
 
 // silentTicks is how long a node may be silent before it counts as absent.
 const silentTicks = 10
 
-// maxApplicants bounds the applicants that a node remembers.
-const maxApplicants = 16
+// maxJoiningNodes bounds the joining nodes that a node remembers.
+const maxJoiningNodes = 16
 
 func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 	n.mu.Lock()
@@ -43,7 +43,7 @@ func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 	case n.ended:
 		return
 	case h.Report == nil:
-		n.addApplicant(membership.Applicant{Address: h.Address, Process: process, Supports: h.Supports})
+		n.addJoiningNode(membership.JoiningNode{Address: h.Address, Process: process, Supports: h.Supports})
 		return
 	case h.Report.Member == n.identity.Member && h.Cluster == n.identity.Cluster: // a clone; the other members decide
 		return
@@ -59,8 +59,8 @@ func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 	}
 	p.sequence, p.report, p.silent, p.missed, p.lost = h.Sequence, h.Report, 0, 0, false
 	p.noteClock(h.Clock - n.o.Now())
-	n.remember(Mark{Member: p.member, Process: process, End: h.End})
-	for _, m := range h.Marks {
+	n.remember(DurablePosition{Member: p.member, Process: process, End: h.End})
+	for _, m := range h.DurablePositions {
 		n.remember(m)
 	}
 	if h.Accepted == n.o.Process {
@@ -73,10 +73,10 @@ func (n *Node) handleHeartbeat(process uint64, h *Heartbeat) {
 // A member whose journal has lost its end has forgotten votes and entries that it acknowledged, and raft is not safe with it. That happens
 // when a disk is restored from a copy or cloned, and when damage to the last commit looks like a torn write. So each node remembers how
 // far the journals of its peers were durable, and a new process must have found at least that much. Nodes tell each other what they
-// remember, for new members and across broken links.
+// remember, for new members and across broken connections.
 func (n *Node) check(process uint64, h *Heartbeat) Reason {
 	roster, member := n.catalogue.Roster(), h.Report.Member
-	known := n.identity.mark(member)
+	known := n.identity.durablePosition(member)
 	switch {
 	case h.Cluster != n.identity.Cluster:
 		return OtherCluster
@@ -140,14 +140,14 @@ func (n *Node) handleRefusal(r *Refusal) {
 	}
 }
 
-func (n *Node) addApplicant(a membership.Applicant) {
-	n.applicants = slices.DeleteFunc(n.applicants, func(o applicant) bool { return o.Address == a.Address })
-	if len(n.applicants) < maxApplicants {
-		n.applicants = append(n.applicants, applicant{Applicant: a})
+func (n *Node) addJoiningNode(a membership.JoiningNode) {
+	n.joiningNodes = slices.DeleteFunc(n.joiningNodes, func(o joiningNode) bool { return o.Address == a.Address })
+	if len(n.joiningNodes) < maxJoiningNodes {
+		n.joiningNodes = append(n.joiningNodes, joiningNode{JoiningNode: a})
 	}
 }
 
-// agePeers counts a tick of silence, and forgets removed members and silent applicants.
+// agePeers counts a tick of silence, and forgets removed members and silent joining nodes.
 func (n *Node) agePeers(roster membership.Roster) {
 	connected := n.hearsMajority(roster)
 	n.dropPeers(func(p *peer) bool {
@@ -156,15 +156,15 @@ func (n *Node) agePeers(roster membership.Roster) {
 		}
 		return roster.Removed(p.member)
 	})
-	for i := range n.applicants {
-		n.applicants[i].silent++
+	for i := range n.joiningNodes {
+		n.joiningNodes[i].silent++
 	}
-	n.applicants = slices.DeleteFunc(n.applicants, func(a applicant) bool { return a.silent >= silentTicks })
+	n.joiningNodes = slices.DeleteFunc(n.joiningNodes, func(a joiningNode) bool { return a.silent >= silentTicks })
 }
 
 // sendHeartbeats sends one to each address that the node knows: a roster may lack newer members, and a new member has none.
 func (n *Node) sendHeartbeats(roster membership.Roster, own *membership.Report) {
-	sent, marks := append(make([]string, 0, 8), n.o.Address), slices.Clone(n.identity.marks)
+	sent, positions := append(make([]string, 0, 8), n.o.Address), slices.Clone(n.identity.positions)
 	end := n.reportedEnd()
 	send := func(address string) {
 		if slices.Contains(sent, address) {
@@ -173,7 +173,7 @@ func (n *Node) sendHeartbeats(roster membership.Roster, own *membership.Report) 
 		sent = append(sent, address)
 		h := &Heartbeat{
 			Address: n.o.Address, Supports: n.o.Supports, Cluster: n.identity.Cluster, Sequence: n.ticks,
-			StartEnd: n.startEnd, End: end, Clock: n.o.Now(), Report: own, Marks: marks,
+			StartEnd: n.startEnd, End: end, Clock: n.o.Now(), Report: own, DurablePositions: positions,
 			Invitation: n.invitation(roster, address),
 		}
 		for _, p := range n.peers {
@@ -194,9 +194,9 @@ func (n *Node) sendHeartbeats(roster membership.Roster, own *membership.Report) 
 	}
 }
 
-// invitation returns the invitation for the applicant at an address, if the roster has a number for it.
+// invitation returns the invitation for the joining node at an address, if the roster has a number for it.
 func (n *Node) invitation(roster membership.Roster, address string) *Invitation {
-	for _, a := range n.applicants {
+	for _, a := range n.joiningNodes {
 		for _, m := range roster.Members {
 			if a.Address == address && m.Process == a.Process {
 				return &Invitation{Process: m.Process, Member: m.Number, Groups: n.identity.Groups, Slots: n.identity.Slots}

@@ -22,7 +22,7 @@ import (
 // Endpoint is one process as its peers see it.
 type Endpoint struct {
 	Address  string
-	Process  uint64        // random; another one for each start, and for each Applicant
+	Process  uint64        // random; another one for each start, and for each JoiningNode
 	Supports feature.Level // the highest that the program reads
 	// Send passes a message to the node at an address. It must not block or call the sender, and may lose the message.
 	Send func(address string, m Message)
@@ -74,20 +74,20 @@ type Node struct {
 	stuck    atomic.Bool // see SetStuck
 	saving   atomic.Bool // the identity is on its way to the journal
 
-	mu         sync.Mutex
-	catalogue  Catalogue
-	identity   Identity
-	unsaved    change
-	progress   progress
-	peers      []*peer // by member number
-	applicants []applicant
-	ticks      uint64
-	proposed   uint64 // the tick of the last ProposeRoster
-	balanced   uint64 // the tick of the last transfer for balance
-	view       membership.View
-	leased     uint64 // the last tick at which the node had a lease
-	warned     Reason
-	ended      bool
+	mu           sync.Mutex
+	catalogue    Catalogue
+	identity     Identity
+	unsaved      change
+	progress     progress
+	peers        []*peer // by member number
+	joiningNodes []joiningNode
+	ticks        uint64
+	proposed     uint64 // the tick of the last ProposeRoster
+	balanced     uint64 // the tick of the last transfer for balance
+	view         membership.View
+	leased       uint64 // the last tick at which the node had a lease
+	warned       Reason
+	ended        bool
 }
 
 // route is the address and the accepted process of a member.
@@ -172,8 +172,8 @@ func (n *Node) Receive(m Message) {
 	case m.Refusal != nil:
 		n.handleRefusal(m.Refusal)
 	case m.To != n.o.Process: // the sender has not accepted this process, which may lack what an earlier one acknowledged
-	case m.Parcel != nil:
-		n.handleParcel(m.Process, m.Parcel)
+	case m.PeerMessage != nil:
+		n.handlePeerMessage(m.Process, m.PeerMessage)
 	default:
 		if r, ok := (*n.routes.Load())[m.Group.From]; ok && r.process == m.Process && int(m.Group.Group) < len(*groups) {
 			step := m.Group

@@ -39,7 +39,7 @@ func newStage(t *testing.T) *stage {
 	for member := uint64(1); member <= 3; member++ {
 		address := fmt.Sprint("n", member)
 		s.roster.Members = append(s.roster.Members, membership.Member{Number: member, Name: address, Address: address})
-		s.roster.Wanted = append(s.roster.Wanted, membership.Seat{Name: address, Address: address, Member: member})
+		s.roster.Wanted = append(s.roster.Wanted, membership.VoterSlot{Name: address, Address: address, Member: member})
 		n := &node{s: s, address: address, member: member, cluster: "c", supports: feature.Replication}
 		n.start(vfstest.NewCrash())
 		s.nodes = append(s.nodes, n)

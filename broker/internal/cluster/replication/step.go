@@ -98,8 +98,8 @@ func (n *Node) viewWith(roster membership.Roster, own *membership.Report) member
 		before = len(v.Reports)
 	}
 	v.Reports = slices.Insert(v.Reports, before, own)
-	for _, a := range n.applicants {
-		v.Applicants = append(v.Applicants, a.Applicant)
+	for _, a := range n.joiningNodes {
+		v.JoiningNodes = append(v.JoiningNodes, a.JoiningNode)
 	}
 	return v
 }

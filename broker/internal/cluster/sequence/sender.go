@@ -91,7 +91,7 @@ func (s *Sender[R]) SetLease(number uint64) {
 	}
 }
 
-// Rewind has all requests without an outcome sent again. The caller uses it when its link to the leader was broken.
+// Rewind has all requests without an outcome sent again. The caller uses it when its connection to the leader was broken.
 func (s *Sender[R]) Rewind() { s.sent, s.sentBytes = s.received, 0 }
 
 // Next returns the next request to send to the leader of the header's term. The caller takes all after each other call, and on each tick.

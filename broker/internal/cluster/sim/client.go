@@ -76,7 +76,7 @@ func (a *router) continuePublisher(p *publisher) {
 
 // covered reports whether routes that were found under a lease may be used.
 func (a *router) covered(noted uint64) bool {
-	switch c := a.w.o.Controls; {
+	switch c := a.w.o.InjectedBugs; {
 	case c.CheckLeaseEarly:
 		return true
 	case c.IgnoreLeaseNumber:
@@ -124,7 +124,7 @@ func (a *router) done(group int, q *request, refusals []sequence.Refusal) {
 	switch a.answered(q, refusals); {
 	case q.messages != nil:
 		a.partDone(group, q, refusals)
-	case !q.on && a.w.o.Controls.RemoveAtOnce:
+	case !q.on && a.w.o.InjectedBugs.RemoveAtOnce:
 		a.acknowledge(q)
 	default:
 		a.barrier.Add(visibility.Position{Source: uint64(group), Number: q.index}, q)

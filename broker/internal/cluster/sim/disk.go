@@ -34,7 +34,7 @@ type loss struct {
 
 // mount prepares the disk for a new process, whose start a power loss may end, too.
 func (d *disk) mount(w *world) {
-	d.Lying, d.faulty = w.o.Controls.LyingDisk, vfstest.NewFaulty(d.Crash)
+	d.Lying, d.faulty = w.o.InjectedBugs.LyingDisk, vfstest.NewFaulty(d.Crash)
 	d.Before = func(vfstest.Op, string) {
 		if d.armed > 0 {
 			if d.armed--; d.armed == 0 {
@@ -71,7 +71,7 @@ func (w *world) destroy(n *node) {
 		return
 	}
 	switch copied := n.disk.copy; {
-	case w.o.Controls.ReuseID:
+	case w.o.InjectedBugs.ReuseID:
 		w.reuseID(n)
 	case copied != nil && w.chance(50):
 		w.restore(n, copied)
@@ -175,7 +175,7 @@ func (n *node) rot(data []byte) (found bool) {
 	return found
 }
 
-// reuseID is a control: a node loses its disk, and returns with its number.
+// reuseID is an injected bug: a node loses its disk, and returns with its number.
 func (w *world) reuseID(n *node) {
 	id := replication.Identity{Cluster: clusterID, Member: n.process.member, Groups: w.settings.groups}
 	n.end()

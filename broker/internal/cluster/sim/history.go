@@ -101,9 +101,9 @@ func (h *history) rosterApplied(p *process, r membership.Roster) {
 
 // members returns the processes of the wanted members; nil if one of them does not run.
 func (w *world) members() (all []*process) {
-	for _, seat := range w.history.roster.Wanted {
-		p := w.nodes[seat.Address[1]-'0'].process
-		if p == nil || p.member != seat.Member {
+	for _, voterSlot := range w.history.roster.Wanted {
+		p := w.nodes[voterSlot.Address[1]-'0'].process
+		if p == nil || p.member != voterSlot.Member {
 			return nil
 		}
 		all = append(all, p)
@@ -156,7 +156,7 @@ func (w *world) describe() string {
 	text := fmt.Sprintf("%+v", w.history.roster)
 	for _, n := range w.nodes {
 		switch {
-		case n.applicant != nil:
+		case n.joiningNode != nil:
 			text += fmt.Sprintf("\n%s applies", n.address)
 		case n.process != nil:
 			for _, o := range n.process.owners {

@@ -176,7 +176,7 @@ func (m *machine) leading(leads bool) {
 	for _, p := range m.pending {
 		p.ahead = false
 	}
-	if m.app.w.o.Controls.KeepDeposed {
+	if m.app.w.o.InjectedBugs.KeepDeposed {
 		return
 	}
 	m.app.w.report["rebuilt states"]++

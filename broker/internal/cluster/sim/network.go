@@ -54,7 +54,7 @@ func (nw *network) due(n *node) iter.Seq[letter] {
 	}
 }
 
-// isolate cuts all links of a node.
+// isolate cuts all connections of a node.
 func (nw *network) isolate(n *node) {
 	for other := range nw.cut {
 		nw.cut[n.number][other], nw.cut[other][n.number] = true, true

@@ -30,8 +30,8 @@ type node struct {
 	startsAt int64 // when the supervisor starts it next
 	paused   int64 // until when its process is stopped
 
-	applicant *replication.Applicant // nil unless it waits for an invitation
-	process   *process               // nil unless it runs as a member
+	joiningNode *replication.JoiningNode // nil unless it waits for an invitation
+	process     *process                 // nil unless it runs as a member
 }
 
 // process is one life of a member.
@@ -101,11 +101,11 @@ func (n *node) end() {
 	if n.process != nil {
 		n.process.compactor.end()
 	}
-	n.process, n.applicant, n.paused, n.disk.armed = nil, nil, 0, 0
+	n.process, n.joiningNode, n.paused, n.disk.armed = nil, nil, 0, 0
 	n.startsAt = n.w.now + pick[int64](n.w.rng, 0, 200, 200, 1500)
 }
 
-func (n *node) running() bool { return n.process != nil || n.applicant != nil }
+func (n *node) running() bool { return n.process != nil || n.joiningNode != nil }
 
 // turn is the node's share of a slice.
 func (n *node) turn() {
@@ -149,7 +149,7 @@ func (n *node) endpoint() replication.Endpoint {
 	}
 }
 
-func (n *node) apply() { n.applicant = &replication.Applicant{Endpoint: n.endpoint()} }
+func (n *node) apply() { n.joiningNode = &replication.JoiningNode{Endpoint: n.endpoint()} }
 
 func (n *node) journalOptions(fs vfs.FS) journal.Options {
 	return journal.Options{
@@ -178,10 +178,10 @@ func (n *node) open() error {
 	return n.run(j, id)
 }
 
-// join makes an applicant a member.
+// join makes a joining node a member.
 func (n *node) join(id replication.Identity) {
 	n.w.note("joins", n)
-	n.applicant, n.disk.damaged = nil, true // while its old files move away
+	n.joiningNode, n.disk.damaged = nil, true // while its old files move away
 	j, err := replication.Join(n.journalOptions(n.disk.faulty), id)
 	if err == nil {
 		err = n.run(j, id)
@@ -284,8 +284,8 @@ func (n *node) receive(l letter) {
 	case n.process != nil:
 		n.process.aim(&l.message)
 		n.process.replication.Receive(l.message)
-	case n.applicant != nil:
-		if id, invited := n.applicant.Receive(l.message); invited {
+	case n.joiningNode != nil:
+		if id, invited := n.joiningNode.Receive(l.message); invited {
 			n.join(id)
 		}
 	}

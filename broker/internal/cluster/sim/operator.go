@@ -10,20 +10,20 @@ import (
 // operator takes the cluster through the sizes of Options, and upgrades it on the way. It deletes a machine as soon as the roster
 // says that it may.
 type operator struct {
-	stage    int     // index in Options.Sizes
-	seats    []*node // wanted at this stage
-	since    int64   // when the stage began
-	until    int64   // when it ends; zero while it is not settled
-	hasty    bool    // it does not wait for the stage to settle
-	upgrades int     // the stage at which it wants the new feature level
-	done     bool
+	stage      int     // index in Options.Sizes
+	voterSlots []*node // wanted at this stage
+	since      int64   // when the stage began
+	until      int64   // when it ends; zero while it is not settled
+	hasty      bool    // it does not wait for the stage to settle
+	upgrades   int     // the stage at which it wants the new feature level
+	done       bool
 
 	// redundant means that three voters at least have all groups, and that no stage with fewer has begun.
 	redundant bool
 }
 
 func (o *operator) begin(w *world) {
-	o.seats, o.upgrades = []*node{w.nodes[0]}, w.rng.IntN(len(w.o.Sizes)+2)
+	o.voterSlots, o.upgrades = []*node{w.nodes[0]}, w.rng.IntN(len(w.o.Sizes)+2)
 	w.nodes[0].wanted = true
 }
 
@@ -35,15 +35,15 @@ func (o *operator) tick(w *world) {
 	case o.done:
 	case o.until == 0 && o.settled(w):
 		w.note("settled stages", nil)
-		o.until, o.redundant = w.now+w.between(0, 1500), len(o.seats) > 1
-		for _, n := range o.seats {
+		o.until, o.redundant = w.now+w.between(0, 1500), len(o.voterSlots) > 1
+		for _, n := range o.voterSlots {
 			n.disk.copy = n.disk.saveCopy(w)
 		}
 	case o.until != 0 && w.now >= o.until, o.hasty && w.now > o.since+1500 && o.stated(w):
 		o.next(w)
 	}
 	if !o.done && w.now > o.since+maxStormy+patience {
-		w.violated("the cluster does not reach %d members: %s", len(o.seats), w.describe())
+		w.violated("the cluster does not reach %d members: %s", len(o.voterSlots), w.describe())
 	}
 }
 
@@ -56,21 +56,21 @@ func (o *operator) next(w *world) {
 	if size == 1 && !o.settled(w) {
 		return
 	}
-	seats := slices.Clone(o.seats)
-	w.rng.Shuffle(len(seats), func(i, k int) { seats[i], seats[k] = seats[k], seats[i] })
+	voterSlots := slices.Clone(o.voterSlots)
+	w.rng.Shuffle(len(voterSlots), func(i, k int) { voterSlots[i], voterSlots[k] = voterSlots[k], voterSlots[i] })
 	for _, n := range w.nodes[:maxNodes] {
-		if !slices.Contains(seats, n) {
-			seats = append(seats, n)
+		if !slices.Contains(voterSlots, n) {
+			voterSlots = append(voterSlots, n)
 		}
 	}
-	if i := slices.IndexFunc(seats[:len(o.seats)], func(n *node) bool { return n.process != nil && !n.disk.damaged && w.isMember(n) }); i < 0 {
+	if i := slices.IndexFunc(voterSlots[:len(o.voterSlots)], func(n *node) bool { return n.process != nil && !n.disk.damaged && w.isMember(n) }); i < 0 {
 		return
 	} else if i >= size {
-		seats[0], seats[i] = seats[i], seats[0]
+		voterSlots[0], voterSlots[i] = voterSlots[i], voterSlots[0]
 	}
-	o.stage, o.seats, o.since, o.until = o.stage+1, seats[:size], w.now, 0
+	o.stage, o.voterSlots, o.since, o.until = o.stage+1, voterSlots[:size], w.now, 0
 	o.hasty, o.redundant = w.chance(10) && o.stage < len(w.o.Sizes)-1, o.redundant && size > 1
-	for _, n := range o.seats {
+	for _, n := range o.voterSlots {
 		n.wanted = true
 	}
 	w.note("stages", nil)
@@ -81,9 +81,9 @@ func (w *world) isMember(n *node) bool {
 	return slices.ContainsFunc(w.history.roster.Members, func(m membership.Member) bool { return m.Name == n.address })
 }
 
-// stated reports whether the roster has the seats of the stage.
+// stated reports whether the roster has the voter slots of the stage.
 func (o *operator) stated(w *world) bool {
-	return slices.EqualFunc(w.history.roster.Wanted, o.seats, func(s membership.Seat, n *node) bool { return s.Name == n.address })
+	return slices.EqualFunc(w.history.roster.Wanted, o.voterSlots, func(s membership.VoterSlot, n *node) bool { return s.Name == n.address })
 }
 
 // state tells the leader of group 0 what is wanted, until the roster has it.
@@ -106,18 +106,18 @@ func (o *operator) wish(w *world, r membership.Roster) membership.Roster {
 	if r.Revision == 0 {
 		r = membership.Found(w.nodes[0].address, w.nodes[0].address)
 	}
-	seats := make([]membership.Seat, len(o.seats))
-	for i, n := range o.seats {
-		seats[i] = membership.Seat{Name: n.address, Address: n.address}
+	voterSlots := make([]membership.VoterSlot, len(o.voterSlots))
+	for i, n := range o.voterSlots {
+		voterSlots[i] = membership.VoterSlot{Name: n.address, Address: n.address}
 	}
-	wanted, _ := r.Want(seats) // a deposed leader's old roster comes back unchanged, and has no effect
+	wanted, _ := r.Want(voterSlots) // a deposed leader's old roster comes back unchanged, and has no effect
 	return wanted
 }
 
 // settled reports whether the wanted nodes are the only members, and none has lost its data.
 func (o *operator) settled(w *world) bool {
 	members := w.members()
-	if members == nil || !o.stated(w) || len(w.history.roster.Members) != len(o.seats) {
+	if members == nil || !o.stated(w) || len(w.history.roster.Members) != len(o.voterSlots) {
 		return false
 	}
 	v := members[0].replication.View()
@@ -127,7 +127,7 @@ func (o *operator) settled(w *world) bool {
 // deleteRemoved ends the machines that have no member, mostly with their disks. Often a remaining one fails at that moment.
 func (o *operator) deleteRemoved(w *world) {
 	for _, n := range w.nodes[:maxNodes] {
-		if !n.wanted || !o.stated(w) || slices.Contains(o.seats, n) || w.isMember(n) {
+		if !n.wanted || !o.stated(w) || slices.Contains(o.voterSlots, n) || w.isMember(n) {
 			continue
 		}
 		w.note("deletions", n)
@@ -138,7 +138,7 @@ func (o *operator) deleteRemoved(w *world) {
 		if n.end(); w.chance(80) {
 			n.disk = disk{Crash: vfstest.NewCrash()}
 		}
-		if rest := pick(w.rng, o.seats...); w.chance(30) && rest.running() {
+		if rest := pick(w.rng, o.voterSlots...); w.chance(30) && rest.running() {
 			rest.crash()
 		}
 	}

@@ -27,8 +27,8 @@ type router struct {
 	catchUp         *catchUp // nil unless one is under way
 	barrier         visibility.Barrier[*request]
 
-	// Faults of this workload: until when the routes do not follow the shards, and until when the links deliver nothing.
-	routesHang, linksHang int64
+	// Faults of this workload: until when the routes do not follow the shards, and until when the connections deliver nothing.
+	routesHang, connectionsHang int64
 	// While the routes hang, the clock may stand still. The process may then trust the leases up to suspended after their end.
 	suspended     uint64
 	resumes, lost int64 // when the clock goes on, and how far it is behind then
@@ -71,13 +71,13 @@ func (a *router) lease() uint64 {
 	return number
 }
 
-// send sends a payload to a member. Like a link, it serves only a process that its peers have accepted.
+// send sends a payload to a member. Like a connection, it serves only a process that its peers have accepted.
 func (a *router) send(member uint64, payload any) {
 	p := a.process
 	if !p.replication.Verified() {
 		return
 	}
-	l := letter{payload: payload, due: a.linksHang}
+	l := letter{payload: payload, due: a.connectionsHang}
 	if member == p.member {
 		p.mail = append(p.mail, l)
 	} else if m, ok := p.catalogue.roster.Member(member); ok {
@@ -134,9 +134,9 @@ func (a *router) tick() {
 
 // hang begins faults that last longer than a lease, as few storms do.
 func (a *router) hang() {
-	if w := a.w; !w.weather.ended && w.now > max(a.routesHang, a.linksHang) && w.rng.IntN(200) == 0 {
+	if w := a.w; !w.weather.ended && w.now > max(a.routesHang, a.connectionsHang) && w.rng.IntN(200) == 0 {
 		w.note("hung routes or links", a.process.node)
-		*pick(w.rng, &a.routesHang, &a.routesHang, &a.linksHang) = w.now + w.between(2000, 7000)
+		*pick(w.rng, &a.routesHang, &a.routesHang, &a.connectionsHang) = w.now + w.between(2000, 7000)
 		if a.routesHang > w.now && w.chance(40) {
 			w.note("stopped clocks", a.process.node)
 			a.resumes, a.lost = a.routesHang, a.lost+a.routesHang-w.now
@@ -180,7 +180,7 @@ func (a *router) silent() (members []uint64) {
 // fenced reports whether this node has applied the fence of a lease in every shard.
 func (a *router) fenced(l visibility.Lease) bool {
 	lacks := func(s *shard) bool { return !s.watermarks.Fenced(sequence.Fence{Member: l.Member, Lease: l.Number}) }
-	return !slices.ContainsFunc(a.shards, lacks) || a.w.o.Controls.NoFence
+	return !slices.ContainsFunc(a.shards, lacks) || a.w.o.InjectedBugs.NoFence
 }
 
 func (a *router) continueCatchUp() {

@@ -115,7 +115,7 @@ const (
 // decide refuses the messages with stale routes. Now and then a queue is full, which another leader could not know.
 func (s *shard) decide(f forwarded) *requestEntry {
 	w, reason := s.router.w, uint64(queueFull)
-	if c := w.o.Controls; f.request.routed != f.header.Lease && !c.KeepStaleRoutes && !c.CheckLeaseEarly && !c.IgnoreLeaseNumber {
+	if c := w.o.InjectedBugs; f.request.routed != f.header.Lease && !c.KeepStaleRoutes && !c.CheckLeaseEarly && !c.IgnoreLeaseNumber {
 		reason = staleRoutes
 	}
 	e := &requestEntry{serial: f.request.serial, lease: f.header.Lease, watermark: f.header.Watermark(nil)}
@@ -154,7 +154,7 @@ func (s *shard) grant(r visibility.Request) {
 func (s *shard) tick() {
 	for _, l := range s.router.shards[0].leases {
 		f := sequence.Fence{Member: l.Member, Lease: l.Number}
-		if l.State == visibility.Ended && s.admission != nil && !s.router.w.o.Controls.NoFence && s.admission.Fence(f) {
+		if l.State == visibility.Ended && s.admission != nil && !s.router.w.o.InjectedBugs.NoFence && s.admission.Fence(f) {
 			s.propose(f.Append([]byte{kindFence}))
 		}
 	}
@@ -187,7 +187,7 @@ func (s *shard) Apply(e raftgroup.Entry, tag any) {
 	if first {
 		a.digests[s.id][e.Index] = digest
 	}
-	if err != nil || a.digests[s.id][e.Index] != digest && !a.w.o.Controls.ForgetRefusals {
+	if err != nil || a.digests[s.id][e.Index] != digest && !a.w.o.InjectedBugs.ForgetRefusals {
 		a.w.violated("the state after entry %d of group %d differs on %s (%v)", e.Index, s.id, a.process.address, err)
 	}
 }
@@ -206,7 +206,7 @@ func (s *shard) applyRequest(index uint64, data []byte, first, own bool) error {
 			s.subscribed |= 1 << q.session
 		}
 	}
-	if s.router.w.o.Controls.ForgetRefusals && !own {
+	if s.router.w.o.InjectedBugs.ForgetRefusals && !own {
 		e.watermark.Refusals = nil
 	}
 	if s.watermarks.Advance(e.watermark); s.admission != nil {

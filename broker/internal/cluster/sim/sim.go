@@ -3,7 +3,7 @@
 // repeated by its seed.
 //
 // An operator (operator.go) takes the cluster through its sizes while a workload runs on it, and storms of faults (fault.go,
-// disk.go) alternate with calm. docs/development/simulator.md lists the invariants and the controls.
+// disk.go) alternate with calm. docs/development/simulator.md lists the invariants and the injected bugs.
 package sim
 
 import (
@@ -25,12 +25,12 @@ type Options struct {
 	Workload Workload
 	// Trace, if set, gets the faults, the steps of the operator and the log of every node.
 	Trace io.Writer
-	// Controls break promises on which the core relies: a run must then find a violation sooner or later.
-	Controls Controls
+	// InjectedBugs break promises on which the core relies: a run must then find a violation sooner or later.
+	InjectedBugs InjectedBugs
 }
 
-// Controls are mistakes around the core that can be built into a run. Package bugs has the mistakes in the core.
-type Controls struct {
+// InjectedBugs are mistakes around the core that can be built into a run. Package bugs has the mistakes in the core.
+type InjectedBugs struct {
 	LyingDisk     bool // fsync does nothing
 	ReuseID       bool // a node that has lost its disk returns as the same member
 	KeepDeposed   bool // a deposed leader keeps the changes that it made ahead of the log

@@ -160,7 +160,7 @@ func (m *machine) propose() {
 	p := &proposal{serial: uint64(len(m.app.outcomes)), term: g.Term(), ahead: true}
 	m.app.outcomes = append(m.app.outcomes, open)
 	data, puts, kind := binary.LittleEndian.AppendUint64([]byte{0}, p.serial), w.rng.IntN(3), byte(put)
-	if m.app.process.version == newVersion && (m.app.process.catalogue.roster.Level == newVersion || w.o.Controls.IgnoreLevel) {
+	if m.app.process.version == newVersion && (m.app.process.catalogue.roster.Level == newVersion || w.o.InjectedBugs.IgnoreLevel) {
 		kind = newPut
 	}
 	for i := range uint64(puts) {
@@ -190,7 +190,7 @@ func (m *machine) readIndex() {
 			w.violated("a read on %s gets index %d of group %d, after %d was applied", m.app.process.address, index, m.id, before)
 		}
 	}
-	if m.reads++; m.leads && w.o.Controls.NoQuorumReads {
+	if m.reads++; m.leads && w.o.InjectedBugs.NoQuorumReads {
 		done(m.group().Applied(), nil)
 		return
 	}

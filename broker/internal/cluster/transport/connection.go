@@ -66,25 +66,25 @@ func (c *connection) closeWith(ctx context.Context) (stop func()) {
 }
 
 // run reads and writes until the connection ends, and returns why it has.
-func (c *connection) run(l *link) error {
-	defer c.closeWith(l.life)()
-	c.socket.beginFrames(&l.counters)
+func (c *connection) run(p *peer) error {
+	defer c.closeWith(p.life)()
+	c.socket.beginFrames(&p.counters)
 	var writing crash.Group
-	writing.Go(func() { c.close(newWriter(c, l).run()) }) // ends with c.closed
-	c.close(c.read(l))
+	writing.Go(func() { c.close(newWriter(c, p).run()) }) // ends with c.closed
+	c.close(c.read(p))
 	writing.Wait()
 	c.queue.discard()
 	return c.cause
 }
 
-func (c *connection) read(l *link) error {
-	d := wire.NewDecoder(c.tls, l.t.maxMessage())
+func (c *connection) read(p *peer) error {
+	d := wire.NewDecoder(c.tls, p.t.maxMessage())
 	for {
 		m, err := d.Next()
 		switch {
 		case err == nil:
-			l.touch()
-			l.t.deliver(m)
+			p.touch()
+			p.t.deliver(m)
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return errSilent
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

@@ -80,7 +80,7 @@ func (c *connection) exchangeHellos(own wire.Hello) (err error) {
 	return err
 }
 
-// agree returns why two nodes cannot have a link. Both ends come to the same result.
+// agree returns why two nodes cannot have a connection. Both ends come to the same result.
 //
 // A node that is dialled at another address than its own is rejected: its peers answer to the address that it advertises,
 // and a cluster invites it only at that one.

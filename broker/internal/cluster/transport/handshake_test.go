@@ -67,7 +67,7 @@ func TestRejections(t *testing.T) {
 				from.open(to.address, nil)
 				expectLog(t, normal, c.normalSees)
 				expectLog(t, odd, c.its)
-				if l := from.Link(to.address); l.Connected || !isRejection(l.Err) || to.find(from.address) != nil {
+				if l := from.State(to.address); l.Connected || !isRejection(l.Err) || to.find(from.address) != nil {
 					t.Errorf("link: %+v", l)
 				}
 			})

@@ -19,7 +19,7 @@ const (
 // A lookup returns the IP addresses of a host.
 type lookup func(ctx context.Context, host string) ([]string, error)
 
-// A resolver is what a link knows about the IP addresses of its peer. A lookup outlives the attempt that has begun it.
+// A resolver is what is known about the IP addresses of a peer. A lookup outlives the attempt that has begun it.
 //
 // Another host may have taken over a known address; the handshake rejects that host. The addresses are forgotten when the DNS says
 // that the name does not exist, and kept when the DNS fails.
@@ -34,18 +34,18 @@ type resolved struct {
 }
 
 // resolve returns the IP addresses of a host. It waits for a slow lookup only if it knows no earlier answer.
-func (l *link) resolve(host string) ([]string, error) {
+func (p *peer) resolve(host string) ([]string, error) {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return []string{host}, nil
 	}
-	r := &l.resolver
+	r := &p.resolver
 	if r.pending == nil {
 		answer := make(chan resolved, 1)
 		r.pending = answer
-		l.t.goroutines.Go(func() { // ends with l.life at the latest
-			ctx, cancel := context.WithTimeout(l.life, lookupTimeout)
+		p.t.goroutines.Go(func() { // ends with p.life at the latest
+			ctx, cancel := context.WithTimeout(p.life, lookupTimeout)
 			defer cancel()
-			ips, err := l.t.lookup(ctx, host)
+			ips, err := p.t.lookup(ctx, host)
 			answer <- resolved{ips, err}
 		})
 	}
@@ -72,15 +72,15 @@ func isNotFound(err error) bool {
 }
 
 // dial opens a plain connection to the first of the peer's IP addresses that accepts it. It returns the error of the first.
-func (l *link) dial() (net.Conn, error) {
-	host, port, err := net.SplitHostPort(l.address)
+func (p *peer) dial() (net.Conn, error) {
+	host, port, err := net.SplitHostPort(p.address)
 	if err != nil {
 		return nil, err
 	}
-	ips, err := l.resolve(host)
+	ips, err := p.resolve(host)
 	for _, ip := range ips {
-		ctx, cancel := context.WithTimeout(l.life, dialTimeout/time.Duration(len(ips)))
-		raw, failed := l.t.dial(ctx, "tcp", net.JoinHostPort(ip, port))
+		ctx, cancel := context.WithTimeout(p.life, dialTimeout/time.Duration(len(ips)))
+		raw, failed := p.t.dial(ctx, "tcp", net.JoinHostPort(ip, port))
 		if cancel(); failed == nil {
 			return raw, nil
 		}

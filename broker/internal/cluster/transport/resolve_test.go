@@ -28,9 +28,9 @@ func TestSlowLookup(t *testing.T) {
 		}
 		expectAfter := func(d time.Duration, what string) {
 			t.Helper()
-			a.Send("b:1", parcel(replication.Calls, nil))
-			if elapse(d); !a.Link("b:1").Connected {
-				t.Fatalf("%s: no link after %s: %v", what, d, a.Link("b:1").Err)
+			a.Send("b:1", peerMessage(replication.Calls, nil))
+			if elapse(d); !a.State("b:1").Connected {
+				t.Fatalf("%s: no link after %s: %v", what, d, a.State("b:1").Err)
 			}
 		}
 		b := startAt("192.0.2.1")

@@ -9,7 +9,7 @@ import (
 
 const maxUnsent = 128 << 10
 
-// limitUnsent keeps data in the queue, where control messages can overtake it, and out of the kernel's buffer. The link also works without.
+// limitUnsent keeps data in the queue, where control messages can overtake it, and out of the kernel's buffer. The connection also works without.
 func limitUnsent(c net.Conn) {
 	conn, ok := c.(syscall.Conn)
 	if !ok {

@@ -1,4 +1,4 @@
-// Package transport is the link between the nodes of a cluster: it implements node.Transport with one TLS connection for each
+// Package transport connects the nodes of a cluster: it implements node.Transport with one TLS connection for each
 // pair. It proves that the other end has a certificate of the cluster's authority; package replication decides whether that node
 // is a member. It decides by heartbeats and not in the handshake, so the simulator covers those checks. Package wire has the format.
 //
@@ -43,7 +43,7 @@ const (
 // A dialer opens a plain connection.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-// A Transport has the links of one node. Its methods are safe for concurrent use.
+// A Transport has the peers of one node. Its methods are safe for concurrent use.
 type Transport struct {
 	o           Options
 	dial        dialer
@@ -57,7 +57,7 @@ type Transport struct {
 	close       func() error
 
 	mu    sync.RWMutex
-	links map[string]*link // by address; nil after Close
+	peers map[string]*peer // by address; nil after Close
 
 	listening sync.RWMutex // held for reading during a call of the following
 	receive   func(replication.Message)
@@ -77,7 +77,7 @@ func newTransport(o Options, dial dialer, lookup lookup) (*Transport, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	t := &Transport{
-		o: o, dial: dial, lookup: lookup, instance: rand.Uint64(), links: make(map[string]*link),
+		o: o, dial: dial, lookup: lookup, instance: rand.Uint64(), peers: make(map[string]*peer),
 		credentials: &credentials{dir: o.Certificates}, warnings: &warnings{logger: o.Logger},
 	}
 	if _, err := t.credentials.load(); err != nil {
@@ -96,7 +96,7 @@ func (t *Transport) Close() error { return t.close() }
 func (t *Transport) shutDown() error {
 	err := t.o.Listener.Close() // first, so that peers are refused when they dial again
 	t.mu.Lock()
-	t.links = nil
+	t.peers = nil
 	t.mu.Unlock()
 	t.end()
 	t.goroutines.Wait()
@@ -137,19 +137,19 @@ func (t *Transport) reportLost(address string) {
 
 // Send queues a message for the node at an address, or drops it if there is no connection yet. It does not block.
 func (t *Transport) Send(address string, m replication.Message) {
-	l := t.find(address)
-	if l == nil {
+	p := t.find(address)
+	if p == nil {
 		t.open(address, nil)
 		return
 	}
-	l.touch()
-	if c := l.current.Load(); c != nil {
+	p.touch()
+	if c := p.current.Load(); c != nil {
 		c.queue.push(&m)
 	}
 }
 
-// A Link is the state of the link to an address. The counters begin again when the address was forgotten.
-type Link struct {
+// A State is the state of the connection to an address. The counters begin again when the address was forgotten.
+type State struct {
 	Connected bool
 	Version   string // of the peer's program, while it is connected
 	Err       error  // why it is not connected
@@ -160,43 +160,43 @@ type Link struct {
 
 var errNotDialled = errors.New("no connection was attempted yet")
 
-// Link returns the state of the link to an address.
-func (t *Transport) Link(address string) Link {
-	if l := t.find(address); l != nil {
-		return l.state()
+// State returns the state of the connection to an address.
+func (t *Transport) State(address string) State {
+	if p := t.find(address); p != nil {
+		return p.state()
 	}
-	return Link{Err: errNotDialled}
+	return State{Err: errNotDialled}
 }
 
-func (t *Transport) find(address string) *link {
+func (t *Transport) find(address string) *peer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.links[address]
+	return t.peers[address]
 }
 
-// open makes sure that an address has a link, and offers it a connection, if there is one. It reports whether the link took that.
+// open makes sure that an address has a peer, and offers it a connection, if there is one. It reports whether the peer took it.
 func (t *Transport) open(address string, c *connection) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.links == nil {
+	if t.peers == nil {
 		return false
 	}
-	l := t.links[address]
-	if l == nil {
-		l = newLink(t, address)
-		t.links[address] = l
-		defer t.goroutines.Go(l.maintain) // ends with l.life; it does not dial if it finds the connection
+	p := t.peers[address]
+	if p == nil {
+		p = newPeer(t, address)
+		t.peers[address] = p
+		defer t.goroutines.Go(p.maintain) // ends with p.life; it does not dial if it finds the connection
 	}
-	return c != nil && l.adopt(c)
+	return c != nil && p.adopt(c)
 }
 
 func (t *Transport) forgetIdle() {
 	for pause(t.life, idleInterval) {
 		t.mu.Lock()
-		for address, l := range t.links {
-			if !l.used.Swap(false) {
-				l.end()
-				delete(t.links, address)
+		for address, p := range t.peers {
+			if !p.used.Swap(false) {
+				p.end()
+				delete(t.peers, address)
 			}
 		}
 		t.mu.Unlock()

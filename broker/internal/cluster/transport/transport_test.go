@@ -121,7 +121,7 @@ func startResolving(t testing.TB, o Options, dial dialer, lookup lookup) *testNo
 func connect(t testing.TB, a, b *testNode) {
 	t.Helper()
 	a.open(b.address, nil)
-	eventually(t, "both ends are connected", func() bool { return a.Link(b.address).Connected && b.Link(a.address).Connected })
+	eventually(t, "both ends are connected", func() bool { return a.State(b.address).Connected && b.State(a.address).Connected })
 }
 
 func pair(t testing.TB) (a, b *testNode) {
@@ -131,8 +131,8 @@ func pair(t testing.TB) (a, b *testNode) {
 	return a, b
 }
 
-func parcel(s replication.Service, data []byte) replication.Message {
-	return replication.Message{Parcel: &replication.Parcel{Service: s, Data: data}}
+func peerMessage(s replication.Service, data []byte) replication.Message {
+	return replication.Message{PeerMessage: &replication.PeerMessage{Service: s, Data: data}}
 }
 
 func TestOrderInBothDirections(t *testing.T) {
@@ -147,22 +147,22 @@ func TestOrderInBothDirections(t *testing.T) {
 	}
 	const count = 3000
 	for i := range count {
-		a.Send(b.address, parcel(replication.Requests, data(i)))
-		b.Send(a.address, parcel(replication.Events, data(i)))
+		a.Send(b.address, peerMessage(replication.Requests, data(i)))
+		b.Send(a.address, peerMessage(replication.Events, data(i)))
 	}
 	for i := range count {
 		for _, n := range []*testNode{a, b} {
-			if got := next(t, n.inbox).Parcel.Data; !bytes.Equal(got, data(i)) || cap(got) != len(got) {
+			if got := next(t, n.inbox).PeerMessage.Data; !bytes.Equal(got, data(i)) || cap(got) != len(got) {
 				t.Fatalf("parcel %d has %d bytes in a buffer of %d, or other content", i, len(got), cap(got))
 			}
 		}
 	}
-	if l := a.Link(b.address); l.Version != "1.2.3" || l.Err != nil || l.Frames < count || l.Writes == 0 || l.BytesSent == 0 || l.BytesReceived == 0 {
+	if l := a.State(b.address); l.Version != "1.2.3" || l.Err != nil || l.Frames < count || l.Writes == 0 || l.BytesSent == 0 || l.BytesReceived == 0 {
 		t.Errorf("link: %+v", l)
 	}
 	check(t, a.Close())
 	check(t, b.Close())
-	a.Send(b.address, parcel(replication.Requests, nil))
+	a.Send(b.address, peerMessage(replication.Requests, nil))
 	wait()
 }
 
@@ -173,16 +173,16 @@ func TestRestart(t *testing.T) {
 		if got := next(t, a.losses); got != b.address {
 			t.Fatalf("%s is lost, want %s", got, b.address)
 		}
-		if l := a.Link(b.address); l.Connected || !isRefused(l.Err) {
+		if l := a.State(b.address); l.Connected || !isRefused(l.Err) {
 			t.Errorf("link: %+v", l)
 		}
-		a.Send(b.address, parcel(replication.Requests, []byte("stale")))
+		a.Send(b.address, peerMessage(replication.Requests, []byte("stale")))
 		o := b.o
 		o.Listener = listen(t, b.address)
 		b = start(t, o)
 		connect(t, a, b)
-		a.Send(b.address, parcel(replication.Requests, []byte("fresh")))
-		if got := next(t, b.inbox).Parcel.Data; string(got) != "fresh" {
+		a.Send(b.address, peerMessage(replication.Requests, []byte("fresh")))
+		if got := next(t, b.inbox).PeerMessage.Data; string(got) != "fresh" {
 			t.Fatalf("got %q", got)
 		}
 	}
@@ -195,7 +195,7 @@ func appendOf(data []byte) replication.Message {
 	return replication.Message{Group: raftgroup.Message{Raft: &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{Data: data}}}}}
 }
 
-// TestPriorities: on a saturated link a heartbeat overtakes the data, and the classes of data share the rest.
+// TestPriorities: on a saturated connection a heartbeat overtakes the data, and the classes of data share the rest.
 func TestPriorities(t *testing.T) {
 	a, b := pair(t)
 	const count = 100
@@ -208,7 +208,7 @@ func TestPriorities(t *testing.T) {
 		}
 	}, func(string) {})
 	data := make([]byte, 1<<20)
-	for _, m := range []replication.Message{parcel(replication.Direct, data), appendOf(data), parcel(replication.Requests, data)} {
+	for _, m := range []replication.Message{peerMessage(replication.Direct, data), appendOf(data), peerMessage(replication.Requests, data)} {
 		for range count {
 			a.Send(b.address, m)
 		}
@@ -227,9 +227,9 @@ func TestPriorities(t *testing.T) {
 
 func TestMessageTooLargeIsDropped(t *testing.T) {
 	a, b := pair(t)
-	a.Send(b.address, parcel(replication.Requests, make([]byte, a.maxMessage()+1)))
-	a.Send(b.address, parcel(replication.Requests, []byte("next")))
-	if got := next(t, b.inbox).Parcel.Data; string(got) != "next" || a.log.count("too large") != 1 {
+	a.Send(b.address, peerMessage(replication.Requests, make([]byte, a.maxMessage()+1)))
+	a.Send(b.address, peerMessage(replication.Requests, []byte("next")))
+	if got := next(t, b.inbox).PeerMessage.Data; string(got) != "next" || a.log.count("too large") != 1 {
 		t.Errorf("got %d bytes, or no warning", len(got))
 	}
 }
@@ -238,7 +238,7 @@ func TestMessageTooLargeIsDropped(t *testing.T) {
 func BenchmarkLink(b *testing.B) {
 	for _, size := range []int{256, 16 << 10, 1 << 20} {
 		for name, m := range map[string]replication.Message{
-			"parcel": parcel(replication.Requests, make([]byte, size)), "append": appendOf(make([]byte, size)),
+			"parcel": peerMessage(replication.Requests, make([]byte, size)), "append": appendOf(make([]byte, size)),
 		} {
 			b.Run(fmt.Sprint(name, "-", size), func(b *testing.B) { benchmarkLink(b, m, size) })
 		}
@@ -265,5 +265,5 @@ func benchmarkLink(b *testing.B, m replication.Message, size int) {
 	}
 	windows <- struct{}{}
 	windows <- struct{}{}
-	b.ReportMetric(float64(b.N)/float64(from.Link(to.address).Writes), "messages/write")
+	b.ReportMetric(float64(b.N)/float64(from.State(to.address).Writes), "messages/write")
 }

@@ -21,7 +21,7 @@ const (
 // as the queue is empty.
 type writer struct {
 	c       *connection
-	l       *link
+	p       *peer
 	records *bufio.Writer
 	lanes   [wire.Classes]lane
 	pending int // bytes since the last flush
@@ -34,10 +34,10 @@ type lane struct {
 	encoder *wire.Encoder
 }
 
-func newWriter(c *connection, l *link) *writer {
-	w := &writer{c: c, l: l, records: bufio.NewWriterSize(c.tls, recordBytes)}
+func newWriter(c *connection, p *peer) *writer {
+	w := &writer{c: c, p: p, records: bufio.NewWriterSize(c.tls, recordBytes)}
 	for class := range w.lanes {
-		w.lanes[class].encoder = wire.NewEncoder(wire.Class(class), l.t.maxMessage())
+		w.lanes[class].encoder = wire.NewEncoder(wire.Class(class), p.t.maxMessage())
 	}
 	return w
 }
@@ -65,7 +65,7 @@ func (w *writer) run() (err error) {
 func (w *writer) drain() error {
 	for more := true; more; {
 		more = false
-		for _, class := range [...]wire.Class{wire.Control, wire.Log, wire.Control, wire.Parcels, wire.Control, wire.Direct} {
+		for _, class := range [...]wire.Class{wire.Control, wire.Log, wire.Control, wire.PeerMessages, wire.Control, wire.Direct} {
 			n, err := w.turn(class)
 			if w.pending += n; err == nil && w.pending >= quantum {
 				err = w.flush()
@@ -93,7 +93,7 @@ func (w *writer) turn(class wire.Class) (written int, err error) {
 			return written, err
 		}
 		written += n
-		w.l.counters.frames.Add(1)
+		w.p.counters.frames.Add(1)
 	}
 	return written, nil
 }
@@ -113,7 +113,7 @@ func (w *writer) begin(class wire.Class) (ok bool, err error) {
 		if lane.next++; tooLarge == nil {
 			return true, nil
 		}
-		w.l.t.warnings.log("a message for a peer was dropped", w.l.address, tooLarge)
+		w.p.t.warnings.log("a message for a peer was dropped", w.p.address, tooLarge)
 	}
 }
 

@@ -23,8 +23,8 @@ type Grant struct {
 // A Grantor begins, renews and ends leases for one term of a leader of group 0. The leader makes it when it has applied all entries of
 // earlier terms, and must not call it once it is deposed. Its methods get the leases as applied.
 type Grantor struct {
-	timers []timer // one for each member with a listed or proposed lease
-	links  links
+	timers      []timer // one for each member with a listed or proposed lease
+	connections connections
 }
 
 type timer struct {
@@ -37,9 +37,9 @@ type timer struct {
 // begins after the request was sent. A member without a lease gets no grant yet: the next Tick begins one.
 func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, bool) {
 	g.follow(leases, now)
-	g.links.note(r, now)
+	g.connections.note(r, now)
 	switch t := g.find(r.Member); {
-	case g.links.yields(), t == nil && r.Renews != 0:
+	case g.connections.yields(), t == nil && r.Renews != 0:
 	case t == nil:
 		g.timers = append(g.timers, timer{Lease: Lease{Process: r.Process}})
 	case t.Process == r.Process && t.Number != 0 && t.State == Held:

@@ -62,7 +62,7 @@ func TestLeaseGoesThroughItsStates(t *testing.T) {
 	tick(time.Hour+leaseTimeout, Lease{successor, 4, Ended})
 }
 
-func TestBrokenLinkCostsOneLease(t *testing.T) {
+func TestBrokenConnectionCostsOneLease(t *testing.T) {
 	var g Grantor
 	three := Process{3, 33}
 	leases := Leases{{one, 1, Held}, {two, 2, Held}, {three, 3, Held}}
@@ -75,7 +75,7 @@ func TestBrokenLinkCostsOneLease(t *testing.T) {
 	expect(true, 0, one, 2)
 	expect(false, 0, two) // one direction is enough, and the higher number yields
 	expect(true, 0, three, 1)
-	expect(false, 0, one, 2) // now it has the fewest links
+	expect(false, 0, one, 2) // now it has the fewest connections
 	expect(true, 0, two)
 	expect(true, SilenceTimeout, one, 2, 3) // the others no longer ask
 }

@@ -37,7 +37,7 @@ func (s *Store) SetRoster(ctx context.Context, r membership.Roster) error {
 }
 
 // WantMembers stores which nodes should be the members, if this node leads in a term and ctx has not ended.
-func (s *Store) WantMembers(ctx context.Context, term uint64, seats []membership.Seat) error {
+func (s *Store) WantMembers(ctx context.Context, term uint64, voterSlots []membership.VoterSlot) error {
 	s.change.Lock()
 	defer s.change.Unlock()
 	if err := cmp.Or(s.writer().beginChange(ctx), ctx.Err()); err != nil {
@@ -46,7 +46,7 @@ func (s *Store) WantMembers(ctx context.Context, term uint64, seats []membership
 	if term != s.plannedIn {
 		return errNotLeading
 	}
-	r, err := s.Roster().Want(seats)
+	r, err := s.Roster().Want(voterSlots)
 	if err != nil {
 		return errcode.Errorf(errcode.Precondition, "cannot change the members: %v", err)
 	}
@@ -57,7 +57,7 @@ func (s writer) commitRoster(ctx context.Context, r membership.Roster) error {
 	if _, err := s.commit(ctx, rosterEntry(r)); err != nil {
 		return err
 	}
-	if !slices.EqualFunc(s.Roster().Wanted, r.Wanted, func(a, b membership.Seat) bool { return a.Name == b.Name && a.Address == b.Address }) {
+	if !slices.EqualFunc(s.Roster().Wanted, r.Wanted, func(a, b membership.VoterSlot) bool { return a.Name == b.Name && a.Address == b.Address }) {
 		return ErrOutdated
 	}
 	return nil

@@ -12,7 +12,7 @@ func (s *Store) Salvage(added []object.Object, member uint64) (deleted []object.
 	deleted = s.state.Salvage(added)
 	r := s.Roster()
 	if _, listed := r.Member(member); member != 0 && !listed {
-		r.Members, r.Wanted = []membership.Member{{Number: member, Name: "salvaged"}}, []membership.Seat{{Name: "salvaged", Member: member}}
+		r.Members, r.Wanted = []membership.Member{{Number: member, Name: "salvaged"}}, []membership.VoterSlot{{Name: "salvaged", Member: member}}
 		r.Revision, r.Next, r.Level = r.Revision+1, max(r.Next, member+1), max(r.Level, feature.Replication)
 		if err := s.machine().applyRoster(r.Encode(), true); err != nil {
 			return nil, err

@@ -93,9 +93,9 @@ func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, 
 	if p.OnWait != nil {
 		p.OnWait(p.Rejoin)
 	}
-	applicant, invited := replication.Applicant{Endpoint: p.endpoint(), Cluster: p.Cluster}, make(chan replication.Identity, 1)
+	joiningNode, invited := replication.JoiningNode{Endpoint: p.endpoint(), Cluster: p.Cluster}, make(chan replication.Identity, 1)
 	stop := p.Transport.Listen(func(m replication.Message) {
-		if id, ok := applicant.Receive(m); ok {
+		if id, ok := joiningNode.Receive(m); ok {
 			select {
 			case invited <- id:
 			default: // it was repeated

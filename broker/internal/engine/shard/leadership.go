@@ -97,7 +97,7 @@ func (q *Queue) takeOver(now int64) {
 	if !q.active() {
 		return
 	}
-	if v := q.service(); v != nil && v.Gathering() {
+	if v := q.service(); v != nil && v.AwaitsRegistrations() {
 		q.Items().Hold(true)
 	}
 	if q.unconfigured {

@@ -21,8 +21,8 @@ type Service interface {
 
 	// NoteCounts is called before the counts of a queue change.
 	NoteCounts(q *Queue)
-	// Gathering reports whether the leader still waits for the nodes to register their consumers. Its queues are on hold meanwhile.
-	Gathering() bool
+	// AwaitsRegistrations reports whether the leader still waits for the nodes to register their consumers. Its queues are on hold meanwhile.
+	AwaitsRegistrations() bool
 	// Unregistered estimates how many items of a queue on hold are with consumers that have not registered yet.
 	Unregistered(q *Queue) int
 	// AbsentConsumers reports whether a queue has consumers that the leader has given up and that may return, and whether it may have

@@ -57,11 +57,11 @@ func New(o Options) *Node {
 	n.relay = metarpc.New(metarpc.Options{Peers: peers, Metadata: n.metadata, Keeper: n.keeper, AwaitDropped: n.store.AwaitDropped, Closing: n.closing})
 	n.usage = quota.New(quota.Options{
 		Version: o.Version, Authority: o.Authority, Peers: n.livePeers, Leases: n.metadata.Leases, Lease: n.keeper.Lease,
-		Send: func(member uint64, report []byte) { peers.SendParcel(member, replication.Usage, report) },
+		Send: func(member uint64, report []byte) { peers.SendPeerMessage(member, replication.Usage, report) },
 	})
 	peers.Handle(replication.Usage, func(from replication.Process, report []byte) { n.usage.Handle(visibility.Process(from), report) })
 	n.scatter = scatter.New(scatter.Options{
-		Peers: n.livePeers, Send: func(member uint64, data []byte) { peers.SendParcel(member, replication.Management, data) },
+		Peers: n.livePeers, Send: func(member uint64, data []byte) { peers.SendPeerMessage(member, replication.Management, data) },
 	})
 	peers.Handle(replication.Management, func(from replication.Process, data []byte) { n.scatter.Handle(from.Member, data) })
 	return n

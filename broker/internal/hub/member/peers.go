@@ -15,13 +15,13 @@ import (
 
 // WantMembers sets which nodes should be the members, by name and address. It returns when the wish is durable; Members shows
 // the progress.
-func (n *Node) WantMembers(ctx context.Context, seats []membership.Seat) error {
+func (n *Node) WantMembers(ctx context.Context, voterSlots []membership.VoterSlot) error {
 	if n.relay == nil {
 		return errcode.Errorf(errcode.Precondition, "the node has no address for peers")
 	}
 	ctx, cancel := context.WithTimeout(ctx, liveness.Timeout)
 	defer cancel()
-	return n.relay.WantMembers(ctx, seats)
+	return n.relay.WantMembers(ctx, voterSlots)
 }
 
 // HandOver sets whether the node hands its leaderships to other members, and takes none.

@@ -12,8 +12,9 @@ import (
 
 // ForceNewCluster makes the data directory of a stopped member the only member of a cluster with another id, and returns the ends of its
 // logs as it found them. All entries are kept, since those beyond the known commit index may have been confirmed. Entries that only other
-// members have are lost. After a failure or a crash it must be called again. The member takes the name and address of a seat, unless that is zero.
-func ForceNewCluster(o hub.Options, clusterID string, seat membership.Seat) ([]raftgroup.Tail, error) {
+// members have are lost. After a failure or a crash it must be called again. The member takes the name and address of a voter slot, unless
+// that is zero.
+func ForceNewCluster(o hub.Options, clusterID string, voterSlot membership.VoterSlot) ([]raftgroup.Tail, error) {
 	size, err := journal.NewestSegmentBytes(o.FS, o.Dir) // the caller may lack the broker's configuration
 	if err != nil {
 		return nil, err
@@ -32,6 +33,6 @@ func ForceNewCluster(o hub.Options, clusterID string, seat membership.Seat) ([]r
 		if err := h.RecoverMetadata(); err != nil {
 			return err
 		}
-		return h.Metadata.ForceSoleMember(member, seat)
+		return h.Metadata.ForceSoleMember(member, voterSlot)
 	})
 }

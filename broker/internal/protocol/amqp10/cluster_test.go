@@ -34,12 +34,12 @@ func withCluster(t *testing.T, test func(*cluster)) {
 		var joining sync.WaitGroup
 		joining.Go(func() { k.b = k.start("b") })
 		joining.Go(func() { k.c = k.start("c") })
-		seats := []membership.Seat{{Name: "a", Address: "a"}, {Name: "b", Address: "b"}, {Name: "c", Address: "c"}}
-		k.await("the members are wanted", func() bool { return k.a.hub.Node().WantMembers(t.Context(), seats) == nil })
+		voterSlots := []membership.VoterSlot{{Name: "a", Address: "a"}, {Name: "b", Address: "b"}, {Name: "c", Address: "c"}}
+		k.await("the members are wanted", func() bool { return k.a.hub.Node().WantMembers(t.Context(), voterSlots) == nil })
 		joining.Wait()
 		k.await("the cluster has three members", func() bool {
 			v := k.a.hub.Node().Members()
-			return len(v.Roster.Members) == len(seats) && v.Settled()
+			return len(v.Roster.Members) == len(voterSlots) && v.Settled()
 		})
 		k.lead(k.a)
 		test(k)

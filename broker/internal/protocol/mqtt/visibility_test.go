@@ -50,12 +50,12 @@ func withTrio(t *testing.T, test func(*trio)) {
 		c := &trio{T: t}
 		c.start(0)
 		var joining sync.WaitGroup
-		seats := []membership.Seat{{Name: nodeName(0), Address: nodeName(0)}}
+		voterSlots := []membership.VoterSlot{{Name: nodeName(0), Address: nodeName(0)}}
 		for i := 1; i < len(c.nodes); i++ {
-			seats = append(seats, membership.Seat{Name: nodeName(i), Address: nodeName(i)})
+			voterSlots = append(voterSlots, membership.VoterSlot{Name: nodeName(i), Address: nodeName(i)})
 			joining.Go(func() { c.start(i) })
 		}
-		if err := c.nodes[0].hub.Node().WantMembers(t.Context(), seats); err != nil {
+		if err := c.nodes[0].hub.Node().WantMembers(t.Context(), voterSlots); err != nil {
 			t.Fatal(err)
 		}
 		joining.Wait()
@@ -239,7 +239,7 @@ func TestSubscriptionIdentifierBeforeSuback(t *testing.T) {
 	withTrio(t, func(c *trio) {
 		publisher, s := c.client(0, "p"), c.clientV5(0, "s")
 		c.loses.Store(new(func(_ string, m replication.Message) bool {
-			return m.Parcel != nil && m.Parcel.Service == replication.Barriers
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Barriers
 		}))
 		id := packet.Properties(nil).AppendNumber(packet.SubscriptionID, 7)
 		s.send(&packet.Subscribe{PacketID: 1, Properties: id, Subscriptions: []packet.Subscription{{Filter: "t"}}})
@@ -258,7 +258,7 @@ func TestSubscriptionWithoutAnOutcome(t *testing.T) {
 	withTrio(t, func(c *trio) {
 		s := c.clientV5(0, "s")
 		c.loses.Store(new(func(_ string, m replication.Message) bool {
-			return m.Parcel != nil && m.Parcel.Service == replication.Barriers
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Barriers
 		}))
 		s.send(&packet.Subscribe{PacketID: 1, Subscriptions: []packet.Subscription{{Filter: "t"}}})
 		q, err := s.read()

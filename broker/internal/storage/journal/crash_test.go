@@ -193,7 +193,7 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 	}
 }
 
-// TestLyingDiskIsFound is the control: the same checker must find a disk that does not honour fsync.
+// TestLyingDiskIsFound injects a bug: the same checker must find a disk that does not honour fsync.
 func TestLyingDiskIsFound(t *testing.T) {
 	for seed := range uint64(5) {
 		if n, err := crashes(seed, true, false, 1); err == nil {

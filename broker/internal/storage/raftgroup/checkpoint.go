@@ -31,18 +31,18 @@ type Checkpoint struct {
 // savedCheckpoint is a Checkpoint record, whose term and index are those of the checkpoint. Its data are:
 //
 //	0      8     12
-//	| size | crc | members: raftpb.ConfState … | voids, if there are any |
+//	| size | crc | members: raftpb.ConfState … | truncated ranges, if there are any |
 //
-// The voids are one more protobuf field, so that records without them are those of older versions.
+// The truncated ranges are one more protobuf field, so that records without them are those of older versions.
 type savedCheckpoint struct {
 	Checkpoint
-	conf  *raftpb.ConfState
-	voids voids
+	conf      *raftpb.ConfState
+	truncated truncatedRanges
 }
 
 const (
 	checkpointData = 12
-	voidsField     = 100
+	truncatedField = 100
 )
 
 func (c savedCheckpoint) record(group uint32) journal.Record {
@@ -52,8 +52,8 @@ func (c savedCheckpoint) record(group uint32) journal.Record {
 	if err != nil {
 		panic("members of a group: " + err.Error())
 	}
-	if len(c.voids) > 0 && !bugs.KeepOverwritten {
-		data = protowire.AppendBytes(protowire.AppendTag(data, voidsField, protowire.BytesType), c.voids.append(nil))
+	if len(c.truncated) > 0 && !bugs.KeepOverwritten {
+		data = protowire.AppendBytes(protowire.AppendTag(data, truncatedField, protowire.BytesType), c.truncated.append(nil))
 	}
 	return journal.Record{Type: journal.Checkpoint, Group: group, Term: c.Term, Index: c.Index, Data: data}
 }
@@ -74,10 +74,10 @@ func decodeCheckpoint(r journal.Record) (c savedCheckpoint, err error) {
 	c.conf.ProtoReflect().SetUnknown(nil)
 	field, kind, n := protowire.ConsumeTag(rest)
 	list, m := protowire.ConsumeBytes(rest[max(n, 0):])
-	if field != voidsField || kind != protowire.BytesType || n+m != len(rest) {
+	if field != truncatedField || kind != protowire.BytesType || n+m != len(rest) {
 		return c, fmt.Errorf("the checkpoint record has an unknown field: %w", feature.ErrNewer)
 	}
-	c.voids, err = decodeVoids(list)
+	c.truncated, err = decodeTruncated(list)
 	return c, err
 }
 
@@ -103,8 +103,8 @@ func (g *Group) Capture() func(done func(Checkpoint, error)) {
 	}
 	l := &g.log
 	g.capturing = l.conf
-	l.voids = l.voids.remaining(l.journal)
-	c := savedCheckpoint{Checkpoint{Index: l.applied, Term: l.term(l.applied)}, l.conf, slices.Clone(l.voids)}
+	l.truncated = l.truncated.remaining(l.journal)
+	c := savedCheckpoint{Checkpoint{Index: l.applied, Term: l.term(l.applied)}, l.conf, slices.Clone(l.truncated)}
 	return func(done func(Checkpoint, error)) {
 		var err error
 		if c.Checkpoint, err = g.store.writeCheckpoint(g.id, c.Checkpoint, write); err != nil {

@@ -71,7 +71,7 @@ func TestLogChurn(t *testing.T) {
 					add(index+1, termOf(index)-1)
 				}
 				add(index, termOf(index))
-				l.voids = nil // as after a checkpoint
+				l.truncated = nil // as after a checkpoint
 			},
 			Remove: func(key int) {
 				l.applied = uint64(key)

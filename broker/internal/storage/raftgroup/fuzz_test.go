@@ -12,18 +12,18 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
-var someVoids = voids{{1<<32 | 64, 1<<32 | 900}, {2<<32 | 64, 5<<32 | 128}}
+var someRanges = truncatedRanges{{1<<32 | 64, 1<<32 | 900}, {2<<32 | 64, 5<<32 | 128}}
 
-func FuzzDecodeVoids(f *testing.F) {
-	f.Add(someVoids.append(nil))
+func FuzzDecodeTruncated(f *testing.F) {
+	f.Add(someRanges.append(nil))
 	f.Add([]byte{1, 0x80})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		vs, err := decodeVoids(data)
+		ranges, err := decodeTruncated(data)
 		if err != nil {
 			return
 		}
-		if again, err := decodeVoids(vs.append(nil)); err != nil || !slices.Equal(again, vs) {
-			t.Errorf("%v is read back as %v: %v", vs, again, err)
+		if again, err := decodeTruncated(ranges.append(nil)); err != nil || !slices.Equal(again, ranges) {
+			t.Errorf("%v is read back as %v: %v", ranges, again, err)
 		}
 	})
 }
@@ -31,14 +31,14 @@ func FuzzDecodeVoids(f *testing.F) {
 func FuzzDecodeCheckpoint(f *testing.F) {
 	conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
 	f.Add(savedCheckpoint{Checkpoint{Size: 100, CRC: 7}, conf, nil}.record(1).Data)
-	f.Add(savedCheckpoint{Checkpoint{Size: 100, CRC: 7}, conf, someVoids}.record(1).Data)
+	f.Add(savedCheckpoint{Checkpoint{Size: 100, CRC: 7}, conf, someRanges}.record(1).Data)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := decodeCheckpoint(journal.Record{Term: 2, Index: 9, Data: data})
 		if err != nil {
 			return
 		}
 		again, err := decodeCheckpoint(c.record(1))
-		if err != nil || again.Checkpoint != c.Checkpoint || !proto.Equal(again.conf, c.conf) || !slices.Equal(again.voids, c.voids) {
+		if err != nil || again.Checkpoint != c.Checkpoint || !proto.Equal(again.conf, c.conf) || !slices.Equal(again.truncated, c.truncated) {
 			t.Errorf("%v is read back as %v: %v", c, again, err)
 		}
 	})

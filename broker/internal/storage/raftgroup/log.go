@@ -15,12 +15,12 @@ import (
 //	relocated or released │ whole, for peers │ whole, for recovery │ not applied
 //	                    first          checkpoint              applied       last
 type log struct {
-	group   uint32
-	journal *journal.Journal
-	places  places
-	shares  shares
-	voids   voids
-	terms   []termRun // of the entries from first-1 on, oldest first
+	group     uint32
+	journal   *journal.Journal
+	places    places
+	shares    shares
+	truncated truncatedRanges
+	terms     []termRun // of the entries from first-1 on, oldest first
 
 	first      uint64     // the oldest entry that raft may ask for
 	checkpoint Checkpoint // the newest durable one
@@ -150,7 +150,7 @@ func (l *log) cut(from uint64) {
 	if from > l.last {
 		return
 	}
-	l.voids = append(l.voids, l.tail(from))
+	l.truncated = append(l.truncated, l.tail(from))
 	for i := l.last; i >= from; i-- {
 		if n := len(l.recent); n > 0 {
 			l.recentBytes -= memoryOf(l.recent[n-1])
@@ -168,7 +168,9 @@ func (l *log) cut(from uint64) {
 }
 
 // tail returns the places of the entries from an index to the last one.
-func (l *log) tail(from uint64) void { return void{l.places.get(from), l.places.get(l.last)} }
+func (l *log) tail(from uint64) truncatedRange {
+	return truncatedRange{l.places.get(from), l.places.get(l.last)}
+}
 
 // place records the place of the entry after the last one.
 func (l *log) place(index, term uint64, p place) {

@@ -209,10 +209,10 @@ func (g *Group) storeSnapshot(s *raftpb.Snapshot) error {
 	if err != nil {
 		return fmt.Errorf("install the snapshot of group %d: %w", g.id, err)
 	}
-	l.voids = l.voids.remaining(l.journal)
-	saved := savedCheckpoint{in.checkpoint, s.GetMetadata().GetConfState(), slices.Clone(l.voids)}
+	l.truncated = l.truncated.remaining(l.journal)
+	saved := savedCheckpoint{in.checkpoint, s.GetMetadata().GetConfState(), slices.Clone(l.truncated)}
 	if l.last > l.applied {
-		saved.voids = append(saved.voids, l.tail(l.applied+1))
+		saved.truncated = append(saved.truncated, l.tail(l.applied+1))
 	}
 	w := &Write{onDone: func([]journal.Position) { g.install(saved) }}
 	g.addHardState(w, 0)

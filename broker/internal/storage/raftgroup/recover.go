@@ -28,7 +28,7 @@ func (g *Group) restoreLog() error {
 	}
 	l := &g.log
 	l.reset(saved)
-	l.voids = saved.voids
+	l.truncated = saved.truncated
 	g.setMembers(saved.conf, saved.Index)
 	if r, ok := g.store.journal.State(journal.HardState, g.id); ok {
 		if g.writes.hard, err = decodeHardState(r); err != nil {
@@ -64,7 +64,7 @@ func (g *Group) restoreMachine() error {
 // findEntries adds the journal's records to the log. Entries that the checkpoint covers may have live data; among
 // the others there must be no gap, and a later one replaces the entries that followed its predecessor.
 func (l *log) findEntries(all []found) error {
-	var stray void                   // entries behind a gap: the rest of an overwritten tail, if an entry follows that fits
+	var stray truncatedRange         // entries behind a gap: the rest of an overwritten tail, if an entry follows that fits
 	terms := make(map[uint64]uint64) // of whole entries that the checkpoint covers, if peers may need them
 	for _, f := range all {
 		p := newPlace(f.position(), !isEntry(f.kind))
@@ -72,7 +72,7 @@ func (l *log) findEntries(all []found) error {
 		case p.moved():
 			l.findPieces(f, p)
 			continue
-		case l.voids.contain(p):
+		case l.truncated.contain(p):
 			continue
 		case f.index > l.last+1:
 			if stray.last = p; stray.first == gone {
@@ -80,7 +80,7 @@ func (l *log) findEntries(all []found) error {
 			}
 			continue
 		case stray.first != gone:
-			l.voids, stray = append(l.voids, stray), void{}
+			l.truncated, stray = append(l.truncated, stray), truncatedRange{}
 		}
 		l.cut(max(f.index, l.first))
 		if f.index > l.checkpoint.Index {

@@ -99,7 +99,7 @@ func (g *salvage) run(record journal.Record, records []journal.Surveyed) error {
 		return err
 	}
 	entries := g.choose(records)
-	g.saved.conf, g.saved.voids, g.last = &raftpb.ConfState{Voters: []uint64{g.Member}}, nil, g.saved.Index
+	g.saved.conf, g.saved.truncated, g.last = &raftpb.ConfState{Voters: []uint64{g.Member}}, nil, g.saved.Index
 	g.add(g.saved.record(g.Group))
 	g.add(hardState{term: g.saved.Term, vote: g.Member}.record(g.Group))
 	expected := g.saved.Index + 1
@@ -204,7 +204,7 @@ func (g *salvage) choose(records []journal.Surveyed) map[uint64]journal.Surveyed
 			if g.Checkpoint != nil && !(has && isEntry(old.Type)) || max(r.Index, r.Term) <= g.saved.Index {
 				chosen[r.Index] = r
 			}
-		case g.saved.voids.contain(newPlace(r.At, false)):
+		case g.saved.truncated.contain(newPlace(r.At, false)):
 		default:
 			for ; last > max(r.Index, g.saved.Index); last-- { // a later leader has overwritten them
 				delete(chosen, last)
@@ -284,7 +284,7 @@ func (m Tolerant) Apply(e Entry, proposal any) {
 
 // SaveState makes a state the checkpoint of a group that is recovered and has not started.
 func (g *Group) SaveState(write func(*CheckpointWriter) error) error {
-	c := savedCheckpoint{Checkpoint{Index: g.log.applied, Term: g.log.term(g.log.applied)}, g.log.conf, g.log.voids}
+	c := savedCheckpoint{Checkpoint{Index: g.log.applied, Term: g.log.term(g.log.applied)}, g.log.conf, g.log.truncated}
 	var err error
 	if c.Checkpoint, err = g.store.writeCheckpoint(g.id, c.Checkpoint, write); err == nil {
 		err = g.store.journal.AppendNow(c.record(g.id))

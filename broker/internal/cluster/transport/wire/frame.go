@@ -22,7 +22,7 @@ const (
 	maxBodies = 1 << 18
 )
 
-// MaxMessage returns how many bytes the bodies of a message may have. An entry is smaller than a segment; a parcel may have
+// MaxMessage returns how many bytes the bodies of a message may have. An entry is smaller than a segment; a peer message may have
 // others beside one that is as large.
 func MaxMessage(segmentBytes int64) int64 { return segmentBytes + 64<<20 }
 
@@ -42,5 +42,5 @@ func parseHeader(b []byte) header {
 	return header{length: int(binary.BigEndian.Uint32(b) >> 8), kind: b[3], class: Class(b[4]), rest: binary.BigEndian.Uint32(b[5:])}
 }
 
-// AppendPing appends a frame that only shows that the link works.
+// AppendPing appends a frame that only shows that the connection works.
 func AppendPing(dst []byte) []byte { return header{kind: framePing}.append(dst) }

@@ -22,7 +22,7 @@ func (c *coder) heartbeat(h *replication.Heartbeat) {
 	c.position(&h.End)
 	number(c, &h.Clock)
 	optional(c, &h.Report, (*coder).report)
-	list(c, &h.Marks, maxMembers, (*coder).mark)
+	list(c, &h.DurablePositions, maxMembers, (*coder).durablePosition)
 	number(c, &h.Accepted)
 	optional(c, &h.Invitation, (*coder).invitation)
 }
@@ -32,7 +32,7 @@ func (c *coder) position(p *journal.Position) {
 	number(c, &p.Offset)
 }
 
-func (c *coder) mark(m *replication.Mark) {
+func (c *coder) durablePosition(m *replication.DurablePosition) {
 	c.numbers(&m.Member, &m.Process)
 	c.position(&m.End)
 }

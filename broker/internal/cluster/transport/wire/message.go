@@ -14,7 +14,7 @@ type kind uint64
 const (
 	kindHeartbeat kind = 1 + iota
 	kindRefusal
-	kindParcel
+	kindPeerMessage
 	kindRaft
 	kindChunk
 	kindCursor
@@ -28,8 +28,8 @@ func kindOf(m *replication.Message) kind {
 		return kindHeartbeat
 	case m.Refusal != nil:
 		return kindRefusal
-	case m.Parcel != nil:
-		return kindParcel
+	case m.PeerMessage != nil:
+		return kindPeerMessage
 	case m.Group.Raft != nil:
 		return kindRaft
 	case m.Group.Chunk != nil:
@@ -70,8 +70,8 @@ func (c *coder) message(m *replication.Message) (known bool) {
 		c.heartbeat(target(c, &m.Heartbeat))
 	case kindRefusal:
 		c.refusal(target(c, &m.Refusal))
-	case kindParcel:
-		c.parcel(target(c, &m.Parcel))
+	case kindPeerMessage:
+		c.peerMessage(target(c, &m.PeerMessage))
 	default:
 		return c.group(k, &m.Group)
 	}
@@ -84,7 +84,7 @@ func (c *coder) refusal(r *replication.Refusal) {
 	number(c, &r.Reason)
 }
 
-func (c *coder) parcel(p *replication.Parcel) {
+func (c *coder) peerMessage(p *replication.PeerMessage) {
 	number(c, &p.Service)
 	number(c, &p.From)
 	c.body(&p.Data)

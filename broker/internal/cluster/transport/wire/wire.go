@@ -1,4 +1,4 @@
-// Package wire is the format of the link between two nodes: the hello, frames, and the encoding of a replication.Message.
+// Package wire is the format of the connection between two nodes: the hello, frames, and the encoding of a replication.Message.
 // docs/development/formats/peer.md describes it. The package has no socket, goroutine or clock.
 //
 // A message is encoded as a head and bodies. The bodies are its large byte strings, such as the data of entries. The sender
@@ -21,10 +21,10 @@ type Class uint8
 
 // The classes. The values are on the wire.
 const (
-	Control Class = iota // small messages that never wait behind data
-	Log                  // entries, snapshots and repairs
-	Parcels              // all but the urgent ones and those of Direct
-	Direct               // parcels with messages of QoS 0, which the others never wait behind
+	Control      Class = iota // small messages that never wait behind data
+	Log                       // entries, snapshots and repairs
+	PeerMessages              // all but the urgent ones and those of Direct
+	Direct                    // peer messages with messages of QoS 0, which the others never wait behind
 
 	// Classes is the number of classes.
 	Classes = 4
@@ -36,10 +36,10 @@ const (
 // limits how much of the applied log the follower keeps.
 func ClassOf(m *replication.Message) Class {
 	switch g := &m.Group; {
-	case m.Parcel != nil && m.Parcel.Service == replication.Direct:
+	case m.PeerMessage != nil && m.PeerMessage.Service == replication.Direct:
 		return Direct
-	case m.Parcel != nil && !m.Parcel.Service.Urgent():
-		return Parcels
+	case m.PeerMessage != nil && !m.PeerMessage.Service.Urgent():
+		return PeerMessages
 	case g.Chunk != nil, g.Repair != nil, g.Raft.GetType() == raftpb.MsgApp, g.Raft.GetType() == raftpb.MsgSnap:
 		return Log
 	}
@@ -53,8 +53,8 @@ const overhead = 128
 func Weight(m *replication.Message) int64 {
 	n := int64(2 * overhead)
 	switch g := &m.Group; {
-	case m.Parcel != nil:
-		n += int64(len(m.Parcel.Data))
+	case m.PeerMessage != nil:
+		n += int64(len(m.PeerMessage.Data))
 	case g.Raft != nil:
 		for _, e := range g.Raft.Entries {
 			n += overhead + int64(len(e.Data))

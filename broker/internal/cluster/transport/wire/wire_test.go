@@ -152,8 +152,8 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 	}
 }
 
-func parcel(s replication.Service, data []byte) replication.Message {
-	return replication.Message{Process: 1, To: 2, Parcel: &replication.Parcel{Service: s, From: 3, Data: data}}
+func peerMessage(s replication.Service, data []byte) replication.Message {
+	return replication.Message{Process: 1, To: 2, PeerMessage: &replication.PeerMessage{Service: s, From: 3, Data: data}}
 }
 
 func raftMessage(t raftpb.MessageType) replication.Message {
@@ -163,28 +163,28 @@ func raftMessage(t raftpb.MessageType) replication.Message {
 // TestExample has the example of docs/development/formats/peer.md.
 func TestExample(t *testing.T) {
 	const want = "00 00 02 01 02 00 00 00 00 68 69 00 00 05 02 02 00 00 00 00 03 01 02 03 03"
-	if got := fmt.Sprintf("% x", slices.Concat(frames(t, maxFrame, parcel(replication.Requests, []byte("hi")))...)); got != want {
+	if got := fmt.Sprintf("% x", slices.Concat(frames(t, maxFrame, peerMessage(replication.Requests, []byte("hi")))...)); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
 func TestClassesInterleave(t *testing.T) {
-	large, small := parcel(replication.Events, bytes.Repeat([]byte("large"), 1<<20)), parcel(replication.Leases, []byte("small"))
+	large, small := peerMessage(replication.Events, bytes.Repeat([]byte("large"), 1<<20)), peerMessage(replication.Leases, []byte("small"))
 	expect(t, slices.Insert(frames(t, math.MaxInt, large), 3, frames(t, 2, small)...), small, large)
 }
 
 func TestClassOf(t *testing.T) {
 	for class, messages := range map[Class][]replication.Message{
 		Control: {
-			{Heartbeat: new(replication.Heartbeat)}, {Refusal: new(replication.Refusal)}, parcel(replication.Leases, nil),
+			{Heartbeat: new(replication.Heartbeat)}, {Refusal: new(replication.Refusal)}, peerMessage(replication.Leases, nil),
 			raftMessage(raftpb.MsgVote), raftMessage(raftpb.MsgHeartbeat), raftMessage(raftpb.MsgAppResp), {Group: raftgroup.Message{Cursor: new(raftgroup.Cursor)}},
 		},
 		Log: {
 			raftMessage(raftpb.MsgApp), raftMessage(raftpb.MsgSnap),
 			{Group: raftgroup.Message{Chunk: new(raftgroup.Chunk)}}, {Group: raftgroup.Message{Repair: new(raftgroup.Repair)}},
 		},
-		Parcels: {parcel(replication.Calls, nil), parcel(replication.Requests, nil), parcel(replication.Events, nil)},
-		Direct:  {parcel(replication.Direct, nil)},
+		PeerMessages: {peerMessage(replication.Calls, nil), peerMessage(replication.Requests, nil), peerMessage(replication.Events, nil)},
+		Direct:       {peerMessage(replication.Direct, nil)},
 	} {
 		for _, m := range messages {
 			if got := ClassOf(&m); got != class {
@@ -200,7 +200,7 @@ func frame(h header, data ...byte) []byte {
 }
 
 func TestUnknownThingsAreSkipped(t *testing.T) {
-	m := parcel(replication.Leases, []byte("x"))
+	m := peerMessage(replication.Leases, []byte("x"))
 	body := frame(header{kind: frameBody}, 'x')
 	stream := [][]byte{
 		AppendPing(nil), frame(header{kind: 99}, 1, 2, 3), frame(header{kind: frameHead, class: 99}, 1),
@@ -239,7 +239,7 @@ func TestMalformedInput(t *testing.T) {
 		"missing body":    {frame(header{kind: frameHead}, 3, 1, 2, 1, 3)},
 		"large service":   {frame(header{kind: frameBody}), frame(header{kind: frameHead}, 3, 1, 2, 0x81, 2, 3)},
 		"type of entry":   frames(t, maxFrame, badEntry),
-		"many marks":      heartbeat(replication.Heartbeat{Marks: make([]replication.Mark, maxMembers+1)}),
+		"many marks":      heartbeat(replication.Heartbeat{DurablePositions: make([]replication.DurablePosition, maxMembers+1)}),
 		"many replicas":   heartbeat(replication.Heartbeat{Report: &membership.Report{Replicas: make([]membership.Replica, maxGroups+1)}}),
 		"address is long": heartbeat(replication.Heartbeat{Address: string(make([]byte, maxText+1))}),
 	} {

@@ -134,7 +134,7 @@ func (l *loop) send(member uint64, m message) {
 		l.post(m)
 		return
 	}
-	l.o.Peers.SendParcel(member, replication.Leases, m.encode())
+	l.o.Peers.SendPeerMessage(member, replication.Leases, m.encode())
 }
 
 func (l *loop) receive(m message) {

@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A header begins the data of a parcel. Its fields are in unsigned LEB128, and zero if its kind does not use them. The body is a
+// A header begins the data of a peer message. Its fields are in unsigned LEB128, and zero if its kind does not use them. The body is a
 // request or a response as JSON, and aliases the data.
 //
 //	kind | number | process | oldest | term | lease | dropped | within | body
@@ -52,8 +52,8 @@ func decode(data []byte) (h header, body []byte, ok bool) {
 
 // A request has one of its fields.
 type request struct {
-	Apply   *metadata.Request `json:"apply,omitempty"`
-	Members []membership.Seat `json:"members,omitempty"`
+	Apply   *metadata.Request      `json:"apply,omitempty"`
+	Members []membership.VoterSlot `json:"members,omitempty"`
 }
 
 type response struct {

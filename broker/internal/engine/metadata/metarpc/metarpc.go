@@ -89,8 +89,8 @@ func (r *Relay) Apply(ctx context.Context, q metadata.Request) (results []object
 }
 
 // WantMembers has the leader store the wanted members. It needs no lease, which a cluster may lack until its members change.
-func (r *Relay) WantMembers(ctx context.Context, seats []membership.Seat) error {
-	_, err := r.do(ctx, request{Members: seats})
+func (r *Relay) WantMembers(ctx context.Context, voterSlots []membership.VoterSlot) error {
+	_, err := r.do(ctx, request{Members: voterSlots})
 	return err
 }
 
@@ -274,7 +274,7 @@ func (r *Relay) send(member uint64, data []byte) {
 		r.receive(r.self, data)
 		return
 	}
-	r.o.Peers.SendParcel(member, replication.Calls, data)
+	r.o.Peers.SendPeerMessage(member, replication.Calls, data)
 }
 
 func (r *Relay) receive(from replication.Process, data []byte) {

@@ -29,7 +29,7 @@ type cluster struct {
 func (st *Store) connect() {
 	n := st.Replication()
 	c := &cluster{node: n, barrier: st.newBarrier(n), losses: losses{byMember: make(map[uint64]loss)}, probes: make(chan struct{})}
-	c.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendParcel(member, replication.Claims, data) }, st.Done())
+	c.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendPeerMessage(member, replication.Claims, data) }, st.Done())
 	n.Handle(replication.Claims, func(_ replication.Process, data []byte) { c.claims.Receive(data) })
 	c.subscribers.connect(n, &st.Stats().Dropped)
 	epoch := time.Now().Add(-time.Second) // the zero of the clients' clock
@@ -68,7 +68,7 @@ func (s *Shard) sendEnvelope(member uint64, e shardrpc.Envelope) {
 	case c.node.Member():
 		c.Post(s.Shard, e)
 	default:
-		c.node.SendParcel(member, replication.Requests, e.Encode(s.Number()))
+		c.node.SendPeerMessage(member, replication.Requests, e.Encode(s.Number()))
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
-// parcelBytes is the size at which the next message of a batch begins another parcel.
-const parcelBytes = 512 << 10
+// peerMessageBytes is the size at which the next message of a batch begins another peer message.
+const peerMessageBytes = 512 << 10
 
 // A Batch gathers the deliveries of one publisher's messages. A member gets each message once, however many of its
 // sessions it is for. A Batch belongs to one goroutine.
@@ -19,7 +19,7 @@ type Batch struct {
 
 	// By the index of a message, for the part that is being sent.
 	uses    []uint32 // its deliveries
-	numbers []uint32 // its number in its parcel
+	numbers []uint32 // its number in its peer message
 }
 
 // A part has the deliveries for one member.
@@ -62,7 +62,7 @@ func (b *Batch) Add(index int32, shared bool) {
 	b.current.deliveries = append(b.current.deliveries, delivery{index, shared})
 }
 
-// Send sends copies of the messages, and ends the batch. It waits while a member is busy, for busyTimeout at most with each parcel.
+// Send sends copies of the messages, and ends the batch. It waits while a member is busy, for busyTimeout at most with each peer message.
 func (b *Batch) Send(messages []message.Message) {
 	b.uses = slices.Grow(b.uses[:0], len(messages))[:len(messages)]
 	b.numbers = slices.Grow(b.numbers[:0], len(messages))[:len(messages)]
@@ -78,23 +78,23 @@ func (b *Batch) sendPart(p *part, messages []message.Message) {
 	for _, d := range p.deliveries {
 		b.uses[d.message]++
 	}
-	l := b.carrier.linkTo(p.member)
+	conn := b.carrier.connectionTo(p.member)
 	for s := b.spanFrom(0, messages); s.messages > 0; s = b.spanFrom(s.end, messages) {
-		l.send(parcel{data: b.encode(p, s, messages), deliveries: uint64(s.deliveries)})
+		conn.send(peerMessage{data: b.encode(p, s, messages), deliveries: uint64(s.deliveries)})
 	}
 }
 
-// A span is the range of the batch's messages from which a parcel has those that are used.
+// A span is the range of the batch's messages from which a peer message has those that are used.
 type span struct {
 	start, end           int32
 	messages, deliveries int
 	bytes                int // of messages and references, at most
 }
 
-// spanFrom returns the longest span that fits into a parcel, and numbers its messages.
+// spanFrom returns the longest span that fits into a peer message, and numbers its messages.
 func (b *Batch) spanFrom(start int32, messages []message.Message) span {
 	s := span{start: start, end: start}
-	for ; int(s.end) < len(messages) && s.messages < maxMessages && s.bytes < parcelBytes; s.end++ {
+	for ; int(s.end) < len(messages) && s.messages < maxMessages && s.bytes < peerMessageBytes; s.end++ {
 		if uses := int(b.uses[s.end]); uses > 0 {
 			s.messages++
 			s.deliveries += uses
@@ -105,7 +105,7 @@ func (b *Batch) spanFrom(start int32, messages []message.Message) span {
 	return s
 }
 
-// encode returns the parcel of a span, with room for its header.
+// encode returns the peer message of a span, with room for its header.
 func (b *Batch) encode(p *part, s span, messages []message.Message) []byte {
 	dst := make([]byte, headerBytes, headerBytes+binary.MaxVarintLen16+s.bytes+min(len(p.runs), s.deliveries)*runBytes)
 	dst = binary.AppendUvarint(dst, uint64(s.messages))

@@ -19,7 +19,7 @@ import (
 
 // Peers are the other members of the cluster; see replication.Node.
 type Peers interface {
-	SendParcel(member uint64, s replication.Service, data []byte) bool
+	SendPeerMessage(member uint64, s replication.Service, data []byte) bool
 	ClockAhead(member uint64) int64
 }
 
@@ -29,7 +29,7 @@ type Options struct {
 	// Deliver gives deliveries to the session with a queue id, and reports whether the node has that session. It must not
 	// wait. The deliveries and their messages are valid during the call.
 	Deliver func(queueID uint64, ds []queue.Delivery) bool
-	// Dropped counts the deliveries that found no room, no peer or no session, or that a link has lost.
+	// Dropped counts the deliveries that found no room, no peer or no session, or that a connection has lost.
 	Dropped *counters.Counter
 }
 
@@ -40,12 +40,12 @@ type Carrier struct {
 	closing chan struct{}
 	running crash.Group
 
-	mu    sync.Mutex
-	links atomic.Pointer[map[uint64]*link] // by member; replaced under mu
+	mu          sync.Mutex
+	connections atomic.Pointer[map[uint64]*connection] // by member; replaced under mu
 }
 
-// A link has both directions between this node and one member.
-type link struct {
+// A connection has both directions between this node and one member.
+type connection struct {
 	*sender
 	*receiver
 }
@@ -54,7 +54,7 @@ type link struct {
 func New(o Options) *Carrier {
 	c := &Carrier{o: o, closing: make(chan struct{})}
 	c.batches.New = func() any { return &Batch{carrier: c} }
-	c.links.Store(&map[uint64]*link{})
+	c.connections.Store(&map[uint64]*connection{})
 	return c
 }
 
@@ -72,44 +72,44 @@ func (c *Carrier) Receive(from replication.Process, data []byte) {
 	switch {
 	case !ok:
 	case h.kind == kindAck:
-		c.linkTo(from.Member).acknowledge(h.offset)
+		c.connectionTo(from.Member).acknowledge(h.offset)
 	default:
-		c.linkTo(from.Member).push(arrival{process: from.ID, header: h, data: data})
+		c.connectionTo(from.Member).push(arrival{process: from.ID, header: h, data: data})
 	}
 }
 
-func (c *Carrier) linkTo(member uint64) *link {
-	if l := (*c.links.Load())[member]; l != nil {
-		return l
+func (c *Carrier) connectionTo(member uint64) *connection {
+	if conn := (*c.connections.Load())[member]; conn != nil {
+		return conn
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	links := maps.Clone(*c.links.Load())
-	if links[member] == nil {
-		links[member] = c.newLinkLocked(member)
-		c.links.Store(&links)
+	connections := maps.Clone(*c.connections.Load())
+	if connections[member] == nil {
+		connections[member] = c.newConnectionLocked(member)
+		c.connections.Store(&connections)
 	}
-	return links[member]
+	return connections[member]
 }
 
-func (c *Carrier) newLinkLocked(member uint64) *link {
-	l := &link{newSender(&c.o, member, c.closing), newReceiver(&c.o, member)}
+func (c *Carrier) newConnectionLocked(member uint64) *connection {
+	conn := &connection{newSender(&c.o, member, c.closing), newReceiver(&c.o, member)}
 	select {
 	case <-c.closing:
 	default:
-		c.running.Go(func() { l.run(c.closing) }) // ends with Close
+		c.running.Go(func() { conn.run(c.closing) }) // ends with Close
 	}
-	return l
+	return conn
 }
 
-func (l *link) run(closing <-chan struct{}) {
-	defer l.probeTimer.Stop()
+func (conn *connection) run(closing <-chan struct{}) {
+	defer conn.probeTimer.Stop()
 	for {
 		select {
-		case <-l.ready:
-			l.deliverAll()
-		case <-l.probeTimer.C:
-			l.probe()
+		case <-conn.ready:
+			conn.deliverAll()
+		case <-conn.probeTimer.C:
+			conn.probe()
 		case <-closing:
 			return
 		}

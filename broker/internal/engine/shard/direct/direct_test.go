@@ -32,12 +32,12 @@ type cluster struct {
 
 type node struct {
 	*Carrier
-	cluster *cluster
-	self    replication.Process
-	dropped counters.Counter
-	parcels atomic.Int64 // with deliveries, sent
-	bytes   atomic.Int64 // of those
-	pace    atomic.Int64 // how long a run takes
+	cluster      *cluster
+	self         replication.Process
+	dropped      counters.Counter
+	peerMessages atomic.Int64 // with deliveries, sent
+	bytes        atomic.Int64 // of those
+	pace         atomic.Int64 // how long a run takes
 
 	mu  sync.Mutex
 	got map[uint64][]queue.Delivery
@@ -59,10 +59,10 @@ func (c *cluster) start(t *testing.T, member, process uint64) *node {
 	return n
 }
 
-func (n *node) SendParcel(member uint64, _ replication.Service, data []byte) bool {
+func (n *node) SendPeerMessage(member uint64, _ replication.Service, data []byte) bool {
 	to := n.cluster.nodes[member].Load()
 	if data[0] == kindDeliveries {
-		n.parcels.Add(1)
+		n.peerMessages.Add(1)
 		n.bytes.Add(int64(len(data)))
 	}
 	if to != nil && !n.cluster.cut.Load() {
@@ -151,8 +151,8 @@ func TestEachMemberGetsItsMessagesOnce(t *testing.T) {
 		if ds := c.nodes[3].Load().received(8); len(ds) != 1 || ds[0].Message.Key != "2" || ds[0].Expiry != 0 {
 			t.Errorf("member 3 got %+v", ds)
 		}
-		if a.parcels.Load() != 2 || a.bytes.Load() > 2200 || b.dropped.Load() != 1 {
-			t.Errorf("%d parcels, %d bytes, %d dropped", a.parcels.Load(), a.bytes.Load(), b.dropped.Load())
+		if a.peerMessages.Load() != 2 || a.bytes.Load() > 2200 || b.dropped.Load() != 1 {
+			t.Errorf("%d parcels, %d bytes, %d dropped", a.peerMessages.Load(), a.bytes.Load(), b.dropped.Load())
 		}
 	})
 }
@@ -163,8 +163,8 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 			a.publish(numbered(size.count, size.bytes), 1, 2)
 			wantNumbered(t, b.received(1), size.count)
 			wantNumbered(t, b.received(2), size.count)
-			if a.parcels.Load() < 3 || a.bytes.Load() > int64(size.count*(size.bytes+64)) {
-				t.Errorf("%+v: %d parcels, %d bytes", size, a.parcels.Load(), a.bytes.Load())
+			if a.peerMessages.Load() < 3 || a.bytes.Load() > int64(size.count*(size.bytes+64)) {
+				t.Errorf("%+v: %d parcels, %d bytes", size, a.peerMessages.Load(), a.bytes.Load())
 			}
 		})
 	}
@@ -176,7 +176,7 @@ func TestPublishersWaitForABusyMember(t *testing.T) {
 		b.pace.Store(int64(time.Millisecond))
 		var running sync.WaitGroup
 		for id := range uint64(publishers) {
-			running.Go(func() { a.publish(numbered(count, parcelBytes/2), 100+id) })
+			running.Go(func() { a.publish(numbered(count, peerMessageBytes/2), 100+id) })
 		}
 		running.Wait()
 		time.Sleep(time.Second)
@@ -235,17 +235,17 @@ func TestRemovedMemberHoldsNoPublisher(t *testing.T) {
 	})
 }
 
-// recorder is Peers that keeps the last parcel.
-type recorder struct{ parcel []byte }
+// recorder is Peers that keeps the last peer message.
+type recorder struct{ peerMessage []byte }
 
-func (r *recorder) SendParcel(_ uint64, _ replication.Service, data []byte) bool {
-	r.parcel = data
+func (r *recorder) SendPeerMessage(_ uint64, _ replication.Service, data []byte) bool {
+	r.peerMessage = data
 	return true
 }
 
 func (*recorder) ClockAhead(uint64) int64 { return 0 }
 
-// example returns the parcel of docs/development/formats/direct.md.
+// example returns the peer message of docs/development/formats/direct.md.
 func example() []byte {
 	r := new(recorder)
 	c := New(Options{Peers: r})
@@ -256,7 +256,7 @@ func example() []byte {
 		b.Add(0, id == 1)
 	}
 	b.Send([]message.Message{{Encoding: message.MQTT, Exchange: "x", Key: "t", Publisher: "p", Payload: []byte("hi"), Origin: 5}})
-	return r.parcel
+	return r.peerMessage
 }
 
 func TestExampleOfTheFormatPage(t *testing.T) {
@@ -266,7 +266,7 @@ func TestExampleOfTheFormatPage(t *testing.T) {
 	}
 }
 
-// describe decodes a parcel, and passes its deliveries to add.
+// describe decodes a peer message, and passes its deliveries to add.
 func describe(body []byte, add func(queueID uint64, d queue.Delivery)) (all []string, err error) {
 	err = new(decoder).decode(body, 0, func(queueID uint64, ds []queue.Delivery) {
 		for _, d := range ds {
@@ -291,11 +291,11 @@ func FuzzDecode(f *testing.F) {
 			b.Add(int32(len(messages)), d.Has(queue.Shared))
 			messages, size = append(messages, *d.Message), size+messageBytes(d.Message)+referenceBytes
 		})
-		if len(messages) == 0 || len(messages) > maxMessages || size > parcelBytes {
+		if len(messages) == 0 || len(messages) > maxMessages || size > peerMessageBytes {
 			return
 		}
 		b.Send(messages)
-		if second, err := describe(r.parcel[headerBytes:], func(uint64, queue.Delivery) {}); err != nil || !slices.Equal(first, second) {
+		if second, err := describe(r.peerMessage[headerBytes:], func(uint64, queue.Delivery) {}); err != nil || !slices.Equal(first, second) {
 			t.Errorf("%q became %q: %v", first, second, err)
 		}
 	})

@@ -10,9 +10,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
-// A parcel has the following format. Fixed numbers are big-endian, the others unsigned LEB128.
+// A peer message has the following format. Fixed numbers are big-endian, the others unsigned LEB128.
 //
-//	parcel    = header | [count of messages | message… | run…]
+//	whole     = header | [count of messages | message… | run…]
 //	header    = kind u8 | offset u64 | total u64
 //	message   = as in the journal | origin
 //	run       = queue id u64 | reference… | 0
@@ -20,7 +20,7 @@ import (
 //
 // Only kindDeliveries has more than a header.
 
-// The kinds of parcels. The values never change.
+// The kinds of peer messages. The values never change.
 const (
 	kindDeliveries = 1 + iota
 	kindProbe      // asks for an acknowledgement
@@ -29,7 +29,7 @@ const (
 
 const (
 	headerBytes = 17
-	// maxMessages is how many messages a parcel may have. A reference to one of them takes referenceBytes at most.
+	// maxMessages is how many messages a peer message may have. A reference to one of them takes referenceBytes at most.
 	maxMessages    = 4096
 	referenceBytes = 2
 	runBytes       = 9 // without its references
@@ -39,33 +39,33 @@ const (
 
 var errMalformed = errors.New("a parcel with deliveries of QoS 0 is malformed")
 
-// A header has the position of a parcel among all from one process to one member, the parcel included. An acknowledgement
-// repeats the position of the last parcel that was delivered.
+// A header has the position of a peer message among all from one process to one member, the peer message included. An acknowledgement
+// repeats the position of the last peer message that was delivered.
 type header struct {
 	kind   uint8
 	offset uint64 // the sum of their weights
 	total  uint64 // their deliveries
 }
 
-// put writes the header over the first bytes of a parcel, and returns that.
-func (h header) put(parcel []byte) []byte {
-	parcel[0] = h.kind
-	binary.BigEndian.PutUint64(parcel[1:], h.offset)
-	binary.BigEndian.PutUint64(parcel[9:], h.total)
-	return parcel
+// put writes the header over the first bytes of a peer message, and returns that.
+func (h header) put(data []byte) []byte {
+	data[0] = h.kind
+	binary.BigEndian.PutUint64(data[1:], h.offset)
+	binary.BigEndian.PutUint64(data[9:], h.total)
+	return data
 }
 
-// decodeHeader reports whether a parcel has a header of a known kind.
-func decodeHeader(parcel []byte) (h header, ok bool) {
-	if len(parcel) < headerBytes {
+// decodeHeader reports whether a peer message has a header of a known kind.
+func decodeHeader(data []byte) (h header, ok bool) {
+	if len(data) < headerBytes {
 		return h, false
 	}
-	h = header{kind: parcel[0], offset: binary.BigEndian.Uint64(parcel[1:]), total: binary.BigEndian.Uint64(parcel[9:])}
+	h = header{kind: data[0], offset: binary.BigEndian.Uint64(data[1:]), total: binary.BigEndian.Uint64(data[9:])}
 	return h, h.kind >= kindDeliveries && h.kind <= kindAck
 }
 
-// weight returns about how much memory a parcel holds on its way.
-func weight(parcel []byte) uint64 { return uint64(len(parcel)) + 256 }
+// weight returns about how much memory a peer message holds on its way.
+func weight(data []byte) uint64 { return uint64(len(data)) + 256 }
 
 // messageBytes returns how many bytes appendMessage writes at most.
 func messageBytes(m *message.Message) int { return m.Size() + len(m.Exchange) + len(m.Publisher) + 44 }
@@ -82,21 +82,21 @@ func appendReference(dst []byte, number uint32, shared bool) []byte {
 	return binary.AppendUvarint(dst, reference)
 }
 
-// A decoder reads what follows the headers of parcels. Its messages alias the parcel.
+// A decoder reads what follows the headers of peer messages. Its messages alias the peer message.
 type decoder struct {
 	messages   []message.Message
 	deliveries []queue.Delivery
 	last       message.Message // the next message may share its strings
 }
 
-// decode passes the runs of a parcel to deliver, up to the first that is malformed. Ahead is by how many milliseconds the
+// decode passes the runs of a peer message to deliver, up to the first that is malformed. Ahead is by how many milliseconds the
 // sender's clock is ahead of this node's.
 func (d *decoder) decode(src []byte, ahead int64, deliver func(queueID uint64, ds []queue.Delivery)) error {
 	src, err := d.decodeMessages(src, ahead)
 	for err == nil && len(src) > 0 {
 		src, err = d.decodeRun(src, deliver)
 	}
-	clear(d.messages) // nothing keeps the parcel
+	clear(d.messages) // nothing keeps the peer message
 	d.last.Properties, d.last.Payload = nil, nil
 	return err
 }

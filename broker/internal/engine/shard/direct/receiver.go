@@ -10,23 +10,23 @@ import (
 const (
 	// ackBytes is how much is delivered between two acknowledgements.
 	ackBytes = busyBytes / 8
-	// maxWaitingBytes bounds the parcels that wait for a receiver, beside those that it has taken. A sender's window is smaller.
+	// maxWaitingBytes bounds the peer messages that wait for a receiver, beside those that it has taken. A sender's window is smaller.
 	maxWaitingBytes = 2 * maxBytes
 )
 
-// An arrival is a parcel that was received.
+// An arrival is a peer message that was received.
 type arrival struct {
 	header
 	process uint64 // of its sender
 	data    []byte
 }
 
-// A receiver delivers the parcels of one member. It does so on a goroutine of its own: one small parcel can mean writes to
-// thousands of sockets, and the log and the leases must not wait behind them on the link.
+// A receiver delivers the peer messages of one member. It does so on a goroutine of its own: one small peer message can mean writes to
+// thousands of sockets, and the log and the leases must not wait behind them on the connection.
 type receiver struct {
 	o      *Options
 	member uint64
-	ready  chan struct{} // has a value after a parcel that deliverAll has not seen
+	ready  chan struct{} // has a value after a peer message that deliverAll has not seen
 
 	mu      sync.Mutex
 	waiting []arrival // guarded by mu
@@ -44,7 +44,7 @@ func newReceiver(o *Options, member uint64) *receiver {
 	return &receiver{o: o, member: member, ready: make(chan struct{}, 1)}
 }
 
-// push adds a parcel, or drops it if too many wait. The position of a later one shows the loss.
+// push adds a peer message, or drops it if too many wait. The position of a later one shows the loss.
 func (r *receiver) push(a arrival) {
 	r.mu.Lock()
 	if r.bytes < maxWaitingBytes {
@@ -57,7 +57,7 @@ func (r *receiver) push(a arrival) {
 	}
 }
 
-// deliverAll delivers the parcels that wait.
+// deliverAll delivers the peer messages that wait.
 func (r *receiver) deliverAll() {
 	r.mu.Lock()
 	taken := r.waiting
@@ -74,7 +74,7 @@ func (r *receiver) deliver(a *arrival) {
 	if a.kind == kindDeliveries {
 		_ = r.decoder.decode(a.data[headerBytes:], r.o.Peers.ClockAhead(r.member), r.deliverRun) // a malformed rest counts as lost
 	}
-	if a.process != r.process { // earlier parcels may have reached an earlier process of this node
+	if a.process != r.process { // earlier peer messages may have reached an earlier process of this node
 		r.process, r.acked = a.process, 0
 	} else if a.total > r.total {
 		r.o.Dropped.Add(a.total - r.total)
@@ -83,7 +83,7 @@ func (r *receiver) deliver(a *arrival) {
 	if a.kind == kindProbe || a.offset-r.acked >= ackBytes {
 		r.acked = a.offset
 		ack := header{kind: kindAck, offset: a.offset, total: a.total}
-		r.o.Peers.SendParcel(r.member, replication.Direct, ack.put(make([]byte, headerBytes)))
+		r.o.Peers.SendPeerMessage(r.member, replication.Direct, ack.put(make([]byte, headerBytes)))
 	}
 }
 

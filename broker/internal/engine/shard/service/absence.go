@@ -63,7 +63,7 @@ func (v *service) endAbsences(which func(*absence) bool) {
 		}
 		return true
 	})
-	v.mailbox.waits.Store(v.gathering != nil || len(v.absences) > 0)
+	v.mailbox.waits.Store(v.reregistration != nil || len(v.absences) > 0)
 }
 
 func (v *service) AbsentConsumers(q *shard.Queue) (has, may bool) {

@@ -25,8 +25,8 @@ func (c *remoteCall) run(now int64) {
 	switch v := c.agent.service; {
 	case c.void() && !v.ended() && c.agent.outlet.Epoch() == 0:
 		c.agent.outlet.Send(nil) // the client learns that it was given up
-	case v.gathering != nil:
-		v.gathering.deferred = append(v.gathering.deferred, c)
+	case v.reregistration != nil:
+		v.reregistration.deferred = append(v.reregistration.deferred, c)
 	case c.Operation.IsOrdered() && v.shard.Enqueuing():
 		v.shard.OnCommit(c)
 	default:

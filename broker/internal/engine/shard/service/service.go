@@ -1,15 +1,15 @@
 // Package service takes the requests of all nodes at the leaders of shards, in a cluster. It is the other end of package shardrpc's
 // Client, and runs on the goroutines of the shards. Package client starts it.
 //
-//	server.go      receives envelopes, and knows which processes are gone
-//	service.go     admits requests in their order and once, and writes their watermarks
-//	agent.go       carries requests out, by the operations of package shard
-//	call.go        answers calls
-//	change.go      writes the changes of sessions and producers
-//	sink.go        sends deliveries to the nodes of their consumers
-//	gathering.go   has a new leader wait for the consumers of all nodes
-//	absence.go     keeps the queues of a node that is silent for a while
-//	counts.go      shows the leader's counts on the other nodes
+//	server.go          receives envelopes, and knows which processes are gone
+//	service.go         admits requests in their order and once, and writes their watermarks
+//	agent.go           carries requests out, by the operations of package shard
+//	call.go            answers calls
+//	change.go          writes the changes of sessions and producers
+//	sink.go            sends deliveries to the nodes of their consumers
+//	reregistration.go  has a new leader wait for the consumers of all nodes
+//	absence.go         keeps the queues of a node that is silent for a while
+//	counts.go          shows the leader's counts on the other nodes
 package service
 
 import (
@@ -49,10 +49,10 @@ type service struct {
 	revision uint64 // up to which the shard has the queues of the catalogue
 	awaits   bool   // a goroutine waits for a later one
 
-	gathering *gathering
-	absences  []*absence
-	changed   map[*shard.Queue]totals          // the queues whose counts were not reported yet, with the totals that were
-	locks     map[*shard.Queue]<-chan struct{} // the locks for deletion that calls have taken
+	reregistration *reregistration
+	absences       []*absence
+	changed        map[*shard.Queue]totals          // the queues whose counts were not reported yet, with the totals that were
+	locks          map[*shard.Queue]<-chan struct{} // the locks for deletion that calls have taken
 }
 
 // An agent acts for the client of one process.
@@ -80,7 +80,7 @@ func (v *service) newOutlet(member uint64) *shardrpc.Outlet {
 	if member == n.Member() {
 		return v.server.local(s.Number(), v.term)
 	}
-	return shardrpc.NewOutlet(s.Number(), v.term, func(data []byte) { n.SendParcel(member, replication.Events, data) })
+	return shardrpc.NewOutlet(s.Number(), v.term, func(data []byte) { n.SendPeerMessage(member, replication.Events, data) })
 }
 
 // agentOf returns the agent of a process; nil if it has none.

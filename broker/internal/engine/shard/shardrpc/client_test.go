@@ -72,7 +72,7 @@ func (s *stage) Credit(queue.Credit)      { s.got = append(s.got, "credit") }
 func (s *stage) Account() *budget.Account { return s.account }
 func (s *stage) Cancelled()               { s.got = append(s.got, "cancelled") }
 
-func parcel(s Stamp, events ...*Event) []byte {
+func peerMessage(s Stamp, events ...*Event) []byte {
 	var c coder
 	c.stamp(new(int), &s)
 	for _, e := range events {
@@ -82,7 +82,7 @@ func parcel(s Stamp, events ...*Event) []byte {
 }
 
 func (s *stage) receive(stamp Stamp, events ...*Event) {
-	if err := s.ReceiveEvents(leader, parcel(stamp, events...), 0); err != nil {
+	if err := s.ReceiveEvents(leader, peerMessage(stamp, events...), 0); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -232,7 +232,7 @@ func TestNewEpochDescribesTheConsumers(t *testing.T) {
 		"given up":   func(s *stage, _ *Consumer) { s.receive(Stamp{Term: 1, Sequence: 1}) },
 		"new lease":  func(s *stage, _ *Consumer) { s.SetLease(2) },
 		"malformed": func(s *stage, _ *Consumer) {
-			if s.stamp.Sequence++; s.ReceiveEvents(leader, append(parcel(s.stamp), 99), 0) == nil {
+			if s.stamp.Sequence++; s.ReceiveEvents(leader, append(peerMessage(s.stamp), 99), 0) == nil {
 				s.t.Error("an unknown event is accepted")
 			}
 		},

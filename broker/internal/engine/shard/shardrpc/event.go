@@ -100,10 +100,10 @@ type Outlet struct {
 	send   func(data []byte) // otherwise
 	coder  coder             // has the events since the last Flush
 	used   bool              // since the last Flush
-	size   int               // of the last parcel
+	size   int               // of the last peer message
 }
 
-// NewOutlet returns an outlet to another node, which gets parcels for ReceiveEvents.
+// NewOutlet returns an outlet to another node, which gets peer messages for ReceiveEvents.
 func NewOutlet(shard int, term uint64, send func(data []byte)) *Outlet {
 	return &Outlet{stamp: Stamp{Term: term}, shard: shard, send: send}
 }
@@ -120,8 +120,8 @@ func (o *Outlet) Begin(epoch uint64) {
 	o.stamp.Epoch, o.stamp.Sequence = epoch, 0
 }
 
-// maxParcel is the size from which events are sent without waiting for Flush.
-const maxParcel = 256 << 10
+// maxPeerMessage is the size from which events are sent without waiting for Flush.
+const maxPeerMessage = 256 << 10
 
 // Send sends an event, with the next Flush at the latest. With nil the client gets only the stamp.
 func (o *Outlet) Send(e *Event) {
@@ -140,7 +140,7 @@ func (o *Outlet) Send(e *Event) {
 		o.coder.grow(e.sizeHint())
 		o.coder.event(e, nil)
 	}
-	if len(o.coder.Out) >= maxParcel {
+	if len(o.coder.Out) >= maxPeerMessage {
 		o.Flush()
 	}
 }
@@ -149,7 +149,7 @@ func (o *Outlet) Send(e *Event) {
 func (o *Outlet) Flush() {
 	if o.used {
 		o.send(o.coder.Out)
-		o.used, o.size, o.coder = false, min(len(o.coder.Out), maxParcel), coder{}
+		o.used, o.size, o.coder = false, min(len(o.coder.Out), maxPeerMessage), coder{}
 	}
 }
 

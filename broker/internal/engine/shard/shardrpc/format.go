@@ -75,7 +75,7 @@ func newRequest(kind uint8) Request {
 	return nil
 }
 
-// Encode returns the parcel with an envelope for a shard. It lacks the origin, which the link knows.
+// Encode returns the peer message with an envelope for a shard. It lacks the origin, which the connection knows.
 func (e *Envelope) Encode(shard int) []byte {
 	var c coder
 	if e.Request != nil {
@@ -86,7 +86,7 @@ func (e *Envelope) Encode(shard int) []byte {
 	return c.Out
 }
 
-// ShardOf returns the shard that a parcel with an envelope or with events is about; -1 if it names none.
+// ShardOf returns the shard that a peer message with an envelope or with events is about; -1 if it names none.
 func ShardOf(data []byte) int {
 	if shard, n := binary.Uvarint(data); n > 0 && shard <= math.MaxInt32 {
 		return int(shard)
@@ -94,7 +94,7 @@ func ShardOf(data []byte) int {
 	return -1
 }
 
-// Decode is the reverse of Encode. Ahead is by how many milliseconds the sender's clock is ahead. Nothing aliases the parcel.
+// Decode is the reverse of Encode. Ahead is by how many milliseconds the sender's clock is ahead. Nothing aliases the peer message.
 func (e *Envelope) Decode(data []byte, ahead int64) error {
 	c := reading(data, ahead)
 	number(&c, new(int))
@@ -225,7 +225,7 @@ func (s *Settlement) code(c *coder) {
 	list(c, &s.Runs, codeRun)
 }
 
-// maxDeliveries bounds the deliveries of all runs in a parcel, and with that the work that a few bytes can ask for.
+// maxDeliveries bounds the deliveries of all runs in a peer message, and with that the work that a few bytes can ask for.
 const maxDeliveries = 1 << 26
 
 func codeRun(c *coder, r *queue.Run) {

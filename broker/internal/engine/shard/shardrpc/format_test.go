@@ -220,7 +220,7 @@ func TestExamplesOfTheFormatPage(t *testing.T) {
 	if got, want := e.Encode(2), []byte{2, 9, 8, 4, 6, 1, 5, 0, 0, 0, 0, 17, 2, 1, 1, 40, 3, 0, 0, 0, 0, 0}; !bytes.Equal(got, want) {
 		t.Errorf("the update is % x", got)
 	}
-	if got := parcel(Stamp{Term: 4, Epoch: 1, Sequence: 7}, &Event{Kind: Cancelled, Consumer: 2}); !bytes.Equal(got, []byte{0, 4, 1, 7, 5, 2}) {
+	if got := peerMessage(Stamp{Term: 4, Epoch: 1, Sequence: 7}, &Event{Kind: Cancelled, Consumer: 2}); !bytes.Equal(got, []byte{0, 4, 1, 7, 5, 2}) {
 		t.Errorf("the event is % x", got)
 	}
 }
@@ -326,7 +326,7 @@ func FuzzReceiveEvents(f *testing.F) {
 		s.addConsumer(s.NewConsumer(1, nil, Options{Passive: true}, false, nil))
 		s.elect(1)
 		expectFrugal(t, len(data), func() {
-			if err := s.ReceiveEvents(leader, append(parcel(Stamp{Term: 1, Epoch: 1, Sequence: 1}), data...), 0); err != nil && s.epoch == 1 {
+			if err := s.ReceiveEvents(leader, append(peerMessage(Stamp{Term: 1, Epoch: 1, Sequence: 1}), data...), 0); err != nil && s.epoch == 1 {
 				t.Error("the client has not noticed that it lacks events")
 			}
 		})

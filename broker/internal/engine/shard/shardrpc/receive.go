@@ -19,7 +19,7 @@ type scratch struct {
 	messages []message.Message
 }
 
-// ReceiveEvents handles a parcel of an Outlet on a member. Ahead is by how many milliseconds that member's clock is ahead.
+// ReceiveEvents handles a peer message of an Outlet on a member. Ahead is by how many milliseconds that member's clock is ahead.
 func (c *Client) ReceiveEvents(member uint64, data []byte, ahead int64) error {
 	in := reading(data, ahead)
 	var s Stamp
@@ -38,7 +38,7 @@ func (c *Client) ReceiveEvents(member uint64, data []byte, ahead int64) error {
 			e.Deliveries[i].Message = &messages[i]
 		}
 		r.handle(e)
-		clear(messages) // they alias the parcel
+		clear(messages) // they alias the peer message
 		c.scratch.messages, e.Result = messages, nil
 	}
 	return in.Err()

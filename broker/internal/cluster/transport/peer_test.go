@@ -106,8 +106,8 @@ func elapse(d time.Duration) {
 // expectLink checks that two nodes have one connection, which works in both directions.
 func (n *pipeNetwork) expectLink(a, b *testNode) {
 	n.t.Helper()
-	a.Send(b.address, parcel(replication.Calls, nil))
-	b.Send(a.address, parcel(replication.Calls, nil))
+	a.Send(b.address, peerMessage(replication.Calls, nil))
+	b.Send(a.address, peerMessage(replication.Calls, nil))
 	synctest.Wait()
 	if len(a.inbox) != 1 || len(b.inbox) != 1 || n.open.Load() != 2 {
 		n.t.Fatalf("%d and %d messages have arrived, and %d ends are open", len(a.inbox), len(b.inbox), n.open.Load())
@@ -143,7 +143,7 @@ func TestCutHeals(t *testing.T) {
 				hostA.muted.Store(mutes[0])
 				hostB.muted.Store(mutes[1])
 				elapse(readTimeout + pingInterval)
-				if a.Link(b.address).Connected || b.Link(a.address).Connected {
+				if a.State(b.address).Connected || b.State(a.address).Connected {
 					t.Error("the dead connection is still open")
 				}
 				hostA.muted.Store(false)
@@ -197,7 +197,7 @@ func TestListenAgain(t *testing.T) {
 		b, _ := n.start("b:1")
 		connect(t, a, b)
 		b.stop()
-		a.Send(b.address, parcel(replication.Calls, nil))
+		a.Send(b.address, peerMessage(replication.Calls, nil))
 		synctest.Wait()
 		b.Listen(func(m replication.Message) { b.inbox <- m }, func(string) {})
 		b.stop() // of the first time
@@ -213,7 +213,7 @@ func TestIdleAddressIsForgotten(t *testing.T) {
 		connect(t, a, b)
 		first := b.find(a.address).current.Load()
 		for range 3 * idleInterval / time.Second {
-			a.Send(b.address, parcel(replication.Calls, nil))
+			a.Send(b.address, peerMessage(replication.Calls, nil))
 			elapse(time.Second)
 		}
 		if a.find("absent:1") != nil || b.find(a.address).current.Load() != first {
@@ -259,7 +259,7 @@ func TestFullQueue(t *testing.T) {
 			t.Fatalf("%d appends wait, want %d: %v", len(taken.messages), want, err)
 		}
 	}
-	fill(parcel(replication.Requests, data))
+	fill(peerMessage(replication.Requests, data))
 	if _, err := q.exchange(wire.Control, batch{}); !errors.Is(err, errOverflow) {
 		t.Errorf("after too many parcels: %v", err)
 	}

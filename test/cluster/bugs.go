@@ -12,13 +12,13 @@ import (
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 )
 
-// A control is a mistake that the broker makes on purpose, to show that the test would find it.
-type control struct {
+// An injectedBug is a mistake that the broker makes on purpose, to show that the test would find it.
+type injectedBug struct {
 	script func(*round) error
 	want   history.Kind
 }
 
-var controls = map[string]control{
+var injectedBugs = map[string]injectedBug{
 	"leader-fsync": {(*round).isolateAndKill, history.Lost}, // confirms after the leader's fsync alone
 	"no-barrier":   {(*round).lagBehind, history.Missed},    // SUBACK before the other nodes have the subscription
 }
@@ -32,7 +32,7 @@ func (r *round) isolateAndKill() error {
 	n := leaders["work"]
 	r.note("cut", "%v from all, and kill it", n)
 	r.cluster.Fail(n)
-	r.cutLinks([]*brokers.Node{n}, r.cluster.Nodes)
+	r.cutConnections([]*brokers.Node{n}, r.cluster.Nodes)
 	err = r.sleep(700 * time.Millisecond)
 	n.Kill()
 	r.cluster.Network.Reconnect()
@@ -57,13 +57,13 @@ func (r *round) delayLinksTo(n *brokers.Node, latency time.Duration) {
 	}
 }
 
-// runControl runs rounds with a broken broker until the checker finds the violation that it must.
-func runControl(ctx context.Context, p plan, name string, limit time.Duration) error {
-	c, ok := controls[name]
+// runInjectedBug runs rounds with a broken broker until the checker finds the violation that it must.
+func runInjectedBug(ctx context.Context, p plan, name string, limit time.Duration) error {
+	c, ok := injectedBugs[name]
 	if !ok {
-		return fmt.Errorf("no control is called %q: there are %s", name, names(controls))
+		return fmt.Errorf("no control is called %q: there are %s", name, names(injectedBugs))
 	}
-	p.control, p.script = name, c.script
+	p.injectedBug, p.script = name, c.script
 	for began := time.Now(); time.Since(began) < limit; p.seed++ {
 		result, err := p.run(ctx)
 		if err != nil {

@@ -20,8 +20,8 @@ const (
 
 var errReplaced = errors.New("another connection to the peer is used")
 
-// A link keeps a connection to one address.
-type link struct {
+// A peer is another node at one address, and keeps a connection to it.
+type peer struct {
 	t       *Transport
 	address string
 	life    context.Context // ends when the address is forgotten
@@ -29,7 +29,7 @@ type link struct {
 
 	resolver resolver // owned by maintain
 
-	used     atomic.Bool // since the last look for idle links
+	used     atomic.Bool // since the last look for idle peers
 	counters counters
 
 	mu      sync.Mutex
@@ -41,59 +41,59 @@ type link struct {
 
 type counters struct{ frames, writes, sent, received atomic.Uint64 }
 
-func newLink(t *Transport, address string) *link {
-	l := &link{t: t, address: address, err: errNotDialled}
-	l.life, l.end = context.WithCancel(t.life)
-	l.touch()
-	return l
+func newPeer(t *Transport, address string) *peer {
+	p := &peer{t: t, address: address, err: errNotDialled}
+	p.life, p.end = context.WithCancel(t.life)
+	p.touch()
+	return p
 }
 
-func (l *link) touch() {
-	if !l.used.Load() {
-		l.used.Store(true)
+func (p *peer) touch() {
+	if !p.used.Load() {
+		p.used.Store(true)
 	}
 }
 
-func (l *link) state() Link {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n := &l.counters
-	s := Link{Err: l.err, Frames: n.frames.Load(), Writes: n.writes.Load(), BytesSent: n.sent.Load(), BytesReceived: n.received.Load()}
-	if c := l.current.Load(); c != nil {
+func (p *peer) state() State {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := &p.counters
+	s := State{Err: p.err, Frames: n.frames.Load(), Writes: n.writes.Load(), BytesSent: n.sent.Load(), BytesReceived: n.received.Load()}
+	if c := p.current.Load(); c != nil {
 		s.Connected, s.Version, s.Err = true, c.peer.Program, nil
 	}
 	return s
 }
 
 // maintain dials whenever there is no connection.
-func (l *link) maintain() {
-	for backoff := time.Duration(0); l.life.Err() == nil; backoff = min(max(2*backoff, minBackoff), maxBackoff) {
-		if err := l.connect(); err != nil {
-			if l.fail(err); isRejection(err) {
+func (p *peer) maintain() {
+	for backoff := time.Duration(0); p.life.Err() == nil; backoff = min(max(2*backoff, minBackoff), maxBackoff) {
+		if err := p.connect(); err != nil {
+			if p.fail(err); isRejection(err) {
 				backoff = rejectedBackoff
 			}
 		}
-		for c := l.current.Load(); c != nil; c = l.current.Load() {
+		for c := p.current.Load(); c != nil; c = p.current.Load() {
 			start := time.Now()
 			if <-c.done; time.Since(start) >= stableTime {
 				backoff = 0
 			}
 		}
-		pause(l.life, backoff)
+		pause(p.life, backoff)
 	}
 }
 
 // connect makes one attempt, unless the peer has connected.
-func (l *link) connect() error {
-	if l.current.Load() != nil {
+func (p *peer) connect() error {
+	if p.current.Load() != nil {
 		return nil
 	}
-	raw, err := l.dial()
+	raw, err := p.dial()
 	if err != nil {
 		return err
 	}
-	c, err := l.t.handshake(l.life, raw, l.address)
-	if err == nil && !l.adopt(c) {
+	c, err := p.t.handshake(p.life, raw, p.address)
+	if err == nil && !p.adopt(c) {
 		c.close(errReplaced)
 	}
 	return err
@@ -103,68 +103,68 @@ func (l *link) connect() error {
 //
 // The listener of a process that is killed may outlive its connections for a moment. So the peer is lost at the first refusal
 // after a connection, not only if that is the first attempt.
-func (l *link) fail(err error) {
-	l.mu.Lock()
-	if l.current.Load() != nil || l.life.Err() != nil {
-		l.mu.Unlock()
+func (p *peer) fail(err error) {
+	p.mu.Lock()
+	if p.current.Load() != nil || p.life.Err() != nil {
+		p.mu.Unlock()
 		return
 	}
-	lost := l.reached && isRefused(err)
-	l.err, l.reached = err, l.reached && !lost
-	l.mu.Unlock()
+	lost := p.reached && isRefused(err)
+	p.err, p.reached = err, p.reached && !lost
+	p.mu.Unlock()
 	if lost {
-		l.t.reportLost(l.address)
+		p.t.reportLost(p.address)
 	}
 	if isRejection(err) {
-		l.t.warnings.log("the handshake with a peer failed", l.address, err)
+		p.t.warnings.log("the handshake with a peer failed", p.address, err)
 	} else {
-		l.t.warnings.log("cannot connect to a peer", l.address, err)
+		p.t.warnings.log("cannot connect to a peer", p.address, err)
 	}
 }
 
 // adopt makes a connection the current one and serves it, unless the present one is preferred.
-func (l *link) adopt(c *connection) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	old := l.current.Load()
-	if old != nil && !l.prefers(c, old) {
+func (p *peer) adopt(c *connection) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old := p.current.Load()
+	if old != nil && !p.prefers(c, old) {
 		return false
 	}
-	previous := l.served
-	l.served, l.reached = c.done, true
-	l.current.Store(c)
-	l.t.goroutines.Go(func() { // ends with l.life at the latest
+	previous := p.served
+	p.served, p.reached = c.done, true
+	p.current.Store(c)
+	p.t.goroutines.Go(func() { // ends with p.life at the latest
 		if old != nil {
 			old.close(errReplaced)
 		} else {
-			l.t.o.Logger.Info("connected to a peer", "address", l.address, "version", c.peer.Program)
+			p.t.o.Logger.Info("connected to a peer", "address", p.address, "version", c.peer.Program)
 		}
-		l.serve(c, previous)
+		p.serve(c, previous)
 	})
 	return true
 }
 
 // prefers reports whether a new connection replaces the present one. If both ends have dialled, both keep the connection
 // of the lower address. Otherwise the peer has started again, or its dialling end has given up the old one.
-func (l *link) prefers(c, old *connection) bool {
+func (p *peer) prefers(c, old *connection) bool {
 	if c.peer.Instance != old.peer.Instance || c.dialled == old.dialled {
 		return true
 	}
-	return c.dialled == (l.t.o.Address < l.address)
+	return c.dialled == (p.t.o.Address < p.address)
 }
 
 // serve runs a connection until it ends. It begins after the previous one has delivered its last message.
-func (l *link) serve(c *connection, previous <-chan struct{}) {
+func (p *peer) serve(c *connection, previous <-chan struct{}) {
 	defer close(c.done)
 	if previous != nil {
 		<-previous
 	}
-	err := c.run(l)
-	l.mu.Lock()
-	wasCurrent := l.current.CompareAndSwap(c, nil)
-	l.err = err
-	l.mu.Unlock()
-	if wasCurrent && l.life.Err() == nil {
-		l.t.warnings.log("the connection to a peer has ended", l.address, err)
+	err := c.run(p)
+	p.mu.Lock()
+	wasCurrent := p.current.CompareAndSwap(c, nil)
+	p.err = err
+	p.mu.Unlock()
+	if wasCurrent && p.life.Err() == nil {
+		p.t.warnings.log("the connection to a peer has ended", p.address, err)
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
-// linkedOptions returns the options of a node that has a real link on loopback.
-func linkedOptions(t *testing.T, certificates, name string, join bool) (hub.Options, *transport.Transport) {
+// connectedOptions returns the options of a node that has real connections on loopback.
+func connectedOptions(t *testing.T, certificates, name string, join bool) (hub.Options, *transport.Transport) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	c, address := small(), listener.Addr().String()
@@ -31,21 +31,21 @@ func linkedOptions(t *testing.T, certificates, name string, join bool) (hub.Opti
 	}, transport
 }
 
-// TestThreeNodesOverTLS grows a cluster over real links, and ends those of its first node.
+// TestThreeNodesOverTLS grows a cluster over real connections, and ends those of its first node.
 func TestThreeNodesOverTLS(t *testing.T) {
 	certificates := t.TempDir()
 	check(t, transport.CreateCertificates(certificates))
 	var (
 		hubs       [3]*hub.Hub
 		transports [3]*transport.Transport
-		seats      []membership.Seat
+		voterSlots []membership.VoterSlot
 		joining    sync.WaitGroup
 	)
 	t.Cleanup(func() { closeTogether(t, &joining, &hubs) })
 	for i, name := range []string{"a", "b", "c"} {
 		var o hub.Options
-		o, transports[i] = linkedOptions(t, certificates, name, i > 0)
-		seats = append(seats, membership.Seat{Name: name, Address: o.Peers.Address})
+		o, transports[i] = connectedOptions(t, certificates, name, i > 0)
+		voterSlots = append(voterSlots, membership.VoterSlot{Name: name, Address: o.Peers.Address})
 		joining.Go(func() {
 			var err error
 			if hubs[i], err = hub.Open(o); err != nil {
@@ -59,7 +59,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	first := &failoverNode{bench: &bench{T: t, hub: hubs[0]}, user: "guest"}
 	first.enter()
 	first.queue("before", object.QueueSpec{Durable: true})
-	eventually(t, "the members are wanted", func() bool { return hubs[0].Node().WantMembers(t.Context(), seats) == nil })
+	eventually(t, "the members are wanted", func() bool { return hubs[0].Node().WantMembers(t.Context(), voterSlots) == nil })
 	eventually(t, "the cluster has three members", func() bool {
 		v := hubs[0].Node().Members()
 		return len(v.Roster.Members) == 3 && v.Settled()

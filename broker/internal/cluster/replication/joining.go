@@ -8,15 +8,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
-// An Applicant is a node without usable data. It never joins by itself: it answers the heartbeats of a cluster that wants
+// A JoiningNode is a node without usable data. It never joins by itself: it answers the heartbeats of a cluster that wants
 // it, until one has an invitation.
-type Applicant struct {
+type JoiningNode struct {
 	Endpoint
 	Cluster string // the only one whose invitation it takes; empty for any
 }
 
 // Receive handles a message, and returns the node's identity if it is an invitation.
-func (a *Applicant) Receive(m Message) (Identity, bool) {
+func (a *JoiningNode) Receive(m Message) (Identity, bool) {
 	h := m.Heartbeat
 	if h == nil || h.Report == nil || a.Cluster != "" && h.Cluster != a.Cluster {
 		return Identity{}, false
@@ -28,8 +28,8 @@ func (a *Applicant) Receive(m Message) (Identity, bool) {
 	return Identity{}, false
 }
 
-// Join makes the journal of an applicant that was invited. One that it had is kept in a directory beside it, with the new
-// member's number in its name: a cluster invites only while all its groups have a quorum without the applicant.
+// Join makes the journal of a joining node that was invited. One that it had is kept in a directory beside it, with the new
+// member's number in its name: a cluster invites only while all its groups have a quorum without the joining node.
 func Join(o journal.Options, id Identity) (*journal.Journal, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS

@@ -2,15 +2,15 @@ package replication
 
 import "sync/atomic"
 
-// A Parcel is a message between the layers above the groups on two nodes. The parcels of one service from one process to
+// A PeerMessage is a message between the layers above the groups on two nodes. The messages of one service from one process to
 // another arrive in order, or not at all.
-type Parcel struct {
+type PeerMessage struct {
 	Service Service
 	From    uint64 // the sender's member number
 	Data    []byte // never changed after Send; the receiver may keep it
 }
 
-// A Service is the layer that a parcel is for. The values are on the wire.
+// A Service is the layer that a peer message is for. The values are on the wire.
 type Service uint8
 
 // The services.
@@ -29,13 +29,13 @@ const (
 	MaxService = Management
 )
 
-// Urgent reports whether the parcels of the service are small, and go before the log and other data.
+// Urgent reports whether the peer messages of the service are small, and go before the log and other data.
 func (s Service) Urgent() bool { return s == Leases || s == Barriers || s == Claims }
 
 // A Process is one life of a member.
 type Process struct{ Member, ID uint64 }
 
-// A Handler gets the parcels of a service, on the goroutine that reads the link to their sender. It must not wait for another
+// A Handler gets the peer messages of a service, on the goroutine that reads the connection to their sender. It must not wait for another
 // node or for the disk. The data is not trusted to be well-formed.
 type Handler func(from Process, data []byte)
 
@@ -44,26 +44,26 @@ type handlers [MaxService + 1]atomic.Pointer[Handler]
 // Self returns the node's process.
 func (n *Node) Self() Process { return Process{n.Member(), n.o.Process} }
 
-// Handle sets the handler of a service. Parcels without one are dropped.
+// Handle sets the handler of a service. Messages without one are dropped.
 func (n *Node) Handle(s Service, h Handler) { n.handlers[s].Store(&h) }
 
-// SendParcel sends data to the accepted process of another member, and reports whether there is one. It does not block.
-func (n *Node) SendParcel(member uint64, s Service, data []byte) bool {
+// SendPeerMessage sends data to the accepted process of another member, and reports whether there is one. It does not block.
+func (n *Node) SendPeerMessage(member uint64, s Service, data []byte) bool {
 	r, ok := (*n.routes.Load())[member]
 	if ok {
-		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, Parcel: &Parcel{Service: s, From: n.Member(), Data: data}})
+		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, PeerMessage: &PeerMessage{Service: s, From: n.Member(), Data: data}})
 	}
 	return ok
 }
 
-// Broadcast is SendParcel for all other members.
+// Broadcast is SendPeerMessage for all other members.
 func (n *Node) Broadcast(s Service, data []byte) {
 	for member := range *n.routes.Load() {
-		n.SendParcel(member, s, data)
+		n.SendPeerMessage(member, s, data)
 	}
 }
 
-func (n *Node) handleParcel(process uint64, p *Parcel) {
+func (n *Node) handlePeerMessage(process uint64, p *PeerMessage) {
 	if r, ok := (*n.routes.Load())[p.From]; !ok || r.process != process || p.Service > MaxService {
 		return
 	}

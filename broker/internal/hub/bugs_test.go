@@ -14,8 +14,8 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
-// TestReplayControls: the comparison of digests notices each broken promise within 20 seeds.
-func TestReplayControls(t *testing.T) {
+// TestReplayInjectedBugs: the comparison of digests notices each broken promise within 20 seeds.
+func TestReplayInjectedBugs(t *testing.T) {
 	for name, broken := range map[string]*bool{
 		"TTL computed at apply":                 &bugs.ExpiryAtApply,
 		"commands for an unknown queue ignored": &bugs.IgnoreUnknownQueues,
@@ -62,8 +62,8 @@ func TestDifferenceInABigStateIsFoundAtOnce(t *testing.T) {
 	})
 }
 
-// TestFailoverControls: TestFailover notices each broken promise within 20 seeds.
-func TestFailoverControls(t *testing.T) {
+// TestFailoverInjectedBugs: TestFailover notices each broken promise within 20 seeds.
+func TestFailoverInjectedBugs(t *testing.T) {
 	for name, broken := range map[string]*bool{
 		"a deposed leader keeps its queues": &bugs.KeepQueuesWhenDeposed,
 		"decide accepted after abort":       &bugs.DecideAfterAbort,

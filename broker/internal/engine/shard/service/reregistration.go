@@ -18,11 +18,11 @@ import (
 // and the calls until every holder of a lease has registered its consumers. If one does not, any item may have been delivered, and
 // all count as redelivered.
 
-// gatherTimeout is how long a new leader waits for a node that is not known to be gone.
-const gatherTimeout = 2 * time.Second
+// reregistrationTimeout is how long a new leader waits for a node that is not known to be gone.
+const reregistrationTimeout = 2 * time.Second
 
-// gathering is the state of a service that waits for registrations.
-type gathering struct {
+// reregistration is the state of a service that waits for registrations.
+type reregistration struct {
 	since    time.Time
 	missing  []sequence.Origin
 	deferred []*remoteCall
@@ -31,13 +31,13 @@ type gathering struct {
 
 func (v *service) Begin(now int64) {
 	s := v.shard
-	v.gathering = &gathering{since: time.Now(), reported: s.Reported()}
+	v.reregistration = &reregistration{since: time.Now(), reported: s.Reported()}
 	v.mailbox.waits.Store(true)
 	leases := s.Store().Options.Leases()
 	v.releaseAbandoned(now, leases)
 	for _, l := range leases {
 		if !s.Replica.Members.Watermarks.Fenced(fenceOf(l)) {
-			v.gathering.missing = append(v.gathering.missing, holderOf(l))
+			v.reregistration.missing = append(v.reregistration.missing, holderOf(l))
 		}
 	}
 	for q := range s.Queues {
@@ -50,13 +50,13 @@ func fenceOf(l visibility.Lease) sequence.Fence {
 	return sequence.Fence{Member: l.Member, Lease: l.Number}
 }
 
-func (v *service) Gathering() bool { return v.gathering != nil }
+func (v *service) AwaitsRegistrations() bool { return v.reregistration != nil }
 
 func (v *service) Unregistered(q *shard.Queue) int {
-	if v.gathering == nil {
+	if v.reregistration == nil {
 		return 0
 	}
-	return min(max(v.gathering.reported[q.Identity()].Unacked-q.Items().Unacked(), 0), q.Items().Ready())
+	return min(max(v.reregistration.reported[q.Identity()].Unacked-q.Items().Unacked(), 0), q.Items().Ready())
 }
 
 // review gives up the processes that are gone, fences the leases that have ended, and asks again for missing registrations.
@@ -67,13 +67,13 @@ func (v *service) review(now int64) {
 			a.giveUp(now)
 		}
 	}
-	if g := v.gathering; g != nil {
-		late := time.Since(g.since) >= v.server.node.Stretch(gatherTimeout)
+	if g := v.reregistration; g != nil {
+		late := time.Since(g.since) >= v.server.node.Stretch(reregistrationTimeout)
 		v.skip(now, func(o sequence.Origin) bool { return late || slices.Contains(absent, o) })
 		for _, o := range slices.Clone(g.missing) {
 			v.announce(o)
 		}
-		v.resumeIfGathered(now)
+		v.resumeIfRegistered(now)
 	}
 	for _, l := range leases {
 		if f := fenceOf(l); l.State == visibility.Ended && v.admission.Fence(f) {
@@ -93,7 +93,7 @@ func (v *service) write(now int64, rec record.Record) {
 
 // skip ends the wait for some processes. A node without peers knows from its last stop what it may have delivered.
 func (v *service) skip(now int64, which func(sequence.Origin) bool) {
-	g, s := v.gathering, v.shard
+	g, s := v.reregistration, v.shard
 	before := len(g.missing)
 	if g.missing = slices.DeleteFunc(g.missing, which); len(g.missing) < before && (s.Store().StartedWithPeers() || s.Group().HasPeers()) {
 		s.Replica.Queues.MarkMaybeDelivered()
@@ -104,19 +104,19 @@ func (v *service) skip(now int64, which func(sequence.Origin) bool) {
 // registered records that a process has registered its consumers.
 func (v *service) registered(now int64, o sequence.Origin) {
 	v.endAbsences(func(a *absence) bool { return a.Member == o.Member })
-	if g := v.gathering; g != nil {
+	if g := v.reregistration; g != nil {
 		g.missing = slices.DeleteFunc(g.missing, func(m sequence.Origin) bool { return m == o })
-		v.resumeIfGathered(now)
+		v.resumeIfRegistered(now)
 	}
 }
 
-// resumeIfGathered starts the queues, and makes the calls that have waited.
-func (v *service) resumeIfGathered(now int64) {
-	g, s := v.gathering, v.shard
+// resumeIfRegistered starts the queues, and makes the calls that have waited.
+func (v *service) resumeIfRegistered(now int64) {
+	g, s := v.reregistration, v.shard
 	if len(g.missing) > 0 {
 		return
 	}
-	v.gathering = nil
+	v.reregistration = nil
 	v.awaitUnregistered()
 	for q := range s.Queues {
 		if q.Items().OnHold() {
