@@ -40,42 +40,42 @@ func need(requests []request) Durability {
 }
 
 // later schedules an fsync for data written without one.
-func (j *Journal) later(d Durability) {
-	j.unsynced.bytes += int64(len(j.buf))
-	j.counters.unsynced.Store(uint64(j.unsynced.bytes))
-	j.counters.relaxed.Add(1)
-	if d != Interval || j.unsynced.timer != nil || j.manual {
+func (w *writer) later(d Durability) {
+	w.unsynced.bytes += int64(len(w.buf))
+	w.j.counters.unsynced.Store(uint64(w.unsynced.bytes))
+	w.j.counters.relaxed.Add(1)
+	if d != Interval || w.unsynced.timer != nil || w.j.manual {
 		return
 	}
-	j.unsynced.timer = crash.AfterFunc(j.syncEvery, func() {
-		j.mu.Lock()
-		j.syncDue = true
-		j.mu.Unlock()
-		j.filled.Signal()
+	w.unsynced.timer = crash.AfterFunc(w.j.syncEvery, func() {
+		w.j.mu.Lock()
+		w.j.syncDue = true
+		w.j.mu.Unlock()
+		w.j.filled.Signal()
 	})
 }
 
 // catchUp makes data durable that were written without an fsync.
-func (j *Journal) catchUp() error {
-	if j.fatal != nil || j.unsynced.bytes == 0 {
-		return j.fatal
+func (w *writer) catchUp() error {
+	if w.fatal != nil || w.unsynced.bytes == 0 {
+		return w.fatal
 	}
-	start := time.Since(j.opened)
-	j.counters.syncSince.Store(int64(start) + 1)
-	defer j.counters.syncSince.Store(0)
-	if err := j.sync(); err != nil {
+	start := time.Since(w.j.opened)
+	w.j.counters.syncSince.Store(int64(start) + 1)
+	defer w.j.counters.syncSince.Store(0)
+	if err := w.sync(); err != nil {
 		return err
 	}
-	j.counters.synced(time.Since(j.opened) - start)
+	w.j.counters.synced(time.Since(w.j.opened) - start)
 	return nil
 }
 
 // allSynced records that all written data are durable.
-func (j *Journal) allSynced() {
-	j.unsynced.bytes = 0
-	j.counters.unsynced.Store(0)
-	if j.unsynced.timer != nil {
-		j.unsynced.timer.Stop()
-		j.unsynced.timer = nil
+func (w *writer) allSynced() {
+	w.unsynced.bytes = 0
+	w.j.counters.unsynced.Store(0)
+	if w.unsynced.timer != nil {
+		w.unsynced.timer.Stop()
+		w.unsynced.timer = nil
 	}
 }

@@ -28,11 +28,8 @@ type heldSegment struct {
 // Image takes an image of all appends that are done.
 func (j *Journal) Image() (*Image, error) {
 	s := &Image{journal: j}
-	answer := make(chan error, 1)
 	// As the journal's own request it does not wait for space behind appends that are not done.
-	j.enqueue(request{own: true, image: s, done: func(_ []Position, err error) { answer <- err }})
-	j.CommitOnce()
-	if err := <-answer; err != nil {
+	if err := j.await(request{own: true, image: s}); err != nil {
 		return nil, fmt.Errorf("image of the journal: %w", err)
 	}
 	return s, nil
@@ -41,23 +38,23 @@ func (j *Journal) Image() (*Image, error) {
 // fill takes the image; it is called by the journal's goroutine, so between two commits.
 func (s *Image) fill() error {
 	j := s.journal
-	if err := j.catchUp(); err != nil {
+	if err := j.writer.catchUp(); err != nil {
 		return err
 	}
-	for _, r := range j.carried.list() {
+	for _, r := range j.writer.carried.list() {
 		if r.Type == Checkpoint {
 			s.Checkpoints = append(s.Checkpoints, r)
 		}
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for n := j.releasing; n <= j.newest; n++ {
+	for n := j.writer.releasing; n <= j.newest; n++ {
 		held := heldSegment{segment: j.segments[n]}
-		if held.segment == nil || j.gaps[n] {
+		if held.segment == nil || j.writer.gaps[n] {
 			continue
 		}
 		if n == j.newest {
-			held.end = j.end
+			held.end = j.writer.end
 		}
 		held.readers++
 		s.segments = append(s.segments, held)

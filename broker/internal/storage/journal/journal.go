@@ -8,7 +8,7 @@
 //
 // Append hands records to one goroutine and returns. The goroutine takes all waiting records (at most 4 MiB), writes them
 // with one write, makes them durable with one fdatasync and then calls the callbacks in the order of their appends. While it
-// does, the next batch gathers: there is no timer. (*Journal).commit has the whole order: write, sync, call back.
+// does, the next batch gathers: there is no timer. (*writer).commit has the whole order: write, sync, call back.
 //
 // # Failure
 //
@@ -56,13 +56,7 @@ type Position struct {
 
 // Compare is negative when p is before q, positive when it is after it, and zero when they are equal.
 func (p Position) Compare(q Position) int {
-	switch {
-	case p == q:
-		return 0
-	case p.Segment < q.Segment || p.Segment == q.Segment && p.Offset < q.Offset:
-		return -1
-	}
-	return 1
+	return cmp.Or(cmp.Compare(p.Segment, q.Segment), cmp.Compare(p.Offset, q.Offset))
 }
 
 // ErrFull is the error of a journal without room. It comes with the directory and the reason.
@@ -86,7 +80,6 @@ type Journal struct {
 	syncEvery    time.Duration
 	opened       time.Time
 	recovered    Recovery
-	longest      uint32 // data of the longest record that Open found
 	foundIn      uint64 // the newest segment when Open found it
 	found        []byte // and its index
 	foundRecords uint32
@@ -118,20 +111,7 @@ type Journal struct {
 	oldest   uint64
 	newest   uint64
 
-	// Owned by the journal's goroutine.
-
-	current   *segment
-	end       int64  // where the next record goes
-	index     index  // of the current segment
-	releasing uint64 // segments before this one are released
-	gaps      freed  // later segments that are released too
-	carried   carried
-	wanted    bool // the pool knows that the next segment will be needed soon
-	dirty     bool // the last commit is not followed by a Batch record that marks it as durable
-	unsynced  unsynced
-	buf       []byte
-	at        []Position
-	fatal     error
+	writer writer // owned by the journal's goroutine
 }
 
 // request is one call of Append, or one of the journal's own.
@@ -170,25 +150,34 @@ func (j *Journal) Append(records []Record, done func(at []Position, err error)) 
 
 // AppendAs is Append, but calls done at the moment that the Durability d defines.
 func (j *Journal) AppendAs(d Durability, records []Record, done func(at []Position, err error)) {
-	r := request{records: records, done: done, durability: d}
+	r := newAppend(d, records)
+	r.done = done
+	j.enqueue(r)
+}
+
+func newAppend(d Durability, records []Record) request {
+	r := request{records: records, durability: d}
 	for i := range records {
 		r.bytes += recordHeader + len(records[i].Data)
 		if !records[i].Type.callers() {
 			r.invalid = fmt.Errorf("records of type %d cannot be appended", records[i].Type)
 		}
 	}
-	j.enqueue(r)
+	return r
 }
 
 // AppendNow appends a record and waits until it is durable.
-func (j *Journal) AppendNow(r Record) error {
-	done := make(chan error, 1)
-	j.Append([]Record{r}, func(_ []Position, err error) { done <- err })
-	j.CommitOnce()
-	if j.manual && len(done) == 0 {
+func (j *Journal) AppendNow(r Record) error { return j.await(newAppend(Always, []Record{r})) }
+
+// await queues a request and waits for its result. A request for which a Manual journal has no space stays queued.
+func (j *Journal) await(r request) error {
+	answer := make(chan error, 1)
+	r.done = func(_ []Position, err error) { answer <- err }
+	j.enqueue(r)
+	if j.CommitOnce(); j.manual && len(answer) == 0 {
 		return ErrFull
 	}
-	return <-done
+	return <-answer
 }
 
 // SegmentBytes returns the size of new segments.
@@ -224,9 +213,6 @@ func (j *Journal) End() Position {
 	return Position{Segment: end >> 32, Offset: uint32(end)}
 }
 
-// markDurable records that all written data are durable.
-func (j *Journal) markDurable() { j.durable.Store(j.current.sequence<<32 | uint64(j.end)) }
-
 func (j *Journal) enqueue(r request) {
 	j.mu.Lock()
 	if j.closed {
@@ -248,11 +234,11 @@ func (j *Journal) run() {
 	for {
 		taken, due, ok := j.take(spare)
 		if !ok {
-			j.markClean()
+			j.writer.markClean()
 			return
 		}
 		for rest := taken; len(rest) > 0; {
-			n := j.commit(rest)
+			n := j.writer.commit(rest)
 			if rest = rest[n:]; n == 0 {
 				rest = j.stall(rest)
 			}
@@ -260,7 +246,7 @@ func (j *Journal) run() {
 		clear(taken)
 		spare = taken[:0]
 		if due {
-			j.catchUp() //nolint:errcheck // OnFatal got the error, and so does every later append
+			j.writer.catchUp() //nolint:errcheck // OnFatal got the error, and so does every later append
 		}
 	}
 }
@@ -278,7 +264,7 @@ func (j *Journal) CommitOnce() bool {
 		return false
 	}
 	slices.SortStableFunc(taken, func(a, b request) int { return cmp.Compare(b.first(), a.first()) })
-	n := j.commit(taken)
+	n := j.writer.commit(taken)
 	j.mu.Lock()
 	j.waiting = append(taken[n:], j.waiting...)
 	j.mu.Unlock()
@@ -338,226 +324,15 @@ func (j *Journal) stall(rest []request) []request {
 	return append(first, rest...)
 }
 
-// commit writes the first requests, as many as belong together, makes them durable, and calls their callbacks. It
-// returns how many it has handled; none when there is no space.
-func (j *Journal) commit(requests []request) int {
-	if r := &requests[0]; r.image != nil {
-		r.done(nil, r.image.fill())
-		return 1
-	}
-	if err := j.admit(&requests[0]); err != nil {
-		if errors.Is(err, ErrFull) && !j.closing() && requests[0].seal == 0 { // the caller of Seal is the one that frees space
-			return 0
-		}
-		j.backlog.Add(-int64(requests[0].bytes))
-		requests[0].done(nil, err)
-		return 1
-	}
-	n, bytes := j.fit(requests), 0
-	for i := range requests[:n] {
-		bytes += requests[i].bytes
-	}
-	j.encode(requests[:n])
-	err := j.flush(need(requests[:n]))
-	j.backlog.Add(-int64(bytes))
-	at := j.at
-	for i := range requests[:n] {
-		r := &requests[i]
-		if err != nil {
-			r.done(nil, err)
-			continue
-		}
-		r.done(at[:len(r.records)], nil)
-		at = at[len(r.records):]
-	}
-	return n
-}
-
 func (j *Journal) closing() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.closed
 }
 
-// admit makes room for a request or returns why there is none.
-func (j *Journal) admit(r *request) error {
-	if j.fatal != nil {
-		return j.fatal
-	}
-	if r.invalid != nil {
-		return r.invalid
-	}
-	bytes, records := r.bytes, len(r.records)
-	if r.own {
-		bytes, records = j.releaseSize(len(r.release)), 1
-	}
-	if j.fits(bytes, records, r.own) && r.seal != j.current.sequence {
-		return nil
-	}
-	if maxBytes := j.pool.size - headerSize - batchRecord - recordHeader - trailerSize - j.reserve() - j.carried.size() - int64(len(r.records))*maxIndexed; int64(r.bytes) > maxBytes {
-		return fmt.Errorf("%d records of %d bytes: %w", len(r.records), r.bytes, ErrTooLarge)
-	}
-	next, err := j.pool.take()
-	if err != nil {
-		return j.full(err)
-	}
-	if err := j.roll(next); !errors.Is(err, ErrFull) {
-		return j.fail(err)
-	} else {
-		j.counters.refused.Add(1)
-		return err
-	}
-}
-
 func (j *Journal) full(reason error) error {
 	j.counters.refused.Add(1)
 	return fmt.Errorf("%w: %s: %w", ErrFull, j.dir, reason)
-}
-
-// fail makes an error of the disk fatal.
-func (j *Journal) fail(err error) error {
-	if err == nil {
-		return nil
-	}
-	j.fatal = fmt.Errorf("journal has stopped: %w", err)
-	if j.onFatal != nil {
-		j.onFatal(err)
-	}
-	return j.fatal
-}
-
-// fits reports whether a commit has room in the current segment, with the footer that it makes necessary.
-func (j *Journal) fits(bytes, records int, own bool) bool {
-	need := batchRecord + int64(bytes) + j.index.size() + int64(records)*maxIndexed
-	if j.carried.due {
-		need += j.carried.size()
-	}
-	if !own {
-		need += j.reserve()
-	}
-	return j.end+need <= j.current.size
-}
-
-// fit returns how many requests go into one commit: at least one, for which admit has made room.
-func (j *Journal) fit(requests []request) int {
-	bytes, records := requests[0].bytes, len(requests[0].records)
-	if requests[0].own {
-		return 1
-	}
-	for i := 1; i < len(requests); i++ {
-		r := &requests[i]
-		bytes += r.bytes
-		records += len(r.records)
-		if bytes > maxBatch || r.own || r.invalid != nil || !j.fits(bytes, records, false) {
-			return i
-		}
-	}
-	return len(requests)
-}
-
-// encode fills the write buffer with a Batch record and the requests' records, in a new segment after the carried ones.
-func (j *Journal) encode(requests []request) {
-	bytes := 0
-	for i := range requests {
-		r := &requests[i]
-		if r.own {
-			r.records = []Record{j.freeRecord(r.release)}
-			r.bytes = recordHeader + len(r.records[0].Data)
-		}
-		bytes += r.bytes
-	}
-	var carried []Record
-	if j.carried.due {
-		carried = j.carried.list()
-		bytes += j.carried.bytes
-		j.carried.due = false
-	}
-	j.at, j.dirty = j.at[:0], true
-	j.buf = j.appendBatch(j.buf[:0], bytes)
-	for i := range carried {
-		j.put(&carried[i])
-	}
-	for i := range requests {
-		for k := range requests[i].records {
-			r := &requests[i].records[k]
-			j.at = append(j.at, Position{Segment: j.current.sequence, Offset: uint32(j.end) + uint32(len(j.buf))})
-			j.carried.keep(r)
-			j.put(r)
-		}
-	}
-}
-
-func (j *Journal) put(r *Record) {
-	j.index.add(r, uint32(j.end)+uint32(len(j.buf)))
-	j.buf = r.append(j.buf, j.current.sequence)
-}
-
-func (j *Journal) appendBatch(dst []byte, bytes int) []byte {
-	var data [batchData]byte
-	b := batch{durable: uint32(j.end), bytes: uint32(bytes), oldest: j.releasing}
-	r := Record{Type: Batch, Data: b.append(data[:0])}
-	if j.unsynced.bytes > 0 {
-		r.Type = LooseBatch // the data before it were written, and may not be durable
-	}
-	return r.append(dst, j.current.sequence)
-}
-
-// flush writes the buffer at the end of the segment and makes it durable if the durability asks for it.
-func (j *Journal) flush(d Durability) error {
-	start := time.Since(j.opened)
-	j.counters.syncSince.Store(int64(start) + 1)
-	defer j.counters.syncSince.Store(0)
-	if _, err := j.current.file.WriteAt(j.buf, j.end); err != nil {
-		return j.fail(fmt.Errorf("write segment %d: %w", j.current.sequence, err))
-	}
-	if d == Always {
-		if err := j.sync(); err != nil {
-			return err
-		}
-	} else {
-		j.later(d)
-	}
-	j.end += int64(len(j.buf))
-	j.measure()
-	if d == Always {
-		j.markDurable()
-	}
-	if !j.wanted && j.end > j.current.size/2 {
-		j.wanted = true
-		j.pool.want()
-	}
-	j.counters.synced(time.Since(j.opened) - start)
-	j.counters.commits.Add(1)
-	j.counters.records.Add(uint64(len(j.at)))
-	j.counters.bytes.Add(uint64(len(j.buf)))
-	if cap(j.buf) > 2*maxBatch { // one large append must not hold memory for ever
-		j.buf = nil
-	}
-	return nil
-}
-
-// measure updates the number of bytes left in the current segment.
-func (j *Journal) measure() { j.left.Store(j.current.size - j.end - j.index.size() - j.reserve()) }
-
-// sync makes all written data durable.
-func (j *Journal) sync() error {
-	if err := j.current.file.Sync(); err != nil {
-		return j.fail(fmt.Errorf("sync segment %d: %w", j.current.sequence, err))
-	}
-	j.allSynced()
-	return nil
-}
-
-// markClean records at the end that the last commit was durable: a bad record afterwards is damage, not a torn write.
-func (j *Journal) markClean() {
-	if err := j.catchUp(); err != nil || !j.dirty || !j.fits(0, 0, true) {
-		return
-	}
-	j.at = j.at[:0]
-	j.buf = j.appendBatch(j.buf[:0], 0)
-	if err := j.flush(Always); err != nil {
-		j.logger.Error("cannot close the journal cleanly", "error", err)
-	}
 }
 
 // Close writes the waiting records and ends the journal; it waits for reads that are under way. It is idempotent.
@@ -584,7 +359,7 @@ func (j *Journal) endManual() {
 	for _, r := range j.waiting {
 		r.done(nil, ErrClosed)
 	}
-	j.markClean()
+	j.writer.markClean()
 	close(j.done)
 }
 

@@ -72,20 +72,21 @@ func Open(o Options) (*Journal, error) {
 	}
 	j := &Journal{
 		fs: o.FS, dir: o.Dir, logger: o.Logger, onFatal: o.OnFatal, manual: o.Manual, opened: time.Now(), syncEvery: o.SyncEvery,
-		segments: make(map[uint64]*segment), gaps: make(freed), done: make(chan struct{}),
+		segments: make(map[uint64]*segment), done: make(chan struct{}),
 		pool: pool{
 			fs: o.FS, dir: o.Dir, size: o.SegmentBytes, reserve: o.Spares, logger: o.Logger, manual: o.Manual,
 			wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
 		},
 	}
+	j.writer = writer{j: j, gaps: make(freed)}
 	j.filled.L, j.idle.L, j.pool.change.L = &j.mu, &j.mu, &j.pool.mu
 	if err := j.fs.MkdirAll(j.dir); err != nil {
 		return nil, fmt.Errorf("journal directory: %w", err)
 	}
-	if err := j.recover(); err != nil {
-		return nil, errors.Join(err, j.closeFiles(), j.pool.closeFiles())
+	if err := (&opener{j: j}).recover(); err != nil {
+		return nil, errors.Join(err, j.closeFiles(), closeAll(j.pool.files))
 	}
-	j.markDurable()
+	j.writer.markDurable()
 	if !j.manual {
 		j.pool.start()
 		crash.Go(j.run) // ends when Close closes the journal
@@ -93,59 +94,65 @@ func Open(o Options) (*Journal, error) {
 	return j, nil
 }
 
+// An opener finds the state of a journal in its files, for Open.
+type opener struct {
+	j       *Journal
+	longest uint32 // data of the longest record that it has found
+}
+
 // recover opens the files. Until all checks have passed it changes nothing.
-func (j *Journal) recover() error {
-	spares, err := j.openFiles()
+func (o *opener) recover() error {
+	spares, err := o.openFiles()
 	if err != nil {
 		return err
 	}
-	known := readWitness(j.fs, j.dir)
-	if j.newest == 0 {
-		if err := known.check(j.dir, Position{}, nil); err != nil {
+	known := readWitness(o.j.fs, o.j.dir)
+	if o.j.newest == 0 {
+		if err := known.check(o.j.dir, Position{}, nil); err != nil {
 			return err
 		}
-		if err := j.adoptSpares(spares); err != nil {
+		if err := o.adoptSpares(spares); err != nil {
 			return err
 		}
-		return j.firstSegment()
+		return o.firstSegment()
 	}
-	tail, err := j.readNewest()
+	tail, err := o.readNewest()
 	if err == nil {
-		err = known.check(j.dir, Position{Segment: j.newest, Offset: uint32(tail.end)}, tail.data)
+		err = known.check(o.j.dir, Position{Segment: o.j.newest, Offset: uint32(tail.end)}, tail.data)
 	}
 	if err != nil {
 		return err
 	}
-	if err := j.findCarried(tail); err != nil {
+	if err := o.findCarried(tail); err != nil {
 		return err
 	}
-	old := j.splitReleased(tail.oldest)
-	if err := j.checkSealed(tail); err != nil {
-		return errors.Join(err, closeAll(old))
+	old := o.splitReleased(tail.oldest)
+	if err = o.checkSealed(tail); err == nil {
+		err = o.cut(tail)
 	}
-	if err := j.cut(tail); err != nil {
-		return errors.Join(err, closeAll(old))
+	if err == nil {
+		o.j.recovered.Segments = len(o.j.segments)
+		o.growSegments()
+		err = o.adoptSpares(spares)
 	}
-	j.recovered.Segments = len(j.segments)
-	j.growSegments()
-	if err := j.adoptSpares(spares); err != nil {
+	if err != nil {
 		return errors.Join(err, closeAll(old))
 	}
 	for _, s := range old {
-		j.pool.recycle(s)
+		o.j.pool.recycle(s)
 	}
 	return nil
 }
 
 // growSegments makes new segments as large as the existing records need: records written with larger segments can be
 // moved, and appended again.
-func (j *Journal) growSegments() {
-	if int64(j.longest) <= maxRecord(j.pool.size) {
+func (o *opener) growSegments() {
+	if int64(o.longest) <= maxRecord(o.j.pool.size) {
 		return
 	}
-	size := min(segmentFor(int64(j.longest)), maxSegment)
-	j.logger.Warn("segments are larger than configured until the largest records are deleted", "configured", j.pool.size, "bytes", size, "longest", j.longest)
-	j.pool.size = size
+	size := min(segmentFor(int64(o.longest)), maxSegment)
+	o.j.logger.Warn("segments are larger than configured until the largest records are deleted", "configured", o.j.pool.size, "bytes", size, "longest", o.longest)
+	o.j.pool.size = size
 }
 
 func closeAll(segments []*segment) error {
@@ -157,8 +164,8 @@ func closeAll(segments []*segment) error {
 }
 
 // openFiles opens the segments and returns the names of spare files.
-func (j *Journal) openFiles() (spares []string, err error) {
-	names, err := j.fs.List(j.dir)
+func (o *opener) openFiles() (spares []string, err error) {
+	names, err := o.j.fs.List(o.j.dir)
 	if err != nil {
 		return nil, fmt.Errorf("list journal directory: %w", err)
 	}
@@ -171,23 +178,23 @@ func (j *Journal) openFiles() (spares []string, err error) {
 			continue // not ours
 		}
 		sequence, err := strconv.ParseUint(digits, 16, 64)
-		if err != nil || sequence == 0 || segmentName(j.dir, sequence) != filepath.Join(j.dir, name) {
-			return nil, &DamageError{File: filepath.Join(j.dir, name), What: "the name is not that of a segment"}
+		if err != nil || sequence == 0 || segmentName(o.j.dir, sequence) != filepath.Join(o.j.dir, name) {
+			return nil, &DamageError{File: filepath.Join(o.j.dir, name), What: "the name is not that of a segment"}
 		}
-		s, err := j.openFile(name)
+		s, err := openSegment(o.j.fs, o.j.dir, name)
 		if err != nil {
 			return nil, err
 		}
 		s.sequence = sequence
-		j.segments[sequence] = s
-		j.newest = max(j.newest, sequence)
+		o.j.segments[sequence] = s
+		o.j.newest = max(o.j.newest, sequence)
 	}
 	return spares, nil
 }
 
-func (j *Journal) openFile(name string) (*segment, error) {
-	path := filepath.Join(j.dir, name)
-	f, err := j.fs.Open(path)
+func openSegment(fs vfs.FS, dir, name string) (*segment, error) {
+	path := filepath.Join(dir, name)
+	f, err := fs.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("open journal file: %w", err)
 	}
@@ -202,35 +209,35 @@ func (j *Journal) openFile(name string) (*segment, error) {
 }
 
 // adoptSpares takes over the spare files of the right size and removes the others. They hold nothing.
-func (j *Journal) adoptSpares(names []string) error {
+func (o *opener) adoptSpares(names []string) error {
 	for _, name := range names {
-		s, err := j.openFile(name)
+		s, err := openSegment(o.j.fs, o.j.dir, name)
 		if err != nil {
 			return err
 		}
 		if n, err := strconv.Atoi(strings.TrimSuffix(name, spareSuffix)); err == nil {
-			j.pool.number = max(j.pool.number, n)
+			o.j.pool.number = max(o.j.pool.number, n)
 		}
-		if s.size == j.pool.size && len(j.pool.files) <= j.pool.reserve {
-			j.pool.files = append(j.pool.files, s)
+		if s.size == o.j.pool.size && len(o.j.pool.files) <= o.j.pool.reserve {
+			o.j.pool.files = append(o.j.pool.files, s)
 			continue
 		}
-		if err := errors.Join(s.file.Close(), j.fs.Remove(s.name)); err != nil {
+		if err := errors.Join(s.file.Close(), o.j.fs.Remove(s.name)); err != nil {
 			return fmt.Errorf("remove spare segment: %w", err)
 		}
 	}
 	return nil
 }
 
-func (j *Journal) firstSegment() error {
+func (o *opener) firstSegment() error {
 	var s *segment
 	var err error
-	if n := len(j.pool.files); n > 0 {
-		s, j.pool.files = j.pool.files[n-1], j.pool.files[:n-1]
-	} else if s, err = j.pool.create(); err != nil {
+	if n := len(o.j.pool.files); n > 0 {
+		s, o.j.pool.files = o.j.pool.files[n-1], o.j.pool.files[:n-1]
+	} else if s, err = o.j.pool.create(); err != nil {
 		return fmt.Errorf("first segment: %w", err)
 	}
-	return j.roll(s)
+	return o.j.writer.roll(s)
 }
 
 // tail is the newest segment as it was found.
@@ -242,19 +249,19 @@ type tail struct {
 	oldest  uint64 // segments before this one were released
 }
 
-func (j *Journal) readNewest() (t tail, err error) {
-	t.segment = j.segments[j.newest]
+func (o *opener) readNewest() (t tail, err error) {
+	t.segment = o.j.segments[o.j.newest]
 	if t.data, err = t.segment.load(nil, t.segment.size); err != nil {
 		return t, err
 	}
 	if t.header, err = t.segment.checkHeader(t.data); err != nil {
 		return t, err
 	}
-	j.index.reset()
+	o.j.writer.index.reset()
 	t.scan, err = walk(t.data, t.segment.sequence, func(r Record, p Position) error {
-		j.longest = max(j.longest, uint32(len(r.Data)))
-		j.index.add(&r, p.Offset)
-		j.carried.keep(&r)
+		o.longest = max(o.longest, uint32(len(r.Data)))
+		o.j.writer.index.add(&r, p.Offset)
+		o.j.writer.carried.keep(&r)
 		return nil
 	})
 	if err != nil {
@@ -264,17 +271,17 @@ func (j *Journal) readNewest() (t tail, err error) {
 		return t, damageAt(t.segment.name, t.end, t.bad)
 	}
 	if t.sealed {
-		return t, &DamageError{File: segmentName(j.dir, j.newest+1), What: "the file is missing: the segment before it was sealed"}
+		return t, &DamageError{File: segmentName(o.j.dir, o.j.newest+1), What: "the file is missing: the segment before it was sealed"}
 	}
-	if at, ok := laterBatch(t.data, t.end, j.newest); ok {
+	if at, ok := laterBatch(t.data, t.end, o.j.newest); ok {
 		return t, &DamageError{File: t.segment.name, Offset: t.end, What: fmt.Sprintf("%v, and it was durable before the commit at %d", t.bad, at)}
 	}
 	// A commit is written only if the file has room for it and for the footer.
-	if max(t.end, t.commitEnd)+j.index.size() > t.segment.size {
+	if max(t.end, t.commitEnd)+o.j.writer.index.size() > t.segment.size {
 		return t, t.segment.shortened()
 	}
 	t.oldest = max(t.header.oldest, t.released)
-	if t.oldest == 0 || t.oldest > j.newest {
+	if t.oldest == 0 || t.oldest > o.j.newest {
 		return t, &DamageError{File: t.segment.name, What: fmt.Sprintf("it names %d as the oldest segment", t.oldest)}
 	}
 	return t, nil
@@ -298,9 +305,9 @@ func (s *segment) checkHeader(data []byte) (header, error) {
 
 // findCarried completes the carried records. A newest segment without a whole commit does not have them, but the one
 // before does, which therefore cannot have been released.
-func (j *Journal) findCarried(t tail) error {
-	j.carried.due = t.whole == 0
-	if s := j.segments[j.newest-1]; j.carried.due && s != nil {
+func (o *opener) findCarried(t tail) error {
+	o.j.writer.carried.due = t.whole == 0
+	if s := o.j.segments[o.j.newest-1]; o.j.writer.carried.due && s != nil {
 		if s.size < int64(t.header.previousEnd) {
 			return s.shortened()
 		}
@@ -309,7 +316,7 @@ func (j *Journal) findCarried(t tail) error {
 			return err
 		}
 		keep := func(r Record, _ Position) error {
-			j.carried.keep(&r)
+			o.j.writer.carried.keep(&r)
 			return nil
 		}
 		if _, err := walk(data, s.sequence, keep); err != nil {
@@ -319,7 +326,7 @@ func (j *Journal) findCarried(t tail) error {
 			return err
 		}
 	}
-	free, ok := j.State(Free, 0)
+	free, ok := o.j.State(Free, 0)
 	if !ok {
 		return nil
 	}
@@ -327,36 +334,36 @@ func (j *Journal) findCarried(t tail) error {
 	if err != nil {
 		return &DamageError{File: t.segment.name, What: err.Error()}
 	}
-	j.gaps = gaps
+	o.j.writer.gaps = gaps
 	return nil
 }
 
 // splitReleased returns the segments that were released, whose files a crash left.
-func (j *Journal) splitReleased(oldest uint64) (old []*segment) {
-	for n := range j.gaps {
+func (o *opener) splitReleased(oldest uint64) (old []*segment) {
+	for n := range o.j.writer.gaps {
 		if n < oldest {
-			delete(j.gaps, n)
+			delete(o.j.writer.gaps, n)
 		}
 	}
-	for n, s := range j.segments {
-		if n < oldest || j.gaps[n] {
-			delete(j.segments, n)
+	for n, s := range o.j.segments {
+		if n < oldest || o.j.writer.gaps[n] {
+			delete(o.j.segments, n)
 			old = append(old, s)
 		}
 	}
-	j.oldest, j.releasing = oldest, oldest
+	o.j.oldest, o.j.writer.releasing = oldest, oldest
 	return old
 }
 
 // checkSealed verifies that every segment before the newest exists, and its footer.
-func (j *Journal) checkSealed(t tail) error {
-	for n := j.oldest; n < j.newest; n++ {
-		s := j.segments[n]
-		if s == nil && j.gaps[n] {
+func (o *opener) checkSealed(t tail) error {
+	for n := o.j.oldest; n < o.j.newest; n++ {
+		s := o.j.segments[n]
+		if s == nil && o.j.writer.gaps[n] {
 			continue
 		}
 		if s == nil {
-			return &DamageError{File: segmentName(j.dir, n), What: "the file is missing"}
+			return &DamageError{File: segmentName(o.j.dir, n), What: "the file is missing"}
 		}
 		var head [headerSize]byte
 		if s.size < headerSize {
@@ -367,24 +374,24 @@ func (j *Journal) checkSealed(t tail) error {
 		}
 		h, err := s.checkHeader(head[:])
 		if err == nil {
-			err = j.segments[n-1].checkEnd(h)
+			err = o.j.segments[n-1].checkEnd(h)
 		}
 		if err != nil {
 			return err
 		}
 		f, _, err := s.readFooter()
 		var damage *DamageError
-		if errors.As(err, &damage) && n == j.newest-1 && t.end == headerSize {
+		if errors.As(err, &damage) && n == o.j.newest-1 && t.end == headerSize {
 			f, err = s.sealAgain(t.header.previousEnd, damage)
 		}
 		if err != nil {
 			return err
 		}
 		s.end, s.records = int64(f.offset), int(f.records)
-		j.longest = max(j.longest, f.longest)
-		j.recovered.Records += uint64(f.records)
+		o.longest = max(o.longest, f.longest)
+		o.j.recovered.Records += uint64(f.records)
 	}
-	return j.segments[j.newest-1].checkEnd(t.header)
+	return o.j.segments[o.j.newest-1].checkEnd(t.header)
 }
 
 // checkEnd verifies that a sealed segment, which may be nil, ends where the header of the next one says.
@@ -428,25 +435,25 @@ func (s *segment) sealAgain(end uint32, damage *DamageError) (t trailer, err err
 // cut ends the newest segment at its last whole record. The bytes after it that could ever be taken for a record of
 // this segment are overwritten: a commit that was cut short must not come back behind a later one. The remaining
 // records may have been in the memory of the kernel only and are made durable.
-func (j *Journal) cut(t tail) error {
-	whole, any := remains(t.data, t.end, j.newest)
+func (o *opener) cut(t tail) error {
+	whole, any := remains(t.data, t.end, o.j.newest)
 	whole = max(whole, min(t.commitEnd, t.segment.size))
 	if whole > t.end {
-		j.recovered.CutFile, j.recovered.CutAt, j.recovered.CutBytes = t.segment.name, t.end, whole-t.end
-		j.logger.Warn("the journal ended in an unfinished commit, which was cut off", "file", t.segment.name, "offset", t.end, "bytes", whole-t.end)
+		o.j.recovered.CutFile, o.j.recovered.CutAt, o.j.recovered.CutBytes = t.segment.name, t.end, whole-t.end
+		o.j.logger.Warn("the journal ended in an unfinished commit, which was cut off", "file", t.segment.name, "offset", t.end, "bytes", whole-t.end)
 	}
 	if any = max(any, whole); any > t.end {
 		if _, err := t.segment.file.WriteAt(make([]byte, any-t.end), t.end); err != nil {
-			return fmt.Errorf("cut segment %d: %w", j.newest, err)
+			return fmt.Errorf("cut segment %d: %w", o.j.newest, err)
 		}
 	}
 	if err := t.segment.file.Sync(); err != nil {
-		return fmt.Errorf("sync segment %d: %w", j.newest, err)
+		return fmt.Errorf("sync segment %d: %w", o.j.newest, err)
 	}
-	j.current, j.end = t.segment, t.end
-	j.measure()
-	j.recovered.Records += uint64(j.index.count)
-	j.foundIn, j.found, j.foundRecords = j.newest, slices.Clone(j.index.data), uint32(j.index.count)
+	o.j.writer.current, o.j.writer.end = t.segment, t.end
+	o.j.writer.measure()
+	o.j.recovered.Records += uint64(o.j.writer.index.count)
+	o.j.foundIn, o.j.found, o.j.foundRecords = o.j.newest, slices.Clone(o.j.writer.index.data), uint32(o.j.writer.index.count)
 	return nil
 }
 

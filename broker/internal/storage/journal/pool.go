@@ -307,13 +307,5 @@ func (p *pool) close() error {
 		close(p.stop)
 		<-p.ended
 	}
-	return p.closeFiles()
-}
-
-func (p *pool) closeFiles() error {
-	var errs []error
-	for _, s := range p.files {
-		errs = append(errs, s.file.Close())
-	}
-	return errors.Join(errs...)
+	return closeAll(p.files)
 }

@@ -113,13 +113,7 @@ func (j *Journal) Release(segments ...uint64) error {
 	if len(segments) == 0 {
 		return nil
 	}
-	answer := make(chan error, 1)
-	j.enqueue(request{own: true, release: segments, done: func(_ []Position, err error) { answer <- err }})
-	j.CommitOnce()
-	if j.manual && len(answer) == 0 {
-		return fmt.Errorf("release segments %v: %w", segments, ErrFull) // it waits, and counts at the next Open
-	}
-	if err := <-answer; err != nil {
+	if err := j.await(request{own: true, release: segments}); err != nil {
 		return fmt.Errorf("release segments %v: %w", segments, err)
 	}
 	for _, s := range j.drop(segments) {

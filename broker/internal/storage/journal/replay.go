@@ -39,7 +39,7 @@ func (j *Journal) Replay(from uint64, fn func(Record, Position) error) error {
 func (j *Journal) replaySegment(s *segment, buf []byte, fn func(Record, Position) error) ([]byte, error) {
 	end := s.end
 	if s.sequence == j.newest {
-		end = j.end
+		end = j.writer.end
 	}
 	data, err := s.load(buf, end)
 	if err != nil {

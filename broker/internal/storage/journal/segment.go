@@ -104,13 +104,13 @@ func (s *segment) readAt(buf []byte, at int64) error {
 // The next segment has its name before the current one gets its footer, and no record before that is durable. So a
 // footer in the newest segment means that a file was lost, and a segment without one that is not the newest is
 // damaged, unless the newest is still empty: then a crash came in between, and Open writes the footer again.
-func (j *Journal) roll(next *segment) error {
+func (w *writer) roll(next *segment) error {
 	h := header{sequence: 1, oldest: 1}
-	if err := j.catchUp(); err != nil { // a segment that is not the newest is durable
+	if err := w.catchUp(); err != nil { // a segment that is not the newest is durable
 		return err
 	}
-	if j.current != nil {
-		h = header{sequence: j.current.sequence + 1, oldest: j.releasing, previousEnd: uint32(j.end)}
+	if w.current != nil {
+		h = header{sequence: w.current.sequence + 1, oldest: w.releasing, previousEnd: uint32(w.end)}
 	}
 	if _, err := next.file.WriteAt(h.append(nil), 0); err != nil {
 		return fmt.Errorf("write header of segment %d: %w", h.sequence, err)
@@ -118,39 +118,39 @@ func (j *Journal) roll(next *segment) error {
 	if err := next.file.Sync(); err != nil {
 		return fmt.Errorf("sync header of segment %d: %w", h.sequence, err)
 	}
-	name := segmentName(j.dir, h.sequence)
-	if err := j.fs.Rename(next.name, name); err != nil {
+	name := segmentName(w.j.dir, h.sequence)
+	if err := w.j.fs.Rename(next.name, name); err != nil {
 		// Nothing has changed: the disk refused the write and lost nothing.
-		j.pool.put(next)
-		return fmt.Errorf("%w: %s: %w", ErrFull, j.dir, err)
+		w.j.pool.put(next)
+		return fmt.Errorf("%w: %s: %w", ErrFull, w.j.dir, err)
 	}
-	if err := j.fs.SyncDir(j.dir); err != nil {
+	if err := w.j.fs.SyncDir(w.j.dir); err != nil {
 		return fmt.Errorf("sync directory of segment %d: %w", h.sequence, err)
 	}
-	if j.current != nil {
-		if err := j.current.seal(j.index, j.end); err != nil {
+	if w.current != nil {
+		if err := w.current.seal(w.index, w.end); err != nil {
 			return err
 		}
 	}
 	next.name, next.sequence = name, h.sequence
-	j.begin(next, h)
+	w.begin(next, h)
 	return nil
 }
 
 // begin makes an empty segment the current one.
-func (j *Journal) begin(next *segment, h header) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.current != nil {
-		j.current.end, j.current.records = j.end, j.index.count
+func (w *writer) begin(next *segment, h header) {
+	w.j.mu.Lock()
+	defer w.j.mu.Unlock()
+	if w.current != nil {
+		w.current.end, w.current.records = w.end, w.index.count
 	}
-	j.segments[h.sequence] = next
-	j.newest = h.sequence
-	if j.oldest == 0 {
-		j.oldest = h.sequence
+	w.j.segments[h.sequence] = next
+	w.j.newest = h.sequence
+	if w.j.oldest == 0 {
+		w.j.oldest = h.sequence
 	}
-	j.current, j.end, j.releasing = next, headerSize, h.oldest
-	j.carried.due, j.wanted = true, false
-	j.index.reset()
-	j.measure()
+	w.current, w.end, w.releasing = next, headerSize, h.oldest
+	w.carried.due, w.wanted = true, false
+	w.index.reset()
+	w.measure()
 }

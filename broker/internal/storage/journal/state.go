@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"math/bits"
 	"slices"
 
@@ -49,18 +50,9 @@ func (c *carried) keep(r *Record) {
 
 // list returns the records in an order that does not depend on the map.
 func (c *carried) list() []Record {
-	keys := make([]carryKey, 0, len(c.records))
-	for k := range c.records {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, func(a, b carryKey) int {
-		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.group, b.group))
+	return slices.SortedFunc(maps.Values(c.records), func(a, b Record) int {
+		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Group, b.Group))
 	})
-	all := make([]Record, len(keys))
-	for i, k := range keys {
-		all[i] = c.records[k]
-	}
-	return all
 }
 
 // size returns how many bytes they take in a new segment, footer included.
@@ -69,7 +61,7 @@ func (c *carried) size() int64 { return int64(c.bytes) + int64(len(c.records))*m
 // State returns the newest record of a type (HardState, Checkpoint, Node) and group that Open found; its data must not be
 // changed. It may be called before the first Append.
 func (j *Journal) State(t Type, group uint32) (Record, bool) {
-	r, ok := j.carried.records[carryKey{t, group}]
+	r, ok := j.writer.carried.records[carryKey{t, group}]
 	return r, ok
 }
 
@@ -77,13 +69,8 @@ func (j *Journal) State(t Type, group uint32) (Record, bool) {
 type freed map[uint64]bool
 
 func (f freed) append(dst []byte) []byte {
-	all := make([]uint64, 0, len(f))
-	for n := range f {
-		all = append(all, n)
-	}
-	slices.Sort(all)
 	last := uint64(0)
-	for _, n := range all {
+	for _, n := range slices.Sorted(maps.Keys(f)) {
 		dst = binary.AppendUvarint(dst, n-last)
 		last = n
 	}
@@ -108,25 +95,25 @@ func decodeFreed(data []byte) (freed, error) {
 
 // freeRecord records that segments are no longer needed and returns the Free record. Segments released at the old end
 // move the oldest segment, the others are gaps.
-func (j *Journal) freeRecord(segments []uint64) Record {
+func (w *writer) freeRecord(segments []uint64) Record {
 	for _, n := range segments {
-		if n >= j.releasing && n < j.current.sequence {
-			j.gaps[n] = true
+		if n >= w.releasing && n < w.current.sequence {
+			w.gaps[n] = true
 		}
 	}
-	for j.gaps[j.releasing] {
-		delete(j.gaps, j.releasing)
-		j.releasing++
+	for w.gaps[w.releasing] {
+		delete(w.gaps, w.releasing)
+		w.releasing++
 	}
-	return Record{Type: Free, Data: j.gaps.append(nil)}
+	return Record{Type: Free, Data: w.gaps.append(nil)}
 }
 
 // releaseSize returns the maximum size of the record that releases a number of further segments. Each adds a
 // difference to the list, which is no larger than the number of a segment.
-func (j *Journal) releaseSize(further int) int {
+func (w *writer) releaseSize(further int) int {
 	const bitsPerByte = 7 // of unsigned LEB128
-	return recordHeader + j.carried.free + further*(bits.Len64(j.current.sequence)/bitsPerByte+1)
+	return recordHeader + w.carried.free + further*(bits.Len64(w.current.sequence)/bitsPerByte+1)
 }
 
 // reserve returns how many bytes of the current segment are kept for releases.
-func (j *Journal) reserve() int64 { return ownCommits * int64(batchRecord+j.releaseSize(1)+maxIndexed) }
+func (w *writer) reserve() int64 { return ownCommits * int64(batchRecord+w.releaseSize(1)+maxIndexed) }

@@ -85,12 +85,12 @@ func (v *Survey) openFiles(files vfs.FS) (map[uint64]header, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list journal directory: %w", err)
 	}
-	headers, opener := make(map[uint64]header), Journal{fs: files, dir: v.dir}
+	headers := make(map[uint64]header)
 	for _, name := range names {
 		if !isSegment(name) && !strings.HasSuffix(name, spareSuffix) {
 			continue
 		}
-		s, err := opener.openFile(name)
+		s, err := openSegment(files, v.dir, name)
 		if err != nil {
 			return nil, err
 		}

@@ -126,10 +126,7 @@ func (j *Journal) Seal(sequence uint64) error {
 	}
 	err := j.CheckSpace()
 	if err == nil {
-		answer := make(chan error, 1)
-		j.enqueue(request{own: true, seal: sequence, done: func(_ []Position, err error) { answer <- err }})
-		j.CommitOnce()
-		err = <-answer
+		err = j.await(request{own: true, seal: sequence})
 	}
 	if err != nil {
 		return fmt.Errorf("seal segment %d: %w", sequence, err)
