@@ -59,18 +59,18 @@ func (p *process) checkLog() {
 	for id, o := range p.owners {
 		g, committed := o.group, p.w.history.groups[id].entries
 		for index := max(g.Applied(), maxChecked) - maxChecked; index < g.Applied()+maxChecked; index++ {
-			entry, err := g.Read(index)
+			entry, err := g.Entries.Read(index)
 			if err != nil {
 				continue
 			}
 			switch data, err := entry.At(0); {
-			case errors.Is(err, raftgroup.ErrReleased) && index > g.Checkpoint().Index: // no piece begins there
+			case errors.Is(err, raftgroup.ErrReleased) && index > g.Checkpoints.Newest().Index: // no piece begins there
 				p.w.violated("%s uses pieces of entry %d of group %d without their checkpoint", p.address, index, id)
 			case err == nil && index <= g.Applied() && data[0] == 0 && uint32(committed[index]) != crc32.ChecksumIEEE(data):
 				p.w.violated("overwritten entry %d of group %d is back on %s", index, id, p.address)
 			}
 		}
-		g.EndRead()
+		g.Entries.EndRead()
 	}
 }
 

@@ -142,7 +142,7 @@ func (w *world) excess() string {
 			used += s.Bytes
 		}
 		for _, o := range p.owners {
-			live += o.group.LiveBytes()
+			live += o.group.Entries.LiveBytes()
 		}
 		if used > live*5/2+fixedSegments*w.settings.segmentBytes {
 			return fmt.Sprintf("%s uses %d bytes for %d live ones", p.address, used, live)

@@ -123,7 +123,7 @@ func (m *machine) put(b body, first bool) {
 		m.app.w.violated("id %d of group %d is given twice", b.id, m.id)
 	}
 	m.bodies, m.lastID, m.sum = append(m.bodies, b), b.id, m.sum+b.hash()
-	m.group().AddLive(b.index, int64(bodyLength(b.id)))
+	m.group().Entries.AddLive(b.index, int64(bodyLength(b.id)))
 	if first {
 		m.app.groups[m.id].live[b.id] = b.serial
 	}
@@ -132,7 +132,7 @@ func (m *machine) put(b body, first bool) {
 func (m *machine) settle(id uint64, first bool) {
 	i, found := slices.BinarySearchFunc(m.bodies, id, func(b body, id uint64) int { return cmp.Compare(b.id, id) })
 	if found {
-		m.group().AddLive(m.bodies[i].index, -int64(bodyLength(id)))
+		m.group().Entries.AddLive(m.bodies[i].index, -int64(bodyLength(id)))
 		m.sum -= m.bodies[i].hash()
 		m.bodies = slices.Delete(m.bodies, i, i+1)
 	}
@@ -181,7 +181,7 @@ func (m *machine) leading(leads bool) {
 	}
 	m.app.w.report["rebuilt states"]++
 	g := m.group()
-	g.ResetLive()
+	g.Entries.ResetLive()
 	m.state = state{}
 	g.Reread(func(r *raftgroup.CheckpointReader) error { //nolint:errcheck,gosec // it ends the replica
 		err := m.Restore(g, r)

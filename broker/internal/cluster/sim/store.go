@@ -212,8 +212,8 @@ func (m *machine) readSome() {
 
 // read reads a body. Wrong bytes are a violation whatever has happened to the disk.
 func (m *machine) read(b body) error {
-	defer m.group().EndRead()
-	entry, err := m.group().Read(b.index)
+	defer m.group().Entries.EndRead()
+	entry, err := m.group().Entries.Read(b.index)
 	var data []byte
 	if err == nil {
 		data, err = entry.At(b.at)
@@ -228,7 +228,7 @@ func (m *machine) read(b body) error {
 }
 
 func (m *machine) audit() {
-	if err := m.group().Audit(); err != nil && m.group().Err() == nil {
+	if err := m.group().Entries.Audit(); err != nil && m.group().Err() == nil {
 		m.app.w.violated("%s, group %d: %v", m.app.process.address, m.id, err)
 	}
 }

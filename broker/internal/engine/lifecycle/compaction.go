@@ -47,8 +47,8 @@ func (st *Store) Checkpoint() {
 func (st *Store) UpgradeMetadataCheckpoint() {
 	var write func(func(raftgroup.Checkpoint, error))
 	st.metadata(func(g *raftgroup.Group) {
-		if !g.HasPeers() && !g.HasCurrentCheckpoint() {
-			write = g.Capture()
+		if !g.HasPeers() && !g.Checkpoints.HasCurrentFormat() {
+			write = g.Checkpoints.Capture()
 		}
 	})
 	if write != nil {

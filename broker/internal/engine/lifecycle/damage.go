@@ -52,13 +52,13 @@ func (st *Store) Examine(onSkip func(group uint32, index uint64, cause any)) (al
 
 func examine(s *shard.Shard) Examined {
 	g := s.Group()
-	defer g.EndRead()
+	defer g.Entries.EndRead()
 	x, entries := Examined{Group: g, State: s.Replica.Snapshot()(), Sessions: make(map[uint64]string)}, make(map[uint64]func(uint32) bool)
 	x.Dropped = x.State.DropUnreadable(func(ref queue.Ref) bool {
 		has := entries[ref.Index]
 		if has == nil {
 			var err error
-			if has, err = g.Pieces(ref.Index); g.HasPeers() && (err == nil || errors.Is(err, raftgroup.ErrReleased)) {
+			if has, err = g.Entries.Pieces(ref.Index); g.HasPeers() && (err == nil || errors.Is(err, raftgroup.ErrReleased)) {
 				has = func(uint32) bool { return true } // a follower lacks the bodies whose settlement it has yet to apply
 			}
 			entries[ref.Index] = has

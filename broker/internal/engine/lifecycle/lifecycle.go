@@ -168,7 +168,7 @@ func (st *Store) saveDecisions() {
 		if !s.Replica.HasDecided() {
 			continue
 		}
-		if write := s.Group().Capture(); write != nil {
+		if write := s.Group().Checkpoints.Capture(); write != nil {
 			st.compactor.Checkpoint(func(question func(*raftgroup.Group)) bool { // the shard has no goroutine yet
 				question(s.Group())
 				return true

@@ -18,5 +18,5 @@ func (s *Store) Salvage(added []object.Object, member uint64) (deleted []object.
 			return nil, err
 		}
 	}
-	return deleted, s.group.SaveState(machine{s}.Capture())
+	return deleted, s.group.Checkpoints.SaveState(machine{s}.Capture())
 }

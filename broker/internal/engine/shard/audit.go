@@ -17,7 +17,7 @@ func (st *Store) Audit(queues []*Queue) error {
 	waiting := make(map[*state.Host]int64)
 	for _, s := range st.shards {
 		s.Ask(func(s *Shard) {
-			if err := s.Group().Audit(); err != nil {
+			if err := s.Group().Entries.Audit(); err != nil {
 				errs = append(errs, fmt.Errorf("shard %d: %w", s.Number(), err))
 			}
 			s.Replica.Delays.Each(func(d state.Delayed) { waiting[d.Host]++ })

@@ -50,7 +50,7 @@ func HasSession(q *Queue, clientID string) bool {
 
 // CountLive adds to the bytes that the log counts for each item of a queue.
 func CountLive(q *Queue, n int64) {
-	q.shard.Ask(func(s *Shard) { q.Items().Each(func(it *queue.Item) { s.Group().AddLive(it.Ref.Index, n) }) })
+	q.shard.Ask(func(s *Shard) { q.Items().Each(func(it *queue.Item) { s.Group().Entries.AddLive(it.Ref.Index, n) }) })
 }
 
 // NewestSegment returns the number of the segment that the log is at.
@@ -61,7 +61,7 @@ func (s *Shard) during(o commit.Op[*Shard]) error {
 	var write func(func(raftgroup.Checkpoint, error))
 	s.Ask(func(s *Shard) {
 		o.Run(s, s.store.Now())
-		write = s.Group().Capture()
+		write = s.Group().Checkpoints.Capture()
 	})
 	if write == nil {
 		return errors.New("there is nothing to write")
@@ -117,7 +117,7 @@ func ReplaceState(sess *state.Session, meanwhile func()) {
 	defer h.Observe(o)
 	h.Observe(&state.Observers{SessionObserver: onChange{o.SessionObserver, meanwhile}, ProducerObserver: o.ProducerObserver})
 	QueueOf(sess.Queue()).shard.Ask(func(s *Shard) {
-		s.Group().ResetLive()
+		s.Group().Entries.ResetLive()
 		must(s.replace(s.Replica.Snapshot()().Pack()))
 	})
 }

@@ -162,7 +162,7 @@ func (s leadership) rebuild() error {
 	}
 	rebuilt := replica.Snapshot()().Pack()
 	s.ServeGroup()
-	s.Group().ResetLive()
+	s.Group().Entries.ResetLive()
 	must(s.replace(rebuilt))
 	return nil
 }
@@ -171,7 +171,7 @@ func (s leadership) rebuild() error {
 // deletion, a later entry drops it.
 func (s leadership) followHosts() {
 	if s.Replica.HasSupersededHosts() {
-		s.Group().ResetLive()
+		s.Group().Entries.ResetLive()
 		must(s.replace(s.Replica.Snapshot()().Pack()))
 	}
 }

@@ -21,7 +21,7 @@ func (s replicaOwner) NewQueue(h *state.Host, sess *state.Session, home *state.Q
 	return &q.log
 }
 
-func (s replicaOwner) CountLive(index uint64, bytes int64)          { s.Group().AddLive(index, bytes) }
+func (s replicaOwner) CountLive(index uint64, bytes int64)          { s.Group().Entries.AddLive(index, bytes) }
 func (s replicaOwner) CountStep()                                   { s.Group().CountStep() }
 func (s replicaOwner) Read(ref queue.Ref) (*message.Message, error) { return s.bodies.Read(ref) }
 func (s replicaOwner) DelaysChanged()                               { mover(s).announce() }

@@ -26,7 +26,7 @@ func (st *Store) Restored(withPeers bool) error {
 	for _, s := range st.shards {
 		s.following.Store(withPeers)
 		s.Replica.Clients.List()
-		err := s.Replica.Retained.ReadRestored(s.Group().Checkpoint().Index, s.Group().HasPeers())
+		err := s.Replica.Retained.ReadRestored(s.Group().Checkpoints.Newest().Index, s.Group().HasPeers())
 		if s.bodies.End(); err != nil {
 			return fmt.Errorf("recover shard %d: %w", s.Number(), err)
 		}

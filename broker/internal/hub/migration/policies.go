@@ -60,7 +60,7 @@ func (p *PastPolicies) host(name string) *policy.Set {
 // advance applies policy changes up to the time of an entry. Entries come in the order of the journal.
 func (p *PastPolicies) advance(g *raftgroup.Group, index uint64) {
 	changes := p.metadata.PolicyChanges()
-	for p.made < len(changes) && g.Follows(index, p.metadata.Group(), changes[p.made].Index) {
+	for p.made < len(changes) && g.Entries.Follows(index, p.metadata.Group(), changes[p.made].Index) {
 		p.change(changes[p.made].Change)
 		p.made++
 	}

@@ -236,7 +236,7 @@ func (x *examiner) save(h *hub.Parts, shards []lifecycle.Examined) error {
 	}
 	for _, s := range shards {
 		x.loseQueued(s, s.State.Renumber(ids))
-		if err := s.Group.SaveState(func(w *raftgroup.CheckpointWriter) error { s.State.Write(w); return nil }); err != nil {
+		if err := s.Group.Checkpoints.SaveState(func(w *raftgroup.CheckpointWriter) error { s.State.Write(w); return nil }); err != nil {
 			return err
 		}
 	}

@@ -71,7 +71,7 @@ func (c *Compactor) vacateDamaged() {
 			c.damaged.Delete(key)
 		} else if c.o.Journal.Seal(segment) == nil { // otherwise the disk is full, and the next run tries again
 			for _, own := range c.o.Groups {
-				own(func(g *raftgroup.Group) { g.Vacate(segment) })
+				own(func(g *raftgroup.Group) { g.Checkpoints.Vacate(segment) })
 			}
 		}
 	}
@@ -81,7 +81,7 @@ func (c *Compactor) vacateDamaged() {
 func (c *Compactor) CheckpointAll() {
 	for _, own := range c.o.Groups {
 		var write func(func(raftgroup.Checkpoint, error))
-		if own(func(g *raftgroup.Group) { write = g.Capture() }); write != nil {
+		if own(func(g *raftgroup.Group) { write = g.Checkpoints.Capture() }); write != nil {
 			c.Checkpoint(own, write)
 		}
 	}
@@ -94,9 +94,9 @@ func (c *Compactor) checkpointStale() {
 	for _, own := range c.o.Groups {
 		var write func(func(raftgroup.Checkpoint, error))
 		own(func(g *raftgroup.Group) {
-			oldest := g.Oldest()
-			if allowed := max(spareSegments, uint64(2*g.Checkpoint().Size/segment)); oldest != 0 && oldest+allowed <= newest || g.NeedsCheckpoint() {
-				write = g.Capture()
+			oldest := g.Entries.Oldest()
+			if allowed := max(spareSegments, uint64(2*g.Checkpoints.Newest().Size/segment)); oldest != 0 && oldest+allowed <= newest || g.Checkpoints.Needed() {
+				write = g.Checkpoints.Capture()
 			}
 		})
 		if write != nil {
@@ -121,7 +121,7 @@ func (c *Compactor) Checkpoint(own Owner, write func(func(raftgroup.Checkpoint, 
 	default:
 		c.o.Logger.Info("checkpoints are written again")
 	}
-	own(func(g *raftgroup.Group) { g.Captured(r.checkpoint, r.err) })
+	own(func(g *raftgroup.Group) { g.Checkpoints.Captured(r.checkpoint, r.err) })
 }
 
 // await returns the outcome of an append.
@@ -151,7 +151,7 @@ func (c *Compactor) usages() (all []usage, ok bool) {
 	for _, own := range c.o.Groups {
 		if !own(func(g *raftgroup.Group) {
 			for i := range all {
-				u := g.Segment(all[i].sequence)
+				u := g.Entries.Segment(all[i].sequence)
 				all[i].live += u.Live + u.Overhead
 				all[i].pinned = all[i].pinned || u.Pinned
 				all[i].needed = all[i].needed || u.Pinned || u.Live != 0
@@ -180,7 +180,7 @@ func (c *Compactor) release() bool {
 	}
 	for _, own := range c.o.Groups {
 		if !own(func(g *raftgroup.Group) {
-			free = slices.DeleteFunc(free, func(n uint64) bool { return !g.ReleaseSegment(n) })
+			free = slices.DeleteFunc(free, func(n uint64) bool { return !g.Entries.ReleaseSegment(n) })
 		}) {
 			return false
 		}
@@ -246,8 +246,8 @@ func (c *Compactor) sparsest() (segment uint64, ok bool) {
 // repair has a group fetch an entry from its peers, and reports whether it does.
 func (c *Compactor) repair(own Owner, index uint64) (repairs bool) {
 	own(func(g *raftgroup.Group) {
-		_, err := g.Read(index)
-		g.EndRead()
+		_, err := g.Entries.Read(index)
+		g.Entries.EndRead()
 		repairs = err != nil && g.HasPeers()
 	})
 	return repairs
@@ -259,7 +259,9 @@ func (c *Compactor) compactSegment(own Owner, segment uint64) error {
 		var group *raftgroup.Group
 		var moves []raftgroup.Move
 		var left raftgroup.SegmentUse
-		if !own(func(g *raftgroup.Group) { group, moves, left = g, g.LiveEntries(segment), g.Segment(segment) }) {
+		if !own(func(g *raftgroup.Group) {
+			group, moves, left = g, g.Entries.LiveIn(segment), g.Entries.Segment(segment)
+		}) {
 			return errcode.ErrClosed
 		}
 		if len(moves) == 0 && left.Live != 0 && !left.Pinned {
@@ -277,7 +279,7 @@ func (c *Compactor) compactSegment(own Owner, segment uint64) error {
 // move moves entries of a group: together, or in parts that fit into a segment.
 func (c *Compactor) move(own Owner, g *raftgroup.Group, moves []raftgroup.Move) error {
 	done := make(chan error, 1)
-	g.Relocate(moves, func(err error) { done <- err })
+	g.Entries.Relocate(moves, func(err error) { done <- err })
 	err := await(c, done)
 	if n := len(moves) / 2; n > 0 && errors.Is(err, journal.ErrTooLarge) {
 		if err := c.move(own, g, moves[:n]); err != nil {
@@ -285,7 +287,7 @@ func (c *Compactor) move(own Owner, g *raftgroup.Group, moves []raftgroup.Move) 
 		}
 		return c.move(own, g, moves[n:])
 	}
-	if err == nil && !own(func(g *raftgroup.Group) { g.ApplyMoves(moves) }) {
+	if err == nil && !own(func(g *raftgroup.Group) { g.Entries.ApplyMoves(moves) }) {
 		return errcode.ErrClosed
 	}
 	return err

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
 // Bodies describes the pieces of applied entries that a machine needs: the bodies of its messages stay in the log.
@@ -16,32 +18,38 @@ type Bodies struct {
 	Repaired func(index uint64)
 }
 
-func (g *Group) eachBody(first, last uint64, fn func(index uint64, at uint32, bytes int64)) {
-	if g.options.Bodies.Each != nil {
-		g.options.Bodies.Each(first, last, fn)
+// Entries are the applied entries of a group as the store of its machine's bodies: it counts, reads and moves their live pieces.
+type Entries struct {
+	g     *Group
+	ahead *journal.ReadAhead // of Read; nil before the first
+}
+
+func (es *Entries) eachBody(first, last uint64, fn func(index uint64, at uint32, bytes int64)) {
+	if es.g.options.Bodies.Each != nil {
+		es.g.options.Bodies.Each(first, last, fn)
 	}
 }
 
 // AddLive records that the machine needs bytes (negative: no longer needs them) of an entry, beyond the next checkpoint.
-func (g *Group) AddLive(index uint64, bytes int64) {
-	if p := g.log.places.get(index); p != gone {
-		g.log.shares[p.segment()].live += bytes
+func (es *Entries) AddLive(index uint64, bytes int64) {
+	if p := es.g.log.places.get(index); p != gone {
+		es.g.log.shares[p.segment()].live += bytes
 	}
 }
 
 // ResetLive forgets all calls of AddLive, for a machine that replaces its state.
-func (g *Group) ResetLive() {
-	for _, x := range g.log.shares {
+func (es *Entries) ResetLive() {
+	for _, x := range es.g.log.shares {
 		x.live = 0
 	}
 }
 
 // Audit compares the live bytes that the group counts for each segment with those of the machine's references.
-func (g *Group) Audit() error {
+func (es *Entries) Audit() error {
 	live := make(map[uint64]int64)
-	g.eachBody(0, math.MaxUint64, func(index uint64, _ uint32, bytes int64) { live[g.log.places.get(index).segment()] += bytes })
+	es.eachBody(0, math.MaxUint64, func(index uint64, _ uint32, bytes int64) { live[es.g.log.places.get(index).segment()] += bytes })
 	var errs []error
-	for segment, x := range g.log.shares {
+	for segment, x := range es.g.log.shares {
 		if x.live != live[segment] {
 			errs = append(errs, fmt.Errorf("the group counts %d live bytes in segment %d and has %d", x.live, segment, live[segment]))
 		}
@@ -70,34 +78,34 @@ func (b Body) At(at uint32) ([]byte, error) {
 }
 
 // Read reads an applied entry, or its live pieces. If that fails, a group with peers begins to repair the entry.
-func (g *Group) Read(index uint64) (Body, error) {
-	p := g.log.places.get(index)
+func (es *Entries) Read(index uint64) (Body, error) {
+	p := es.g.log.places.get(index)
 	if p == gone {
-		return Body{}, fmt.Errorf("group %d: entry %d: %w", g.id, index, ErrReleased)
+		return Body{}, fmt.Errorf("group %d: entry %d: %w", es.g.id, index, ErrReleased)
 	}
-	if g.ahead == nil {
-		g.ahead = g.store.journal.NewReadAhead()
+	if es.ahead == nil {
+		es.ahead = es.g.store.journal.NewReadAhead()
 	}
-	g.CountStep()
-	r, err := g.ahead.Read(p.position())
-	if err == nil && (r.Group != g.id || r.Index != index) {
-		err = fmt.Errorf("group %d: entry %d is not at %v: %w", g.id, index, p.position(), ErrDamaged)
+	es.g.CountStep()
+	r, err := es.ahead.Read(p.position())
+	if err == nil && (r.Group != es.g.id || r.Index != index) {
+		err = fmt.Errorf("group %d: entry %d is not at %v: %w", es.g.id, index, p.position(), ErrDamaged)
 	}
 	if err != nil {
-		g.beginRepair(index, err)
+		es.g.repairs.begin(index, err)
 		return Body{}, err
 	}
 	return Body{data: r.Data, place: p}, nil
 }
 
 // EndRead ends a series of calls of Read: it frees the memory of data read ahead.
-func (g *Group) EndRead() {
-	if g.ahead != nil {
-		g.ahead.Done()
+func (es *Entries) EndRead() {
+	if es.ahead != nil {
+		es.ahead.Done()
 	}
 }
 
 // Follows reports whether the journal has an entry behind one of another group, both at their original positions.
-func (g *Group) Follows(index uint64, other *Group, otherIndex uint64) bool {
-	return g.log.places.get(index).position().Compare(other.log.places.get(otherIndex).position()) > 0
+func (es *Entries) Follows(index uint64, other *Group, otherIndex uint64) bool {
+	return es.g.log.places.get(index).position().Compare(other.log.places.get(otherIndex).position()) > 0
 }

@@ -90,65 +90,75 @@ func (s *Store) checkpointName(group uint32, c Checkpoint) string {
 	return filepath.Join(s.dir, fmt.Sprintf("%d-%016x%s", group, c.Index, checkpointSuffix))
 }
 
+// Checkpoints writes, reads and replaces the checkpoints of a group.
+type Checkpoints struct {
+	g             *Group
+	capturing     *raftpb.ConfState // of the checkpoint that is being written; nil for none
+	currentFormat bool              // see HasCurrentFormat
+	rewrite       bool              // the file of the checkpoint is damaged
+}
+
 // Capture begins a checkpoint of the current state; it returns nil when one is under way already, or there is nothing new.
 // Another goroutine than the owner calls the returned function: it writes the file, makes it durable and then appends the record
 // that makes it valid. It calls done, from the journal's goroutine or its own, and the owner passes the result to Captured.
-func (g *Group) Capture() func(done func(Checkpoint, error)) {
-	if !g.mayCapture() {
+func (cs *Checkpoints) Capture() func(done func(Checkpoint, error)) {
+	if !cs.mayCapture() {
 		return nil
 	}
-	write := g.machine.Capture()
-	if write == nil || !g.mayCapture() { // the machine may have let the group continue
+	write := cs.g.machine.Capture()
+	if write == nil || !cs.mayCapture() { // the machine may have let the group continue
 		return nil
 	}
-	l := &g.log
-	g.capturing = l.conf
+	l := &cs.g.log
+	cs.capturing = l.conf
 	l.truncated = l.truncated.remaining(l.journal)
 	c := savedCheckpoint{Checkpoint{Index: l.applied, Term: l.term(l.applied)}, l.conf, slices.Clone(l.truncated)}
 	return func(done func(Checkpoint, error)) {
 		var err error
-		if c.Checkpoint, err = g.store.writeCheckpoint(g.id, c.Checkpoint, write); err != nil {
-			done(c.Checkpoint, fmt.Errorf("checkpoint of group %d: %w", g.id, err))
+		if c.Checkpoint, err = cs.g.store.writeCheckpoint(cs.g.id, c.Checkpoint, write); err != nil {
+			done(c.Checkpoint, fmt.Errorf("checkpoint of group %d: %w", cs.g.id, err))
 			return
 		}
-		g.store.journal.Append([]journal.Record{c.record(g.id)}, func(_ []journal.Position, err error) { done(c.Checkpoint, err) })
+		cs.g.store.journal.Append([]journal.Record{c.record(cs.g.id)}, func(_ []journal.Position, err error) { done(c.Checkpoint, err) })
 	}
 }
 
-func (g *Group) mayCapture() bool {
-	return g.capturing == nil && (g.log.applied > g.log.checkpoint.Index || g.rewrite) && g.failed == nil && (g.incoming == nil || !g.incoming.installing)
+func (cs *Checkpoints) mayCapture() bool {
+	return cs.capturing == nil && (cs.g.log.applied > cs.g.log.checkpoint.Index || cs.rewrite) && cs.g.failed == nil && (cs.g.receiver.incoming == nil || !cs.g.receiver.incoming.installing)
 }
 
 // Captured ends the checkpoint that Capture began.
-func (g *Group) Captured(c Checkpoint, err error) {
-	conf := g.capturing
-	g.capturing = nil
+func (cs *Checkpoints) Captured(c Checkpoint, err error) {
+	conf := cs.capturing
+	cs.capturing = nil
 	if err != nil {
 		return // the next one tries again; the next start removes the file
 	}
-	if c.Index != g.log.checkpoint.Index { // otherwise it has replaced a damaged file of the same name
-		g.dropCheckpoint()
+	if c.Index != cs.g.log.checkpoint.Index { // otherwise it has replaced a damaged file of the same name
+		cs.drop()
 	}
-	g.log.checkpoint, g.log.savedConf, g.currentFormat, g.rewrite = c, conf, true, false
-	g.compact()
+	cs.g.log.checkpoint, cs.g.log.savedConf, cs.currentFormat, cs.rewrite = c, conf, true, false
+	cs.g.retention.compact()
 }
 
-// dropCheckpoint removes the file of the group's checkpoint, which a newer one has replaced.
-func (g *Group) dropCheckpoint() {
-	g.rewrite = false
-	if old := g.log.checkpoint; old.Size > 0 {
-		g.store.replaceCheckpoint(g.store.checkpointName(g.id, old))
+// drop removes the file of the group's checkpoint, which a newer one has replaced.
+func (cs *Checkpoints) drop() {
+	cs.rewrite = false
+	if old := cs.g.log.checkpoint; old.Size > 0 {
+		cs.g.store.replaceCheckpoint(cs.g.store.checkpointName(cs.g.id, old))
 	}
 }
 
-// Checkpoint returns the newest durable checkpoint.
-func (g *Group) Checkpoint() Checkpoint { return g.log.checkpoint }
+// Newest returns the newest durable checkpoint.
+func (cs *Checkpoints) Newest() Checkpoint { return cs.g.log.checkpoint }
 
-// HasCurrentCheckpoint reports whether the checkpoint has a file of the format that this version writes.
-func (g *Group) HasCurrentCheckpoint() bool { return g.currentFormat }
+// HasCurrentFormat reports whether the checkpoint has a file of the format that this version writes.
+func (cs *Checkpoints) HasCurrentFormat() bool { return cs.currentFormat }
 
-// NeedsCheckpoint reports whether a snapshot for a peer, or a repair, waits for a new checkpoint.
-func (g *Group) NeedsCheckpoint() bool { return g.log.wanted > g.log.checkpoint.Index || g.rewrite }
+// Needed reports whether a snapshot for a peer, or a repair, waits for a new checkpoint.
+func (cs *Checkpoints) Needed() bool {
+	return cs.g.log.wanted > cs.g.log.checkpoint.Index || cs.rewrite
+}
 
 func (s *Store) removeCheckpoint(name string) {
 	if err := s.fs.Remove(name); err != nil {
@@ -205,14 +215,14 @@ func (s *Store) create(name string) (vfs.File, error) {
 	return f, err
 }
 
-// openCheckpoint opens the file of a checkpoint and verifies its checksum.
-func (g *Group) openCheckpoint(c Checkpoint) (*CheckpointReader, error) {
-	name := g.store.checkpointName(g.id, c)
-	f, err := g.store.fs.Open(name)
+// open opens the file of a checkpoint and verifies its checksum.
+func (cs *Checkpoints) open(c Checkpoint) (*CheckpointReader, error) {
+	name := cs.g.store.checkpointName(cs.g.id, c)
+	f, err := cs.g.store.fs.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("checkpoint: %w", asDamage(err))
 	}
-	r := &CheckpointReader{file: f, steps: &g.log.steps, size: c.Size}
+	r := &CheckpointReader{file: f, steps: &cs.g.log.steps, size: c.Size}
 	crc, err := r.checksum()
 	if err == nil && crc != c.CRC {
 		err = fmt.Errorf("its checksum is wrong: %w", ErrDamaged)
@@ -223,24 +233,24 @@ func (g *Group) openCheckpoint(c Checkpoint) (*CheckpointReader, error) {
 	return r, nil
 }
 
-// readCheckpoint verifies the file of a checkpoint and passes it to restore.
-func (g *Group) readCheckpoint(c Checkpoint, restore func(*CheckpointReader) error) error {
+// read verifies the file of a checkpoint and passes it to restore.
+func (cs *Checkpoints) read(c Checkpoint, restore func(*CheckpointReader) error) error {
 	if c.Size == 0 {
 		return nil
 	}
-	r, err := g.openCheckpoint(c)
+	r, err := cs.open(c)
 	if err != nil {
 		return err
 	}
-	if err = r.header(g.id, c); err == nil {
-		g.currentFormat = r.version == checkpointVersion
+	if err = r.header(cs.g.id, c); err == nil {
+		cs.currentFormat = r.version == checkpointVersion
 		err = restore(r)
 	}
 	if err == nil {
 		err = r.end()
 	}
 	if err = errors.Join(err, r.file.Close()); err != nil {
-		return fmt.Errorf("checkpoint %s: %w", g.store.checkpointName(g.id, c), err)
+		return fmt.Errorf("checkpoint %s: %w", cs.g.store.checkpointName(cs.g.id, c), err)
 	}
 	return nil
 }

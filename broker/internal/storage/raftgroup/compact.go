@@ -10,6 +10,7 @@ import (
 // retention is how much log a group keeps for peers, beyond what its own recovery needs. Followers keep as much as
 // their leader, so that they can lead.
 type retention struct {
+	g     *Group
 	keep  uint64 // the oldest entry that a peer needs, as far as the leader knows
 	floor uint64 // of a leader: no peer needed an older entry when it was elected
 
@@ -18,44 +19,44 @@ type retention struct {
 }
 
 // compact drops the entries that the checkpoint has and no peer needs.
-func (g *Group) compact() {
-	first := g.log.checkpoint.Index + 1
+func (r *retention) compact() {
+	first := r.g.log.checkpoint.Index + 1
 	switch {
-	case !g.HasPeers():
-		g.log.compact(first)
+	case !r.g.HasPeers():
+		r.g.log.compact(first)
 		return
 	case bugs.NoCompaction:
 		return
-	case g.election.role == raft.StateLeader:
-		g.retention.keep = g.neededByPeers()
+	case r.g.election.role == raft.StateLeader:
+		r.keep = r.neededByPeers()
 	}
-	if keep := max(g.retention.keep, g.log.first, g.log.damaged+1); keep < first && g.affords(keep) {
+	if keep := max(r.keep, r.g.log.first, r.g.log.damaged+1); keep < first && r.affords(keep) {
 		first = keep
 	}
-	g.log.compact(first)
+	r.g.log.compact(first)
 }
 
 // neededByPeers returns the oldest entry that a leader can and should send to a peer. A peer that needs older ones gets a snapshot.
-func (g *Group) neededByPeers() uint64 {
-	oldest := g.log.applied + 1
+func (r *retention) neededByPeers() uint64 {
+	oldest := r.g.log.applied + 1
 	consider := func(index uint64) {
-		if index >= g.log.first && index < oldest && g.affords(index) {
+		if index >= r.g.log.first && index < oldest && r.affords(index) {
 			oldest = index
 		}
 	}
-	g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+	r.g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if p.State == tracker.StateSnapshot {
 			consider(p.PendingSnapshot + 1)
-		} else if !g.relieves(id) {
-			consider(max(p.Match+1, g.retention.floor))
+		} else if !r.relieves(id) {
+			consider(max(p.Match+1, r.floor))
 		}
 	})
 	return oldest
 }
 
 // affords reports whether the journal can keep its segments from that of an entry on for a peer's sake.
-func (g *Group) affords(index uint64) bool {
-	j := g.store.journal
-	held := int64(j.End().Segment-g.log.places.get(index).segment()) * j.SegmentBytes()
-	return held <= 0 || held <= g.store.maxLag && j.CheckSpace() == nil
+func (r *retention) affords(index uint64) bool {
+	j := r.g.store.journal
+	held := int64(j.End().Segment-r.g.log.places.get(index).segment()) * j.SegmentBytes()
+	return held <= 0 || held <= r.g.store.maxLag && j.CheckSpace() == nil
 }

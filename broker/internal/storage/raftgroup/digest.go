@@ -25,8 +25,10 @@ type Digester interface {
 	CaptureDigest(leads bool) (sum func() []byte)
 }
 
-// digests are a group's comparisons that are under way.
-type digests struct {
+// Digests are a group's comparisons that are under way.
+type Digests struct {
+	g *Group
+
 	// Of a leader.
 	compared uint64            // the index
 	answers  map[uint64][]byte // by member; nil unless it compares
@@ -38,65 +40,61 @@ type digests struct {
 
 // BeginComparison has the peers of a leader send their digests, and returns the function that computes its own. That is nil if there
 // is nothing to compare now.
-func (g *Group) BeginComparison() (index uint64, sum func() []byte) {
-	if !g.election.leading || !g.HasPeers() || g.failed != nil {
+func (d *Digests) BeginComparison() (index uint64, sum func() []byte) {
+	if !d.g.election.leading || !d.g.HasPeers() || d.g.failed != nil {
 		return 0, nil
 	}
-	if sum = g.captureDigest(); sum == nil || !g.election.leading {
+	if sum = d.capture(); sum == nil || !d.g.election.leading {
 		return 0, nil
 	}
-	g.digests.compared, g.digests.answers = g.log.applied, make(map[uint64][]byte)
-	for _, peer := range g.members.current.all() {
-		if peer != g.options.Replica {
-			g.send(peer, Message{Digest: &Digest{Index: g.log.applied}})
-		}
-	}
-	return g.log.applied, sum
+	d.compared, d.answers = d.g.log.applied, make(map[uint64][]byte)
+	d.g.broadcast(Message{Digest: &Digest{Index: d.g.log.applied}})
+	return d.g.log.applied, sum
 }
 
 // EndComparison returns the digests that have come since BeginComparison, by member.
-func (g *Group) EndComparison() map[uint64][]byte {
-	answers := g.digests.answers
-	g.digests.answers = nil
+func (d *Digests) EndComparison() map[uint64][]byte {
+	answers := d.answers
+	d.answers = nil
 	return answers
 }
 
-// TakeDigest returns the work that a leader has asked for; nil if there is none. Another goroutine calls compute, and the owner
+// Take returns the work that a leader has asked for; nil if there is none. Another goroutine calls compute, and the owner
 // the function that it returns.
-func (g *Group) TakeDigest() (compute func() (answer func())) {
-	d := g.digests
-	if d.sum == nil {
+func (d *Digests) Take() (compute func() (answer func())) {
+	leader, asked, sum := d.leader, d.asked, d.sum
+	if sum == nil {
 		return nil
 	}
-	g.digests.asked, g.digests.sum = 0, nil
+	d.asked, d.sum = 0, nil
 	return func() func() {
-		m := Message{Digest: &Digest{Index: d.asked, Level: feature.Supported, Sum: d.sum()}}
-		return func() { g.send(d.leader, m) }
+		m := Message{Digest: &Digest{Index: asked, Level: feature.Supported, Sum: sum()}}
+		return func() { d.g.send(leader, m) }
 	}
 }
 
-func (g *Group) handleDigest(from uint64, m *Digest) {
-	switch d := &g.digests; {
+func (d *Digests) handle(from uint64, m *Digest) {
+	switch {
 	case len(m.Sum) == 0:
 		d.leader, d.asked, d.sum = from, m.Index, nil
-		g.captureIfAsked()
+		d.captureIfAsked()
 	case d.answers != nil && m.Index == d.compared && m.Level == feature.Supported:
 		d.answers[from] = m.Sum
 	}
 }
 
 // captureIfAsked captures a follower's state if it is the one that the leader has asked for.
-func (g *Group) captureIfAsked() {
-	if d := &g.digests; d.asked == g.log.applied && d.asked > genesis && !g.election.leading {
-		d.sum = g.captureDigest()
+func (d *Digests) captureIfAsked() {
+	if d.asked == d.g.log.applied && d.asked > genesis && !d.g.election.leading {
+		d.sum = d.capture()
 	}
 }
 
-func (g *Group) captureDigest() (sum func() []byte) {
-	if m, ok := g.machine.(Digester); ok {
-		return m.CaptureDigest(g.election.leading)
+func (d *Digests) capture() (sum func() []byte) {
+	if m, ok := d.g.machine.(Digester); ok {
+		return m.CaptureDigest(d.g.election.leading)
 	}
-	write := g.machine.Capture()
+	write := d.g.machine.Capture()
 	if write == nil {
 		return nil
 	}

@@ -24,6 +24,7 @@ const (
 // election is the role of a replica. The election timer is here and not in raft, which draws its timeouts from a
 // source that cannot be seeded and cannot shorten them when a leader's process is known to have ended.
 type election struct {
+	g       *Group
 	role    raft.StateType // as of the last Ready
 	leader  uint64         // likewise; zero for none
 	leading bool           // see GroupOptions.Leading
@@ -48,55 +49,53 @@ func (e *election) restart() {
 
 func (e *election) heardLeader() { e.left = e.timeout }
 
-func (g *Group) tickElection() {
-	e := &g.election
+func (e *election) tick() {
 	if e.role == raft.StateLeader {
-		g.raw.Tick()
-		if !e.leading && g.writes.waited >= stallTicks {
-			g.resign()
+		e.g.raw.Tick()
+		if !e.leading && e.g.writes.waited >= stallTicks {
+			e.resign()
 		}
 		return
 	}
-	g.raw.TickQuiesced() // the only way to let raft's lease of a leader end without its own campaigns
+	e.g.raw.TickQuiesced() // the only way to let raft's lease of a leader end without its own campaigns
 	if e.hurry > 0 {
 		e.hurry--
-		g.forget(e.lost) // its last messages may have come late
+		e.forget(e.lost) // its last messages may have come late
 	}
-	if e.left--; e.left <= 0 && !g.hold.on {
-		g.campaign()
+	if e.left--; e.left <= 0 && !e.g.hold.on {
+		e.campaign()
 	}
 }
 
 // resign hands the leadership to the voter with the longest log. It is for a replica that its peers have elected while its disk hangs:
 // it cannot apply its first entry, so it never reports that it leads, and no plan would move the leadership.
-func (g *Group) resign() {
+func (e *election) resign() {
 	var best, longest uint64
-	g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id != g.options.Replica && g.members.current.votes(id) && p.Match > longest {
+	e.g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id != e.g.options.Replica && e.g.members.current.votes(id) && p.Match > longest {
 			best, longest = id, p.Match
 		}
 	})
-	g.TransferLeader(best)
+	e.g.TransferLeader(best)
 }
 
-func (g *Group) campaign() {
-	e := &g.election
+func (e *election) campaign() {
 	if e.restart(); e.hurry > 0 { // the others may not know of the loss yet, or campaign in the same tick
 		e.left = 2 + e.random.IntN(3)
 	}
-	if g.members.current.votes(g.options.Replica) {
-		g.raw.Campaign() //nolint:errcheck // raft has no error for it
+	if e.g.members.current.votes(e.g.options.Replica) {
+		e.g.raw.Campaign() //nolint:errcheck // raft has no error for it
 	} else {
-		g.raw.ForgetLeader() //nolint:errcheck // likewise
+		e.g.raw.ForgetLeader() //nolint:errcheck // likewise
 	}
 }
 
 // followHint lets a replica without a leader commit the entries that a peer has applied. Members change when an entry is applied,
 // so replicas that differ in a commit index may wait for each other: the one with the longest log takes itself for a learner or
 // for removed, and refuses its vote to the one that campaigns. Raft takes a commit index only from a leader: it gets a heartbeat, and forgets the sender.
-func (g *Group) followHint() bool {
-	e, l := &g.election, &g.log
-	if e.hint.from == 0 || g.Pending() { // until then raft's log is not the one on disk
+func (e *election) followHint() bool {
+	l := &e.g.log
+	if e.hint.from == 0 || e.g.Pending() { // until then raft's log is not the one on disk
 		return false
 	}
 	h := e.hint
@@ -104,56 +103,54 @@ func (g *Group) followHint() bool {
 	if e.leader != 0 || e.role == raft.StateCandidate || h.Index <= l.hard.GetCommit() || h.Index > l.last || l.term(h.Index) != h.Term {
 		return false
 	}
-	g.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &h.from, To: &g.options.Replica, Term: new(g.Term()), Commit: &h.Index})
-	g.raw.ForgetLeader() //nolint:errcheck // raft has no error for it
+	e.g.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &h.from, To: &e.g.options.Replica, Term: new(e.g.Term()), Commit: &h.Index})
+	e.g.raw.ForgetLeader() //nolint:errcheck // raft has no error for it
 	e.left = min(e.left, 2)
 	return true
 }
 
 // changeRole handles raft's SoftState, before the entries of the same Ready are applied.
-func (g *Group) changeRole(s *raft.SoftState) {
-	e := &g.election
+func (e *election) changeRole(s *raft.SoftState) {
 	was := e.role
 	e.role, e.leader = s.RaftState, s.Lead
 	switch {
 	case e.role == was:
 	case e.role == raft.StateLeader:
-		g.retention.floor = max(g.retention.keep, g.log.first)
+		e.g.retention.floor = max(e.g.retention.keep, e.g.log.first)
 		if bugs.LeadEarly {
-			g.beginLeading(g.log.hard.GetTerm())
+			e.beginLeading(e.g.log.hard.GetTerm())
 		}
 	case was == raft.StateLeader:
 		e.restart()
-		g.members.changing = false
-		g.endOutgoing(func(*outgoing) bool { return true })
-		g.endLeading()
+		e.g.members.changing = false
+		e.g.sender.end(always)
+		e.endLeading()
 	}
 }
 
 // beginLeading makes a leader act as one once it has applied an entry of its own term: only then its state has all that
 // earlier leaders committed, and the ids that they gave.
-func (g *Group) beginLeading(appliedTerm uint64) {
-	e := &g.election
-	if e.leading || e.role != raft.StateLeader || appliedTerm != g.log.hard.GetTerm() || g.failed != nil {
+func (e *election) beginLeading(appliedTerm uint64) {
+	if e.leading || e.role != raft.StateLeader || appliedTerm != e.g.log.hard.GetTerm() || e.g.failed != nil {
 		return
 	}
-	if !g.members.current.votes(g.options.Replica) { // it has just applied its own removal
+	if !e.g.members.current.votes(e.g.options.Replica) { // it has just applied its own removal
 		return
 	}
 	e.leading = true
-	if g.options.Leading != nil {
-		g.options.Leading(true)
+	if e.g.options.Leading != nil {
+		e.g.options.Leading(true)
 	}
 }
 
-func (g *Group) endLeading() {
-	if !g.election.leading {
+func (e *election) endLeading() {
+	if !e.leading {
 		return
 	}
-	g.election.leading = false
-	g.dropHeld(ErrNotLeading)
-	if g.options.Leading != nil {
-		g.options.Leading(false)
+	e.leading = false
+	e.g.proposals.dropHeld(ErrNotLeading)
+	if e.g.options.Leading != nil {
+		e.g.options.Leading(false)
 	}
 }
 
@@ -180,19 +177,19 @@ func (g *Group) TransferLeader(to uint64) {
 func (g *Group) ForgetLeader(member uint64) {
 	if e := &g.election; e.leader == member {
 		e.lost, e.hurry = member, electionTicks
-		g.forget(member)
+		g.election.forget(member)
 	}
 }
 
-func (g *Group) forget(member uint64) {
-	if g.failed != nil || g.election.leader != member || g.election.role != raft.StateFollower {
+func (e *election) forget(member uint64) {
+	if e.g.failed != nil || e.leader != member || e.role != raft.StateFollower {
 		return
 	}
-	g.raw.ForgetLeader() //nolint:errcheck // raft has no error for it
-	g.election.left = 1
-	for _, voter := range g.members.current.Voters {
-		if voter != member && voter < g.options.Replica {
-			g.election.left++
+	e.g.raw.ForgetLeader() //nolint:errcheck // raft has no error for it
+	e.left = 1
+	for _, voter := range e.g.members.current.Voters {
+		if voter != member && voter < e.g.options.Replica {
+			e.left++
 		}
 	}
 }

@@ -29,14 +29,13 @@ func (s *Store) ForceSoleVoter(group uint32, replica uint64) (Tail, []journal.Re
 	if !s.Has(group) {
 		return Tail{}, nil, fmt.Errorf("group %d: %w", group, ErrNoReplica)
 	}
-	g := &Group{id: group, store: s, options: GroupOptions{Replica: replica}}
-	g.log = log{group: group, journal: s.journal, shares: make(shares)}
+	g := s.newGroup(GroupOptions{ID: group, Replica: replica})
 	if err := g.restoreLog(); err != nil {
 		return Tail{}, nil, fmt.Errorf("group %d: %w", group, err)
 	}
 	l := &g.log
 	tail := Tail{Group: group, Index: l.last, Term: l.term(l.last), Committed: max(l.hard.GetCommit(), l.checkpoint.Index)}
-	if err := g.applyMemberships(s.found[group]); err != nil {
+	if err := g.members.applyAll(s.found[group]); err != nil {
 		return tail, nil, fmt.Errorf("group %d: %w", group, err)
 	}
 	hard := hardState{term: max(g.writes.hard.term, tail.Term) + 1, vote: replica, commit: tail.Index}
@@ -52,15 +51,15 @@ func (s *Store) ForceSoleVoter(group uint32, replica uint64) (Tail, []journal.Re
 	return tail, append(records, hard.record(group)), nil
 }
 
-// applyMemberships applies the membership changes among the entries after the checkpoint, committed or not.
-func (g *Group) applyMemberships(all []found) error {
+// applyAll applies the membership changes among the entries after the checkpoint, committed or not.
+func (ms *membership) applyAll(all []found) error {
 	for _, f := range all {
-		if f.kind != journal.Membership || f.index <= g.log.checkpoint.Index || g.log.places.get(f.index).position() != f.position() {
+		if f.kind != journal.Membership || f.index <= ms.g.log.checkpoint.Index || ms.g.log.places.get(f.index).position() != f.position() {
 			continue
 		}
-		e, err := g.log.entry(f.index)
+		e, err := ms.g.log.entry(f.index)
 		if err == nil {
-			err = g.applyMembership(e)
+			err = ms.apply(e)
 		}
 		if err != nil {
 			return err
@@ -92,7 +91,7 @@ func changesToSoleVoter(from Members, replica uint64) (changes []*raftpb.ConfCha
 
 // ForceEntry appends an entry to the log of a sole voter that has not started. Its next start applies it.
 func (g *Group) ForceEntry(data []byte) error {
-	if !g.soleVoter() || g.raw != nil {
+	if !g.members.soleVoter() || g.raw != nil {
 		return fmt.Errorf("group %d has started, or has other voters", g.id)
 	}
 	return g.store.journal.AppendNow(journal.Record{Type: journal.Entry, Group: g.id, Term: g.writes.hard.term, Index: g.log.last + 1, Data: data})

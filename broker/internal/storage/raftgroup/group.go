@@ -59,20 +59,19 @@ type GroupOptions struct {
 	LazyCommit bool
 }
 
-// Group is one replica of a raft group.
+// Group is one replica of a raft group. It passes ticks, messages and finished writes to its parts, which point back to it.
 type Group struct {
+	Entries     Entries
+	Checkpoints Checkpoints
+	Digests     Digests
+
 	id      uint32
 	store   *Store
 	machine Machine
 	options GroupOptions
-
-	log       log
-	raw       *raft.RawNode
-	capturing *raftpb.ConfState // of the checkpoint that is being written; nil for none
-	failed    error             // why the replica has ended
-
-	currentFormat bool // see HasCurrentCheckpoint
-	rewrite       bool // the file of the checkpoint is damaged
+	log     log
+	raw     *raft.RawNode
+	failed  error // why the replica has ended
 
 	members      membership
 	election     election
@@ -82,28 +81,40 @@ type Group struct {
 	notices      notices
 	hold         hold
 	retention    retention
-	outgoing     []*outgoing // snapshots on their way to peers
-	incoming     *incoming   // nil unless a snapshot is being received
-	repairs      []*repair
-	digests      digests
+	sender       sender
+	receiver     receiver
+	repairs      repairs
 	verification verification
-
-	ahead *journal.ReadAhead // of Read; nil before the first
-	gauge gauge
+	gauge        gauge
 }
 
 // Group makes a group from its records in the journal, or a new one. Before Start the owner calls Recover or passes it to Store.Replay.
 func (s *Store) Group(o GroupOptions) (*Group, error) {
-	g := &Group{id: o.ID, store: s, machine: o.Machine, options: o}
-	g.log = log{group: o.ID, journal: s.journal, shares: make(shares), hard: &raftpb.HardState{}}
-	g.election.random = rand.New(rand.NewPCG(s.seed, uint64(o.ID)))
-	g.writes.durability = journal.None
-	if err := g.restore(); err != nil {
+	g := s.newGroup(o)
+	err := g.restoreLog()
+	if err == nil {
+		err = g.Checkpoints.restoreMachine()
+	}
+	if err != nil {
 		return nil, fmt.Errorf("group %d: %w", g.id, err)
 	}
 	delete(s.found, o.ID)
 	s.gauges.Store(o.ID, &g.gauge)
 	return g, nil
+}
+
+func (s *Store) newGroup(o GroupOptions) *Group {
+	g := new(Group)
+	*g = Group{
+		Entries: Entries{g: g}, Checkpoints: Checkpoints{g: g}, Digests: Digests{g: g},
+		id: o.ID, store: s, machine: o.Machine, options: o,
+		log:      log{group: o.ID, journal: s.journal, shares: make(shares), hard: &raftpb.HardState{}},
+		election: election{g: g, random: rand.New(rand.NewPCG(s.seed, uint64(o.ID)))},
+		writes:   writes{g: g, durability: journal.None},
+		members:  membership{g: g}, proposals: proposals{g: g}, reads: reads{g: g}, retention: retention{g: g},
+		sender: sender{g: g}, receiver: receiver{g: g}, repairs: repairs{g: g}, verification: verification{g: g},
+	}
+	return g
 }
 
 // Start starts the group. A group with one voter leads as soon as its vote and its first entry are on disk.
@@ -123,8 +134,8 @@ func (g *Group) Start() error {
 	}
 	g.raw = raw
 	g.election.restart()
-	if g.soleVoter() {
-		g.campaign()
+	if g.members.soleVoter() {
+		g.election.campaign()
 	}
 	return nil
 }
@@ -135,16 +146,18 @@ func (g *Group) Tick() {
 		return
 	}
 	defer g.endIfUnreadable()
-	g.tickElection()
-	g.writes.tick()
+	g.election.tick()
+	if g.Pending() {
+		g.writes.waited++
+	}
 	g.notices.sent = 0
-	g.tickReads()
-	g.tickOutgoing()
-	g.tickIncoming()
-	g.tickRepairs()
-	g.tickRelief()
+	g.reads.tick()
+	g.sender.tick()
+	g.receiver.tick()
+	g.repairs.tick()
+	g.retention.tickRelief()
 	g.verification.tick()
-	g.compact()
+	g.retention.compact()
 }
 
 // Advance does all pending work: it hands appends to the journal, applies committed entries, and sends messages.
@@ -157,20 +170,20 @@ func (g *Group) Advance() {
 			break
 		}
 	}
-	g.endCatchUps(nil)
+	g.reads.endCatchUps(nil)
 	g.publishProgress()
 }
 
 func (g *Group) handleReady(rd raft.Ready) {
 	if rd.SoftState != nil {
-		g.changeRole(rd.SoftState)
+		g.election.changeRole(rd.SoftState)
 	}
 	for _, m := range rd.Messages {
 		switch {
 		case g.failed != nil:
 			return
 		case m.GetTo() == raft.LocalAppendThread:
-			g.append(m)
+			g.writes.append(m)
 		case m.GetTo() == raft.LocalApplyThread:
 			if !g.hold.keep(m) {
 				g.apply(m)
@@ -181,12 +194,12 @@ func (g *Group) handleReady(rd raft.Ready) {
 		}
 	}
 	g.notices.probes = false
-	g.answerReads(rd.ReadStates)
+	g.reads.answer(rd.ReadStates)
 }
 
 // resume continues work that waits until raft has nothing to do, and reports whether there was any.
 func (g *Group) resume() bool {
-	return g.resumeApplies() || g.resumeMembership() || g.resumeProposals() || g.requestReads() || g.resumeIncoming() || g.followHint()
+	return g.resumeApplies() || g.members.resume() || g.proposals.resume() || g.reads.request() || g.receiver.resume() || g.election.followHint()
 }
 
 // apply applies the entries of a MsgStorageApply.
@@ -199,11 +212,11 @@ func (g *Group) apply(m *raftpb.Message) {
 			g.fail(err)
 			return
 		}
-		g.captureIfAsked()
+		g.Digests.captureIfAsked()
 	}
 	g.log.trimRecent(g.HasPeers())
 	g.deliver(m.Responses)
-	g.beginLeading(m.Entries[len(m.Entries)-1].GetTerm())
+	g.election.beginLeading(m.Entries[len(m.Entries)-1].GetTerm())
 }
 
 // applyUncommitted applies entries that only the leader has written: see bugs.ConfirmAlone.
@@ -218,11 +231,11 @@ func (g *Group) applyUncommitted(entries []*raftpb.Entry) {
 // applyEntry applies the next entry, also before Start.
 func (g *Group) applyEntry(e *raftpb.Entry) error {
 	g.CountStep()
-	g.dropOutdated(e)
+	g.proposals.dropOutdated(e)
 	g.log.applied = e.GetIndex()
 	switch {
 	case e.GetType() != raftpb.EntryNormal:
-		return g.applyMembership(e)
+		return g.members.apply(e)
 	case len(e.Data) > 0:
 		g.machine.Apply(Entry{Index: e.GetIndex(), Term: e.GetTerm(), Data: e.Data}, g.proposals.take(e.GetTerm()))
 	default: // a new leader's first entry, or a membership change that raft refused
@@ -252,13 +265,13 @@ func (g *Group) fail(err error) {
 		return
 	}
 	g.failed = err
-	g.dropPending(err)
-	g.dropHeld(err)
-	g.failReads(err)
-	g.endOutgoing(func(*outgoing) bool { return true })
-	g.abandonIncoming()
+	g.proposals.dropPending(err)
+	g.proposals.dropHeld(err)
+	g.reads.fail(err)
+	g.sender.end(always)
+	g.receiver.abandon()
 	if g.HasPeers() { // otherwise no other node changes the state, and consumers may go on
-		g.endLeading()
+		g.election.endLeading()
 	}
 }
 

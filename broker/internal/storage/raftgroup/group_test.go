@@ -25,14 +25,14 @@ func TestCheckpointBoundsRecovery(t *testing.T) {
 	s := newStage(t, 1, raftgroup.Options{})
 	r := s.member(1)
 	s.commit(padded(50, 1000)...)
-	write := r.Capture()
-	if again := r.Capture(); again != nil {
+	write := r.Checkpoints.Capture()
+	if again := r.Checkpoints.Capture(); again != nil {
 		t.Error("two checkpoints at once")
 	}
-	write(r.Captured)
+	write(r.Checkpoints.Captured)
 	s.settle()
-	if r.Oldest() != 0 {
-		t.Errorf("recovery begins in segment %d", r.Oldest())
+	if r.Entries.Oldest() != 0 {
+		t.Errorf("recovery begins in segment %d", r.Entries.Oldest())
 	}
 	s.commit("after")
 	r.restart()

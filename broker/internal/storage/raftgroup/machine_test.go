@@ -44,14 +44,14 @@ func (m *machine) Apply(e raftgroup.Entry, tag any) {
 	if !settles {
 		m.put(body{name, e.Index, len(e.Data)})
 	} else if i := slices.IndexFunc(m.bodies, func(b body) bool { return b.name == name }); i >= 0 {
-		m.group.AddLive(m.bodies[i].index, -int64(m.bodies[i].size))
+		m.group.Entries.AddLive(m.bodies[i].index, -int64(m.bodies[i].size))
 		m.bodies = slices.Delete(m.bodies, i, i+1)
 	}
 }
 
 func (m *machine) put(b body) {
 	m.bodies = append(m.bodies, b)
-	m.group.AddLive(b.index, int64(b.size))
+	m.group.Entries.AddLive(b.index, int64(b.size))
 }
 
 func (m *machine) Dropped(tag any, err error) { m.outcomes[tag.(string)] = err }

@@ -42,6 +42,7 @@ func (m Members) all() []uint64 {
 
 // membership is the configuration of a group as of its applied entries.
 type membership struct {
+	g        *Group
 	current  Members
 	index    uint64 // of the entry that made it, or of a checkpoint that has it
 	alone    bool   // this replica is the only member
@@ -49,19 +50,20 @@ type membership struct {
 	changing bool   // it has proposed a change that is not applied yet
 }
 
-func (g *Group) setMembers(conf *raftpb.ConfState, index uint64) {
-	m, self := membersOf(conf), g.options.Replica
-	g.members = membership{current: m, index: index, alone: m.Equal(Members{Voters: []uint64{self}}), leaving: !slices.Contains(m.Voters, self)}
-	g.log.conf, g.log.confIndex = conf, index
+func (ms *membership) set(conf *raftpb.ConfState, index uint64) {
+	m, self := membersOf(conf), ms.g.options.Replica
+	ms.current, ms.index, ms.changing = m, index, false
+	ms.alone, ms.leaving = m.Equal(Members{Voters: []uint64{self}}), !slices.Contains(m.Voters, self)
+	ms.g.log.conf, ms.g.log.confIndex = conf, index
 }
 
 // HasPeers reports whether the group has other replicas, learners included, or is about to get them.
 func (g *Group) HasPeers() bool { return !g.members.alone || g.members.changing }
 
 // soleVoter reports whether this replica is the only voter. Every entry on its disk is then committed.
-func (g *Group) soleVoter() bool {
-	m := g.members.current
-	return len(m.Voters) == 1 && m.Voters[0] == g.options.Replica && len(m.Outgoing) == 0
+func (ms *membership) soleVoter() bool {
+	m := ms.current
+	return len(m.Voters) == 1 && m.Voters[0] == ms.g.options.Replica && len(m.Outgoing) == 0
 }
 
 // ErrChanging is the error of a membership change that another one has come before.
@@ -84,10 +86,10 @@ func (g *Group) ChangeMembers(from, to Members) error {
 	if err != nil || len(cc.Changes) == 0 {
 		return err
 	}
-	if len(from.Voters) > 1 && slices.Equal(to.Voters, []uint64{g.options.Replica}) && !g.verifyCopy() {
+	if len(from.Voters) > 1 && slices.Equal(to.Voters, []uint64{g.options.Replica}) && !g.verification.step() {
 		return ErrVerifying
 	}
-	if !g.proposeChange(cc) {
+	if !g.members.propose(cc) {
 		return ErrNotLeading
 	}
 	return nil
@@ -118,40 +120,40 @@ func confChange(from, to Members) (*raftpb.ConfChangeV2, error) {
 	return cc, nil
 }
 
-func (g *Group) proposeChange(cc *raftpb.ConfChangeV2) bool {
-	defer g.endIfUnreadable()
-	g.members.changing = g.raw.ProposeConfChange(cc) == nil
-	return g.members.changing
+func (ms *membership) propose(cc *raftpb.ConfChangeV2) bool {
+	defer ms.g.endIfUnreadable()
+	ms.changing = ms.g.raw.ProposeConfChange(cc) == nil
+	return ms.changing
 }
 
-// resumeMembership writes the commit index of an applied change, or has the leader end a joint one. Raft's automatic end would
+// resume writes the commit index of an applied change, or has the leader end a joint one. Raft's automatic end would
 // wait for another entry if it met a leadership transfer.
-func (g *Group) resumeMembership() bool {
-	if g.members.alone && g.members.index <= g.writes.committed {
+func (ms *membership) resume() bool {
+	if ms.alone && ms.index <= ms.g.writes.committed {
 		return false
 	}
-	if g.mustWriteHardState() {
-		g.writeEntries(nil)
+	if ms.g.writes.mustWriteHardState() {
+		ms.g.writes.writeEntries(nil)
 		return true
 	}
-	return g.election.leading && !g.members.changing && len(g.members.current.Outgoing) > 0 && g.proposeChange(&raftpb.ConfChangeV2{})
+	return ms.g.election.leading && !ms.changing && len(ms.current.Outgoing) > 0 && ms.propose(&raftpb.ConfChangeV2{})
 }
 
-func (g *Group) applyMembership(e *raftpb.Entry) error {
+func (ms *membership) apply(e *raftpb.Entry) error {
 	cc := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(e.Data, cc); err != nil {
 		return fmt.Errorf("entry %d: membership change: %w: %w", e.GetIndex(), err, ErrDamaged)
 	}
-	conf, err := changeConf(g.log.conf, g.log.last, cc)
+	conf, err := changeConf(ms.g.log.conf, ms.g.log.last, cc)
 	if err != nil {
 		return fmt.Errorf("entry %d: membership change: %w: %w", e.GetIndex(), err, ErrDamaged)
 	}
-	if g.raw != nil {
-		g.raw.ApplyConfChange(cc)
+	if ms.g.raw != nil {
+		ms.g.raw.ApplyConfChange(cc)
 	}
-	g.setMembers(conf, e.GetIndex())
-	if !g.members.current.Has(g.options.Replica) {
-		g.dropPending(ErrUnknownOutcome)
+	ms.set(conf, e.GetIndex())
+	if !ms.current.Has(ms.g.options.Replica) {
+		ms.g.proposals.dropPending(ErrUnknownOutcome)
 	}
 	return nil
 }

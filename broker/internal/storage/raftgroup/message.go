@@ -37,10 +37,18 @@ func (g *Group) send(to uint64, m Message) {
 	}
 }
 
+func (g *Group) broadcast(m Message) {
+	for _, peer := range g.members.current.all() {
+		if peer != g.options.Replica {
+			g.send(peer, m)
+		}
+	}
+}
+
 func (g *Group) sendRaft(m *raftpb.Message) {
 	switch m.GetType() {
 	case raftpb.MsgSnap:
-		g.beginOutgoing(m)
+		g.sender.begin(m)
 	case raftpb.MsgHeartbeat:
 		g.send(m.GetTo(), Message{Raft: m, Keep: g.retention.keep})
 	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
@@ -72,13 +80,13 @@ func (g *Group) Step(m Message) {
 	case m.Raft != nil:
 		g.handleRaft(m)
 	case m.Chunk != nil:
-		g.handleChunk(m.From, m.Chunk)
+		g.receiver.handleChunk(m.From, m.Chunk)
 	case m.Cursor != nil:
-		g.handleCursor(m.From, *m.Cursor)
+		g.sender.handleCursor(m.From, *m.Cursor)
 	case m.Repair != nil:
-		g.handleRepair(m.From, m.Repair)
+		g.repairs.handle(m.From, m.Repair)
 	case m.Digest != nil:
-		g.handleDigest(m.From, m.Digest)
+		g.Digests.handle(m.From, m.Digest)
 	}
 }
 
@@ -96,7 +104,7 @@ func (g *Group) handleRaft(m Message) {
 	}
 	switch {
 	case r.GetType() == raftpb.MsgSnap:
-		g.handleSnapshot(r)
+		g.receiver.handleSnapshot(r)
 	case r.GetType() == raftpb.MsgApp && !g.takes(r.Entries): // the leader sends them again
 	case r.GetType() == raftpb.MsgHeartbeat && g.lacksAcknowledged(r):
 		g.fail(fmt.Errorf("entry %d was acknowledged to the leader and is not in the log: %w", r.GetCommit(), ErrDamaged))

@@ -20,26 +20,26 @@ type Move struct {
 // maxMoveBytes is about how many bytes are moved at once.
 const maxMoveBytes = 1 << 20
 
-// LiveEntries returns entries of a segment that the machine still needs, some of them at a time. They are for Relocate.
-func (g *Group) LiveEntries(segment uint64) []Move {
-	x := g.log.shares[segment]
-	if x == nil || x.live == 0 || g.Segment(segment).Pinned {
+// LiveIn returns entries of a segment that the machine still needs, some of them at a time. They are for Relocate.
+func (es *Entries) LiveIn(segment uint64) []Move {
+	x := es.g.log.shares[segment]
+	if x == nil || x.live == 0 || es.Segment(segment).Pinned {
 		return nil
 	}
 	chosen, size := make(map[uint64]bool), int64(0)
-	g.eachBody(x.first, x.last, func(index uint64, _ uint32, bytes int64) {
-		if size < maxMoveBytes && g.log.places.get(index).segment() == segment {
+	es.eachBody(x.first, x.last, func(index uint64, _ uint32, bytes int64) {
+		if size < maxMoveBytes && es.g.log.places.get(index).segment() == segment {
 			chosen[index] = true
 			size += bytes
 		}
 	})
-	return g.liveEntries(x.first, x.last, func(index uint64) bool { return chosen[index] })
+	return es.live(x.first, x.last, func(index uint64) bool { return chosen[index] })
 }
 
-// liveEntries returns the chosen entries from first to last that have live pieces, each with all of them, in the order of the log.
-func (g *Group) liveEntries(first, last uint64, chosen func(index uint64) bool) []Move {
+// live returns the chosen entries from first to last that have live pieces, each with all of them, in the order of the log.
+func (es *Entries) live(first, last uint64, chosen func(index uint64) bool) []Move {
 	pieces := make(map[uint64][]uint32)
-	g.eachBody(first, last, func(index uint64, at uint32, _ int64) {
+	es.eachBody(first, last, func(index uint64, at uint32, _ int64) {
 		if chosen(index) {
 			pieces[index] = append(pieces[index], at)
 		}
@@ -47,11 +47,13 @@ func (g *Group) liveEntries(first, last uint64, chosen func(index uint64) bool) 
 	moves := make([]Move, 0, len(pieces))
 	for index, at := range pieces {
 		slices.Sort(at)
-		moves = append(moves, Move{Index: index, pieces: slices.Compact(at), from: g.log.places.get(index)}) // queues that share a body name it more than once
+		moves = append(moves, Move{Index: index, pieces: slices.Compact(at), from: es.g.log.places.get(index)}) // queues that share a body name it more than once
 	}
 	slices.SortFunc(moves, func(a, b Move) int { return cmp.Compare(a.Index, b.Index) })
 	return moves
 }
+
+func always[T any](T) bool { return true }
 
 // A ReadError is the error of an entry that Relocate could not read.
 type ReadError struct {
@@ -64,23 +66,23 @@ func (e *ReadError) Unwrap() error { return e.Err }
 
 // Relocate copies the live pieces of entries to the end of the log and calls done when that is durable, by the journal's
 // goroutine, or when it failed. It is not called by the group's owner, which passes the moves to ApplyMoves afterwards.
-func (g *Group) Relocate(moves []Move, done func(error)) {
+func (es *Entries) Relocate(moves []Move, done func(error)) {
 	records := make([]journal.Record, len(moves))
 	for i := range moves {
 		m := &moves[i]
-		g.CountStep()
-		r, err := g.store.journal.Read(m.from.position(), nil)
+		es.g.CountStep()
+		r, err := es.g.store.journal.Read(m.from.position(), nil)
 		if err == nil {
-			r.Data, err = packPieces(Body{data: r.Data, place: m.from}, m.pieces, g.options.Bodies.Length)
+			r.Data, err = packPieces(Body{data: r.Data, place: m.from}, m.pieces, es.g.options.Bodies.Length)
 		}
 		if err != nil {
 			done(&ReadError{m.Index, err})
 			return
 		}
-		records[i] = journal.Record{Type: journal.Relocation, Group: g.id, Index: m.Index, Data: r.Data}
+		records[i] = journal.Record{Type: journal.Relocation, Group: es.g.id, Index: m.Index, Data: r.Data}
 		m.size = int64(len(r.Data)) + journal.RecordOverhead
 	}
-	g.store.journal.Append(records, func(at []journal.Position, err error) {
+	es.g.store.journal.Append(records, func(at []journal.Position, err error) {
 		for i := range at {
 			moves[i].to = newPlace(at[i], true)
 		}
@@ -89,22 +91,22 @@ func (g *Group) Relocate(moves []Move, done func(error)) {
 }
 
 // ApplyMoves records the new places of entries.
-func (g *Group) ApplyMoves(moves []Move) {
+func (es *Entries) ApplyMoves(moves []Move) {
 	live := make(map[uint64]int64, len(moves))
 	for i := range moves {
 		live[moves[i].Index] = 0
 	}
-	g.eachBody(moves[0].Index, moves[len(moves)-1].Index, func(index uint64, _ uint32, bytes int64) {
+	es.eachBody(moves[0].Index, moves[len(moves)-1].Index, func(index uint64, _ uint32, bytes int64) {
 		if _, moved := live[index]; moved {
 			live[index] += bytes
 		}
 	})
 	for _, m := range moves {
-		if g.log.places.get(m.Index) == m.from {
-			g.AddLive(m.Index, -live[m.Index])
-			g.log.locate(m.Index, m.to)
-			g.AddLive(m.Index, live[m.Index])
-			g.log.shares[m.to.segment()].addMoved(live[m.Index], m.size)
+		if es.g.log.places.get(m.Index) == m.from {
+			es.AddLive(m.Index, -live[m.Index])
+			es.g.log.locate(m.Index, m.to)
+			es.AddLive(m.Index, live[m.Index])
+			es.g.log.shares[m.to.segment()].addMoved(live[m.Index], m.size)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (b Body) Outline(boundaries func(entry []byte) []uint32) *Outline {
 	o := &Outline{place: b.place}
 	var offsets []uint32
 	if b.place.moved() {
-		o.moved, offsets = listPieces(b.data)
+		o.moved, offsets, _ = listPieces(b.data) // there are none then
 	} else {
 		offsets = boundaries(b.data)
 	}
@@ -42,16 +42,16 @@ func (b Body) Outline(boundaries func(entry []byte) []uint32) *Outline {
 }
 
 // listPieces returns where the pieces of a relocated entry began in the whole entry, and their boundaries in data.
-func listPieces(data []byte) (began, boundaries []uint32) {
+func listPieces(data []byte) (began, boundaries []uint32, err error) {
 	pieces, list, err := splitMoved(data)
 	if err != nil {
-		return nil, nil
+		return nil, nil, err
 	}
 	began = make([]uint32, 0, len(list)/movedPiece)
 	for item := range slices.Chunk(list, movedPiece) {
 		began, boundaries = append(began, binary.LittleEndian.Uint32(item)), append(boundaries, binary.LittleEndian.Uint32(item[4:]))
 	}
-	return began, append(boundaries, uint32(len(pieces)))
+	return began, append(boundaries, uint32(len(pieces))), nil
 }
 
 // Bytes returns about how much memory the outline takes.
@@ -74,18 +74,20 @@ func (o *Outline) Find(at uint32) (part int, ok bool) {
 }
 
 // Describes reports whether an entry is still where it was when its outline was made.
-func (g *Group) Describes(o *Outline, index uint64) bool { return g.log.places.get(index) == o.place }
+func (es *Entries) Describes(o *Outline, index uint64) bool {
+	return es.g.log.places.get(index) == o.place
+}
 
 // ReadParts reads and verifies the parts from first to before end of an outline that Describes its entry. After an error, Read decides
 // whether the entry is damaged.
-func (g *Group) ReadParts(o *Outline, first, end int) ([]byte, error) {
-	g.CountStep()
+func (es *Entries) ReadParts(o *Outline, first, end int) ([]byte, error) {
+	es.g.CountStep()
 	data := make([]byte, o.Distance(first, end))
-	if err := g.store.journal.ReadPart(o.place.position(), o.marks[first].offset, data); err != nil {
+	if err := es.g.store.journal.ReadPart(o.place.position(), o.marks[first].offset, data); err != nil {
 		return nil, err
 	}
 	if crc32.Update(o.marks[first].crc, castagnoli, data) != o.marks[end].crc {
-		return nil, fmt.Errorf("group %d: the record at %v has changed: %w", g.id, o.place.position(), ErrDamaged)
+		return nil, fmt.Errorf("group %d: the record at %v has changed: %w", es.g.id, o.place.position(), ErrDamaged)
 	}
 	return data, nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // The data of a Relocation or Received record are the live pieces of an entry, each with its offset in the whole entry, in
@@ -79,4 +80,17 @@ func findMoved(data []byte, at uint32) ([]byte, error) {
 		return nil, errPieces
 	}
 	return pieces[from:to], nil
+}
+
+// Pieces reads an entry, and returns a function that reports whether it has the piece at an offset.
+func (es *Entries) Pieces(index uint64) (has func(at uint32) bool, err error) {
+	body, err := es.Read(index)
+	if err != nil || !es.g.log.places.get(index).moved() {
+		return func(uint32) bool { return err == nil }, err
+	}
+	offsets, _, err := listPieces(body.data)
+	return func(at uint32) bool {
+		_, found := slices.BinarySearch(offsets, at)
+		return found
+	}, err
 }

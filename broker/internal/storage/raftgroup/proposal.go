@@ -36,6 +36,7 @@ var ErrUnknownOutcome = errors.New("the leader has changed, and the entry may or
 // with data of a term are the pending proposals of that term in their order, and an entry of a later term proves that the rest
 // is lost. An index would prove nothing: another leader may have used it.
 type proposals struct {
+	g       *Group
 	pending []pending  // in raft's log, oldest first
 	held    []Proposal // while the leadership is handed over
 	bytes   int        // of both
@@ -62,10 +63,10 @@ func (g *Group) Congested() bool {
 
 // Propose adds an entry. After an error nothing was proposed; otherwise Machine.Apply or Dropped gets the tag.
 func (g *Group) Propose(p Proposal) (err error) {
-	if err := g.admit(p); err != nil {
+	if err := g.proposals.admit(p); err != nil {
 		return err
 	}
-	if len(g.proposals.held) == 0 && g.offer(p) {
+	if len(g.proposals.held) == 0 && g.proposals.offer(p) {
 		return nil
 	}
 	if g.failed != nil {
@@ -80,36 +81,36 @@ func (g *Group) Propose(p Proposal) (err error) {
 	return nil
 }
 
-func (g *Group) admit(p Proposal) error {
-	switch maxBytes := g.store.journal.MaxRecord(); {
-	case g.failed != nil:
-		return g.failed
-	case !g.election.leading:
+func (ps *proposals) admit(p Proposal) error {
+	switch maxBytes := ps.g.store.journal.MaxRecord(); {
+	case ps.g.failed != nil:
+		return ps.g.failed
+	case !ps.g.election.leading:
 		return ErrNotLeading
 	case len(p.Data) > maxBytes: // the journal would refuse it, and that ends the group
 		return fmt.Errorf("%d bytes are more than the %d that storage.segmentBytes leaves: %w", len(p.Data), maxBytes, journal.ErrTooLarge)
 	case !p.Essential:
-		return g.store.CheckSpace()
+		return ps.g.store.CheckSpace()
 	}
 	return nil
 }
 
 // offer passes a proposal to raft, and reports whether raft took it. A leader that is being removed proposes nothing: it
 // would not learn the outcome.
-func (g *Group) offer(p Proposal) bool {
-	defer g.endIfUnreadable()
-	if g.members.leaving || g.raw.Propose(p.Data) != nil {
+func (ps *proposals) offer(p Proposal) bool {
+	defer ps.g.endIfUnreadable()
+	if ps.g.members.leaving || ps.g.raw.Propose(p.Data) != nil {
 		return false
 	}
-	g.proposals.pending = append(g.proposals.pending, pending{term: g.log.hard.GetTerm(), bytes: len(p.Data), tag: p.Tag})
-	g.proposals.bytes += len(p.Data)
-	g.writes.durability = min(g.writes.durability, p.Durability)
+	ps.pending = append(ps.pending, pending{term: ps.g.log.hard.GetTerm(), bytes: len(p.Data), tag: p.Tag})
+	ps.bytes += len(p.Data)
+	ps.g.writes.durability = min(ps.g.writes.durability, p.Durability)
 	return true
 }
 
-// resumeProposals proposes the held proposals after a leadership transfer has failed.
-func (g *Group) resumeProposals() (resumed bool) {
-	for ps := &g.proposals; len(ps.held) > 0 && g.offer(ps.held[0]); resumed = true {
+// resume proposes the held proposals after a leadership transfer has failed.
+func (ps *proposals) resume() (resumed bool) {
+	for ; len(ps.held) > 0 && ps.offer(ps.held[0]); resumed = true {
 		ps.bytes -= len(ps.held[0].Data)
 		ps.held[0] = Proposal{}
 		ps.held = ps.held[1:]
@@ -134,26 +135,26 @@ func (ps *proposals) pop() any {
 }
 
 // dropOutdated drops the proposals of earlier terms than that of an entry that is about to be applied.
-func (g *Group) dropOutdated(e *raftpb.Entry) {
-	for ps := &g.proposals; len(ps.pending) > 0 && ps.pending[0].term < e.GetTerm(); {
+func (ps *proposals) dropOutdated(e *raftpb.Entry) {
+	for len(ps.pending) > 0 && ps.pending[0].term < e.GetTerm() {
 		if bugs.MatchByOrder || bugs.KeepProposals && len(e.Data) == 0 {
 			return
 		}
-		g.machine.Dropped(ps.pop(), ErrNotLeading)
+		ps.g.machine.Dropped(ps.pop(), ErrNotLeading)
 	}
 }
 
-func (g *Group) dropPending(err error) {
-	for len(g.proposals.pending) > 0 {
-		g.machine.Dropped(g.proposals.pop(), err)
+func (ps *proposals) dropPending(err error) {
+	for len(ps.pending) > 0 {
+		ps.g.machine.Dropped(ps.pop(), err)
 	}
 }
 
-func (g *Group) dropHeld(err error) {
-	held := g.proposals.held
-	g.proposals.held = nil
+func (ps *proposals) dropHeld(err error) {
+	held := ps.held
+	ps.held = nil
 	for _, p := range held {
-		g.proposals.bytes -= len(p.Data)
-		g.machine.Dropped(p.Tag, err)
+		ps.bytes -= len(p.Data)
+		ps.g.machine.Dropped(p.Tag, err)
 	}
 }

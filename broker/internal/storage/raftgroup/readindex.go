@@ -13,6 +13,7 @@ var ErrNoQuorum = errors.New("no leader with a majority of the group responds")
 
 // reads are the calls of ReadIndex that have no answer yet. All calls between two of Advance share one request.
 type reads struct {
+	g        *Group
 	next     []func(uint64, error) // without a request
 	requests []readRequest         // oldest first
 	count    uint64                // of all requests
@@ -53,70 +54,69 @@ func (g *Group) CatchUp(done func(index uint64, err error)) {
 }
 
 // endCatchUps ends the calls of CatchUp whose index is applied, or all of them with an error.
-func (g *Group) endCatchUps(err error) {
-	for rs := &g.reads; len(rs.catchUps) > 0 && (err != nil || rs.catchUps[0].index <= g.log.applied); {
+func (rs *reads) endCatchUps(err error) {
+	for len(rs.catchUps) > 0 && (err != nil || rs.catchUps[0].index <= rs.g.log.applied) {
 		c := rs.catchUps[0]
 		rs.catchUps = rs.catchUps[1:]
 		c.done(c.index, err)
 	}
 }
 
-// requestReads makes the request for new reads.
-func (g *Group) requestReads() bool {
-	rs := &g.reads
+// request makes the request for new reads.
+func (rs *reads) request() bool {
 	if len(rs.next) == 0 {
 		return false
 	}
 	rs.count++
 	r := readRequest{waiting: rs.next}
-	binary.LittleEndian.PutUint64(r.id[:], g.store.seed)
+	binary.LittleEndian.PutUint64(r.id[:], rs.g.store.seed)
 	binary.LittleEndian.PutUint64(r.id[8:], rs.count)
 	rs.next, rs.requests = nil, append(rs.requests, r)
-	g.askLeader(r)
+	rs.askLeader(r)
 	return true
 }
 
 // askLeader sends a request, which is lost while there is no leader. A leader is asked only when it has committed an entry of its
 // term: raft does not check that for a sole voter.
-func (g *Group) askLeader(r readRequest) {
-	if g.election.leading || g.election.role == raft.StateFollower {
-		g.raw.ReadIndex(r.id[:])
+func (rs *reads) askLeader(r readRequest) {
+	if rs.g.election.leading || rs.g.election.role == raft.StateFollower {
+		rs.g.raw.ReadIndex(r.id[:])
 	}
 }
 
-// answerReads completes each request that raft has confirmed, and all older requests.
-func (g *Group) answerReads(states []raft.ReadState) {
+// answer completes each request that raft has confirmed, and all older requests.
+func (rs *reads) answer(states []raft.ReadState) {
 	for _, s := range states {
-		i := slices.IndexFunc(g.reads.requests, func(r readRequest) bool { return string(r.id[:]) == string(s.RequestCtx) })
-		g.endReads(i+1, s.Index, nil)
+		i := slices.IndexFunc(rs.requests, func(r readRequest) bool { return string(r.id[:]) == string(s.RequestCtx) })
+		rs.end(i+1, s.Index, nil)
 	}
 }
 
-// tickReads repeats the newest request, whose answer serves all, and ends those that have waited too long.
-func (g *Group) tickReads() {
+// tick repeats the newest request, whose answer serves all, and ends those that have waited too long.
+func (rs *reads) tick() {
 	late := 0
-	for i := range g.reads.requests {
-		if g.reads.requests[i].age++; g.reads.requests[i].age > electionTicks {
+	for i := range rs.requests {
+		if rs.requests[i].age++; rs.requests[i].age > electionTicks {
 			late = i + 1
 		}
 	}
-	g.endReads(late, 0, ErrNoQuorum)
-	if n := len(g.reads.requests); n > 0 && g.reads.requests[n-1].age > 1 {
-		g.askLeader(g.reads.requests[n-1])
+	rs.end(late, 0, ErrNoQuorum)
+	if n := len(rs.requests); n > 0 && rs.requests[n-1].age > 1 {
+		rs.askLeader(rs.requests[n-1])
 	}
 }
 
-func (g *Group) failReads(err error) {
-	g.reads.requests = append(g.reads.requests, readRequest{waiting: g.reads.next})
-	g.reads.next = nil
-	g.endReads(len(g.reads.requests), 0, err)
-	g.endCatchUps(err)
+func (rs *reads) fail(err error) {
+	rs.requests = append(rs.requests, readRequest{waiting: rs.next})
+	rs.next = nil
+	rs.end(len(rs.requests), 0, err)
+	rs.endCatchUps(err)
 }
 
-// endReads ends the n oldest requests.
-func (g *Group) endReads(n int, index uint64, err error) {
-	ended := g.reads.requests[:n]
-	g.reads.requests = g.reads.requests[n:]
+// end ends the n oldest requests.
+func (rs *reads) end(n int, index uint64, err error) {
+	ended := rs.requests[:n]
+	rs.requests = rs.requests[n:]
 	for _, r := range ended {
 		for _, done := range r.waiting {
 			done(index, err)

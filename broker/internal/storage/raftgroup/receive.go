@@ -12,6 +12,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
+// A receiver receives and installs a follower's snapshots.
+type receiver struct {
+	g        *Group
+	incoming *incoming // nil unless a snapshot is being received
+}
+
 // incoming is a snapshot that a follower receives; see Chunk. It changes nothing before its Checkpoint record is durable.
 type incoming struct {
 	from       uint64 // the leader
@@ -36,96 +42,96 @@ type receivedPiece struct {
 // maxIncomingTicks is how long a follower keeps the part of a snapshot that no leader continues.
 const maxIncomingTicks = 600
 
-func (g *Group) handleChunk(from uint64, c *Chunk) {
-	in := g.incoming
+func (r *receiver) handleChunk(from uint64, c *Chunk) {
+	in := r.incoming
 	switch {
-	case c.Term < g.Term() || c.Checkpoint.Size <= 0 || in != nil && (in.writing || in.installing):
+	case c.Term < r.g.Term() || c.Checkpoint.Size <= 0 || in != nil && (in.writing || in.installing):
 		return
-	case c.Checkpoint.Index <= g.log.applied: // raft answers the MsgSnap with the commit index
-		g.send(from, Message{Cursor: &Cursor{Index: c.Checkpoint.Index, Entry: c.Checkpoint.Index + 1, Offset: c.Checkpoint.Size}})
+	case c.Checkpoint.Index <= r.g.log.applied: // raft answers the MsgSnap with the commit index
+		r.g.send(from, Message{Cursor: &Cursor{Index: c.Checkpoint.Index, Entry: c.Checkpoint.Index + 1, Offset: c.Checkpoint.Size}})
 		return
 	case c.At == (Cursor{}):
-		in = g.acceptOffer(c.Checkpoint)
+		in = r.acceptOffer(c.Checkpoint)
 	case in == nil || c.Checkpoint != in.checkpoint || c.At != in.cursor:
 		return
 	}
 	in.from, in.silent = from, 0
 	if len(c.Pieces) > 0 {
-		g.storePieces(c)
+		r.storePieces(c)
 		return
 	}
-	if err := g.storeFile(c.File); err != nil {
-		g.store.logger.Warn("cannot store a snapshot", "group", g.id, "error", err)
-		g.dropFile()
+	if err := r.storeFile(c.File); err != nil {
+		r.g.store.logger.Warn("cannot store a snapshot", "group", r.g.id, "error", err)
+		r.dropFile()
 		return
 	}
 	in.cursor.Entry = max(in.cursor.Entry, c.Next)
-	g.sendCursor()
+	r.sendCursor()
 }
 
-func (g *Group) sendCursor() { g.send(g.incoming.from, Message{Cursor: new(g.incoming.cursor)}) }
+func (r *receiver) sendCursor() { r.g.send(r.incoming.from, Message{Cursor: new(r.incoming.cursor)}) }
 
 // acceptOffer prepares for the snapshot of a checkpoint. Pieces that came for an older checkpoint serve for it too.
-func (g *Group) acceptOffer(c Checkpoint) *incoming {
-	if g.incoming != nil && g.incoming.checkpoint.Index > c.Index {
-		g.abandonIncoming()
+func (r *receiver) acceptOffer(c Checkpoint) *incoming {
+	if r.incoming != nil && r.incoming.checkpoint.Index > c.Index {
+		r.abandon()
 	}
-	if g.incoming == nil {
-		g.incoming = &incoming{cursor: Cursor{Entry: g.log.applied + 1}, segments: make(map[uint64]bool)}
+	if r.incoming == nil {
+		r.incoming = &incoming{cursor: Cursor{Entry: r.g.log.applied + 1}, segments: make(map[uint64]bool)}
 	}
-	in := g.incoming
+	in := r.incoming
 	if in.checkpoint != c {
-		g.dropFile()
+		r.dropFile()
 		in.checkpoint, in.cursor.Index = c, c.Index
 	}
 	return in
 }
 
 // storePieces writes the pieces of a chunk, and asks for the next one when they are durable.
-func (g *Group) storePieces(c *Chunk) {
-	in, j := g.incoming, g.store.journal
+func (r *receiver) storePieces(c *Chunk) {
+	in, j := r.incoming, r.g.store.journal
 	records, bytes := make([]journal.Record, len(c.Pieces)), 0
 	for i, p := range c.Pieces {
 		if p.Index < c.At.Entry || p.Index > c.Checkpoint.Index {
 			return
 		}
-		records[i] = journal.Record{Type: journal.Received, Group: g.id, Term: c.Checkpoint.Index, Index: p.Index, Data: p.Data}
+		records[i] = journal.Record{Type: journal.Received, Group: r.g.id, Term: c.Checkpoint.Index, Index: p.Index, Data: p.Data}
 		bytes += len(p.Data) + journal.RecordOverhead
 	}
-	if j.Behind() || j.CheckSpace() != nil && !g.store.hasReserve(bytes) {
+	if j.Behind() || j.CheckSpace() != nil && !r.g.store.hasReserve(bytes) {
 		return // the leader offers it again
 	}
 	in.writing = true
 	for len(records) > 0 {
-		n := g.fit(len(records), func(i int) []byte { return records[i].Data })
+		n := r.g.writes.fit(len(records), func(i int) []byte { return records[i].Data })
 		part, isLast := records[:n], n == len(records)
-		g.write(&Write{records: part, onDone: func(at []journal.Position) {
+		r.g.writes.write(&Write{records: part, onDone: func(at []journal.Position) {
 			for i := range part {
 				in.pieces = append(in.pieces, receivedPiece{part[i].Index, newPlace(at[i], true)})
 				in.segments[at[i].Segment] = true
 			}
 			if isLast {
 				in.writing, in.cursor.Entry = false, c.Next
-				g.sendCursor()
+				r.sendCursor()
 			}
 		}}, journal.Always)
 		records = records[n:]
 	}
 }
 
-// incomingName returns the name of the checkpoint's file while it is received.
-func (g *Group) incomingName() string {
-	return g.store.checkpointName(g.id, g.incoming.checkpoint) + ".received" + unfinishedSuffix
+// fileName returns the name of the checkpoint's file while it is received.
+func (r *receiver) fileName() string {
+	return r.g.store.checkpointName(r.g.id, r.incoming.checkpoint) + ".received" + unfinishedSuffix
 }
 
 // storeFile appends to the checkpoint's file, and makes that durable when it is whole.
-func (g *Group) storeFile(data []byte) (err error) {
-	in := g.incoming
+func (r *receiver) storeFile(data []byte) (err error) {
+	in := r.incoming
 	if len(data) == 0 {
 		return nil
 	}
 	if in.file == nil {
-		if in.file, err = g.store.create(g.incomingName()); err != nil {
+		if in.file, err = r.g.store.create(r.fileName()); err != nil {
 			in.file = nil
 			return err
 		}
@@ -145,99 +151,99 @@ func (g *Group) storeFile(data []byte) (err error) {
 }
 
 // dropFile removes the part of the checkpoint's file that has come.
-func (g *Group) dropFile() {
-	in := g.incoming
+func (r *receiver) dropFile() {
+	in := r.incoming
 	if in.file != nil {
 		in.file.Close() // its content is given up
-		g.store.removeCheckpoint(g.incomingName())
+		r.g.store.removeCheckpoint(r.fileName())
 	}
 	in.file, in.crc, in.cursor.Offset, in.snap = nil, 0, 0, nil
 }
 
-func (g *Group) abandonIncoming() {
-	if g.incoming != nil {
-		g.dropFile()
-		g.incoming = nil
+func (r *receiver) abandon() {
+	if r.incoming != nil {
+		r.dropFile()
+		r.incoming = nil
 	}
 }
 
-func (g *Group) tickIncoming() {
-	in := g.incoming
+func (r *receiver) tick() {
+	in := r.incoming
 	if in == nil || in.writing || in.installing {
 		return
 	}
-	if in.silent++; in.silent > maxIncomingTicks || in.checkpoint.Index <= g.log.applied {
-		g.abandonIncoming()
+	if in.silent++; in.silent > maxIncomingTicks || in.checkpoint.Index <= r.g.log.applied {
+		r.abandon()
 	}
 }
 
 // handleSnapshot handles raft's MsgSnap. Raft sees it only if it will ignore it, or if its data are here.
-func (g *Group) handleSnapshot(m *raftpb.Message) {
-	meta, in := m.GetSnapshot().GetMetadata(), g.incoming
+func (r *receiver) handleSnapshot(m *raftpb.Message) {
+	meta, in := m.GetSnapshot().GetMetadata(), r.incoming
 	switch {
-	case meta.GetIndex() <= g.log.applied:
-		g.step(m)
+	case meta.GetIndex() <= r.g.log.applied:
+		r.g.step(m)
 	case in != nil && !in.installing && in.checkpoint.Index == meta.GetIndex() && in.cursor.complete(in.checkpoint):
 		in.snap = m
 	}
 }
 
-// resumeIncoming passes a MsgSnap to raft when nothing of the group is on its way to the disk: the Checkpoint record must
+// resume passes a MsgSnap to raft when nothing of the group is on its way to the disk: the Checkpoint record must
 // name the places of all entries that it replaces, and no record of an older checkpoint may follow it.
-func (g *Group) resumeIncoming() bool {
-	in := g.incoming
-	if in == nil || in.snap == nil || g.Pending() || g.capturing != nil {
+func (r *receiver) resume() bool {
+	in := r.incoming
+	if in == nil || in.snap == nil || r.g.Pending() || r.g.Checkpoints.capturing != nil {
 		return false
 	}
 	m := in.snap
 	in.snap = nil
-	g.step(m)
+	r.g.step(m)
 	return true
 }
 
 // storeSnapshot makes the checkpoint of a snapshot that raft has accepted the valid one. One record replaces the old state and the old log.
-func (g *Group) storeSnapshot(s *raftpb.Snapshot) error {
-	in, l, fs := g.incoming, &g.log, g.store.fs
+func (r *receiver) storeSnapshot(s *raftpb.Snapshot) error {
+	in, l, fs := r.incoming, &r.g.log, r.g.store.fs
 	err := in.file.Close()
 	in.file, in.installing = nil, true
 	if err == nil {
-		err = fs.Rename(g.incomingName(), g.store.checkpointName(g.id, in.checkpoint))
+		err = fs.Rename(r.fileName(), r.g.store.checkpointName(r.g.id, in.checkpoint))
 	}
 	if err == nil {
-		err = fs.SyncDir(g.store.dir)
+		err = fs.SyncDir(r.g.store.dir)
 	}
 	if err != nil {
-		return fmt.Errorf("install the snapshot of group %d: %w", g.id, err)
+		return fmt.Errorf("install the snapshot of group %d: %w", r.g.id, err)
 	}
 	l.truncated = l.truncated.remaining(l.journal)
 	saved := savedCheckpoint{in.checkpoint, s.GetMetadata().GetConfState(), slices.Clone(l.truncated)}
 	if l.last > l.applied {
 		saved.truncated = append(saved.truncated, l.tail(l.applied+1))
 	}
-	w := &Write{onDone: func([]journal.Position) { g.install(saved) }}
-	g.addHardState(w, 0)
-	w.records = append(w.records, saved.record(g.id))
-	g.write(w, journal.Always)
+	w := &Write{onDone: func([]journal.Position) { r.install(saved) }}
+	r.g.writes.addHardState(w, 0)
+	w.records = append(w.records, saved.record(r.g.id))
+	r.g.writes.write(w, journal.Always)
 	return nil
 }
 
 // install replaces the log and the machine's state by a snapshot that is durable.
-func (g *Group) install(saved savedCheckpoint) {
-	g.dropPending(ErrUnknownOutcome)
-	g.dropCheckpoint()
-	l := &g.log
+func (r *receiver) install(saved savedCheckpoint) {
+	r.g.proposals.dropPending(ErrUnknownOutcome)
+	r.g.Checkpoints.drop()
+	l := &r.g.log
 	l.cut(l.applied + 1)
 	l.reset(saved)
-	for _, p := range g.incoming.pieces {
+	for _, p := range r.incoming.pieces {
 		l.locate(p.index, p.at)
 	}
-	g.incoming = nil
-	g.writes.committed = max(g.writes.committed, saved.Index)
-	g.setMembers(saved.conf, saved.Index)
-	g.ResetLive()
-	if err := g.restoreMachine(); err != nil {
-		g.fail(err)
+	r.incoming = nil
+	r.g.writes.committed = max(r.g.writes.committed, saved.Index)
+	r.g.members.set(saved.conf, saved.Index)
+	r.g.Entries.ResetLive()
+	if err := r.g.Checkpoints.restoreMachine(); err != nil {
+		r.g.fail(err)
 		return
 	}
-	g.store.logger.Info("installed a snapshot", "group", g.id, "index", saved.Index)
+	r.g.store.logger.Info("installed a snapshot", "group", r.g.id, "index", saved.Index)
 }

@@ -13,23 +13,16 @@ import (
 // before it, so that raft sends them a snapshot.
 const genesis = 1
 
-// restore builds the log from the journal's records, and restores the machine from the checkpoint.
-func (g *Group) restore() error {
-	if err := g.restoreLog(); err != nil {
-		return err
-	}
-	return g.restoreMachine()
-}
-
+// restoreLog builds the log from the journal's records.
 func (g *Group) restoreLog() error {
-	saved, err := g.findCheckpoint()
+	saved, err := g.Checkpoints.find()
 	if err != nil {
 		return err
 	}
 	l := &g.log
 	l.reset(saved)
 	l.truncated = saved.truncated
-	g.setMembers(saved.conf, saved.Index)
+	g.members.set(saved.conf, saved.Index)
 	if r, ok := g.store.journal.State(journal.HardState, g.id); ok {
 		if g.writes.hard, err = decodeHardState(r); err != nil {
 			return err
@@ -44,21 +37,21 @@ func (g *Group) restoreLog() error {
 	return nil
 }
 
-// findCheckpoint returns the group's Checkpoint record. A first voter writes the empty one.
-func (g *Group) findCheckpoint() (savedCheckpoint, error) {
-	if r, ok := g.store.journal.State(journal.Checkpoint, g.id); ok {
+// find returns the group's Checkpoint record. A first voter writes the empty one.
+func (cs *Checkpoints) find() (savedCheckpoint, error) {
+	if r, ok := cs.g.store.journal.State(journal.Checkpoint, cs.g.id); ok {
 		return decodeCheckpoint(r)
 	}
-	saved := savedCheckpoint{conf: &raftpb.ConfState{Voters: g.options.Voters}}
-	if len(g.options.Voters) == 0 {
+	saved := savedCheckpoint{conf: &raftpb.ConfState{Voters: cs.g.options.Voters}}
+	if len(cs.g.options.Voters) == 0 {
 		return saved, nil
 	}
 	saved.Index, saved.Term = genesis, genesis
-	return saved, g.store.journal.AppendNow(saved.record(g.id))
+	return saved, cs.g.store.journal.AppendNow(saved.record(cs.g.id))
 }
 
-func (g *Group) restoreMachine() error {
-	return g.readCheckpoint(g.log.checkpoint, func(r *CheckpointReader) error { return g.machine.Restore(g, r) })
+func (cs *Checkpoints) restoreMachine() error {
+	return cs.read(cs.g.log.checkpoint, func(r *CheckpointReader) error { return cs.g.machine.Restore(cs.g, r) })
 }
 
 // findEntries adds the journal's records to the log. Entries that the checkpoint covers may have live data; among
@@ -160,7 +153,7 @@ func (l *log) findOlder(terms map[uint64]uint64) {
 
 // replayTo returns up to which entry Replay may apply: the last one known to be committed.
 func (g *Group) replayTo() uint64 {
-	if g.soleVoter() {
+	if g.members.soleVoter() {
 		return g.log.last
 	}
 	return g.log.hard.GetCommit()
@@ -195,7 +188,7 @@ func (g *Group) replay(r journal.Record, at journal.Position) error {
 // Reread reads the checkpoint, unless it is empty, and the applied entries after it once more. A deposed leader builds from them the
 // state that follows from the log alone. An error ends the replica.
 func (g *Group) Reread(restore func(*CheckpointReader) error, apply func(Entry)) error {
-	err := g.readCheckpoint(g.log.checkpoint, restore)
+	err := g.Checkpoints.read(g.log.checkpoint, restore)
 	for i := g.log.checkpoint.Index + 1; err == nil && i <= g.log.applied; i++ {
 		var e *raftpb.Entry
 		if e, err = g.log.entry(i); err == nil && e.GetType() == raftpb.EntryNormal && len(e.Data) > 0 {

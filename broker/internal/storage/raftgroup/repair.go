@@ -18,6 +18,12 @@ type Repair struct {
 	Data    []byte   // see packPieces; in a response
 }
 
+// repairs are a group's repairs that are under way.
+type repairs struct {
+	g    *Group
+	open []*repair
+}
+
 // repair is an entry that is being repaired.
 type repair struct {
 	index   uint64
@@ -34,8 +40,8 @@ const (
 )
 
 // unansweredTicks returns for how long peers have been asked for an entry.
-func (g *Group) unansweredTicks(index uint64) int {
-	for _, r := range g.repairs {
+func (rs *repairs) unansweredTicks(index uint64) int {
+	for _, r := range rs.open {
 		if r.index == index && !r.writing {
 			return r.ticks
 		}
@@ -45,91 +51,87 @@ func (g *Group) unansweredTicks(index uint64) int {
 
 // givesUp reports whether a snapshot goes without an entry that cannot be read. A sole voter's snapshot does: no other copy can turn
 // up, and the group could never grow. The new replicas then set its messages aside as this one does.
-func (g *Group) givesUp(index uint64, cause error) bool {
-	if !g.soleVoter() || !errors.Is(asDamage(cause), ErrDamaged) || g.unansweredTicks(index) <= hopelessTicks {
+func (rs *repairs) givesUp(index uint64, cause error) bool {
+	if !rs.g.members.soleVoter() || !errors.Is(asDamage(cause), ErrDamaged) || rs.unansweredTicks(index) <= hopelessTicks {
 		return false
 	}
-	g.store.logger.Error("cannot read an entry; new members get the data without its messages", "group", g.id, "entry", index, "error", cause)
+	rs.g.store.logger.Error("cannot read an entry; new members get the data without its messages", "group", rs.g.id, "entry", index, "error", cause)
 	return true
 }
 
-func (g *Group) beginRepair(index uint64, cause error) {
+func (rs *repairs) begin(index uint64, cause error) {
 	known := func(r *repair) bool { return r.index == index }
-	if !g.HasPeers() || slices.ContainsFunc(g.repairs, known) || bugs.NoRepair {
+	if !rs.g.HasPeers() || slices.ContainsFunc(rs.open, known) || bugs.NoRepair {
 		return
 	}
-	if len(g.repairs) == maxRepairs {
-		i := slices.IndexFunc(g.repairs, func(r *repair) bool { return !r.writing && r.ticks > hopelessTicks })
+	if len(rs.open) == maxRepairs {
+		i := slices.IndexFunc(rs.open, func(r *repair) bool { return !r.writing && r.ticks > hopelessTicks })
 		if i < 0 {
 			return
 		}
-		g.repairs = slices.Delete(g.repairs, i, i+1)
+		rs.open = slices.Delete(rs.open, i, i+1)
 	}
-	g.store.logger.Warn("cannot read an entry; fetching it from another node", "group", g.id, "entry", index, "error", cause)
-	g.log.markDamaged(index)
-	g.repairs = append(g.repairs, &repair{index: index})
+	rs.g.store.logger.Warn("cannot read an entry; fetching it from another node", "group", rs.g.id, "entry", index, "error", cause)
+	rs.g.log.markDamaged(index)
+	rs.open = append(rs.open, &repair{index: index})
 }
 
-// tickRepairs asks all peers for the entries that the log no longer needs whole, and forgets those without live pieces.
-func (g *Group) tickRepairs() {
-	g.repairs = slices.DeleteFunc(g.repairs, func(r *repair) bool {
-		if r.writing || r.index >= g.log.first {
+// tick asks all peers for the entries that the log no longer needs whole, and forgets those without live pieces.
+func (rs *repairs) tick() {
+	rs.open = slices.DeleteFunc(rs.open, func(r *repair) bool {
+		if r.writing || r.index >= rs.g.log.first {
 			return false
 		}
 		if r.ticks++; r.ticks%repairTicks != 1 {
 			return false
 		}
-		live := g.liveEntries(r.index, r.index, func(uint64) bool { return true })
+		live := rs.g.Entries.live(r.index, r.index, always)
 		if len(live) == 0 || live[0].from == gone {
 			return true
 		}
 		r.asked = live[0]
-		for _, peer := range g.members.current.all() {
-			if peer != g.options.Replica {
-				g.send(peer, Message{Repair: &Repair{Index: r.index, Offsets: r.asked.pieces}})
-			}
-		}
+		rs.g.broadcast(Message{Repair: &Repair{Index: r.index, Offsets: r.asked.pieces}})
 		return false
 	})
 }
 
-func (g *Group) handleRepair(from uint64, m *Repair) {
+func (rs *repairs) handle(from uint64, m *Repair) {
 	if len(m.Data) > 0 {
-		g.storeRepair(m)
+		rs.store(m)
 		return
 	}
-	if m.Index > g.log.applied || g.options.Bodies.Length == nil {
+	if m.Index > rs.g.log.applied || rs.g.options.Bodies.Length == nil {
 		return
 	}
-	defer g.EndRead()
-	if data, err := g.readPieces(m.Index, m.Offsets); err == nil {
-		g.send(from, Message{Repair: &Repair{Index: m.Index, Data: data}})
+	defer rs.g.Entries.EndRead()
+	if data, err := rs.g.Entries.readPieces(m.Index, m.Offsets); err == nil {
+		rs.g.send(from, Message{Repair: &Repair{Index: m.Index, Data: data}})
 	}
 }
 
-// storeRepair writes the pieces that a peer has sent, if it has all that were asked for. One that lacks a piece has applied its settlement,
+// store writes the pieces that a peer has sent, if it has all that were asked for. One that lacks a piece has applied its settlement,
 // which this replica will do before it asks again.
-func (g *Group) storeRepair(m *Repair) {
-	i := slices.IndexFunc(g.repairs, func(r *repair) bool { return r.index == m.Index && r.asked.from != gone && !r.writing })
-	if i < 0 || !g.store.hasRoom(len(m.Data)) {
+func (rs *repairs) store(m *Repair) {
+	i := slices.IndexFunc(rs.open, func(r *repair) bool { return r.index == m.Index && r.asked.from != gone && !r.writing })
+	if i < 0 || !rs.g.store.hasRoom(len(m.Data)) {
 		return
 	}
-	r := g.repairs[i]
+	r := rs.open[i]
 	for _, at := range r.asked.pieces {
 		if _, err := findMoved(m.Data, at); err != nil {
 			return
 		}
 	}
 	r.writing = true
-	w := &Write{records: []journal.Record{{Type: journal.Relocation, Group: g.id, Index: m.Index, Data: m.Data}}}
+	w := &Write{records: []journal.Record{{Type: journal.Relocation, Group: rs.g.id, Index: m.Index, Data: m.Data}}}
 	w.onDone = func(at []journal.Position) {
 		r.asked.to = newPlace(at[0], true)
-		g.ApplyMoves([]Move{r.asked})
-		g.repairs = slices.DeleteFunc(g.repairs, func(o *repair) bool { return o == r })
-		g.store.logger.Info("repaired an entry", "group", g.id, "entry", m.Index)
-		if g.options.Bodies.Repaired != nil {
-			g.options.Bodies.Repaired(m.Index)
+		rs.g.Entries.ApplyMoves([]Move{r.asked})
+		rs.open = slices.DeleteFunc(rs.open, func(o *repair) bool { return o == r })
+		rs.g.store.logger.Info("repaired an entry", "group", rs.g.id, "entry", m.Index)
+		if rs.g.options.Bodies.Repaired != nil {
+			rs.g.options.Bodies.Repaired(m.Index)
 		}
 	}
-	g.write(w, journal.Always)
+	rs.g.writes.write(w, journal.Always)
 }

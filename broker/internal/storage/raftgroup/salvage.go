@@ -283,33 +283,16 @@ func (m Tolerant) Apply(e Entry, proposal any) {
 }
 
 // SaveState makes a state the checkpoint of a group that is recovered and has not started.
-func (g *Group) SaveState(write func(*CheckpointWriter) error) error {
-	c := savedCheckpoint{Checkpoint{Index: g.log.applied, Term: g.log.term(g.log.applied)}, g.log.conf, g.log.truncated}
+func (cs *Checkpoints) SaveState(write func(*CheckpointWriter) error) error {
+	c := savedCheckpoint{Checkpoint{Index: cs.g.log.applied, Term: cs.g.log.term(cs.g.log.applied)}, cs.g.log.conf, cs.g.log.truncated}
 	var err error
-	if c.Checkpoint, err = g.store.writeCheckpoint(g.id, c.Checkpoint, write); err == nil {
-		err = g.store.journal.AppendNow(c.record(g.id))
+	if c.Checkpoint, err = cs.g.store.writeCheckpoint(cs.g.id, c.Checkpoint, write); err == nil {
+		err = cs.g.store.journal.AppendNow(c.record(cs.g.id))
 	}
 	if err != nil {
-		return fmt.Errorf("checkpoint of group %d: %w", g.id, err)
+		return fmt.Errorf("checkpoint of group %d: %w", cs.g.id, err)
 	}
-	g.capturing = c.conf
-	g.Captured(c.Checkpoint, nil)
+	cs.capturing = c.conf
+	cs.Captured(c.Checkpoint, nil)
 	return nil
-}
-
-// Pieces reads an entry, and returns a function that reports whether it has the piece at an offset.
-func (g *Group) Pieces(index uint64) (has func(at uint32) bool, err error) {
-	body, err := g.Read(index)
-	if err != nil || !g.log.places.get(index).moved() {
-		return func(uint32) bool { return err == nil }, err
-	}
-	_, list, err := splitMoved(body.data)
-	var offsets []uint32
-	for piece := range slices.Chunk(list, movedPiece) {
-		offsets = append(offsets, binary.LittleEndian.Uint32(piece))
-	}
-	return func(at uint32) bool {
-		_, found := slices.BinarySearch(offsets, at)
-		return found
-	}, err
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // VerifyCheckpoint reads the file of a group's checkpoint and compares its checksum. It calls pace before each read, and ends without an
-// error when that returns false. Any goroutine may call it, so the file may have been replaced: see RewriteCheckpoint.
+// error when that returns false. Any goroutine may call it, so the file may have been replaced: see Checkpoints.Rewrite.
 func (s *Store) VerifyCheckpoint(group uint32, c Checkpoint, pace func(bytes int) bool) error {
 	if c.Size == 0 {
 		return nil
@@ -40,23 +40,23 @@ func (s *Store) TakeSuspect(group uint32) bool {
 	return suspect
 }
 
-// RewriteCheckpoint asks for a new checkpoint in place of one whose file is damaged, even if nothing was applied since. It returns
+// Rewrite asks for a new checkpoint in place of one whose file is damaged, even if nothing was applied since. It returns
 // false if that one has been replaced already.
-func (g *Group) RewriteCheckpoint(damaged Checkpoint) bool {
-	if g.log.checkpoint != damaged {
+func (cs *Checkpoints) Rewrite(damaged Checkpoint) bool {
+	if cs.g.log.checkpoint != damaged {
 		return false
 	}
-	g.rewrite = true
+	cs.rewrite = true
 	return true
 }
 
-// RewritesCheckpoint reports whether the new checkpoint of RewriteCheckpoint is still missing.
-func (g *Group) RewritesCheckpoint() bool { return g.rewrite }
+// Rewrites reports whether the new checkpoint of Rewrite is still missing.
+func (cs *Checkpoints) Rewrites() bool { return cs.rewrite }
 
 // Vacate asks for a checkpoint after which recovery does not need a segment.
-func (g *Group) Vacate(segment uint64) {
-	if x := g.log.shares[segment]; x != nil {
-		g.log.wanted = max(g.log.wanted, min(x.newest, g.log.applied))
+func (cs *Checkpoints) Vacate(segment uint64) {
+	if x := cs.g.log.shares[segment]; x != nil {
+		cs.g.log.wanted = max(cs.g.log.wanted, min(x.newest, cs.g.log.applied))
 	}
 }
 
@@ -68,6 +68,7 @@ var ErrVerifying = errors.New("the last replica verifies its data before the oth
 
 // verification is the progress of that reading.
 type verification struct {
+	g          *Group
 	next, last uint64 // entries; next is zero before the first step
 	idle       int    // ticks since the last step
 }
@@ -80,28 +81,27 @@ const (
 
 func (v *verification) tick() {
 	if v.idle++; v.idle > verifyTicks {
-		*v = verification{}
+		*v = verification{g: v.g}
 	}
 }
 
-// verifyCopy reads the next live entries, and reports whether all have been read.
-func (g *Group) verifyCopy() bool {
-	v := &g.verification
+// step reads the next live entries, and reports whether all have been read.
+func (v *verification) step() bool {
 	if v.idle = 0; v.next == 0 {
-		v.next, v.last = genesis, g.log.applied
+		v.next, v.last = genesis, v.g.log.applied
 	}
-	defer g.EndRead()
-	first := g.log.places.next(v.next, v.last+1)
+	defer v.g.Entries.EndRead()
+	first := v.g.log.places.next(v.next, v.last+1)
 	last, bytes := min(first+verifyEntries-1, v.last), 0
-	for _, m := range g.liveEntries(first, last, func(uint64) bool { return true }) {
+	for _, m := range v.g.Entries.live(first, last, always) {
 		if v.next = m.Index; bytes >= verifyBytes {
 			return false
 		}
-		body, err := g.Read(m.Index)
+		body, err := v.g.Entries.Read(m.Index)
 		switch bytes += len(body.data); {
 		case err == nil || errors.Is(err, ErrReleased):
-		case g.unansweredTicks(m.Index) > hopelessTicks:
-			g.store.logger.Error("no member can read an entry; its messages are lost", "group", g.id, "entry", m.Index, "error", err)
+		case v.g.repairs.unansweredTicks(m.Index) > hopelessTicks:
+			v.g.store.logger.Error("no member can read an entry; its messages are lost", "group", v.g.id, "entry", m.Index, "error", err)
 		default:
 			return false
 		}

@@ -77,13 +77,13 @@ func TestDigestsAreOfOneIndex(t *testing.T) {
 	s := newStage(t, 3, raftgroup.Options{})
 	s.commit("a", "b")
 	s.member(3).machine.bodies[0].name = "other"
-	_, sum := s.member(1).BeginComparison()
+	_, sum := s.member(1).Digests.BeginComparison()
 	s.commit("c")
 	for _, r := range s.replicas[1:] {
-		r.TakeDigest()()()
+		r.Digests.Take()()()
 	}
 	s.settle()
-	own, answers := sum(), s.member(1).EndComparison()
+	own, answers := sum(), s.member(1).Digests.EndComparison()
 	if !bytes.Equal(answers[2], own) || answers[3] == nil || bytes.Equal(answers[3], own) {
 		t.Errorf("the leader has %x, its peers %x", own, answers)
 	}

@@ -10,25 +10,25 @@ type SegmentUse struct {
 
 // Segment returns the group's use of a segment. It includes the writes that were passed to HandleWritten: ask about
 // segments that were sealed before the newest of those.
-func (g *Group) Segment(n uint64) SegmentUse {
-	use := SegmentUse{Pinned: g.incoming != nil && g.incoming.segments[n]}
-	if x := g.log.shares[n]; x != nil {
-		use.Pinned, use.Live, use.Overhead = use.Pinned || x.newest >= g.log.first, x.live, x.overhead()
+func (es *Entries) Segment(n uint64) SegmentUse {
+	use := SegmentUse{Pinned: es.g.receiver.incoming != nil && es.g.receiver.incoming.segments[n]}
+	if x := es.g.log.shares[n]; x != nil {
+		use.Pinned, use.Live, use.Overhead = use.Pinned || x.newest >= es.g.log.first, x.live, x.overhead()
 	}
 	return use
 }
 
 // Oldest returns the oldest segment that recovery of the group needs, beside live entries in others; zero when it needs none.
-func (g *Group) Oldest() uint64 {
-	if g.log.applied == g.log.checkpoint.Index {
+func (es *Entries) Oldest() uint64 {
+	if es.g.log.applied == es.g.log.checkpoint.Index {
 		return 0
 	}
-	return g.log.places.get(g.log.checkpoint.Index + 1).segment()
+	return es.g.log.places.get(es.g.log.checkpoint.Index + 1).segment()
 }
 
 // LiveBytes returns how many bytes the machine needs in all segments.
-func (g *Group) LiveBytes() (n int64) {
-	for _, x := range g.log.shares {
+func (es *Entries) LiveBytes() (n int64) {
+	for _, x := range es.g.log.shares {
 		n += x.live
 	}
 	return n
@@ -36,20 +36,20 @@ func (g *Group) LiveBytes() (n int64) {
 
 // ReleaseSegment prepares the group for the release of a segment that it does not need. It returns false if the group needs
 // it again: a snapshot or a rebuilt state has come since Segment was asked.
-func (g *Group) ReleaseSegment(n uint64) bool {
-	if g.Segment(n) != (SegmentUse{}) {
+func (es *Entries) ReleaseSegment(n uint64) bool {
+	if es.Segment(n) != (SegmentUse{}) {
 		return false
 	}
-	x := g.log.shares[n]
+	x := es.g.log.shares[n]
 	if x == nil {
 		return true
 	}
 	for i := x.first; i <= x.last; i++ {
-		if g.log.places.get(i).segment() == n {
-			g.log.places.set(i, gone)
+		if es.g.log.places.get(i).segment() == n {
+			es.g.log.places.set(i, gone)
 		}
 	}
-	delete(g.log.shares, n)
+	delete(es.g.log.shares, n)
 	return true
 }
 

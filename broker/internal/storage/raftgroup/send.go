@@ -57,6 +57,12 @@ func (c Cursor) after(o Cursor) bool {
 
 func (c Cursor) complete(of Checkpoint) bool { return c.Entry > of.Index && c.Offset == of.Size }
 
+// A sender sends a leader's snapshots.
+type sender struct {
+	g        *Group
+	outgoing []*outgoing
+}
+
 // outgoing is a snapshot that a leader sends.
 type outgoing struct {
 	snap       *raftpb.Message // raft's MsgSnap, for the end
@@ -77,106 +83,106 @@ const (
 	maxSilentTicks = 50      // before other receivers get their turn
 )
 
-// beginOutgoing begins the transfer for raft's MsgSnap.
-func (g *Group) beginOutgoing(m *raftpb.Message) {
-	g.endOutgoing(func(o *outgoing) bool { return o.snap.GetTo() == m.GetTo() })
+// begin begins the transfer for raft's MsgSnap.
+func (s *sender) begin(m *raftpb.Message) {
+	s.end(func(o *outgoing) bool { return o.snap.GetTo() == m.GetTo() })
 	o := &outgoing{snap: m, window: 1}
-	g.outgoing = append(g.outgoing, o)
-	g.startOutgoing(o)
+	s.outgoing = append(s.outgoing, o)
+	s.start(o)
 }
 
-// startOutgoing offers a snapshot, if it is its turn and its checkpoint is still the newest. A new leader does not wait for its first
+// start offers a snapshot, if it is its turn and its checkpoint is still the newest. A new leader does not wait for its first
 // entry to be applied: the receiver may be needed to commit it.
-func (g *Group) startOutgoing(o *outgoing) {
-	c := g.log.checkpoint
+func (s *sender) start(o *outgoing) {
+	c := s.g.log.checkpoint
 	if c.Index != o.index() {
 		return
 	}
-	if !membersOf(g.log.savedConf).Has(o.snap.GetTo()) { // raft would ignore it. A voter never waits here: a checkpoint may need its vote
-		g.log.wanted = max(g.log.wanted, g.log.confIndex)
+	if !membersOf(s.g.log.savedConf).Has(o.snap.GetTo()) { // raft would ignore it. A voter never waits here: a checkpoint may need its vote
+		s.g.log.wanted = max(s.g.log.wanted, s.g.log.confIndex)
 		return
 	}
-	if g.store.sending.Add(1) > maxOutgoing {
-		g.store.sending.Add(-1)
+	if s.g.store.sending.Add(1) > maxOutgoing {
+		s.g.store.sending.Add(-1)
 		return
 	}
-	r, err := g.openCheckpoint(c)
+	r, err := s.g.Checkpoints.open(c)
 	if err != nil {
-		g.store.sending.Add(-1)
+		s.g.store.sending.Add(-1)
 		if errors.Is(err, ErrDamaged) { // otherwise the next tick tries again
-			g.fail(err)
+			s.g.fail(err)
 		}
 		return
 	}
-	o.checkpoint, o.file, o.budget = c, r.file, g.tickBudget()
-	g.store.logger.Info("sending a snapshot", "group", g.id, "member", o.snap.GetTo(), "index", c.Index)
-	g.sendChunk(o, &Chunk{})
+	o.checkpoint, o.file, o.budget = c, r.file, s.tickBudget()
+	s.g.store.logger.Info("sending a snapshot", "group", s.g.id, "member", o.snap.GetTo(), "index", c.Index)
+	s.sendChunk(o, &Chunk{})
 }
 
 func (o *outgoing) index() uint64 { return o.snap.GetSnapshot().GetMetadata().GetIndex() }
 
-func (g *Group) tickBudget() int64 {
-	return max(1, g.store.snapshotRate/int64(time.Second/TickInterval))
+func (s *sender) tickBudget() int64 {
+	return max(1, s.g.store.snapshotRate/int64(time.Second/TickInterval))
 }
 
-func (g *Group) sendChunk(o *outgoing, c *Chunk) {
+func (s *sender) sendChunk(o *outgoing, c *Chunk) {
 	c.Term, c.Checkpoint = o.snap.GetTerm(), o.checkpoint
 	o.cursor = c.At
-	g.send(o.snap.GetTo(), Message{Chunk: c})
+	s.g.send(o.snap.GetTo(), Message{Chunk: c})
 }
 
-// endOutgoing ends some transfers.
-func (g *Group) endOutgoing(ends func(*outgoing) bool) {
-	g.outgoing = slices.DeleteFunc(g.outgoing, func(o *outgoing) bool {
+// end ends some transfers.
+func (s *sender) end(ends func(*outgoing) bool) {
+	s.outgoing = slices.DeleteFunc(s.outgoing, func(o *outgoing) bool {
 		if !ends(o) {
 			return false
 		}
 		if o.file != nil {
 			o.file.Close() // it was only read
-			g.store.sending.Add(-1)
+			s.g.store.sending.Add(-1)
 		}
 		return true
 	})
 }
 
-func (g *Group) tickOutgoing() {
-	if len(g.outgoing) == 0 {
+func (s *sender) tick() {
+	if len(s.outgoing) == 0 {
 		return
 	}
-	g.endOutgoing(g.isOver)
-	for _, o := range slices.Clone(g.outgoing) {
-		o.budget = min(o.budget, 0) + g.tickBudget()
+	s.end(s.isOver)
+	for _, o := range slices.Clone(s.outgoing) {
+		o.budget = min(o.budget, 0) + s.tickBudget()
 		switch {
-		case g.failed != nil:
+		case s.g.failed != nil:
 		case o.file == nil:
-			g.startOutgoing(o)
+			s.start(o)
 		case o.waiting:
-			g.serve(o)
+			s.serve(o)
 		default:
 			if o.silent++; o.silent%offerTicks == 0 {
-				g.sendChunk(o, &Chunk{})
+				s.sendChunk(o, &Chunk{})
 			}
 		}
 	}
 }
 
 // isOver reports whether the receiver has installed a snapshot, or the transfer has failed. Raft then begins another one.
-func (g *Group) isOver(o *outgoing) bool {
+func (s *sender) isOver(o *outgoing) bool {
 	expected := false
-	g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+	s.g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		expected = expected || id == o.snap.GetTo() && p.State == tracker.StateSnapshot
 	})
-	outdated := o.index()+1 < g.log.first || o.file == nil && o.index() != g.log.checkpoint.Index
+	outdated := o.index()+1 < s.g.log.first || o.file == nil && o.index() != s.g.log.checkpoint.Index
 	if expected && (outdated || o.silent > maxSilentTicks) {
-		g.raw.ReportSnapshot(o.snap.GetTo(), raft.SnapshotFailure)
+		s.g.raw.ReportSnapshot(o.snap.GetTo(), raft.SnapshotFailure)
 		return true
 	}
 	return !expected
 }
 
 // handleCursor handles a receiver's request. A repeated one gets no second answer, or each chunk would be sent twice from then on.
-func (g *Group) handleCursor(from uint64, c Cursor) {
-	for _, o := range g.outgoing {
+func (s *sender) handleCursor(from uint64, c Cursor) {
+	for _, o := range s.outgoing {
 		if o.snap.GetTo() != from || o.file == nil || c.Index != o.checkpoint.Index || c.Offset < 0 || c.Offset > o.checkpoint.Size {
 			continue
 		}
@@ -185,29 +191,29 @@ func (g *Group) handleCursor(from uint64, c Cursor) {
 		}
 		if c.after(o.cursor) {
 			o.cursor, o.waiting = c, true
-			g.serve(o)
+			s.serve(o)
 		}
 		return
 	}
 }
 
 // serve sends the chunk at the receiver's cursor, as soon as the rate limit allows it.
-func (g *Group) serve(o *outgoing) {
+func (s *sender) serve(o *outgoing) {
 	if o.budget <= 0 {
 		return
 	}
 	o.waiting = false
 	c := &Chunk{At: o.cursor, Next: o.cursor.Entry}
 	var err error
-	switch limit := min(maxChunk, g.store.journal.MaxAppend()/2); {
+	switch limit := min(maxChunk, s.g.store.journal.MaxAppend()/2); {
 	case c.At.complete(o.checkpoint):
-		g.send(o.snap.GetTo(), Message{Raft: o.snap})
+		s.g.send(o.snap.GetTo(), Message{Raft: o.snap})
 		return
 	case c.At.Entry <= o.checkpoint.Index:
-		if !g.addPieces(o, c, limit) {
+		if !s.addPieces(o, c, limit) {
 			return // the next offer follows the repair
 		}
-		if to := o.snap.GetTo(); len(c.Pieces) > 0 && g.store.isFull(to) && !slices.Contains(g.retention.relieved, to) {
+		if to := o.snap.GetTo(); len(c.Pieces) > 0 && s.g.store.isFull(to) && !slices.Contains(s.g.retention.relieved, to) {
 			return // they would use up its reserve
 		}
 	default:
@@ -218,23 +224,23 @@ func (g *Group) serve(o *outgoing) {
 		o.budget -= int64(len(c.File))
 	}
 	if err != nil {
-		g.fail(err)
+		s.g.fail(err)
 		return
 	}
-	g.sendChunk(o, c)
+	s.sendChunk(o, c)
 }
 
 // addPieces adds the live pieces of the next entries to a chunk, and reports whether there was progress. It examines twice as many
 // entries as the last chunk took: the machine lists all its references to them.
-func (g *Group) addPieces(o *outgoing, c *Chunk, limit int) bool {
-	defer g.EndRead()
+func (s *sender) addPieces(o *outgoing, c *Chunk, limit int) bool {
+	defer s.g.Entries.EndRead()
 	for size := 0; c.Next <= o.checkpoint.Index && len(c.Pieces) == 0; {
-		first := g.log.places.next(c.Next, o.checkpoint.Index+1)
+		first := s.g.log.places.next(c.Next, o.checkpoint.Index+1)
 		last := min(first+o.window-1, o.checkpoint.Index)
 		c.Next = last + 1
-		for _, m := range g.liveEntries(first, last, func(uint64) bool { return true }) {
-			data, err := g.readPieces(m.Index, m.pieces)
-			if errors.Is(err, ErrReleased) || err != nil && g.givesUp(m.Index, err) {
+		for _, m := range s.g.Entries.live(first, last, always) {
+			data, err := s.g.Entries.readPieces(m.Index, m.pieces)
+			if errors.Is(err, ErrReleased) || err != nil && s.g.repairs.givesUp(m.Index, err) {
 				continue
 			}
 			if size += len(data) + journal.RecordOverhead; err != nil || size > limit && len(c.Pieces) > 0 {
@@ -256,10 +262,10 @@ func (g *Group) addPieces(o *outgoing, c *Chunk, limit int) bool {
 const maxWindow = 1 << 14
 
 // readPieces reads and packs some pieces of an applied entry.
-func (g *Group) readPieces(index uint64, pieces []uint32) ([]byte, error) {
-	body, err := g.Read(index)
+func (es *Entries) readPieces(index uint64, pieces []uint32) ([]byte, error) {
+	body, err := es.Read(index)
 	if err != nil {
 		return nil, err
 	}
-	return packPieces(body, pieces, g.options.Bodies.Length)
+	return packPieces(body, pieces, es.g.options.Bodies.Length)
 }

@@ -82,7 +82,7 @@ func TestSnapshotIsNewerThanItsReceiver(t *testing.T) {
 	r := s.add()
 	s.change(withLearners(voters(1), 2))
 	s.awaitCopy(2)
-	if got, added := r.Checkpoint().Index, s.member(1).Status().MembersIndex; got < added {
+	if got, added := r.Checkpoints.Newest().Index, s.member(1).Status().MembersIndex; got < added {
 		t.Errorf("the snapshot has index %d, and its receiver was added at %d", got, added)
 	}
 }
@@ -93,11 +93,11 @@ func TestVoterGetsACheckpointWithOlderMembers(t *testing.T) {
 	s.isolate(3)
 	s.add().down = true
 	s.change(withLearners(voters(1, 2, 3), 4))
-	old := s.member(1).Checkpoint()
+	old := s.member(1).Checkpoints.Newest()
 	s.heal()
 	s.member(2).down = true
 	s.awaitCopy(3)
-	if got := s.member(3).Checkpoint(); got != old {
+	if got := s.member(3).Checkpoints.Newest(); got != old {
 		t.Errorf("the voter has checkpoint %+v, want %+v", got, old)
 	}
 }

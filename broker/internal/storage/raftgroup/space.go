@@ -60,33 +60,32 @@ const (
 )
 
 // tickRelief chooses the full followers that get a snapshot, and asks for its checkpoint.
-func (g *Group) tickRelief() {
-	r := &g.retention
+func (r *retention) tickRelief() {
 	if r.ticks++; r.ticks%reliefTicks != 0 {
 		return
 	}
-	if r.relieved = nil; !g.election.leading {
+	if r.relieved = nil; !r.g.election.leading {
 		return
 	}
-	g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id != g.options.Replica && g.store.isFull(id) && p.Match < g.log.applied && g.fitsReserve(p.Match+1) {
+	r.g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id != r.g.options.Replica && r.g.store.isFull(id) && p.Match < r.g.log.applied && r.fitsReserve(p.Match+1) {
 			r.relieved = append(r.relieved, id)
 		}
 	})
-	if len(r.relieved) > 0 && !g.store.Shortage() {
-		g.log.wanted = max(g.log.wanted, g.log.applied)
+	if len(r.relieved) > 0 && !r.g.store.Shortage() {
+		r.g.log.wanted = max(r.g.log.wanted, r.g.log.applied)
 	}
 }
 
 // relieves reports whether a full follower gets a snapshot in place of the entries that it lacks. In a shortage it takes entries.
-func (g *Group) relieves(member uint64) bool {
-	return slices.Contains(g.retention.relieved, member) && g.store.isFull(member) && !g.store.Shortage()
+func (r *retention) relieves(member uint64) bool {
+	return slices.Contains(r.relieved, member) && r.g.store.isFull(member) && !r.g.store.Shortage()
 }
 
 // fitsReserve reports whether the live pieces of the entries from an index on are few enough for a full follower.
-func (g *Group) fitsReserve(first uint64) bool {
-	limit, least, live := g.store.journal.SegmentBytes()/reliefShare, int64(0), int64(0)
-	for _, x := range g.log.shares {
+func (r *retention) fitsReserve(first uint64) bool {
+	limit, least, live := r.g.store.journal.SegmentBytes()/reliefShare, int64(0), int64(0)
+	for _, x := range r.g.log.shares {
 		if x.first >= first {
 			least += x.live
 		}
@@ -94,6 +93,6 @@ func (g *Group) fitsReserve(first uint64) bool {
 	if least > limit { // without a visit to every message of a large backlog
 		return false
 	}
-	g.eachBody(first, g.log.applied, func(_ uint64, _ uint32, bytes int64) { live += bytes })
+	r.g.Entries.eachBody(first, r.g.log.applied, func(_ uint64, _ uint32, bytes int64) { live += bytes })
 	return live <= limit
 }

@@ -177,7 +177,7 @@ func (s *stage) awaitCopy(id uint64) (ticks int) {
 			s.Fatalf("member %d reads %d bytes for %v: %v", id, len(data), b, err)
 		}
 	}
-	if err := r.Audit(); err != nil {
+	if err := r.Entries.Audit(); err != nil {
 		s.Fatal(err)
 	}
 	return ticks
@@ -257,13 +257,13 @@ func (r *replica) tick() {
 	if r.down {
 		return
 	}
-	if r.Tick(); r.NeedsCheckpoint() {
+	if r.Tick(); r.Checkpoints.Needed() {
 		r.checkpoint()
 	}
 }
 
 func (r *replica) checkpoint() {
-	write := r.Capture()
+	write := r.Checkpoints.Capture()
 	if write == nil {
 		return
 	}
@@ -271,7 +271,7 @@ func (r *replica) checkpoint() {
 		if err != nil {
 			r.s.Error(err)
 		}
-		r.Captured(c, err)
+		r.Checkpoints.Captured(c, err)
 	})
 	for r.work() {
 		continue
@@ -325,8 +325,8 @@ func (r *replica) expectBodies(want ...string) {
 }
 
 func (r *replica) read(index uint64) (string, error) {
-	defer r.EndRead()
-	entry, err := r.Read(index)
+	defer r.Entries.EndRead()
+	entry, err := r.Entries.Read(index)
 	if err != nil {
 		return "", err
 	}

@@ -40,7 +40,7 @@ func (g *Group) Status() Status {
 	m := &g.members
 	s := Status{
 		Term: g.Term(), Leads: g.election.leading, Applied: g.log.applied, Members: m.current, MembersIndex: m.index,
-		Stable:  !m.changing && len(m.current.Outgoing) == 0 && !g.mustWriteHardState() && !g.writingMembers(),
+		Stable:  !m.changing && len(m.current.Outgoing) == 0 && !g.writes.mustWriteHardState() && !g.members.writing(),
 		Stalled: g.writes.waited >= stallTicks, Failed: g.failed != nil,
 	}
 	if !s.Leads || m.alone {
@@ -58,7 +58,7 @@ func (g *Group) Status() Status {
 	return s
 }
 
-// writingMembers reports whether the commit index of the newest membership change is on its way to the disk.
-func (g *Group) writingMembers() bool {
-	return g.writes.committed < g.members.index && g.members.index <= g.writes.hard.commit
+// writing reports whether the commit index of the newest membership change is on its way to the disk.
+func (ms *membership) writing() bool {
+	return ms.g.writes.committed < ms.index && ms.index <= ms.g.writes.hard.commit
 }

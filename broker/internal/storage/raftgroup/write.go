@@ -12,17 +12,12 @@ import (
 
 // writes are a group's appends to the journal.
 type writes struct {
+	g          *Group
 	flight     []*Write           // under way, oldest first
 	hard       hardState          // the newest that was handed to the journal
 	committed  uint64             // the commit index that a start would find
 	durability journal.Durability // the strongest that the proposals since the last append need
 	waited     int                // ticks since the oldest write under way became the oldest
-}
-
-func (w *writes) tick() {
-	if len(w.flight) > 0 {
-		w.waited++
-	}
 }
 
 // Write is an append that the journal has finished.
@@ -38,36 +33,36 @@ type Write struct {
 
 // append hands a MsgStorageAppend to the journal, in pieces that fit into a segment. One without data to write waits
 // only for the writes before it.
-func (g *Group) append(m *raftpb.Message) {
+func (ws *writes) append(m *raftpb.Message) {
 	if m.Term != nil {
-		if m.GetVote() != g.log.hard.GetVote() {
-			g.election.heardLeader() // the candidate has a whole timeout to win
+		if m.GetVote() != ws.g.log.hard.GetVote() {
+			ws.g.election.heardLeader() // the candidate has a whole timeout to win
 		}
-		g.log.hard = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
+		ws.g.log.hard = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
 	}
 	if m.Snapshot != nil {
-		if err := g.storeSnapshot(m.Snapshot); err != nil {
-			g.fail(err)
+		if err := ws.g.receiver.storeSnapshot(m.Snapshot); err != nil {
+			ws.g.fail(err)
 			return
 		}
 	}
-	for rest := m.Entries; len(rest) > 0 || g.mustWriteHardState(); {
-		n := g.fit(len(rest), func(i int) []byte { return rest[i].Data })
-		g.writeEntries(rest[:n])
+	for rest := m.Entries; len(rest) > 0 || ws.mustWriteHardState(); {
+		n := ws.fit(len(rest), func(i int) []byte { return rest[i].Data })
+		ws.writeEntries(rest[:n])
 		rest = rest[n:]
 	}
-	g.writes.durability = journal.None
-	if !g.Pending() {
-		g.deliver(m.Responses)
+	ws.durability = journal.None
+	if !ws.g.Pending() {
+		ws.g.deliver(m.Responses)
 		return
 	}
-	last := g.writes.flight[len(g.writes.flight)-1]
+	last := ws.flight[len(ws.flight)-1]
 	last.after = append(last.after, m.Responses...)
 }
 
 // fit returns how many of n records go into one append.
-func (g *Group) fit(n int, data func(int) []byte) int {
-	size, maxBytes := 0, g.store.journal.MaxAppend()/2
+func (ws *writes) fit(n int, data func(int) []byte) int {
+	size, maxBytes := 0, ws.g.store.journal.MaxAppend()/2
 	for i := range n {
 		if size += len(data(i)) + journal.RecordOverhead; size > maxBytes && i > 0 {
 			return i
@@ -78,48 +73,48 @@ func (g *Group) fit(n int, data func(int) []byte) int {
 
 // writeEntries writes entries behind the hard state. A commit index is not worth a write of its own: it comes with the next one.
 // A group without peers does not need it at all.
-func (g *Group) writeEntries(entries []*raftpb.Entry) {
-	w, d := &Write{entries: entries, records: make([]journal.Record, 0, len(entries)+1)}, g.writes.durability
-	commit := g.log.hard.GetCommit()
+func (ws *writes) writeEntries(entries []*raftpb.Entry) {
+	w, d := &Write{entries: entries, records: make([]journal.Record, 0, len(entries)+1)}, ws.durability
+	commit := ws.g.log.hard.GetCommit()
 	if len(entries) > 0 && !bugs.CommitAhead {
 		// A torn write may keep the hard state alone. Its commit index must not cover entries that these were to overwrite.
 		commit = min(commit, entries[0].GetIndex()-1)
 	}
-	if g.mustWriteHardState() || g.HasPeers() && commit > g.writes.hard.commit {
-		g.addHardState(w, commit)
+	if ws.mustWriteHardState() || ws.g.HasPeers() && commit > ws.hard.commit {
+		ws.addHardState(w, commit)
 		d = journal.Always
 	}
 	for _, e := range entries {
-		if g.HasPeers() || len(e.Data) == 0 { // a peer must never have an entry that a crash takes from the leader
+		if ws.g.HasPeers() || len(e.Data) == 0 { // a peer must never have an entry that a crash takes from the leader
 			d = journal.Always
 		}
-		w.records = append(w.records, record(g.id, e))
+		w.records = append(w.records, record(ws.g.id, e))
 	}
-	g.write(w, d)
+	ws.write(w, d)
 }
 
 // mustWriteHardState reports whether a term, a vote or the commit index of a membership change is not written yet.
-func (g *Group) mustWriteHardState() bool {
-	h, was := g.log.hard, &g.writes.hard
+func (ws *writes) mustWriteHardState() bool {
+	h, was := ws.g.log.hard, &ws.hard
 	return h.GetTerm() != was.term || h.GetVote() != was.vote ||
-		g.members.index > max(was.commit, g.log.checkpoint.Index) && !bugs.ForgetMembers
+		ws.g.members.index > max(was.commit, ws.g.log.checkpoint.Index) && !bugs.ForgetMembers
 }
 
-func (g *Group) addHardState(w *Write, commit uint64) {
-	h := hardState{term: g.log.hard.GetTerm(), vote: g.log.hard.GetVote(), commit: max(commit, g.writes.hard.commit)}
-	g.writes.hard, w.commit = h, h.commit
-	w.records = append(w.records, h.record(g.id))
+func (ws *writes) addHardState(w *Write, commit uint64) {
+	h := hardState{term: ws.g.log.hard.GetTerm(), vote: ws.g.log.hard.GetVote(), commit: max(commit, ws.hard.commit)}
+	ws.hard, w.commit = h, h.commit
+	w.records = append(w.records, h.record(ws.g.id))
 }
 
-func (g *Group) write(w *Write, d journal.Durability) {
-	g.writes.flight = append(g.writes.flight, w)
-	g.gauge.startTiming(w.entries)
+func (ws *writes) write(w *Write, d journal.Durability) {
+	ws.flight = append(ws.flight, w)
+	ws.g.gauge.startTiming(w.entries)
 	if bugs.ApplyEarly && len(w.entries) > 0 {
 		d = journal.None
 	}
-	g.store.journal.AppendAs(d, w.records, func(at []journal.Position, err error) {
+	ws.g.store.journal.AppendAs(d, w.records, func(at []journal.Position, err error) {
 		w.at, w.err = append([]journal.Position(nil), at...), err
-		g.options.Notify(w)
+		ws.g.options.Notify(w)
 	})
 }
 

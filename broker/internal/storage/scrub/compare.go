@@ -27,7 +27,7 @@ type comparison struct {
 func (s *Scrubber) compare(id int, c *comparison) {
 	own := s.o.Groups[id]
 	var compute func() func()
-	if own(func(g *raftgroup.Group) { compute = g.TakeDigest() }); compute != nil {
+	if own(func(g *raftgroup.Group) { compute = g.Digests.Take() }); compute != nil {
 		answer := compute()
 		own(func(*raftgroup.Group) { answer() })
 	}
@@ -35,13 +35,13 @@ func (s *Scrubber) compare(id int, c *comparison) {
 	case time.Now().Before(c.due):
 	case c.sum == nil:
 		var sum func() []byte
-		own(func(g *raftgroup.Group) { c.index, sum = g.BeginComparison() })
+		own(func(g *raftgroup.Group) { c.index, sum = g.Digests.BeginComparison() })
 		if c.due = time.Now().Add(CompareInterval); sum != nil {
 			c.sum, c.due = sum(), time.Now().Add(answerTimeout)
 		}
 	default:
 		var answers map[uint64][]byte
-		own(func(g *raftgroup.Group) { answers = g.EndComparison() })
+		own(func(g *raftgroup.Group) { answers = g.Digests.EndComparison() })
 		s.judge(id, c, answers)
 		*c = comparison{due: time.Now().Add(CompareInterval)}
 	}

@@ -166,10 +166,10 @@ func (s *Scrubber) checkSuspects(stop <-chan struct{}) {
 func (s *Scrubber) checkCheckpoint(id int, pace func(bytes int) bool) {
 	own := s.o.Groups[id]
 	var c raftgroup.Checkpoint
-	own(func(g *raftgroup.Group) { c = g.Checkpoint() })
+	own(func(g *raftgroup.Group) { c = g.Checkpoints.Newest() })
 	if err := twice(func() error { return s.o.Log.VerifyCheckpoint(uint32(id), c, pace) }); errors.Is(err, raftgroup.ErrDamaged) {
 		current := false
-		if own(func(g *raftgroup.Group) { current = g.RewriteCheckpoint(c) }); current {
+		if own(func(g *raftgroup.Group) { current = g.Checkpoints.Rewrite(c) }); current {
 			s.found(file{group: id}, err)
 		}
 	}
@@ -227,5 +227,5 @@ func (s *Scrubber) remains(f file) (remains bool) {
 	if f.segment != 0 {
 		return s.o.Journal.HasAny(f.segment, f.segment)
 	}
-	return !s.o.Groups[f.group](func(g *raftgroup.Group) { remains = g.RewritesCheckpoint() }) || remains
+	return !s.o.Groups[f.group](func(g *raftgroup.Group) { remains = g.Checkpoints.Rewrites() }) || remains
 }

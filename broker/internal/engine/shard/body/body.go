@@ -42,7 +42,7 @@ const maxCached = 512 << 10
 // End ends a series of reads, and frees the memory that only such a series needs.
 func (r *Reader) End() {
 	g := r.group()
-	g.EndRead()
+	g.Entries.EndRead()
 	r.dropLarge()
 	r.outlines.end(g)
 }
@@ -132,7 +132,7 @@ func (r *Reader) stored(ref queue.Ref) (data []byte, from *cachedEntry, err erro
 		if data, ok := r.outlines.read(r.group(), ref); ok {
 			return data, nil, nil
 		}
-		body, err := r.group().Read(ref.Index)
+		body, err := r.group().Entries.Read(ref.Index)
 		if err != nil {
 			return nil, nil, err
 		}

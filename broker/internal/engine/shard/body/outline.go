@@ -65,7 +65,7 @@ func (all *outlines) read(g *raftgroup.Group, ref queue.Ref) ([]byte, bool) {
 		return nil, false
 	}
 	part, ok := o.Find(ref.At)
-	if !ok || !g.Describes(o, ref.Index) || all.last.reach(g, o, part) != nil {
+	if !ok || !g.Entries.Describes(o, ref.Index) || all.last.reach(g, o, part) != nil {
 		all.remove(ref.Index)
 		return nil, false
 	}
@@ -81,7 +81,7 @@ func (r *run) reach(g *raftgroup.Group, o *raftgroup.Outline, part int) error {
 	for r.of == o && part == r.end && end < o.Len() && o.Distance(part, end+1) <= min(2*len(r.data), maxRun) {
 		end++
 	}
-	data, err := g.ReadParts(o, part, end)
+	data, err := g.Entries.ReadParts(o, part, end)
 	if err == nil {
 		*r = run{of: o, first: part, end: end, data: data}
 	}
@@ -132,7 +132,7 @@ func (all *outlines) reset() {
 func (all *outlines) end(g *raftgroup.Group) {
 	all.last = run{}
 	for index, o := range all.byIndex {
-		if g.Describes(o, index) {
+		if g.Entries.Describes(o, index) {
 			return
 		}
 		all.remove(index)
