@@ -139,7 +139,7 @@ func (st *Store) recallDeliveries() error {
 			if q.Session != nil || !orderly || st.StartedWithPeers() { // [MQTT-3.3.1-1]
 				q.Items.EndRestore()
 			} else {
-				q.Items.RestoreMaybeDelivered(st.marker.Unsure[q.ID])
+				q.Items.MaybeDelivered = st.marker.Unsure[q.ID]
 			}
 		}
 	}
@@ -154,7 +154,7 @@ func (st *Store) recordStop() error {
 			s.Replica.Queues.MarkMaybeDelivered()
 		}
 		for q := range s.Replica.Queues.All() {
-			if first := q.Items.MaybeDelivered(); first > 0 && q.Session == nil && q.Items.Ready() > 0 {
+			if first := q.Items.MaybeDelivered; first > 0 && q.Session == nil && q.Items.Ready() > 0 {
 				st.marker.Unsure[q.ID] = first
 			}
 		}

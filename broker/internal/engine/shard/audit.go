@@ -63,7 +63,7 @@ func bodyBytes(q *Queue) (inMemory, inCache int64) {
 		}
 	}
 	q.Items().Each(add)
-	q.Items().EachAnnotation(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
+	q.Items().Annotations.Each(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
 	if q.log.Dead.Pending() != nil {
 		q.log.Dead.Pending().Each(add)
 	}

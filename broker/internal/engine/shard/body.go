@@ -69,7 +69,7 @@ func (q *Queue) readable(c *queue.Consumer, ds []queue.Delivery) []queue.Deliver
 		if d.Message != nil {
 			return false
 		}
-		if it, ok := q.Items().Reclaim(c, &d); ok {
+		if it, ok := c.Reclaim(&d); ok {
 			q.log.Unreadable = append(q.log.Unreadable, it)
 		}
 		return true

@@ -15,7 +15,7 @@ func (q *Queue) Answer(now int64, c *shardrpc.Call, r *shardrpc.Result) {
 	items := q.Items()
 	switch c.Operation {
 	case shardrpc.Count:
-		r.Ready, r.Unacked, r.Consumers, r.Before = items.Ready(), items.Unacked(), items.Active(), items.NextID()
+		r.Ready, r.Unacked, r.Consumers, r.Before = items.Ready(), items.Unacked(), items.Consumers.Active(), items.NextID()
 	case shardrpc.Purge: // it is repeated with the Before of the last result, so that messages that come meanwhile stay
 		if r.Before = c.Before; r.Before == 0 {
 			r.Before, r.Unreadable = items.NextID(), q.forgetUnreadable()

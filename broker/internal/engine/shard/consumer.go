@@ -63,7 +63,7 @@ func (c *Consumer) add(q *Queue, sink shardrpc.Sink, o queue.ConsumerOptions) {
 
 // admit lets a further consumer take messages, unless the queue or the consumer is for exclusive use.
 func (q *Queue) admit(exclusive, uses bool) error {
-	if (q.exclusiveConsumer || exclusive) && q.Items().HasActiveConsumer() {
+	if (q.exclusiveConsumer || exclusive) && q.Items().Consumers.HasActive() {
 		return errcode.Errorf(errcode.Refused, "queue '%s' in vhost '%s' in exclusive use", q.name, q.host.Name())
 	}
 	q.Removal().SetHadConsumer(q.hadConsumer || uses)
@@ -79,7 +79,7 @@ func (q *Queue) Inspect(fn func(sink shardrpc.Sink, exclusive bool, s queue.Cons
 }
 
 func (q *Queue) cancelConsumers() {
-	q.Items().EachConsumer(func(c *queue.Consumer) {
+	q.Items().Consumers.Each(func(c *queue.Consumer) {
 		if c.Active() && !q.IsSession() {
 			SinkOf(c).Cancelled()
 		}
@@ -107,8 +107,8 @@ func (c *Consumer) Change(r queue.Request) {
 
 // ChangeNow is Change for the queue's owner.
 func (c *Consumer) ChangeNow(now int64, r queue.Request) {
-	if q := c.queue; q.Items().Handle(now, c.state, r, q.host.store.Options.Annotate) {
-		q.expiry.Renew()
+	if c.state.Handle(now, r, c.queue.host.store.Options.Annotate) {
+		c.queue.expiry.Renew()
 	}
 }
 
@@ -156,7 +156,7 @@ func (r *get) handle(_ *Queue, now int64) { r.delivery, r.remaining, r.ok = r.co
 func (c *Consumer) GetNow(now int64) (d queue.Delivery, remaining int, ok bool) {
 	q := c.queue
 	for q.expiry.Renew(); ; {
-		if d, remaining, ok = q.Items().Get(now, c.state); !ok || q.shard == nil {
+		if d, remaining, ok = c.state.Get(now); !ok || q.shard == nil {
 			return d, remaining, ok
 		}
 		if one := q.readable(c.state, []queue.Delivery{d}); len(one) > 0 {
@@ -179,7 +179,7 @@ func (c *Consumer) ReattachNow(sink shardrpc.Sink, exclusive bool) error {
 		return err
 	}
 	c.sink = sink
-	c.queue.Items().Reattach(c.state)
+	c.state.Reattach()
 	return nil
 }
 
@@ -200,7 +200,7 @@ type receive struct {
 
 func (r *receive) handle(q *Queue, now int64) {
 	for _, tags := range r.ranges {
-		q.Items().Receive(r.consumer.state, tags.From, tags.To)
+		r.consumer.state.Receive(tags.From, tags.To)
 	}
 	q.SessionQueue().WriteReceived(now, r.done)
 }

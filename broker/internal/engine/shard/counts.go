@@ -34,7 +34,7 @@ func (s *Shard) followCounts(c shardrpc.Counts) {
 		if q.log.Session != nil {
 			q.log.Session.Backlog.Store(c.Backlog && c.Consumers > 0)
 		}
-		q.Items().AddCounters(c.Published, c.Delivered, c.Settled)
+		q.Items().Totals.Add(c.Published, c.Delivered, c.Settled)
 		q.Touch()
 	}
 }
@@ -47,7 +47,7 @@ func (s *Shard) forgetCounts() {
 
 // shownStats returns the counts of a queue as its leader has them; its owner calls it.
 func (q *Queue) shownStats() QueueStats {
-	stats := QueueStats{Ready: q.Items().Ready(), Unacked: q.Items().Unacked(), Consumers: q.Items().Active()}
+	stats := QueueStats{Ready: q.Items().Ready(), Unacked: q.Items().Unacked(), Consumers: q.Items().Consumers.Active()}
 	if s := q.shard; s != nil && s.service != nil {
 		s.service.NoteCounts(q)
 	} else if s != nil && len(s.reported) > 0 {

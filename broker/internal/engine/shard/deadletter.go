@@ -80,7 +80,7 @@ func (q DeadLetters) finish(now int64, batch []deadletter.Letter) {
 	q.addReceipts(r.Received)
 	q.shard.removeReceipts(q.log.ID, r.Void)
 	q.try(r.Progress)
-	if q.Items().FinishDead(r.Finished) {
+	if q.Items().Deaths.Finish(r.Finished) {
 		q.Items().Pump(now)
 	}
 }

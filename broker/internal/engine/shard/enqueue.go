@@ -231,7 +231,7 @@ func Unavailable(err error) error {
 // the queue's arguments do.
 func (q *Queue) initItem(it *queue.Item, now int64, m *message.Message, delivery uint8) {
 	record.InitItem(it, m, delivery)
-	it.Expiry = q.Items().Expiry(now, m.Expiry)
+	it.Expiry = q.Items().Options().Expiry(now, m.Expiry)
 	if q.keySource != (arguments.KeySource{}) {
 		q.host.store.setKey(it, q.keySource, m)
 	}

@@ -43,6 +43,6 @@ func Used(q *Queue) (used bool) {
 
 // FirstUndelivered returns the ID from which on the items of a queue count as never delivered.
 func FirstUndelivered(q *Queue) (id uint64) {
-	q.shard.Ask(func(*Shard) { id = q.Items().MaybeDelivered() })
+	q.shard.Ask(func(*Shard) { id = q.Items().MaybeDelivered })
 	return id
 }

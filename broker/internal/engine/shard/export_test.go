@@ -132,7 +132,7 @@ func (o onChange) SessionChanged(*state.Session, []string) { o.call() }
 // FirstConsumer returns the consumer that has joined a queue first.
 func FirstConsumer(q *Queue) (c *Consumer) {
 	q.do(func(q *Queue, _ int64) {
-		q.Items().EachConsumer(func(k *queue.Consumer) { c = cmp.Or(c, (*Consumer)(k.Owner.(*room))) })
+		q.Items().Consumers.Each(func(k *queue.Consumer) { c = cmp.Or(c, (*Consumer)(k.Owner.(*room))) })
 	})
 	return c
 }

@@ -98,7 +98,7 @@ func (q *Queue) takeOver(now int64) {
 		return
 	}
 	if v := q.service(); v != nil && v.AwaitsRegistrations() {
-		q.Items().Hold(true)
+		q.Items().OnHold = true
 	}
 	if q.unconfigured {
 		q.reconfigure(now)

@@ -20,7 +20,7 @@ func (q *Queue) limits() limits { return limits{q} }
 // overflows reports whether the queue has no room. Messages on their way count, and so do pending dead letters.
 func (q limits) overflows() bool {
 	n, bytes := q.log.Dead.Waiting()
-	if q.Items().OnHold() {
+	if q.Items().OnHold {
 		if v := q.service(); v != nil {
 			delivered := v.Unregistered(q.Queue)
 			n, bytes = n-delivered, bytes-q.bytesOf(delivered)
@@ -31,7 +31,7 @@ func (q limits) overflows() bool {
 
 // full reports whether the queue refuses a message.
 func (q limits) full(m *message.Message) bool {
-	return q.sealed || q.limits().overflows() && !q.Items().Replaces(q.limits().valueKey(m))
+	return q.sealed || q.limits().overflows() && !q.Items().LastValues.Replaces(q.limits().valueKey(m))
 }
 
 // valueKey returns the key of a message in a last-value queue; zero for none, and for other queues.
@@ -46,7 +46,7 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 // the error for its publisher. The message is kept.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
 	q.host.store.Stats().Refused.Add(1)
-	if !q.sealed && q.Items().DeadLetterOnReject() && q.deadLetter != nil {
+	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.deadLetter != nil {
 		q.deadLetter.Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m, delivery), Reason: queue.MaxLen}}})
 	}
 	return ErrNoRoom(q.Queue, q.sealed)
@@ -77,7 +77,7 @@ func (q limits) addInFlight(key uint64, size uint32) {
 func (q limits) removeInFlight(key uint64, size uint32) {
 	q.inFlight--
 	q.flightSize -= int64(size)
-	q.Items().RemovePending(key, size)
+	q.Items().LastValues.RemovePending(key, size)
 }
 
 // addInFlight counts a message before it is proposed; removeInFlight is the reverse.
@@ -162,7 +162,7 @@ func (q limits) reviewThrottles(now int64) {
 		q.limits().reviewThrottlesLater()
 		return
 	}
-	q.Items().EachConsumer(func(c *queue.Consumer) { c.Throttle(false) })
+	q.Items().Consumers.Each(func(c *queue.Consumer) { c.Throttle(false) })
 	if q.active() {
 		q.Items().Pump(now)
 	}

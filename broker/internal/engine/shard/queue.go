@@ -86,9 +86,9 @@ func (q *Queue) effects() afterUnlock {
 	var after afterUnlock
 	yields := false
 	for round, more := 1, true; more; round, more = round+1, !yields && q.Items().DeliverMore(q.host.store.Now()) {
-		gone, dead := q.Items().TakeEffects(q.deliver)
+		gone, dead := q.Items().Effects.Take(q.deliver)
 		if q.shard != nil && len(gone) > 0 {
-			q.writeSettled(gone, q.Items().TakeDeadCount())
+			q.writeSettled(gone, q.Items().Deaths.TakeCount())
 		}
 		if q.shard != nil {
 			q.writeReturned()
@@ -149,20 +149,20 @@ func (q *Queue) publishState() {
 	q.live.bytes.Store(q.bytesOf(stats.Ready))
 	waiting, _ := q.log.Dead.Waiting()
 	q.live.dead.Store(int64(waiting))
-	q.host.store.bodies.Add(-q.Items().TakeFreedBytes())
-	if n := q.Items().TakeDroppedCount(); n > 0 {
+	q.host.store.bodies.Add(-q.Items().Effects.TakeFreedBytes())
+	if n := q.Items().Effects.TakeDroppedCount(); n > 0 {
 		q.host.store.Stats().Overflowed.Add(uint64(n))
 	}
-	q.host.store.Stats().Messages.Acknowledged.AddAny(uint64(q.Items().TakeAcceptedCount()))
+	q.host.store.Stats().Messages.Acknowledged.AddAny(uint64(q.Items().Effects.TakeAcceptedCount()))
 	q.live.consumers.Store(int32(stats.Consumers))
 	if q.log.Dead.Pending() != nil {
-		q.host.store.bodies.Add(-q.log.Dead.Pending().TakeFreedBytes())
+		q.host.store.bodies.Add(-q.log.Dead.Pending().Effects.TakeFreedBytes())
 	}
 	q.limits().countMemory()
-	p, d, s := q.Items().Counters()
-	q.live.published.Store(p)
-	q.live.delivered.Store(d)
-	q.live.settled.Store(s)
+	totals := &q.Items().Totals
+	q.live.published.Store(totals.Published)
+	q.live.delivered.Store(totals.Delivered)
+	q.live.settled.Store(totals.Settled)
 }
 
 // arm sets the timer for the next item that expires.

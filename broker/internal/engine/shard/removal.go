@@ -95,7 +95,7 @@ func (q Removal) absentConsumers() (has, may bool) {
 // mayHaveAbsentConsumers reports whether the queue may have consumers that its leader lacks.
 func (q Removal) mayHaveAbsentConsumers() bool {
 	_, may := q.absentConsumers()
-	return may || q.Items().OnHold()
+	return may || q.Items().OnHold
 }
 
 // Unlock unlocks the queue; its owner calls it.
@@ -126,14 +126,14 @@ func (q Removal) Close() {
 // revokeConsumers ends the consumers of a deposed leader. The queue has not lost its last consumer by that.
 func (q Removal) revokeConsumers() {
 	q.cancelConsumers()
-	q.Items().EachConsumer(func(c *queue.Consumer) { c.Revoked.Store(true) })
+	q.Items().Consumers.Each(func(c *queue.Consumer) { c.Revoked.Store(true) })
 	q.exclusiveConsumer, q.hadConsumer, q.expired, q.discardWhenEmpty = false, false, false, false
 }
 
 // drained reports whether the queue must be removed now that it is empty; its owner calls it. In a cluster suspended consumers keep it.
 func (q Removal) drained() bool {
 	return q.discardWhenEmpty && q.deleting == nil && !q.removalPostponed && q.holds() == 0 && !q.mayHaveAbsentConsumers() &&
-		(q.shard == nil || q.Items().Suspended() == 0)
+		(q.shard == nil || q.Items().Consumers.Suspended() == 0)
 }
 
 // holds returns how many messages the queue has: ready, unacked, pending dead letters, and unreadable ones.
@@ -143,7 +143,9 @@ func (q Removal) holds() int {
 }
 
 // consumerCount returns how many consumers the queue has, including suspended ones. Its owner calls it.
-func (q Removal) consumerCount() int { return q.Items().Active() + q.Items().Suspended() }
+func (q Removal) consumerCount() int {
+	return q.Items().Consumers.Active() + q.Items().Consumers.Suspended()
+}
 
 // unused reports whether the queue must be removed now: it has no consumers, and it is an auto-delete queue that had
 // one, or x-expires is over. Its owner calls it.

@@ -64,11 +64,11 @@ func (q selection) filter(sel queue.Filter) queue.Filter {
 	sel = q.reporting(sel)
 	s := q.shard
 	if s == nil {
-		q.Items().ShareEffort(new(queue.Effort))
+		q.Items().Effort = new(queue.Effort)
 		return sel
 	}
 	e := s.examiners.of(q.host)
-	q.Items().ShareEffort(&e.effort)
+	q.Items().Effort = &e.effort
 	var whole queue.Item  // shared by all calls, which avoids an allocation
 	var m message.Message // likewise
 	return func(it *queue.Item) (matches bool, cost int) {
@@ -106,7 +106,7 @@ func (q selection) reporting(sel queue.Filter) queue.Filter {
 // toExamine ends a step of the queue, and reports whether Examine must be called and no call is scheduled.
 func (q selection) toExamine() bool {
 	if q.shard == nil {
-		q.Items().Effort().Renew()
+		q.Items().Effort.Renew()
 	}
 	if q.examining || !q.Items().Examining() {
 		return false

@@ -89,7 +89,7 @@ func (q SessionQueue) End(forwarded uint64) bool {
 // WriteReceived writes which deliveries were received since the last time. Those received before may still be on
 // their way to the log, and done is called after them.
 func (q SessionQueue) WriteReceived(now int64, done func(error)) {
-	items := q.Items().TakeReceived()
+	items := q.Items().Effects.TakeReceived()
 	if q.shard == nil {
 		done(nil)
 		return
@@ -105,7 +105,7 @@ func (q SessionQueue) WriteReceived(now int64, done func(error)) {
 // awaitReceived returns a channel that the next connection of a session waits for, or nil: the connection at once
 // tells the client the received deliveries (PUBREL), and the client may then forget it.
 func (q SessionQueue) awaitReceived(now int64) <-chan error {
-	if q.receiving == 0 && !q.Items().HasReceived() {
+	if q.receiving == 0 && !q.Items().Effects.HasReceived() {
 		return nil
 	}
 	written := make(chan error, 1)

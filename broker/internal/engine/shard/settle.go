@@ -31,13 +31,13 @@ const maxReturned = 64 << 10
 // it. Annotations beyond maxReturned are for the next entry.
 func (q *Queue) writeReturned() {
 	s := q.shard
-	items := q.Items().TakeReturned(maxReturned)
+	items := q.Items().Effects.TakeReturned(maxReturned)
 	if len(items) == 0 {
 		return
 	}
 	entry, _ := s.Write(s.store.Now(), q.durability)
 	*entry = record.AppendAnnotations(record.AppendReturn(*entry, q.log.ID, items), q.log.ID, items)
-	if q.Items().HasReturned() {
+	if q.Items().Effects.HasReturned() {
 		q.Touch()
 	}
 }
@@ -46,7 +46,7 @@ func (q *Queue) writeReturned() {
 type settleAction struct {
 	queue *Queue
 	n     int
-	died  int // of them; see queue.Queue.FinishDead
+	died  int // of them; see queue.Deaths.Finish
 }
 
 func (a *settleAction) Commit(s *Shard, _ int64, _ uint64) {
@@ -55,14 +55,14 @@ func (a *settleAction) Commit(s *Shard, _ int64, _ uint64) {
 	}
 	for _, it := range a.queue.log.Settling.Take(a.n) {
 		s.Replica.RemoveLive(it.Ref)
-		a.queue.Items().Trim(it.ID)
+		a.queue.Items().Annotations.Trim(it.ID)
 	}
 	a.finish()
 }
 
 // finish lets more items of the queue die: in an operation of its own, so that others run first and none dies during Quiesce.
 func (a *settleAction) finish() {
-	if a.queue.Items().FinishDead(a.died) {
+	if a.queue.Items().Deaths.Finish(a.died) {
 		a.queue.later(func(q *Queue, now int64) { q.Items().Pump(now) })
 	}
 }
@@ -93,7 +93,7 @@ func (q *Queue) forgetBodies() {
 	}
 	q.Items().Each(forget)
 	q.log.Dead.EachSent(forget)
-	for _, it := range q.Items().Departed() {
+	for _, it := range q.Items().Effects.Departed() {
 		forget(&it)
 	}
 }

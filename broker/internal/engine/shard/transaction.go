@@ -188,7 +188,7 @@ func (o *PartOp) settle(s *Shard, p *state.Part) {
 			continue
 		}
 		for _, r := range settlement.Ranges {
-			for _, it := range q.Items().Withdraw(settlement.Consumer, r.From, r.To) {
+			for _, it := range settlement.Consumer.Withdraw(r.From, r.To) {
 				if it.Durable && it.Message != nil {
 					s.store.bodies.Add(-int64(it.Size))
 					it.Message = nil

@@ -11,6 +11,12 @@ const maxNote = 16 << 10
 // the old ones nor, later, its result.
 type AnnotateFunc func(old []byte) []byte
 
+// Annotations has the annotations of a queue's items.
+type Annotations struct {
+	byID  map[uint64]annotation
+	bytes int64
+}
+
 // annotation has the annotations of one item.
 type annotation struct {
 	text    []byte // never changed
@@ -25,10 +31,10 @@ type Return struct {
 }
 
 // annotator returns a function that annotates returned items. Items without annotations share the new ones.
-func (q *Queue) annotator(of AnnotateFunc) func(*Item) (text []byte) {
+func (a *Annotations) annotator(of AnnotateFunc) func(*Item) (text []byte) {
 	var first []byte
 	return func(it *Item) []byte {
-		old := q.noted(it.ID)
+		old := a.Of(it.ID)
 		text := first
 		if old != nil || first == nil {
 			text = of(old)
@@ -39,100 +45,72 @@ func (q *Queue) annotator(of AnnotateFunc) func(*Item) (text []byte) {
 		if len(text) == 0 || len(text) > maxNote {
 			return nil
 		}
-		q.setAnnotation(it.ID, annotation{text: text, durable: it.Durable})
+		a.set(it.ID, annotation{text: text, durable: it.Durable})
 		return text
 	}
 }
 
-func (q *Queue) setAnnotation(id uint64, n annotation) {
-	if q.annotated == nil {
-		q.annotated = make(map[uint64]annotation)
+func (a *Annotations) set(id uint64, n annotation) {
+	if a.byID == nil {
+		a.byID = make(map[uint64]annotation)
 	}
-	q.held += int64(len(n.text) - len(q.annotated[id].text))
-	q.annotated[id] = n
+	a.bytes += int64(len(n.text) - len(a.byID[id].text))
+	a.byID[id] = n
 }
 
-// noted returns the annotations of an item; nil when there are none.
-func (q *Queue) noted(id uint64) []byte {
-	if len(q.annotated) == 0 {
+// Of returns the annotations of an item; nil when there are none.
+func (a *Annotations) Of(id uint64) []byte {
+	if len(a.byID) == 0 {
 		return nil
 	}
-	return q.annotated[id].text
+	return a.byID[id].text
 }
-
-// Annotations returns the annotations of an item; nil when there are none.
-func (q *Queue) Annotations(id uint64) []byte { return q.noted(id) }
 
 // forget drops the state of an item that leaves: that it is the last value of its key, and its annotations, unless
 // the item may come back.
 func (q *Queue) forget(it *Item) {
 	q.refusals.forget(it.ID)
 	if !it.Durable {
-		q.Trim(it.ID)
+		q.Annotations.Trim(it.ID)
 	}
-	if q.last != nil && q.last[it.Key].id == it.ID {
-		q.setLast(it.Key, value{})
+	if q.LastValues.newest != nil && q.LastValues.newest[it.Key].id == it.ID {
+		q.LastValues.set(it.Key, value{})
 	}
 }
 
 // Trim drops the annotations of an item that cannot come back: the log has its settlement.
-func (q *Queue) Trim(id uint64) {
-	if n := q.noted(id); n != nil {
-		q.held -= int64(len(n))
-		delete(q.annotated, id)
+func (a *Annotations) Trim(id uint64) {
+	if n := a.Of(id); n != nil {
+		a.bytes -= int64(len(n))
+		delete(a.byID, id)
 	}
 }
 
-// RestoreAnnotations sets the annotations of an item that waits, or that the owner has in hand, from the log.
-func (q *Queue) RestoreAnnotations(id uint64, text []byte) {
-	q.setAnnotation(id, annotation{text: text, durable: true})
+// Restore sets the annotations of an item that waits, or that the owner has in hand, from the log.
+func (a *Annotations) Restore(id uint64, text []byte) {
+	a.set(id, annotation{text: text, durable: true})
 }
 
-// EachAnnotation calls fn for the annotations of every durable item that may be delivered again, also of those that have left.
-func (q *Queue) EachAnnotation(fn func(id uint64, text []byte)) {
-	for id, n := range q.annotated {
+// Each calls fn for the annotations of every durable item that may be delivered again, also of those that have left.
+func (a *Annotations) Each(fn func(id uint64, text []byte)) {
+	for id, n := range a.byID {
 		if n.durable {
 			fn(id, n.text)
 		}
 	}
 }
 
-// returnBytes is about how many bytes the log needs for a return without annotations.
-const returnBytes = 4
-
-// TakeReturned returns durable items that came back since the last call, in a queue that counts that or with new
-// annotations: about as many as fit into room bytes of the log. It is valid until the next call of a method.
-func (q *Queue) TakeReturned(room int) []Return {
-	n, left, annotated := 0, room, false
-	for ; n < len(q.returned) && left > 0; n++ {
-		left -= returnBytes + len(q.returned[n].Annotations)
-		annotated = annotated || q.returned[n].Annotations != nil
-	}
-	r := q.returned[:n]
-	switch {
-	case n < len(q.returned):
-		q.returned = q.returned[n:]
-	case annotated:
-		q.returned = nil // a reused slice would keep the annotations in memory
-	default:
-		q.returned = r[:0]
-	}
-	return r
-}
-
 // RecordAnnotations makes TakeReturned return a rejected durable item with its annotations, which the rejection does not.
 func (q *Queue) RecordAnnotations(d *Dead) {
 	if d.Durable && d.Reason == Rejected && d.Annotations != nil {
-		q.returned = append(q.returned, Return{ID: d.ID, Count: d.Count, Annotations: d.Annotations})
+		q.Effects.returned = append(q.Effects.returned, Return{ID: d.ID, Count: d.Count, Annotations: d.Annotations})
 		q.markReturned(&d.Item)
 	}
 }
 
 // RestoreCount sets how often a ready item came back, from the log.
 func (q *Queue) RestoreCount(id uint64, count uint32) {
-	var found []Item
-	q.Remove(id, id, func(it *Item) { found = append(found, *it) })
-	for _, it := range found {
+	for _, it := range q.extract(id, id) {
 		it.Count = count
 		q.markReturned(&it)
 		q.put(it)
@@ -148,6 +126,3 @@ func (q *Queue) IsReady(id uint64) bool {
 	}
 	return false
 }
-
-// HasReturned reports whether TakeReturned has more.
-func (q *Queue) HasReturned() bool { return len(q.returned) > 0 }

@@ -117,7 +117,7 @@ func (s *library) consume(n int) {
 	}
 	want := s.order()
 	for range n {
-		d, _, ok := s.queue.Get(0, s.taker)
+		d, _, ok := s.taker.Get(0)
 		if !ok {
 			if len(want) > 0 {
 				s.Errorf("the queue is empty, and must have %d items", len(want))
@@ -139,7 +139,7 @@ func (s *library) consume(n int) {
 func (s *library) settle() {
 	for tag, it := range s.held {
 		o := []Outcome{Accept, Reject, Requeue, Requeue, Release}[s.rand.IntN(5)]
-		s.queue.Settle(s.taker, tag, tag, o)
+		s.taker.Settle(tag, tag, o)
 		if delete(s.held, tag); o >= Requeue {
 			s.waiting[it.ID] = &it
 		}
@@ -165,14 +165,14 @@ func (s *library) restart() {
 
 func (s *library) leave() {
 	if s.taker != nil {
-		s.queue.RemoveConsumer(s.taker, Requeue)
+		s.taker.Remove(Requeue)
 		for _, it := range s.held {
 			s.waiting[it.ID] = &it
 		}
 		s.taker, s.held = nil, map[uint64]Item{}
 	}
 	if n := len(s.browsers); n > 2 {
-		s.queue.RemoveConsumer(s.browsers[0].state, Release)
+		s.browsers[0].state.Remove(Release)
 		s.browsers = s.browsers[1:]
 	}
 }
@@ -200,7 +200,7 @@ func (s *library) pump() {
 	for again := true; again; again = s.queue.Examining() {
 		s.queue.Examine(0)
 		for more := true; more; more = s.queue.DeliverMore(0) {
-			s.queue.TakeEffects(func(c *Consumer, ds []Delivery) {
+			s.queue.Effects.Take(func(c *Consumer, ds []Delivery) {
 				for _, d := range ds {
 					b := c.Owner.(*browser)
 					b.shown = append(b.shown, d.ID)

@@ -33,7 +33,7 @@ type Consumer struct {
 	onlyAgain bool // it gets only redeliveries, though it is stopped
 
 	offered int32      // bytes of pending
-	pending []Delivery // deliveries for TakeEffects
+	pending []Delivery // deliveries for Effects.Take
 	held    holding
 	place
 }
@@ -56,43 +56,44 @@ type ConsumerOptions struct {
 // AddConsumer adds a consumer. It gets nothing before the next Pump.
 func (q *Queue) AddConsumer(o ConsumerOptions) *Consumer {
 	c := &Consumer{Owner: o.Owner, queue: q, noAck: o.NoAck, passive: o.Passive, final: o.Final, priority: o.Priority, limit: o.Limit, flow: o.Flow, credit: credit{counted: o.Credited}}
-	q.consumers.add(c)
-	q.lookUp(c, o)
+	q.Consumers.add(c)
+	q.selection.lookUp(c, o)
 	c.review()
 	if !c.passive {
-		q.active++
-		q.rebalance()
+		q.Consumers.active++
+		q.groups.rebalance(q)
 	}
 	return c
 }
 
-// RemoveConsumer ends a consumer; its unsettled deliveries return to the queue with an outcome.
-func (q *Queue) RemoveConsumer(c *Consumer, o Outcome) {
+// Remove ends a consumer; its unsettled deliveries return to the queue with an outcome.
+func (c *Consumer) Remove(o Outcome) {
+	q := c.queue
 	if c.gone {
 		return
 	}
-	q.Stop(c)
-	q.lookAway(c)
-	q.wake(c)
-	q.repeatNone(c)
+	c.Stop()
+	q.selection.lookAway(c)
+	c.wake()
+	c.repeatNone()
 	q.refusals.leave(c)
-	if q.turn == c {
-		q.turn = c.next
+	if q.Consumers.turn == c {
+		q.Consumers.turn = c.next
 	}
-	if q.firstCursor == c {
-		q.firstCursor = c.next
+	if q.selection.firstCursor == c {
+		q.selection.firstCursor = c.next
 	}
-	q.consumers.remove(c)
+	q.Consumers.remove(c)
 	c.gone = true
-	c.held.drain(func(it Item) { q.back(c, &it, o, nil) })
+	c.held.drain(func(it Item) { c.back(&it, o, nil) })
 }
 
 // Stop ends new deliveries to a consumer; it keeps the unsettled ones until they are settled or it leaves.
-func (q *Queue) Stop(c *Consumer) {
+func (c *Consumer) Stop() {
 	if !c.passive {
 		c.passive = true
-		q.active--
-		q.ungroup(c)
+		c.queue.Consumers.active--
+		c.queue.groups.ungroup(c)
 		c.review()
 	}
 }
@@ -103,8 +104,8 @@ func (c *Consumer) Active() bool { return !c.passive && !c.gone }
 // takesItems reports whether a consumer gets messages without Get, and not only copies.
 func (c *Consumer) takesItems() bool { return c.Active() && (c.cursor == nil || !c.cursor.browse) }
 
-// HasActiveConsumer reports whether the queue has a consumer that gets messages without Get, and not only copies.
-func (q *Queue) HasActiveConsumer() bool { return q.consumers.firstWith(taking) != nil }
+// HasActive reports whether the queue has a consumer that gets messages without Get, and not only copies.
+func (cs *Consumers) HasActive() bool { return cs.firstWith(taking) != nil }
 
 // Keep sets whether new deliveries to the consumer need settling.
 func (c *Consumer) Keep(keep bool) {
@@ -150,30 +151,31 @@ func (c *Consumer) offer(it *Item, tag uint64) {
 		r.Add(bytes)
 	}
 	if len(c.pending) == 0 {
-		c.queue.touched = append(c.queue.touched, c)
+		c.queue.Effects.touched = append(c.queue.Effects.touched, c)
 	}
 	n := len(c.pending)
 	c.pending = slices.Grow(c.pending, 1)[:n+1]
 	c.queue.setDelivery(&c.pending[n], it, tag)
 	if c.offered += int32(it.Size) + deliveryBytes; c.offered >= maxOffered {
-		c.queue.more = true
+		c.queue.Effects.more = true
 	}
 }
 
-// maxOffered is how many bytes a consumer gets before TakeEffects: then its sink may report that it is full.
+// maxOffered is how many bytes a consumer gets before Effects.Take: then its sink may report that it is full.
 const maxOffered = 256 << 10
 
 // deliveryBytes is about the size of a Delivery, which counts towards maxOffered.
 const deliveryBytes = 100
 
 // Get gives the consumer the next item, whatever its credit. Remaining is how many items wait behind it.
-func (q *Queue) Get(now int64, c *Consumer) (d Delivery, remaining int, ok bool) {
+func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
+	q := c.queue
 	q.expire(now)
 	it, ok := q.first(now, c)
 	if !ok {
 		return Delivery{}, 0, false
 	}
-	q.delivered++
+	q.Totals.Delivered++
 	if q.groups != nil && it.Key != 0 {
 		q.groups.onGet(q, c, &it)
 	}
@@ -190,7 +192,7 @@ func (q *Queue) Get(now int64, c *Consumer) (d Delivery, remaining int, ok bool)
 // setDelivery makes d the delivery of an item. It writes in place, since copies of a Delivery dominate the cost of a message.
 func (q *Queue) setDelivery(d *Delivery, it *Item, tag uint64) {
 	d.Item = *it
-	d.Tag, d.Annotations, d.Returned = tag, q.noted(it.ID), it.Returned || it.ID < q.unsure
+	d.Tag, d.Annotations, d.Returned = tag, q.Annotations.Of(it.ID), it.Returned || it.ID < q.MaybeDelivered
 }
 
 // first removes and returns the next item for Get. There is none behind an expired one whose death is postponed.
@@ -199,7 +201,7 @@ func (q *Queue) first(now int64, c *Consumer) (it Item, ok bool) {
 	case q.ready == 0:
 		return Item{}, false
 	case q.groups != nil:
-		return q.firstFree(now, c)
+		return q.groups.firstFree(now, c)
 	}
 	d := q.nextLevel()
 	if d.front().expired(now) {
@@ -211,55 +213,56 @@ func (q *Queue) first(now int64, c *Consumer) (it Item, ok bool) {
 }
 
 // Settle ends those deliveries of tags from to to that the consumer still holds, and returns how many there were.
-func (q *Queue) Settle(c *Consumer, from, to uint64, o Outcome) int {
+func (c *Consumer) Settle(from, to uint64, o Outcome) int {
 	n := 0
 	c.held.each(from, to, func(it Item) {
 		n++
-		q.back(c, &it, o, nil)
+		c.back(&it, o, nil)
 	})
 	c.review()
 	return n
 }
 
 // SettleAnnotated is Settle with annotations for the next consumer of the messages.
-func (q *Queue) SettleAnnotated(c *Consumer, from, to uint64, o Outcome, r AnnotateFunc) int {
-	n, annotate := 0, q.annotator(r)
+func (c *Consumer) SettleAnnotated(from, to uint64, o Outcome, r AnnotateFunc) int {
+	n, annotate := 0, c.queue.Annotations.annotator(r)
 	c.held.each(from, to, func(it Item) {
 		n++
 		var left []byte
 		if o != Accept {
 			left = annotate(&it)
 		}
-		q.back(c, &it, o, left)
+		c.back(&it, o, left)
 	})
 	c.review()
 	return n
 }
 
 // back returns an item from a consumer to the queue; left are its new annotations, nil if they have not changed.
-func (q *Queue) back(c *Consumer, it *Item, o Outcome, left []byte) {
+func (c *Consumer) back(it *Item, o Outcome, left []byte) {
+	q := c.queue
 	q.unacked--
 	if o == Undeliverable || o == FailUndeliverable {
-		o = q.refuse(c, it, o)
+		o = q.refusals.refuse(c, it, o)
 	}
 	if q.groups != nil && it.Key != 0 {
 		defer q.groups.settled(q, it.Key)
 	}
 	switch {
 	case o == Accept:
-		q.accepted++
+		q.Effects.accepted++
 		q.leave(it)
 	case c.forgets(it.Has(Shared)):
 		q.leave(it)
 	case o == Reject:
 		q.die(*it, Rejected)
 	default:
-		counts := q.counts(o)
+		counts := q.options.counts(o)
 		if counts {
 			it.Count++
 		}
 		if it.Durable && (counts || left != nil || !it.Returned) {
-			q.returned = append(q.returned, Return{ID: it.ID, Count: it.Count, Annotations: left})
+			q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count, Annotations: left})
 		}
 		q.markReturned(it)
 		if counts && q.options.HasDeliveryLimit && it.Count > q.options.DeliveryLimit {
@@ -281,7 +284,7 @@ func (q *Queue) markReturned(it *Item) {
 // recordReturned is markReturned for a change that the log must have too.
 func (q *Queue) recordReturned(it *Item) {
 	if it.Durable && !it.Returned {
-		q.returned = append(q.returned, Return{ID: it.ID, Count: it.Count})
+		q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count})
 	}
 	q.markReturned(it)
 }

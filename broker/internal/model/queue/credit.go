@@ -24,28 +24,28 @@ type Credit struct {
 
 // Grant allows deliveries to a consumer that counts its credit, up to a count, by serial arithmetic. With drain, credit that
 // cannot be used at once is given up; then, or with ask, ReportCredit reports the state. It takes effect with the next Pump.
-func (q *Queue) Grant(c *Consumer, upTo uint32, drain, ask bool) {
+func (c *Consumer) Grant(upTo uint32, drain, ask bool) {
 	c.credit.left = uint32(max(int32(upTo-c.credit.given), 0))
 	c.credit.drain = drain
 	c.review()
 	if (ask || drain) && !c.credit.asked && !c.gone {
 		c.credit.asked = true
-		q.asking = append(q.asking, c)
+		c.queue.Effects.asking = append(c.queue.Effects.asking, c)
 	}
 }
 
 // ReportCredit calls fn for each consumer that asked for the state of its credit, after all possible deliveries. A
 // consumer that drains gets the report later while its connection has no room, or while it has not examined all items.
 func (q *Queue) ReportCredit(fn func(*Consumer, Credit)) {
-	if len(q.asking) == 0 || q.onHold {
+	if len(q.Effects.asking) == 0 || q.OnHold {
 		return
 	}
-	q.asking = slices.DeleteFunc(q.asking, func(c *Consumer) bool {
+	q.Effects.asking = slices.DeleteFunc(q.Effects.asking, func(c *Consumer) bool {
 		if c.gone {
 			return true
 		}
 		k := &c.credit
-		if k.drain && k.left > 0 && (c.paused && (q.ready > 0 || len(c.again) > 0) || q.looks(c)) {
+		if k.drain && k.left > 0 && (c.paused && (q.ready > 0 || len(c.again) > 0) || c.looks()) {
 			return false
 		}
 		a := Credit{Available: q.ready, Drain: k.drain}

@@ -31,14 +31,14 @@ func (q *credited) publish(n int) {
 }
 
 func (q *credited) grant(upTo uint32, drain, ask bool) {
-	q.Grant(q.consumer, upTo, drain, ask)
+	q.consumer.Grant(upTo, drain, ask)
 	q.Pump(0)
 	q.after()
 }
 
 func (q *credited) after() {
 	for more := true; more; more = q.DeliverMore(0) {
-		q.TakeEffects(func(_ *Consumer, ds []Delivery) { q.got += len(ds) })
+		q.Effects.Take(func(_ *Consumer, ds []Delivery) { q.got += len(ds) })
 	}
 	q.ReportCredit(func(_ *Consumer, s Credit) { q.answers = append(q.answers, s) })
 }
@@ -117,28 +117,28 @@ func TestNotes(t *testing.T) {
 	}
 	take := func() (annotated []string) {
 		q.Pump(0)
-		q.TakeEffects(func(_ *Consumer, ds []Delivery) {
+		q.Effects.Take(func(_ *Consumer, ds []Delivery) {
 			for _, d := range ds {
 				annotated = append(annotated, string(d.Annotations))
 			}
 		})
 		return annotated
 	}
-	q.SettleAnnotated(q.consumer, 1, 1, Release, leave("a"))
+	q.consumer.SettleAnnotated(1, 1, Release, leave("a"))
 	if got := take(); len(got) != 1 || got[0] != "a" || q.MemoryBytes() != before+1 {
 		t.Errorf("annotations %q, %d bytes", got, q.MemoryBytes()-before)
 	}
-	q.SettleAnnotated(q.consumer, 3, 3, Fail, leave("b"))
+	q.consumer.SettleAnnotated(3, 3, Fail, leave("b"))
 	if got := take(); len(got) != 1 || got[0] != "ab" {
 		t.Errorf("annotations %q", got)
 	}
-	q.SettleAnnotated(q.consumer, 4, 4, Release, leave(string(make([]byte, maxNote))))
+	q.consumer.SettleAnnotated(4, 4, Release, leave(string(make([]byte, maxNote))))
 	if got := take(); len(got) != 1 || got[0] != "ab" {
 		t.Errorf("annotations %q", got)
 	}
-	q.Settle(q.consumer, 0, 9, Accept)
-	if q.MemoryBytes() != 0 || len(q.annotated) != 0 {
-		t.Errorf("%d bytes, %d annotations are left", q.MemoryBytes(), len(q.annotated))
+	q.consumer.Settle(0, 9, Accept)
+	if q.MemoryBytes() != 0 || len(q.Annotations.byID) != 0 {
+		t.Errorf("%d bytes, %d annotations are left", q.MemoryBytes(), len(q.Annotations.byID))
 	}
 }
 
@@ -151,30 +151,30 @@ func TestAnnotationsOfDurableItems(t *testing.T) {
 		q.Enqueue(0, &Item{Durable: true, Size: size, Message: &message.Message{Owned: true}})
 	}
 	text := strings.Repeat("a", 600)
-	q.SettleAnnotated(c, 1, 2, Release, func([]byte) []byte { return []byte(text) })
-	q.Settle(c, 3, 3, Fail)
-	if r := q.TakeReturned(1000); len(r) != 2 || r[0].ID != 1 || r[0].Count != 0 || string(r[1].Annotations) != text {
+	c.SettleAnnotated(1, 2, Release, func([]byte) []byte { return []byte(text) })
+	c.Settle(3, 3, Fail)
+	if r := q.Effects.TakeReturned(1000); len(r) != 2 || r[0].ID != 1 || r[0].Count != 0 || string(r[1].Annotations) != text {
 		t.Errorf("returned %+v", r)
 	}
-	if r := q.TakeReturned(1000); len(r) != 1 || r[0].ID != 3 || r[0].Count != 1 || r[0].Annotations != nil || q.HasReturned() {
+	if r := q.Effects.TakeReturned(1000); len(r) != 1 || r[0].ID != 3 || r[0].Count != 1 || r[0].Annotations != nil || q.Effects.HasReturned() {
 		t.Errorf("returned %+v", r)
 	}
 	annotated := func() (n int) {
-		q.EachAnnotation(func(uint64, []byte) { n++ })
+		q.Annotations.Each(func(uint64, []byte) { n++ })
 		return n
 	}
 	q.Pump(0)
-	q.Settle(c, 0, 9, Accept)
-	if gone, _ := q.TakeEffects(func(*Consumer, []Delivery) {}); len(gone) != 3 || annotated() != 2 {
+	c.Settle(0, 9, Accept)
+	if gone, _ := q.Effects.Take(func(*Consumer, []Delivery) {}); len(gone) != 3 || annotated() != 2 {
 		t.Errorf("%d are gone, with %d annotations", len(gone), annotated())
 	}
 	q.Restore(Item{ID: 1, Durable: true, Size: size}) // the log could not be written
 	for _, id := range []uint64{2, 3} {
-		q.Trim(id)
+		q.Annotations.Trim(id)
 	}
 	var annotation []byte
 	q.Pump(0)
-	q.TakeEffects(func(_ *Consumer, ds []Delivery) { annotation = ds[0].Annotations })
+	q.Effects.Take(func(_ *Consumer, ds []Delivery) { annotation = ds[0].Annotations })
 	if string(annotation) != text || annotated() != 1 || q.MemoryBytes() != int64(len(text)) {
 		t.Errorf("annotations %q, %d annotated items, %d bytes", annotation, annotated(), q.MemoryBytes())
 	}
@@ -203,10 +203,10 @@ func TestFailCounts(t *testing.T) {
 	q.publish(1)
 	q.grant(10, false, false)
 	for tag, o := range []Outcome{Requeue, Fail, Release, Fail} {
-		q.Settle(q.consumer, uint64(tag+1), uint64(tag+1), o)
+		q.consumer.Settle(uint64(tag+1), uint64(tag+1), o)
 		q.Pump(0)
 		var last Delivery
-		q.TakeEffects(func(_ *Consumer, ds []Delivery) { last = ds[0] })
+		q.Effects.Take(func(_ *Consumer, ds []Delivery) { last = ds[0] })
 		if want := []uint32{0, 1, 1, 2}[tag]; last.Count != want || !last.Returned {
 			t.Errorf("after %d the count is %d, want %d", o, last.Count, want)
 		}

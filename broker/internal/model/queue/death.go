@@ -3,22 +3,22 @@ package queue
 // A dead item costs its owner much more memory than one that waits, until the log has its settlement or another queue has
 // the dead letter. So the number of dead items that the owner has not finished is limited, however many expire together
 // or exceed a lowered limit: the others stay in the queue, where no consumer gets them once they have expired, and die
-// when FinishDead makes room. Rejected items and those over the delivery limit die at once, since consumers hold few.
+// when Deaths.Finish makes room. Rejected items and those over the delivery limit die at once, since consumers hold few.
 
 // maxDeaths is how many unfinished dead items the owner may have before others have to wait.
 const maxDeaths = 4096
 
-// deaths counts the dead items that the owner has not finished.
-type deaths struct {
+// Deaths counts the dead items that the owner has not finished.
+type Deaths struct {
 	unfinished int
-	gone       int   // see TakeDeadCount
+	gone       int   // see TakeCount
 	granted    int   // deaths that are allowed beyond the limit
 	skips      int32 // calls of dropOverLimit that drop nothing: they share the cost of passing the items that must stay
 	postponed  bool  // an item would have died if there had been room
 }
 
 // allowed reports whether one more item may die; otherwise it records that one has to wait.
-func (d *deaths) allowed() bool {
+func (d *Deaths) allowed() bool {
 	switch {
 	case d.unfinished < maxDeaths:
 		return true
@@ -32,7 +32,7 @@ func (d *deaths) allowed() bool {
 
 // grant allows two deaths for an item that comes to a queue without a dead-letter exchange. The log takes settlements
 // as fast as messages, so the publishers limit these deaths, and the queue does not outgrow its limits under load.
-func (d *deaths) grant(deadLetterless bool) {
+func (d *Deaths) grant(deadLetterless bool) {
 	if deadLetterless {
 		d.granted = 2
 	}
@@ -45,41 +45,41 @@ func (it *Item) expired(now int64) bool { return it.Expiry != 0 && it.Expiry <= 
 func (q *Queue) die(it Item, why DeathReason) {
 	if q.options.NoDeadLetter {
 		if why == MaxLen {
-			q.lost++
+			q.Effects.lost++
 		}
 		if it.Durable {
-			q.deaths.unfinished++
-			q.deaths.gone++
+			q.Deaths.unfinished++
+			q.Deaths.gone++
 		}
 		q.leave(&it)
 		return
 	}
 	it.own()
-	q.settled++
-	left := q.noted(it.ID)
+	q.Totals.Settled++
+	left := q.Annotations.Of(it.ID)
 	q.forget(&it)
 	if !it.Durable {
 		q.held -= it.held()
 	}
-	q.deaths.unfinished++
-	q.dead = append(q.dead, Dead{Item: it, Reason: why, Annotations: left})
+	q.Deaths.unfinished++
+	q.Effects.dead = append(q.Effects.dead, Dead{Item: it, Reason: why, Annotations: left})
 }
 
-// TakeDeadCount returns how many of the items that left for good since the last call had died. The owner finishes
+// TakeCount returns how many of the items that left for good since the last call had died. The owner finishes
 // them like dead letters.
-func (q *Queue) TakeDeadCount() int {
-	n := q.deaths.gone
-	q.deaths.gone = 0
+func (d *Deaths) TakeCount() int {
+	n := d.gone
+	d.gone = 0
 	return n
 }
 
-// FinishDead is called when the owner is done with n dead items. It reports whether Pump should be called, because
+// Finish is called when the owner is done with n dead items. It reports whether Pump should be called, because
 // other items waited for room to die.
-func (q *Queue) FinishDead(n int) (pump bool) {
-	q.deaths.unfinished -= n
-	pump = q.deaths.postponed && q.deaths.unfinished < maxDeaths
+func (d *Deaths) Finish(n int) (pump bool) {
+	d.unfinished -= n
+	pump = d.postponed && d.unfinished < maxDeaths
 	if pump {
-		q.deaths.postponed = false
+		d.postponed = false
 	}
 	return pump
 }

@@ -20,7 +20,7 @@ func TestDeathsAreBounded(t *testing.T) {
 		taker := q.AddConsumer(ConsumerOptions{NoAck: true, Limit: 1})
 		now, published, delivered, died, unfinished, granted := int64(0), 0, 0, 0, 0, 0
 		take := func() {
-			gone, dead := q.TakeEffects(func(_ *Consumer, ds []Delivery) {
+			gone, dead := q.Effects.Take(func(_ *Consumer, ds []Delivery) {
 				delivered += len(ds)
 				for i := range ds {
 					if ds[i].expired(now) {
@@ -28,7 +28,7 @@ func TestDeathsAreBounded(t *testing.T) {
 					}
 				}
 			})
-			n := q.TakeDeadCount() + len(dead)
+			n := q.Deaths.TakeCount() + len(dead)
 			if n > len(gone)+len(dead) {
 				t.Fatalf("round %d: %d items died, %d left", round, n, len(gone)+len(dead))
 			}
@@ -45,7 +45,7 @@ func TestDeathsAreBounded(t *testing.T) {
 		}
 		finish := func(n int) {
 			unfinished -= n
-			if q.FinishDead(n) {
+			if q.Deaths.Finish(n) {
 				q.Pump(now)
 			}
 			take()
@@ -61,7 +61,7 @@ func TestDeathsAreBounded(t *testing.T) {
 				take()
 			}
 			now += r.Int64N(100)
-			if d, _, ok := q.Get(now, getter); ok {
+			if d, _, ok := getter.Get(now); ok {
 				delivered++
 				if d.expired(now) {
 					t.Fatalf("round %d: an expired item was got", round)
@@ -98,23 +98,23 @@ func TestManyExpireTogether(t *testing.T) {
 	q.Enqueue(0, &Item{Message: &message.Message{Owned: true}, Durable: true})
 	none := func(*Consumer, []Delivery) { t.Error("a message was delivered") }
 	q.Pump(5)
-	if _, dead := q.TakeEffects(none); len(dead) != maxDeaths || q.Ready() != 11 || q.Deadline() != 0 {
+	if _, dead := q.Effects.Take(none); len(dead) != maxDeaths || q.Ready() != 11 || q.Deadline() != 0 {
 		t.Errorf("%d died, %d wait, the next at %d", len(dead), q.Ready(), q.Deadline())
 	}
 	c := q.AddConsumer(ConsumerOptions{NoAck: true})
 	q.Pump(5)
-	if _, dead := q.TakeEffects(none); len(dead) != 0 {
+	if _, dead := q.Effects.Take(none); len(dead) != 0 {
 		t.Errorf("%d more died", len(dead))
 	}
-	if !q.FinishDead(10) {
+	if !q.Deaths.Finish(10) {
 		t.Error("there is room, and Pump is not to be called")
 	}
 	q.Pump(5)
 	got := 0
-	if _, dead := q.TakeEffects(func(to *Consumer, ds []Delivery) { got += len(ds) }); len(dead) != 10 || got != 1 || c.Unsettled() != 0 {
+	if _, dead := q.Effects.Take(func(to *Consumer, ds []Delivery) { got += len(ds) }); len(dead) != 10 || got != 1 || c.Unsettled() != 0 {
 		t.Errorf("%d died and %d were delivered", len(dead), got)
 	}
-	if q.FinishDead(maxDeaths) {
+	if q.Deaths.Finish(maxDeaths) {
 		t.Error("nothing waits to die, and Pump is to be called")
 	}
 }
@@ -126,7 +126,7 @@ func TestOverflowBehindBegunExchanges(t *testing.T) {
 	c := q.AddConsumer(ConsumerOptions{})
 	for i := range 20 * begun {
 		if i == begun {
-			q.RemoveConsumer(c, Release)
+			c.Remove(Release)
 		}
 		q.Enqueue(0, &Item{Message: &message.Message{Owned: true}, QoS: 2})
 		if q.Ready() > begun+limit+begun/8 {
@@ -135,7 +135,7 @@ func TestOverflowBehindBegunExchanges(t *testing.T) {
 	}
 	c = q.AddConsumer(ConsumerOptions{Passive: true})
 	for id := uint64(1); id <= begun; id++ {
-		if d, _, _ := q.Get(0, c); d.ID != id {
+		if d, _, _ := c.Get(0); d.ID != id {
 			t.Fatalf("item %d in place of %d", d.ID, id)
 		}
 	}

@@ -2,67 +2,125 @@ package queue
 
 import "slices"
 
-// TakeEffects calls deliver for each consumer with new deliveries, and returns the durable items that left for good and
+// Effects are the results of a queue's steps, until its owner takes them.
+type Effects struct {
+	touched  []*Consumer // consumers with deliveries to take
+	asking   []*Consumer // consumers for which ReportCredit must report the credit
+	gone     []Item      // durable items that left for good
+	returned []Return    // durable items that came back, for the log
+	received []Item      // durable items that were marked as received
+	dead     []Dead
+	freed    int64  // see TakeFreedBytes
+	lost     int64  // see TakeDroppedCount
+	accepted uint32 // see TakeAcceptedCount
+	more     bool   // a touched consumer got as much as Take passes on at a time
+}
+
+// Take calls deliver for each consumer with new deliveries, and returns the durable items that left for good and
 // the dead ones, which the owner must still dead-letter; those are not among the former. All of it is valid until the next
-// call of a method. The owner calls TakeEffects until DeliverMore returns false: in between, deliver may pause a consumer.
-func (q *Queue) TakeEffects(deliver func(*Consumer, []Delivery)) (gone []Item, dead []Dead) {
-	for _, c := range q.touched {
+// call of a method. The owner calls Take until DeliverMore returns false: in between, deliver may pause a consumer.
+func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead []Dead) {
+	for _, c := range e.touched {
 		if c.gone {
 			continue
 		}
 		deliver(c, c.pending)
 	}
-	for i, c := range q.touched {
+	for i, c := range e.touched {
 		c.clearPending()
 		c.review()
-		q.touched[i] = nil
+		e.touched[i] = nil
 	}
-	q.touched = q.touched[:0]
-	gone, dead = q.gone, q.dead
-	q.gone, q.dead = q.gone[:0], q.dead[:0]
+	e.touched = e.touched[:0]
+	gone, dead = e.gone, e.dead
+	e.gone, e.dead = e.gone[:0], e.dead[:0]
 	return gone, dead
 }
 
-// Departed returns the items that the next TakeEffects returns as gone or dead.
-func (q *Queue) Departed() []Item {
-	items := slices.Clone(q.gone)
-	for i := range q.dead {
-		items = append(items, q.dead[i].Item)
+// Departed returns the items that the next Take returns as gone or dead.
+func (e *Effects) Departed() []Item {
+	items := slices.Clone(e.gone)
+	for i := range e.dead {
+		items = append(items, e.dead[i].Item)
 	}
 	return items
 }
 
 // Unwritten returns what TakeReturned and TakeReceived have for the log, without taking it.
-func (q *Queue) Unwritten() (returned []Return, received []Item) { return q.returned, q.received }
+func (e *Effects) Unwritten() (returned []Return, received []Item) { return e.returned, e.received }
 
-// DeliverMore gives waiting items to consumers that took all that one TakeEffects passes on, and reports whether
+// DeliverMore gives waiting items to consumers that took all that one Take passes on, and reports whether
 // there are effects to take.
 func (q *Queue) DeliverMore(now int64) bool {
-	if !q.more {
+	if !q.Effects.more {
 		return false
 	}
-	q.more = false
+	q.Effects.more = false
 	q.Pump(now)
-	return len(q.touched) > 0
+	return len(q.Effects.touched) > 0
 }
 
 // Yield is the alternative to DeliverMore for an owner that has other work: it reports whether more may be delivered, and if so
 // leaves the queue Examining.
 func (q *Queue) Yield() bool {
-	q.examining = q.examining || q.more
-	return q.more
+	q.selection.examining = q.selection.examining || q.Effects.more
+	return q.Effects.more
 }
 
 // TakeFreedBytes returns how many bytes of bodies the queue has dropped from memory since the last call: the log has them.
-func (q *Queue) TakeFreedBytes() int64 {
-	n := q.freed
-	q.freed = 0
+func (e *Effects) TakeFreedBytes() int64 {
+	n := e.freed
+	e.freed = 0
 	return n
 }
 
 // TakeDroppedCount returns how many items were dropped since the last call because there was no room.
-func (q *Queue) TakeDroppedCount() int64 {
-	n := q.lost
-	q.lost = 0
+func (e *Effects) TakeDroppedCount() int64 {
+	n := e.lost
+	e.lost = 0
 	return n
 }
+
+// returnBytes is about how many bytes the log needs for a return without annotations.
+const returnBytes = 4
+
+// TakeReturned returns durable items that came back since the last call, in a queue that counts that or with new
+// annotations: about as many as fit into room bytes of the log. It is valid until the next call of a method.
+func (e *Effects) TakeReturned(room int) []Return {
+	n, left, annotated := 0, room, false
+	for ; n < len(e.returned) && left > 0; n++ {
+		left -= returnBytes + len(e.returned[n].Annotations)
+		annotated = annotated || e.returned[n].Annotations != nil
+	}
+	r := e.returned[:n]
+	switch {
+	case n < len(e.returned):
+		e.returned = e.returned[n:]
+	case annotated:
+		e.returned = nil // a reused slice would keep the annotations in memory
+	default:
+		e.returned = r[:0]
+	}
+	return r
+}
+
+// HasReturned reports whether TakeReturned has more.
+func (e *Effects) HasReturned() bool { return len(e.returned) > 0 }
+
+// TakeAcceptedCount returns how many deliveries consumers have accepted since the last call.
+func (e *Effects) TakeAcceptedCount() uint32 {
+	n := e.accepted
+	e.accepted = 0
+	return n
+}
+
+// TakeReceived returns the durable items that were marked since the last call, for the log. It is valid until the
+// next call of a method.
+func (e *Effects) TakeReceived() []Item {
+	r := e.received
+	e.received = e.received[:0]
+	return r
+}
+
+// HasReceived reports whether TakeReceived would return an item.
+func (e *Effects) HasReceived() bool { return len(e.received) > 0 }

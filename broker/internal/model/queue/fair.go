@@ -34,15 +34,15 @@ func (q *Queue) mergeLevels() {
 	for high.len() > 0 {
 		normal.insert(high.popFront())
 	}
-	q.freed += normal.freed
+	q.Effects.freed += normal.freed
 	normal.freed = 0
-	q.lookAgain(from)
+	q.selection.lookAgain(q, from)
 }
 
 // nextLevel returns the level whose first item is delivered next. At least one item must wait.
 func (q *Queue) nextLevel() *level {
 	if !q.options.FairPriority || q.favoured < maxFavoured {
-		return q.highest()
+		return q.levels.highest()
 	}
 	normal, high := &q.levels[0], &q.levels[1]
 	if normal.len() == 0 || high.len() > 0 && high.front().ID < normal.front().ID {

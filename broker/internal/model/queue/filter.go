@@ -39,21 +39,17 @@ func (e *Effort) Renew() {
 	}
 }
 
-// ShareEffort limits the filters of the queue; Effort returns that limit, which is nil at first.
-func (q *Queue) ShareEffort(e *Effort) { q.effort = e }
-func (q *Queue) Effort() *Effort       { return q.effort }
-
 // evaluate returns take if the filter of a cursor selects an item, leave if it does not, and stop if it must wait.
-func (q *Queue) evaluate(l *cursor, it *Item) verdict {
+func (s *selection) evaluate(q *Queue, l *cursor, it *Item) verdict {
 	if l.filter == nil {
 		return take
 	}
-	if q.effort.Spent() {
-		q.examining = true
+	if q.Effort.Spent() {
+		s.examining = true
 		return stop
 	}
 	matches, cost := l.filter(it)
-	if q.effort.Add(cost + callCost); cost > MaxCost {
+	if q.Effort.Add(cost + callCost); cost > MaxCost {
 		matches = l.discard
 	}
 	if matches {

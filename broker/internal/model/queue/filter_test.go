@@ -18,7 +18,7 @@ func TestFiltersKeepToTheirEffort(t *testing.T) {
 	} {
 		for _, waiting := range []int{0, items} {
 			q, calls := New(Options{NoDeadLetter: true, GroupBuckets: c.groups}), 0
-			q.ShareEffort(new(Effort))
+			q.Effort = new(Effort)
 			c.Filter = func(*Item) (bool, int) { calls++; return c.matches, maxEffort / perSlice }
 			for i := range items + 1 {
 				if i == waiting {
@@ -31,7 +31,7 @@ func TestFiltersKeepToTheirEffort(t *testing.T) {
 			}
 			var got []uint64
 			for slice := 1; ; slice++ {
-				q.TakeEffects(func(_ *Consumer, ds []Delivery) {
+				q.Effects.Take(func(_ *Consumer, ds []Delivery) {
 					for _, d := range ds {
 						got = append(got, d.ID)
 					}
@@ -42,7 +42,7 @@ func TestFiltersKeepToTheirEffort(t *testing.T) {
 				if !q.Examining() {
 					break
 				}
-				q.Effort().Renew()
+				q.Effort.Renew()
 				q.Examine(0)
 			}
 			if calls != items || c.matches && len(got) != items || !slices.IsSorted(got) {
@@ -55,12 +55,12 @@ func TestFiltersKeepToTheirEffort(t *testing.T) {
 // An item waits for the filter of a consumer that comes first, and does not go to one of a lower priority meanwhile.
 func TestWaitingFilterKeepsItsPriority(t *testing.T) {
 	q := New(Options{NoDeadLetter: true})
-	q.ShareEffort(new(Effort))
+	q.Effort = new(Effort)
 	first := q.AddConsumer(ConsumerOptions{Priority: 1, Filter: func(*Item) (bool, int) { return true, maxEffort }})
 	q.AddConsumer(ConsumerOptions{})
 	q.Enqueue(0, &Item{Durable: true})
 	q.Enqueue(0, &Item{Durable: true})
-	q.Effort().Renew()
+	q.Effort.Renew()
 	if q.Examine(0); first.Unsettled() != 2 {
 		t.Errorf("the first consumer has %d of 2 items", first.Unsettled())
 	}

@@ -17,7 +17,7 @@ func TestFinalConsumer(t *testing.T) {
 		}
 		buffer[0] = body
 		q.Enqueue(0, &Item{Message: &message.Message{Payload: buffer}, Size: 1, Flags: flagged(Shared, shared)})
-		q.TakeEffects(func(_ *Consumer, ds []Delivery) { delivered = string(ds[0].Message.Payload) })
+		q.Effects.Take(func(_ *Consumer, ds []Delivery) { delivered = string(ds[0].Message.Payload) })
 		buffer[0] = '?'
 		return delivered
 	}
@@ -25,7 +25,7 @@ func TestFinalConsumer(t *testing.T) {
 		t.Errorf("delivered %q, want ab", got)
 	}
 
-	q.RemoveConsumer(c, Release)
+	c.Remove(Release)
 	left := ""
 	q.Each(func(it *Item) { left += string(it.Message.Payload) })
 	if want := int64(2 * (1 + message.Overhead)); left != "bc" || q.Unacked() != 0 || q.MemoryBytes() != want {

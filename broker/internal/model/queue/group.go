@@ -12,9 +12,9 @@ import (
 // share a bucket share a consumer. A group goes to another consumer only when its consumer has settled all its
 // deliveries, so that two never have messages of one group at a time: order holds across the change.
 
-// groups are the buckets that belong to consumers.
+// groups are the buckets that belong to consumers. They are nil for a queue without groups.
 type groups struct {
-	arriving Item // scratch of Queue.taker
+	arriving Item // scratch of selection.taker
 
 	buckets uint64
 	owned   map[uint64]*ownership // by bucket
@@ -33,11 +33,11 @@ func (g *groups) bucket(key uint64) uint64 { return key % g.buckets }
 func (g *groups) of(key uint64) *ownership { return g.owned[g.bucket(key)] }
 
 // mayHave reports whether no other consumer has the group of an item.
-func (q *Queue) mayHave(c *Consumer, it *Item) bool {
-	if q.groups == nil || it.Key == 0 {
+func (g *groups) mayHave(c *Consumer, it *Item) bool {
+	if g == nil || it.Key == 0 {
 		return true
 	}
-	o := q.groups.of(it.Key)
+	o := g.of(it.Key)
 	if o == nil || o.consumer == c && !o.ends {
 		return true
 	}
@@ -54,12 +54,12 @@ func (o *ownership) pass(id uint64) {
 
 // join decides which consumer gets the group of an item if none has it: of those of the highest priority that take
 // messages, one with the fewest groups. It returns false if that is not c.
-func (q *Queue) join(c *Consumer, it *Item) bool {
-	if q.groups == nil || it.Key == 0 || q.groups.of(it.Key) != nil {
+func (g *groups) join(c *Consumer, it *Item) bool {
+	if g == nil || it.Key == 0 || g.of(it.Key) != nil {
 		return true
 	}
-	best := c
-	for o := range q.consumers.with(selecting) {
+	q, best := c.queue, c
+	for o := range q.Consumers.with(selecting) {
 		// A consumer that selects may have examined the item already, and does not examine it again.
 		if o != c && o.cursor.filter == nil && !o.cursor.browse && o.wants() && !q.refusals.refused(o, it.ID) && (o.priority > best.priority || o.priority == best.priority && o.groups < best.groups) {
 			best = o
@@ -68,8 +68,8 @@ func (q *Queue) join(c *Consumer, it *Item) bool {
 	if best == c {
 		return true
 	}
-	q.groups.take(best, it.Key).pass(it.ID)
-	q.lookAgain(it.ID)
+	g.take(best, it.Key).pass(it.ID)
+	q.selection.lookAgain(q, it.ID)
 	return false
 }
 
@@ -130,50 +130,50 @@ func (g *groups) end(q *Queue, bucket uint64, o *ownership) {
 	delete(g.owned, bucket)
 	o.consumer.groups--
 	if o.first != 0 {
-		q.lookAgain(o.first)
+		q.selection.lookAgain(q, o.first)
 	}
 }
 
 // ungroup takes all groups from a consumer that takes no more messages.
-func (q *Queue) ungroup(c *Consumer) {
-	if q.groups == nil || c.groups == 0 {
+func (g *groups) ungroup(c *Consumer) {
+	if g == nil || c.groups == 0 {
 		return
 	}
-	for bucket, o := range q.groups.owned {
+	for bucket, o := range g.owned {
 		if o.consumer == c {
-			q.groups.end(q, bucket, o)
+			g.end(c.queue, bucket, o)
 		}
 	}
 }
 
 // rebalance takes groups from consumers that have more than their share when another has joined.
-func (q *Queue) rebalance() {
-	if q.groups == nil || q.options.StickyGroups || q.active < 2 {
+func (g *groups) rebalance(q *Queue) {
+	if g == nil || q.options.StickyGroups || q.Consumers.active < 2 {
 		return
 	}
-	share := (len(q.groups.owned) + q.active - 1) / q.active
+	share := (len(g.owned) + q.Consumers.Active() - 1) / q.Consumers.Active()
 	has := make(map[*Consumer]int)
-	for _, bucket := range slices.Sorted(maps.Keys(q.groups.owned)) {
-		o := q.groups.owned[bucket]
+	for _, bucket := range slices.Sorted(maps.Keys(g.owned)) {
+		o := g.owned[bucket]
 		if o.ends {
 			continue
 		}
 		if has[o.consumer]++; has[o.consumer] > share {
-			q.groups.end(q, bucket, o)
+			g.end(q, bucket, o)
 		}
 	}
 }
 
 // regroup handles a change of the number of buckets: consumers keep only those of which they hold messages, and these end.
 func (q *Queue) regroup() {
-	for c := range q.consumers.all() {
+	for c := range q.Consumers.all() {
 		c.groups = 0
 	}
 	if q.groups = nil; q.options.GroupBuckets > 0 {
 		q.groups = &groups{buckets: uint64(q.options.GroupBuckets), owned: make(map[uint64]*ownership)}
 	}
-	for c := range q.consumers.all() {
-		q.adapt(c)
+	for c := range q.Consumers.all() {
+		q.selection.adapt(c)
 		if q.groups == nil {
 			continue
 		}
@@ -189,38 +189,38 @@ func (q *Queue) regroup() {
 			o.ends = true
 		})
 	}
-	q.lookAgain(0)
+	q.selection.lookAgain(q, 0)
 }
 
 // adapt makes a consumer select if there are groups or items that it refused, and otherwise take the first item,
 // unless it has a filter.
-func (q *Queue) adapt(c *Consumer) {
+func (s *selection) adapt(c *Consumer) {
 	switch {
-	case c.cursor == nil && (q.groups != nil && !c.passive || c.refuses):
-		q.beginLooking(c, ConsumerOptions{})
-	case c.cursor != nil && c.cursor.filter == nil && !c.cursor.browse && q.groups == nil && !c.refuses:
-		q.lookAway(c)
+	case c.cursor == nil && (c.queue.groups != nil && !c.passive || c.refuses):
+		s.beginLooking(c, ConsumerOptions{})
+	case c.cursor != nil && c.cursor.filter == nil && !c.cursor.browse && c.queue.groups == nil && !c.refuses:
+		s.lookAway(c)
 	}
 }
 
 // giveUp frees the group of an item that a consumer refused for another consumer.
-func (q *Queue) giveUp(c *Consumer, it *Item) {
-	if q.groups == nil || it.Key == 0 {
+func (g *groups) giveUp(c *Consumer, it *Item) {
+	if g == nil || it.Key == 0 {
 		return
 	}
-	if o := q.groups.of(it.Key); o != nil && o.consumer == c {
+	if o := g.of(it.Key); o != nil && o.consumer == c {
 		o.ends = true // with the settlement of the item, or a later one
 	}
 }
 
 // firstFree removes and returns the first item whose group is free or belongs to the consumer.
-func (q *Queue) firstFree(now int64, c *Consumer) (it Item, ok bool) {
-	for i := len(q.levels) - 1; i >= 0 && !ok; i-- {
-		q.levels[i].sift(0, func(at *Item) verdict {
+func (g *groups) firstFree(now int64, c *Consumer) (it Item, ok bool) {
+	for i := len(c.queue.levels) - 1; i >= 0 && !ok; i-- {
+		c.queue.levels[i].sift(0, func(at *Item) verdict {
 			switch {
 			case ok:
 				return stop
-			case at.expired(now) || !q.mayHave(c, at):
+			case at.expired(now) || !g.mayHave(c, at):
 				return leave
 			}
 			it, ok = *at, true
@@ -228,7 +228,7 @@ func (q *Queue) firstFree(now int64, c *Consumer) (it Item, ok bool) {
 		})
 	}
 	if ok {
-		q.left(&it)
+		c.queue.left(&it)
 	}
 	return it, ok
 }

@@ -85,9 +85,9 @@ func (s *grouper) leave() {
 	}
 	m.held = nil
 	if s.rand.IntN(3) > 0 {
-		s.queue.Stop(m.state)
+		m.state.Stop()
 	}
-	s.queue.RemoveConsumer(m.state, Release)
+	m.state.Remove(Release)
 	s.consumers = append(s.consumers[:i], s.consumers[i+1:]...)
 }
 
@@ -131,7 +131,7 @@ func (s *grouper) settle() {
 			if o == Release || o == Fail {
 				s.wait(it)
 			}
-			s.queue.Settle(m.state, tag, tag, o)
+			m.state.Settle(tag, tag, o)
 		}
 	}
 }
@@ -147,8 +147,8 @@ func (s *grouper) pump() {
 
 func (s *grouper) take() {
 	for more := true; more; more = s.queue.DeliverMore(0) {
-		s.queue.TakeEffects(s.deliver)
-		s.queue.TakeReturned(1)
+		s.queue.Effects.Take(s.deliver)
+		s.queue.Effects.TakeReturned(1)
 	}
 }
 
@@ -192,7 +192,7 @@ func (s *grouper) check() {
 	}
 	anyServed := false
 	for _, m := range s.consumers {
-		anyServed = anyServed || s.queue.serves(m.state)
+		anyServed = anyServed || m.state.isServed()
 	}
 	if s.queue.groups == nil { // a single active consumer has all
 		if anyServed && s.queue.Ready() > 0 {
@@ -215,7 +215,7 @@ func (s *grouper) check() {
 			if it.Key == 0 {
 				o = nil
 			}
-			if o == nil && anyServed || o != nil && !o.ends && s.queue.serves(o.consumer) {
+			if o == nil && anyServed || o != nil && !o.ends && o.consumer.isServed() {
 				s.Errorf("%d of key %d waits, although a consumer could take it", it.ID, it.Key)
 			}
 			if o != nil && o.ends && o.held == 0 {
@@ -242,9 +242,9 @@ func BenchmarkGroups(b *testing.B) {
 				}
 				q.Enqueue(0, &it)
 				var took *Consumer
-				q.TakeEffects(func(c *Consumer, ds []Delivery) { took = c })
+				q.Effects.Take(func(c *Consumer, ds []Delivery) { took = c })
 				tags[took]++
-				q.Settle(took, tags[took], tags[took], Accept)
+				took.Settle(tags[took], tags[took], Accept)
 			}
 		})
 	}

@@ -15,19 +15,14 @@ type Run struct {
 	Count   uint32 // of their items when they were delivered
 }
 
-// Hold sets whether the queue only stores: it delivers nothing, lets nothing expire, and drops nothing over its limits.
-func (q *Queue) Hold(on bool) { q.onHold = on }
-
-// OnHold reports whether Hold is set.
-func (q *Queue) OnHold() bool { return q.onHold }
-
 // Rewind undoes the deliveries to a consumer from a tag on, which is that of its next delivery. Their items are as they were before.
-// Deliveries that TakeEffects has not passed on are dropped, whatever their tags. It reports whether items have come back.
-func (q *Queue) Rewind(c *Consumer, tag uint64) (undone bool) {
+// Deliveries that Effects.Take has not passed on are dropped, whatever their tags. It reports whether items have come back.
+func (c *Consumer) Rewind(tag uint64) (undone bool) {
+	q := c.queue
 	defer c.review()
 	if len(c.pending) > 0 {
 		c.clearPending()
-		q.touched = slices.DeleteFunc(q.touched, func(o *Consumer) bool { return o == c })
+		q.Effects.touched = slices.DeleteFunc(q.Effects.touched, func(o *Consumer) bool { return o == c })
 	}
 	h := &c.held
 	if tag = max(tag, 1); tag >= h.next {
@@ -36,7 +31,7 @@ func (q *Queue) Rewind(c *Consumer, tag uint64) (undone bool) {
 	h.each(tag, h.next-1, func(it Item) {
 		undone = true
 		q.unacked--
-		q.delivered--
+		q.Totals.Delivered--
 		if q.groups != nil && it.Key != 0 {
 			q.groups.settled(q, it.Key)
 		}
@@ -48,27 +43,27 @@ func (q *Queue) Rewind(c *Consumer, tag uint64) (undone bool) {
 
 // Adopt gives a new consumer the deliveries that it has from another leader, as far as their items are ready. Its next delivery gets
 // a tag, which is above those of the runs. Of two deliveries of one item the later counts: the item has returned in between.
-func (q *Queue) Adopt(c *Consumer, runs []Run, next uint64) {
+func (c *Consumer) Adopt(runs []Run, next uint64) {
+	q := c.queue
 	c.held.first, c.held.next = next, next
 	for _, r := range slices.Backward(runs) {
-		q.claim(c, r)
+		c.claim(r)
 	}
-	if q.options.SingleActive && c.held.live > 0 && c.takesItems() && (q.only == nil || q.only.held.live == 0) {
-		q.only = c
+	if q.options.SingleActive && c.held.live > 0 && c.takesItems() && (q.Consumers.single == nil || q.Consumers.single.held.live == 0) {
+		q.Consumers.single = c
 	}
 }
 
 // claim has a consumer hold the ready items of a run under their tags.
-func (q *Queue) claim(c *Consumer, r Run) {
-	var found []Item
-	q.Remove(r.ID, r.ID+uint64(r.Length)-1, func(it *Item) { found = append(found, *it) })
-	for _, it := range found {
+func (c *Consumer) claim(r Run) {
+	q := c.queue
+	for _, it := range q.extract(r.ID, r.ID+uint64(r.Length)-1) {
 		if !it.Durable {
 			q.held += it.held()
 		}
 		if r.Count > it.Count { // the log lacks a return
 			it.Count = r.Count
-			q.returned = append(q.returned, Return{ID: it.ID, Count: it.Count})
+			q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count})
 			q.markReturned(&it)
 		}
 		if !c.held.restore(r.Tag+it.ID-r.ID, it) {
@@ -136,7 +131,7 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 				standIn.held.first, standIn.held.next = end, end
 			}
 			before := standIn.held.live
-			q.claim(standIn, part)
+			standIn.claim(part)
 			n += standIn.held.live - before
 			fn(standIn, tags)
 		}
@@ -145,7 +140,7 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 	if standIn == nil {
 		return n, func() {}
 	}
-	return n, func() { q.RemoveConsumer(standIn, Release) }
+	return n, func() { standIn.Remove(Release) }
 }
 
 // SettleRun settles the deliveries of a run wherever Locate finds them, and reports whether it has found all; annotate may be nil.
@@ -154,18 +149,18 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) (all bool) {
 	settle := func(holder *Consumer, from, to uint64, o Outcome) {
 		if annotate == nil {
-			q.Settle(holder, from, to, o)
+			holder.Settle(from, to, o)
 		} else {
-			q.SettleAnnotated(holder, from, to, o, annotate)
+			holder.SettleAnnotated(from, to, o, annotate)
 		}
 	}
-	if annotate != nil && q.onHold && o != Accept {
+	if annotate != nil && q.OnHold && o != Accept {
 		q.annotateAdopted(c, r, annotate)
 	}
 	n, done := q.Locate(c, r, func(holder *Consumer, tags Range) {
 		if holder != c {
 			holder.held.visit(tags.From, tags.To, func(it *Item) {
-				if it.Count > r.Count && q.counts(o) {
+				if it.Count > r.Count && q.options.counts(o) {
 					it.Count--
 				}
 			})
@@ -177,14 +172,14 @@ func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) 
 }
 
 // counts reports whether an outcome raises the count of an item.
-func (q *Queue) counts(o Outcome) bool {
-	return o == Fail || o == Requeue && (q.options.HasDeliveryLimit || q.options.CountReturns)
+func (o *Options) counts(outcome Outcome) bool {
+	return outcome == Fail || outcome == Requeue && (o.HasDeliveryLimit || o.CountReturns)
 }
 
 // annotateAdopted annotates the items of a run that other consumers than c hold.
 func (q *Queue) annotateAdopted(c *Consumer, r Run, of AnnotateFunc) {
-	annotate := q.annotator(of)
-	for other := range q.consumers.all() {
+	annotate := q.Annotations.annotator(of)
+	for other := range q.Consumers.all() {
 		if other == c {
 			continue
 		}
@@ -193,7 +188,7 @@ func (q *Queue) annotateAdopted(c *Consumer, r Run, of AnnotateFunc) {
 				return
 			}
 			if text := annotate(it); text != nil {
-				q.returned = append(q.returned, Return{ID: it.ID, Count: it.Count, Annotations: text})
+				q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count, Annotations: text})
 				q.markReturned(it)
 			}
 		})
@@ -210,33 +205,33 @@ type Progress struct {
 }
 
 // Continue sets the progress of a consumer.
-func (q *Queue) Continue(c *Consumer, p Progress) {
+func (c *Consumer) Continue(p Progress) {
 	if c.credit.counted {
 		c.credit.given = p.Given
-		q.Grant(c, p.UpTo, p.Drain, p.Ask)
+		c.Grant(p.UpTo, p.Drain, p.Ask)
 	}
-	q.repeatNone(c)
-	q.Redeliver(c, p.Again, p.OnlyAgain)
+	c.repeatNone()
+	c.Redeliver(p.Again, p.OnlyAgain)
 	if l := c.cursor; l != nil && l.browse {
 		l.upTo, l.revisit = 0, nil
 		for level := range l.next {
-			l.next[level] = p.Marks.newest(&q.options, level) + 1
+			l.next[level] = p.Marks.newest(&c.queue.options, level) + 1
 		}
 		c.review()
 	}
 }
 
-// SortConsumers puts the consumers of equal priority into the order in which they joined.
-func (q *Queue) SortConsumers(joined func(a, b *Consumer) int) {
-	all := slices.SortedStableFunc(q.consumers.all(), func(a, b *Consumer) int {
+// Sort puts the consumers of equal priority into the order in which they joined.
+func (cs *Consumers) Sort(joined func(a, b *Consumer) int) {
+	all := slices.SortedStableFunc(cs.all(), func(a, b *Consumer) int {
 		if a.priority != b.priority {
 			return cmp.Compare(b.priority, a.priority)
 		}
 		return joined(a, b)
 	})
-	q.consumers = consumerTree{}
+	cs.consumerTree = consumerTree{}
 	for _, c := range all {
-		q.consumers.add(c)
+		cs.add(c)
 	}
 }
 

@@ -20,19 +20,19 @@ func (s *stage) handOver(words []string, number func(name string) int64) bool {
 	q, c := s.queue, s.consumers[words[min(1, len(words)-1)]]
 	switch words[0] {
 	case "hold":
-		q.Hold(words[1] == "on")
+		q.OnHold = words[1] == "on"
 	case "rewind":
-		q.Rewind(c, uint64(number("tag")))
+		c.Rewind(uint64(number("tag")))
 		c.Pause(true)
 	case "adopt":
-		q.Adopt(c, runsOf(words), uint64(number("next")))
+		c.Adopt(runsOf(words), uint64(number("next")))
 	case "runs":
 		runs, next := c.Runs()
 		fmt.Fprintf(&s.out, "%v next=%d\n", runs, next)
 	case "locate":
 		n, done := q.Locate(c, runsOf(words)[0], func(holder *Consumer, tags Range) {
 			if fmt.Fprintf(&s.out, "%v has %v\n", cmp.Or(holder.Owner, any("stand-in")), tags); slices.Contains(words, "accept") {
-				q.Settle(holder, tags.From, tags.To, Accept)
+				holder.Settle(tags.From, tags.To, Accept)
 			}
 		})
 		done()
@@ -42,9 +42,9 @@ func (s *stage) handOver(words []string, number func(name string) int64) bool {
 		if tag := number("again"); tag != 0 {
 			p.Again = []uint64{uint64(tag)}
 		}
-		q.Continue(c, p)
+		c.Continue(p)
 	case "keep-order": // as a new leader does when it has all registrations
-		q.Hold(false)
+		q.OnHold = false
 		q.KeepOrder(func(c *Consumer) Marks { return Marks{{ID: uint64(number(c.Owner.(string)))}} })
 	default:
 		return false
@@ -71,9 +71,9 @@ func TestSortConsumers(t *testing.T) {
 	for order, priority := range []int{0, math.MinInt, 0, math.MaxInt} {
 		q.AddConsumer(ConsumerOptions{Priority: priority, Owner: order})
 	}
-	q.SortConsumers(func(a, b *Consumer) int { return b.Owner.(int) - a.Owner.(int) })
+	q.Consumers.Sort(func(a, b *Consumer) int { return b.Owner.(int) - a.Owner.(int) })
 	for i, want := range []int{3, 2, 0, 1} {
-		if got := slices.Collect(q.consumers.all())[i].Owner; got != want {
+		if got := slices.Collect(q.Consumers.all())[i].Owner; got != want {
 			t.Errorf("consumer %v is at place %d, want %d", got, i, want)
 		}
 	}
@@ -101,29 +101,29 @@ func TestHandoverSurvivesNonsense(t *testing.T) {
 		for range 30 {
 			if len(all) == 0 || r.IntN(6) == 0 {
 				all = append(all, q.AddConsumer(ConsumerOptions{Limit: r.IntN(6) - 1, Credited: coin(), Passive: r.IntN(4) == 0, Browse: r.IntN(8) == 0}))
-				q.Adopt(all[len(all)-1], []Run{run(), run()}, number())
+				all[len(all)-1].Adopt([]Run{run(), run()}, number())
 			}
 			switch c := all[r.IntN(len(all))]; r.IntN(6) {
 			case 0:
-				q.Rewind(c, number())
+				c.Rewind(number())
 			case 1:
-				_, done := q.Locate(c, run(), func(c *Consumer, tags Range) { q.Settle(c, tags.From, tags.To, Release) })
+				_, done := q.Locate(c, run(), func(c *Consumer, tags Range) { c.Settle(tags.From, tags.To, Release) })
 				done()
 			case 2:
-				q.Continue(c, Progress{Given: r.Uint32(), UpTo: r.Uint32(), Drain: coin(), Again: []uint64{number(), 0}, Marks: marks(c)})
+				c.Continue(Progress{Given: r.Uint32(), UpTo: r.Uint32(), Drain: coin(), Again: []uint64{number(), 0}, Marks: marks(c)})
 			case 3:
 				q.KeepOrder(marks)
 			case 4:
-				q.Claim(c, []uint64{number(), number(), 0, math.MaxUint64})
+				c.Claim([]uint64{number(), number(), 0, math.MaxUint64})
 			case 5:
-				q.Grant(c, r.Uint32(), coin(), coin())
+				c.Grant(r.Uint32(), coin(), coin())
 			}
 			q.Pump(0)
-			q.TakeEffects(func(*Consumer, []Delivery) {})
+			q.Effects.Take(func(*Consumer, []Delivery) {})
 			q.ReportCredit(func(*Consumer, Credit) {})
 		}
 		for _, c := range all {
-			q.RemoveConsumer(c, Release)
+			c.Remove(Release)
 		}
 		if q.Ready() != items || q.Unacked() != 0 {
 			t.Fatalf("seed %d round %d: %d ready and %d unacked of %d", seed, round, q.Ready(), q.Unacked(), items)
@@ -139,7 +139,7 @@ func TestKeepOrderSeesPendingDeliveries(t *testing.T) {
 		q.Enqueue(0, &Item{Message: new(message.Message)})
 	}
 	first.Pause(true)
-	q.Rewind(first, 1)
+	first.Rewind(1)
 	q.KeepOrder(func(*Consumer) Marks { return nil })
 	q.Pump(0)
 	if got := second.pending; len(got) != 2 || got[1].ID != 1 || !got[1].Returned {

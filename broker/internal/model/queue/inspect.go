@@ -13,11 +13,11 @@ type ConsumerState struct {
 
 // Inspect calls fn for every consumer that gets messages without Get. It changes nothing.
 func (q *Queue) Inspect(fn func(*Consumer, ConsumerState)) {
-	sole := q.only
+	sole := q.Consumers.single
 	if sole == nil || !sole.takesItems() {
-		sole = q.consumers.firstWith(taking)
+		sole = q.Consumers.firstWith(taking)
 	}
-	for c := range q.consumers.all() {
+	for c := range q.Consumers.all() {
 		if c.Active() {
 			fn(c, ConsumerState{
 				NoAck: c.noAck, Standby: q.options.SingleActive && c.takesItems() && c != sole, Credited: c.credit.counted, Credit: c.credit.left,
@@ -25,11 +25,4 @@ func (q *Queue) Inspect(fn func(*Consumer, ConsumerState)) {
 			})
 		}
 	}
-}
-
-// TakeAcceptedCount returns how many deliveries consumers have accepted since the last call.
-func (q *Queue) TakeAcceptedCount() uint32 {
-	n := q.accepted
-	q.accepted = 0
-	return n
 }

@@ -7,6 +7,14 @@ package queue
 // The index is made when the queue is pumped for the first time: items of the log are restored before that, and the
 // log itself records which were replaced.
 
+// LastValues is the index of a last-value queue.
+type LastValues struct {
+	newest     map[uint64]value  // the newest unsettled item, by Key; nil while the queue does not index them
+	coming     map[uint64]coming // on their way, by Key; see AddPending
+	spare      int               // the places that those do not need, and the bytes
+	spareBytes int64
+}
+
 // value is the newest item of a key.
 type value struct {
 	id    uint64
@@ -14,37 +22,37 @@ type value struct {
 	waits bool // and is not with a consumer
 }
 
-// setLast sets the newest item of a key; the zero value is none.
-func (q *Queue) setLast(key uint64, v value) {
+// set sets the newest item of a key; the zero value is none.
+func (lv *LastValues) set(key uint64, v value) {
 	set := func() {
 		if v.id == 0 {
-			delete(q.last, key)
+			delete(lv.newest, key)
 		} else {
-			q.last[key] = v
+			lv.newest[key] = v
 		}
 	}
-	if q.coming[key].n == 0 {
+	if lv.coming[key].n == 0 {
 		set()
 		return
 	}
-	q.recount(key, set)
+	lv.recount(key, set)
 }
 
 // noLongerWaits records that an item is not ready any more.
-func (q *Queue) noLongerWaits(it *Item) {
-	if q.last == nil || it.Key == 0 {
+func (lv *LastValues) noLongerWaits(it *Item) {
+	if lv.newest == nil || it.Key == 0 {
 		return
 	}
-	if v := q.last[it.Key]; v.id == it.ID {
+	if v := lv.newest[it.Key]; v.id == it.ID {
 		v.waits = false
-		q.setLast(it.Key, v)
+		lv.set(it.Key, v)
 	}
 }
 
 // supersede makes an item that will wait replace the one with its key. It returns false if a newer one exists; this
 // one is then settled.
-func (q *Queue) supersede(it *Item) bool {
-	newest := q.last[it.Key].id
+func (lv *LastValues) supersede(q *Queue, it *Item) bool {
+	newest := lv.newest[it.Key].id
 	switch {
 	case newest > it.ID:
 		q.leave(it)
@@ -52,7 +60,7 @@ func (q *Queue) supersede(it *Item) bool {
 	case newest != 0 && newest != it.ID:
 		q.drop(newest)
 	}
-	q.setLast(it.Key, value{id: it.ID, size: it.BodySize(), waits: true})
+	lv.set(it.Key, value{id: it.ID, size: it.BodySize(), waits: true})
 	return true
 }
 
@@ -67,8 +75,8 @@ func (q *Queue) drop(id uint64) {
 }
 
 // index finds the last values among the ready items, and drops the others.
-func (q *Queue) index() {
-	q.last = make(map[uint64]value)
+func (lv *LastValues) index(q *Queue) {
+	lv.newest = make(map[uint64]value)
 	var old []uint64
 	for i := range q.levels {
 		q.levels[i].packs = true
@@ -76,12 +84,12 @@ func (q *Queue) index() {
 			if it.Key == 0 {
 				return
 			}
-			newest := q.last[it.Key].id
+			newest := lv.newest[it.Key].id
 			if newest != 0 {
 				old = append(old, min(newest, it.ID))
 			}
 			if it.ID > newest {
-				q.setLast(it.Key, value{id: it.ID, size: it.BodySize(), waits: true})
+				lv.set(it.Key, value{id: it.ID, size: it.BodySize(), waits: true})
 			}
 		})
 	}
@@ -91,6 +99,6 @@ func (q *Queue) index() {
 }
 
 // Replaces reports whether an item with a key would replace one that is ready, with a consumer, or on its way.
-func (q *Queue) Replaces(key uint64) bool {
-	return key != 0 && (q.last[key].id != 0 || q.coming[key].n > 0)
+func (lv *LastValues) Replaces(key uint64) bool {
+	return key != 0 && (lv.newest[key].id != 0 || lv.coming[key].n > 0)
 }

@@ -39,7 +39,7 @@ func lastValues(t *testing.T, r *rand.Rand) {
 	}
 	take := func() {
 		for more := true; more; more = q.DeliverMore(0) {
-			left, _ := q.TakeEffects(func(_ *Consumer, ds []Delivery) {
+			left, _ := q.Effects.Take(func(_ *Consumer, ds []Delivery) {
 				for _, d := range ds {
 					if w, there := waiting[d.Key]; !there || w.ID != d.ID {
 						t.Errorf("%d of key %d was given, %d waits", d.ID, d.Key, w.ID)
@@ -66,7 +66,7 @@ func lastValues(t *testing.T, r *rand.Rand) {
 					}
 				}
 				clear(held)
-				q.RemoveConsumer(c, Release)
+				c.Remove(Release)
 				c = nil
 			}
 		case 2, 3:
@@ -85,10 +85,10 @@ func lastValues(t *testing.T, r *rand.Rand) {
 				delete(held, tag)
 				if r.IntN(2) == 0 {
 					done(it)
-					q.Settle(c, tag, tag, Accept)
+					c.Settle(tag, tag, Accept)
 				} else {
 					back(it)
-					q.Settle(c, tag, tag, Release)
+					c.Settle(tag, tag, Release)
 				}
 				q.Pump(0)
 				take()
@@ -161,21 +161,21 @@ func TestRoomForLastValues(t *testing.T) {
 			for len(coming) > 0 && r.IntN(3) > 0 {
 				it := coming[0]
 				coming, bytes = coming[1:], bytes-int64(it.Size)
-				q.RemovePending(it.Key, it.Size)
+				q.LastValues.RemovePending(it.Key, it.Size)
 				q.Enqueue(0, &it)
 			}
 		case 3:
-			if d, _, ok := q.Get(0, c); ok {
+			if d, _, ok := c.Get(0); ok {
 				held[d.Tag] = true
 			}
 			for tag := range held {
 				if r.IntN(2) == 0 {
-					q.Settle(c, tag, tag, []Outcome{Accept, Release}[r.IntN(2)])
+					c.Settle(tag, tag, []Outcome{Accept, Release}[r.IntN(2)])
 					delete(held, tag)
 				}
 			}
 		}
-		q.TakeEffects(func(*Consumer, []Delivery) {})
+		q.Effects.Take(func(*Consumer, []Delivery) {})
 		waiting := map[uint64]uint32{} // size by key
 		places, size := 0, int64(0)
 		add := func(it *Item) {

@@ -12,15 +12,15 @@ func TestReturnAfterTheNextDelivery(t *testing.T) {
 	for _, releasedBefore := range []bool{false, true} {
 		q := queue.New(queue.Options{})
 		q.Restore(queue.Item{ID: 1, Durable: true})
-		q.Hold(true)
+		q.OnHold = true
 		c := q.AddConsumer(queue.ConsumerOptions{Passive: true})
-		if q.Adopt(c, []queue.Run{second}, 2); releasedBefore {
+		if c.Adopt([]queue.Run{second}, 2); releasedBefore {
 			q.SettleRun(c, second, queue.Release, nil)
 		}
 		q.SettleRun(nil, first, queue.Fail, func([]byte) []byte { return []byte("x") })
-		q.Settle(c, 1, 1, queue.Release)
-		q.Hold(false)
-		if d, _, _ := q.Get(0, c); d.Count != 1 || string(d.Annotations) != "x" {
+		c.Settle(1, 1, queue.Release)
+		q.OnHold = false
+		if d, _, _ := c.Get(0); d.Count != 1 || string(d.Annotations) != "x" {
 			t.Errorf("released before: %t; the count is %d, the annotations are %q", releasedBefore, d.Count, d.Annotations)
 		}
 	}

@@ -19,6 +19,9 @@ type level struct {
 	packs  bool  // items without a copy in the log are packed as well: they may be removed anywhere
 }
 
+// levels are the levels of a queue by priority. A queue without priorities has one level.
+type levels []level
+
 // maxUnpacked is the size of a ring from which its newest or, in the tail, its oldest items are packed.
 const maxUnpacked = 2 * pageItems
 
@@ -303,4 +306,23 @@ func (l *level) eachIn(first, last uint64, fn func(*Item)) {
 		}
 	}
 	l.tail.each(fn)
+}
+
+// lowest and highest are the levels of the lowest and highest priority that hold items.
+func (ls levels) lowest() *level {
+	for i := range ls {
+		if ls[i].len() > 0 {
+			return &ls[i]
+		}
+	}
+	return nil
+}
+
+func (ls levels) highest() *level {
+	for i := len(ls) - 1; i >= 0; i-- {
+		if ls[i].len() > 0 {
+			return &ls[i]
+		}
+	}
+	return nil
 }

@@ -155,7 +155,7 @@ func TestSnapshotRestoresIntoOtherPriorities(t *testing.T) {
 	})
 	c := again.AddConsumer(ConsumerOptions{Passive: true})
 	var got []uint64
-	for d, _, ok := again.Get(0, c); ok; d, _, ok = again.Get(0, c) {
+	for d, _, ok := c.Get(0); ok; d, _, ok = c.Get(0) {
 		got = append(got, d.ID)
 	}
 	if want := []uint64{2, 5, 8, 1, 3, 4, 6, 7, 9}; !slices.Equal(got, want) {
@@ -177,9 +177,9 @@ func TestSnapshotRestores(t *testing.T) {
 			q.Restore(it)
 		}
 		q.Pump(0)
-		q.TakeEffects(func(*Consumer, []Delivery) {})
-		q.Settle(c, 3, 40, Accept)
-		q.TakeEffects(func(*Consumer, []Delivery) {})
+		q.Effects.Take(func(*Consumer, []Delivery) {})
+		c.Settle(3, 40, Accept)
+		q.Effects.Take(func(*Consumer, []Delivery) {})
 		settled := []Item{{ID: 1 << 20, Durable: true, Ref: Ref{Index: 9}}}
 		var want []Item
 		q.Each(func(it *Item) {

@@ -49,15 +49,15 @@ func (q *Queue) Configure(o Options) {
 		q.regroup()
 	}
 	if !o.LastValue {
-		q.last = nil
+		q.LastValues.newest = nil
 	}
 	q.dropOverLimit()
 }
 
-// Expiry returns when an item that comes now expires: at its own time, or at the queue's if that is earlier; zero is never.
-func (q *Queue) Expiry(now, own int64) int64 { return q.options.Expiry(now, own) }
+// Options returns the options, which only Configure may change.
+func (q *Queue) Options() *Options { return &q.options }
 
-// Expiry is Queue.Expiry for a queue with these options.
+// Expiry returns when an item that comes now expires: at its own time, or at the queue's if that is earlier; zero is never.
 func (o *Options) Expiry(now, own int64) int64 {
 	if at := now + o.TTL; o.HasTTL && (own == 0 || at < own) {
 		return at

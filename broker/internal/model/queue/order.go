@@ -37,22 +37,22 @@ func (ms Marks) newest(o *Options, level int) (id uint64) {
 // KeepOrder follows Rewind and Adopt, before Pump. It gives each item that some consumer is past to one that is not, as a rule the one
 // that it was meant for. If none can take it, it counts as redelivered. See KeepOwnOrder for consumers that select.
 func (q *Queue) KeepOrder(marksOf func(*Consumer) Marks) {
-	if q.onHold {
+	if q.OnHold {
 		return
 	}
 	for level := range q.levels {
 		var takers []taker
 		var bound uint64
-		for c := range q.consumers.all() {
+		for c := range q.Consumers.all() {
 			if !c.gone && !c.selects() { // one that takes by Get is past items too, though it is given none
-				takers = append(takers, taker{c, q.newest(c, marksOf(c), level)})
+				takers = append(takers, taker{c, c.newest(marksOf(c), level)})
 				bound = max(bound, takers[len(takers)-1].newest)
 			}
 		}
 		for _, it := range q.takeOvertaken(level, bound) {
-			if t := q.closest(takers, it.ID); t != nil {
+			if t := closest(takers, it.ID); t != nil {
 				t.newest = it.ID
-				q.give(t.consumer, &it)
+				t.consumer.give(&it)
 			} else {
 				q.recordReturned(&it)
 				q.put(it)
@@ -61,11 +61,11 @@ func (q *Queue) KeepOrder(marksOf func(*Consumer) Marks) {
 	}
 }
 
-// newest returns the highest ID of a level that a consumer has, or gets with the next TakeEffects.
-func (q *Queue) newest(c *Consumer, marks Marks, level int) uint64 {
-	id := marks.newest(&q.options, level)
+// newest returns the highest ID of a level that a consumer has, or gets with the next Effects.Take.
+func (c *Consumer) newest(marks Marks, level int) uint64 {
+	id := marks.newest(&c.queue.options, level)
 	for i := range c.pending {
-		if q.options.level(c.pending[i].Priority) == level {
+		if c.queue.options.level(c.pending[i].Priority) == level {
 			id = max(id, c.pending[i].ID)
 		}
 	}
@@ -74,8 +74,8 @@ func (q *Queue) newest(c *Consumer, marks Marks, level int) uint64 {
 
 // KeepOwnOrder has a delivery count as redelivered if its consumer selects, and is past its item. KeepOrder would have to evaluate
 // the filter for all items that the consumer has skipped. Groups keep their order by their owners.
-func (q *Queue) KeepOwnOrder(c *Consumer, marks Marks, d *Delivery) {
-	if c.selects() && !c.cursor.browse && (q.groups == nil || d.Key == 0) && d.ID < marks.newest(&q.options, q.options.level(d.Priority)) {
+func (c *Consumer) KeepOwnOrder(marks Marks, d *Delivery) {
+	if c.selects() && !c.cursor.browse && (c.queue.groups == nil || d.Key == 0) && d.ID < marks.newest(&c.queue.options, c.queue.options.level(d.Priority)) {
 		d.Returned = true
 	}
 }
@@ -88,10 +88,10 @@ type taker struct {
 
 // takeOvertaken removes the ready items of a level that are below an ID and do not count as redelivered.
 func (q *Queue) takeOvertaken(level int, below uint64) (items []Item) {
-	if below <= q.unsure {
+	if below <= q.MaybeDelivered {
 		return nil
 	}
-	q.levels[level].sift(q.unsure, func(it *Item) verdict {
+	q.levels[level].sift(q.MaybeDelivered, func(it *Item) verdict {
 		switch {
 		case it.ID >= below:
 			return stop
@@ -108,10 +108,10 @@ func (q *Queue) takeOvertaken(level int, below uint64) (items []Item) {
 }
 
 // closest returns the consumer with room whose newest item is the highest below an ID; nil for none.
-func (q *Queue) closest(takers []taker, id uint64) (best *taker) {
+func closest(takers []taker, id uint64) (best *taker) {
 	for i := range takers {
 		t := &takers[i]
-		if t.newest < id && (best == nil || t.newest > best.newest) && q.serves(t.consumer) {
+		if t.newest < id && (best == nil || t.newest > best.newest) && t.consumer.isServed() {
 			best = t
 		}
 	}

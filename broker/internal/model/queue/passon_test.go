@@ -60,25 +60,25 @@ func playArrivals(r *rand.Rand, enqueue func(*Queue, *Item)) string {
 			}
 			consumers = append(consumers, q.AddConsumer(o))
 		case n == 1:
-			q.RemoveConsumer(consumers[0], Release)
+			consumers[0].Remove(Release)
 			consumers = consumers[1:]
 		case n == 2:
-			q.Hold(rarely())
+			q.OnHold = rarely()
 		case n < 6:
-			q.Settle(consumers[0], 1, 40, Outcome(r.IntN(4)))
+			consumers[0].Settle(1, 40, Outcome(r.IntN(4)))
 		default:
 			enqueue(q, &Item{Message: &message.Message{Payload: buffer}, Size: 1 + r.Uint32N(3)*roomStep/2, Key: r.Uint64N(3), Flags: flagged(Shared, rarely())})
 		}
 		if !rarely() {
 			q.Pump(0)
 		}
-		q.TakeEffects(func(c *Consumer, deliveries []Delivery) {
+		q.Effects.Take(func(c *Consumer, deliveries []Delivery) {
 			for _, d := range deliveries {
 				fmt.Fprintln(&out, "consumer", slices.Index(consumers, c), "gets", d.ID, d.Tag, d.Message.Payload[0])
 			}
 		})
 		buffer[0] = 0xff
-		published, delivered, settled := q.Counters()
+		published, delivered, settled := q.Totals.Published, q.Totals.Delivered, q.Totals.Settled
 		fmt.Fprintln(&out, q.Ready(), q.Unacked(), q.MemoryBytes(), published, delivered, settled, room.used)
 	}
 	return out.String()

@@ -1,9 +1,18 @@
 package queue
 
+// Consumers are the consumers of a queue, and the choice among them.
+type Consumers struct {
+	consumerTree
+	turn      *Consumer // the next consumer in the round; nil for the first
+	single    *Consumer // see sole; nil without a single active consumer
+	active    int32     // consumers that get messages without Get
+	suspended int32
+}
+
 // review updates the consumer's traits.
 func (c *Consumer) review() {
 	if t := c.currentTraits(); t != c.traits && !c.gone {
-		c.queue.consumers.mark(c, t)
+		c.queue.Consumers.mark(c, t)
 	}
 }
 
@@ -40,31 +49,30 @@ func (c *Consumer) ask(it *Item) verdict {
 
 // pick returns the consumer that gets an item. The consumers with the highest priority that want it take turns. There is none
 // while the filter of one that comes before must wait.
-func (q *Queue) pick(it *Item) *Consumer {
-	if q.options.SingleActive {
-		if c := q.sole(); c != nil && c.ask(it) == take {
+func (cs *Consumers) pick(it *Item, singleActive bool) *Consumer {
+	if singleActive {
+		if c := cs.sole(); c != nil && c.ask(it) == take {
 			return c
 		}
 		return nil
 	}
-	all := &q.consumers
-	if c := all.only(); c != nil && !c.selects() && c.wants() {
-		q.turn = nil
+	if c := cs.only(); c != nil && !c.selects() && c.wants() {
+		cs.turn = nil
 		return c
 	}
-	for first := all.firstWith(awake); first != nil; {
+	for first := cs.firstWith(awake); first != nil; {
 		start := first
-		if t := q.turn; t != nil && t.priority == first.priority && first.before(t) {
+		if t := cs.turn; t != nil && t.priority == first.priority && first.before(t) {
 			start = t
 		}
-		c, v := q.askFrom(start, nil, it)
+		c, v := cs.askFrom(start, nil, it)
 		lower := c
 		if v == leave && start != first {
-			c, v = q.askFrom(first, start, it)
+			c, v = cs.askFrom(first, start, it)
 		}
 		switch v {
 		case take:
-			q.turn = c.next
+			cs.turn = c.next
 			return c
 		case stop:
 			return nil
@@ -76,9 +84,9 @@ func (q *Queue) pick(it *Item) *Consumer {
 
 // askFrom asks the consumers of one priority that are awake, from first to before end, which may be nil. It returns the first whose
 // verdict is not leave, or else the next one that is awake.
-func (q *Queue) askFrom(first, end *Consumer, it *Item) (*Consumer, verdict) {
-	c := q.consumers.from(first, awake)
-	for ; c != nil && c.priority == first.priority && (end == nil || c.before(end)); c = q.consumers.from(c.next, awake) {
+func (cs *Consumers) askFrom(first, end *Consumer, it *Item) (*Consumer, verdict) {
+	c := cs.from(first, awake)
+	for ; c != nil && c.priority == first.priority && (end == nil || c.before(end)); c = cs.from(c.next, awake) {
 		if v := c.ask(it); v != leave {
 			return c, v
 		}
@@ -88,25 +96,25 @@ func (q *Queue) askFrom(first, end *Consumer, it *Item) (*Consumer, verdict) {
 
 // sole returns the one consumer that gets items of a queue with a single active one; nil when none does now. A consumer of
 // a higher priority takes over when the one before it has settled its deliveries; that one gets nothing more until then.
-func (q *Queue) sole() *Consumer {
-	switch first := q.consumers.firstWith(taking); {
+func (cs *Consumers) sole() *Consumer {
+	switch first := cs.firstWith(taking); {
 	case first == nil:
-		q.only = nil
-	case q.only == nil || !q.only.takesItems():
-		q.only = first
-	case first.priority > q.only.priority && q.only.held.live > 0:
+		cs.single = nil
+	case cs.single == nil || !cs.single.takesItems():
+		cs.single = first
+	case first.priority > cs.single.priority && cs.single.held.live > 0:
 		return nil
-	case first.priority > q.only.priority:
-		q.only = first
+	case first.priority > cs.single.priority:
+		cs.single = first
 	}
-	return q.only
+	return cs.single
 }
 
 // chosen is pick, and also takes room in the consumer's flow. Only deliveries need that room. [MQTT5-3.3.4-10],
 // [MQTT5-4.9.0-2], [MQTT5-4.9.0-3]
 func (q *Queue) chosen(it *Item, size uint32) *Consumer {
 	for {
-		c := q.pick(it)
+		c := q.Consumers.pick(it, q.options.SingleActive)
 		if c == nil || c.takeRoom(size) {
 			return c
 		}
@@ -120,4 +128,29 @@ func (c *Consumer) takeRoom(size uint32) bool {
 		return false
 	}
 	return c.noAck || c.flow.Take()
+}
+
+// Active returns how many consumers get messages without Get.
+func (cs *Consumers) Active() int { return int(cs.active) }
+
+// Each calls fn for every consumer.
+func (cs *Consumers) Each(fn func(*Consumer)) {
+	for c := range cs.all() {
+		fn(c)
+	}
+}
+
+// maxAsked is how many consumers hasTaker looks at.
+const maxAsked = 16
+
+// hasTaker reports whether one of the first consumers that are awake takes any item now, and meets a condition.
+func (cs *Consumers) hasTaker(meets func(*Consumer) bool) bool {
+	c := cs.firstWith(awake)
+	for asked := 0; c != nil && asked < maxAsked; asked++ {
+		if !c.selects() && c.wants() && meets(c) {
+			return true
+		}
+		c = cs.from(c.next, awake)
+	}
+	return false
 }

@@ -2,8 +2,8 @@
 // consumer.
 //
 // A Queue is a value with methods: no goroutine, no lock, no clock, no I/O. Its owner (a shard, or a lock in package
-// shard) calls one method at a time and afterwards takes the effects: deliveries by consumer, items that are gone
-// for good, items to dead-letter. Time arrives as an argument, in milliseconds since 1970.
+// shard) calls one method of it, of its parts or of its consumers at a time and afterwards takes the effects:
+// deliveries by consumer, items that are gone for good, items to dead-letter. Time arrives as an argument, in milliseconds since 1970.
 package queue
 
 import (
@@ -11,57 +11,42 @@ import (
 	"slices"
 )
 
-// Queue is the state machine. Make it with New.
+// Queue is the state machine. Make it with New. It has its parts by value, and they do not point back to it, so that an idle queue
+// is one small allocation.
 type Queue struct {
-	// The items.
+	Consumers   Consumers
+	Effects     Effects
+	Deaths      Deaths
+	Annotations Annotations
+	LastValues  LastValues
+	Totals      Totals
+
+	// Effort limits the filters of the queue; nil for no limit.
+	Effort *Effort
+	// MaybeDelivered is the ID below which items may have been delivered before a restart. They count as returned.
+	MaybeDelivered uint64
+	// OnHold makes the queue only store: it delivers nothing, lets nothing expire, and drops nothing over its limits.
+	OnHold bool
+
+	favoured  uint8 // with FairPriority: deliveries of high priority since the last one of normal priority
 	options   Options
-	levels    []level // by priority, one without priorities; nil while there was no item
+	levels    levels // nil while there was no item
 	ready     int
 	bytes     int64 // of ready items
 	held      int64 // of items that are in memory only: ready and unacked ones that are not durable
 	unacked   int
-	next      uint64                // ID of the next item
-	unsure    uint64                // items before this one may have been delivered before a restart
-	annotated map[uint64]annotation // by the ID of the item
-	deaths    deaths
-
-	// The consumers, and the choice among them.
-	consumers consumerTree
-	active    int       // consumers that get messages without Get
-	suspended int       // suspended consumers
-	turn      *Consumer // the next one in the round; nil for the first
-	only      *Consumer // see sole; nil without a single active consumer
+	next      uint64 // ID of the next item
+	selection selection
 	refusals  refusals
 	groups    *groups // nil without groups
-	onHold    bool    // see Hold
-	favoured  uint8   // with FairPriority: deliveries of high priority since the last one of normal priority
+}
 
-	// Selectors and browsing; see select.go.
-	examining   bool // see Examining
-	again       bool // consumers that have examined all items must examine again those with IDs from from on
-	from        uint64
-	cursors     int       // consumers that select or browse
-	firstCursor *Consumer // the one that examines first; nil for the first
-	effort      *Effort   // see ShareEffort
+// Totals count items since the queue was made.
+type Totals struct{ Published, Delivered, Settled uint64 }
 
-	// Last values; see last.go.
-	last       map[uint64]value  // ID of the newest unsettled item, by Key; nil while the queue does not index them
-	coming     map[uint64]coming // on their way, by Key; see AddPending
-	spare      int               // of those: places that they do not need, and bytes
-	spareBytes int64
-
-	// Effects and counts that the owner takes.
-	touched                       []*Consumer // consumers with deliveries to take
-	asking                        []*Consumer // consumers for which ReportCredit must report the credit
-	gone                          []Item      // durable items that left for good
-	returned                      []Return    // durable items that came back, for the log
-	received                      []Item      // durable items that were marked as received
-	dead                          []Dead
-	freed                         int64 // see TakeFreedBytes
-	lost                          int64 // see TakeDroppedCount
-	published, delivered, settled uint64
-	accepted                      uint32 // see TakeAcceptedCount
-	more                          bool   // a touched consumer got as much as TakeEffects passes on at a time
+// Add adds the totals of another replica.
+func (t *Totals) Add(published, delivered, settled uint64) {
+	*t = Totals{t.Published + published, t.Delivered + delivered, t.Settled + settled}
 }
 
 // New makes an empty queue.
@@ -74,7 +59,7 @@ func New(o Options) *Queue {
 // Emptied returns a queue with the same options and totals, without items and consumers.
 func (q *Queue) Emptied() *Queue {
 	empty := New(q.options)
-	empty.next, empty.published, empty.delivered, empty.settled = q.next, q.published, q.delivered, q.settled
+	empty.next, empty.Totals = q.next, q.Totals
 	return empty
 }
 
@@ -83,18 +68,12 @@ func (q *Queue) Ready() int   { return q.ready }
 func (q *Queue) Unacked() int { return q.unacked }
 func (q *Queue) Bytes() int64 { return q.bytes }
 
-// Consumers returns how many consumers there are.
-func (q *Queue) Consumers() int { return q.consumers.len }
-
 // MemoryBytes returns how much memory the items take that are in memory only, waiting or with consumers.
-func (q *Queue) MemoryBytes() int64 { return q.held }
-
-// Active returns how many consumers get messages without Get.
-func (q *Queue) Active() int { return q.active }
+func (q *Queue) MemoryBytes() int64 { return q.held + q.Annotations.bytes }
 
 // WouldDeliver reports whether an item that came now would go to a consumer at once.
 func (q *Queue) WouldDeliver() bool {
-	return q.ready == 0 && q.hasTaker(func(*Consumer) bool { return true })
+	return q.ready == 0 && q.Consumers.hasTaker(func(*Consumer) bool { return true })
 }
 
 // WouldKeep reports whether the message of an item of a size, shared or not, would stay if it came now: to wait, or because it may return.
@@ -104,57 +83,25 @@ func (q *Queue) WouldKeep(size uint32, shared bool) bool {
 		r, bytes := c.roomNeeded(size)
 		return (c.noAck || c.forgets(shared)) && (r == nil || r.Fits(bytes))
 	}
-	if c := q.consumers.only(); c != nil {
+	if c := q.Consumers.only(); c != nil {
 		return q.ready > 0 || !passesOn(c) || c.selects() || !c.wants()
 	}
-	return q.ready > 0 || !q.hasTaker(passesOn)
+	return q.ready > 0 || !q.Consumers.hasTaker(passesOn)
 }
 
 // PassOn is a short way through Enqueue for the commonest case: the queue's only consumer takes the item now, and cannot return it.
-// It reports whether it took the item. The message is not kept, so it must stay valid only until TakeEffects.
+// It reports whether it took the item. The message is not kept, so it must stay valid only until Effects.Take.
 func (q *Queue) PassOn(it *Item) bool {
-	c := q.consumers.only()
-	if c == nil || q.ready > 0 || q.onHold || q.options.SingleActive || q.last != nil {
+	c := q.Consumers.only()
+	if c == nil || q.ready > 0 || q.OnHold || q.options.SingleActive || q.LastValues.newest != nil {
 		return false
 	}
 	if !c.noAck && !c.forgets(it.Has(Shared)) || c.selects() || !c.wants() || !c.takeRoom(it.Size) {
 		return false
 	}
 	q.arrive(it)
-	q.give(c, it)
+	c.give(it)
 	return true
-}
-
-// maxAsked is how many consumers hasTaker looks at.
-const maxAsked = 16
-
-// hasTaker reports whether one of the first consumers that are awake takes any item now, and meets a condition.
-func (q *Queue) hasTaker(meets func(*Consumer) bool) bool {
-	c := q.consumers.firstWith(awake)
-	for asked := 0; c != nil && asked < maxAsked; asked++ {
-		if !c.selects() && c.wants() && meets(c) {
-			return true
-		}
-		c = q.consumers.from(c.next, awake)
-	}
-	return false
-}
-
-// EachConsumer calls fn for every consumer.
-func (q *Queue) EachConsumer(fn func(*Consumer)) {
-	for c := range q.consumers.all() {
-		fn(c)
-	}
-}
-
-// Counters are totals since the queue was made.
-func (q *Queue) Counters() (published, delivered, settled uint64) {
-	return q.published, q.delivered, q.settled
-}
-
-// AddCounters adds to the totals those of another replica.
-func (q *Queue) AddCounters(published, delivered, settled uint64) {
-	q.published, q.delivered, q.settled = q.published+published, q.delivered+delivered, q.settled+settled
 }
 
 // NextID returns the ID that the next item gets.
@@ -165,32 +112,29 @@ func (q *Queue) Full(pending int, pendingBytes int64) bool {
 	if q.options.Overflow == DropHead {
 		return false
 	}
-	return q.options.HasMaxLength && int64(q.ready+pending-q.spare) >= q.options.MaxLength ||
-		q.options.HasMaxBytes && q.bytes+pendingBytes-q.spareBytes >= q.options.MaxBytes
+	return q.options.HasMaxLength && int64(q.ready+pending-q.LastValues.spare) >= q.options.MaxLength ||
+		q.options.HasMaxBytes && q.bytes+pendingBytes-q.LastValues.spareBytes >= q.options.MaxBytes
 }
-
-// DeadLetterOnReject reports whether a refused publish goes to the dead-letter exchange.
-func (q *Queue) DeadLetterOnReject() bool { return q.options.Overflow == RejectPublishDeadLetter }
 
 // Enqueue adds a copy of an item. An ID of zero gets the next one; others are those of the journal, and an item with an old ID
 // is put in its place. An item that a consumer takes at once, without having to acknowledge it, is never copied;
 // otherwise the queue keeps a clone of its message.
 func (q *Queue) Enqueue(now int64, it *Item) {
 	q.arrive(it)
-	if q.onHold {
+	if q.OnHold {
 		q.put(*it)
 		return
 	}
 	if q.ready == 0 {
-		if c := q.taker(it); c != nil {
-			if q.last != nil && it.Key != 0 {
-				q.setLast(it.Key, value{id: it.ID, size: it.BodySize()})
+		if c := q.selection.taker(q, it); c != nil {
+			if q.LastValues.newest != nil && it.Key != 0 {
+				q.LastValues.set(it.Key, value{id: it.ID, size: it.BodySize()})
 			}
-			q.give(c, it)
+			c.give(it)
 			return
 		}
 	}
-	if it.expired(now) && q.deaths.allowed() {
+	if it.expired(now) && q.Deaths.allowed() {
 		q.die(*it, Expired)
 		return
 	}
@@ -204,15 +148,15 @@ func (q *Queue) arrive(it *Item) {
 	if it.ID == 0 {
 		it.ID = q.next
 	}
-	q.published++
-	q.deaths.grant(q.options.NoDeadLetter)
+	q.Totals.Published++
+	q.Deaths.grant(q.options.NoDeadLetter)
 	q.admit(it)
 }
 
 // taker returns the consumer that gets a new item at once, while none waits.
-func (q *Queue) taker(it *Item) *Consumer {
+func (s *selection) taker(q *Queue, it *Item) *Consumer {
 	switch {
-	case q.cursors == 0:
+	case s.cursors == 0:
 		return q.chosen(nil, it.Size)
 	case q.groups != nil:
 		q.groups.arriving = *it // filters get a pointer to it, for which every item would have to be allocated
@@ -230,18 +174,12 @@ func (q *Queue) Restore(it Item) {
 }
 
 // EndRestore marks the present items as restored. It is unknown which of them were delivered before: they count as returned.
-func (q *Queue) EndRestore() { q.unsure = q.next }
-
-// MaybeDelivered returns the ID from which on no item was delivered before the last EndRestore; RestoreMaybeDelivered sets it.
-func (q *Queue) MaybeDelivered() uint64 { return q.unsure }
-
-// RestoreMaybeDelivered makes items with an ID below first count as returned.
-func (q *Queue) RestoreMaybeDelivered(first uint64) { q.unsure = first }
+func (q *Queue) EndRestore() { q.MaybeDelivered = q.next }
 
 // admit records an item's ID, and its size if it is in memory only.
 func (q *Queue) admit(it *Item) {
-	if q.next = max(q.next, it.ID+1); q.cursors > 0 {
-		for c := range q.consumers.with(selecting) {
+	if q.next = max(q.next, it.ID+1); q.selection.cursors > 0 {
+		for c := range q.Consumers.with(selecting) {
 			c.review()
 		}
 	}
@@ -256,7 +194,7 @@ func (q *Queue) put(it Item) {
 	if q.options.CountHeads {
 		it.Head = 0
 	}
-	if q.last != nil && it.Key != 0 && !q.supersede(&it) {
+	if q.LastValues.newest != nil && it.Key != 0 && !q.LastValues.supersede(q, &it) {
 		return
 	}
 	it.own()
@@ -265,9 +203,9 @@ func (q *Queue) put(it Item) {
 	l.insert(it)
 	q.ready += l.len() - n
 	q.bytes += int64(it.BodySize())
-	q.freed += l.freed
+	q.Effects.freed += l.freed
 	l.freed = 0
-	q.came(q.options.level(it.Priority), it.ID, it.Returned)
+	q.selection.came(q, q.options.level(it.Priority), it.ID, it.Returned)
 }
 
 func (q *Queue) level(priority uint8) *level {
@@ -283,16 +221,16 @@ func (q *Queue) level(priority uint8) *level {
 // dropOverLimit drops items over the limits from the head, as far as deaths are allowed. Refusing publishes is up to the
 // caller (Full), and a lowered limit does not remove items that were accepted under a refusing rule.
 func (q *Queue) dropOverLimit() {
-	if q.options.Overflow != DropHead || !q.over() || q.onHold {
+	if q.options.Overflow != DropHead || !q.over() || q.OnHold {
 		return
 	}
-	if q.deaths.skips > 0 {
-		q.deaths.skips--
+	if q.Deaths.skips > 0 {
+		q.Deaths.skips--
 		return
 	}
 	var begun []Item // at the head: their exchanges of QoS 2 have begun
-	for q.ready > 0 && q.over() && q.deaths.allowed() {
-		if it := q.take(q.lowest()); it.Received || q.options.KeepSent && it.QoS == 2 && it.Returned {
+	for q.ready > 0 && q.over() && q.Deaths.allowed() {
+		if it := q.take(q.levels.lowest()); it.Received || q.options.KeepSent && it.QoS == 2 && it.Returned {
 			begun = append(begun, it)
 		} else {
 			q.die(it, MaxLen)
@@ -301,31 +239,12 @@ func (q *Queue) dropOverLimit() {
 	for _, it := range slices.Backward(begun) {
 		q.put(it)
 	}
-	q.deaths.skips = int32(len(begun) / 8)
+	q.Deaths.skips = int32(len(begun) / 8)
 }
 
 // over reports whether more items wait than the limits allow.
 func (q *Queue) over() bool {
 	return q.options.HasMaxLength && int64(q.ready) > q.options.MaxLength || q.options.HasMaxBytes && q.bytes > q.options.MaxBytes
-}
-
-// lowest and highest are the levels of the lowest and highest priority that hold items.
-func (q *Queue) lowest() *level {
-	for i := range q.levels {
-		if q.levels[i].len() > 0 {
-			return &q.levels[i]
-		}
-	}
-	return nil
-}
-
-func (q *Queue) highest() *level {
-	for i := len(q.levels) - 1; i >= 0; i-- {
-		if q.levels[i].len() > 0 {
-			return &q.levels[i]
-		}
-	}
-	return nil
 }
 
 func (q *Queue) take(d *level) Item {
@@ -337,27 +256,27 @@ func (q *Queue) take(d *level) Item {
 // Pump expires due items at the heads, gives waiting ones to consumers with credit, and drops those over the limits:
 // messages may have come back, or may have been restored. [MQTT5-3.3.2-5]
 func (q *Queue) Pump(now int64) {
-	if q.onHold {
+	if q.OnHold {
 		return
 	}
-	if q.options.LastValue && q.last == nil {
-		q.index()
+	if q.options.LastValue && q.LastValues.newest == nil {
+		q.LastValues.index(q)
 	}
-	if q.again {
-		q.rewind()
+	if q.selection.again {
+		q.selection.rewind(q)
 	}
 	if q.refusals.over() {
-		q.acceptAll()
+		q.refusals.acceptAll(q)
 	}
 	q.expire(now)
-	if q.consumers.root.subtreeTraits()&repeating != 0 {
-		q.repeat()
+	if q.Consumers.root.subtreeTraits()&repeating != 0 {
+		q.Consumers.repeat()
 	}
 	q.serve(now)
-	if q.cursors > 0 && !q.examining {
-		q.examineWaiting(now)
+	if q.selection.cursors > 0 && !q.selection.examining {
+		q.selection.examineWaiting(q, now)
 	}
-	if !q.more { // otherwise consumers take more at once
+	if !q.Effects.more { // otherwise consumers take more at once
 		q.dropOverLimit()
 	}
 }
@@ -367,7 +286,7 @@ func (q *Queue) serve(now int64) {
 	for q.ready > 0 {
 		d := q.nextLevel()
 		if d.front().expired(now) {
-			if !q.deaths.allowed() {
+			if !q.Deaths.allowed() {
 				return
 			}
 			q.die(q.take(d), Expired)
@@ -379,22 +298,22 @@ func (q *Queue) serve(now int64) {
 		}
 		it := q.take(d)
 		q.favour(it.Priority)
-		q.give(c, &it)
+		c.give(&it)
 	}
 }
 
 func (q *Queue) expire(now int64) {
 	for i := range q.levels {
-		for d := &q.levels[i]; d.len() > 0 && d.front().expired(now) && q.deaths.allowed(); {
+		for d := &q.levels[i]; d.len() > 0 && d.front().expired(now) && q.Deaths.allowed(); {
 			q.die(q.take(d), Expired)
 		}
 	}
 }
 
 // Deadline returns when Pump should be called next because an item at a head expires; zero is never. While deaths
-// are postponed, FinishDead reports when.
+// are postponed, Deaths.Finish reports when.
 func (q *Queue) Deadline() int64 {
-	if q.deaths.postponed || q.onHold {
+	if q.Deaths.postponed || q.OnHold {
 		return 0
 	}
 	at := int64(math.MaxInt64)
@@ -410,8 +329,9 @@ func (q *Queue) Deadline() int64 {
 }
 
 // give hands a copy of an item to a consumer.
-func (q *Queue) give(c *Consumer, it *Item) {
-	q.delivered++
+func (c *Consumer) give(it *Item) {
+	q := c.queue
+	q.Totals.Delivered++
 	if q.groups != nil && it.Key != 0 {
 		q.groups.given(q, c, it)
 	}
@@ -435,10 +355,10 @@ func (q *Queue) recordSent(c *Consumer) {
 
 // leave records that an item is settled.
 func (q *Queue) leave(it *Item) {
-	q.settled++
+	q.Totals.Settled++
 	q.forget(it)
 	if it.Durable {
-		q.gone = append(q.gone, *it)
+		q.Effects.gone = append(q.Effects.gone, *it)
 	} else {
 		q.held -= it.held()
 	}
@@ -471,12 +391,18 @@ func (q *Queue) Remove(first, last uint64, fn func(*Item)) {
 	}
 }
 
+// extract is Remove that returns the items.
+func (q *Queue) extract(first, last uint64) (items []Item) {
+	q.Remove(first, last, func(it *Item) { items = append(items, *it) })
+	return items
+}
+
 // Each calls fn for every item that waits or is with a consumer; fn must not change it.
 func (q *Queue) Each(fn func(*Item)) {
 	for i := range q.levels {
 		q.levels[i].each(fn)
 	}
-	for c := range q.consumers.all() {
+	for c := range q.Consumers.all() {
 		c.each(fn)
 	}
 }
@@ -492,7 +418,7 @@ func (q *Queue) EachRef(first, last uint64, fn func(Ref)) {
 	for i := range q.levels {
 		q.levels[i].eachIn(first, last, within)
 	}
-	for c := range q.consumers.all() {
+	for c := range q.Consumers.all() {
 		c.each(within)
 	}
 }

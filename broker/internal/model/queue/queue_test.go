@@ -99,7 +99,7 @@ func (s *stage) run(words []string) {
 			m := &message.Message{Payload: []byte(body), Owned: true}
 			s.queue.Enqueue(s.now, &Item{
 				Key: uint64(number("key")), Flags: flagged(Closes, slices.Contains(words, "closes")),
-				Message: m, Size: uint32(len(body)), Expiry: s.queue.Expiry(s.now, number("expiry")), Priority: uint8(number("priority")), QoS: uint8(number("qos")), Durable: true})
+				Message: m, Size: uint32(len(body)), Expiry: s.queue.Options().Expiry(s.now, number("expiry")), Priority: uint8(number("priority")), QoS: uint8(number("qos")), Durable: true})
 		}
 	case "join":
 		o := ConsumerOptions{
@@ -119,10 +119,10 @@ func (s *stage) run(words []string) {
 		if words[0] == "lose" {
 			o = Requeue
 		}
-		s.queue.RemoveConsumer(s.consumers[words[1]], o)
+		s.consumers[words[1]].Remove(o)
 		s.queue.Pump(s.now)
 	case "stop":
-		s.queue.Stop(s.consumers[words[1]])
+		s.consumers[words[1]].Stop()
 	case "pause", "resume":
 		s.consumers[words[1]].Pause(words[0] == "pause")
 		s.queue.Pump(s.now)
@@ -131,7 +131,7 @@ func (s *stage) run(words []string) {
 		s.consumers[words[1]].SetLimit(n)
 		s.queue.Pump(s.now)
 	case "get":
-		d, remaining, ok := s.queue.Get(s.now, s.consumers[words[1]])
+		d, remaining, ok := s.consumers[words[1]].Get(s.now)
 		if ok {
 			fmt.Fprintf(&s.out, "%s remaining=%d\n", describe(d), remaining)
 		} else {
@@ -148,7 +148,7 @@ func (s *stage) run(words []string) {
 		if to != "" {
 			last, _ = strconv.ParseUint(to, 10, 64)
 		}
-		if n := s.queue.Settle(s.consumers[words[1]], first, last, o); n != int(last-first+1) {
+		if n := s.consumers[words[1]].Settle(first, last, o); n != int(last-first+1) {
 			fmt.Fprintf(&s.out, "settled %d\n", n)
 		}
 		s.queue.Pump(s.now)
@@ -183,7 +183,7 @@ func describe(d Delivery) string {
 }
 
 func (s *stage) show() {
-	gone, dead := s.queue.TakeEffects(func(c *Consumer, ds []Delivery) {
+	gone, dead := s.queue.Effects.Take(func(c *Consumer, ds []Delivery) {
 		for _, d := range ds {
 			fmt.Fprintf(&s.out, "%s <- %s\n", c.Owner, describe(d))
 		}
@@ -253,7 +253,7 @@ func compare(t *testing.T, r *rand.Rand) {
 					continue
 				}
 				o := Outcome(r.IntN(4))
-				if q.Settle(c, tag, tag, o) != 1 {
+				if c.Settle(tag, tag, o) != 1 {
 					t.Fatalf("tag %d is not held", tag)
 				}
 				if o == Requeue || o == Release {
@@ -265,7 +265,7 @@ func compare(t *testing.T, r *rand.Rand) {
 		}
 		q.Pump(0)
 		var got []uint64
-		q.TakeEffects(func(_ *Consumer, ds []Delivery) {
+		q.Effects.Take(func(_ *Consumer, ds []Delivery) {
 			for _, d := range ds {
 				got = append(got, d.ID)
 			}
@@ -288,8 +288,8 @@ func BenchmarkEnqueueDeliverSettle(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		q.Enqueue(0, &Item{Message: m, Size: 64})
 		if i%100 == 99 {
-			q.TakeEffects(func(_ *Consumer, ds []Delivery) { last = ds[len(ds)-1].Tag })
-			q.Settle(c, 1, last, Accept)
+			q.Effects.Take(func(_ *Consumer, ds []Delivery) { last = ds[len(ds)-1].Tag })
+			c.Settle(1, last, Accept)
 		}
 	}
 }

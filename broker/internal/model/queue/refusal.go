@@ -41,20 +41,20 @@ func (r *refusals) leave(c *Consumer) {
 func (r *refusals) over() bool { return r.selecting && len(r.by) == 0 }
 
 // refuse records that a consumer must not get an item again, and returns the resulting outcome for the item.
-func (q *Queue) refuse(c *Consumer, it *Item, o Outcome) Outcome {
-	if !q.options.NoDeadLetter {
+func (r *refusals) refuse(c *Consumer, it *Item, o Outcome) Outcome {
+	if !c.queue.options.NoDeadLetter {
 		return Reject
 	}
 	if !c.gone {
-		if q.refusals.by == nil {
-			q.refusals.by = make(map[uint64][]*Consumer)
+		if r.by == nil {
+			r.by = make(map[uint64][]*Consumer)
 		}
-		if !q.refusals.refused(c, it.ID) {
-			q.refusals.by[it.ID] = append(q.refusals.by[it.ID], c)
+		if !r.refused(c, it.ID) {
+			r.by[it.ID] = append(r.by[it.ID], c)
 		}
-		c.refuses, q.refusals.selecting = true, true
-		q.adapt(c)
-		q.giveUp(c, it)
+		c.refuses, r.selecting = true, true
+		c.queue.selection.adapt(c)
+		c.queue.groups.giveUp(c, it)
 	}
 	if o == FailUndeliverable {
 		return Fail
@@ -63,10 +63,10 @@ func (q *Queue) refuse(c *Consumer, it *Item, o Outcome) Outcome {
 }
 
 // acceptAll makes consumers that selected only because of their refusals take the first item again.
-func (q *Queue) acceptAll() {
-	q.refusals = refusals{}
-	for c := range q.consumers.all() {
+func (r *refusals) acceptAll(q *Queue) {
+	*r = refusals{}
+	for c := range q.Consumers.all() {
 		c.refuses = false
-		q.adapt(c)
+		q.selection.adapt(c)
 	}
 }

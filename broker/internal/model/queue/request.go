@@ -51,40 +51,40 @@ func (Redeliver) isRequest()       {}
 
 // Handle carries out a request and makes the deliveries that it allows. It reports whether the consumer's use of the queue
 // has ended with it. Annotate returns the annotations of an item with those of SettleAnnotated added.
-func (q *Queue) Handle(now int64, c *Consumer, r Request, annotate func(old, added []byte) []byte) (left bool) {
+func (c *Consumer) Handle(now int64, r Request, annotate func(old, added []byte) []byte) (left bool) {
 	switch r := r.(type) {
 	case Settle:
 		for _, tags := range r.Ranges {
-			q.Settle(c, tags.From, tags.To, r.Outcome)
+			c.Settle(tags.From, tags.To, r.Outcome)
 		}
 	case SettleAnnotated:
-		q.SettleAnnotated(c, r.From, r.To, r.Outcome, func(old []byte) []byte { return annotate(old, r.Annotations) })
+		c.SettleAnnotated(r.From, r.To, r.Outcome, func(old []byte) []byte { return annotate(old, r.Annotations) })
 	case GrantCredit:
-		q.Grant(c, r.UpTo, r.Drain, r.Ask)
+		c.Grant(r.UpTo, r.Drain, r.Ask)
 	case SetPrefetch:
 		c.SetLimit(r.Limit)
 	case Redeliver:
-		q.Redeliver(c, r.Tags, r.Only)
+		c.Redeliver(r.Tags, r.Only)
 	case CountLost:
-		q.CountLost(c, r.Tags)
+		c.CountLost(r.Tags)
 	case ResumeConsumer:
 		c.Pause(false)
 	case StopConsumer:
 		left = true
-		q.Stop(c)
+		c.Stop()
 	case SuspendConsumer:
 		left = true
-		q.Suspend(c)
+		c.Suspend()
 	case RemoveConsumer:
 		left = c.Active()
-		q.RemoveConsumer(c, r.Outcome)
+		c.Remove(r.Outcome)
 	case JoinFlow:
 		c.SetFlow(r.Flow)
 		return false // it allows no delivery
 	case Claim:
-		q.Claim(c, r.IDs)
+		c.Claim(r.IDs)
 		return false // likewise
 	}
-	q.Pump(now)
+	c.queue.Pump(now)
 	return left
 }

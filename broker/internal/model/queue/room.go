@@ -1,7 +1,7 @@
 package queue
 
 // A Room is the memory into which the deliveries of a consumer are copied. If a consumer's Owner is one, it is asked whenever the
-// deliveries since the last TakeEffects grow by another roomStep, so that small ones cost nothing.
+// deliveries since the last Effects.Take grow by another roomStep, so that small ones cost nothing.
 type Room interface {
 	// Fits reports whether there is memory for more bytes.
 	Fits(bytes int) bool
@@ -45,7 +45,7 @@ func (c *Consumer) starves(size uint32) bool {
 	c.starved = true
 	c.review()
 	if len(c.pending) > 0 {
-		c.queue.more = true
+		c.queue.Effects.more = true
 	} else {
 		r.Await(bytes)
 	}

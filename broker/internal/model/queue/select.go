@@ -20,7 +20,16 @@ const maxExamined = 2048
 // consumer that browses must not get the others again: it remembers as many as wait.
 const maxRevisited = 256
 
-// cursors is the position of a consumer that selects or browses.
+// selection is the progress of the consumers that select or browse.
+type selection struct {
+	examining   bool // see Examining
+	again       bool // consumers that have examined all items must examine again those with IDs from from on
+	cursors     int32
+	from        uint64
+	firstCursor *Consumer // examines first; nil for the first consumer
+}
+
+// A cursor is the position of a consumer that selects or browses.
 type cursor struct {
 	filter  Filter // nil when it browses everything
 	browse  bool
@@ -52,10 +61,10 @@ func (c *Consumer) takes(it *Item) verdict {
 		return leave
 	}
 	v := leave
-	if q.mayHave(c, it) && !q.refusals.refused(c, it.ID) {
-		v = q.evaluate(l, it)
+	if q.groups.mayHave(c, it) && !q.refusals.refused(c, it.ID) {
+		v = q.selection.evaluate(q, l, it)
 	}
-	if v == leave || v == take && !q.join(c, it) {
+	if v == leave || v == take && !q.groups.join(c, it) {
 		*next = it.ID + 1
 		return leave
 	}
@@ -63,21 +72,21 @@ func (c *Consumer) takes(it *Item) verdict {
 }
 
 // lookUp makes a new consumer examine items if it has to, beginning with the first.
-func (q *Queue) lookUp(c *Consumer, o ConsumerOptions) {
-	if o.Filter != nil || o.Browse || q.groups != nil && !o.Passive {
-		q.beginLooking(c, o)
+func (s *selection) lookUp(c *Consumer, o ConsumerOptions) {
+	if o.Filter != nil || o.Browse || c.queue.groups != nil && !o.Passive {
+		s.beginLooking(c, o)
 	}
 }
 
-func (q *Queue) beginLooking(c *Consumer, o ConsumerOptions) {
-	c.cursor = &cursor{filter: o.Filter, browse: o.Browse, discard: o.Discard, next: make([]uint64, int(q.options.MaxPriority)+1)}
-	q.cursors++
+func (s *selection) beginLooking(c *Consumer, o ConsumerOptions) {
+	c.cursor = &cursor{filter: o.Filter, browse: o.Browse, discard: o.Discard, next: make([]uint64, int(c.queue.options.MaxPriority)+1)}
+	s.cursors++
 	c.review()
 }
 
-func (q *Queue) lookAway(c *Consumer) {
+func (s *selection) lookAway(c *Consumer) {
 	if c.cursor != nil {
-		q.cursors--
+		s.cursors--
 		c.cursor = nil
 		c.review()
 	}
@@ -85,11 +94,11 @@ func (q *Queue) lookAway(c *Consumer) {
 
 // came adds an item to revisit for consumers that are past it. It may lie before their positions because it came
 // back, or because its transaction took longer than others; a consumer that browses gets only new items.
-func (q *Queue) came(level int, id uint64, returned bool) {
-	if q.cursors == 0 {
+func (s *selection) came(q *Queue, level int, id uint64, returned bool) {
+	if s.cursors == 0 {
 		return
 	}
-	for c := range q.consumers.with(selecting) {
+	for c := range q.Consumers.with(selecting) {
 		switch l := c.cursor; {
 		case id >= l.next[level]:
 			if l.upTo > id { // it was never examined: it went to a consumer as it came
@@ -98,17 +107,17 @@ func (q *Queue) came(level int, id uint64, returned bool) {
 		case !l.browse:
 			l.remember(visited{level, id})
 		case !returned:
-			q.showLater(l, visited{level, id})
+			l.showLater(q.levels, visited{level, id})
 		}
 		c.review()
 	}
 }
 
 // showLater is remember for a consumer that browses.
-func (q *Queue) showLater(l *cursor, v visited) {
+func (l *cursor) showLater(waiting levels, v visited) {
 	l.upTo = 0
 	if len(l.revisit) >= max(l.full, maxRevisited) {
-		l.revisit = slices.DeleteFunc(l.revisit, func(v visited) bool { return !q.levels[v.level].has(v.id) })
+		l.revisit = slices.DeleteFunc(l.revisit, func(v visited) bool { return !waiting[v.level].has(v.id) })
 		l.full = 2 * len(l.revisit)
 	}
 	if at, there := slices.BinarySearchFunc(l.revisit, v, visited.compare); !there {
@@ -134,20 +143,20 @@ func (l *cursor) remember(v visited) {
 
 // lookAgain makes consumers examine items from an ID on once more: they may take them now. It takes effect in the
 // next round, since a consumer may be examining.
-func (q *Queue) lookAgain(from uint64) {
-	if q.from = min(q.from, from); !q.again {
-		q.from, q.again = from, true
+func (s *selection) lookAgain(q *Queue, from uint64) {
+	if s.from = min(s.from, from); !s.again {
+		s.from, s.again = from, true
 	}
-	for c := range q.consumers.with(selecting) {
+	for c := range q.Consumers.with(selecting) {
 		c.cursor.upTo = 0
 		c.review()
 	}
 }
 
 // rewind begins a round.
-func (q *Queue) rewind() {
-	q.again = false
-	for c := range q.consumers.with(selecting) {
+func (s *selection) rewind(q *Queue) {
+	s.again = false
+	for c := range q.Consumers.with(selecting) {
 		l := c.cursor
 		if l.browse {
 			continue
@@ -155,69 +164,70 @@ func (q *Queue) rewind() {
 		l.upTo = 0
 		c.review()
 		for i := range l.next {
-			l.next[i] = min(l.next[i], q.from)
+			l.next[i] = min(l.next[i], s.from)
 		}
 		l.revisit = slices.DeleteFunc(l.revisit, func(v visited) bool { return v.id >= l.next[v.level] })
 	}
 }
 
 // Examining reports whether consumers have not examined all waiting items, and could get more.
-func (q *Queue) Examining() bool { return q.examining }
+func (q *Queue) Examining() bool { return q.selection.examining }
 
 // Examine is Pump for a queue that is Examining: it continues where the last one ended.
 func (q *Queue) Examine(now int64) {
-	q.examining = false
+	q.selection.examining = false
 	q.Pump(now)
 }
 
 // examineWaiting lets the consumers that select or browse examine waiting items, in turn, and gives them those that they want.
-func (q *Queue) examineWaiting(now int64) {
+func (s *selection) examineWaiting(q *Queue, now int64) {
 	budget := maxExamined
-	for budget = q.examineOnce(now, budget); budget > 0 && q.again; budget = q.examineOnce(now, budget) {
-		q.rewind()
+	for budget = s.examineOnce(q, now, budget); budget > 0 && s.again; budget = s.examineOnce(q, now, budget) {
+		s.rewind(q)
 	}
 }
 
 // examineOnce is one round of examine, and returns the rest of the budget.
-func (q *Queue) examineOnce(now int64, budget int) int {
-	all, start := &q.consumers, cmp.Or(q.firstCursor, q.consumers.first)
+func (s *selection) examineOnce(q *Queue, now int64, budget int) int {
+	all, start := &q.Consumers, cmp.Or(s.firstCursor, q.Consumers.first)
 	for _, part := range [...]struct{ from, end *Consumer }{{start, nil}, {all.first, start}} {
 		for c := all.from(part.from, looking); c != nil && (part.end == nil || c.before(part.end)); c = all.from(c.next, looking) {
-			if q.serves(c) {
-				budget = q.lookFor(now, c, budget)
+			if c.isServed() {
+				budget = s.lookFor(now, c, budget)
 			}
 			if c.review(); budget == 0 {
-				q.examining, q.firstCursor = true, c
+				s.examining, s.firstCursor = true, c
 				return 0
 			}
 		}
 	}
-	q.firstCursor = nil
+	s.firstCursor = nil
 	return budget
 }
 
-// looks reports whether a consumer has items left to examine, and sets its position to the next.
-func (q *Queue) looks(c *Consumer) bool {
-	return c.cursor != nil && c.cursor.upTo != q.next && q.serves(c)
+// looks reports whether a consumer has items left to examine.
+func (c *Consumer) looks() bool {
+	return c.cursor != nil && c.cursor.upTo != c.queue.next && c.isServed()
 }
 
-// serves reports whether a consumer may get an item now: of a queue with a single active consumer, only that one.
-func (q *Queue) serves(c *Consumer) bool {
+// isServed reports whether a consumer may get an item now: of a queue with a single active consumer, only that one.
+func (c *Consumer) isServed() bool {
 	if !c.wants() {
 		return false
 	}
-	return !q.options.SingleActive || !c.takesItems() || c == q.sole()
+	return !c.queue.options.SingleActive || !c.takesItems() || c == c.queue.Consumers.sole()
 }
 
 // lookFor continues with one consumer, and returns the rest of the budget: zero when there is more to examine.
-func (q *Queue) lookFor(now int64, c *Consumer, budget int) int {
+func (s *selection) lookFor(now int64, c *Consumer, budget int) int {
+	q := c.queue
 	l := c.cursor
 	if l.upTo == q.next {
 		return budget
 	}
 	for len(l.revisit) > 0 && c.wants() {
 		v, one := l.revisit[0], 1
-		if _, done := q.sift(now, c, v.level, v.id, v.id, &one); q.examining {
+		if _, done := s.sift(now, c, v.level, v.id, v.id, &one); s.examining {
 			return 0
 		} else if !done && one == 1 {
 			return budget
@@ -226,10 +236,10 @@ func (q *Queue) lookFor(now int64, c *Consumer, budget int) int {
 	}
 	for i := len(q.levels) - 1; i >= 0; i-- {
 		for c.wants() {
-			if budget == 0 || q.examining {
+			if budget == 0 || s.examining {
 				return 0
 			}
-			at, done := q.sift(now, c, i, l.next[i], q.next, &budget)
+			at, done := s.sift(now, c, i, l.next[i], q.next, &budget)
 			if l.next[i] = at; done {
 				break
 			}
@@ -246,15 +256,15 @@ func (q *Queue) lookFor(now int64, c *Consumer, budget int) int {
 
 // sift gives a consumer the items that it wants from a level, of those with IDs from first to last. It is done when the consumer
 // has examined all of them, and not when the budget was used up, or because the consumer has enough; at is where to continue.
-func (q *Queue) sift(now int64, c *Consumer, level int, first, last uint64, budget *int) (at uint64, done bool) {
+func (s *selection) sift(now int64, c *Consumer, level int, first, last uint64, budget *int) (at uint64, done bool) {
 	at, done = first, true
-	q.levels[level].sift(first, func(it *Item) verdict {
+	c.queue.levels[level].sift(first, func(it *Item) verdict {
 		if it.ID > last {
 			return stop
 		}
 		v := stop
 		if *budget > 0 && c.wants() {
-			v = q.show(now, c, it)
+			v = s.show(now, c, it)
 		}
 		if v == stop {
 			done = false
@@ -271,19 +281,20 @@ func (q *Queue) sift(now int64, c *Consumer, level int, first, last uint64, budg
 }
 
 // show lets a consumer examine an item.
-func (q *Queue) show(now int64, c *Consumer, it *Item) verdict {
+func (s *selection) show(now int64, c *Consumer, it *Item) verdict {
+	q := c.queue
 	l := c.cursor
 	switch {
-	case it.expired(now) && !q.deaths.allowed():
+	case it.expired(now) && !q.Deaths.allowed():
 		return leave // it dies at the head
 	case it.expired(now):
 		q.left(it)
 		q.die(*it, Expired)
 		return take
-	case !l.browse && (!q.mayHave(c, it) || q.refusals.refused(c, it.ID)):
+	case !l.browse && (!q.groups.mayHave(c, it) || q.refusals.refused(c, it.ID)):
 		return leave
 	}
-	switch v := q.evaluate(l, it); {
+	switch v := s.evaluate(q, l, it); {
 	case v == stop, v == leave && !l.discard:
 		return v
 	case v == leave:
@@ -295,14 +306,14 @@ func (q *Queue) show(now int64, c *Consumer, it *Item) verdict {
 	case l.browse:
 		c.offer(it, 0)
 		return leave
-	case !q.join(c, it):
+	case !q.groups.join(c, it):
 		return leave
 	case !c.noAck && !c.flow.Take(): // a consumer of another queue took the room
 		return stop
 	}
 	q.left(it)
 	taken := *it
-	q.give(c, &taken)
+	c.give(&taken)
 	return take
 }
 
@@ -310,7 +321,7 @@ func (q *Queue) show(now int64, c *Consumer, it *Item) verdict {
 func (q *Queue) left(it *Item) {
 	q.ready--
 	q.bytes -= int64(it.BodySize())
-	q.noLongerWaits(it)
+	q.LastValues.noLongerWaits(it)
 }
 
 // verdict is the result of examining an item.

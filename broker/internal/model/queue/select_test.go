@@ -75,7 +75,7 @@ func (s *chooser) join() {
 			return it.ID%c.of == c.rest, int(it.ID%7) * maxEffort / 100
 		}
 	}
-	s.queue.ShareEffort(new(Effort))
+	s.queue.Effort = new(Effort)
 	c.state = s.queue.AddConsumer(o)
 	s.consumers = append(s.consumers, c)
 }
@@ -87,7 +87,7 @@ func (s *chooser) leave() {
 	i := s.rand.IntN(len(s.consumers))
 	c := s.consumers[i]
 	s.consumers = append(s.consumers[:i:i], s.consumers[i+1:]...)
-	s.queue.RemoveConsumer(c.state, Release)
+	c.state.Remove(Release)
 	for _, id := range c.held {
 		s.owner[id] = nil
 	}
@@ -110,7 +110,7 @@ func (s *chooser) settle() {
 			if s.rand.IntN(20) == 0 {
 				o = Undeliverable
 			}
-			if s.queue.Settle(c.state, tag, tag, o) != 1 {
+			if c.state.Settle(tag, tag, o) != 1 {
 				s.Fatalf("tag %d is not held", tag)
 			}
 			if delete(c.held, tag); o >= Requeue {
@@ -125,10 +125,10 @@ func (s *chooser) settle() {
 
 func (s *chooser) pump() {
 	for again := true; again; again = s.queue.Examining() {
-		s.queue.Effort().Renew()
+		s.queue.Effort.Renew()
 		s.queue.Examine(0)
 		for more := true; more; more = s.queue.DeliverMore(0) {
-			s.queue.TakeEffects(s.take)
+			s.queue.Effects.Take(s.take)
 		}
 	}
 	if err := s.queue.checkTraits(); err != nil {
@@ -217,9 +217,9 @@ func BenchmarkSelect(b *testing.B) {
 		left -= n
 		c.Pause(false)
 		b.StartTimer()
-		for again := true; again; again = q.Examining() || len(q.touched) > 0 {
+		for again := true; again; again = q.Examining() || len(q.Effects.touched) > 0 {
 			q.Examine(0)
-			q.TakeEffects(func(_ *Consumer, ds []Delivery) { q.Settle(c, ds[0].Tag, ds[len(ds)-1].Tag, Accept) })
+			q.Effects.Take(func(_ *Consumer, ds []Delivery) { c.Settle(ds[0].Tag, ds[len(ds)-1].Tag, Accept) })
 		}
 		b.StopTimer()
 		q.Purge(math.MaxUint64, math.MaxInt)

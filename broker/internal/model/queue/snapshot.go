@@ -38,7 +38,7 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 		}
 	}
 	add := func(it *Item) { s.levels[q.options.level(it.Priority)].add(it) }
-	for c := range q.consumers.all() {
+	for c := range q.Consumers.all() {
 		c.each(add)
 	}
 	for i := range others {
@@ -121,7 +121,7 @@ func (q *Queue) RestoreBlock(block []byte, fn func(*Item)) error {
 		return err
 	}
 	l := q.level(items[0].Priority)
-	whole := q.last == nil && l.takes(items[0].ID)
+	whole := q.LastValues.newest == nil && l.takes(items[0].ID)
 	for i := range items { // the queue may have other priorities than when they were saved
 		whole = whole && q.level(items[i].Priority) == l
 	}

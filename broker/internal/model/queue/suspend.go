@@ -9,34 +9,34 @@ import (
 // back or leaves. When it is back, they can be delivered to it again.
 
 // Suspend takes a consumer out of the queue's round.
-func (q *Queue) Suspend(c *Consumer) {
+func (c *Consumer) Suspend() {
 	if c.gone || c.suspended {
 		return
 	}
-	q.Stop(c)
+	c.Stop()
 	c.suspended, c.onlyAgain = true, false
-	q.suspended++
-	q.repeatNone(c)
+	c.queue.Consumers.suspended++
+	c.repeatNone()
 }
 
 // Reattach resumes a suspended consumer, paused and without credit, like a new one.
-func (q *Queue) Reattach(c *Consumer) {
+func (c *Consumer) Reattach() {
 	if c.gone || !c.suspended {
 		return
 	}
-	q.wake(c)
+	c.wake()
 	c.passive, c.paused, c.starved = false, true, false
 	c.credit = credit{counted: c.credit.counted}
-	q.active++
-	q.adapt(c)
+	c.queue.Consumers.active++
+	c.queue.selection.adapt(c)
 	c.review()
 }
 
 // wake ends the suspension of a consumer.
-func (q *Queue) wake(c *Consumer) {
+func (c *Consumer) wake() {
 	if c.suspended {
 		c.suspended = false
-		q.suspended--
+		c.queue.Consumers.suspended--
 	}
 }
 
@@ -44,16 +44,16 @@ func (q *Queue) wake(c *Consumer) {
 func (c *Consumer) Suspended() bool { return c.suspended }
 
 // Suspended returns how many consumers are suspended.
-func (q *Queue) Suspended() int { return q.suspended }
+func (cs *Consumers) Suspended() int { return int(cs.suspended) }
 
 // Redeliver repeats deliveries that a consumer holds, in the order of the given tags, before anything new: with the
 // next Pump, as far as its credit goes. With only, it gets nothing else until it was suspended and is back.
-func (q *Queue) Redeliver(c *Consumer, tags []uint64, only bool) {
+func (c *Consumer) Redeliver(tags []uint64, only bool) {
 	if c.gone || c.suspended {
 		return
 	}
 	if only {
-		q.Stop(c)
+		c.Stop()
 		c.onlyAgain = true
 	}
 	c.again = append(c.again, tags...)
@@ -61,24 +61,24 @@ func (q *Queue) Redeliver(c *Consumer, tags []uint64, only bool) {
 }
 
 // CountLost requeues deliveries that a consumer lost in a failure, if the queue has a delivery limit. Otherwise it keeps them.
-func (q *Queue) CountLost(c *Consumer, tags []uint64) {
-	if !q.options.HasDeliveryLimit {
+func (c *Consumer) CountLost(tags []uint64) {
+	if !c.queue.options.HasDeliveryLimit {
 		return
 	}
 	for _, tag := range tags {
-		q.Settle(c, tag, tag, Requeue)
+		c.Settle(tag, tag, Requeue)
 	}
 }
 
 // repeatNone cancels deliveries that were to be repeated.
-func (q *Queue) repeatNone(c *Consumer) {
+func (c *Consumer) repeatNone() {
 	c.again = nil
 	c.review()
 }
 
 // repeat repeats deliveries.
-func (q *Queue) repeat() {
-	for c := range q.consumers.with(repeating) {
+func (cs *Consumers) repeat() {
+	for c := range cs.with(repeating) {
 		for len(c.again) > 0 && c.open() {
 			tag := c.again[0]
 			c.again = c.again[1:]
@@ -115,11 +115,10 @@ func (c *Consumer) Holdings() []Holding {
 }
 
 // Claim makes a consumer hold ready items, by their IDs, without a delivery: it had them before a restart.
-func (q *Queue) Claim(c *Consumer, ids []uint64) {
+func (c *Consumer) Claim(ids []uint64) {
+	q := c.queue
 	for _, id := range ids {
-		var found []Item
-		q.Remove(id, id, func(it *Item) { found = append(found, *it) })
-		for _, it := range found {
+		for _, it := range q.extract(id, id) {
 			if !it.Durable {
 				q.held += it.held()
 				q.put(it)

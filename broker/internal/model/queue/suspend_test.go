@@ -7,7 +7,7 @@ import (
 
 // given takes a consumer's deliveries and returns their IDs.
 func given(q *Queue) (ids []uint64) {
-	q.TakeEffects(func(_ *Consumer, ds []Delivery) {
+	q.Effects.Take(func(_ *Consumer, ds []Delivery) {
 		for _, d := range ds {
 			ids = append(ids, d.ID)
 		}
@@ -23,40 +23,40 @@ func TestSuspend(t *testing.T) {
 	for range 6 {
 		q.Enqueue(0, &Item{Durable: true, Size: 1})
 	}
-	q.Grant(c, 3, false, false)
+	c.Grant(3, false, false)
 	q.Pump(0)
 	if got := given(q); !slices.Equal(got, []uint64{1, 2, 3}) {
 		t.Fatalf("given %v", got)
 	}
-	q.Suspend(c)
-	q.Grant(c, 10, false, false)
+	c.Suspend()
+	c.Grant(10, false, false)
 	q.Pump(0)
-	if got := given(q); len(got) > 0 || q.Active() != 0 || q.Suspended() != 1 || q.Unacked() != 3 {
-		t.Fatalf("suspended, and given %v; %d active, %d suspended, %d unacked", got, q.Active(), q.Suspended(), q.Unacked())
+	if got := given(q); len(got) > 0 || q.Consumers.Active() != 0 || q.Consumers.Suspended() != 1 || q.Unacked() != 3 {
+		t.Fatalf("suspended, and given %v; %d active, %d suspended, %d unacked", got, q.Consumers.Active(), q.Consumers.Suspended(), q.Unacked())
 	}
 	if h := c.Holdings(); !slices.Equal(h, []Holding{{1, 1}, {2, 2}, {3, 3}}) {
 		t.Errorf("holds %v", h)
 	}
-	q.Settle(c, 2, 2, Accept) // as long as it has its tags
-	q.Reattach(c)
-	q.Redeliver(c, []uint64{3, 2, 1}, false)
+	c.Settle(2, 2, Accept) // as long as it has its tags
+	c.Reattach()
+	c.Redeliver([]uint64{3, 2, 1}, false)
 	c.Pause(false)
-	q.Grant(c, 3, false, false)
+	c.Grant(3, false, false)
 	q.Pump(0)
-	if got := given(q); !slices.Equal(got, []uint64{3, 1, 4}) || q.Active() != 1 || q.Suspended() != 0 {
-		t.Fatalf("back, and given %v; %d active, %d suspended", got, q.Active(), q.Suspended())
+	if got := given(q); !slices.Equal(got, []uint64{3, 1, 4}) || q.Consumers.Active() != 1 || q.Consumers.Suspended() != 0 {
+		t.Fatalf("back, and given %v; %d active, %d suspended", got, q.Consumers.Active(), q.Consumers.Suspended())
 	}
-	q.Suspend(c)
-	q.Reattach(c)
-	q.Redeliver(c, []uint64{4}, true)
+	c.Suspend()
+	c.Reattach()
+	c.Redeliver([]uint64{4}, true)
 	c.Pause(false)
-	q.Grant(c, 10, false, false)
+	c.Grant(10, false, false)
 	q.Pump(0)
 	if got := given(q); !slices.Equal(got, []uint64{4}) {
 		t.Fatalf("with nothing new, given %v", got)
 	}
-	q.RemoveConsumer(c, Release)
-	if q.Ready() != 5 || q.Unacked() != 0 || q.Suspended() != 0 {
+	c.Remove(Release)
+	if q.Ready() != 5 || q.Unacked() != 0 || q.Consumers.Suspended() != 0 {
 		t.Errorf("in the end %d wait, %d are unacked", q.Ready(), q.Unacked())
 	}
 }
@@ -68,11 +68,11 @@ func TestClaim(t *testing.T) {
 		q.Restore(Item{ID: i + 1, Durable: true, Size: 1})
 	}
 	c := q.AddConsumer(ConsumerOptions{Credited: true})
-	q.Claim(c, []uint64{700, 5, 9999})
+	c.Claim([]uint64{700, 5, 9999})
 	if h := c.Holdings(); !slices.Equal(h, []Holding{{1, 700}, {2, 5}}) || q.Ready() != 1998 || q.Unacked() != 2 {
 		t.Fatalf("holds %v; %d wait, %d are unacked", h, q.Ready(), q.Unacked())
 	}
-	q.RemoveConsumer(c, Release)
+	c.Remove(Release)
 	if q.Ready() != 2000 {
 		t.Errorf("in the end %d wait", q.Ready())
 	}

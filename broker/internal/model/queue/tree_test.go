@@ -11,7 +11,7 @@ import (
 
 // checkTraits returns an error if a search would miss a consumer.
 func (q *Queue) checkTraits() error {
-	for c := range q.consumers.all() {
+	for c := range q.Consumers.all() {
 		if want := c.currentTraits(); want&^c.traits != 0 || (want^c.traits)&(taking|selecting) != 0 {
 			return fmt.Errorf("consumer %v has traits %b instead of %b", c.Owner, c.traits, want)
 		}
@@ -78,17 +78,17 @@ func TestIdleConsumersSleep(t *testing.T) {
 		}
 		step := func() {
 			q.Pump(0)
-			q.TakeEffects(func(*Consumer, []Delivery) {})
-			if c := q.consumers.firstWith(awake); c != nil {
-				t.Fatalf("%s: one of %d consumers stays awake", name, q.Consumers())
+			q.Effects.Take(func(*Consumer, []Delivery) {})
+			if c := q.Consumers.firstWith(awake); c != nil {
+				t.Fatalf("%s: one of %d consumers stays awake", name, q.Consumers.len)
 			}
 		}
 		for range consumers {
 			q.AddConsumer(o)
 			step()
 		}
-		for _, c := range slices.Collect(q.consumers.all()) {
-			q.RemoveConsumer(c, Requeue)
+		for _, c := range slices.Collect(q.Consumers.all()) {
+			c.Remove(Requeue)
 			step()
 		}
 	}

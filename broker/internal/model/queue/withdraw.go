@@ -6,7 +6,8 @@ import "slices"
 // settled; when it is not, Restore brings them back.
 
 // Withdraw removes the deliveries of tags from to to that a consumer holds, and returns their items.
-func (q *Queue) Withdraw(c *Consumer, from, to uint64) (items []Item) {
+func (c *Consumer) Withdraw(from, to uint64) (items []Item) {
+	q := c.queue
 	c.held.each(from, to, func(it Item) {
 		q.unacked--
 		if !it.Durable {
@@ -24,18 +25,19 @@ func (q *Queue) Withdraw(c *Consumer, from, to uint64) (items []Item) {
 // FinishWithdrawn records that a withdrawn item is settled, and that the log has that if the item is durable. A dead letter keeps
 // its annotations until Trim.
 func (q *Queue) FinishWithdrawn(it *Item, dead bool) {
-	q.settled++
+	q.Totals.Settled++
 	if q.forget(it); !dead {
-		q.Trim(it.ID)
+		q.Annotations.Trim(it.ID)
 	}
 }
 
 // Reclaim undoes a delivery that cannot be made, and returns its item, which then belongs to the owner. It is as if
 // the consumer had never had it. It returns false if the item is still in the queue, since the consumer browses.
-// Deliver of TakeEffects may call it, and so may the caller of Get.
-func (q *Queue) Reclaim(c *Consumer, d *Delivery) (it Item, ok bool) {
-	q.delivered--
-	q.more = true // the consumer may get another one
+// Deliver of Effects.Take may call it, and so may the caller of Get.
+func (c *Consumer) Reclaim(d *Delivery) (it Item, ok bool) {
+	q := c.queue
+	q.Totals.Delivered--
+	q.Effects.more = true // the consumer may get another one
 	if c.credit.counted {
 		c.credit.given--
 		c.credit.left++
@@ -43,24 +45,24 @@ func (q *Queue) Reclaim(c *Consumer, d *Delivery) (it Item, ok bool) {
 	}
 	if d.Tag != 0 {
 		c.flow.giveBack()
-		items := q.Withdraw(c, d.Tag, d.Tag)
+		items := c.Withdraw(d.Tag, d.Tag)
 		return items[0], true
 	}
-	i := slices.IndexFunc(q.gone, func(it Item) bool { return it.ID == d.ID })
+	i := slices.IndexFunc(q.Effects.gone, func(it Item) bool { return it.ID == d.ID })
 	if i < 0 {
 		return it, false
 	}
-	it = q.gone[i]
-	q.gone = slices.Delete(q.gone, i, i+1)
-	q.settled--
+	it = q.Effects.gone[i]
+	q.Effects.gone = slices.Delete(q.Effects.gone, i, i+1)
+	q.Totals.Settled--
 	return it, true
 }
 
 // Discard settles an item if it is ready.
 func (q *Queue) Discard(id uint64) {
 	q.Remove(id, id, func(it *Item) {
-		if q.settled++; it.Durable {
-			q.gone = append(q.gone, *it)
+		if q.Totals.Settled++; it.Durable {
+			q.Effects.gone = append(q.Effects.gone, *it)
 		}
 	})
 }

@@ -126,9 +126,8 @@ func (a *Account) CheckStored(n int64, what string) error {
 	return a.refuse(n, what)
 }
 
-// Fits reports whether TryTake would succeed, and FitsUrgent whether TakeUrgent would.
-func (a *Account) Fits(n int64) bool       { return a.fits(n, usual) }
-func (a *Account) FitsUrgent(n int64) bool { return a.fits(n, urgent) }
+// Fits reports whether TryTake would succeed.
+func (a *Account) Fits(n int64) bool { return a.fits(n, usual) }
 
 func (a *Account) fits(n int64, f factor) bool {
 	if a == nil {

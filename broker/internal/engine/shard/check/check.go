@@ -122,7 +122,7 @@ func (c *Check) applyAhead(r *state.Replica, rec record.Record) {
 
 // appendUnwritten appends the records that the queue's next effects write ahead of the log.
 func appendUnwritten(q *state.Queue, entry []byte) []byte {
-	returned, received := q.Items.Unwritten()
+	returned, received := q.Items.Effects.Unwritten()
 	entry = record.AppendAnnotations(record.AppendReturn(entry, q.ID, returned), q.ID, returned)
 	return record.AppendReceive(entry, q.ID, received)
 }

@@ -24,7 +24,7 @@ import (
 // On a single node the log has a dead letter as an item of its queue until an attempt fails. In a cluster it has it as pending from
 // its death on, or a new leader would deliver it again. During its first attempt it does not count against the limits in either case.
 //
-// The queue limits how many dead letters are on their way at a time: see queue.Queue.FinishDead.
+// The queue limits how many dead letters are on their way at a time: see queue.Deaths.Finish.
 
 // Letter is a dead letter on its way to the exchange.
 type Letter struct {
@@ -255,7 +255,7 @@ func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 		list[i] = Letter{Dead: queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: kept.annotations}, epoch: b.epoch, again: true, logged: it.Durable}
 		list[i].had, list[i].Has = len(kept.has), kept.has
 		if it.Durable {
-			list[i].Annotations = source.Annotations(it.ID)
+			list[i].Annotations = source.Annotations.Of(it.ID)
 		}
 		b.send(it, true)
 		b.size += int64(it.BodySize())

@@ -208,7 +208,7 @@ func (a *agent) update(now int64, u *shardrpc.Update) {
 		return
 	}
 	if c != nil && u.Round != 0 {
-		undone := q.Items().Rewind(c.State(), u.NextTag)
+		undone := c.State().Rewind(u.NextTag)
 		if c.beginRound(u.Round, u.Marks); undone {
 			q.Items().KeepOrder(marksOf)
 		}
@@ -233,7 +233,7 @@ func (a *agent) update(now int64, u *shardrpc.Update) {
 // receive is shard.Consumer.Receive for deliveries that the agent's consumer may not hold.
 func (a *agent) receive(now int64, q *shard.Queue, u *shardrpc.Update) {
 	for _, run := range u.Runs {
-		_, done := q.Items().Locate(a.holder(q, u.Consumer), run, func(c *queue.Consumer, tags queue.Range) { q.Items().Receive(c, tags.From, tags.To) })
+		_, done := q.Items().Locate(a.holder(q, u.Consumer), run, func(c *queue.Consumer, tags queue.Range) { c.Receive(tags.From, tags.To) })
 		done()
 	}
 	q.SessionQueue().WriteReceived(now, func(error) {})

@@ -145,7 +145,7 @@ func (c *remoteCall) changeConsumer(q *shard.Queue, now int64) {
 		}
 		q.Items().KeepOrder(marksOf) // deliveries may have been undone while it was suspended
 	case shardrpc.Claim:
-		q.Items().Claim(k.State(), c.Numbers)
+		k.State().Claim(c.Numbers)
 		r.Runs, r.NextTag = k.State().Runs()
 	case shardrpc.CountLost:
 		k.ChangeNow(now, queue.CountLost{Tags: c.Numbers})

@@ -41,7 +41,7 @@ func (v *service) Begin(now int64) {
 		}
 	}
 	for q := range s.Queues {
-		q.Items().Hold(true)
+		q.Items().OnHold = true
 	}
 	v.review(now)
 }
@@ -119,8 +119,8 @@ func (v *service) resumeIfRegistered(now int64) {
 	v.reregistration = nil
 	v.awaitUnregistered()
 	for q := range s.Queues {
-		if q.Items().OnHold() {
-			q.Items().Hold(false)
+		if q.Items().OnHold {
+			q.Items().OnHold = false
 			q.Removal().Renew()
 			q.Items().KeepOrder(marksOf)
 			q.Resume(now)
@@ -165,7 +165,7 @@ func (a *agent) register(now int64, r *shardrpc.Register) {
 		}
 	}
 	for q := range queues {
-		q.Items().SortConsumers(compareOrder)
+		q.Items().Consumers.Sort(compareOrder)
 		q.Items().KeepOrder(marksOf)
 		q.Resume(now)
 	}
@@ -185,15 +185,15 @@ func (a *agent) continueConsumer(k *shardrpc.Registration) *consumer {
 		return nil
 	}
 	if c != nil {
-		q.Items().Rewind(c.State(), k.NextTag)
+		c.State().Rewind(k.NextTag)
 		c.State().SetLimit(k.Limit)
 	} else if c = a.adoptConsumer(q, k); c == nil {
 		return nil
 	}
 	if k.Suspended {
-		q.Items().Suspend(c.State())
+		c.State().Suspend()
 	}
-	q.Items().Continue(c.State(), k.Progress)
+	c.State().Continue(k.Progress)
 	c.asks = k.Asks
 	c.beginRound(k.Round, k.Marks)
 	c.widen(k.Window)
@@ -212,7 +212,7 @@ func (a *agent) adoptConsumer(q *shard.Queue, k *shardrpc.Registration) *consume
 	if c.State().Active() && !k.Browse {
 		q.Removal().SetHadConsumer(true)
 	}
-	q.Items().Adopt(c.State(), k.Runs, k.NextTag)
+	c.State().Adopt(k.Runs, k.NextTag)
 	return c
 }
 

@@ -62,7 +62,7 @@ func (k *consumer) send(e *shardrpc.Event) {
 func (k *consumer) Deliver(ds []queue.Delivery) bool {
 	for i := range ds {
 		k.sent += shardrpc.Weight(&ds[i])
-		k.Queue().Items().KeepOwnOrder(k.State(), k.marks, &ds[i])
+		k.State().KeepOwnOrder(k.marks, &ds[i])
 		k.marks.Add(&ds[i].Item)
 	}
 	k.send(&shardrpc.Event{Kind: shardrpc.Delivered, Deliveries: ds})

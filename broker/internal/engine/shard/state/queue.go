@@ -68,7 +68,7 @@ func (q *Queue) eachRef(first, last uint64, fn func(queue.Ref)) {
 }
 
 func (q *Queue) capture(c *checkpoint.State) {
-	items := q.Items.Snapshot(slices.Concat(q.Settling.Items(), q.Items.Departed(), q.Dead.FirstAttempts(), q.Unreadable))
+	items := q.Items.Snapshot(slices.Concat(q.Settling.Items(), q.Items.Effects.Departed(), q.Dead.FirstAttempts(), q.Unreadable))
 	c.Queues = append(c.Queues, checkpoint.Queue{ID: q.ID, Next: max(items.Next(), q.LastID+1), Items: items})
 	if q.Used {
 		c.InUse = append(c.InUse, q.ID)
@@ -76,7 +76,7 @@ func (q *Queue) capture(c *checkpoint.State) {
 	if dead := q.Dead.Snapshot(); dead != nil {
 		c.DeadLetters = append(c.DeadLetters, checkpoint.Queue{ID: q.ID, Items: dead})
 	}
-	q.Items.EachAnnotation(func(item uint64, text []byte) {
+	q.Items.Annotations.Each(func(item uint64, text []byte) {
 		c.Annotations = append(c.Annotations, checkpoint.Annotations{Queue: q.ID, Item: item, Text: text})
 	})
 }
@@ -84,9 +84,9 @@ func (q *Queue) capture(c *checkpoint.State) {
 // inherit gives a new queue the contents of the orphan with its id. Their live bytes stay as they are.
 func (q *Queue) inherit(orphan *Queue) {
 	orphan.Items.Snapshot(nil).Blocks(func(block []byte) { must(q.Items.RestoreBlock(block, func(*queue.Item) {})) })
-	orphan.Items.EachAnnotation(q.Items.RestoreAnnotations)
+	orphan.Items.Annotations.Each(q.Items.Annotations.Restore)
 	q.Items.SkipIDs(orphan.Items.NextID())
-	q.Items.RestoreMaybeDelivered(orphan.Items.MaybeDelivered())
+	q.Items.MaybeDelivered = orphan.Items.MaybeDelivered
 	q.LastID, q.Dead, q.Used = orphan.LastID, orphan.Dead, orphan.Used
 	orphan.Closed = true
 }

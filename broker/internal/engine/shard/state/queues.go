@@ -114,7 +114,7 @@ func (qs *Queues) enqueue(e entry, rec *record.Enqueue) {
 			p.Item = qs.decide(e, p.Queue, p.Item, rec.Message)
 		}
 		if bugs.ExpiryAtApply {
-			p.Item.Expiry = p.Queue.Items.Expiry(e.now, rec.Message.Expiry)
+			p.Item.Expiry = p.Queue.Items.Options().Expiry(e.now, rec.Message.Expiry)
 		}
 		if qs.admit(e.index, &p) {
 			qs.putReplayed(e.now, p.Queue, p.Item)
@@ -214,7 +214,7 @@ func (qs *Queues) settle(rec *record.Settle, rejected bool) {
 			return
 		}
 		qs.replica.RemoveLive(it.Ref)
-		q.Items.Trim(it.ID)
+		q.Items.Annotations.Trim(it.ID)
 	}
 	for _, run := range rec.Runs {
 		q.Items.Remove(run.First, run.Last, remove)
@@ -256,7 +256,7 @@ func (qs *Queues) annotate(rec *record.Annotate) {
 	}
 	for _, item := range rec.Items {
 		if q.holderOf(item).IsReady(item) { // otherwise it was settled earlier in the same entry
-			q.Items.RestoreAnnotations(item, bytes.Clone(rec.Annotations))
+			q.Items.Annotations.Restore(item, bytes.Clone(rec.Annotations))
 		}
 	}
 }
@@ -300,7 +300,7 @@ func (qs *Queues) restore(c *checkpoint.State) error {
 	}
 	for _, a := range c.Annotations {
 		if q := qs.byID[a.Queue]; q != nil {
-			q.Items.RestoreAnnotations(a.Item, a.Text)
+			q.Items.Annotations.Restore(a.Item, a.Text)
 		}
 	}
 	for _, saved := range c.DeadLetters {

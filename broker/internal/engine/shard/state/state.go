@@ -183,7 +183,7 @@ func (r *Replica) Restore(c *checkpoint.State) error {
 func (r *Replica) Replace(c *checkpoint.State) error {
 	delivered := make(map[uint64]uint64, len(r.Queues.byID))
 	for id, q := range r.Queues.byID {
-		delivered[id] = q.Items.MaybeDelivered()
+		delivered[id] = q.Items.MaybeDelivered
 	}
 	maps.DeleteFunc(r.hosts, func(_ string, h *Host) bool { return r.set.isSuperseded(h) })
 	for _, k := range slices.Backward(r.kinds) {
@@ -197,7 +197,7 @@ func (r *Replica) Replace(c *checkpoint.State) error {
 	}
 	r.Retained.ReadUnread(func(queue.Ref) bool { return true })
 	for id, q := range r.Queues.byID {
-		q.Items.RestoreMaybeDelivered(delivered[id])
+		q.Items.MaybeDelivered = delivered[id]
 		q.Owner.Replaced()
 	}
 	return nil
