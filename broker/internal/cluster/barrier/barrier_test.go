@@ -141,7 +141,7 @@ func TestCallersShareRounds(t *testing.T) {
 		n.apply(1, 2)
 	}
 	if s.expect(last, true, "all have applied"); s.peerMessages != 8 {
-		t.Errorf("%d parcels, want two questions and two answers for each of two rounds", s.peerMessages)
+		t.Errorf("%d peer messages, want two questions and two answers for each of two rounds", s.peerMessages)
 	}
 }
 

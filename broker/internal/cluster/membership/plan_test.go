@@ -25,7 +25,7 @@ func TestNextStep(t *testing.T) {
 		{"learners come to two groups at a time", one, three.Voters, nil, steps{learn, learn}},
 		{"the next group follows one that has caught up", one, three.Voters, func(v *view) { v.set(0, 1, learning) }, steps{1: learn, 2: learn}},
 		{"silent nodes are not added", one, three.Voters, func(v *view) { v.silence(2, 3) }, steps{}},
-		{"every seat needs a member", one, three.Voters, func(v *view) { v.Roster.Wanted[2].Member = 0 }, steps{}},
+		{"every voter slot needs a member", one, three.Voters, func(v *view) { v.Roster.Wanted[2].Member = 0 }, steps{}},
 		{"unwanted learners are removed", learning, one.Voters, nil, steps{shrink, shrink, shrink, shrink}},
 		{"group 0 grows first, by all voters at once", learning, three.Voters, nil, steps{grow}},
 		{"the other groups follow", learning, three.Voters, func(v *view) { v.set(0, 1, three) }, steps{1: grow, grow, grow}},
@@ -79,8 +79,8 @@ func TestJoiningNodeGetsANewNumber(t *testing.T) {
 		change func(*view)
 		want   bool
 	}{
-		{"the seat's member is silent", func(v *view) { v.silence(3) }, true},
-		{"the seat's member responds", func(*view) {}, false},
+		{"the slot's member is silent", func(v *view) { v.silence(3) }, true},
+		{"the slot's member responds", func(*view) {}, false},
 		{"the others have no quorum", func(v *view) { v.silence(2, 3) }, false},
 		{"its version is too old", func(v *view) { v.silence(3); v.JoiningNodes[0].Supports = feature.Base }, false},
 		{"it has another address", func(v *view) { v.silence(3); v.JoiningNodes[0].Address = "other" }, false},

@@ -11,7 +11,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
-// The identity and the marks are a record of the journal and not a file beside it, so they cannot be restored apart from the log.
+// The identity, with the durable positions, is a record of the journal and not a file beside it, so it cannot be restored apart
+// from the log.
 
 // An Identity names the cluster and member of a journal. It is the journal's Node record, which a node that never had peers lacks: it is the first
 // member of a cluster of its own. The record has, in unsigned LEB128:

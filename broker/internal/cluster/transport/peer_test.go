@@ -261,6 +261,6 @@ func TestFullQueue(t *testing.T) {
 	}
 	fill(peerMessage(replication.Requests, data))
 	if _, err := q.exchange(wire.Control, batch{}); !errors.Is(err, errOverflow) {
-		t.Errorf("after too many parcels: %v", err)
+		t.Errorf("after too many peer messages: %v", err)
 	}
 }

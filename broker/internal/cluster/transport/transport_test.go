@@ -153,7 +153,7 @@ func TestOrderInBothDirections(t *testing.T) {
 	for i := range count {
 		for _, n := range []*testNode{a, b} {
 			if got := next(t, n.inbox).PeerMessage.Data; !bytes.Equal(got, data(i)) || cap(got) != len(got) {
-				t.Fatalf("parcel %d has %d bytes in a buffer of %d, or other content", i, len(got), cap(got))
+				t.Fatalf("peer message %d has %d bytes in a buffer of %d, or other content", i, len(got), cap(got))
 			}
 		}
 	}
@@ -238,7 +238,7 @@ func TestMessageTooLargeIsDropped(t *testing.T) {
 func BenchmarkLink(b *testing.B) {
 	for _, size := range []int{256, 16 << 10, 1 << 20} {
 		for name, m := range map[string]replication.Message{
-			"parcel": peerMessage(replication.Requests, make([]byte, size)), "append": appendOf(make([]byte, size)),
+			"peer message": peerMessage(replication.Requests, make([]byte, size)), "append": appendOf(make([]byte, size)),
 		} {
 			b.Run(fmt.Sprint(name, "-", size), func(b *testing.B) { benchmarkLink(b, m, size) })
 		}

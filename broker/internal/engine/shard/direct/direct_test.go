@@ -152,7 +152,7 @@ func TestEachMemberGetsItsMessagesOnce(t *testing.T) {
 			t.Errorf("member 3 got %+v", ds)
 		}
 		if a.peerMessages.Load() != 2 || a.bytes.Load() > 2200 || b.dropped.Load() != 1 {
-			t.Errorf("%d parcels, %d bytes, %d dropped", a.peerMessages.Load(), a.bytes.Load(), b.dropped.Load())
+			t.Errorf("%d peer messages, %d bytes, %d dropped", a.peerMessages.Load(), a.bytes.Load(), b.dropped.Load())
 		}
 	})
 }
@@ -164,7 +164,7 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 			wantNumbered(t, b.received(1), size.count)
 			wantNumbered(t, b.received(2), size.count)
 			if a.peerMessages.Load() < 3 || a.bytes.Load() > int64(size.count*(size.bytes+64)) {
-				t.Errorf("%+v: %d parcels, %d bytes", size, a.peerMessages.Load(), a.bytes.Load())
+				t.Errorf("%+v: %d peer messages, %d bytes", size, a.peerMessages.Load(), a.bytes.Load())
 			}
 		})
 	}

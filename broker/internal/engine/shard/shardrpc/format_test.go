@@ -17,7 +17,7 @@ import (
 
 // unsent are the fields that the format lacks on purpose.
 var unsent = []string{
-	"Header.Origin",          // the link knows it
+	"Header.Origin",          // the connection knows it
 	"Message.Owned",          // concerns the reader's memory
 	"RemoveConsumer.Outcome", // that of the update counts
 
