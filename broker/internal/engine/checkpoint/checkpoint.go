@@ -124,7 +124,7 @@ type PartMessages struct {
 
 // Write writes a captured state. It sorts the state's lists, so that the bytes do not depend on the order of maps.
 func (s *State) Write(w *raftgroup.CheckpointWriter) {
-	c := &codec{w: w}
+	c := &coder{w: w}
 	for _, code := range s.writtenSections() {
 		code(c)
 	}
@@ -132,7 +132,7 @@ func (s *State) Write(w *raftgroup.CheckpointWriter) {
 
 // Read reads a state that this version or an older one wrote.
 func Read(r *raftgroup.CheckpointReader) (*State, error) {
-	s, c := new(State), &codec{r: r}
+	s, c := new(State), &coder{r: r}
 	for i, code := range s.sections() {
 		if i >= requiredSections && !r.More() {
 			break

@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -39,29 +40,28 @@ const (
 	digestRejection
 )
 
-// digester encodes parts.
+// A digester encodes parts. A part is a chain of calls from begin to end, item or delayed.
 type digester struct {
 	emit func(part []byte)
 	part []byte // scratch
 }
 
 // begin begins a part; numbers are added to it.
-func (d *digester) begin(kind byte, numbers ...uint64) {
-	d.part = append(d.part[:0], kind)
-	for _, n := range numbers {
-		d.part = binary.AppendUvarint(d.part, n)
-	}
+func (d *digester) begin(kind byte, numbers ...uint64) *digester {
+	d.part = codec.AppendNumbers(append(d.part[:0], kind), numbers...)
+	return d
 }
 
-func (d *digester) text(s string) {
-	d.part = append(binary.AppendUvarint(d.part, uint64(len(s))), s...)
+func (d *digester) text(s string) *digester {
+	d.part = codec.AppendText(d.part, s)
+	return d
 }
+
 func (d *digester) end() { d.emit(d.part) }
 
-func (d *digester) ref(r queue.Ref) {
-	d.part = binary.AppendUvarint(d.part, r.Index)
-	d.part = binary.AppendUvarint(d.part, uint64(r.At))
-	d.part = binary.AppendUvarint(d.part, uint64(r.Share))
+func (d *digester) ref(r queue.Ref) *digester {
+	d.part = codec.AppendNumbers(d.part, r.Index, uint64(r.At), uint64(r.Share))
+	return d
 }
 
 func (d *digester) item(it *queue.Item) {
@@ -72,25 +72,20 @@ func (d *digester) item(it *queue.Item) {
 		}
 	}
 	d.ref(it.Ref)
-	for _, n := range [...]uint64{it.ID, uint64(it.Expiry), uint64(it.Size), it.Key, uint64(it.Priority), uint64(it.QoS), uint64(it.Count), flags} {
-		d.part = binary.AppendUvarint(d.part, n)
-	}
+	d.part = codec.AppendNumbers(d.part, it.ID, uint64(it.Expiry), uint64(it.Size), it.Key, uint64(it.Priority), uint64(it.QoS), uint64(it.Count), flags)
 	d.end()
 }
 
 func (d *digester) delayed(e *Delayed) {
 	d.text(e.VirtualHost)
 	d.part = binary.AppendVarint(d.part, e.Due)
-	d.ref(e.Ref)
-	d.end()
+	d.ref(e.Ref).end()
 }
 
 func (d *digester) ofParts(kind byte, parts []PartMessages) {
 	for _, p := range parts {
 		for i := range p.Messages {
-			d.begin(kind)
-			d.text(string(p.ID[:]))
-			d.delayed(&p.Messages[i])
+			d.begin(kind).text(string(p.ID[:])).delayed(&p.Messages[i])
 		}
 	}
 }
@@ -105,93 +100,63 @@ func (s *State) Digest() (total object.Sum) {
 // eachPart calls fn with the encoding of each part of the digest, which is valid during the call.
 func (s *State) eachPart(fn func(part []byte)) {
 	d := digester{emit: fn}
-	for i := range s.Sessions {
-		d.begin(digestSession)
-		d.text(s.Sessions[i].VirtualHost)
-		d.text(string(s.Sessions[i].State))
-		d.end()
+	for _, v := range s.Sessions {
+		d.begin(digestSession).text(v.VirtualHost).text(string(v.State)).end()
 	}
 	for i := range s.Queues {
 		s.Queues[i].Items.Each(func(it *queue.Item) {
-			d.begin(digestItem, s.Queues[i].ID)
-			d.item(it)
+			d.begin(digestItem, s.Queues[i].ID).item(it)
 		})
 	}
-	for i := range s.Retained {
-		d.begin(digestRetained)
-		d.text(s.Retained[i].VirtualHost)
-		d.text(s.Retained[i].Topic)
-		d.ref(s.Retained[i].Ref)
-		d.end()
+	for _, v := range s.Retained {
+		d.begin(digestRetained).text(v.VirtualHost).text(v.Topic).ref(v.Ref).end()
 	}
 	for i := range s.Parts {
 		d.transaction(&s.Parts[i])
 	}
 	for _, id := range s.Decided {
-		d.begin(digestDecided)
-		d.text(string(id[:]))
-		d.end()
+		d.begin(digestDecided).text(string(id[:])).end()
 	}
 	for _, id := range s.Aborted {
-		d.begin(digestAborted)
-		d.text(string(id[:]))
-		d.end()
+		d.begin(digestAborted).text(string(id[:])).end()
 	}
 	for _, r := range s.Packets {
-		d.begin(digestDedup, r.Producer, uint64(r.Packet))
-		d.end()
+		d.begin(digestDedup, r.Producer, uint64(r.Packet)).end()
 	}
 	for _, t := range s.Tags {
-		d.begin(digestDedup, t.Producer, uint64(t.Shards))
-		d.text(t.Tag)
-		d.end()
+		d.begin(digestDedup, t.Producer, uint64(t.Shards)).text(t.Tag).end()
 	}
 	for _, r := range s.Shares {
-		d.begin(digestDedup, r.Producer, uint64(r.Packet), uint64(r.Share))
-		d.text(r.Tag)
-		d.end()
+		d.begin(digestDedup, r.Producer, uint64(r.Packet), uint64(r.Share)).text(r.Tag).end()
 	}
 	for i := range s.Delayed {
-		d.begin(digestDelayed)
-		d.delayed(&s.Delayed[i])
+		d.begin(digestDelayed).delayed(&s.Delayed[i])
 	}
 	for _, r := range s.Rejections {
-		d.begin(digestRejection, r.Queue, r.Item)
-		d.end()
+		d.begin(digestRejection, r.Queue, r.Item).end()
 	}
 	d.ofParts(digestDueInPart, s.DueInParts)
 	d.ofParts(digestDelayedInPart, s.DelayedInParts)
 	for i := range s.Wills {
 		w := &s.Wills[i]
-		d.begin(digestWill, w.Queue, uint64(w.Delay), uint64(w.Wait), uint64(w.Lifetime), uint64(w.Due))
-		d.ref(w.Ref)
-		d.end()
+		d.begin(digestWill, w.Queue, uint64(w.Delay), uint64(w.Wait), uint64(w.Lifetime), uint64(w.Due)).ref(w.Ref).end()
 	}
-	for i := range s.Producers {
-		d.begin(digestProducer, s.Producers[i].ID, uint64(s.Producers[i].Expiry))
-		d.text(s.Producers[i].VirtualHost)
-		d.text(s.Producers[i].Name)
-		d.end()
+	for _, v := range s.Producers {
+		d.begin(digestProducer, v.ID, uint64(v.Expiry)).text(v.VirtualHost).text(v.Name).end()
 	}
-	for i := range s.Annotations {
-		d.begin(digestAnnotations, s.Annotations[i].Queue, s.Annotations[i].Item)
-		d.text(string(s.Annotations[i].Text))
-		d.end()
+	for _, v := range s.Annotations {
+		d.begin(digestAnnotations, v.Queue, v.Item).text(string(v.Text)).end()
 	}
 	for i := range s.DeadLetters {
 		s.DeadLetters[i].Items.Each(func(it *queue.Item) {
-			d.begin(digestDead, s.DeadLetters[i].ID)
-			d.item(it)
+			d.begin(digestDead, s.DeadLetters[i].ID).item(it)
 		})
 	}
 	for _, o := range s.Owners {
-		d.begin(digestOwner, o.ID)
-		d.text(string(o.Identity))
-		d.end()
+		d.begin(digestOwner, o.ID).text(string(o.Identity)).end()
 	}
 	if s.Level > feature.Base {
-		d.begin(digestLevel, uint64(s.Level))
-		d.end()
+		d.begin(digestLevel, uint64(s.Level)).end()
 	}
 	if s.Watermarks.Len() > 0 {
 		d.begin(digestWatermarks)
@@ -199,8 +164,7 @@ func (s *State) eachPart(fn func(part []byte)) {
 		d.end()
 	}
 	for _, id := range s.InUse {
-		d.begin(digestInUse, id)
-		d.end()
+		d.begin(digestInUse, id).end()
 	}
 	for i := range s.Claims {
 		d.begin(digestClaim)
@@ -210,15 +174,11 @@ func (s *State) eachPart(fn func(part []byte)) {
 }
 
 func (d *digester) transaction(p *Part) {
-	d.begin(digestPart, uint64(p.Coordinator))
-	d.text(string(p.ID[:]))
-	d.end()
+	d.begin(digestPart, uint64(p.Coordinator)).text(string(p.ID[:])).end()
 	for _, q := range p.Queues {
 		for which, items := range [...][]queue.Item{q.Enqueued, q.Settled} {
 			for i := range items {
-				d.begin([...]byte{digestEnqueued, digestSettled}[which], q.Queue)
-				d.text(string(p.ID[:]))
-				d.item(&items[i])
+				d.begin([...]byte{digestEnqueued, digestSettled}[which], q.Queue).text(string(p.ID[:])).item(&items[i])
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // A section writes or reads one part of a checkpoint.
-type section func(*codec)
+type section func(*coder)
 
 // requiredSections is the number of sections that every checkpoint has. Older ones end before one of the others.
 const requiredSections = 7
@@ -22,69 +22,69 @@ var sectionsAt = [feature.Supported + 1]int{feature.Base: 18, feature.Replicatio
 // section goes to the end.
 func (s *State) sections() []section {
 	return []section{
-		func(c *codec) { number(c, &s.LastID) },
-		sorted(&s.Sessions, (*codec).session, compareSessions),
-		sorted(&s.Queues, (*codec).queue, compareQueues),
-		sorted(&s.UnnamedRetained, (*codec).unnamedRetained, compareRetained),
-		sorted(&s.Parts, (*codec).part, func(a, b Part) int { return a.ID.Compare(b.ID) }),
-		sorted(&s.Decided, (*codec).transaction, record.TransactionID.Compare),
-		sorted(&s.Packets, (*codec).packet, compareDedup),
+		func(c *coder) { number(c, &s.LastID) },
+		sorted(&s.Sessions, (*coder).session, compareSessions),
+		sorted(&s.Queues, (*coder).queue, compareQueues),
+		sorted(&s.UnnamedRetained, (*coder).unnamedRetained, compareRetained),
+		sorted(&s.Parts, (*coder).part, func(a, b Part) int { return a.ID.Compare(b.ID) }),
+		sorted(&s.Decided, (*coder).transaction, record.TransactionID.Compare),
+		sorted(&s.Packets, (*coder).packet, compareDedup),
 
-		func(c *codec) { list(c, &s.Delayed, (*codec).delayed) },
-		sorted(&s.DueInParts, (*codec).partMessages, comparePartMessages),
-		sorted(&s.Wills, (*codec).will, func(a, b Will) int { return cmp.Compare(a.Queue, b.Queue) }),
-		sorted(&s.Producers, (*codec).producer, func(a, b record.Producer) int { return cmp.Compare(a.ID, b.ID) }),
-		sorted(&s.Tags, (*codec).tag, compareDedup),
-		sorted(&s.DelayedInParts, (*codec).partMessages, comparePartMessages),
-		sorted(&s.Annotations, (*codec).annotations, compareAnnotations),
-		sorted(&s.Retained, (*codec).retained, compareRetained),
-		sorted(&s.Owners, (*codec).owner, func(a, b record.Owner) int { return cmp.Compare(a.ID, b.ID) }),
-		sorted(&s.DeadLetters, (*codec).deadLetters, compareQueues),
-		sorted(&s.Shares, (*codec).share, compareShares),
+		func(c *coder) { list(c, &s.Delayed, (*coder).delayed) },
+		sorted(&s.DueInParts, (*coder).partMessages, comparePartMessages),
+		sorted(&s.Wills, (*coder).will, func(a, b Will) int { return cmp.Compare(a.Queue, b.Queue) }),
+		sorted(&s.Producers, (*coder).producer, func(a, b record.Producer) int { return cmp.Compare(a.ID, b.ID) }),
+		sorted(&s.Tags, (*coder).tag, compareDedup),
+		sorted(&s.DelayedInParts, (*coder).partMessages, comparePartMessages),
+		sorted(&s.Annotations, (*coder).annotations, compareAnnotations),
+		sorted(&s.Retained, (*coder).retained, compareRetained),
+		sorted(&s.Owners, (*coder).owner, func(a, b record.Owner) int { return cmp.Compare(a.ID, b.ID) }),
+		sorted(&s.DeadLetters, (*coder).deadLetters, compareQueues),
+		sorted(&s.Shares, (*coder).share, compareShares),
 
-		func(c *codec) { c.level(&s.Level) },
-		sorted(&s.Aborted, (*codec).transaction, record.TransactionID.Compare),
+		func(c *coder) { c.level(&s.Level) },
+		sorted(&s.Aborted, (*coder).transaction, record.TransactionID.Compare),
 
-		func(c *codec) { c.watermarks(&s.Watermarks) },
+		func(c *coder) { c.watermarks(&s.Watermarks) },
 		sorted(&s.InUse, number[uint64], cmp.Compare[uint64]),
 
-		sorted(&s.Claims, (*codec).claim, compareClaims),
-		sorted(&s.Rejections, (*codec).rejection, compareRejections),
+		sorted(&s.Claims, (*coder).claim, compareClaims),
+		sorted(&s.Rejections, (*coder).rejection, compareRejections),
 	}
 }
 
 // writtenSections returns the sections that the feature level of the state has.
 func (s *State) writtenSections() []section { return s.sections()[:sectionsAt[s.Level]] }
 
-func (c *codec) session(v *Session) {
+func (c *coder) session(v *Session) {
 	text(c, &v.VirtualHost)
 	c.block(&v.State)
 }
 
-func (c *codec) queue(v *Queue) {
+func (c *coder) queue(v *Queue) {
 	number(c, &v.ID)
 	number(c, &v.Next)
 	c.blocks(v)
 }
 
-func (c *codec) unnamedRetained(v *Retained) {
+func (c *coder) unnamedRetained(v *Retained) {
 	text(c, &v.VirtualHost)
 	c.ref(&v.Ref)
 }
 
-func (c *codec) part(v *Part) {
+func (c *coder) part(v *Part) {
 	c.transaction(&v.ID)
 	number(c, &v.Coordinator)
-	list(c, &v.Queues, (*codec).partItems)
+	list(c, &v.Queues, (*coder).partItems)
 }
 
-func (c *codec) partItems(v *PartItems) {
+func (c *coder) partItems(v *PartItems) {
 	number(c, &v.Queue)
 	c.items(&v.Enqueued)
 	c.items(&v.Settled)
 }
 
-func (c *codec) rejection(v *Rejection) {
+func (c *coder) rejection(v *Rejection) {
 	c.transaction(&v.ID)
 	number(c, &v.Queue)
 	number(c, &v.Item)
@@ -94,23 +94,23 @@ func compareRejections(a, b Rejection) int {
 	return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Item, b.Item))
 }
 
-func (c *codec) packet(v *record.Dedup) {
+func (c *coder) packet(v *record.Dedup) {
 	number(c, &v.Producer)
 	number(c, &v.Packet)
 }
 
-func (c *codec) delayed(v *Delayed) {
+func (c *coder) delayed(v *Delayed) {
 	text(c, &v.VirtualHost)
 	number(c, &v.Due)
 	c.ref(&v.Ref)
 }
 
-func (c *codec) partMessages(v *PartMessages) {
+func (c *coder) partMessages(v *PartMessages) {
 	c.transaction(&v.ID)
-	list(c, &v.Messages, (*codec).delayed)
+	list(c, &v.Messages, (*coder).delayed)
 }
 
-func (c *codec) will(v *Will) {
+func (c *coder) will(v *Will) {
 	number(c, &v.Queue)
 	number(c, &v.Delay)
 	number(c, &v.Wait)
@@ -119,44 +119,44 @@ func (c *codec) will(v *Will) {
 	c.ref(&v.Ref)
 }
 
-func (c *codec) producer(v *record.Producer) {
+func (c *coder) producer(v *record.Producer) {
 	text(c, &v.VirtualHost)
 	number(c, &v.ID)
 	number(c, &v.Expiry)
 	text(c, &v.Name)
 }
 
-func (c *codec) tag(v *record.Dedup) {
+func (c *coder) tag(v *record.Dedup) {
 	number(c, &v.Producer)
 	number(c, &v.Shards)
 	text(c, &v.Tag)
 }
 
-func (c *codec) share(v *record.DedupShare) {
+func (c *coder) share(v *record.DedupShare) {
 	number(c, &v.Producer)
 	number(c, &v.Packet)
 	text(c, &v.Tag)
 	number(c, &v.Share)
 }
 
-func (c *codec) annotations(v *Annotations) {
+func (c *coder) annotations(v *Annotations) {
 	number(c, &v.Queue)
 	number(c, &v.Item)
 	c.block(&v.Text)
 }
 
-func (c *codec) retained(v *Retained) {
+func (c *coder) retained(v *Retained) {
 	text(c, &v.VirtualHost)
 	text(c, &v.Topic)
 	c.ref(&v.Ref)
 }
 
-func (c *codec) owner(v *record.Owner) {
+func (c *coder) owner(v *record.Owner) {
 	number(c, &v.ID)
 	text(c, &v.Identity)
 }
 
-func (c *codec) claim(v *record.Claim) {
+func (c *coder) claim(v *record.Claim) {
 	text(c, &v.VirtualHost)
 	text(c, &v.Name)
 	number(c, &v.Member)
@@ -171,12 +171,12 @@ func (c *codec) claim(v *record.Claim) {
 	v.Serves = serves != 0
 }
 
-func (c *codec) deadLetters(v *Queue) {
+func (c *coder) deadLetters(v *Queue) {
 	number(c, &v.ID)
 	c.blocks(v)
 }
 
-func (c *codec) ref(v *queue.Ref) {
+func (c *coder) ref(v *queue.Ref) {
 	number(c, &v.Index)
 	number(c, &v.At)
 	number(c, &v.Share)

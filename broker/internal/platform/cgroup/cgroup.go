@@ -3,9 +3,8 @@
 package cgroup
 
 import (
-	"bufio"
-	"bytes"
 	"io/fs"
+	"iter"
 	"os"
 	"path"
 	"slices"
@@ -113,16 +112,7 @@ func (h hierarchy) folderOf(group string) string {
 }
 
 // lines returns the lines of a file; none if it cannot be read.
-func lines(root fs.FS, file string) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		text, err := fs.ReadFile(root, file)
-		if err != nil {
-			return
-		}
-		for s := bufio.NewScanner(bytes.NewReader(text)); s.Scan(); {
-			if !yield(s.Text()) {
-				return
-			}
-		}
-	}
+func lines(root fs.FS, file string) iter.Seq[string] {
+	text, _ := fs.ReadFile(root, file)
+	return strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == '\n' })
 }

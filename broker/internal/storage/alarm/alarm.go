@@ -3,44 +3,33 @@
 package alarm
 
 import (
-	"sync"
 	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Gate blocks publishers while it is set.
 type Gate struct {
 	blocked atomic.Bool
-
-	mu      sync.Mutex
-	cleared chan struct{} // guarded by mu; closed when the alarm clears, nil when no publisher waits
+	cleared syncs.Signal
 }
 
 // Set raises or clears the alarm.
 func (g *Gate) Set(blocked bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.blocked.Store(blocked)
-	if !blocked && g.cleared != nil {
-		close(g.cleared)
-		g.cleared = nil
+	if g.blocked.Store(blocked); !blocked {
+		g.cleared.Broadcast()
 	}
 }
 
 // Wait returns when the alarm is clear, when the broker stops, or when the connection ends.
 func (g *Gate) Wait(stop, ended <-chan struct{}) {
 	for g.blocked.Load() {
-		g.mu.Lock()
-		if !g.blocked.Load() {
-			g.mu.Unlock()
+		cleared := g.cleared.Next()
+		if !g.blocked.Load() { // it may have cleared before Next
 			return
 		}
-		if g.cleared == nil {
-			g.cleared = make(chan struct{})
-		}
-		opened := g.cleared
-		g.mu.Unlock()
 		select {
-		case <-opened:
+		case <-cleared:
 		case <-stop:
 			return
 		case <-ended:

@@ -7,30 +7,31 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
-// A codec either writes fields or reads them, so that one function describes a section for both directions. Numbers are
-// unsigned LEB128; texts, blocks and lists have their length before them.
-type codec struct {
+// A coder is like a codec.Codec, but streams a file, which may be too large for memory. Numbers are unsigned LEB128; texts, blocks
+// and lists have their length before them.
+type coder struct {
 	w       *raftgroup.CheckpointWriter // nil while reading
 	r       *raftgroup.CheckpointReader // nil while writing
 	invalid error                       // of the first block that could not be decoded
 }
 
 // err returns the first error of reading.
-func (c *codec) err() error { return cmp.Or(c.r.Err(), c.invalid) }
+func (c *coder) err() error { return cmp.Or(c.r.Err(), c.invalid) }
 
 // sorted returns the section of a list that is written in an order.
-func sorted[T any](all *[]T, element func(*codec, *T), compare func(a, b T) int) section {
-	return func(c *codec) {
+func sorted[T any](all *[]T, element func(*coder, *T), compare func(a, b T) int) section {
+	return func(c *coder) {
 		slices.SortFunc(*all, compare)
 		list(c, all, element)
 	}
 }
 
-func list[T any](c *codec, all *[]T, element func(*codec, *T)) {
+func list[T any](c *coder, all *[]T, element func(*coder, *T)) {
 	if c.w != nil {
 		c.w.Uvarint(uint64(len(*all)))
 		for i := range *all {
@@ -45,7 +46,7 @@ func list[T any](c *codec, all *[]T, element func(*codec, *T)) {
 	}
 }
 
-func number[T int | int64 | uint16 | uint32 | uint64](c *codec, n *T) {
+func number[T codec.Integer](c *coder, n *T) {
 	if c.w != nil {
 		c.w.Uvarint(uint64(*n))
 		return
@@ -53,7 +54,7 @@ func number[T int | int64 | uint16 | uint32 | uint64](c *codec, n *T) {
 	*n = T(c.r.Uvarint())
 }
 
-func text[T ~string](c *codec, s *T) {
+func text[T ~string](c *coder, s *T) {
 	if c.w != nil {
 		c.w.Text(string(*s))
 		return
@@ -61,7 +62,7 @@ func text[T ~string](c *codec, s *T) {
 	*s = T(c.r.Text())
 }
 
-func (c *codec) block(b *[]byte) {
+func (c *coder) block(b *[]byte) {
 	if c.w != nil {
 		c.w.Block(*b)
 		return
@@ -69,7 +70,7 @@ func (c *codec) block(b *[]byte) {
 	*b = c.r.Block()
 }
 
-func (c *codec) transaction(id *record.TransactionID) {
+func (c *coder) transaction(id *record.TransactionID) {
 	if c.w != nil {
 		c.w.Bytes(id[:])
 		return
@@ -77,7 +78,7 @@ func (c *codec) transaction(id *record.TransactionID) {
 	copy(id[:], c.r.Bytes(len(id)))
 }
 
-func (c *codec) level(level *feature.Level) {
+func (c *coder) level(level *feature.Level) {
 	if c.w != nil {
 		c.w.Uvarint(uint64(*level))
 		return
@@ -86,7 +87,7 @@ func (c *codec) level(level *feature.Level) {
 	*level, c.invalid = parsed, cmp.Or(c.invalid, err)
 }
 
-func (c *codec) watermarks(ws *sequence.Watermarks) {
+func (c *coder) watermarks(ws *sequence.Watermarks) {
 	if c.w != nil {
 		c.w.Block(ws.Append(nil))
 		return
@@ -95,7 +96,7 @@ func (c *codec) watermarks(ws *sequence.Watermarks) {
 	c.invalid = cmp.Or(c.invalid, err)
 }
 
-func (c *codec) items(items *[]queue.Item) {
+func (c *coder) items(items *[]queue.Item) {
 	if c.w != nil {
 		c.w.Block(queue.EncodeItems(*items))
 		return
@@ -104,7 +105,7 @@ func (c *codec) items(items *[]queue.Item) {
 	*items, c.invalid = decoded, cmp.Or(c.invalid, err)
 }
 
-func (c *codec) blocks(q *Queue) {
+func (c *coder) blocks(q *Queue) {
 	if c.w != nil {
 		q.Items.Blocks(c.w.Block)
 		c.w.Uvarint(0) // an empty block ends them
