@@ -90,7 +90,7 @@ func (xs *Exchanges) Unbind(ctx context.Context, access *auth.Access, b Binding)
 	return nil
 }
 
-// BindingsOf returns the bindings of a queue except that of the default exchange; none when there is no such queue.
+// BindingsOf returns the bindings of a queue except its binding to the default exchange; none when there is no such queue.
 func (xs *Exchanges) BindingsOf(queue string) (all []Binding) {
 	q := xs.host.Queues.Lookup(queue)
 	if q == nil {

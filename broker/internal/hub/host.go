@@ -16,7 +16,7 @@ import (
 // A VirtualHost is a name space of exchanges, queues, sessions and retained messages.
 //
 // Durable ones are objects of the catalogue and change through Hub.Apply; others (exclusive and transient queues,
-// transient exchanges and their bindings) exist here only and end with the process. For those of a cluster see transient.go.
+// transient exchanges and their bindings) exist here only and end with the process. For a cluster see transient.go.
 type VirtualHost struct {
 	Exchanges Exchanges
 	Queues    Queues

@@ -78,7 +78,7 @@ type Options struct {
 	Now func() int64
 	// Peers connect the node with the other members of a cluster; nil for a standalone node.
 	Peers *Peers
-	// Version is that of the program, which the other members show.
+	// Version is the program's version, which the other members show.
 	Version string
 	// LoginSources identify peers, in this order; nil is auth.BuiltInSources.
 	LoginSources []auth.Authenticator
@@ -355,7 +355,7 @@ func (h *Hub) Authority() *auth.Authority { return h.authority }
 func (h *Hub) Incarnation() string { return h.incarnation }
 
 // NewOrigin returns a number for a connection, for no-local and exclusive queues. Numbers are never reused in a process,
-// and differ from those of other members.
+// and differ from the numbers of other members.
 func (h *Hub) NewOrigin() uint64 { return h.origins.Add(1) }
 
 // VirtualHost returns a virtual host by name.

@@ -54,7 +54,7 @@ type QueueTotals struct {
 // Totals returns the sums over all queues, without a list of them.
 func (h *Hub) Totals() QueueTotals { return h.sum(func(*Queue) bool { return true }) }
 
-// LedTotals is Totals for the queues that this node leads: those of all nodes add up to the cluster's.
+// LedTotals is Totals for the queues that this node leads: the totals of all nodes add up to the cluster's.
 func (h *Hub) LedTotals() QueueTotals { return h.sum(h.node.Leads) }
 
 func (h *Hub) sum(counts func(*Queue) bool) (t QueueTotals) {
@@ -108,7 +108,7 @@ func (h *Hub) RetainedCount() (n int) {
 	return n
 }
 
-// Unused reports whether the virtual host has no queues, including those of sessions, and no retained or delayed messages.
+// Unused reports whether the virtual host has no queues, not even for sessions, and no retained or delayed messages.
 func (v *VirtualHost) Unused() bool {
 	return len(v.Queues.All()) == 0 && v.state.RetainedCount() <= 0 && v.state.Delayed() == 0
 }

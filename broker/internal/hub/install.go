@@ -284,7 +284,7 @@ func outcome(results []object.Result, err error) error {
 }
 
 // clientOwner makes changes on behalf of clients: the objects that they declare have no owner, and they may delete the
-// objects that they may configure, also those of an owner, which sees that in the change stream.
+// objects that they may configure, also an owner's objects; the owner sees that in the change stream.
 const clientOwner = catalog.Anyone
 
 // checkQueue validates the arguments of a queue that is no object.

@@ -2,7 +2,7 @@ package hub
 
 import "github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 
-// A queueList has queues mostly in the order in which they were made, which is that of their memory. Reading 100,000 of
+// A queueList has queues mostly in the order in which they were made, which is the order of their memory. Reading 100,000 of
 // them in the random order of a map takes several times as long.
 type queueList struct {
 	all    []*Queue

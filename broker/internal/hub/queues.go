@@ -42,14 +42,14 @@ func (qs *Queues) Lookup(name string) *Queue {
 // has reports whether a queue was not removed.
 func (qs *Queues) has(q *Queue) bool { return qs.Lookup(q.Name()) == q }
 
-// Append appends the queues in any order, without those of MQTT sessions.
+// Append appends the queues in any order, without the queues of MQTT sessions.
 func (qs *Queues) Append(dst []*Queue) []*Queue {
 	qs.mu.RLock()
 	defer qs.mu.RUnlock()
 	return append(dst, qs.listed.all...)
 }
 
-// All returns the queues, sorted by name, including those of MQTT sessions.
+// All returns the queues, sorted by name, including the queues of MQTT sessions.
 func (qs *Queues) All() []*Queue {
 	out := qs.Append(nil)
 	out = append(out, qs.host.sessions.Queues()...)

@@ -16,7 +16,7 @@ import (
 
 // OpenProducer returns a user's producer of a name, and makes it if there is none. Expiry is for how many seconds it
 // is kept after a restart if it is not opened; session.Never is for ever. The caller ends it, or leaves it. A
-// producer of another user with that name ends. Yield is that of client.ClaimOptions.
+// producer of another user with that name ends. For yield see client.ClaimOptions.
 func (v *VirtualHost) OpenProducer(ctx context.Context, owner auth.Identity, name string, expiry uint32, yield func(lost bool)) (*Producer, error) {
 	return v.producers.Open(ctx, owner, name, expiry, yield)
 }

@@ -33,7 +33,7 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 	return s
 }
 
-// PoliciesOf returns a queue's arguments with the policies that apply to it; those of topic policies are defaults.
+// PoliciesOf returns a queue's arguments with the policies that apply to it; topic policies give defaults.
 func (qs *Queues) PoliciesOf(q *Queue) policy.Applied {
 	defaults := qs.host.hub.authority.QueueArguments(qs.host.Name(), q.Name())
 	return qs.host.policies.Queue(q.Name(), q.Spec().Arguments, defaults)

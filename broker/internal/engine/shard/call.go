@@ -42,7 +42,7 @@ type Result struct {
 	Unlocked <-chan struct{}
 }
 
-// Call sends a call to the queue's owner on this node, and waits for the result. The error is also that of the result.
+// Call sends a call to the queue's owner on this node, and waits for the result. The error may be the result's.
 func (q *Queue) Call(c shardrpc.Call) (Result, error) { return (&call{Call: c}).send(q) }
 
 // A call is a request of Queue.Call, or of Queue.Join with a consumer.

@@ -21,7 +21,7 @@ func (q *Queue) DeadLetters() DeadLetters { return DeadLetters{q} }
 // logged reports whether the entry of the step in which an item dies makes it a pending dead letter.
 func (q DeadLetters) logged() bool { return q.shard != nil && q.shard.Level() >= feature.Forwarding }
 
-// write records dead items as pending dead letters, and sends them to the exchange when the log has that. Those of a leader
+// write records dead items as pending dead letters, and sends them to the exchange when the log has that. The items of a leader
 // that is deposed before are still in their queue, and must not be in the exchange's queues too.
 func (q DeadLetters) write(dead []queue.Dead) {
 	s := q.shard

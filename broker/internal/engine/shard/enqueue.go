@@ -98,7 +98,7 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 	s.OnEnqueue(a)
 }
 
-// proposeMessage writes one message for those of its queues in this shard that have room.
+// proposeMessage writes one message for each of its queues in this shard that has room.
 func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 	m := items[0].Message
 	if items[0].Dedup != nil {

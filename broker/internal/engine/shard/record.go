@@ -17,7 +17,7 @@ type RecordOp struct {
 	Done       func(error)        // called on the shard's goroutine; nil when no caller waits
 	// Stores lets the log refuse the records like messages. Otherwise they are written again after such a refusal.
 	Stores bool
-	// Observed is for the request of a node. Its records are applied like those of another leader, so that the observers of this
+	// Observed is for the request of a node. Its records are applied as if another leader wrote them, so that the observers of this
 	// node learn of them too.
 	Observed bool
 

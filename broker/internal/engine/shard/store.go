@@ -44,7 +44,7 @@ type Options struct {
 	// CompileSelector returns the filter of a ConsumerOptions.Selector, which may come from another node. The filter belongs
 	// to one consumer.
 	CompileSelector func(selector []byte) (queue.Filter, error)
-	// Annotate returns the annotations of an item with those of queue.SettleAnnotated added. It must change neither its
+	// Annotate returns the annotations of an item with the annotations of a queue.SettleAnnotated added. It must change neither its
 	// arguments nor, later, its result.
 	Annotate func(old, added []byte) []byte
 	// CatchUp waits until the catalogue of the node is current and in force. It returns false if the broker stops.
@@ -95,7 +95,7 @@ func (st *Store) Durability() journal.Durability {
 	return arguments.Durability(nil, st.Configuration())
 }
 
-// StartedWithPeers reports whether a group had peers at the start. The node's state may then be behind that of the cluster.
+// StartedWithPeers reports whether a group had peers at the start. The node's state may then be behind the cluster's.
 func (st *Store) StartedWithPeers() bool { return st.withPeers }
 
 // FeatureLevel returns the feature level of the metadata.

@@ -19,7 +19,7 @@ const Level = slog.LevelDebug - 4
 // A Check feeds each entry that a shard has applied to a detached replica, and logs an error if their digests differ then.
 // It compares the parts that the entry names, and the whole state as often as a divergence.Budget allows.
 //
-// The shard makes some changes ahead of its log (see package state). So its state must equal that of the replica with the
+// The shard makes some changes ahead of its log (see package state). So its state must equal the replica's state with the
 // records of those changes applied: the records in later entries, and those that the queues have not handed over yet.
 type Check struct {
 	shard   Shard

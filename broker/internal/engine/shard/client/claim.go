@@ -69,7 +69,7 @@ func (h *Host) Claim(ctx context.Context, name string, o ClaimOptions) (*Claim, 
 	return c, nil
 }
 
-// subjectOf returns the name by which a claim has its shard: that of its session or its producer.
+// subjectOf returns the name by which a claim has its shard: the name of its session or its producer.
 func subjectOf(claimName string) string {
 	return state.ClientOf(strings.TrimPrefix(claimName, state.ProducerClaim))
 }

@@ -42,7 +42,7 @@ func (forwarded) enqueue(s *Shard, c *Claim, items []shard.Enqueue, reply shard.
 	}
 }
 
-// entryLength returns how many of the items fill an entry. Those of one message stay together.
+// entryLength returns how many of the items fill an entry. The items of one message stay together.
 func entryLength(items []shard.Enqueue) int {
 	size := 0
 	for i := range items {

@@ -38,7 +38,7 @@ func (p Producer) shard() *Shard { return p.host().store.shards[p.ShardNumber()]
 // Claim returns the last claim by which this node has held the producer; nil on a standalone node.
 func (p Producer) Claim() *Claim { return p.Producer.Claim.Load() }
 
-// Hold makes the later changes of the producer those of the holder of a claim, and collects its deduplication entries. Without a claim
+// Hold has later changes of the producer made under a claim, and collects its deduplication entries. Without a claim
 // it does nothing.
 func (p Producer) Hold(ctx context.Context, c *Claim) error {
 	if c == nil {

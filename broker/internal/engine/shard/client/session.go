@@ -60,7 +60,7 @@ func (s Session) adopt(c *Claim) {
 	s.Session.Claim.Store(c)
 }
 
-// Hold makes the later changes of the session those of the holder of a claim, and collects its deduplication entries. Without a
+// Hold has later changes of the session made under a claim, and collects its deduplication entries. Without a
 // claim it does nothing.
 func (s Session) Hold(ctx context.Context, c *Claim) error {
 	if c == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 )
 
-// A publisher removes its deduplication entries before it ends. Some stay all the same: those of a deleted virtual host, and those of a
+// A publisher removes its deduplication entries before it ends. Some stay all the same: the entries of a deleted virtual host, and of a
 // standalone node that crashed before it became a member. In a cluster no start can tell that they are void, so the leaders look for them.
 
 // dedupSweepInterval is the time between two searches.

@@ -15,7 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
-// carryOut carries out an admitted request. Its refusals are known when it returns, except for those of a log without room.
+// carryOut carries out an admitted request. Its refusals are known when it returns, unless the log has no room.
 func (a *agent) carryOut(now int64, e *shardrpc.Envelope) {
 	if l, ok := e.Request.(*shardrpc.Leased); ok && a.fenced(l.Lease) {
 		a.refuse(shardrpc.WholeRequest, shardrpc.ReasonFenced)

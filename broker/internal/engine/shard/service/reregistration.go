@@ -150,7 +150,7 @@ func (a *agent) giveUp(now int64) {
 	}
 }
 
-// register makes the consumers of a client those of a new epoch.
+// register begins a new epoch with the consumers that a client lists.
 func (a *agent) register(now int64, r *shardrpc.Register) {
 	a.outlet.Begin(r.Epoch)
 	a.reportAllCounts()

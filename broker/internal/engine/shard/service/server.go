@@ -123,7 +123,7 @@ func (srv *Server) reviewHolders(changed bool) {
 	}
 }
 
-// holders returns the listed leases, and those of their holders that are gone.
+// holders returns the listed leases, and their holders that are gone.
 func (srv *Server) holders() (visibility.Leases, []sequence.Origin) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()

@@ -32,7 +32,7 @@ import (
 //
 // A watermark names the last request of a node that has taken effect, so that any leader skips repetitions.
 // All records of a request are in one entry, which ends with the watermark of its agent. A request without records needs none.
-// Its outcome is sent when the entries before it are committed, like that of any other.
+// Its outcome is sent when the entries before it are committed, like any other outcome.
 type service struct {
 	server    *Server
 	mailbox   *mailbox
@@ -63,7 +63,7 @@ type agent struct {
 
 	watermark sequence.Watermark // of the requests in the entry that is being built
 	unwritten bool               // there are some
-	stores    []uint64           // those of them that bring messages
+	stores    []uint64           // the requests among them that bring messages
 	done      uint64             // the newest request whose entry is committed
 	responds  bool               // the client must be told of done
 	beyondGap uint64             // the last request, if it came behind a lost one
