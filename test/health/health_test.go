@@ -97,7 +97,7 @@ func TestEndlessLoop(t *testing.T) {
 		{"router", theRouter, "router.(*Table[...]).Hold"},
 		{"route", theRouter, "router.(*Table[...]).Hold"},
 		{"shard 1", "shard 1", "commit.(*Pipeline[...]).Run"},
-		{"queue", `a transient queue of virtual host "/"`, "hub.(*VirtualHost).holdTransientQueue"},
+		{"queue", `a transient queue of virtual host "/"`, "hub.(*Queues).holdTransientQueue"},
 		{"change", "a change of the catalogue", "metadata.(*Store).Exclusively"},
 	} {
 		t.Run(c.place, func(t *testing.T) {
