@@ -53,10 +53,12 @@ func (cs *Checkpoints) Rewrite(damaged Checkpoint) bool {
 // Rewrites reports whether the new checkpoint of Rewrite is still missing.
 func (cs *Checkpoints) Rewrites() bool { return cs.rewrite }
 
-// Vacate asks for a checkpoint after which recovery does not need a segment.
+// Vacate asks for a checkpoint after which recovery does not need a segment. A replay that begins earlier reads that segment too.
 func (cs *Checkpoints) Vacate(segment uint64) {
-	if x := cs.g.log.shares[segment]; x != nil {
-		cs.g.log.wanted = max(cs.g.log.wanted, min(x.newest, cs.g.log.applied))
+	for sequence, x := range cs.g.log.shares {
+		if sequence <= segment {
+			cs.g.log.wanted = max(cs.g.log.wanted, min(x.newest, cs.g.log.applied))
+		}
 	}
 }
 

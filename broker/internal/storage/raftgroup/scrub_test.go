@@ -88,3 +88,16 @@ func TestDigestsAreOfOneIndex(t *testing.T) {
 		t.Errorf("the leader has %x, its peers %x", own, answers)
 	}
 }
+
+// TestVacateCoversEarlierSegments: a replay reads every segment from its first entry on, also the segments of other groups.
+func TestVacateCoversEarlierSegments(t *testing.T) {
+	s := newStage(t, 1, raftgroup.Options{})
+	r := s.member(1)
+	s.commit("early body")
+	if r.Checkpoints.Vacate(r.Entries.Oldest() - 1); r.Checkpoints.Needed() {
+		t.Error("a checkpoint is needed for a segment before the group's first")
+	}
+	if r.Checkpoints.Vacate(r.journal.Newest() + 1); !r.Checkpoints.Needed() {
+		t.Error("no checkpoint is needed, although the replay would pass through the segment")
+	}
+}
