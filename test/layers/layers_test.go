@@ -207,6 +207,26 @@ func TestStateMachinesHaveNoGoroutineAndNoClock(t *testing.T) {
 	}
 }
 
+// A standalone node and a member differ in the transport. Only the code that chooses a transport, or is part of it, can tell them apart.
+func TestCallersDoNotAskForPeers(t *testing.T) {
+	callers := inside("protocol", "service", "hub", "engine/shard")
+	transports := inside("hub/member", "hub/offline", "engine/shard/client", "engine/shard/service")
+	choosers := inside("hub/hub.go", "engine/shard/store.go", "engine/shard/host.go")
+	for _, f := range production(sources(t)) {
+		if !slices.ContainsFunc(callers, f.within) || slices.ContainsFunc(transports, f.within) || slices.Contains(choosers, f.path) {
+			continue
+		}
+		ast.Inspect(f.parse(t, parser.SkipObjectResolution), func(n ast.Node) bool {
+			if call, ok := n.(*ast.CallExpr); ok && len(call.Args) == 0 {
+				if s, ok := call.Fun.(*ast.SelectorExpr); ok && slices.Contains([]string{"Replication", "Member", "Alone"}, s.Sel.Name) {
+					t.Errorf("%s calls %s: give the request to member.Node or to a handle of package client, which work on any node", f.path, s.Sel.Name)
+				}
+			}
+			return true
+		})
+	}
+}
+
 // The import rules see the broker's own files; this one sees its transitive dependencies.
 func TestBrokerBinaryHoldsNoKubernetes(t *testing.T) {
 	list := exec.Command("go", "list", "-deps", "./broker")

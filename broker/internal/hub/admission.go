@@ -141,10 +141,7 @@ func (h *Hub) hostSpec(name string) object.VirtualHostSpec {
 	if last := h.lastHostSpec.Load(); last != nil && bytes.Equal(last.encoded, o.Spec) {
 		return last.spec
 	}
-	spec, err := object.Decode[object.VirtualHostSpec](o)
-	if err != nil {
-		panic("catalogue has an invalid object: " + err.Error())
-	}
+	spec := specOf[object.VirtualHostSpec](&o)
 	h.lastHostSpec.Store(&decodedHostSpec{o.Spec, spec})
 	return spec
 }

@@ -122,7 +122,7 @@ func (h inquiry) decideExchange(i *auth.Inquiry, q AuthorizationRequest, publish
 	spec, ok := v.router.Exchange(q.Exchange)
 	switch {
 	case !ok:
-		i.Refuse(errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
+		i.Refuse(v.notFound("exchange", q.Exchange))
 	case spec.Internal && publish:
 		i.Refuse(errcode.Errorf(errcode.Refused, "cannot publish to internal exchange '%s' in vhost '%s'", q.Exchange, v.Name()))
 	}

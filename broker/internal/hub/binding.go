@@ -34,18 +34,18 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 		if there, err := q.Exists(); err != nil {
 			return err
 		} else if !there {
-			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), xs.host.Name())
+			return xs.host.notFound("queue", q.Name())
 		}
 	}
 	if err := xs.admitBinding(b, q); err != nil {
 		return err
 	}
 	if declared {
-		if err := xs.host.hub.editor().declare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec()); err != nil {
+		if err := xs.hub.editor().declare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec()); err != nil {
 			return err
 		}
-		if _, there := xs.host.router.Exchange(b.Source); !there && !xs.host.hub.node.Clustered() { // the exchange was deleted meanwhile with its last transient binding
-			return errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", b.Source, xs.host.Name())
+		if _, there := xs.host.router.Exchange(b.Source); !there && !xs.host.router.KeepsAbandoned() { // the exchange was deleted meanwhile with its last transient binding
+			return xs.host.notFound("exchange", b.Source)
 		}
 		return nil
 	}
@@ -55,7 +55,7 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 		_, err = xs.host.router.Bind(b.Source, q, b.Key, b.Arguments)
 		if !xs.host.Queues.has(q) {
 			xs.host.router.RemoveTarget(q) // its other bindings were removed before
-			return errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", q.Name(), xs.host.Name())
+			return xs.host.notFound("queue", q.Name())
 		}
 	}
 	return routerError(err)
@@ -79,7 +79,7 @@ func (xs *Exchanges) Unbind(ctx context.Context, access *auth.Access, b Binding)
 		return err
 	}
 	if declared {
-		return xs.host.hub.editor().undeclare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), object.DeleteAlways)
+		return xs.hub.editor().undeclare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), object.DeleteAlways)
 	}
 	if b.ToExchange {
 		xs.host.router.UnbindExchange(b.Source, b.Destination, b.Key, b.Arguments)
@@ -119,10 +119,10 @@ func (xs *Exchanges) unbound() { xs.unboundIn(xs.host.router) }
 
 // unboundIn is unbound for a posted change of the router.
 func (xs *Exchanges) unboundIn(r *routerTable) {
-	if !xs.autoDeletes.Load() || !xs.host.hub.metadata.IsLeader() || !r.HasAutoDeleted() && len(r.Abandoned()) == 0 || xs.host.hub.stopping() {
+	if !xs.autoDeletes.Load() || !xs.hub.metadata.IsLeader() || !r.HasAutoDeleted() && len(r.Abandoned()) == 0 || xs.hub.stopping() {
 		return
 	}
-	xs.host.hub.running.Go(xs.awaitUnbound) // ends when the catalogue has the change; its own changes lead here, so it cannot be waited for
+	xs.hub.running.Go(xs.awaitUnbound) // ends when the catalogue has the change; its own changes lead here, so it cannot be waited for
 }
 
 // expect precedes the declaration of an exchange in the router.
@@ -134,7 +134,7 @@ func (xs *Exchanges) expect(spec object.ExchangeSpec) {
 
 // awaitUnbound is the work of unbound.
 func (xs *Exchanges) awaitUnbound() {
-	xs.host.hub.metadata.Exclusively(func() { xs.deleteUnbound() }) //nolint:errcheck // it has logged its error, and the next change tries again
+	xs.hub.metadata.Exclusively(func() { xs.deleteUnbound() }) //nolint:errcheck // it has logged its error, and the next change tries again
 }
 
 // deleteUnbound is unbound for a function of metadata.Store.Exclusively. Every change of the metadata begins and
@@ -164,9 +164,9 @@ func (xs *Exchanges) undeclare(names []string) error {
 	for i, x := range names {
 		changes[i] = deletion(object.KindExchange, xs.host.Name(), x, object.DeleteAlways)
 	}
-	err := xs.host.hub.metadata.ApplyHeld(changes)
+	err := xs.hub.metadata.ApplyHeld(changes)
 	if err != nil {
-		xs.host.hub.logger.Warn("cannot delete auto-delete exchanges without bindings", "vhost", xs.host.Name(), "exchanges", names, "error", err)
+		xs.hub.logger.Warn("cannot delete auto-delete exchanges without bindings", "vhost", xs.host.Name(), "exchanges", names, "error", err)
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (xs *Exchanges) ends(ctx context.Context, access *auth.Access, b Binding) (
 		if err != nil {
 			return nil, false, err
 		}
-		declared = xs.host.hub.node.Catalogues(to.Durable)
+		declared = xs.hub.node.Catalogues(to.Durable)
 	} else {
 		if q, err = xs.host.Queues.Get(b.Destination, b.Origin); err != nil {
 			return nil, false, err
@@ -210,7 +210,7 @@ func (xs *Exchanges) ends(ctx context.Context, access *auth.Access, b Binding) (
 	if err := xs.MayRead(access, b); err != nil {
 		return nil, false, err
 	}
-	return q, declared && xs.host.hub.node.Catalogues(source.Durable), nil
+	return q, declared && xs.hub.node.Catalogues(source.Durable), nil
 }
 
 // MayRead returns why a client may not have the messages of a binding; nil when it may.

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // Types of claims for endpoints.
@@ -13,10 +12,8 @@ type (
 	ClaimOptions = client.ClaimOptions
 )
 
-// HasClaims reports whether the node is a member of a cluster whose feature level has claims.
-func (v *VirtualHost) HasClaims() bool {
-	return v.Clustered() && v.hub.metadata.FeatureLevel() >= feature.Claims
-}
+// HasClaims is client.Store.HasClaims.
+func (v *VirtualHost) HasClaims() bool { return v.hub.store.HasClaims() }
 
 // HasLease reports whether the node can be sure of its claims now.
 func (v *VirtualHost) HasLease() bool {

@@ -3,7 +3,6 @@ package hub
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -28,9 +27,9 @@ const (
 	releaseTimeout = time.Second
 )
 
-// submitIf is member.Node.Submit for deletions whose queues are locked. In a cluster it holds their claims until the outcome is known.
+// submitIf is member.Node.Submit for deletions whose queues are locked. It holds their claims, if they need any, until the outcome is known.
 func (h editor) submitIf(ctx context.Context, r metadata.Request, premises []premise) ([]object.Result, error) {
-	if !h.node.Clustered() || r.DryRun || len(premises) == 0 {
+	if r.DryRun || len(premises) == 0 {
 		return h.node.Submit(ctx, r)
 	}
 	var err error
@@ -43,7 +42,7 @@ func (h editor) submitIf(ctx context.Context, r metadata.Request, premises []pre
 		return nil, err
 	}
 	results, err := h.node.Submit(ctx, r)
-	if errcode.CodeOf(err) == errcode.Unavailable {
+	if errcode.CodeOf(err) == errcode.Unavailable && len(claims) > 0 {
 		h.releaseAfterOutcome(claims)
 	} else if !h.stopping() { // otherwise the outcome is unknown, too, and the end of the lease frees them
 		release(claims)
@@ -63,7 +62,7 @@ func claimDeletions(ctx context.Context, premises []premise) ([]*client.Deletion
 		})
 	}
 	claiming.Wait()
-	return claims, cmp.Or(errs...)
+	return slices.DeleteFunc(claims, func(c *client.DeletionClaim) bool { return c == nil }), cmp.Or(errs...)
 }
 
 func release(claims []*client.DeletionClaim) {
@@ -93,49 +92,4 @@ func (h editor) releaseAfterOutcome(claims []*client.DeletionClaim) {
 			}
 		}
 	})
-}
-
-// noObject is an id that no object has.
-const noObject = math.MaxUint64
-
-// applyAsMember is Apply in a cluster. The caller's node checks the conditions of deletions, since that asks the leaders of shards:
-// the leader of the metadata must not wait for them while it blocks other changes.
-func (h editor) applyAsMember(ctx context.Context, r metadata.Request) ([]object.Result, error) {
-	if err := h.node.AwaitLease(ctx); err != nil {
-		return nil, err
-	}
-	changes := h.pinned(r.Changes)
-	locks := h.lockForDeletion(changes, r.DryRun)
-	var results []object.Result
-	err := locks.failure
-	if r.Changes = locks.Kept(); err == nil {
-		results, err = h.submitIf(ctx, r, locks.premises)
-	}
-	if errcode.CodeOf(err) == errcode.Precondition { // a second attempt refuses only that deletion
-		err = errcode.Wrapf(errcode.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
-	}
-	gone := make(map[object.Key]bool)
-	for i := range results {
-		gone[results[i].Key] = results[i].Outcome == object.Deleted
-	}
-	if locks.unlockExcept(gone); err != nil {
-		return nil, err
-	}
-	return locks.Answer(changes, results), nil
-}
-
-// pinned returns changes in which the conditional deletions of queues and virtual hosts name the objects that are about to be checked.
-func (h editor) pinned(changes []object.Change) []object.Change {
-	changes = slices.Clone(changes)
-	for i := range changes {
-		c := &changes[i]
-		if c.Delete == "" || c.Delete == object.DeleteAlways || c.Kind != object.KindQueue && c.Kind != object.KindVirtualHost {
-			continue
-		}
-		c.ID = noObject
-		if o, ok := h.metadata.Get(c.Key); ok && o.Revision <= h.metadata.Installed() {
-			c.ID = o.ID
-		}
-	}
-	return changes
 }

@@ -38,7 +38,7 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 		if err := access.Configure(d.Name); err != nil {
 			return nil, err
 		}
-		qs.host.hub.Stats().Churn.QueuesDeclared.Add(1)
+		qs.hub.Stats().Churn.QueuesDeclared.Add(1)
 	}
 	for attempt := 0; ; attempt++ {
 		q, err := qs.declared(ctx, access, d)
@@ -66,7 +66,7 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 // checkRoom checks whether the virtual host may have one more queue. The catalogue checks the durable ones again;
 // transient queues, which it does not know, are counted only here.
 func (qs *Queues) checkRoom(name string) error {
-	spec := qs.host.hub.hostSpec(qs.host.Name())
+	spec := qs.hub.hostSpec(qs.host.Name())
 	if spec.NoQueues {
 		return errcode.Errorf(errcode.TooMany, "cannot declare queue '%s' in vhost '%s': its noQueues is set", name, qs.host.Name())
 	}
@@ -107,34 +107,27 @@ func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDecl
 			return nil, differs
 		case there:
 			return q, nil
-		case qs.host.hub.node.Clustered():
-			qs.awaitCatalogue(q)
 		}
+		qs.awaitCatalogue(q)
 	}
 }
 
 // make makes a queue unless there is one of its name. If it returns neither a queue nor an error, the caller looks for it.
 func (qs *Queues) make(ctx context.Context, d QueueDeclaration) (*Queue, error) {
-	if d.Spec.Durable && !d.Exclusive {
-		d.Spec.Arguments = catalog.WithDefaultType(d.Spec, qs.host.hub.hostSpec(qs.host.Name()).DefaultQueueType)
+	durable := d.Spec.Durable && !d.Exclusive
+	if durable {
+		d.Spec.Arguments = catalog.WithDefaultType(d.Spec, qs.hub.hostSpec(qs.host.Name()).DefaultQueueType)
 	}
-	if qs.host.hub.node.Clustered() {
-		return qs.makeShared(ctx, d)
+	if qs.hub.node.Catalogues(durable) {
+		return qs.makeInCatalogue(ctx, d)
 	}
-	return nil, qs.makeOwn(ctx, d)
+	return qs.makeInMemory(d)
 }
 
-// makeOwn is make on a standalone node.
-func (qs *Queues) makeOwn(ctx context.Context, d QueueDeclaration) error {
-	if d.Spec.Durable && !d.Exclusive {
-		err := qs.host.hub.editor().declare(ctx, object.KindQueue, qs.host.Name(), d.Name, d.Spec)
-		if err != nil && qs.Lookup(d.Name) != nil { // another client has declared it meanwhile
-			return nil
-		}
-		return err
-	}
-	if err := qs.host.hub.checkQueue(d.Spec); err != nil {
-		return err
+// makeInMemory is make for a queue that only this process knows.
+func (qs *Queues) makeInMemory(d QueueDeclaration) (*Queue, error) {
+	if err := catalog.CheckQueue(d.Spec, qs.hub.strictness()); err != nil {
+		return nil, precondition(err)
 	}
 	identity := shard.Identity{OnRemoved: d.Gone}
 	if d.Exclusive {
@@ -149,12 +142,56 @@ func (qs *Queues) makeOwn(ctx context.Context, d QueueDeclaration) error {
 		}
 	})
 	if faster {
-		return nil
+		return nil, nil
 	}
-	qs.catchUpPolicies(q, seen)
+	if qs.host.policyChanges.Load() != seen { // followPolicies may have missed the queue
+		q.Unwrap().Reconfigure()
+	}
 	qs.host.router.AddQueue(d.Name, q)
 	q.Unwrap().Removal().BeginExpiry()
-	return nil
+	return q, nil
+}
+
+// makeInCatalogue is make for a queue that is an object of the catalogue.
+func (qs *Queues) makeInCatalogue(ctx context.Context, d QueueDeclaration) (*Queue, error) {
+	o, err := object.New(object.KindQueue, qs.host.Name(), d.Name, d.Spec)
+	if err != nil {
+		return nil, err
+	}
+	r := qs.hub.editor().clientRequest(object.Change{Object: o})
+	if d.Exclusive {
+		r.Origin = d.Origin
+		qs.mu.Lock()
+		qs.owners[d.Origin] = struct{}{}
+		qs.mu.Unlock()
+	}
+	results, err := qs.hub.node.Submit(ctx, r)
+	switch {
+	case err != nil:
+		return nil, err
+	case results[0].Outcome == object.Created:
+		return qs.created(d, results[0].Revision), nil
+	case results[0].Reason == object.ReasonInequivalent, qs.Lookup(d.Name) != nil: // another client has declared it meanwhile
+		return nil, nil
+	}
+	return nil, outcome(results, nil)
+}
+
+// created returns the queue with an id, which a declaration has made. If another client has deleted it already, it returns one
+// that has ended: making it again would let one declaration take effect twice.
+func (qs *Queues) created(d QueueDeclaration, id uint64) *Queue {
+	qs.mu.Lock()
+	q := qs.byName[d.Name]
+	exists := q != nil && q.Identity() == id
+	if exists && d.Gone != nil {
+		qs.watchLocked(q, d.Gone)
+	}
+	qs.mu.Unlock()
+	if !exists {
+		q = qs.host.state.NewQueue(d.Name, d.Spec, shard.Identity{OnRemoved: d.Gone})
+		q.End()
+	}
+	return q
 }
 
 func randomName() string {

@@ -30,7 +30,7 @@ type deletionLocks struct {
 func (h editor) lockForDeletion(changes []object.Change, dryRun bool) *deletionLocks {
 	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: dryRun, hub: h.Hub}
 	for _, c := range changes {
-		if earlier := f.premises; c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(h.Hub, c) {
+		if earlier := f.premises; c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(c) {
 			f.kept = append(f.kept, c)
 		} else {
 			f.premises = earlier
@@ -40,12 +40,13 @@ func (h editor) lockForDeletion(changes []object.Change, dryRun bool) *deletionL
 }
 
 // mayDelete reports whether the condition of a deletion holds; otherwise it refuses the change.
-func (l *deletionLocks) mayDelete(h *Hub, c object.Change) bool {
+func (l *deletionLocks) mayDelete(c object.Change) bool {
+	h := l.hub
 	switch c.Kind {
 	case object.KindQueue:
-		return l.queue(h, c)
+		return l.queue(c)
 	case object.KindVirtualHost:
-		return l.host(h, c)
+		return l.host(c)
 	case object.KindUser:
 		n := h.authority.Connections(c.Name) + int(h.node.Usage().Elsewhere(accountKey(c.Name)))
 		l.losses[c.Key] = object.Toll{Connections: n}
@@ -67,8 +68,8 @@ func (l *deletionLocks) refuse(c object.Change, reason object.Reason, t object.T
 	return false
 }
 
-func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
-	v, q := h.editor().queueOf(c.Key)
+func (l *deletionLocks) queue(c object.Change) bool {
+	v, q := l.hub.editor().queueOf(c.Key)
 	if q == nil || c.Delete == object.DeleteAlways && c.ID != 0 { // only the broker's own deletions have an id, and need no toll
 		return true
 	}
@@ -95,12 +96,12 @@ func (l *deletionLocks) queue(h *Hub, c object.Change) bool {
 	return true
 }
 
-// ask is Queue.LockForDeletion. In a cluster it notes when the leader of the queue's shard gives no answer, which only a
+// ask is Queue.LockForDeletion. It notes when the leader of the queue's shard gives no answer, which only a
 // condition needs.
 func (l *deletionLocks) ask(q *Queue, c shard.Condition, lock bool, messages *int) (asked client.LockResult, err error) {
 	if l.silence == nil {
 		asked, err = q.LockForDeletion(c, lock, messages)
-		if !l.hub.node.Clustered() || errcode.CodeOf(err) != errcode.Unavailable && !errors.Is(err, errcode.ErrClosed) {
+		if errcode.CodeOf(err) != errcode.Unavailable && !errors.Is(err, errcode.ErrClosed) {
 			return asked, err
 		}
 		l.silence = err
@@ -121,8 +122,8 @@ func (l *deletionLocks) add(q *Queue, c shard.Condition, asked client.LockResult
 }
 
 // host checks the condition for the deletion of a virtual host.
-func (l *deletionLocks) host(h *Hub, c object.Change) bool {
-	v, err := h.VirtualHost(c.Name)
+func (l *deletionLocks) host(c object.Change) bool {
+	v, err := l.hub.VirtualHost(c.Name)
 	if err != nil {
 		return true
 	}
@@ -236,10 +237,7 @@ func (h editor) policyUses(policy object.Key) (n int) {
 	}
 	for _, q := range v.Queues.All() {
 		info := v.Queues.info(q)
-		if name := info.Policy; policy.Kind == object.KindPolicy && name == policy.Name {
-			n++
-		}
-		if name := info.OperatorPolicy; policy.Kind == object.KindOperatorPolicy && name == policy.Name {
+		if policy.Kind == object.KindPolicy && info.Policy == policy.Name || policy.Kind == object.KindOperatorPolicy && info.OperatorPolicy == policy.Name {
 			n++
 		}
 	}

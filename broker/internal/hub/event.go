@@ -47,10 +47,7 @@ func (v *VirtualHost) publishLost(clientID, user string) {
 func (h *Hub) putEvent(from eventSource, e events.Event) {
 	now := h.now()
 	e.VirtualHost, e.Time = from.host.Name(), time.UnixMilli(now).UTC()
-	if peers := h.store.Replication(); peers != nil {
-		now += peers.MaxClockAhead()
-	}
-	if !h.events.Put(now, events.Queued[eventSource]{Host: from, Event: e}) {
+	if !h.events.Put(now+h.node.MaxClockAhead(), events.Queued[eventSource]{Host: from, Event: e}) {
 		h.Stats().EventsDropped.Add(1)
 	}
 }

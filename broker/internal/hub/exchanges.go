@@ -16,6 +16,7 @@ import (
 
 // Exchanges are the exchanges and bindings of a virtual host, as clients declare them. The router has them.
 type Exchanges struct {
+	hub         *Hub
 	host        *VirtualHost
 	autoDeletes atomic.Bool // an auto-delete exchange was declared since the start
 }
@@ -51,15 +52,15 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 	if err := xs.host.admit(object.KindExchange, d.Name, d.Spec.Arguments); err != nil {
 		return err
 	}
-	if xs.host.hub.node.Catalogues(d.Spec.Durable) {
-		err := xs.host.hub.editor().declare(ctx, object.KindExchange, xs.host.Name(), d.Name, d.Spec)
-		if spec, ok := xs.host.router.Exchange(d.Name); ok && err != nil && (!xs.host.hub.node.Clustered() || errcode.CodeOf(err) == errcode.Precondition) { // another client has declared it meanwhile
+	if xs.hub.node.Catalogues(d.Spec.Durable) {
+		err := xs.hub.editor().declare(ctx, object.KindExchange, xs.host.Name(), d.Name, d.Spec)
+		if spec, ok := xs.host.router.Exchange(d.Name); ok && err != nil && !xs.host.IsOutage(err) { // another client has declared it meanwhile
 			return xs.equivalent(d, spec)
 		}
 		return err
 	}
-	if err := catalog.CheckExchange(d.Spec, xs.host.hub.strictness()); err != nil {
-		return &errcode.Error{Code: errcode.Precondition, Text: err.Error()}
+	if err := catalog.CheckExchange(d.Spec, xs.hub.strictness()); err != nil {
+		return precondition(err)
 	}
 	xs.expect(d.Spec)
 	var err error
@@ -83,7 +84,7 @@ func (xs *Exchanges) Get(access *auth.Access, name string) (object.ExchangeSpec,
 func (xs *Exchanges) existing(ctx context.Context, name string) (object.ExchangeSpec, error) {
 	spec, ok, err := xs.find(ctx, name)
 	if err == nil && !ok {
-		err = errcode.Errorf(errcode.NotFound, "no exchange '%s' in vhost '%s'", name, xs.host.Name())
+		err = xs.host.notFound("exchange", name)
 	}
 	return spec, err
 }
@@ -94,11 +95,11 @@ func (xs *Exchanges) find(ctx context.Context, name string) (spec object.Exchang
 		spec, ok = xs.host.router.Exchange(name)
 		return spec, ok, nil
 	}
-	if err := xs.host.hub.node.AwaitLease(ctx); err != nil {
+	if err := xs.hub.node.AwaitLease(ctx); err != nil {
 		return spec, false, err
 	}
 	spec, ok = xs.host.router.Exchange(name)
-	return spec, ok, xs.host.hub.node.AwaitVisible(ctx)
+	return spec, ok, xs.hub.node.AwaitVisible(ctx)
 }
 
 func (xs *Exchanges) equivalent(d ExchangeDeclaration, spec object.ExchangeSpec) error {
@@ -136,8 +137,8 @@ func (xs *Exchanges) Delete(ctx context.Context, access *auth.Access, name strin
 	if ifUnused && xs.host.router.InUse(name) {
 		return errcode.Errorf(errcode.Precondition, "exchange '%s' in vhost '%s' in use", name, xs.host.Name())
 	}
-	if xs.host.hub.node.Catalogues(spec.Durable) {
-		return xs.host.hub.editor().undeclare(ctx, object.KindExchange, xs.host.Name(), name, deletionOf(ifUnused, false))
+	if xs.hub.node.Catalogues(spec.Durable) {
+		return xs.hub.editor().undeclare(ctx, object.KindExchange, xs.host.Name(), name, deletionOf(ifUnused, false))
 	}
 	defer xs.unbound()
 	return routerError(xs.host.router.Delete(name, ifUnused))

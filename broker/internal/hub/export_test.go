@@ -24,7 +24,7 @@ func (h *Hub) Audit() error {
 func StateOf(v *VirtualHost) *client.Host { return v.state }
 
 // Review reviews the subscriptions of all sessions, as after a change of permissions.
-func Review(v *VirtualHost) { v.hub.review() }
+func Review(v *VirtualHost) { v.sessions.Review() }
 
 // Groups returns the status of the node's replicas: that of the metadata, and then those of the shards.
 func (h *Hub) Groups() []raftgroup.Status {

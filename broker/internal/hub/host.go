@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -30,7 +31,7 @@ type VirtualHost struct {
 	policies   policy.Set
 	objects    *budget.Account // see size.go
 
-	policyChanges atomic.Uint64 // see catchUpPolicies
+	policyChanges atomic.Uint64 // see Queues.makeInMemory
 	connections   atomic.Int64  // counted by Connect
 
 	enabledEvents atomic.Uint32 // the kinds of events that are published, see events.Mask
@@ -45,19 +46,16 @@ func (h *Hub) newHost(name string) *VirtualHost {
 		router:  router.New[*Queue](),
 		objects: h.Budget().Open(budget.Objects, name),
 	}
-	v.Exchanges.host = v
+	v.Exchanges.hub, v.Exchanges.host = h, v
 	v.Queues.init(v)
 	v.router.CountIn(v.objects)
-	if h.node.Clustered() {
+	if h.node.Catalogues(false) { // then the catalogue alone knows an exchange's last binding
 		v.router.KeepAbandoned()
 	}
 	v.state = h.store.AddHost(name, hooks{v})
 	v.publishers = &publish.Host{
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
-		DeadLetter: h.deadLetter, Attributes: h.attributes, Closing: h.closing,
-	}
-	if h.node.Clustered() {
-		v.publishers.AwaitLease = h.node.AwaitLeaseUntil
+		DeadLetter: h.deadLetter, Attributes: h.attributes, Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil,
 	}
 	v.producers = producer.NewRegistry(v.state, h.logger)
 	v.sessions = session.New(session.Options{
@@ -71,6 +69,11 @@ func (h *Hub) newHost(name string) *VirtualHost {
 
 // Name returns the virtual host's name.
 func (v *VirtualHost) Name() string { return v.state.Name() }
+
+// notFound returns the error for a queue or an exchange that does not exist.
+func (v *VirtualHost) notFound(kind, name string) error {
+	return errcode.Errorf(errcode.NotFound, "no %s '%s' in vhost '%s'", kind, name, v.Name())
+}
 
 // Deleted reports whether the virtual host has been deleted.
 func (v *VirtualHost) Deleted() bool { return v.state.Deleted() }

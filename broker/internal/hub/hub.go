@@ -111,7 +111,8 @@ type Hub struct {
 	origins        atomic.Uint64
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
 
-	node *member.Node
+	node      *member.Node
+	transport transport
 
 	metadata *metadata.Store
 	reserved []reservation           // while a change is made; see names.go
@@ -205,7 +206,9 @@ func newHub(o Options) (*Hub, error) {
 		closing:        make(chan struct{}),
 	}
 	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Logger: o.Logger}
+	h.transport = local{h.editor()}
 	if o.Peers != nil {
+		h.transport = forwarded{h.editor()}
 		options.OnReceipt = func(r metadata.Receipt) { h.node.Relay().HandleReceipt(r) }
 		options.OnSnapshot = func() { h.node.Relay().HandleSnapshot() }
 	}
@@ -260,9 +263,6 @@ func (h *Hub) start() error {
 	}
 	if err := h.store.Serve(); err != nil {
 		return err
-	}
-	if h.store.Replication() != nil {
-		h.running.Go(func() { transaction.RunResolver(h.store.Store) }) // ends when the store stops
 	}
 	for _, v := range h.hosts {
 		v.serve()

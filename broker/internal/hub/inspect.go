@@ -1,8 +1,7 @@
 package hub
 
 import (
-	"slices"
-	"strings"
+	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -15,6 +14,7 @@ type QueueInfo struct {
 	Leader                        string // see member.Node.LeaderOf
 	Led                           bool   // by this node
 	Exclusive                     bool
+	Logged                        bool // its messages outlive the process
 	Session                       bool // it is the queue of an MQTT session
 	Ready, Unacked, Consumers     int
 	DeadLetters                   int // pending ones, since no queue takes them
@@ -24,23 +24,23 @@ type QueueInfo struct {
 
 // Inspect returns the queues of a virtual host, or of all when the name is empty, sorted by virtual host and name.
 // It does not wait for the queues' owners.
-func (h *Hub) Inspect(host string) []QueueInfo {
-	h.mu.RLock()
-	hosts := make([]*VirtualHost, 0, len(h.hosts))
-	for name, v := range h.hosts {
-		if host == "" || host == name {
-			hosts = append(hosts, v)
+func (h *Hub) Inspect(host string) (all []QueueInfo) {
+	for _, v := range h.VirtualHosts() {
+		if host != "" && host != v.Name() {
+			continue
 		}
-	}
-	h.mu.RUnlock()
-	slices.SortFunc(hosts, func(a, b *VirtualHost) int { return strings.Compare(a.Name(), b.Name()) })
-	var out []QueueInfo
-	for _, v := range hosts {
 		for _, q := range v.Queues.All() {
-			out = append(out, v.Queues.info(q))
+			all = append(all, v.Queues.info(q))
 		}
 	}
-	return out
+	return all
+}
+
+// eachVirtualHost yields the virtual hosts in any order. None comes or goes meanwhile.
+func (h *Hub) eachVirtualHost(yield func(*VirtualHost) bool) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	maps.Values(h.hosts)(yield)
 }
 
 // QueueTotals are sums over all queues.
@@ -58,9 +58,7 @@ func (h *Hub) Totals() QueueTotals { return h.sum(func(*Queue) bool { return tru
 func (h *Hub) LedTotals() QueueTotals { return h.sum(h.node.Leads) }
 
 func (h *Hub) sum(counts func(*Queue) bool) (t QueueTotals) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, v := range h.hosts {
+	for v := range h.eachVirtualHost {
 		v.Queues.mu.RLock()
 		for _, q := range v.Queues.byName {
 			if counts(q) {
@@ -90,9 +88,7 @@ func (t *QueueTotals) add(q *Queue) {
 
 // SessionCount returns how many MQTT sessions there are.
 func (h *Hub) SessionCount() (n int) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, v := range h.hosts {
+	for v := range h.eachVirtualHost {
 		n += v.sessions.Count()
 	}
 	return n
@@ -100,9 +96,7 @@ func (h *Hub) SessionCount() (n int) {
 
 // RetainedCount returns how many retained messages there are.
 func (h *Hub) RetainedCount() (n int) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, v := range h.hosts {
+	for v := range h.eachVirtualHost {
 		n += v.state.Retained().Len()
 	}
 	return n
@@ -126,9 +120,7 @@ func (h *Hub) SubscriptionCount() (all, shared int) {
 }
 
 func (h *Hub) countSubscriptions() (all, shared, suspended int) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, v := range h.hosts {
+	for v := range h.eachVirtualHost {
 		a, s, n := v.sessions.SubscriptionCount()
 		all, shared, suspended = all+a, shared+s, suspended+n
 	}
@@ -137,9 +129,7 @@ func (h *Hub) countSubscriptions() (all, shared, suspended int) {
 
 // DelayedCount returns how many delayed messages there are.
 func (h *Hub) DelayedCount() (n int64) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, v := range h.hosts {
+	for v := range h.eachVirtualHost {
 		n += int64(v.state.Delayed())
 	}
 	return n

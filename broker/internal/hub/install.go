@@ -125,7 +125,7 @@ func (xs *Exchanges) install(c catalog.Change, o *object.Object) error {
 	switch {
 	case c.After == nil:
 		xs.postChange(c, func(r *routerTable) error {
-			if now, there := r.Exchange(o.Name); !there || !xs.host.hub.node.Catalogues(now.Durable) && c.Lifetime == nil {
+			if now, there := r.Exchange(o.Name); !there || !xs.hub.node.Catalogues(now.Durable) && c.Lifetime == nil {
 				return nil // it was deleted with its last binding
 			}
 			return r.Delete(o.Name, false)
@@ -141,7 +141,7 @@ func (xs *Exchanges) install(c catalog.Change, o *object.Object) error {
 // postChange changes the router for a change of the catalogue. The changes of all other virtual hosts wait meanwhile, so it does
 // not wait for the router.
 func (xs *Exchanges) postChange(c catalog.Change, change func(*routerTable) error) {
-	xs.host.router.Post(func(r *routerTable) { runtime{xs.host.hub}.reportInstallation(c, change(r)) })
+	xs.host.router.Post(func(r *routerTable) { runtime{xs.hub}.reportInstallation(c, change(r)) })
 }
 
 func (qs *Queues) install(c catalog.Change, o *object.Object) error {
@@ -169,7 +169,7 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 // addDeclared makes the running queue of an object. In a cluster each lives in a shard, and stays there when the node starts
 // without peers: the log of the shard has its id.
 func (qs *Queues) addDeclared(o *object.Object, spec object.QueueSpec, life *catalog.Lifetime) *Queue {
-	logged := qs.host.hub.node.Catalogues(spec.Durable) || qs.host.hub.metadata.FeatureLevel() >= feature.Forwarding
+	logged := qs.hub.node.Catalogues(spec.Durable) || qs.hub.metadata.FeatureLevel() >= feature.Forwarding
 	identity := shard.Identity{Declared: true, ID: o.ID, Durable: logged}
 	if life != nil {
 		identity.Exclusive = life.Origin
@@ -263,7 +263,7 @@ func (h editor) applyForClient(ctx context.Context, changes ...object.Change) ([
 }
 
 func (h editor) clientRequest(changes ...object.Change) metadata.Request {
-	return metadata.Request{Owner: clientOwner, Changes: changes, Client: h.node.Clustered()}
+	return metadata.Request{Owner: clientOwner, Changes: changes, Client: true}
 }
 
 // outcome returns the error of an application with one change.
@@ -286,11 +286,3 @@ func outcome(results []object.Result, err error) error {
 // clientOwner makes changes on behalf of clients: the objects that they declare have no owner, and they may delete the
 // objects that they may configure, also an owner's objects; the owner sees that in the change stream.
 const clientOwner = catalog.Anyone
-
-// checkQueue validates the arguments of a queue that is no object.
-func (h *Hub) checkQueue(spec object.QueueSpec) error {
-	if err := catalog.CheckQueue(spec, h.strictness()); err != nil {
-		return &errcode.Error{Code: errcode.Precondition, Text: err.Error()}
-	}
-	return nil
-}

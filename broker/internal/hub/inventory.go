@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
@@ -59,28 +58,18 @@ func (v *VirtualHost) MessageCounts() (retained, delayed int) {
 	return v.state.RetainedCount(), v.state.Delayed()
 }
 
-// Tap gives a sink the messages that match an MQTT topic filter, like a subscriber with QoS 0 that has no session, until
+// Tap gives a sink the messages that match an MQTT topic filter, like a subscriber with QoS 0 with a clean session, until
 // stop is called. The sink must always have room. The caller follows changes of the permission. In a cluster the sink
 // is cancelled when this node has lost its lease.
 func (v *VirtualHost) Tap(ctx context.Context, access *auth.Access, filter string, sink Sink) (stop func(), err error) {
 	if err := v.MaySubscribe(access, filter); err != nil {
 		return nil, err
 	}
-	if v.Clustered() {
-		return v.sessions.Tap(ctx, access, filter, sink)
-	}
-	q := v.state.NewPlaceholder("", nil)
-	c, err := q.Join(client.ConsumerOptions{Sink: sink, NoAck: true})
-	if err != nil {
-		return nil, err
-	}
-	c.Resume()
-	if err := v.router.Subscribe(v.hub.Configuration().MQTT.Exchange, filter, q, router.Options{}); err != nil {
-		q.End()
-		return nil, routerError(err)
-	}
-	return func() { v.Queues.remove(q) }, nil
+	return v.sessions.Tap(ctx, access, filter, sink)
 }
+
+// IsTap reports whether a queue belongs to a Tap.
+func IsTap(q *Queue) bool { return session.IsTap(q) }
 
 // Alarm returns which resources are short, so that the publishers of the virtual host wait; it is empty while there is enough of each.
 func (v *VirtualHost) Alarm() string { return v.hub.store.Pressure().AlarmOf(v.state.Memory()) }

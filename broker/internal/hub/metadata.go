@@ -64,12 +64,9 @@ type runtime struct{ *Hub }
 
 var _ metadata.Runtime = runtime{}
 
-// Lock checks the conditions of the deletions among changes. In a cluster the caller's node has done that.
+// Lock checks the conditions of the deletions among changes, unless the caller's node has done that.
 func (r runtime) Lock(changes []object.Change, dryRun bool) metadata.Locks {
-	if r.node.Clustered() {
-		return &deletionLocks{hub: r.Hub, kept: changes}
-	}
-	return r.editor().lockForDeletion(changes, dryRun)
+	return r.transport.Lock(changes, dryRun)
 }
 
 // Install applies changes of the catalogue to the running broker.

@@ -67,7 +67,7 @@ func (qs *Queues) claimName(kind object.Kind, name string, fn func()) {
 			break
 		}
 		qs.mu.Unlock()
-		qs.host.hub.metadata.AwaitChange()
+		qs.hub.metadata.AwaitChange()
 		qs.mu.Lock()
 	}
 	fn()

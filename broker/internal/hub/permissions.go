@@ -1,10 +1,6 @@
 package hub
 
-import (
-	"maps"
-	"slices"
-	"time"
-)
+import "time"
 
 // After a review there is a pause of reviewRest times its duration, and maxReviewRest at most: many changes, one
 // after the other, take a tenth of a core, or are gathered for a second.
@@ -24,7 +20,9 @@ func (h *Hub) followPermissions() {
 		case <-h.permissions:
 		}
 		began := time.Now()
-		h.review()
+		for _, v := range h.VirtualHosts() {
+			v.sessions.Review()
+		}
 		rest.Reset(min(reviewRest*time.Since(began), maxReviewRest))
 		select {
 		case <-h.store.Done():
@@ -39,14 +37,5 @@ func (h *Hub) permissionsChanged() {
 	select {
 	case h.permissions <- struct{}{}:
 	default: // a review is pending
-	}
-}
-
-func (h *Hub) review() {
-	h.mu.RLock()
-	hosts := slices.Collect(maps.Values(h.hosts))
-	h.mu.RUnlock()
-	for _, v := range hosts {
-		v.sessions.Review()
 	}
 }

@@ -35,19 +35,12 @@ func (v *VirtualHost) followPolicies(changes []catalog.Change) {
 	}
 }
 
-// catchUpPolicies follows the addition of a queue that is no object. Seen is policyChanges before the queue was made.
-func (qs *Queues) catchUpPolicies(q *Queue, seen uint64) {
-	if qs.host.policyChanges.Load() != seen {
-		q.Unwrap().Reconfigure()
-	}
-}
-
 // followPolicies sets the alternate of an exchange from the policies.
 func (xs *Exchanges) followPolicies(name string, spec object.ExchangeSpec) {
 	if name == "" {
 		return // the default exchange never has one
 	}
-	xs.host.hub.unknown.warn(xs.host.hub.logger, catalog.UnknownExchangeArguments(spec.Arguments), "vhost", xs.host.Name(), "exchange", name)
+	xs.hub.unknown.warn(xs.hub.logger, catalog.UnknownExchangeArguments(spec.Arguments), "vhost", xs.host.Name(), "exchange", name)
 	alternate, _, _ := xs.host.policies.Exchange(name, spec.Arguments).Arguments.Text(object.AlternateExchange)
 	xs.host.router.Post(func(r *routerTable) { r.SetAlternate(name, alternate) })
 }

@@ -52,12 +52,7 @@ func (h editor) applyPortion(ctx context.Context, r metadata.Request) ([]object.
 	if err != nil {
 		return nil, err
 	}
-	var results []object.Result
-	if h.node.Clustered() {
-		results, err = h.applyAsMember(ctx, r)
-	} else {
-		results, err = h.metadata.Apply(ctx, r)
-	}
+	results, err := h.transport.apply(ctx, r)
 	for i := range results {
 		if t, thinned := tolls[results[i].Key]; thinned && results[i].Outcome == object.Deleted {
 			results[i].Bindings += t.Bindings

@@ -14,6 +14,7 @@ import (
 // Queues are the queues of a virtual host by their names, as clients declare, find and delete them. The queues of MQTT sessions have no
 // name here.
 type Queues struct {
+	hub    *Hub
 	host   *VirtualHost
 	probed int // where in listed the next probe begins; only probe uses it
 
@@ -28,7 +29,7 @@ type Queues struct {
 }
 
 func (qs *Queues) init(v *VirtualHost) {
-	qs.host, qs.byName, qs.owners = v, make(map[string]*Queue), make(map[uint64]struct{})
+	qs.hub, qs.host, qs.byName, qs.owners = v.hub, v, make(map[string]*Queue), make(map[uint64]struct{})
 	qs.exclusive, qs.watchers = make(map[uint64]map[*Queue]struct{}), make(map[*Queue]map[*watcher]struct{})
 }
 
@@ -87,7 +88,7 @@ func (qs *Queues) removeLocked(q *Queue) {
 	}
 	qs.listed.remove(q)
 	qs.host.objects.Add(-queueSize(q))
-	qs.host.hub.Stats().Churn.QueuesDeleted.Add(1)
+	qs.hub.Stats().Churn.QueuesDeleted.Add(1)
 }
 
 // Get returns a queue that a connection may use, for a caller that goes on to use it and so learns whether it exists. Only a
@@ -117,18 +118,18 @@ func maySeeQueue(access *auth.Access, name string) error {
 
 // find returns a queue that a connection may use. In a cluster no node contradicts the result afterwards.
 func (qs *Queues) find(ctx context.Context, name string, origin uint64) (*Queue, error) {
-	if err := qs.host.hub.node.AwaitLease(ctx); err != nil {
+	if err := qs.hub.node.AwaitLease(ctx); err != nil {
 		return nil, err
 	}
 	q, created := qs.Lookup(name), uint64(0)
 	if q != nil {
 		created = q.Identity()
 	}
-	if err := qs.host.hub.node.AwaitVisibleAt(ctx, created); err != nil {
+	if err := qs.hub.node.AwaitVisibleAt(ctx, created); err != nil {
 		return nil, err
 	}
 	if q == nil {
-		return nil, errcode.Errorf(errcode.NotFound, "no queue '%s' in vhost '%s'", name, qs.host.Name())
+		return nil, qs.host.notFound("queue", name)
 	}
 	if !q.MayUse(origin) {
 		return nil, locked(name, qs.host.Name())

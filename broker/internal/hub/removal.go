@@ -25,15 +25,9 @@ func (qs *Queues) Delete(ctx context.Context, access *auth.Access, name string, 
 	return qs.lockAndDelete(ctx, q, ifUnused, ifEmpty)
 }
 
-// Expire deletes a queue whose client has not returned to this node in time. In a cluster it may have returned to another one: a
-// queue with consumers then stays, and one with x-expires is left to its leader, which knows when it was last used.
+// Expire deletes a queue whose client has not returned to this node in time.
 func (qs *Queues) Expire(ctx context.Context, access *auth.Access, name string, origin uint64) error {
-	member := qs.host.hub.node.Clustered()
-	if q := qs.Lookup(name); member && q != nil && q.Spec().Arguments["x-expires"] != nil {
-		return nil
-	}
-	_, err := qs.Delete(ctx, access, name, origin, member, false)
-	return err
+	return qs.hub.transport.expire(ctx, qs, access, name, origin)
 }
 
 func (qs *Queues) lockAndDelete(ctx context.Context, q *Queue, ifUnused, ifEmpty bool) (messages int, err error) {
@@ -46,8 +40,8 @@ func (qs *Queues) lockAndDelete(ctx context.Context, q *Queue, ifUnused, ifEmpty
 		switch {
 		case err != nil:
 			return messages, err
-		case f.Gone && qs.host.hub.node.Clustered() && q.Declared(): // the other deletion may not be in force everywhere
-			return 0, qs.host.hub.editor().undeclareQueue(ctx, q, shard.Condition{})
+		case f.Gone && q.Declared(): // the other deletion may not be in force everywhere
+			return 0, qs.hub.editor().undeclareQueue(ctx, q, shard.Condition{})
 		case f.Gone:
 			return 0, nil
 		case f.Mine:
@@ -56,7 +50,7 @@ func (qs *Queues) lockAndDelete(ctx context.Context, q *Queue, ifUnused, ifEmpty
 			}
 			return messages, err
 		}
-		if err := qs.host.hub.store.Await(f.Others); err != nil {
+		if err := qs.hub.store.Await(f.Others); err != nil {
 			return 0, err
 		}
 	}
@@ -65,7 +59,7 @@ func (qs *Queues) lockAndDelete(ctx context.Context, q *Queue, ifUnused, ifEmpty
 // deleteLocked removes a queue that is locked for deletion. After an error it still exists, and is still locked.
 func (qs *Queues) deleteLocked(ctx context.Context, q *Queue, c shard.Condition) error {
 	if q.Durable() {
-		if err := qs.host.hub.editor().undeclareQueue(ctx, q, c); err != nil {
+		if err := qs.hub.editor().undeclareQueue(ctx, q, c); err != nil {
 			return err
 		}
 	}
@@ -77,14 +71,14 @@ func (qs *Queues) deleteLocked(ctx context.Context, q *Queue, c shard.Condition)
 func (qs *Queues) removeTransient(queues ...*Queue) {
 	var shared []*Queue
 	for _, q := range queues {
-		if qs.host.hub.node.Clustered() && q.Declared() {
+		if q.Declared() {
 			shared = append(shared, q)
 		} else {
 			qs.remove(q)
 		}
 	}
 	if len(shared) > 0 {
-		qs.host.hub.node.AwaitWhileLeased(qs.host.hub.editor().discard(shared...))
+		qs.hub.node.AwaitWhileLeased(qs.hub.editor().discard(shared...))
 	}
 }
 
@@ -139,13 +133,9 @@ func (qs *Queues) watchLocked(q *Queue, removed func()) *watcher {
 // RemoveExclusive removes the exclusive queues of a connection. The connection's endpoint calls it when the
 // connection can declare no more, and before it confirms the end to the client.
 func (qs *Queues) RemoveExclusive(origin uint64) {
-	if qs.host.hub.node.Clustered() { // first: a queue that is installed later is then found abandoned
-		qs.mu.Lock()
-		delete(qs.owners, origin)
-		qs.mu.Unlock()
-	}
-	qs.mu.RLock()
+	qs.mu.Lock()
+	delete(qs.owners, origin) // a queue that is installed later is found abandoned
 	mine := slices.Collect(maps.Keys(qs.exclusive[origin]))
-	qs.mu.RUnlock()
+	qs.mu.Unlock()
 	qs.removeTransient(mine...)
 }

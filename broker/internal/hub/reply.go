@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -16,38 +15,23 @@ const ReplyTo = catalog.ReplyTo
 // ConsumeReplies makes a queue for replies and its only consumer; the queue ends with the consumer. Its name, which
 // cannot be guessed, is the permission to publish to it.
 func (qs *Queues) ConsumeReplies(o client.ConsumerOptions) (*client.Consumer, error) {
-	if !qs.host.hub.node.Clustered() {
-		return qs.ConsumeLocalReplies(o)
-	}
-	d := replyQueue(o.Origin)
-	if err := qs.host.admit(object.KindQueue, d.Name, nil); err != nil {
-		return nil, err
-	}
-	q, err := qs.makeShared(context.Background(), d)
-	if err != nil {
-		return nil, err
-	}
-	return q.Join(o)
-}
-
-func replyQueue(origin uint64) QueueDeclaration {
-	return QueueDeclaration{Name: ReplyTo + "." + randomName(), Spec: object.QueueSpec{AutoDelete: true}, Exclusive: true, Origin: origin}
+	return qs.consumeReplies(o, func(d QueueDeclaration) (*Queue, error) { return qs.make(context.Background(), d) })
 }
 
 // ConsumeLocalReplies is ConsumeReplies for replies that only this node publishes.
 func (qs *Queues) ConsumeLocalReplies(o client.ConsumerOptions) (*client.Consumer, error) {
-	d := replyQueue(o.Origin)
+	return qs.consumeReplies(o, qs.makeInMemory)
+}
+
+func (qs *Queues) consumeReplies(o client.ConsumerOptions, create func(QueueDeclaration) (*Queue, error)) (*client.Consumer, error) {
+	d := QueueDeclaration{Name: ReplyTo + "." + randomName(), Spec: object.QueueSpec{AutoDelete: true}, Exclusive: true, Origin: o.Origin}
 	if err := qs.host.admit(object.KindQueue, d.Name, nil); err != nil {
 		return nil, err
 	}
-	seen := qs.host.policyChanges.Load()
-	q := qs.newQueue(d.Name, d.Spec, shard.Identity{Exclusive: d.Origin})
-	qs.mu.Lock()
-	qs.addLocked(q)
-	qs.mu.Unlock()
-	qs.catchUpPolicies(q, seen)
-	qs.host.router.AddQueue(q.Name(), q)
-	q.Unwrap().Removal().BeginExpiry()
+	q, err := create(d)
+	if err != nil {
+		return nil, err
+	}
 	return q.Join(o)
 }
 

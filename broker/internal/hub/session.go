@@ -21,8 +21,8 @@ func (v *VirtualHost) OpenProducer(ctx context.Context, owner auth.Identity, nam
 	return v.producers.Open(ctx, owner, name, expiry, yield)
 }
 
-// Clustered reports whether the node is a member of a cluster, if only of one.
-func (v *VirtualHost) Clustered() bool { return v.state.Clustered() }
+// Logs is shard.Store.Logs.
+func (v *VirtualHost) Logs(durable bool) bool { return v.hub.store.Logs(durable) }
 
 // mayPublish reports whether a client, nil for a deleted user, may publish a message.
 func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {

@@ -13,8 +13,8 @@ import (
 )
 
 func (qs *Queues) newQueue(name string, spec object.QueueSpec, i shard.Identity) *Queue {
-	qs.host.hub.unknown.warn(qs.host.hub.logger, catalog.UnknownQueueArguments(spec.Arguments), "vhost", qs.host.Name(), "queue", name)
-	qs.host.hub.Stats().Churn.QueuesCreated.Add(1)
+	qs.hub.unknown.warn(qs.hub.logger, catalog.UnknownQueueArguments(spec.Arguments), "vhost", qs.host.Name(), "queue", name)
+	qs.hub.Stats().Churn.QueuesCreated.Add(1)
 	q := qs.host.state.NewQueue(name, spec, i)
 	q.NoteIgnored(ignored.InQueueArguments(spec.Arguments))
 	return q
@@ -23,7 +23,7 @@ func (qs *Queues) newQueue(name string, spec object.QueueSpec, i shard.Identity)
 // settings returns the current settings of a queue.
 func (qs *Queues) settings(q *Queue) shard.Settings {
 	a := qs.PoliciesOf(q).Arguments
-	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, qs.host.hub.Configuration()), Timeout: -1}
+	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, qs.hub.Configuration()), Timeout: -1}
 	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, a)
 	if ms, ok, _ := a.Int("x-consumer-timeout"); ok {
 		s.Timeout = min(ms, object.MaxMillis) // clients write the largest number for "never", which timers cannot hold
@@ -35,7 +35,7 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 
 // PoliciesOf returns a queue's arguments with the policies that apply to it; topic policies give defaults.
 func (qs *Queues) PoliciesOf(q *Queue) policy.Applied {
-	defaults := qs.host.hub.authority.QueueArguments(qs.host.Name(), q.Name())
+	defaults := qs.hub.authority.QueueArguments(qs.host.Name(), q.Name())
 	return qs.host.policies.Queue(q.Name(), q.Spec().Arguments, defaults)
 }
 
@@ -72,7 +72,7 @@ func (qs *Queues) DeadLetterQueue(q *Queue) string {
 func (qs *Queues) info(q *Queue) QueueInfo {
 	m := q.Metrics()
 	info := QueueInfo{
-		VirtualHost: qs.host.Name(), Name: q.Name(), Spec: q.Spec(), Exclusive: q.Exclusive(), Session: q.IsSession(), Leader: qs.host.hub.node.LeaderOf(q), Led: qs.host.hub.node.Leads(q),
+		VirtualHost: qs.host.Name(), Name: q.Name(), Spec: q.Spec(), Exclusive: q.Exclusive(), Logged: q.Durable(), Session: q.IsSession(), Leader: qs.hub.node.LeaderOf(q), Led: qs.hub.node.Leads(q),
 		Ready: m.Ready, Unacked: m.Unacked, Consumers: m.Consumers, DeadLetters: m.DeadLetters, Bytes: m.Bytes,
 		Published: m.Published, Delivered: m.Delivered, Settled: m.Settled,
 	}

@@ -136,7 +136,7 @@ func (xs *Exchanges) admitBinding(b Binding, q *Queue) error {
 	if xs.host.objects.Fits(size) || xs.host.router.Has(router.Binding[*Queue]{Source: b.Source, Target: q, ToExchange: b.ToExchange, Exchange: b.Destination, Key: b.Key, Arguments: b.Arguments}) {
 		return nil
 	}
-	return xs.host.hub.checkRoom(xs.host.objects, size)
+	return xs.hub.checkRoom(xs.host.objects, size)
 }
 
 // Admission returns the check of the memory that the objects of one draft need together.

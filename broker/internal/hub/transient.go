@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -19,58 +18,16 @@ import (
 // discardInterval is the time between two attempts to delete the queues of a client that has left.
 const discardInterval = time.Second
 
-// makeShared is make in a cluster, for a queue of any kind.
-func (qs *Queues) makeShared(ctx context.Context, d QueueDeclaration) (*Queue, error) {
-	o, err := object.New(object.KindQueue, qs.host.Name(), d.Name, d.Spec)
-	if err != nil {
-		return nil, err
-	}
-	r := qs.host.hub.editor().clientRequest(object.Change{Object: o})
-	if d.Exclusive {
-		r.Origin = d.Origin
-		qs.mu.Lock()
-		qs.owners[d.Origin] = struct{}{}
-		qs.mu.Unlock()
-	}
-	results, err := qs.host.hub.node.Submit(ctx, r)
-	switch {
-	case err != nil:
-		return nil, err
-	case results[0].Outcome == object.Created:
-		return qs.created(d, results[0].Revision), nil
-	case results[0].Reason == object.ReasonInequivalent: // another client has declared it meanwhile
-		return nil, nil
-	}
-	return nil, outcome(results, nil)
-}
-
-// created returns the queue with an id, which a declaration has made. If another client has deleted it already, it returns one
-// that has ended: making it again would let one declaration take effect twice.
-func (qs *Queues) created(d QueueDeclaration, id uint64) *Queue {
-	qs.mu.Lock()
-	q := qs.byName[d.Name]
-	exists := q != nil && q.Identity() == id
-	if exists && d.Gone != nil {
-		qs.watchLocked(q, d.Gone)
-	}
-	qs.mu.Unlock()
-	if !exists {
-		q = qs.host.state.NewQueue(d.Name, d.Spec, shard.Identity{OnRemoved: d.Gone})
-		q.End()
-	}
-	return q
-}
-
 // discardIfAbandoned deletes a new exclusive queue of this process whose connection has ended: its declaration took effect late.
 func (qs *Queues) discardIfAbandoned(q *Queue, life *catalog.Lifetime) {
-	if !qs.host.hub.node.Clustered() || life == nil || life.Origin == 0 || !slices.Contains(life.Processes, qs.host.hub.store.Replication().Self().ID) {
+	if life == nil || life.Origin == 0 || !qs.hub.node.IsOwn(life) {
 		return
 	}
 	qs.mu.RLock()
 	_, connected := qs.owners[life.Origin]
 	qs.mu.RUnlock()
 	if !connected {
-		qs.host.hub.editor().discard(q)
+		qs.hub.editor().discard(q)
 	}
 }
 
@@ -107,9 +64,9 @@ func (h editor) tryToDiscard(queues []*Queue) bool {
 	return err == nil || errors.Is(err, errcode.ErrClosed) || h.stopping()
 }
 
-// awaitCatalogue lets a member's catalogue advance, when a shard has deleted a queue that the node still lists.
+// awaitCatalogue lets the node's catalogue advance, when a shard has deleted a queue that the node still lists.
 func (qs *Queues) awaitCatalogue(q *Queue) {
-	if progress := qs.host.hub.metadata.Progress(); qs.has(q) {
+	if progress := qs.hub.metadata.Progress(); qs.has(q) {
 		select {
 		case <-progress:
 		case <-time.After(raftgroup.TickInterval):

@@ -92,7 +92,7 @@ func (s *Server) safeToStop(w http.ResponseWriter, _ *http.Request) error {
 	out.Safe = len(out.Reasons) == 0
 	messages, queues := 0, 0
 	for _, q := range s.Hub.Inspect("") {
-		if waiting := q.Ready + q.Unacked + q.DeadLetters; waiting > 0 && !q.Spec.Durable && !q.Session && s.Hub.Node().Member() == 0 { // a cluster stores them all
+		if waiting := q.Ready + q.Unacked + q.DeadLetters; waiting > 0 && !q.Logged && !q.Session {
 			messages, queues = messages+waiting, queues+1
 		}
 	}

@@ -80,12 +80,12 @@ func (c *Caller) appendBindings(dst []*client.Binding, v *hub.VirtualHost, all [
 	return dst
 }
 
-// seesBinding reports whether the caller may know of a binding. The subscription of a live view, whose queue has no name, is never shown.
+// seesBinding reports whether the caller may know of a binding. The subscription of a live view is never shown.
 func (c *Caller) seesBinding(v *hub.VirtualHost, b routerBinding) bool {
 	switch {
 	case b.ToExchange:
 		return true
-	case b.Target.Name() == "":
+	case hub.IsTap(b.Target):
 		return false
 	case b.Form == topic.MQTT && strings.HasPrefix(b.Target.Name(), "$share/"):
 		return c.Has(Monitoring) || v.Sessions().Shares(c.User(), b.Target.Name())

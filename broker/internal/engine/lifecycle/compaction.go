@@ -20,9 +20,7 @@ func (st *Store) compactLoop() {
 			return
 		case <-tick.C:
 		}
-		if st.Clustered() {
-			tick.Reset(st.checkpointInterval())
-		}
+		tick.Reset(st.checkpointInterval())
 		st.expireRetained()
 		if st.MayCompact() {
 			st.compactor.Run()
@@ -30,9 +28,9 @@ func (st *Store) compactLoop() {
 	}
 }
 
-// checkpointInterval returns how soon a member of a cluster compacts again. A new member waits for a checkpoint of each group.
+// checkpointInterval returns how soon the node compacts again. A new member waits for a checkpoint of each group.
 func (st *Store) checkpointInterval() time.Duration {
-	if v := st.Replication().View(); v.Adding() {
+	if peers := st.Replication(); peers != nil && new(peers.View()).Adding() {
 		return raftgroup.TickInterval
 	}
 	return compactionInterval

@@ -1,13 +1,11 @@
 package shard
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 )
 
 // A Consumer takes messages from a queue whose owner is on this node. It belongs to a connection of this node, or stands for a
@@ -213,36 +211,7 @@ func (c *Consumer) AwaitSettled(done func(error)) {
 		done(nil)
 		return
 	}
-	c.queue.shard.Post(&settledOp{consumer: c, done: done})
-}
-
-// settledOp waits until the log has the settlements of a consumer. Unlike a RecordOp it needs no closure for its check.
-type settledOp struct {
-	consumer *Consumer
-	done     func(error)
-}
-
-func (o *settledOp) Size() int64 { return 0 }
-
-func (o *settledOp) Abandon() { o.done(errcode.ErrClosed) }
-
-func (o *settledOp) Commit(*Shard, int64, uint64) { o.done(nil) }
-
-func (o *settledOp) Run(s *Shard, now int64) {
-	if err := cmp.Or(s.CheckLeader(), o.consumer.check()); err != nil {
-		o.done(err)
-		return
-	}
-	s.OnCommit(o)
-	s.ProposeIfFull(now)
-}
-
-func (o *settledOp) Fail(s *Shard, err error) {
-	if commit.Repeats(err) {
-		o.Run(s, s.store.Now())
-		return
-	}
-	o.done(Unavailable(err))
+	c.queue.shard.Post(&RecordOp{Admit: c.check, Done: done})
 }
 
 // check returns why the consumer can settle nothing; nil if it can.
@@ -251,4 +220,23 @@ func (c *Consumer) check() error {
 		return ErrRevoked
 	}
 	return nil
+}
+
+// room is a Consumer as the owner of its state in the queue. Large deliveries wait in the queue until the sink has memory for them.
+type room Consumer
+
+var _ queue.Room = (*room)(nil)
+
+func (r *room) Fits(bytes int) bool { return r.sink.Account().MayDeliver(int64(bytes)) }
+func (r *room) Add(bytes int)       { r.sink.Account().Promise(int64(bytes)) }
+
+func (r *room) Await(bytes int) {
+	state := r.state
+	r.sink.Account().WhenMayDeliver(int64(bytes), func() {
+		r.queue.do(func(q *Queue, now int64) { // it waits, so that the next in line sees what this one has taken
+			if state.EndStarvation(); q.shard == nil || q.active() {
+				q.Items().Pump(now)
+			}
+		})
+	})
 }

@@ -11,7 +11,7 @@ import (
 
 // ReceiveCounts is shardrpc.ClientOptions.OnCounts.
 func (s *Shard) ReceiveCounts(counts []shardrpc.Counts, all bool) {
-	s.Post(localOp(func(s *Shard, _ int64) {
+	s.Later(func(s *Shard, _ int64) {
 		if s.IsLeader() {
 			return
 		}
@@ -21,7 +21,7 @@ func (s *Shard) ReceiveCounts(counts []shardrpc.Counts, all bool) {
 		for _, c := range counts {
 			s.followCounts(c)
 		}
-	}))
+	})
 }
 
 func (s *Shard) followCounts(c shardrpc.Counts) {

@@ -36,6 +36,15 @@ type Delay struct {
 	ExtraKeys []string
 }
 
+// UncountDelays ends the publisher's count of the delayed messages among items.
+func UncountDelays(items []Enqueue) {
+	for i := range items {
+		if d := items[i].Delay; d != nil {
+			d.Host.CountDelayed(-1)
+		}
+	}
+}
+
 // DelayTransient makes messages wait in memory. AdmitDelayed has counted them.
 func (h *Host) DelayTransient(list []TransientDelay) { h.store.transientDelays.Add(list) }
 

@@ -37,7 +37,7 @@ func (s *Shard) followDeletionClaim(name string) {
 	if !is {
 		digits, is = strings.CutPrefix(name, sealClaim)
 	}
-	if !is || !s.store.Clustered() || !s.serving {
+	if !is || !s.serving {
 		return
 	}
 	id, _ := strconv.ParseUint(digits, 10, 64) // no queue has zero
@@ -49,17 +49,17 @@ func (s *Shard) followDeletionClaim(name string) {
 // relock ends the queue's lock, and makes a new one if it is claimed. Its owner calls it.
 func (q Removal) relock() {
 	q.Unlock()
-	q.Removal().lockIfClaimed()
+	q.lockIfClaimed()
 	q.Touch() // it may be unused
 }
 
-// lockIfClaimed locks a queue whose deletion is claimed, if this node leads it in a cluster. Its owner calls it.
+// lockIfClaimed locks a queue whose deletion is claimed, if this node leads it. Its owner calls it.
 func (q Removal) lockIfClaimed() {
 	s := q.shard
-	if s == nil || !s.store.Clustered() || !q.active() {
+	if s == nil || !q.active() {
 		return
 	}
-	holds := func(seal bool) bool { return s.Replica.Members.Claims.Holder(q.ClaimName(seal)) != record.Holder{} }
+	holds := func(seal bool) bool { return s.Holder(q.ClaimName(seal)) != record.Holder{} }
 	sealed := holds(true)
 	if !sealed && !holds(false) {
 		return
@@ -68,10 +68,10 @@ func (q Removal) lockIfClaimed() {
 	mine := make(chan struct{})
 	q.deleting, q.sealed = mine, sealed
 	crash.AfterFunc(LockTimeout, func() { // a deposed leader may get a snapshot in place of the release
-		s.Post(localOp(func(*Shard, int64) {
+		s.Later(func(*Shard, int64) {
 			if q.deleting == mine {
 				q.relock()
 			}
-		}))
+		})
 	})
 }

@@ -64,11 +64,11 @@ func (s leadership) dropDeleted(now int64) {
 // queue of this node has its name.
 func (s leadership) dropOrphanedQueues(term uint64) {
 	declared := s.store.Options.DeclaredQueues()
-	s.Post(localOp(func(s *Shard, _ int64) {
+	s.Later(func(s *Shard, _ int64) {
 		for q := range s.Queues {
 			if q.IsOrphan() && !declared[q.log.ID] && s.term == term {
 				q.Removal().Close()
 			}
 		}
-	}))
+	})
 }

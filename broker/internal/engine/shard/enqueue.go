@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"iter"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
@@ -61,10 +62,8 @@ func (o *EnqueueOp) Size() (n int64) {
 func (o *EnqueueOp) Abandon() { o.refuse(errcode.ErrClosed) }
 
 func (o *EnqueueOp) refuse(err error) {
+	UncountDelays(o.Items)
 	for i := range o.Items {
-		if d := o.Items[i].Delay; d != nil {
-			d.Host.CountDelayed(-1)
-		}
 		o.Reply.Refuse(nil, o.Items[i].Token, err)
 	}
 	o.Reply.Done()
@@ -77,12 +76,8 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 		return
 	}
 	a := &enqueueAction{reply: o.Reply, items: make([]state.ProposedItem, 0, len(o.Items))}
-	for i := 0; i < len(o.Items); {
-		n := 1
-		for i+n < len(o.Items) && o.Items[i+n].Message == o.Items[i].Message {
-			n++
-		}
-		a.proposeMessage(s, now, o.Items[i:i+n])
+	for items := range byMessage(o.Items) {
+		a.proposeMessage(s, now, items)
 		if s.Full() && !o.Whole {
 			// The entry is full: the messages gathered so far are committed with it, the rest of the batch with the next one.
 			a.partial = true
@@ -90,12 +85,25 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 			a = &enqueueAction{reply: o.Reply, items: a.items[len(a.items):]}
 			s.Propose(now)
 		}
-		i += n
 	}
 	if o.Whole {
 		a.refuseRepeated(s)
 	}
 	s.OnEnqueue(a)
+}
+
+// byMessage yields the items of each message.
+func byMessage(items []Enqueue) iter.Seq[[]Enqueue] {
+	return func(yield func([]Enqueue) bool) {
+		for first, end := 0, 0; first < len(items); first = end {
+			for end < len(items) && items[end].Message == items[first].Message {
+				end++
+			}
+			if !yield(items[first:end]) {
+				return
+			}
+		}
+	}
 }
 
 // proposeMessage writes one message for each of its queues in this shard that has room.
@@ -132,17 +140,13 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 		d = min(d, q.durability)
 		a.items = beginEnqueue(a.items, now, &it)
 	}
-	if s.logs(m) && len(a.items) > first {
+	if s.store.Logs(m.Durable) && len(a.items) > first {
 		s.writeEnqueue(now, d, m, a.items[first:])
 	}
 }
 
 // ErrMemberLeft refuses a message of a shared subscription for a session that has ended.
 var ErrMemberLeft = errcode.Errorf(errcode.Unavailable, "the member of a shared subscription has just left")
-
-// logs reports whether a message is written to the log. In a cluster all are: a change of leader must lose none. Leaders change
-// without any failure too, for balance.
-func (s *Shard) logs(m *message.Message) bool { return m.Durable || s.store.Clustered() }
 
 // beginEnqueue appends the item of a message on its way to its queue, with an ID of its own.
 func beginEnqueue(items []state.ProposedItem, now int64, e *Enqueue) []state.ProposedItem {

@@ -26,9 +26,7 @@ func (st *Store) FollowFeatureLevel() {
 func (s *Shard) followFeatureLevel(now int64) {
 	if level := s.store.Options.FeatureLevel(); level > s.Level() {
 		o := &RecordOp{Records: []record.Record{&record.FeatureLevel{Level: level}}}
-		if s.store.Clustered() {
-			o.Done = func(error) { s.Post(localOp((*Shard).beginService)) }
-		}
+		o.Done = func(error) { s.Later((*Shard).beginService) }
 		o.Run(s, now)
 	}
 }

@@ -69,7 +69,7 @@ func (s leadership) awaitCatalogue() {
 	}
 	s.store.Running().Go(func() { // ends when the catalogue is current, or stops
 		if s.store.Options.CatchUp() {
-			s.Post(localOp(caughtUp))
+			s.Later(caughtUp)
 		}
 	})
 }

@@ -31,7 +31,7 @@ func (q limits) overflows() bool {
 
 // full reports whether the queue refuses a message.
 func (q limits) full(m *message.Message) bool {
-	return q.sealed || q.limits().overflows() && !q.Items().LastValues.Replaces(q.limits().valueKey(m))
+	return q.sealed || q.overflows() && !q.Items().LastValues.Replaces(q.valueKey(m))
 }
 
 // valueKey returns the key of a message in a last-value queue; zero for none, and for other queues.
@@ -122,7 +122,7 @@ func (q limits) countMemory() {
 	if q.shard == nil { // the size of a transient message includes its place
 		backlog = 0
 	}
-	q.limits().setMemory(transient, uint32(backlog/backlogUnit))
+	q.setMemory(transient, uint32(backlog/backlogUnit))
 }
 
 func (q limits) setMemory(transient int64, backlog uint32) {
@@ -146,20 +146,20 @@ const throttleInterval = time.Second
 
 // throttle follows a delivery to a consumer.
 func (q limits) throttle(c *queue.Consumer) {
-	on := q.limits().holdsTooMany()
+	on := q.holdsTooMany()
 	if c.Throttle(on); on && !q.throttles {
-		q.limits().reviewThrottlesLater()
+		q.reviewThrottlesLater()
 	}
 }
 
 func (q limits) reviewThrottlesLater() {
 	q.throttles = true
-	crash.AfterFunc(throttleInterval, func() { q.send(localStep(func(_ *Queue, now int64) { q.limits().reviewThrottles(now) }), noWait) })
+	crash.AfterFunc(throttleInterval, func() { q.send(localStep(func(_ *Queue, now int64) { q.reviewThrottles(now) }), noWait) })
 }
 
 func (q limits) reviewThrottles(now int64) {
-	if q.throttles = false; q.limits().holdsTooMany() {
-		q.limits().reviewThrottlesLater()
+	if q.throttles = false; q.holdsTooMany() {
+		q.reviewThrottlesLater()
 		return
 	}
 	q.Items().Consumers.Each(func(c *queue.Consumer) { c.Throttle(false) })

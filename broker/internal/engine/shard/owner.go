@@ -33,7 +33,7 @@ func (s replicaOwner) Releasing(rec *record.Release) {
 }
 
 func (s replicaOwner) Fenced(f sequence.Fence, freed []record.Claim) {
-	if s.store.Clustered() && !s.Replica.Recovering() {
+	if !s.Replica.Recovering() {
 		s.store.member.Fenced(s.Shard, f, freed)
 	}
 }

@@ -166,7 +166,7 @@ func (q Removal) SetHadConsumer(had bool) {
 func (q Removal) removeIfDrained() {
 	goes := false
 	q.do(func(*Queue, int64) {
-		if goes = q.Removal().drained(); goes {
+		if goes = q.drained(); goes {
 			q.deleting, q.sealed = make(chan struct{}), true
 		}
 	})
@@ -185,7 +185,7 @@ func (q Removal) removeUnused() {
 // End sends the request that ends a queue which was removed from its virtual host. A follower ends it when the log says so.
 func (q Removal) End() {
 	q.ended.Store(true)
-	q.send(&leaderStep{func(*Queue, int64) { q.Removal().Close() }, func(error) {
+	q.send(&leaderStep{func(*Queue, int64) { q.Close() }, func(error) {
 		q.log.Deleted = true
 		q.Unlock()
 	}}, wait)
@@ -199,7 +199,7 @@ func (q Removal) PostponeRemoval() {
 	q.send(localStep(func(*Queue, int64) {
 		q.removalPostponed = true
 		q.Unlock()
-		q.Removal().lockIfClaimed()
+		q.lockIfClaimed()
 	}), wait)
 	select {
 	case <-time.After(removalInterval):
@@ -219,7 +219,7 @@ func (q Removal) BeginExpiry() {
 // confirmLock reports whether this node still leads the shard of a queue that it has locked for deletion, and otherwise ends the lock.
 // A leader that has paused may have a successor, with which the queue is in use.
 func (q Removal) confirmLock() (holds bool) {
-	if q.shard == nil || !q.host.store.Clustered() {
+	if q.shard == nil {
 		return true
 	}
 	s := q.shard

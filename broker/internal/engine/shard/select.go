@@ -128,7 +128,7 @@ func (q selection) examineLater() {
 	}
 	e := q.shard.examiners.of(q.host)
 	if e.waiting = append(e.waiting, q.Queue); len(e.waiting) == 1 {
-		q.shard.Post(localOp(e.run))
+		q.shard.Later(e.run)
 	}
 }
 
@@ -141,7 +141,7 @@ func (e *examiner) run(s *Shard, now int64) {
 	}
 	clear(e.waiting[:done])
 	if e.waiting = e.waiting[done:]; len(e.waiting) > 0 {
-		s.Post(localOp(e.run))
+		s.Later(e.run)
 	} else {
 		e.waiting = nil
 	}

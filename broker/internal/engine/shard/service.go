@@ -1,8 +1,6 @@
 package shard
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -38,9 +36,10 @@ func (s *Shard) beginService(now int64) {
 	switch {
 	case s.service != nil:
 		s.service.LevelRaised()
-	case s.store.Clustered() && s.Level() >= feature.Forwarding && s.serving && s.IsLeader():
-		s.service = s.store.member.NewService(s)
-		s.service.Begin(now)
+	case s.Level() >= feature.Forwarding && s.serving && s.IsLeader():
+		if s.service = s.store.member.NewService(s); s.service != nil {
+			s.service.Begin(now)
+		}
 	}
 }
 
@@ -58,19 +57,6 @@ func (q *Queue) service() Service {
 		return nil
 	}
 	return q.shard.service
-}
-
-// A Member is the node's side of a cluster, as far as its shards need it; see package client.
-type Member interface {
-	// NewService returns the service for a shard that has begun to lead.
-	NewService(s *Shard) Service
-	// Applying is called before a shard applies an entry, and Applied after each round of its operations.
-	Applying(s *Shard, index uint64)
-	Applied(s *Shard)
-	// Fenced reports a fence in a shard, and the claims that it has freed, before the observers learn of these.
-	Fenced(s *Shard, f sequence.Fence, freed []record.Claim)
-	// CatchUp waits until this node's replica of a shard has applied all that was committed before the call.
-	CatchUp(s *Shard) error
 }
 
 // AnnounceCommit has a leader tell its followers its commit index at once. It is safe for concurrent use.

@@ -106,7 +106,7 @@ func (h *Host) newBareQueue(s *state.Session) *Queue {
 }
 
 // NewPlaceholder makes a transient queue to which no policy applies. It represents a shared subscription among the targets of
-// exchanges, and holds nothing; or, without a name and a subscription, it is for a consumer that takes every message at once.
+// exchanges, and holds nothing.
 func (h *Host) NewPlaceholder(name string, shared any) *Queue {
 	q := h.newBareQueue(nil)
 	q.name, q.shared = name, shared

@@ -165,9 +165,7 @@ var _ raftgroup.Machine = (*Shard)(nil)
 
 // Apply applies an entry: if this node proposed it, by running its actions; otherwise by replaying its records.
 func (s *Shard) Apply(e raftgroup.Entry, proposed any) {
-	if s.store.Clustered() {
-		s.store.member.Applying(s, e.Index)
-	}
+	s.store.member.Applying(s, e.Index)
 	if !s.Applied(e, proposed) {
 		s.Replica.Replay(e)
 	}
@@ -190,9 +188,7 @@ func (s *Shard) Dropped(proposed any, err error) {
 
 // Flush ends a round of operations, and sends their outcomes and events.
 func (s *Shard) Flush() {
-	if s.store.Clustered() {
-		s.store.member.Applied(s)
-	}
+	s.store.member.Applied(s)
 	s.bodies.End()
 	s.examiners.endRound()
 	if s.service != nil {

@@ -41,9 +41,7 @@ func (st *Store) FinishRecovery() (items int) {
 		s.logCurrentDigest("recovered")
 		s.beginCheck(func() *checkpoint.State { return s.Replica.Snapshot()().Pack() })
 		mover{s}.announce()
-		if !st.Clustered() { // there the holders of claims collect the entries, and a sweep removes the others
-			st.restoreDedup(s)
-		}
+		st.member.Recovered(s)
 		for q := range s.Replica.Queues.All() {
 			if !q.IsOrphan() {
 				items += q.Items.Ready()

@@ -22,7 +22,8 @@ type Store struct {
 	// Set before the shards start, and safe for concurrent use.
 	*node.Node
 	Options         Options
-	member          Member // nil on a standalone node
+	member          Member
+	logsAll         bool // see Logs
 	shards          []*Shard
 	slots           *slot.Layout
 	replicas        *state.Set
@@ -77,18 +78,12 @@ const outlineShare = 8
 
 // NewStore returns a store without shards.
 func NewStore(n *node.Node, o Options) *Store {
-	st := &Store{Node: n, Options: o, clock: delay.NewClock(n.Now)}
+	st := &Store{Node: n, Options: o, member: standalone{}, clock: delay.NewClock(n.Now)}
 	st.outlines.Limit = func() int64 { return n.Budget().Limit() / outlineShare }
 	st.transientDelays = delay.NewTransient(st.clock, deliverTransient)
 	st.replicas = state.NewSet(n.Replication() != nil, st.newHost)
 	return st
 }
-
-// Join makes the node a member of a cluster, before the shards recover.
-func (st *Store) Join(m Member) { st.member = m }
-
-// Clustered reports whether the node is a member of a cluster, which may have no other members.
-func (st *Store) Clustered() bool { return st.member != nil }
 
 // Durability returns the durability of records that belong to no declared queue.
 func (st *Store) Durability() journal.Durability {

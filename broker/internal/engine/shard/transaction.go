@@ -38,6 +38,17 @@ type Part struct {
 	IgnoreLimits bool
 }
 
+// Add adds messages to Items or to Delays.
+func (p *Part) Add(items []Enqueue) {
+	for _, it := range items {
+		if it.Delay != nil {
+			p.Delays = append(p.Delays, it)
+		} else {
+			p.Items = append(p.Items, it)
+		}
+	}
+}
+
 // A PartOp writes a part of a transaction, or the whole transaction if it has one part.
 type PartOp struct {
 	Part    *Part
@@ -54,9 +65,7 @@ func (o *PartOp) Abandon() { o.Refuse(errcode.ErrClosed) }
 
 // Refuse fails a part that was not written.
 func (o *PartOp) Refuse(err error) {
-	for _, it := range o.Part.Delays {
-		it.Delay.Host.CountDelayed(-1)
-	}
+	UncountDelays(o.Part.Delays)
 	o.Done <- err
 }
 
@@ -233,18 +242,12 @@ func (o *PartOp) writeSettled(s *Shard, now int64, p *state.Part) {
 	}
 }
 
-// eachMessage calls fn for each durable message, with the queues that take it.
+// eachMessage calls fn for each message that is logged, with the queues that take it.
 func (o *PartOp) eachMessage(s *Shard, fn func([]Enqueue)) {
-	items := o.Part.Items
-	for i := 0; i < len(items); {
-		n := 1
-		for i+n < len(items) && items[i+n].Message == items[i].Message {
-			n++
+	for items := range byMessage(o.Part.Items) {
+		if s.store.Logs(items[0].Message.Durable) && slices.ContainsFunc(items, accepts) {
+			fn(items)
 		}
-		if s.logs(items[i].Message) && slices.ContainsFunc(items[i:i+n], accepts) {
-			fn(items[i : i+n])
-		}
-		i += n
 	}
 }
 
@@ -253,7 +256,7 @@ func accepts(it Enqueue) bool { return !it.Queue.log.Closed && !it.Queue.log.End
 
 func (o *PartOp) writeEnqueues(s *Shard, now int64, p *state.Part) {
 	for _, it := range o.Part.Items {
-		if !s.logs(it.Message) && accepts(it) {
+		if !s.store.Logs(it.Message.Durable) && accepts(it) {
 			p.Enqueues = beginEnqueue(p.Enqueues, now, &it)
 		}
 	}

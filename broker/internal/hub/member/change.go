@@ -25,6 +25,7 @@ const (
 // Submit applies a request. When it returns, the change is durable and in force on every node that serves clients.
 func (n *Node) Submit(ctx context.Context, r metadata.Request) ([]object.Result, error) {
 	if n.keeper == nil {
+		r.Client = false // its catalogue has no transient objects
 		return n.metadata.Apply(ctx, r)
 	}
 	timeout := liveness.Timeout

@@ -49,6 +49,10 @@ func (n *Node) AwaitRevision(ctx context.Context, revision uint64) (bool, error)
 
 // AwaitWhileLeased waits until done is closed, but not while the node lacks a lease: then it may take long, and would delay a stop.
 func (n *Node) AwaitWhileLeased(done <-chan struct{}) {
+	if n.keeper == nil {
+		<-done
+		return
+	}
 	timeout := time.NewTimer(liveness.Timeout)
 	defer timeout.Stop()
 	for changed := n.keeper.Changed(); n.keeper.Lease() != 0; changed = n.keeper.Changed() {
@@ -115,7 +119,7 @@ func (n *Node) SetLeaving(is bool) {
 
 // Lease returns the number of the node's valid lease, after a wait if need be; zero on a standalone node.
 func (n *Node) Lease(ctx context.Context) (number uint64, err error) {
-	for n.Clustered() && err == nil {
+	for n.keeper != nil && err == nil {
 		if number = n.keeper.Lease(); number != 0 {
 			break
 		}
@@ -126,7 +130,7 @@ func (n *Node) Lease(ctx context.Context) (number uint64, err error) {
 
 // AwaitLeaseUntil is AwaitLease with a channel.
 func (n *Node) AwaitLeaseUntil(done <-chan struct{}) error {
-	if !n.Clustered() {
+	if n.keeper == nil {
 		return nil
 	}
 	return n.keeper.AwaitLease(done)

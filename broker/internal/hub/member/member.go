@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/metarpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
@@ -70,11 +71,8 @@ func New(o Options) *Node {
 // Relay returns the node's way to the leader of the metadata; nil on a standalone node.
 func (n *Node) Relay() *metarpc.Relay { return n.relay }
 
-// Clustered reports whether the node is a member of a cluster, which may have no other members.
-func (n *Node) Clustered() bool { return n.keeper != nil }
-
 // Catalogues reports whether a client's queue or exchange is an object of the catalogue. In a cluster the transient ones are too.
-func (n *Node) Catalogues(durable bool) bool { return durable || n.Clustered() }
+func (n *Node) Catalogues(durable bool) bool { return n.store.Logs(durable) }
 
 // Connect connects the groups, which have started, with their peers.
 func (n *Node) Connect() error {
@@ -88,7 +86,7 @@ func (n *Node) Connect() error {
 // Start begins to keep a lease. The sole member of a cluster has a lease afterwards; other members do not wait for their peers.
 // A standalone node deletes the transient objects that a cluster has left in its catalogue instead.
 func (n *Node) Start() error {
-	if !n.Clustered() {
+	if n.keeper == nil {
 		return n.metadata.DeleteEnded(func(*catalog.Lifetime, visibility.Leases) bool { return true })
 	}
 	sole := !n.store.StartedWithPeers()
@@ -97,9 +95,10 @@ func (n *Node) Start() error {
 			return err
 		}
 	}
-	n.store.Running().Go(func() { n.keeper.Run(n.store.Done()) }) // ends when the store stops
-	n.store.Running().Go(n.keeper.RunReaper)                      // ends when closing is closed
-	n.store.Running().Go(func() { n.usage.Run(n.closing) })       // ends when closing is closed
+	n.store.Running().Go(func() { n.keeper.Run(n.store.Done()) })           // ends when the store stops
+	n.store.Running().Go(func() { transaction.RunResolver(n.store.Store) }) // ends when the store stops
+	n.store.Running().Go(n.keeper.RunReaper)                                // ends when closing is closed
+	n.store.Running().Go(func() { n.usage.Run(n.closing) })                 // ends when closing is closed
 	if !sole {
 		return nil
 	}
@@ -154,7 +153,7 @@ func (n *Node) Recovered() {
 
 // Leave sends the node's last requests and gives its lease back, as the hub stops.
 func (n *Node) Leave() {
-	if n.Clustered() {
+	if n.keeper != nil {
 		n.store.EndForwarding()
 		n.keeper.Release()
 		n.relay.Close()
@@ -163,7 +162,7 @@ func (n *Node) Leave() {
 
 // Components returns the loops that only a member has, for the watchdog.
 func (n *Node) Components() []watchdog.Component {
-	if !n.Clustered() {
+	if n.keeper == nil {
 		return nil
 	}
 	named := func(name string) func() string { return func() string { return name } }

@@ -3,11 +3,13 @@ package member
 import (
 	"cmp"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
@@ -38,6 +40,20 @@ func (n *Node) Members() membership.View {
 // ClockAhead returns how far the clock of another member is ahead of this node's.
 func (n *Node) ClockAhead(member uint64) time.Duration {
 	return time.Duration(n.store.Replication().ClockAhead(member)) * time.Millisecond
+}
+
+// MaxClockAhead returns how many milliseconds the fastest clock of the members is ahead of this node's.
+func (n *Node) MaxClockAhead() int64 {
+	if r := n.store.Replication(); r != nil {
+		return r.MaxClockAhead()
+	}
+	return 0
+}
+
+// IsOwn reports whether the life of a transient object depends on this process.
+func (n *Node) IsOwn(life *catalog.Lifetime) bool {
+	r := n.store.Replication()
+	return r != nil && slices.Contains(life.Processes, r.Self().ID)
 }
 
 // Slowdown is replication.Node.Slowdown. It is for members.

@@ -28,7 +28,7 @@ func (a *Announcer) Retain(topic, payload string) {
 	m := &message.Message{Exchange: a.exchange, Key: topic, Encoding: message.MQTT, Retain: true, Owned: true, Payload: []byte(payload)}
 	a.publisher.host.State.Announce(topic, m)
 	a.own[topic] = true
-	a.send(topic, payload, nil, a.publisher.host.State.Store().Replication() != nil)
+	a.send(topic, payload, nil, true)
 }
 
 // Publish publishes an event to the current subscribers, on all nodes.

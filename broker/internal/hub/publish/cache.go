@@ -58,7 +58,7 @@ func (c *cache) clear(b *batch.Batch) {
 
 func (c *cache) full() bool { return c.size >= maxCachedRoutes }
 
-// source returns that of an exchange, which may be out of date.
+// source returns the source of an exchange, which may be out of date.
 func (c *cache) source(exchange []byte) *source {
 	if c.last != nil && c.last.name == string(exchange) {
 		return c.last

@@ -151,7 +151,7 @@ func (h *Host) awaitTurn(bytes int64) (done func()) {
 // send publishes a batch, waits until it is in its queues, and reports the outcome. It does not wait for room in memory or on the disk:
 // consumers of the queue, which free space, may be waiting for expired messages to leave its head.
 func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) {
-	if err := d.host.awaitLease(); err != nil {
+	if err := d.host.AwaitLease(nil); err != nil {
 		postpone(letters, err)
 		d.report(letters)
 		return

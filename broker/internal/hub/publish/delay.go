@@ -108,7 +108,7 @@ func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 
 // tryDue is one attempt of DeliverDue.
 func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
-	if err := h.awaitLease(); err != nil {
+	if err := h.AwaitLease(nil); err != nil {
 		return err
 	}
 	encoding := message.MQTT

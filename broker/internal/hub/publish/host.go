@@ -26,7 +26,7 @@ type Host struct {
 	Attributes func(*message.Message) router.Attributes // see hub.Options
 	Closing    <-chan struct{}                          // closed when the hub begins to stop, before the node does
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
-	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable. It is nil on a standalone node.
+	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable.
 	AwaitLease func(ended <-chan struct{}) error
 
 	keepsDots atomic.Bool
@@ -51,12 +51,4 @@ func (h *Host) SetKeepsDots(keeps bool) {
 	if h.keepsDots.Swap(keeps) != keeps {
 		h.Router.Refresh()
 	}
-}
-
-// awaitLease is AwaitLease for the broker's own publishers.
-func (h *Host) awaitLease() error {
-	if h.AwaitLease == nil {
-		return nil
-	}
-	return h.AwaitLease(nil)
 }

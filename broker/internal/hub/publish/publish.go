@@ -80,7 +80,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 // awaitLease waits until the routes of a member of a cluster have every change whose client has its answer. Once is enough for a batch:
 // its messages were all sent before the first is routed. The broker's own publishers wait before they begin.
 func (p *Publisher) awaitLease() error {
-	if p.host.AwaitLease == nil || !p.batch.Empty() || p.access == internal {
+	if !p.batch.Empty() || p.access == internal {
 		return nil
 	}
 	if err := p.host.AwaitLease(p.batch.Ended); err != nil {
@@ -89,10 +89,10 @@ func (p *Publisher) awaitLease() error {
 	return p.batch.Claim.Err()
 }
 
-// Claim returns that of SetClaim.
+// Claim returns the claim under which p publishes.
 func (p *Publisher) Claim() *client.Claim { return p.batch.Claim }
 
-// SetClaim makes the following messages those of a claim's holder: they are refused with client.ErrClaimLost when another node may
+// SetClaim has the following messages published under a claim: they are refused with client.ErrClaimLost when another node may
 // have it. It submits the batch if that has messages under another claim, or under none.
 func (p *Publisher) SetClaim(c *client.Claim) {
 	if c != p.batch.Claim && !p.batch.Empty() {

@@ -38,7 +38,7 @@ type Route struct {
 	to         []destination
 }
 
-// A version identifies the bindings and permissions from which a route was made. The zero version is that of no state.
+// A version identifies the bindings and permissions from which a route was made. No state has the zero version.
 type version struct{ router, authority uint64 }
 
 // version must be read before the data that it guards: a change in between causes one unnecessary resolve.

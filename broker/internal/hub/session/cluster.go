@@ -16,7 +16,7 @@ func (s *Session) Claim() *client.Claim { return s.state.Claim() }
 
 // Release lets the client's next connection have the session. It follows Close and the decision about the will.
 func (s *Session) Release() {
-	if s.Claim() != nil && !s.displaced.Load() {
+	if !s.displaced.Load() {
 		s.displace()
 		s.unlockFilters()
 		s.Claim().Release()
@@ -41,8 +41,8 @@ func (c *Client) withClaim(ctx context.Context, try bool, task func() error) err
 	return task()
 }
 
-// endClaimed is end in a cluster; SessionEnded does the rest. After an error the next holder continues.
-func (c *Client) endClaimed(ctx context.Context) error {
+// endReplicated is end for a replicated session; SessionEnded does the rest. After an error the next holder continues.
+func (c *Client) endReplicated(ctx context.Context) error {
 	if c.Ended() {
 		return nil
 	}
@@ -59,13 +59,15 @@ func (c *Client) endClaimed(ctx context.Context) error {
 	if err := c.AwaitVisible(ctx); err != nil { // a message that comes behind the end is refused
 		return err
 	}
-	for next, err := uint64(0), client.ErrUnforwarded; ; {
-		if !errors.Is(err, client.ErrUnforwarded) {
+	for from := uint64(0); ; {
+		left, next := c.listShared(from)
+		if err := c.forward(shares, left); err != nil {
 			return err
 		}
-		if next, err = c.redistribute(shares, next); err == nil {
-			err = c.WriteEndAfter(ctx, next)
+		if err := c.WriteEndAfter(ctx, next); !errors.Is(err, client.ErrUnforwarded) {
+			return err
 		}
+		from = next
 	}
 }
 
@@ -75,7 +77,7 @@ const exclusiveClaim = "exclusive\x00"
 // lockFilter keeps other nodes from giving an exclusive subscription until unlockFilters, and has this node know those that they have given.
 func (s *Session) lockFilter(filter string) error {
 	host := s.state.host.o.Host
-	if !host.Clustered() || s.filterClaims[filter] != nil || s.Subscribes(topic.ExclusivePrefix+filter) {
+	if s.filterClaims[filter] != nil || s.Subscribes(topic.ExclusivePrefix+filter) {
 		return nil
 	}
 	held, err := host.Claim(context.Background(), exclusiveClaim+filter, client.ClaimOptions{Try: true})
@@ -88,7 +90,7 @@ func (s *Session) lockFilter(filter string) error {
 		s.filterClaims = make(map[string]*client.Claim)
 	}
 	s.filterClaims[filter] = held
-	held.Use(s.state.Queue().Shard().Number()) // a subscription without an outcome holds the release back
+	s.state.Protect(held)
 	return host.Store().CatchUpAll(context.Background())
 }
 

@@ -59,9 +59,9 @@ func (s *Session) Complete(packets []uint16, done func(error)) {
 }
 
 // Receive records that the session's client has received deliveries of QoS 2 (PUBREC), and calls done when that is
-// as durable as the deliveries are: they are then never sent to it again. The rules for done are those of Complete.
+// as durable as the deliveries are: they are then never sent to it again. The rules for done are as for Complete.
 func (s *Session) Receive(done func(error), ranges ...client.Range) {
-	if !s.resumable && s.Claim() != nil { // no other connection gets the deliveries
+	if !s.resumable && s.state.Durable() { // no other connection gets the deliveries
 		done(nil)
 		return
 	}

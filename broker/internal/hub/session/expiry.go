@@ -25,7 +25,7 @@ func (c *Client) awaitEnd() {
 	}
 }
 
-// retryEndInterval is the time before a standalone node writes the end of a session again that its log has refused.
+// retryEndInterval is the time before the end of a closed session is written again, when the log has refused it.
 const retryEndInterval = 5 * time.Second
 
 // endLater ends a closed session again.
@@ -53,30 +53,16 @@ func (c *Client) stopEndLocked() {
 	}
 }
 
-// expire ends the session unless its timer, which mu guards, was stopped.
+// expire has the sweeper end the session, unless its timer, which mu guards, was stopped.
 func (c *Client) expire(timer **time.Timer) {
-	r := c.host
-	if !r.o.Host.Clustered() {
-		r.o.Host.Lock(c.ClientID()) // no connection attaches meanwhile
-		defer r.o.Host.Unlock(c.ClientID())
-	}
 	c.mu.Lock()
-	due := c.ending == *timer
-	c.overdue = c.overdue || due
+	c.overdue = c.overdue || c.ending == *timer
 	c.mu.Unlock()
-	switch {
-	case !due:
-	case r.o.Host.Clustered():
-		r.sweeper.add(c)
-	default:
-		if err := c.endExpired(); err != nil {
-			r.o.Logger.Warn("cannot delete expired session", "vhost", r.o.Host.Name(), "client", c.ClientID(), "error", err)
-		}
-	}
+	c.host.sweeper.add(c)
 }
 
 func (c *Client) endExpired() error {
-	r, outlived := c.host, c.Expiry() > 0 || c.Claim() == nil
+	r, outlived := c.host, c.Expiry() > 0
 	err := c.end(context.Background())
 	if err == nil && outlived {
 		r.o.Stats.Expired.Add(1)

@@ -34,9 +34,7 @@ func (r *Registry) End(ctx context.Context, c *Client) error {
 }
 
 // IsPersistent reports whether the session can outlive its connection.
-func (c *Client) IsPersistent() bool {
-	return c.Durable() && (c.Expiry() > 0 || !c.host.o.Host.Clustered())
-}
+func (c *Client) IsPersistent() bool { return c.Durable() && c.Expiry() > 0 }
 
 // Origin returns the connection that is attached, on any node; zero for none.
 func (c *Client) Origin() uint64 {

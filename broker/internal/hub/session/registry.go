@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -77,11 +79,7 @@ func New(o Options) *Registry {
 func (r *Registry) list() []*Client {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := make([]*Client, 0, len(r.sessions))
-	for _, s := range r.sessions {
-		all = append(all, s)
-	}
-	return all
+	return slices.AppendSeq(make([]*Client, 0, len(r.sessions)), maps.Values(r.sessions))
 }
 
 // Queues returns the queues of the sessions, in any order.
@@ -153,10 +151,10 @@ func (r *Registry) Review() {
 
 // EndAll ends the sessions of a deleted virtual host.
 func (r *Registry) EndAll() {
-	if r.o.Host.Clustered() {
-		return // the record that drops the virtual host ends them
-	}
 	for _, s := range r.list() {
+		if s.Replicated() {
+			continue // the record that drops the virtual host ends it
+		}
 		r.o.Host.Lock(s.ClientID())
 		s.displace()
 		err := s.end(context.Background())

@@ -72,7 +72,7 @@ func (c *Client) forwardStranded() error {
 		return nil
 	}
 	reads := access.Read(c.host.o.Config().MQTT.Exchange) == nil
-	left, _ := c.ListShared(0)
+	left, _ := c.listShared(0)
 	left = slices.DeleteFunc(left, func(d queue.Delivery) bool {
 		if d.Message == nil || reads && c.mayHave(access, d.Message.Topic()) {
 			return true
@@ -84,7 +84,6 @@ func (c *Client) forwardStranded() error {
 		to := g.Shared().(*Group).pickMember(d.Message)
 		return to == nil || to.session == c
 	})
-	slices.SortFunc(left, compareIDs)
 	unplaced, err := c.tryForward(shares, left)
 	if err != nil {
 		c.strands.Store(true)
@@ -122,15 +121,15 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 			}
 		}
 	}
-	if len(tags) > 0 && !r.stopping() {
+	if len(tags) > 0 && !r.o.Host.Store().Stopping() {
 		r.o.Stats.Withheld.Add(uint64(len(tags)))
-		if len(shared) == 0 && q.Durable() && held.Claim() == nil { // before the connection can end and return them; a shard may post to itself
+		if len(shared) == 0 && c.InShard() { // before the connection can end and return them
 			c.Settle(queue.Accept, tags...)
 			r.o.Running.Go(func() { held.sink.Withheld(len(tags)) }) // ends when the consumers are resumed
 			return allowed
 		}
 		r.o.Running.Go(func() { // ends when other members have the messages of shared subscriptions
-			if held.state.forward(held.state.shares(), shared) != nil || r.stopping() {
+			if held.state.forward(held.state.shares(), shared) != nil || r.o.Host.Store().Stopping() {
 				return // some may not have been forwarded
 			}
 			c.Settle(queue.Accept, tags...)
@@ -138,13 +137,4 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 		})
 	}
 	return allowed
-}
-
-func (r *Registry) stopping() bool {
-	select {
-	case <-r.o.Done:
-		return true
-	default:
-		return false
-	}
 }

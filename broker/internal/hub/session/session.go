@@ -19,10 +19,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // A Client is the state of one MQTT client that outlives its connections: its subscriptions and its queue. The queue
-// and record of a persistent session belong to a shard and its log; those of a clean session to its connection,
+// and record of a persistent session belong to a shard and its log, and of a clean session to its connection,
 // except in a cluster (cluster.go).
 type Client struct {
 	client.Session
@@ -54,7 +55,7 @@ type Session struct {
 	access       *auth.Access
 	consumer     *client.Consumer
 	will         *state.Will              // this connection's will in the log; nil for none
-	replaced     bool                     // the will replaced a scheduled one, or that of a connection that this one displaced
+	replaced     bool                     // the will replaced a scheduled one, or the will of a connection that this one displaced
 	followsWill  bool                     // see FollowsWill
 	resumable    bool                     // see Resumable
 	filterClaims map[string]*client.Claim // see lockFilter; the connection's reader owns it
@@ -126,7 +127,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 				displaced.awaitEnd()
 			}
 		}(old)
-		if o.Clean || !old.Durable() || old.Expiry() == 0 || old.ended() || !old.continues(o.Access) {
+		if o.Clean || !old.IsPersistent() || old.ended() || !old.continues(o.Access) {
 			if err := old.end(ctx); err != nil {
 				return nil, false, err
 			}
@@ -214,7 +215,10 @@ func (c *Client) DeliverNow(ds []queue.Delivery) {
 // State returns the shard's state of the session.
 func (s *Session) State() client.Session { return s.state.Session }
 
-// Resumable reports whether the connection's exchanges of QoS 2 may be those of another connection: the log must then have them.
+// Replicated is client.Session.Replicated.
+func (s *Session) Replicated() bool { return s.state.Replicated() }
+
+// Resumable reports whether the connection's exchanges of QoS 2 may belong to another connection: the log must then have them.
 func (s *Session) Resumable() bool { return s.resumable }
 
 // Resume begins deliveries, and continues them when the connection's outbox has room again.
@@ -266,13 +270,13 @@ func (s *Session) closeLocked(ctx context.Context) error {
 	s.endExchanges()
 	s.consumer.Close()
 	st.full.Store(false)
-	if st.Durable() && st.Expiry() > 0 {
+	if st.IsPersistent() {
 		st.awaitEnd()
 		st.host.sweeper.add(st)
 		return nil
 	}
 	err := st.end(ctx)
-	if err != nil && s.Claim() != nil {
+	if err != nil {
 		st.awaitEnd() // a fence may have freed the claim while the connection was attached
 	}
 	return err
@@ -288,8 +292,8 @@ func (c *Client) ended() bool {
 // end removes the session for good. The caller has locked the client id, so that no connection attaches meanwhile.
 // After an error the session is unusable, and is ended again later.
 func (c *Client) end(ctx context.Context) error {
-	if c.Claim() != nil {
-		return c.endClaimed(ctx)
+	if c.Replicated() {
+		return c.endReplicated(ctx)
 	}
 	switch again := c.close(); {
 	case !again:
@@ -298,6 +302,9 @@ func (c *Client) end(ctx context.Context) error {
 		return nil
 	}
 	if err := c.WriteEnd(ctx); err != nil {
+		if !errors.Is(err, errcode.ErrClosed) {
+			c.host.o.Logger.Warn("cannot delete session, retrying", "vhost", c.host.o.Host.Name(), "client", c.ClientID(), "error", err)
+		}
 		c.endLater()
 		return err
 	}
@@ -320,8 +327,14 @@ func (c *Client) handOver() {
 	if err := c.PublishWill(); err != nil {
 		c.host.o.Logger.Warn("cannot publish the will of a session", "vhost", c.host.o.Host.Name(), "client", c.ClientID(), "error", err)
 	}
-	c.Dedup().CompleteAll()      //nolint:errcheck // a session without a record has no entries at the next start
-	c.redistribute(c.leave(), 0) //nolint:errcheck // the broker stops
+	c.Dedup().CompleteAll() //nolint:errcheck // a session without a record has no entries at the next start
+	shares, forgets := c.leave(), c.Durable() && c.host.hasGroups()
+	if len(shares) == 0 && !forgets {
+		return
+	}
+	if left, _ := c.listShared(0); c.forward(shares, left) == nil && forgets {
+		c.forwardForgotten(shares, left) //nolint:errcheck // the broker stops
+	}
 }
 
 // session returns the session of a client id; nil if there is none.

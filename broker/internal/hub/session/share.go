@@ -164,23 +164,13 @@ func (c *Client) standing(qos uint8) standing {
 	return hasRoom
 }
 
-// redistribute gives the messages in the queue of an ending session to other members of the shared subscriptions by which
-// they came. A message of QoS 2 that was delivered, or may have been, is not given to another client. [MQTT5-4.8.2-5]
-// It begins with an ID, and returns the one after the last.
-func (c *Client) redistribute(shares []string, from uint64) (next uint64, err error) {
-	forgets := c.Durable() && !c.host.o.Host.Clustered() && c.host.hasGroups()
-	if len(shares) == 0 && !forgets {
-		return from, nil
-	}
-	left, next := c.ListShared(from)
-	slices.SortFunc(left, compareIDs)
-	if err := c.forward(shares, left); err != nil || !forgets {
-		return next, err
-	}
-	return next, c.forwardForgotten(shares, left)
+// listShared returns the messages from an ID on that came by shared subscriptions, oldest first, and the ID after the last. A message of
+// QoS 2 that was delivered, or may have been, is left out: it is not given to another client. [MQTT5-4.8.2-5]
+func (c *Client) listShared(from uint64) (left []queue.Delivery, next uint64) {
+	left, next = c.ListShared(from)
+	slices.SortFunc(left, func(a, b queue.Delivery) int { return cmp.Compare(a.ID, b.ID) })
+	return left, next
 }
-
-func compareIDs(a, b queue.Delivery) int { return cmp.Compare(a.ID, b.ID) }
 
 // forwardForgotten forwards the messages that none of the shares matches. They came by a subscription that ended before a restart, which
 // the log of a standalone node does not record. Every group that matches gets one of QoS 1, since a duplicate is better than a loss. One of
@@ -276,4 +266,12 @@ func (r *Registry) groupFor(shares []string, m *message.Message) *client.Queue {
 		}
 	}
 	return nil
+}
+
+// Shares reports whether a session of a user is a member of a shared subscription, which is given as $share/NAME/FILTER.
+func (r *Registry) Shares(user, share string) bool {
+	r.sharing.Lock()
+	g := r.groups[share]
+	r.sharing.Unlock()
+	return g != nil && slices.ContainsFunc(g.members.list(), func(m member) bool { return m.session.Identity().User() == user })
 }

@@ -251,7 +251,7 @@ func (s *Session) Suspended() []string {
 // reserve reserves the filter of an exclusive subscription for as long as the session has the subscription, in force or suspended.
 func (c *Client) reserve(filter string) error {
 	if kind, rest, _ := topic.Parse(filter); kind == topic.Exclusive {
-		return c.host.reserve(rest, c, c.host.o.Host.Clustered())
+		return c.host.reserve(rest, c, c.Replicated())
 	}
 	return nil
 }

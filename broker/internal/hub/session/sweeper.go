@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// In a cluster every node times the expiry of every session, so that a change of leader does not begin it anew. But only the leader of a
+// Every node times the expiry of every session, so that a change of leader does not begin it anew. But only the leader of a
 // session's shard acts: it ends a session whose time is over, and reports a client that was lost with its node and triggers its will.
 // It acts under the claim, so a client that returns at that moment has either the whole session or none.
-// Also on a standalone node, it forwards the messages of shared subscriptions that an absent client may no longer read.
+// It also forwards the messages of shared subscriptions that an absent client may no longer read.
 
 const (
 	// maxSweepers is how many sessions of a virtual host are swept at a time. Their records share the fsyncs.
@@ -47,7 +47,8 @@ func (c *Client) followHolder(changed bool) {
 func (c *Client) needsSweep() (needs, ends bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.closed && c.Holder() == 0 && (c.overdue || c.WillPending() || c.lost.Load() || c.current == nil && c.strands.Load()) && c.IsLed(), c.overdue
+	waits := c.WillPending() || c.lost.Load() || c.current == nil && c.strands.Load()
+	return (c.overdue || waits && !c.closed) && c.Holder() == 0 && c.IsLed(), c.overdue
 }
 
 // add sweeps a session soon, if it needs that. It does not block.

@@ -10,7 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 )
 
-// In a cluster a tap is a clean session with one subscription of QoS 0: so every node routes to it, and it ends with its node. Lists
+// A tap is a clean session with one subscription of QoS 0: so every node routes to it, and it ends with its node. Lists
 // and counts leave it out.
 
 // tapID begins the client ids of taps. No client id has a zero.
@@ -19,6 +19,9 @@ const tapID = "\x00tap\x00"
 func isTap(clientID string) bool { return strings.HasPrefix(clientID, tapID) }
 
 func (c *Client) isTap() bool { return isTap(c.ClientID()) }
+
+// IsTap reports whether a queue belongs to a tap.
+func IsTap(q *client.Queue) bool { return q.IsSession() && isTap(q.Session().ClientID()) }
 
 // Tap gives a sink the messages that match a plain filter and are published through any node, until stop is called. The sink
 // is cancelled, without a consumer, when the node has lost the tap with its lease.

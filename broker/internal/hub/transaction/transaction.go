@@ -78,11 +78,11 @@ func (t Transaction) CommitBy(coordinator *client.Shard, decide Decision) error 
 	return err // if it is committed, the next start or the resolver finishes the remaining parts
 }
 
-// prepare has all parts written. In a cluster it fails if that took so long that an abort may be forgotten before the last part came.
+// prepare has all parts written. If they are forwarded, it fails when that took so long that an abort may be forgotten before the last part came.
 func (t Transaction) prepare(id record.TransactionID, coordinator *client.Shard) error {
 	began := time.Now()
 	err := t.waitFor(func(p *client.Part) <-chan error { return p.Prepare(id, coordinator) })
-	if err == nil && coordinator.Store().Replication() != nil && time.Since(began) >= prepareTimeout {
+	if err == nil && coordinator.Store().Forwards() && time.Since(began) >= prepareTimeout {
 		return errcode.Errorf(errcode.Unavailable, "transaction took more than %v and was rolled back: try again", prepareTimeout)
 	}
 	return err

@@ -7,6 +7,9 @@ import "slices"
 // table is used.
 func (t *Table[T]) KeepAbandoned() { t.abandoned = make(map[*exchange[T]]struct{}) }
 
+// KeepsAbandoned reports whether KeepAbandoned was called.
+func (t *Table[T]) KeepsAbandoned() bool { return t.abandoned != nil }
+
 // Abandoned returns the sorted names of the exchanges that only KeepAbandoned has kept.
 func (t *Table[T]) Abandoned() (names []string) {
 	t.rlock()

@@ -56,7 +56,7 @@ func (c *connection) acceptWill(w *packet.Will) error {
 // session that ends with the connection, the log of a single node keeps only a retained will.
 func (c *connection) loggedWill() *hub.Will {
 	w := c.will
-	if w == nil || c.expiry == 0 && !w.Retain && !c.Host.Clustered() {
+	if w == nil || !c.Host.Logs(c.expiry > 0 || w.Retain) {
 		return nil
 	}
 	var kept *hub.Will
@@ -133,7 +133,7 @@ func (c *connection) triggerWill() {
 	} else {
 		err = errors.Join(err, c.session.DiscardWill())
 	}
-	if err != nil && (!c.Host.Clustered() || errcode.CodeOf(err) != errcode.Unavailable) { // otherwise the leader triggers it
+	if err != nil && !c.Host.IsOutage(err) { // otherwise the leader triggers it
 		c.logLostWill("cannot publish will", w, err)
 	}
 }

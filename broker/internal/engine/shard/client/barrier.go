@@ -39,7 +39,7 @@ func (s *Shard) AwaitVisible(ctx context.Context) error {
 }
 
 func (st *Store) awaitBarrier(ctx context.Context, shard int, index uint64) error {
-	if !st.Clustered() || bugs.NoBarrier {
+	if st.cluster == nil || bugs.NoBarrier {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
@@ -57,7 +57,7 @@ func (st *Store) awaitBarrier(ctx context.Context, shard int, index uint64) erro
 // CatchUp waits until this node's replicas of some shards have applied all that was committed before the call. After shardrpc.Timeout it
 // fails with errcode.Unavailable. It returns at once on a standalone node.
 func (st *Store) CatchUp(ctx context.Context, shards ...*Shard) error {
-	if !st.Clustered() {
+	if st.cluster == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)

@@ -36,19 +36,19 @@ var errNoClaims = errcode.Errorf(errcode.Unavailable, "the cluster serves such c
 
 // IsOutage reports whether a request has failed for lack of a leader, a lease or an answer, and not for what it asks. It may have taken effect.
 func (h *Host) IsOutage(err error) bool {
-	return h.Clustered() && errcode.CodeOf(err) == errcode.Unavailable && !errors.Is(err, journal.ErrFull) && !errors.Is(err, journal.ErrTooLarge)
+	return h.store.cluster != nil && errcode.CodeOf(err) == errcode.Unavailable && !errors.Is(err, journal.ErrFull) && !errors.Is(err, journal.ErrTooLarge)
 }
 
-// Clustered reports whether the node is a member of a cluster, if only of one.
-func (h *Host) Clustered() bool { return h.store.Clustered() }
+// HasClaims reports whether the node is a member of a cluster whose feature level has claims.
+func (st *Store) HasClaims() bool { return st.cluster != nil && st.FeatureLevel() >= feature.Claims }
 
 // Claim acquires the claim of a name, such as an MQTT client id, within shardrpc.Timeout. On a standalone node it returns nil.
 func (h *Host) Claim(ctx context.Context, name string, o ClaimOptions) (*Claim, error) {
 	st := h.store
-	if !h.Clustered() {
+	if st.cluster == nil {
 		return nil, nil
 	}
-	if st.FeatureLevel() < feature.Claims {
+	if !st.HasClaims() {
 		return nil, errNoClaims
 	}
 	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
@@ -80,10 +80,7 @@ func (h *Host) claimShard(name string) *Shard { return h.store.ShardFor(h.Name()
 func (h *Host) Holder(name string) uint64 { return h.server(name).Member }
 
 func (h *Host) server(name string) record.Holder {
-	if !h.Clustered() {
-		return record.Holder{}
-	}
-	if holder := h.claimShard(name).Replica.Members.Claims.Holder(record.ClaimName{VirtualHost: h.Name(), Name: name}); holder.Serves {
+	if holder := h.claimShard(name).Holder(record.ClaimName{VirtualHost: h.Name(), Name: name}); holder.Serves {
 		return holder
 	}
 	return record.Holder{}

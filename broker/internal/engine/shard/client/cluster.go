@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/service"
@@ -45,13 +46,20 @@ func (st *Store) connect() {
 	st.Join(c)
 }
 
+// Recovered leaves the deduplication entries alone: the holders of claims collect them, and a sweep removes the others.
+func (*cluster) Recovered(*shard.Shard) {}
+
+func (*cluster) Holder(s *shard.Shard, name record.ClaimName) record.Holder {
+	return s.Replica.Members.Claims.Holder(name)
+}
+
 func (c *cluster) CatchUp(s *shard.Shard) error {
 	return handleOf(s).store.CatchUp(context.Background(), handleOf(s))
 }
 
 // BeginForwarding has later requests go to the leaders of their shards, on a member of a cluster.
 func (st *Store) BeginForwarding() {
-	if st.Clustered() {
+	if st.cluster != nil {
 		st.forwards.Store(true)
 		st.Running().Go(st.tick)       // ends when the node stops
 		st.Running().Go(st.sweepDedup) // ends when the node stops
@@ -152,7 +160,7 @@ const (
 
 // EndForwarding waits a little until the leaders have the node's requests, above all its last settlements. Later ones fail.
 func (st *Store) EndForwarding() {
-	if !st.Clustered() {
+	if st.cluster == nil {
 		return
 	}
 	deadline := time.Now().Add(flushTimeout)

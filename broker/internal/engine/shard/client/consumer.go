@@ -246,6 +246,9 @@ func (c *Consumer) Receive(done func(error), ranges []Range) { c.link().Receive(
 // then, and it gets no more. A forwarded consumer continues with the next leader instead.
 func (c *Consumer) Revoked() bool { return c.local != nil && c.local.Revoked() }
 
+// InShard reports whether the goroutine of a shard calls the consumer's sink. The sink may then settle deliveries.
+func (c *Consumer) InShard() bool { return c.local != nil && c.queue.Durable() }
+
 // Attachment returns the Attachment of the consumer's ConsumerOptions.
 func (c *Consumer) Attachment() any { return c.attachment }
 

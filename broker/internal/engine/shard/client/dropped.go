@@ -23,15 +23,11 @@ const droppedInterval = raftgroup.TickInterval
 // leader of each shard. It fails with errcode.Unavailable when ctx ends.
 func (st *Store) AwaitDropped(ctx context.Context, names []string) error {
 	for _, s := range st.shards {
-		var index uint64
+		current := false
 		for pause := time.Millisecond; ; pause = min(2*pause, droppedInterval) {
-			if index == 0 {
-				index = s.readIndex(ctx)
-			}
+			current = current || st.CatchUp(ctx, s) == nil
 			dropped := false
-			if index != 0 && s.Ask(func(s *shard.Shard) {
-				dropped = s.Group().Applied() >= index && !slices.ContainsFunc(names, s.Replica.HasDeletedData)
-			}) && dropped {
+			if current && s.Ask(func(s *shard.Shard) { dropped = !slices.ContainsFunc(names, s.Replica.HasDeletedData) }) && dropped {
 				break
 			}
 			select {
@@ -44,19 +40,6 @@ func (st *Store) AwaitDropped(ctx context.Context, names []string) error {
 		}
 	}
 	return nil
-}
-
-// readIndex returns the commit index of the shard's leader; zero if none responds.
-func (s *Shard) readIndex(ctx context.Context) uint64 {
-	answer := make(chan uint64, 1)
-	s.PostToGroup(func(g *raftgroup.Group) { g.ReadIndex(func(index uint64, _ error) { answer <- index }) })
-	select {
-	case index := <-answer:
-		return index
-	case <-ctx.Done():
-	case <-s.store.Done():
-	}
-	return 0
 }
 
 // Drop deletes the data of a virtual host in every shard, and returns a function that waits until that is durable.

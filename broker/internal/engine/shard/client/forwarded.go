@@ -80,7 +80,7 @@ func (st *Store) requestOf(items []shard.Enqueue) shardrpc.Enqueue {
 
 // finishEnqueue reports the refused items of a request.
 func (s *Shard) finishEnqueue(items []shard.Enqueue, reply shard.Reply, refusals []sequence.Refusal, err error) {
-	uncountDelays(items)
+	shard.UncountDelays(items) // each replica counts the delayed messages that it stores
 	for _, r := range refusals {
 		if r.Token == shardrpc.WholeRequest || r.Token > uint64(len(items)) {
 			err = s.errorOf(nil, r.Reason)
@@ -91,15 +91,6 @@ func (s *Shard) finishEnqueue(items []shard.Enqueue, reply shard.Reply, refusals
 	}
 	for i := 0; err != nil && i < len(items); i++ {
 		reply.Refuse(items[i].Queue, items[i].Token, err)
-	}
-}
-
-// uncountDelays ends the publisher's count of delayed messages: each replica counts those that it stores.
-func uncountDelays(items []shard.Enqueue) {
-	for i := range items {
-		if d := items[i].Delay; d != nil {
-			d.Host.CountDelayed(-1)
-		}
 	}
 }
 
@@ -175,7 +166,7 @@ func (forwarded) writePart(p *Part, prepare *state.Part, done chan<- error) {
 		*list = append(*list, settlement.Consumer.remote.Settlement(settlement.Ranges))
 	}
 	s.rpc.Send(r, func(refusals []sequence.Refusal, err error) {
-		uncountDelays(items)
+		shard.UncountDelays(items)
 		if err == nil && wasAdmitted(refusals) {
 			p.withdraw()
 		}

@@ -82,7 +82,7 @@ type sessionEnds struct {
 }
 
 func (o sessionEnds) SessionEnded(s *state.Session) {
-	if o.store.Clustered() {
+	if o.store.cluster != nil {
 		o.store.cluster.subscribers.follow(s)
 	}
 	o.SessionObserver.SessionEnded(s)

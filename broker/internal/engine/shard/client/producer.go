@@ -38,6 +38,9 @@ func (p Producer) shard() *Shard { return p.host().store.shards[p.ShardNumber()]
 // Claim returns the last claim by which this node has held the producer; nil on a standalone node.
 func (p Producer) Claim() *Claim { return p.Producer.Claim.Load() }
 
+// Replicated is like Session.Replicated.
+func (p Producer) Replicated() bool { return p.host().store.cluster != nil }
+
 // Hold has later changes of the producer made under a claim, and collects its deduplication entries. Without a claim
 // it does nothing.
 func (p Producer) Hold(ctx context.Context, c *Claim) error {

@@ -148,13 +148,10 @@ func (q *Queue) ClaimDeletion(ctx context.Context, c shard.Condition) (*Deletion
 	return d, nil
 }
 
-// ReleaseDeletions gives claims up, of which some may be nil. It waits until the queues that remain are unlocked, or ctx ends.
+// ReleaseDeletions gives claims up. It waits until the queues that remain are unlocked, or ctx ends.
 func ReleaseDeletions(ctx context.Context, claims ...*DeletionClaim) {
 	remaining := make(map[*Shard]bool)
 	for _, d := range claims {
-		if d == nil {
-			continue
-		}
 		if d.claim.Release(); !d.queue.Ended() {
 			remaining[d.queue.Shard()] = true
 		}

@@ -28,7 +28,7 @@ type SessionOptions struct {
 
 // BeginSession makes a session, under the claim of its client id. When it returns, the log has a durable session.
 func (h *Host) BeginSession(ctx context.Context, c *Claim, o SessionOptions) (Session, error) {
-	if !o.Durable && !h.Clustered() {
+	if !h.store.Logs(o.Durable) {
 		return Session{h.NewTransientSession(o.ClientID, o.Owner, o.Expiry)}, nil
 	}
 	op, err := h.store.clientTransport().begin(ctx, h.claimShard(o.ClientID), c, h,
@@ -55,8 +55,19 @@ func (s Session) host() *Host { return s.Queue().Host() }
 // Claim returns the last claim by which this node has held the session; nil on a standalone node.
 func (s Session) Claim() *Claim { return s.Session.Claim.Load() }
 
+// Replicated reports whether every node has the session. Then only the holder of its claim changes it, and the observers of all
+// nodes learn of its changes and of its end from the log.
+func (s Session) Replicated() bool { return s.Durable() && s.host().store.cluster != nil }
+
+// Protect holds the release of a claim back until the requests of the session have their outcomes. The claim may be nil.
+func (s Session) Protect(c *Claim) {
+	if c != nil {
+		c.Use(s.Queue().Shard().Number())
+	}
+}
+
 func (s Session) adopt(c *Claim) {
-	c.Use(s.Queue().Shard().Number())
+	s.Protect(c)
 	s.Session.Claim.Store(c)
 }
 
@@ -73,8 +84,8 @@ func (s Session) Hold(ctx context.Context, c *Claim) error {
 // SetSubscriber sets the hub's side of the session, before messages can come.
 func (s Session) SetSubscriber(sub state.Subscriber) {
 	s.Subscriber = sub
-	if st := s.host().store; st.Clustered() {
-		st.cluster.subscribers.follow(s.Session)
+	if s.Replicated() {
+		s.host().store.cluster.subscribers.follow(s.Session)
 	}
 }
 
@@ -85,7 +96,7 @@ func (s Session) Holder() uint64 { return s.Server.Load() }
 // FollowHolder brings Holder and the origin of the queue up to date, and reports whether the holder has changed. The observers call it,
 // one at a time.
 func (s Session) FollowHolder() bool {
-	if !s.host().Clustered() {
+	if !s.Replicated() {
 		return false
 	}
 	holder := s.host().server(s.ClientID())
@@ -143,7 +154,7 @@ func (s Session) SetExpiry(ctx context.Context, seconds uint32) error {
 	if s.Expiry() == seconds {
 		return nil
 	}
-	if !s.host().Clustered() { // there the replica takes it from the record, for the observers
+	if !s.Replicated() { // otherwise the replica takes it from the record, for the observers
 		s.RememberExpiry(seconds)
 	}
 	return s.alter(ctx, seconds, nil, nil)

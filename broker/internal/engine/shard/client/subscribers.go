@@ -48,7 +48,7 @@ func (t *subscribers) deliver(queueID uint64, ds []queue.Delivery) bool {
 
 // Carrier returns the carrier of the deliveries of QoS 0 to other members; nil on a standalone node.
 func (st *Store) Carrier() *direct.Carrier {
-	if !st.Clustered() {
+	if st.cluster == nil {
 		return nil
 	}
 	return st.cluster.subscribers.carrier

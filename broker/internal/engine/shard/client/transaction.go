@@ -9,7 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // A Part is the part of a transaction in one shard.
@@ -86,7 +85,7 @@ func (s *Shard) Abort(id record.TransactionID) <-chan error {
 // GiveUp is Abort for the process that runs the transaction, and will not decide it. It does not wait. Without forwarding no part
 // can come late, so nothing is written.
 func (s *Shard) GiveUp(id record.TransactionID) {
-	if s.store.forwards.Load() {
+	if s.store.Forwards() {
 		forwarded{}.write(s, nil, &record.Abort{ID: id}, nil)
 	}
 }
@@ -99,7 +98,7 @@ func (s *Shard) Forget(id record.TransactionID) {
 // NewTransactionID returns the id for a transaction that this process runs. In a cluster it begins with the id of the process.
 func (st *Store) NewTransactionID() (id record.TransactionID) {
 	rand.Read(id[:])
-	if st.Clustered() {
+	if st.cluster != nil {
 		binary.BigEndian.PutUint64(id[:], st.cluster.node.Self().ID)
 	}
 	return id
@@ -108,7 +107,7 @@ func (st *Store) NewTransactionID() (id record.TransactionID) {
 // IsOrphaned reports whether the process that runs a transaction is gone, or has lost its lease.
 func (st *Store) IsOrphaned(id record.TransactionID) bool {
 	process := binary.BigEndian.Uint64(id[:])
-	return st.Clustered() && st.FeatureLevel() >= feature.Claims && process != st.cluster.node.Self().ID && !st.cluster.IsPresent(process)
+	return st.HasClaims() && process != st.cluster.node.Self().ID && !st.cluster.IsPresent(process)
 }
 
 // ResolveAbandoned commits or rolls back a part that the caller did not prepare, if this node leads:

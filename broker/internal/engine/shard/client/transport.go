@@ -9,7 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // A transport carries requests to the leader of a shard. Claims may be nil.
@@ -55,9 +54,12 @@ type link interface {
 	AwaitSettled(done func(error))
 }
 
+// Forwards reports whether requests are forwarded to the leaders of their shards, where they may arrive late.
+func (st *Store) Forwards() bool { return st.forwards.Load() }
+
 // transport returns the transport of the requests about messages. The work of a start is local, since the node has no lease yet.
 func (st *Store) transport() transport {
-	if st.forwards.Load() {
+	if st.Forwards() {
 		return forwarded{}
 	}
 	return local{}
@@ -73,7 +75,7 @@ func (s *Shard) transport() transport {
 
 // clientTransport returns the transport for the changes of sessions and producers. In a cluster they need a claim, also during a start.
 func (st *Store) clientTransport() transport {
-	if st.Clustered() {
+	if st.cluster != nil {
 		return forwarded{}
 	}
 	return local{}
@@ -81,5 +83,5 @@ func (st *Store) clientTransport() transport {
 
 // hasClaims reports whether the shard's requests are forwarded in a cluster whose members all know claims. It is false for nil.
 func (s *Shard) hasClaims() bool {
-	return s != nil && s.store.forwards.Load() && s.store.FeatureLevel() >= feature.Claims
+	return s != nil && s.store.Forwards() && s.store.HasClaims()
 }

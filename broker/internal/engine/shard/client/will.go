@@ -43,7 +43,7 @@ func (s Session) TriggerWill(w *state.Will) error {
 }
 
 // WillPending reports whether the log of a cluster has a will of the session whose connection is not known to have ended.
-func (s Session) WillPending() bool { return s.HasPendingWill() && s.host().Clustered() }
+func (s Session) WillPending() bool { return s.HasPendingWill() && s.Replicated() }
 
 // TriggerPendingWill is TriggerWill for a connection of another holder.
 func (s Session) TriggerPendingWill() error {

@@ -15,13 +15,7 @@ func (b *Batch) MoveDead(from *client.Shard, lossy bool, decide transaction.Deci
 	for _, s := range b.shard {
 		part := t.Part(s.shard)
 		part.IsMove = lossy
-		for _, it := range b.keep(s.items) {
-			if it.Delay != nil {
-				part.Delays = append(part.Delays, it)
-			} else {
-				part.Items = append(part.Items, it)
-			}
-		}
+		part.Add(b.keep(s.items))
 		s.items = s.items[:0]
 	}
 	b.shard = b.shard[:0]

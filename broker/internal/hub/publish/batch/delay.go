@@ -10,13 +10,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
-// Delay makes a message wait until due. A durable one waits in the shard of its key, and in a cluster any.
+// Delay makes a message wait until due. A message that is logged waits in the shard of its key.
 func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) error {
 	if err := b.host.AdmitDelayed(1); err != nil {
 		return err
 	}
 	b.SetToken(token)
-	if !m.Durable && b.host.Store().Replication() == nil {
+	if !b.host.Store().Logs(m.Durable) {
 		d := delay.Message[*shard.Host]{Host: b.host.Host, Message: m.Clone()}
 		if len(extraKeys) > 0 {
 			d.ExtraKeys = &extraKeys

@@ -36,14 +36,9 @@ func (b *Batch) Hold() error {
 	}
 	for _, s := range b.shard {
 		part := h.parts.Part(s.shard)
-		for _, it := range b.keep(s.items) {
-			if it.Delay != nil {
-				part.Delays = append(part.Delays, it)
-				h.delays++
-			} else {
-				part.Items = append(part.Items, it)
-			}
-		}
+		had := len(part.Delays)
+		part.Add(b.keep(s.items))
+		h.delays += int64(len(part.Delays) - had)
 		s.items = s.items[:0]
 	}
 	for i := range b.messages {

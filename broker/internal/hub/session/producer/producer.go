@@ -66,11 +66,11 @@ func (p *Producer) End(ctx context.Context) error {
 }
 
 func (p *Producer) end(ctx context.Context) error {
-	if p.registry.host.Clustered() {
+	if p.state.Replicated() {
 		if p.registry.lookup(p.name) != p {
 			return nil
 		}
-	} else if !p.remove() { // in a cluster ProducerEnded does that
+	} else if !p.remove() { // for a replicated producer ProducerEnded does that
 		return nil
 	}
 	return p.state.WriteEnd(ctx)
@@ -146,7 +146,7 @@ func (p *Producer) expire(timer **time.Timer) {
 	defer p.mu.Unlock()
 	switch {
 	case err == nil:
-	case !r.host.Clustered():
+	case !p.state.Replicated(): // it is removed, and the next start lets it expire again
 		r.logger.Warn("cannot delete the state of an expired producer", "vhost", r.host.Name(), "producer", p.name, "error", err)
 	case p.ending == *timer:
 		p.expireLocked(retryInterval)

@@ -144,10 +144,10 @@ func (r *Registry) Stop() {
 
 // EndAll ends the producers of a deleted virtual host.
 func (r *Registry) EndAll() {
-	if r.host.Clustered() {
-		return // the record that drops the virtual host ends them
-	}
 	for _, p := range r.list() {
+		if p.state.Replicated() {
+			continue // the record that drops the virtual host ends it
+		}
 		if err := p.End(context.Background()); err != nil && !errors.Is(err, errcode.ErrClosed) {
 			r.logger.Warn("cannot delete the state of a producer in a deleted virtual host", "vhost", r.host.Name(), "producer", p.name, "error", err)
 		}
