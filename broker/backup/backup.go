@@ -9,10 +9,13 @@ import (
 	"archive/tar"
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -115,3 +118,83 @@ func (w *Writer) Close() error {
 
 // MaxSize returns the maximum size of an archive of files with so many bytes.
 func MaxSize(files int64) int64 { return files + files/100 + 1<<20 }
+
+// The name of a backup has its time in UTC, so that names are sorted by age, and the beginning of the incarnation of its data.
+const nameTime = "20060102T150405.000Z"
+
+var names = regexp.MustCompile(`^turnstone-\d{8}T\d{6}\.\d{3}Z(?:-([0-9a-z]{1,8}))?\.tar\.zst$`)
+
+// NameAt returns the name of a backup that was taken at a time. An unknown incarnation is empty.
+func NameAt(t time.Time, incarnation string) string {
+	name := "turnstone-" + t.UTC().Format(nameTime)
+	if data := dataOf(incarnation); data != "" {
+		name += "-" + data
+	}
+	return name + ".tar.zst"
+}
+
+// dataOf returns the part of a name that identifies an incarnation.
+func dataOf(incarnation string) string {
+	const limit = 8
+	text := strings.Map(func(r rune) rune {
+		if r >= '0' && r <= '9' || r >= 'a' && r <= 'z' {
+			return r
+		}
+		return -1
+	}, strings.ToLower(incarnation))
+	return text[:min(len(text), limit)]
+}
+
+// IsName reports whether a string has the form of NameAt's names.
+func IsName(s string) bool { return names.MatchString(s) }
+
+// IsOf reports whether a name may belong to a backup of the data with an incarnation. A name without an incarnation fits any data.
+func IsOf(name, incarnation string) bool {
+	found := names.FindStringSubmatch(name)
+	return found != nil && (found[1] == "" || incarnation == "" || found[1] == dataOf(incarnation))
+}
+
+// Damage is found while the files are copied, long after the manifest was sent. So its note is a skippable frame of zstd
+// (RFC 8878 §3.1.2) at the end of the archive, which other readers ignore:
+//
+//	0            4        8
+//	| noteMagic | length | text … |
+const (
+	noteMagic    = "\x5d\x2a\x4d\x18"
+	noteHeader   = len(noteMagic) + 4
+	maxNoteBytes = 1024 // of the text
+)
+
+// NoteDamage ends an archive, after Close, with a description of the damage that its files had in the data directory.
+func (w *Writer) NoteDamage(text string) error {
+	text = strings.ToValidUTF8(text[:min(len(text), maxNoteBytes)], "")
+	_, err := w.below.Write(append(binary.LittleEndian.AppendUint32([]byte(noteMagic), uint32(len(text))), text...))
+	return err
+}
+
+// A NoteReader passes an archive on unchanged, and finds the note of Writer.NoteDamage in it.
+type NoteReader struct {
+	from io.Reader
+	tail []byte // the last bytes that were read
+}
+
+// NewNoteReader returns a NoteReader for an archive.
+func NewNoteReader(archive io.Reader) *NoteReader { return &NoteReader{from: archive} }
+
+func (r *NoteReader) Read(b []byte) (int, error) {
+	const keep = noteHeader + maxNoteBytes
+	n, err := r.from.Read(b)
+	r.tail = append(r.tail, b[max(n-keep, 0):n]...)
+	r.tail = r.tail[:copy(r.tail, r.tail[max(len(r.tail)-keep, 0):])]
+	return n, err
+}
+
+// Damage returns the note of an archive that was read to its end; it is empty if there is none.
+func (r *NoteReader) Damage() string {
+	for rest := r.tail; len(rest) > noteHeader; rest = rest[1:] {
+		if bytes.HasPrefix(rest, []byte(noteMagic)) && int64(binary.LittleEndian.Uint32(rest[len(noteMagic):])) == int64(len(rest)-noteHeader) {
+			return string(rest[noteHeader:])
+		}
+	}
+	return ""
+}

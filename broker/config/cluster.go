@@ -74,8 +74,8 @@ func (c Config) peerListeners() (hosts []string) {
 }
 
 // validateCluster returns the errors in the peer listener and the keys of Cluster.
-func (c Config) validateCluster() (errs []error) {
-	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+func (c Config) validateCluster() (errs problems) {
+	wrong := errs.add
 	listeners, k := c.peerListeners(), c.Cluster
 	switch {
 	case len(listeners) == 0 && k == Cluster{}:
@@ -92,25 +92,17 @@ func (c Config) validateCluster() (errs []error) {
 		wrong("listeners: peer://%s needs cluster.certificates (--peer-certs), a directory that turnstone peer-certs creates", listeners[0])
 	}
 	if k.Address != "" {
-		if err := CheckPeerAddress(k.Address); err != nil {
-			wrong("cluster.address: %w", err)
-		}
+		errs.check("cluster.address: ", CheckPeerAddress(k.Address))
 	} else if host, _, _ := net.SplitHostPort(listeners[0]); isWildcard(host) {
 		wrong("listeners: peer://%s listens on all addresses: set cluster.address (--peer-address) to the HOST:PORT at which the other members reach it", listeners[0])
 	}
 	if k.Name != "" {
-		if err := CheckMemberName(k.Name); err != nil {
-			wrong("cluster.name: %w", err)
-		}
+		errs.check("cluster.name: ", CheckMemberName(k.Name))
 	}
 	if k.Founder != "" {
-		if err := CheckMemberName(k.Founder); err != nil {
-			wrong("cluster.founder: %w", err)
-		}
+		errs.check("cluster.founder: ", CheckMemberName(k.Founder))
 	}
-	if k.MaxLagBytes < 0 {
-		wrong("cluster.maxLagBytes: must not be negative")
-	}
+	errs.addIf(k.MaxLagBytes < 0, "cluster.maxLagBytes: must not be negative")
 	return errs
 }
 

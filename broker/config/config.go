@@ -4,12 +4,14 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"time"
@@ -297,6 +299,35 @@ type Storage struct {
 	Shards int `json:"shards,omitempty"`
 }
 
+// Health configures when a component that makes no progress fails the health checks. Default leaves the keys unset, so that the
+// operator renders none of them for brokers that do not know them.
+type Health struct {
+	// StuckSeconds is for how long a router, the catalogue, a shard or the journal may make no progress before /readyz fails. Waits for
+	// the disk, a processor or a quorum do not count. At most 3600; 0 is the default of 15.
+	StuckSeconds int `json:"stuckSeconds,omitempty"`
+	// RestartSeconds is for how long before /healthz fails too: more than health.stuckSeconds, and at most 86400. 0 is the default
+	// of four times health.stuckSeconds, and -1 is never.
+	RestartSeconds int `json:"restartSeconds,omitempty"`
+}
+
+const (
+	defaultStuckSeconds = 15
+	neverRestart        = -1
+)
+
+// StuckTimeout returns after how long without progress /readyz fails.
+func (h Health) StuckTimeout() time.Duration {
+	return time.Duration(cmp.Or(h.StuckSeconds, defaultStuckSeconds)) * time.Second
+}
+
+// RestartTimeout returns after how long without progress /healthz fails; zero for never.
+func (h Health) RestartTimeout() time.Duration {
+	if h.RestartSeconds == neverRestart {
+		return 0
+	}
+	return cmp.Or(time.Duration(h.RestartSeconds)*time.Second, 4*h.StuckTimeout())
+}
+
 // The durabilities.
 const (
 	DurabilityAlways   = "always"
@@ -449,3 +480,40 @@ func explain(err error) error {
 
 // Render writes the configuration as YAML; Load of it gives the same configuration.
 func (c Config) Render() ([]byte, error) { return yaml.Marshal(c) }
+
+// Overlay returns the configuration with the keys that a YAML text has over it. Unknown keys are errors. The two share nothing.
+func (c Config) Overlay(text []byte) (Config, error) {
+	own, err := c.Render()
+	if err != nil {
+		return Config{}, fmt.Errorf("render configuration: %w", err)
+	}
+	var out Config
+	if err := yaml.Unmarshal(own, &out); err != nil {
+		return Config{}, explain(err)
+	}
+	if err := out.decode(text); err != nil {
+		return Config{}, err
+	}
+	return out, nil
+}
+
+// DefinitionFiles returns the files that a value of Definitions stands for: the file itself, or the files of a directory in the order
+// of their names. Hidden files are left out, such as the links that Kubernetes keeps in a volume.
+func DefinitionFiles(path string) (files []string, err error) {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return []string{path}, err
+	}
+	entries, err := os.ReadDir(path)
+	for _, e := range entries {
+		file := filepath.Join(path, e.Name())
+		if info, err := os.Stat(file); e.Name()[0] != '.' && (err != nil || !info.IsDir()) {
+			files = append(files, file)
+		}
+	}
+	if err == nil && len(files) == 0 && filepath.Ext(path) == ".json" {
+		err = &os.PathError{Op: "read", Path: path, Err: errEmptyMount}
+	}
+	return files, err
+}
+
+var errEmptyMount = errors.New("it is an empty directory, which Docker mounts when the source of a mount is missing: check that path")

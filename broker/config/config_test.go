@@ -133,9 +133,9 @@ func TestLargeMessagesWaitForLargerSegments(t *testing.T) {
 
 // A key that came later must not change the hash of brokers that do not use it: an upgrade would restart every pod.
 func TestLaterKeysDoNotRestart(t *testing.T) {
-	for key := range laterKeys() {
-		if !slices.ContainsFunc(Keys(), func(k Key) bool { return k.Name == key && !k.Live }) {
-			t.Errorf("%s is no key that needs a restart", key)
+	for _, l := range new(Config).leaves() {
+		if l.later && l.Live {
+			t.Errorf("%s is no key that needs a restart", l.Name)
 		}
 	}
 	const first = "721659a176a96211" // of the first release's defaults

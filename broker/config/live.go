@@ -16,28 +16,49 @@ type Key struct {
 }
 
 // Keys lists every leaf key.
-func Keys() []Key {
-	var keys []Key
-	walk(reflect.ValueOf(Config{}), "", false, func(name string, live bool, _ reflect.Value) {
-		keys = append(keys, Key{Name: name, Live: live})
-	})
+func Keys() (keys []Key) {
+	for _, l := range new(Config).leaves() {
+		keys = append(keys, l.Key)
+	}
 	return keys
+}
+
+// A leaf is a key with its field in a configuration.
+type leaf struct {
+	Key
+	later bool // Hash leaves it out while it is unset
+	value reflect.Value
+}
+
+// leaves returns the keys of a configuration, always in the same order.
+func (c *Config) leaves() []leaf { return appendLeaves(nil, reflect.ValueOf(c).Elem(), "", false) }
+
+func appendLeaves(all []leaf, section reflect.Value, prefix string, live bool) []leaf {
+	for f, value := range section.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		k := Key{Name: prefix + name, Live: live || f.Tag.Get("live") == "true"}
+		if value.Kind() == reflect.Struct {
+			all = appendLeaves(all, value, k.Name+".", k.Live)
+		} else {
+			all = append(all, leaf{k, f.Tag.Get("hash") == "set", value})
+		}
+	}
+	return all
 }
 
 // Changed names the keys in which two configurations differ, those that are live and those that need a restart.
 func Changed(old, wanted Config) (live, restart []string) {
 	largeMessages := !old.takes(wanted.Limits.MessageBytes)
-	before := map[string]reflect.Value{}
-	walk(reflect.ValueOf(old), "", false, func(name string, _ bool, v reflect.Value) { before[name] = v })
-	walk(reflect.ValueOf(wanted), "", false, func(name string, isLive bool, v reflect.Value) {
+	before := old.leaves()
+	for i, l := range wanted.leaves() {
 		switch {
-		case reflect.DeepEqual(before[name].Interface(), v.Interface()):
-		case isLive && !(name == "limits.messageBytes" && largeMessages):
-			live = append(live, name)
+		case reflect.DeepEqual(before[i].value.Interface(), l.value.Interface()):
+		case l.Live && !(l.Name == "limits.messageBytes" && largeMessages):
+			live = append(live, l.Name)
 		default:
-			restart = append(restart, name)
+			restart = append(restart, l.Name)
 		}
-	})
+	}
 	slices.Sort(live)
 	slices.Sort(restart)
 	return live, restart
@@ -45,9 +66,12 @@ func Changed(old, wanted Config) (live, restart []string) {
 
 // Merge is old with the live keys of wanted.
 func Merge(old, wanted Config) Config {
-	merged := old
-	to, from := reflect.ValueOf(&merged).Elem(), reflect.ValueOf(wanted)
-	copyLive(to, from, false)
+	merged, from := old, wanted.leaves()
+	for i, l := range merged.leaves() {
+		if l.Live {
+			l.value.Set(from[i].value)
+		}
+	}
 	if !merged.takes(merged.Limits.MessageBytes) {
 		merged.Limits.MessageBytes = old.Limits.MessageBytes
 	}
@@ -59,66 +83,21 @@ func (c Config) takes(messageBytes int64) bool { return messageBytes <= c.Storag
 
 // Hash identifies the restart keys: the operator rolls the pods when it changes, and only then.
 func (c Config) Hash() string {
-	h, later := sha256.New(), laterKeys()
-	walk(reflect.ValueOf(c), "", false, func(name string, live bool, v reflect.Value) {
-		if !live && !(later[name] && v.IsZero()) {
-			fmt.Fprintf(h, "%s=%#v\n", name, v.Interface())
+	h := sha256.New()
+	for _, l := range c.leaves() {
+		if !l.Live && !(l.later && l.value.IsZero()) {
+			fmt.Fprintf(h, "%s=%#v\n", l.Name, l.value.Interface())
 		}
-	})
+	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// laterKeys returns those that Hash leaves out while they are unset.
-func laterKeys() map[string]bool {
-	later := map[string]bool{}
-	fields(reflect.TypeFor[Config](), "", func(name string, f reflect.StructField) {
-		if f.Tag.Get("hash") == "set" {
-			later[name] = true
-		}
-	})
-	return later
-}
+// clusterWide are the keys in which all members of a cluster must agree: the handshake of package transport rejects a node with another value.
+var clusterWide = []string{"storage.segmentBytes"}
 
-// fields visits every leaf key of a struct.
-func fields(t reflect.Type, prefix string, visit func(string, reflect.StructField)) {
-	for f := range t.Fields() {
-		name := prefix + jsonName(f)
-		if f.Type.Kind() == reflect.Struct {
-			fields(f.Type, name+".", visit)
-			continue
-		}
-		visit(name, f)
-	}
-}
-
-func walk(v reflect.Value, prefix string, live bool, visit func(string, bool, reflect.Value)) {
-	for i := range v.NumField() {
-		f := v.Type().Field(i)
-		name, isLive := jsonName(f), live || f.Tag.Get("live") == "true"
-		if prefix != "" {
-			name = prefix + "." + name
-		}
-		if f.Type.Kind() == reflect.Struct {
-			walk(v.Field(i), name, isLive, visit)
-			continue
-		}
-		visit(name, isLive, v.Field(i))
-	}
-}
-
-func copyLive(to, from reflect.Value, live bool) {
-	for i := range to.NumField() {
-		f := to.Type().Field(i)
-		isLive := live || f.Tag.Get("live") == "true"
-		if f.Type.Kind() == reflect.Struct {
-			copyLive(to.Field(i), from.Field(i), isLive)
-		} else if isLive {
-			to.Field(i).Set(from.Field(i))
-		}
-	}
-}
-
-func jsonName(f reflect.StructField) string {
-	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-	return name
+// ClusterWide returns the keys in which two configurations differ although all members of a cluster need the same value. A restart
+// of one member after the other cannot change such a key. Both configurations must include the defaults.
+func ClusterWide(a, b Config) []string {
+	live, restart := Changed(a, b)
+	return slices.DeleteFunc(append(restart, live...), func(key string) bool { return !slices.Contains(clusterWide, key) })
 }

@@ -27,34 +27,22 @@ func Secure(scheme string) bool {
 
 // Validate returns all errors in the configuration, each with its key and the values that are right.
 func (c Config) Validate() error {
-	var errs []error
-	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if c.DataDir == "" {
-		wrong("dataDir: must name a directory")
-	}
-	if len(c.Listeners) == 0 {
-		wrong("listeners: at least one is needed")
-	}
+	var errs problems
+	wrong := errs.add
+	errs.addIf(c.DataDir == "", "dataDir: must name a directory")
+	errs.addIf(len(c.Listeners) == 0, "listeners: at least one is needed")
 	for _, l := range c.Listeners {
 		u, err := ParseListener(l)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("listeners: %w", err))
+			wrong("listeners: %w", err)
 		} else if Secure(u.Scheme) && (c.TLS.CertFile == "" || c.TLS.KeyFile == "") {
 			wrong("listeners: %s needs tls.certFile and tls.keyFile (--tls-cert and --tls-key)", l)
 		}
 	}
-	if (c.TLS.CertFile == "") != (c.TLS.KeyFile == "") {
-		wrong("tls: certFile and keyFile belong together")
-	}
-	if c.TLS.RequireClientCert && c.TLS.ClientCAFile == "" {
-		wrong("tls.requireClientCert: needs tls.clientCAFile")
-	}
-	if c.TLS.AdminWithoutCert && !c.TLS.RequireClientCert {
-		wrong("tls.adminWithoutCert: needs tls.requireClientCert, from which it excepts https listeners")
-	}
-	if c.TLS.CRLFile != "" && c.TLS.ClientCAFile == "" {
-		wrong("tls.crlFile: needs tls.clientCAFile")
-	}
+	errs.addIf((c.TLS.CertFile == "") != (c.TLS.KeyFile == ""), "tls: certFile and keyFile belong together")
+	errs.addIf(c.TLS.RequireClientCert && c.TLS.ClientCAFile == "", "tls.requireClientCert: needs tls.clientCAFile")
+	errs.addIf(c.TLS.AdminWithoutCert && !c.TLS.RequireClientCert, "tls.adminWithoutCert: needs tls.requireClientCert, from which it excepts https listeners")
+	errs.addIf(c.TLS.CRLFile != "" && c.TLS.ClientCAFile == "", "tls.crlFile: needs tls.clientCAFile")
 	for i, l := range c.TLS.Certificates {
 		switch {
 		case !slices.Contains(Schemes, l.Listener) || !Secure(l.Listener):
@@ -102,67 +90,71 @@ func (c Config) Validate() error {
 			wrong("auth.bootstrapUsers[%d].passwordFile: must name the file that holds the password", i)
 		}
 	}
-	if c.MQTT.Exchange == "" {
-		wrong("mqtt.exchange: must name a topic exchange")
-	}
-	within := func(key string, n, low, high int) {
-		if n < low || n > high {
-			wrong("%s: %d is not within %d and %d", key, n, low, high)
-		}
-	}
-	within("mqtt.maxKeepAliveSeconds", c.MQTT.MaxKeepAliveSeconds, 0, math.MaxUint16)
-	if n := c.MQTT.MaxSessionExpirySeconds; n < 1 || n > math.MaxUint32 {
-		wrong("mqtt.maxSessionExpirySeconds: %d is not within %d and %d", n, 1, uint32(math.MaxUint32))
-	}
+	errs.addIf(c.MQTT.Exchange == "", "mqtt.exchange: must name a topic exchange")
+	within(&errs, "mqtt.maxKeepAliveSeconds", c.MQTT.MaxKeepAliveSeconds, 0, math.MaxUint16)
+	within(&errs, "mqtt.maxSessionExpirySeconds", c.MQTT.MaxSessionExpirySeconds, 1, math.MaxUint32)
 	oneOf("mqtt.sharedSubscriptions", c.MQTT.SharedSubscriptions, ShareRoundRobin, ShareSticky, ShareHashTopic, ShareHashClient)
 	oneOf("mqtt.subscribe", c.MQTT.Subscribe, "", SubscribeRefuse, SubscribeFilter)
 	oneOf("mqtt.publish", c.MQTT.Publish, "", PublishRefuse, PublishDrop)
-	within("mqtt.sysIntervalSeconds", c.MQTT.SysIntervalSeconds, -1, 86400)
-	if err := checkReference(c.MQTT.ServerReference); err != nil {
-		wrong("mqtt.serverReference: %w", err)
-	}
-	if c.MQTT.ServerMoved && c.MQTT.ServerReference == "" {
-		wrong("mqtt.serverMoved: needs mqtt.serverReference, which says where to")
-	}
-	within("limits.topicAliases", c.Limits.TopicAliases, 1, math.MaxUint16)
-	within("amqp.heartbeatSeconds", c.AMQP.HeartbeatSeconds, 0, 65535)
-	within("amqp.frameMaxBytes", c.AMQP.FrameMaxBytes, 4096, 16<<20)
-	within("amqp.channelMax", c.AMQP.ChannelMax, 1, 65535)
+	within(&errs, "mqtt.sysIntervalSeconds", c.MQTT.SysIntervalSeconds, -1, 86400)
+	errs.check("mqtt.serverReference: ", checkReference(c.MQTT.ServerReference))
+	errs.addIf(c.MQTT.ServerMoved && c.MQTT.ServerReference == "", "mqtt.serverMoved: needs mqtt.serverReference, which says where to")
+	within(&errs, "limits.topicAliases", c.Limits.TopicAliases, 1, math.MaxUint16)
+	within(&errs, "amqp.heartbeatSeconds", c.AMQP.HeartbeatSeconds, 0, 65535)
+	within(&errs, "amqp.frameMaxBytes", c.AMQP.FrameMaxBytes, 4096, 16<<20)
+	within(&errs, "amqp.channelMax", c.AMQP.ChannelMax, 1, 65535)
 	oneOf("amqp.product", c.AMQP.Product, "", ProductRabbitMQ, ProductTurnstone)
-	within("limits.inFlight", c.Limits.InFlight, 1, 32767)
-	within("limits.packetBytes", c.Limits.PacketBytes, 1024, 268_435_460)
-	within("drainSeconds", c.DrainSeconds, 0, 600)
-	within("health.stuckSeconds", c.Health.StuckSeconds, 0, 3600)
-	within("health.restartSeconds", c.Health.RestartSeconds, neverRestart, 86400)
+	within(&errs, "limits.inFlight", c.Limits.InFlight, 1, 32767)
+	within(&errs, "limits.packetBytes", c.Limits.PacketBytes, 1024, 268_435_460)
+	within(&errs, "drainSeconds", c.DrainSeconds, 0, 600)
+	within(&errs, "health.stuckSeconds", c.Health.StuckSeconds, 0, 3600)
+	within(&errs, "health.restartSeconds", c.Health.RestartSeconds, neverRestart, 86400)
 	if h := c.Health; h.RestartSeconds > 0 && h.RestartTimeout() <= h.StuckTimeout() {
 		wrong("health.restartSeconds: %d is not more than health.stuckSeconds, which is %.0f", h.RestartSeconds, h.StuckTimeout().Seconds())
 	}
 	if d := c.Storage.Durability; !slices.Contains([]string{DurabilityAlways, DurabilityInterval, DurabilityNone}, d) {
 		wrong("storage.durability: %q is not one of always, interval, none", d)
 	}
-	within("storage.syncIntervalMillis", c.Storage.SyncIntervalMillis, 1, 60_000)
-	within("storage.shards", c.Storage.Shards, 1, 256)
-	if c.Storage.SegmentBytes < 1<<20 || c.Storage.SegmentBytes > 1<<30 {
-		wrong("storage.segmentBytes: %d is not within %d and %d", c.Storage.SegmentBytes, 1<<20, 1<<30)
-	}
+	within(&errs, "storage.syncIntervalMillis", c.Storage.SyncIntervalMillis, 1, 60_000)
+	within(&errs, "storage.shards", c.Storage.Shards, 1, 256)
+	within(&errs, "storage.segmentBytes", c.Storage.SegmentBytes, 1<<20, 1<<30)
 	if !c.takes(c.Limits.MessageBytes) {
 		wrong("limits.messageBytes: %d is more than half of storage.segmentBytes, and a message must fit into a segment", c.Limits.MessageBytes)
 	}
-	if err := c.Limits.Rates.Client.Check(); err != nil {
-		wrong("limits.rates.client.%w", err)
-	}
-	if err := c.Limits.Rates.User.Check(); err != nil {
-		wrong("limits.rates.user.%w", err)
-	}
+	errs.check("limits.rates.client.", c.Limits.Rates.Client.Check())
+	errs.check("limits.rates.user.", c.Limits.Rates.User.Check())
 	oneOf("limits.rates.onExcess", string(c.Limits.Rates.OnExcess), string(object.SlowDown), string(object.Drop), string(object.Disconnect))
-	v := reflect.ValueOf(c.Limits)
-	for i := range v.NumField() {
-		derived := v.Type().Field(i).Name == "MemoryBudgetBytes" && c.Limits.MemoryBudgetBytes == 0
-		if v.Field(i).CanInt() && v.Field(i).Int() <= 0 && !derived {
-			wrong("limits.%s: must be greater than 0", jsonName(v.Type().Field(i)))
+	for _, l := range appendLeaves(nil, reflect.ValueOf(c.Limits), "limits.", false) {
+		derived := l.Name == "limits.memoryBudgetBytes" && c.Limits.MemoryBudgetBytes == 0
+		if l.value.CanInt() && l.value.Int() <= 0 && !derived {
+			wrong("%s: must be greater than 0", l.Name)
 		}
 	}
 	return errors.Join(append(errs, c.validateCluster()...)...)
+}
+
+// problems are the errors in a configuration.
+type problems []error
+
+func (p *problems) add(format string, args ...any) { *p = append(*p, fmt.Errorf(format, args...)) }
+
+func (p *problems) addIf(broken bool, rule string) {
+	if broken {
+		*p = append(*p, errors.New(rule))
+	}
+}
+
+// check adds an error behind the key that it concerns, unless it is nil.
+func (p *problems) check(key string, err error) {
+	if err != nil {
+		p.add("%s%w", key, err)
+	}
+}
+
+func within[N int | int64](p *problems, key string, n, low, high N) {
+	if n < low || n > high {
+		p.add("%s: %d is not within %d and %d", key, n, low, high)
+	}
 }
 
 // ParseListener reads a listener URL.

@@ -29,7 +29,16 @@ func Apply(i *Imported, dryRun bool, apply func([]object.Change) ([]object.Resul
 			return report, err
 		}
 		for n, r := range results {
-			count(&report, i.At[from+n], r)
+			switch r.Outcome {
+			case object.Created:
+				report.Created++
+			case object.Updated:
+				report.Updated++
+			case object.Unchanged:
+				report.Unchanged++
+			default:
+				report.Skipped = append(report.Skipped, client.Skipped{What: i.At[from+n], Why: r.Message})
+			}
 		}
 	}
 	return report, nil
@@ -47,15 +56,25 @@ func (i *Imported) HasUsers() bool {
 	return slices.ContainsFunc(i.Objects, func(o object.Object) bool { return o.Kind == object.KindUser })
 }
 
-func count(report *client.ImportReport, at string, r object.Result) {
-	switch r.Outcome {
-	case object.Created:
-		report.Created++
-	case object.Updated:
-		report.Updated++
-	case object.Unchanged:
-		report.Unchanged++
-	default:
-		report.Skipped = append(report.Skipped, client.Skipped{What: at, Why: r.Message})
+// OmitLabels removes the parts without effect that a cluster cannot store while it is being upgraded: global parameters, and the tags
+// and tracing of virtual hosts. A refusal of their virtual host would take all its objects along.
+func (i *Imported) OmitLabels() {
+	const why = "not stored until all members are upgraded"
+	for n := len(i.Objects) - 1; n >= 0; n-- {
+		switch o, at := i.Objects[n], i.At[n]; o.Kind {
+		case object.KindGlobalParameter:
+			i.Objects, i.At = slices.Delete(i.Objects, n, n+1), slices.Delete(i.At, n, n+1)
+			i.Skipped = append(i.Skipped, client.Skipped{What: at, Why: "it is " + why, Advisory: true})
+		case object.KindVirtualHost:
+			spec, err := object.Decode[object.VirtualHostSpec](o)
+			if err != nil || len(spec.Tags) == 0 && !spec.Tracing {
+				continue
+			}
+			spec.Tags, spec.Tracing = nil, false
+			if plain, err := object.New(o.Kind, "", o.Name, spec); err == nil {
+				i.Objects[n] = plain
+				i.Skipped = append(i.Skipped, client.Skipped{What: at, Why: "its tags and tracing are " + why, Advisory: true})
+			}
+		}
 	}
 }

@@ -134,4 +134,4 @@ func (u *user) beyond(say func(subject, format string, args ...any)) {
 	}
 }
 
-func keysOf(p pairs) []string { return slices.Sorted(maps.Keys(p)) }
+func keysOf(p Pairs) []string { return slices.Sorted(maps.Keys(p)) }

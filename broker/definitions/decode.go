@@ -2,6 +2,7 @@ package definitions
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -50,14 +51,14 @@ func read(file []byte) (*reader, error) {
 	r := &reader{}
 	for d.More() {
 		name, err := d.Token()
-		if err != nil {
-			return nil, fmt.Errorf("definitions: %w", err)
-		}
 		var value json.RawMessage
-		if err := d.Decode(&value); err != nil {
-			return nil, fmt.Errorf("definitions: %w", err)
+		if err == nil {
+			err = d.Decode(&value)
 		}
-		if err := r.section(name.(string), value); err != nil {
+		if err == nil {
+			err = r.section(name.(string), value)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("definitions: %w", err)
 		}
 	}
@@ -100,11 +101,8 @@ var descriptive = []string{"original_cluster_name", "explanation"}
 
 // head reads a field beside the sections.
 func (r *reader) head(name string, value json.RawMessage) error {
-	if slices.Contains(descriptive, name) {
-		return nil
-	}
 	if !slices.Contains(fieldsOf(reflect.TypeFor[document]()), name) {
-		if !saysNothing(value) || bytes.Equal(value, []byte("[]")) {
+		if !slices.Contains(descriptive, name) && (!saysNothing(value) || string(value) == "[]") {
 			r.unknown = append(r.unknown, unknownField{name: name})
 		}
 		return nil
@@ -144,14 +142,12 @@ func items[T any](r *reader, section string, value json.RawMessage, to *[]T) err
 
 // plain returns an error of the decoder in the words of the file.
 func plain(err error) error {
-	var wrong *json.UnmarshalTypeError
-	if !errors.As(err, &wrong) {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
 		return err
 	}
 	want := map[reflect.Kind]string{reflect.String: "a text", reflect.Bool: "true or false", reflect.Slice: "a list", reflect.Struct: "an object"}[wrong.Type.Kind()]
-	if want == "" {
-		want = "a whole number"
-	}
+	want = cmp.Or(want, "a whole number")
 	if wrong.Field == "" {
 		return fmt.Errorf("want %s, not %s", want, wrong.Value)
 	}

@@ -6,13 +6,13 @@
 package definitions
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -32,7 +32,7 @@ type document struct {
 	OriginalHost string          `json:"original_vhost_name,omitempty"`
 	hostMetadata                 // the fields of the virtual host, if the file has only one
 	Metadata     *nestedMetadata `json:"metadata,omitempty"`
-	Limits       pairs           `json:"limits,omitzero"`
+	Limits       Pairs           `json:"limits,omitzero"`
 
 	// The definitions.
 
@@ -44,12 +44,12 @@ type document struct {
 	GlobalParameters []parameter       `json:"global_parameters,omitzero"`
 	Policies         []policy          `json:"policies,omitzero"`
 	// Roles are this broker's own, as are TopicPolicies.
-	Roles []roleEntry `json:"turnstone_roles,omitempty"`
+	Roles []ownObject `json:"turnstone_roles,omitempty"`
 	// TopicPolicies are this broker's own; RabbitMQ passes them over.
-	TopicPolicies []topicPolicy `json:"turnstone_topic_policies,omitempty"`
-	Queues        []queue       `json:"queues,omitzero"`
-	Exchanges     []exchange    `json:"exchanges,omitzero"`
-	Bindings      []binding     `json:"bindings,omitzero"`
+	TopicPolicies []ownObject `json:"turnstone_topic_policies,omitempty"`
+	Queues        []queue     `json:"queues,omitzero"`
+	Exchanges     []exchange  `json:"exchanges,omitzero"`
+	Bindings      []binding   `json:"bindings,omitzero"`
 	// Events and Mapping are this broker's own, and of the virtual host if the file is of one.
 	Events  []object.EventKind  `json:"turnstone_events,omitempty"`
 	Mapping object.TopicMapping `json:"turnstone_topic_mapping,omitempty"`
@@ -66,15 +66,15 @@ type user struct {
 	Scram     []string           `json:"turnstone_scram,omitempty"`
 	ClientIDs []string           `json:"turnstone_client_ids,omitempty"`
 	OwnLimits *object.UserLimits `json:"turnstone_limits,omitempty"`
-	Tags      tags               `json:"tags"`
-	Limits    pairs              `json:"limits,omitzero"`
+	Tags      Tags               `json:"tags"`
+	Limits    Pairs              `json:"limits,omitzero"`
 }
 
 type virtualHost struct {
 	Name string `json:"name"`
 	hostMetadata
 	Metadata *nestedMetadata `json:"metadata,omitempty"`
-	Limits   pairs           `json:"limits,omitempty"`
+	Limits   Pairs           `json:"limits,omitempty"`
 	Tracing  bool            `json:"tracing,omitempty"`
 	// Events and Mapping are this broker's own; RabbitMQ passes them over.
 	Events  []object.EventKind  `json:"turnstone_events,omitempty"`
@@ -84,7 +84,7 @@ type virtualHost struct {
 // hostMetadata describe a virtual host. Most versions write them as an object of their own, some beside the name.
 type hostMetadata struct {
 	Description      string `json:"description,omitempty"`
-	Tags             tags   `json:"tags,omitzero"`
+	Tags             Tags   `json:"tags,omitzero"`
 	DefaultQueueType string `json:"default_queue_type,omitempty"`
 	Protected        bool   `json:"protected_from_deletion,omitempty"`
 }
@@ -96,7 +96,7 @@ type nestedMetadata struct {
 }
 
 func (m *nestedMetadata) UnmarshalJSON(b []byte) error {
-	var fields pairs
+	var fields Pairs
 	if err := json.Unmarshal(b, &fields); err != nil {
 		return fmt.Errorf("metadata: %w", err)
 	}
@@ -139,15 +139,13 @@ type policy struct {
 	Pattern     string `json:"pattern"`
 	ApplyTo     string `json:"apply-to,omitempty"`
 	Priority    int    `json:"priority"`
-	Definition  pairs  `json:"definition"`
+	Definition  Pairs  `json:"definition"`
 	// Own are the keys that only this broker has; RabbitMQ passes them over there, and refuses the file with them in the definition.
-	Own pairs `json:"turnstone_definition,omitempty"`
+	Own Pairs `json:"turnstone_definition,omitempty"`
 }
 
-// roleEntry is a role in its virtual host.
-type roleEntry topicPolicy
-
-type topicPolicy struct {
+// An ownObject is a role or a topic policy in its virtual host.
+type ownObject struct {
 	VirtualHost string          `json:"vhost,omitempty"`
 	Name        string          `json:"name"`
 	Spec        json.RawMessage `json:"spec"`
@@ -160,7 +158,7 @@ type queue struct {
 	Durable     durable `json:"durable"`
 	AutoDelete  bool    `json:"auto_delete"`
 	Exclusive   bool    `json:"exclusive,omitempty"`
-	Arguments   pairs   `json:"arguments"`
+	Arguments   Pairs   `json:"arguments"`
 }
 
 // durable reports whether a queue or an exchange survives a restart; without the field it does.
@@ -182,7 +180,7 @@ type exchange struct {
 	Durable     durable `json:"durable"`
 	AutoDelete  bool    `json:"auto_delete"`
 	Internal    bool    `json:"internal"`
-	Arguments   pairs   `json:"arguments"`
+	Arguments   Pairs   `json:"arguments"`
 }
 
 type binding struct {
@@ -191,13 +189,13 @@ type binding struct {
 	Destination     string `json:"destination"`
 	DestinationType string `json:"destination_type"`
 	RoutingKey      string `json:"routing_key"`
-	Arguments       pairs  `json:"arguments"`
+	Arguments       Pairs  `json:"arguments"`
 }
 
-// tags are a list, or a text with commas in older versions.
-type tags []string
+// Tags are the tags of a user or a virtual host. In JSON they are a list, or in older versions one text with commas.
+type Tags []string
 
-func (t *tags) UnmarshalJSON(b []byte) error {
+func (t *Tags) UnmarshalJSON(b []byte) error {
 	var list []string
 	if json.Unmarshal(b, &list) == nil {
 		*t = slices.DeleteFunc(list, func(tag string) bool { return tag == "" })
@@ -208,21 +206,20 @@ func (t *tags) UnmarshalJSON(b []byte) error {
 		return errors.New("tags must be a list of texts, or one text with commas")
 	}
 	*t = nil
-	for _, tag := range bytes.Split([]byte(text), []byte(",")) {
-		if tag = bytes.TrimSpace(tag); len(tag) > 0 {
-			*t = append(*t, string(tag))
+	for tag := range strings.SplitSeq(text, ",") {
+		if tag = strings.TrimSpace(tag); tag != "" {
+			*t = append(*t, tag)
 		}
 	}
 	return nil
 }
 
-// pairs are an object, or a list of pairs, as rabbitmqctl writes some objects, and older versions every empty one.
-type pairs object.Arguments
+// Pairs are arguments. In JSON they are an object, or a list of pairs, as rabbitmqctl writes some objects, and older versions every empty one.
+type Pairs object.Arguments
 
-func (p *pairs) UnmarshalJSON(b []byte) error {
-	var a object.Arguments
-	if json.Unmarshal(b, &a) == nil {
-		*p = pairs(a)
+func (p *Pairs) UnmarshalJSON(b []byte) error {
+	a := (*object.Arguments)(p)
+	if json.Unmarshal(b, a) == nil {
 		return nil
 	}
 	var list [][2]json.RawMessage
@@ -241,21 +238,26 @@ func (p *pairs) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(again, &a); err != nil {
-		return err
-	}
-	*p = pairs(a)
-	return nil
+	return json.Unmarshal(again, a)
 }
 
 // limit returns a limit of pairs; zero when there is none. Zero in the file allows nothing, and so does a value that is no
 // number.
-func (p pairs) limit(name string) (n int, nothing bool) {
+func (p Pairs) limit(name string) (n int, nothing bool) {
 	if p[name] == nil {
 		return 0, false
 	}
 	v, _, err := object.Arguments(p).Int(name)
 	return int(min(max(v, 0), math.MaxInt32)), v == 0 || err != nil
+}
+
+// set is the reverse of limit.
+func (p Pairs) set(name string, n int, nothing bool) {
+	if nothing {
+		p[name] = int64(0)
+	} else if n > 0 {
+		p[name] = int64(n)
+	}
 }
 
 // singleHost is the format of definitions of one virtual host.

@@ -25,15 +25,14 @@ func Export(objects []object.Object, vhost, version string) ([]byte, error) {
 		d.TopicPermissions, d.GlobalParameters, d.Format = []topicPermission{}, []parameter{}, "cluster"
 	}
 	for _, o := range objects {
-		if vhost != "" && o.Kind == object.KindVirtualHost && o.Name == vhost {
-			if err := put(o, func(s object.VirtualHostSpec) { d.describe(vhost, s) }); err != nil {
-				return nil, err
-			}
+		var err error
+		switch {
+		case vhost == "" || o.VirtualHost == vhost:
+			err = d.put(o, vhost != "")
+		case o.Kind == object.KindVirtualHost && o.Name == vhost:
+			err = put(o, func(s object.VirtualHostSpec) { d.describe(vhost, s) })
 		}
-		if vhost != "" && o.VirtualHost != vhost {
-			continue
-		}
-		if err := d.put(o, vhost != ""); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -78,29 +77,27 @@ func (d *document) put(o object.Object, one bool) error {
 			d.GlobalParameters = append(d.GlobalParameters, parameter{Name: o.Name, Value: s.Value})
 		})
 	case object.KindRole:
-		d.Roles = append(d.Roles, roleEntry{VirtualHost: in, Name: o.Name, Spec: o.Spec})
+		d.Roles = append(d.Roles, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
 	case object.KindTopicPolicy:
-		d.TopicPolicies = append(d.TopicPolicies, topicPolicy{VirtualHost: in, Name: o.Name, Spec: o.Spec})
+		d.TopicPolicies = append(d.TopicPolicies, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
 	case object.KindPolicy:
 		return put(o, func(s object.PolicySpec) { d.Policies = append(d.Policies, policyOf(in, o.Name, s)) })
 	case object.KindOperatorPolicy:
 		return put(o, func(s object.PolicySpec) { d.putParameter("operator_policy", in, o.Name, policyOf("", "", s)) })
 	case object.KindExchange:
 		return put(o, func(s object.ExchangeSpec) {
-			d.Exchanges = append(d.Exchanges, exchange{Name: o.Name, VirtualHost: in, Type: s.Type, Durable: durable{!s.Durable}, AutoDelete: s.AutoDelete, Internal: s.Internal, Arguments: there(s.Arguments)})
+			d.Exchanges = append(d.Exchanges, exchange{Name: o.Name, VirtualHost: in, Type: s.Type, Durable: durable{!s.Durable}, AutoDelete: s.AutoDelete, Internal: s.Internal, Arguments: pairsOf(s.Arguments)})
 		})
 	case object.KindQueue:
 		return put(o, func(s object.QueueSpec) {
 			kind, _, _ := s.Arguments.Text(object.QueueType)
-			if kind == "" {
-				kind = "classic"
-			}
-			d.Queues = append(d.Queues, queue{Name: o.Name, VirtualHost: in, Type: kind, Durable: durable{!s.Durable}, AutoDelete: s.AutoDelete, Arguments: there(s.Arguments)})
+			kind = cmp.Or(kind, object.QueueClassic)
+			d.Queues = append(d.Queues, queue{Name: o.Name, VirtualHost: in, Type: kind, Durable: durable{!s.Durable}, AutoDelete: s.AutoDelete, Arguments: pairsOf(s.Arguments)})
 		})
 	case object.KindBinding:
 		return put(o, func(s object.BindingSpec) {
 			d.Bindings = append(d.Bindings, binding{
-				Source: s.Source, VirtualHost: in, Destination: s.Destination, DestinationType: string(s.DestinationType), RoutingKey: s.RoutingKey, Arguments: there(s.Arguments),
+				Source: s.Source, VirtualHost: in, Destination: s.Destination, DestinationType: string(s.DestinationType), RoutingKey: s.RoutingKey, Arguments: pairsOf(s.Arguments),
 			})
 		})
 	}
@@ -115,20 +112,20 @@ func put[T any](o object.Object, with func(T)) error {
 	return err
 }
 
-// there returns an object in JSON, also when there are no arguments.
-func there(a object.Arguments) pairs {
+// pairsOf returns an object in JSON, also when there are no arguments.
+func pairsOf(a object.Arguments) Pairs {
 	if a == nil {
-		return pairs{}
+		return Pairs{}
 	}
-	return pairs(a)
+	return Pairs(a)
 }
 
 func (d *document) putVirtualHost(name string, s object.VirtualHostSpec) {
 	v := virtualHost{Name: name, hostMetadata: hostMetadata{Description: s.Description}, Tracing: s.Tracing, Events: s.Events, Mapping: s.TopicMapping}
-	v.Tags = append(tags{}, s.Tags...)
+	v.Tags = append(Tags{}, s.Tags...)
 	v.Metadata = metadataOf(s) // RabbitMQ reads the queue type and the protection there alone
 	d.VirtualHosts = append(d.VirtualHosts, v)
-	if limits := limitsOf(s); len(limits) > 0 {
+	if limits := HostLimits(s); len(limits) > 0 {
 		d.putParameter(vhostLimits, name, "limits", limits)
 	}
 }
@@ -137,35 +134,26 @@ func (d *document) putVirtualHost(name string, s object.VirtualHostSpec) {
 func (d *document) describe(name string, s object.VirtualHostSpec) {
 	d.Format, d.OriginalHost = singleHost, name
 	d.Metadata = metadataOf(s)
-	d.Limits, d.Events, d.Mapping = limitsOf(s), s.Events, s.TopicMapping
+	d.Limits, d.Events, d.Mapping = HostLimits(s), s.Events, s.TopicMapping
 	if len(d.Limits) > 0 {
 		d.putParameter(vhostLimits, "", "limits", d.Limits) // RabbitMQ's import reads them there alone
 	}
 }
 
 func metadataOf(s object.VirtualHostSpec) *nestedMetadata {
-	return &nestedMetadata{hostMetadata: hostMetadata{Description: s.Description, Tags: append(tags{}, s.Tags...), DefaultQueueType: s.DefaultQueueType, Protected: s.ProtectedFromDeletion}}
+	return &nestedMetadata{hostMetadata: hostMetadata{Description: s.Description, Tags: append(Tags{}, s.Tags...), DefaultQueueType: s.DefaultQueueType, Protected: s.ProtectedFromDeletion}}
 }
 
-// limitsOf returns the limits of a virtual host that it has.
-func limitsOf(s object.VirtualHostSpec) pairs {
-	limits := make(pairs)
-	if s.MaxConnections > 0 || s.NoConnections {
-		limits[maxConnections] = int64(limitOf(s.MaxConnections, s.NoConnections))
-	}
-	if s.MaxQueues > 0 || s.NoQueues {
-		limits[maxQueues] = int64(limitOf(s.MaxQueues, s.NoQueues))
-	}
+// HostLimits returns the limits of a virtual host by RabbitMQ's names. Zero allows nothing.
+func HostLimits(s object.VirtualHostSpec) Pairs {
+	limits := make(Pairs)
+	limits.set(maxConnections, s.MaxConnections, s.NoConnections)
+	limits.set(maxQueues, s.MaxQueues, s.NoQueues)
 	return limits
 }
 
-// limitOf returns a limit as RabbitMQ has it, where zero allows nothing.
-func limitOf(limit int, none bool) int {
-	if none {
-		return 0
-	}
-	return limit
-}
+// UserLimits returns the limits that a user has, by RabbitMQ's names. Zero allows nothing.
+func UserLimits(s object.UserSpec) Pairs { return userOf("", s).Limits }
 
 func (d *document) putParameter(component, vhost, name string, value any) {
 	b, err := json.Marshal(value)
@@ -176,13 +164,8 @@ func (d *document) putParameter(component, vhost, name string, value any) {
 }
 
 func userOf(name string, s object.UserSpec) user {
-	u := user{Name: name, Tags: tags(s.Tags), Scram: s.Scram, ClientIDs: s.ClientIDs, Limits: pairs{}}
-	if u.Tags == nil {
-		u.Tags = tags{}
-	}
-	if l := s.Limits; l.MaxConnections > 0 || l.NoConnections {
-		u.Limits = pairs{maxConnections: int64(limitOf(l.MaxConnections, l.NoConnections))}
-	}
+	u := user{Name: name, Tags: append(Tags{}, s.Tags...), Scram: s.Scram, ClientIDs: s.ClientIDs, Limits: Pairs{}}
+	u.Limits.set(maxConnections, s.Limits.MaxConnections, s.Limits.NoConnections)
 	if s.Limits != (object.UserLimits{MaxConnections: s.Limits.MaxConnections, NoConnections: s.Limits.NoConnections}) {
 		u.OwnLimits = &s.Limits
 	}
@@ -199,16 +182,13 @@ func userOf(name string, s object.UserSpec) user {
 var ownPolicyKeys = []string{"durability", "group-buckets", "group-rebalance", "last-value-key"}
 
 func policyOf(vhost, name string, s object.PolicySpec) policy {
-	p := policy{VirtualHost: vhost, Name: name, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: s.Priority, Definition: make(pairs)}
+	p := policy{VirtualHost: vhost, Name: name, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: s.Priority, Definition: Pairs{}, Own: Pairs{}}
 	for key, value := range s.Definition {
-		if !slices.Contains(ownPolicyKeys, key) {
+		if slices.Contains(ownPolicyKeys, key) {
+			p.Own[key] = value
+		} else {
 			p.Definition[key] = value
-			continue
 		}
-		if p.Own == nil {
-			p.Own = make(pairs)
-		}
-		p.Own[key] = value
 	}
 	return p
 }

@@ -2,10 +2,13 @@ package definitions
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -35,30 +38,26 @@ func Import(file []byte, vhost string) (*Imported, error) {
 		return nil, err
 	}
 	d := &r.document
-	i := &importer{vhost: vhost, missing: make(map[object.Key]bool), hosts: make(map[string]bool), sessions: make(map[string]sessions)}
-	i.out.untyped = make(map[object.Key]bool)
-	i.out.foreign = d.ProductName != product
+	i := &importer{
+		vhost: vhost, missing: make(map[object.Key]bool), hosts: make(map[string]bool), sessions: make(map[string]sessions),
+		out: Imported{into: vhost, foreign: d.ProductName != product, untyped: make(map[object.Key]bool)},
+	}
 	for _, u := range r.unknown {
 		i.out.Skipped = append(i.out.Skipped, u.skipped())
 	}
 	if vhost != "" {
-		i.out.into = vhost
 		i.narrow(d)
 	} else if d.ofOneHost() {
-		i.skip("definitions", "they are an export of one virtual host%s: name the virtual host that they go into, with --vhost NAME or ?vhost=NAME", named(d.OriginalHost))
+		var name string
+		if d.OriginalHost != "" {
+			name = fmt.Sprintf(" %q", d.OriginalHost)
+		}
+		i.skip("definitions", "they are an export of one virtual host%s: name the virtual host that they go into, with --vhost NAME or ?vhost=NAME", name)
 		return i.sorted(), nil
 	}
 	i.document(d)
 	i.out.assignTypes(nil)
 	return i.sorted(), nil
-}
-
-// named returns a name in quotes behind a blank, and nothing for none.
-func named(vhost string) string {
-	if vhost == "" {
-		return ""
-	}
-	return fmt.Sprintf(" %q", vhost)
 }
 
 type importer struct {
@@ -84,12 +83,7 @@ func (i *importer) translate(subject, format string, args ...any) {
 }
 
 // in returns the virtual host into which an object goes whose virtual host is vhost in the file.
-func (i *importer) in(vhost string) string {
-	if i.vhost != "" {
-		return i.vhost
-	}
-	return vhost
-}
+func (i *importer) in(vhost string) string { return cmp.Or(i.vhost, vhost) }
 
 func (i *importer) add(at string, kind object.Kind, vhost, name string, spec any) {
 	o, err := object.New(kind, vhost, name, spec)
@@ -110,8 +104,7 @@ func (i *importer) document(d *document) {
 			i.user(fmt.Sprintf("users[%d] %q", n, u.Name), u)
 		}
 		i.permissions(d)
-	}
-	if i.vhost != "" && len(d.Users)+len(d.Permissions)+len(d.TopicPermissions) > 0 {
+	} else if len(d.Users)+len(d.Permissions)+len(d.TopicPermissions) > 0 {
 		i.advise("users, permissions", "only what is in %q was asked for: to have them too, import without a virtual host", i.vhost)
 	}
 	for n, p := range d.Parameters {
@@ -145,32 +138,30 @@ func (i *importer) document(d *document) {
 
 // permissions takes over permissions, each with the topic permissions that restrict it.
 func (i *importer) permissions(d *document) {
+	keyOf := func(vhost, user string) object.Key {
+		return object.Key{Kind: object.KindPermission, VirtualHost: vhost, Name: user}
+	}
 	topics := make(map[object.Key][]object.TopicPermission)
 	has := make(map[object.Key]bool)
 	alone := make(map[object.Key]string) // the place of the first topic permission whose permission the file lacks
 	for _, p := range d.Permissions {
-		has[object.Key{VirtualHost: p.VirtualHost, Name: p.User}] = true
+		has[keyOf(p.VirtualHost, p.User)] = true
 	}
 	for n, p := range d.TopicPermissions {
-		k := object.Key{VirtualHost: p.VirtualHost, Name: p.User}
+		k := keyOf(p.VirtualHost, p.User)
 		at := fmt.Sprintf("topic_permissions[%d] of %q in %q", n, p.User, p.VirtualHost)
 		if p.Exchange == "" {
 			i.translate(at, "the default exchange has no topics, so it restricts nothing, as in RabbitMQ")
 			continue
 		}
 		t := object.TopicPermission{Exchange: p.Exchange, Write: i.expression(at+" write", p.Write, noKey), Read: i.expression(at+" read", p.Read, noKey)}
-		if has[k] {
-			topics[k] = withTopicPermissions(topics[k], t)
+		if topics[k] = withTopicPermissions(topics[k], t); has[k] {
 			continue
 		}
-		k.Kind = object.KindPermission
 		restrict(i, at, k, func(spec *object.PermissionSpec) {
 			spec.TopicPermissions = withTopicPermissions(spec.TopicPermissions, t)
 		})
-		if _, seen := alone[k]; !seen {
-			alone[k] = at
-		}
-		topics[k] = withTopicPermissions(topics[k], t)
+		alone[k] = cmp.Or(alone[k], at)
 	}
 	for k, at := range alone { // Keep replaces those that the broker has a permission for
 		i.add(at, k.Kind, k.VirtualHost, k.Name, object.PermissionSpec{NoAccess: true, TopicPermissions: topics[k]})
@@ -179,7 +170,7 @@ func (i *importer) permissions(d *document) {
 		at := fmt.Sprintf("permissions[%d] of %q in %q", n, p.User, p.VirtualHost)
 		spec := object.PermissionSpec{
 			Configure: i.expression(at+" configure", p.Configure, ""), Write: i.expression(at+" write", p.Write, ""), Read: i.expression(at+" read", p.Read, ""),
-			Topics: p.Topics, TopicPermissions: topics[object.Key{VirtualHost: p.VirtualHost, Name: p.User}],
+			Topics: p.Topics, TopicPermissions: topics[keyOf(p.VirtualHost, p.User)],
 		}
 		i.add(at, object.KindPermission, p.VirtualHost, p.User, spec)
 	}
@@ -211,7 +202,7 @@ func (i *importer) withoutLookahead(at, e string) string {
 
 // virtualHosts takes over virtual hosts. Their limits are those of a parameter, or else their own.
 func (i *importer) virtualHosts(d *document) {
-	limits := make(map[string]pairs)
+	limits := make(map[string]Pairs)
 	for _, v := range d.VirtualHosts {
 		limits[v.Name] = v.Limits
 	}
@@ -235,7 +226,9 @@ func (i *importer) virtualHosts(d *document) {
 			spec.TopicMapping = object.MappingRabbitMQ
 		}
 		spec.DefaultQueueType = i.defaultQueueType(at, about)
-		i.labels(at, v)
+		for _, name := range cmp.Or(v.Metadata, new(nestedMetadata)).unknown {
+			i.advise(at+" metadata "+name, "the field is not known")
+		}
 		i.checkLimits(at, limits[v.Name], maxConnections, maxQueues)
 		if v.Tracing {
 			i.translate(at+" tracing", "it is stored without effect: publishes and deliveries are not copied to amq.rabbitmq.trace")
@@ -252,16 +245,16 @@ func (i *importer) virtualHosts(d *document) {
 }
 
 // hostLimits reads the limits of a virtual host. Those that cannot be read allow nothing.
-func (i *importer) hostLimits(at string, value json.RawMessage) (limits pairs) {
+func (i *importer) hostLimits(at string, value json.RawMessage) (limits Pairs) {
 	if err := json.Unmarshal(value, &limits); err != nil {
 		i.skip(at, "%v: without limits that can be read, the virtual host takes neither connections nor new queues", err)
-		return pairs{maxConnections: int64(0), maxQueues: int64(0)}
+		return Pairs{maxConnections: int64(0), maxQueues: int64(0)}
 	}
 	return limits
 }
 
 // checkLimits reports limits other than the known ones, and values that are no whole numbers.
-func (i *importer) checkLimits(at string, limits pairs, known ...string) {
+func (i *importer) checkLimits(at string, limits Pairs, known ...string) {
 	for _, name := range slices.Sorted(maps.Keys(limits)) {
 		if !slices.Contains(known, name) {
 			i.skip(at+" limits "+name, "there is no such limit; there are %v", known)
@@ -289,7 +282,7 @@ func (i *importer) user(at string, u user) {
 	}
 	if u.Hash != "" && u.Password == "" && u.OwnHash == "" {
 		var err error
-		if spec.PasswordHash, err = storedHash(u.Algorithm, u.Hash); err != nil {
+		if spec.PasswordHash, err = StoredHash(u.Algorithm, u.Hash); err != nil {
 			i.skip(at+" password", "%v: the user has no password until you set one", err)
 			spec.NoPassword = true
 		}
@@ -325,14 +318,10 @@ func (i *importer) exchange(at string, x exchange) {
 	i.add(at, object.KindExchange, vhost, x.Name, spec)
 }
 
-func (q *queue) isStream() bool {
-	return q.Type == "stream" || q.Arguments[object.QueueType] == "stream"
-}
-
 // untranslatable returns why there can be no such queue here; empty if there can be.
 func (q *queue) untranslatable() string {
 	switch {
-	case q.isStream():
+	case q.Type == "stream" || q.Arguments[object.QueueType] == "stream":
 		return "streams do not exist"
 	case q.Exclusive:
 		return "it is exclusive: it ends with the connection that declared it"
@@ -348,7 +337,10 @@ func (i *importer) queue(at string, q queue) {
 		return
 	}
 	if q.ofSession() {
-		i.addSession(vhost, q.Name)
+		if _, ok := i.sessions[vhost]; !ok {
+			i.sessions[vhost] = sessions{names: make(map[string]bool), first: q.Name}
+		}
+		i.sessions[vhost].names[q.Name] = true
 		return
 	}
 	arguments := make(object.Arguments)
@@ -396,14 +388,32 @@ func (i *importer) sorted() *Imported {
 		}
 		last[o.Key] = n
 	}
-	order := make([]int, 0, len(last))
-	for _, n := range last {
-		order = append(order, n)
-	}
-	slices.SortFunc(order, func(a, b int) int { return i.out.Objects[a].Key.Compare(i.out.Objects[b].Key) })
-	out := &Imported{Skipped: i.out.Skipped, Translated: i.out.Translated, into: i.out.into, foreign: i.out.foreign, restrictions: i.out.restrictions, untyped: i.out.untyped}
+	order := slices.SortedFunc(maps.Values(last), func(a, b int) int { return i.out.Objects[a].Key.Compare(i.out.Objects[b].Key) })
+	out := i.out
+	out.Objects, out.At = nil, nil
 	for _, n := range order {
 		out.Objects, out.At = append(out.Objects, i.out.Objects[n]), append(out.At, i.out.At[n])
 	}
-	return out
+	return &out
+}
+
+var ofSession = regexp.MustCompile(`^mqtt-subscription-.*qos[01]$|^mqtt-will-`)
+
+// sessions are queues in which RabbitMQ keeps sessions and wills of MQTT. Without their clients' sessions they would only fill.
+type sessions struct {
+	names map[string]bool
+	first string
+}
+
+func (q *queue) ofSession() bool {
+	return ofSession.MatchString(q.Name) || strings.HasPrefix(q.Type, "rabbit_mqtt") || strings.HasPrefix(q.Type, "MQTT")
+}
+
+// reportSessions reports the sessions of each virtual host together: there is one for each device.
+func (i *importer) reportSessions() {
+	for _, vhost := range slices.Sorted(maps.Keys(i.sessions)) {
+		s := i.sessions[vhost]
+		i.advise(fmt.Sprintf("queues of MQTT sessions in %q", vhost), "sessions are not imported with their queues and bindings, of which there are %d, such as %q: clients subscribe"+
+			" again when they connect, and get the messages published from then on", len(s.names), s.first)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -88,7 +89,7 @@ func (i *Imported) keepHost(present []object.Object) {
 		if describesOtherwise(spec, was) {
 			i.Skipped = append(i.Skipped, client.Skipped{What: "metadata", Why: fmt.Sprintf("virtual host %q already exists, and keeps its own", i.into), Advisory: true})
 		}
-		limited = len(limitsOf(*spec)) > 0
+		limited = len(HostLimits(*spec)) > 0
 		was.MaxConnections, was.NoConnections, was.MaxQueues, was.NoQueues = spec.MaxConnections, spec.NoConnections, spec.MaxQueues, spec.NoQueues
 		*spec = *was
 	})
@@ -103,4 +104,105 @@ func describesOtherwise(spec, was *object.VirtualHostSpec) bool {
 	return spec.Description != "" && spec.Description != was.Description || spec.DefaultQueueType != "" && spec.DefaultQueueType != was.DefaultQueueType ||
 		spec.ProtectedFromDeletion && !was.ProtectedFromDeletion || spec.Tracing && !was.Tracing || slices.ContainsFunc(spec.Tags, lacks) ||
 		len(spec.Events) > 0 && !slices.Equal(spec.Events, was.Events)
+}
+
+// assignTypes gives the queues without a type in the file the present queue's type, or else the default type that their
+// virtual host has after the import.
+func (i *Imported) assignTypes(present []object.Object) {
+	defaults := defaultTypes(slices.Concat(present, i.Objects))
+	existing := make(map[object.Key]object.Object)
+	for _, p := range present {
+		if i.untyped[p.Key] {
+			existing[p.Key] = p
+		}
+	}
+	for n, o := range i.Objects {
+		if !i.untyped[o.Key] {
+			continue
+		}
+		before, exists := existing[o.Key]
+		if !exists {
+			before = o
+		}
+		keep(&i.Objects[n], before, func(spec, was *object.QueueSpec) {
+			kind := defaults[o.VirtualHost]
+			if exists {
+				kind, _, _ = was.Arguments.Text(object.QueueType)
+			}
+			delete(spec.Arguments, object.QueueType) // Import has assigned one by the file alone
+			spec.Arguments = catalog.WithDefaultType(*spec, kind)
+		})
+	}
+}
+
+// defaultTypes returns the default queue types of the virtual hosts among objects; the last one of a name counts.
+func defaultTypes(objects []object.Object) map[string]string {
+	types := make(map[string]string)
+	for _, o := range objects {
+		if o.Kind != object.KindVirtualHost {
+			continue
+		}
+		if spec, err := object.Decode[object.VirtualHostSpec](o); err == nil {
+			types[o.Name] = spec.DefaultQueueType
+		}
+	}
+	return types
+}
+
+// A restriction is a topic permission or a limit in a file that lacks the permission or the virtual host which it
+// restricts. RabbitMQ stores these separately; here they are fields of the object.
+type restriction struct {
+	at    string // the place in the file
+	key   object.Key
+	apply func(*object.Object)
+}
+
+// restrict adds a restriction that changes a spec.
+func restrict[T any](i *importer, at string, key object.Key, change func(*T)) {
+	apply := func(o *object.Object) { keep(o, *o, func(spec, _ *T) { change(spec) }) }
+	i.out.restrictions = append(i.out.restrictions, restriction{at, key, apply})
+}
+
+// restrictPresent adds the present objects that the file restricts, with the restrictions.
+func (i *Imported) restrictPresent(present []object.Object) {
+	byKey := make(map[object.Key][]restriction)
+	for _, r := range i.restrictions {
+		byKey[r.key] = append(byKey[r.key], r)
+	}
+	applied, found := make(map[string]bool), make(map[object.Key]int)
+	for n, o := range i.Objects {
+		if byKey[o.Key] != nil {
+			found[o.Key] = n
+		}
+	}
+	for _, p := range present {
+		all := byKey[p.Key]
+		if len(all) == 0 {
+			continue
+		}
+		o := object.Object{Key: p.Key, Spec: p.Spec}
+		for _, r := range all {
+			r.apply(&o)
+			applied[r.at] = true
+		}
+		if n, ok := found[o.Key]; ok { // topic permissions that would have been stored alone
+			i.Objects[n] = o
+		} else {
+			i.Objects, i.At = append(i.Objects, o), append(i.At, all[0].at)
+		}
+	}
+	i.Skipped = slices.DeleteFunc(i.Skipped, func(s client.Skipped) bool { return applied[s.What] })
+	i.restrictions = nil
+}
+
+// withTopicPermissions adds topic permissions to a list, each in place of the one for its exchange.
+func withTopicPermissions(list []object.TopicPermission, more ...object.TopicPermission) []object.TopicPermission {
+	for _, t := range more {
+		if n := slices.IndexFunc(list, func(o object.TopicPermission) bool { return o.Exchange == t.Exchange }); n >= 0 {
+			list[n] = t
+		} else {
+			list = append(list, t)
+		}
+	}
+	return list
 }

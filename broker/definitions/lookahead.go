@@ -41,6 +41,14 @@ func withoutLookahead(expression string) (same string, ok bool) {
 	return "^(?:" + rest + ")", rest != ""
 }
 
+// Expression returns a regular expression of RabbitMQ without its lookahead; unchanged if it has none that can be translated.
+func Expression(e string) string {
+	if same, ok := withoutLookahead(e); ok {
+		return same
+	}
+	return e
+}
+
 // endingsOf returns the reversed endings that an expression such as .*\.(dlq|retry)$ stands for; ok is false for other expressions.
 func endingsOf(e *syntax.Regexp) (endings [][]rune, ok bool) {
 	if e.Op == syntax.OpCapture || e.Op == syntax.OpAlternate {
@@ -93,9 +101,7 @@ func wordsOf(e *syntax.Regexp) (words [][]rune, ok bool) {
 			}
 		}
 		return words, true
-	case syntax.OpCapture:
-		return wordsOf(e.Sub[0])
-	case syntax.OpAlternate:
+	case syntax.OpCapture, syntax.OpAlternate:
 		for _, sub := range e.Sub {
 			more, ok := wordsOf(sub)
 			if words = append(words, more...); !ok || len(words) > maxWords {

@@ -3,9 +3,9 @@ package definitions
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -73,12 +73,10 @@ func (i *importer) policy(at string, kind object.Kind, p policy) {
 	spec := object.PolicySpec{
 		Pattern: i.withoutLookahead(at+" pattern", p.Pattern), ApplyTo: object.ApplyTo(p.ApplyTo), Priority: p.Priority, Definition: maps.Clone(object.Arguments(p.Definition)),
 	}
-	if len(p.Own) > 0 {
-		if spec.Definition == nil {
-			spec.Definition = make(object.Arguments)
-		}
-		maps.Copy(spec.Definition, p.Own)
+	if spec.Definition == nil && len(p.Own) > 0 {
+		spec.Definition = make(object.Arguments)
 	}
+	maps.Copy(spec.Definition, p.Own)
 	if kind == object.KindOperatorPolicy && spec.ApplyTo == object.ApplyToAll {
 		spec.ApplyTo = object.ApplyToQueues // an operator can limit nothing else
 	}
@@ -126,9 +124,7 @@ func (m hostMetadata) about(nested *nestedMetadata) hostMetadata {
 	}
 	out := nested.hostMetadata
 	out.Protected = out.Protected || m.Protected
-	if m.Description != "" {
-		out.Description = m.Description
-	}
+	out.Description = cmp.Or(m.Description, out.Description)
 	if len(m.Tags) > 0 {
 		out.Tags = m.Tags
 	}
@@ -155,46 +151,22 @@ func (i *importer) defaultQueueType(at string, m hostMetadata) string {
 	return m.DefaultQueueType
 }
 
-// labels reports the metadata of a virtual host that have no place here.
-func (i *importer) labels(at string, v virtualHost) {
-	if v.Metadata != nil {
-		for _, name := range v.Metadata.unknown {
-			i.advise(at+" metadata "+name, "the field is not known")
-		}
-	}
-}
-
-// itemsByHost counts the items of each virtual host that has any.
-func (d *document) itemsByHost() map[string]int {
-	in := make(map[string]int)
-	for _, q := range d.Queues {
-		in[q.VirtualHost]++
-	}
-	for _, x := range d.Exchanges {
-		in[x.VirtualHost]++
-	}
-	for _, b := range d.Bindings {
-		in[b.VirtualHost]++
-	}
-	for _, p := range d.Policies {
-		in[p.VirtualHost]++
-	}
-	for _, p := range d.Parameters {
-		in[p.VirtualHost]++
-	}
-	for _, r := range d.Roles {
-		in[r.VirtualHost]++
-	}
-	for _, p := range d.TopicPolicies {
-		in[p.VirtualHost]++
-	}
-	return in
+// deleteItems deletes the items in the virtual hosts for which a function returns true. It calls the function once for each item.
+func (d *document) deleteItems(in func(vhost string) bool) {
+	d.Queues = slices.DeleteFunc(d.Queues, func(q queue) bool { return in(q.VirtualHost) })
+	d.Exchanges = slices.DeleteFunc(d.Exchanges, func(x exchange) bool { return in(x.VirtualHost) })
+	d.Bindings = slices.DeleteFunc(d.Bindings, func(b binding) bool { return in(b.VirtualHost) })
+	d.Policies = slices.DeleteFunc(d.Policies, func(p policy) bool { return in(p.VirtualHost) })
+	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameter) bool { return in(p.VirtualHost) })
+	d.Roles = slices.DeleteFunc(d.Roles, func(r ownObject) bool { return in(r.VirtualHost) })
+	d.TopicPolicies = slices.DeleteFunc(d.TopicPolicies, func(p ownObject) bool { return in(p.VirtualHost) })
 }
 
 // narrow leaves only the objects in the wanted virtual host, where a file has several. Those of a single one go into the
 // wanted one, also if its name differs there, unless the file has the wanted one too. The file then describes the wanted one alone.
 func (i *importer) narrow(d *document) {
-	in := d.itemsByHost()
+	in := make(map[string]int) // items by virtual host
+	d.deleteItems(func(vhost string) bool { in[vhost]++; return false })
 	source := i.vhost
 	listed := slices.ContainsFunc(d.VirtualHosts, func(v virtualHost) bool { return v.Name == i.vhost })
 	if names := slices.Collect(maps.Keys(in)); len(names) == 1 && (!listed || names[0] == "") {
@@ -212,19 +184,10 @@ func (i *importer) narrow(d *document) {
 	if len(in) == 0 {
 		return
 	}
-	d.Queues = slices.DeleteFunc(d.Queues, func(q queue) bool { return other(q.VirtualHost) })
-	d.Exchanges = slices.DeleteFunc(d.Exchanges, func(x exchange) bool { return other(x.VirtualHost) })
-	d.Bindings = slices.DeleteFunc(d.Bindings, func(b binding) bool { return other(b.VirtualHost) })
-	d.Policies = slices.DeleteFunc(d.Policies, func(p policy) bool { return other(p.VirtualHost) })
-	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameter) bool { return other(p.VirtualHost) })
-	d.Roles = slices.DeleteFunc(d.Roles, func(r roleEntry) bool { return other(r.VirtualHost) })
-	d.TopicPolicies = slices.DeleteFunc(d.TopicPolicies, func(p topicPolicy) bool { return other(p.VirtualHost) })
-	i.advise("definitions", "only what is in %q was asked for, which is %d objects; the file has others in %s", i.vhost, left, strings.Join(quoted(slices.Sorted(maps.Keys(in))), ", "))
-}
-
-func quoted(names []string) []string {
-	for n := range names {
-		names[n] = fmt.Sprintf("%q", names[n])
+	d.deleteItems(other)
+	var others []string
+	for _, name := range slices.Sorted(maps.Keys(in)) {
+		others = append(others, strconv.Quote(name))
 	}
-	return names
+	i.advise("definitions", "only what is in %q was asked for, which is %d objects; the file has others in %s", i.vhost, left, strings.Join(others, ", "))
 }

@@ -29,9 +29,9 @@ var rabbitHashes = []rabbitHash{
 
 const rabbitSalt = 4 // bytes
 
-// storedHash returns a hash of definitions as it is stored here. Definitions from before RabbitMQ 3.6 do not name the
+// StoredHash returns a hash of definitions as it is stored here. Definitions from before RabbitMQ 3.6 do not name the
 // algorithm: the length of the hash determines it.
-func storedHash(algorithm, hash string) (string, error) {
+func StoredHash(algorithm, hash string) (string, error) {
 	if algorithm == argon2id {
 		return hash, nil
 	}
@@ -50,4 +50,13 @@ func storedHash(algorithm, hash string) (string, error) {
 		return "", fmt.Errorf("hashes of %s are not known", algorithm)
 	}
 	return "", fmt.Errorf("the hash is damaged: it has %d bytes", len(raw))
+}
+
+// ExportedHash is the reverse of StoredHash. A hash of an algorithm that RabbitMQ does not have is returned unchanged.
+func ExportedHash(stored string) (algorithm, hash string) {
+	u := userOf("", object.UserSpec{PasswordHash: stored})
+	if u.OwnHash != "" {
+		return argon2id, u.OwnHash
+	}
+	return u.Algorithm, u.Hash
 }

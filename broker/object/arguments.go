@@ -15,30 +15,23 @@ type Arguments map[string]any
 const MaxMillis = 10 * 365 * 24 * 60 * 60 * 1000
 
 // UnmarshalJSON keeps whole numbers as int64.
-func (a *Arguments) UnmarshalJSON(b []byte) error {
+func (a *Arguments) UnmarshalJSON(b []byte) (err error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.UseNumber()
 	var raw map[string]any
 	if err := d.Decode(&raw); err != nil {
 		return fmt.Errorf("arguments: %w", err)
 	}
-	if raw == nil {
-		*a = nil
-		return nil
-	}
-	out := make(Arguments, len(raw))
 	for k, v := range raw {
-		n, err := normal(v)
-		if err != nil {
+		if raw[k], err = normal(v); err != nil {
 			return fmt.Errorf("argument %q: %w", k, err)
 		}
-		out[k] = n
 	}
-	*a = out
+	*a = raw
 	return nil
 }
 
-func normal(v any) (any, error) {
+func normal(v any) (_ any, err error) {
 	switch v := v.(type) {
 	case json.Number:
 		if i, err := v.Int64(); err == nil {
@@ -47,19 +40,15 @@ func normal(v any) (any, error) {
 		return v.Float64()
 	case []any:
 		for i := range v {
-			n, err := normal(v[i])
-			if err != nil {
+			if v[i], err = normal(v[i]); err != nil {
 				return nil, err
 			}
-			v[i] = n
 		}
 	case map[string]any:
 		for k := range v {
-			n, err := normal(v[k])
-			if err != nil {
+			if v[k], err = normal(v[k]); err != nil {
 				return nil, err
 			}
-			v[k] = n
 		}
 	}
 	return v, nil
@@ -120,26 +109,21 @@ func (a Arguments) Int(name string) (n int64, ok bool, err error) {
 
 // Text reads a string; ok is false when the argument is absent.
 func (a Arguments) Text(name string) (s string, ok bool, err error) {
-	v, ok := a[name]
-	if !ok {
-		return "", false, nil
-	}
-	if s, isText := v.(string); isText {
-		return s, true, nil
-	}
-	return "", true, fmt.Errorf("argument %q must be a string, not %v", name, v)
+	return argument[string](a, name, "a string")
 }
 
 // Bool reads a boolean; ok is false when the argument is absent.
 func (a Arguments) Bool(name string) (b, ok bool, err error) {
+	return argument[bool](a, name, "true or false")
+}
+
+func argument[T any](a Arguments, name, want string) (_ T, ok bool, err error) {
 	v, ok := a[name]
-	if !ok {
-		return false, false, nil
+	value, fits := v.(T)
+	if ok && !fits {
+		err = fmt.Errorf("argument %q must be %s, not %v", name, want, v)
 	}
-	if b, isBool := v.(bool); isBool {
-		return b, true, nil
-	}
-	return false, true, fmt.Errorf("argument %q must be true or false, not %v", name, v)
+	return value, ok, err
 }
 
 // Differ names the first argument, in the order of names, in which a and b differ.
@@ -200,10 +184,7 @@ func typeName(v any) string {
 }
 
 func equalValue(a, b any) bool {
-	x, err := json.Marshal(a)
-	if err != nil {
-		return false
-	}
-	y, err := json.Marshal(b)
-	return err == nil && bytes.Equal(x, y)
+	x, errA := json.Marshal(a)
+	y, errB := json.Marshal(b)
+	return errA == nil && errB == nil && bytes.Equal(x, y)
 }

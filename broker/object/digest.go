@@ -12,38 +12,33 @@ import (
 // Canonical returns the object's spec in the form that is compared: fields in the order of the spec type, unset ones gone,
 // passwords left out. Two specs that mean the same have the same canonical bytes. Unknown fields and kinds are errors.
 func (o Object) Canonical() ([]byte, error) {
-	switch o.Kind {
-	case KindVirtualHost:
-		return canonical[VirtualHostSpec](o, nil)
-	case KindUser:
-		return canonical(o, (*UserSpec).forgetPasswords)
-	case KindPermission:
-		return canonical[PermissionSpec](o, nil)
-	case KindRole:
-		return canonical[RoleSpec](o, nil)
-	case KindTopicPolicy:
-		return canonical[TopicPolicySpec](o, nil)
-	case KindPolicy, KindOperatorPolicy:
-		return canonical[PolicySpec](o, nil)
-	case KindExchange:
-		return canonical[ExchangeSpec](o, nil)
-	case KindQueue:
-		return canonical[QueueSpec](o, nil)
-	case KindBinding:
-		return canonical[BindingSpec](o, nil)
-	case KindGlobalParameter:
-		return canonical[GlobalParameterSpec](o, nil)
+	if form := canonicalForms[o.Kind]; form != nil {
+		return form(o)
 	}
 	return nil, fmt.Errorf("%s: kind %q does not exist; there are %v", o.Key, o.Kind, AllKinds)
 }
 
-func canonical[T any](o Object, strip func(*T)) ([]byte, error) {
+var canonicalForms = map[Kind]func(Object) ([]byte, error){
+	KindVirtualHost:     canonical[VirtualHostSpec],
+	KindUser:            canonical[UserSpec],
+	KindPermission:      canonical[PermissionSpec],
+	KindRole:            canonical[RoleSpec],
+	KindTopicPolicy:     canonical[TopicPolicySpec],
+	KindPolicy:          canonical[PolicySpec],
+	KindOperatorPolicy:  canonical[PolicySpec],
+	KindExchange:        canonical[ExchangeSpec],
+	KindQueue:           canonical[QueueSpec],
+	KindBinding:         canonical[BindingSpec],
+	KindGlobalParameter: canonical[GlobalParameterSpec],
+}
+
+func canonical[T any](o Object) ([]byte, error) {
 	spec, err := Decode[T](o)
 	if err != nil {
 		return nil, err
 	}
-	if strip != nil {
-		strip(&spec)
+	if s, is := any(&spec).(*UserSpec); is { // passwords are never returned nor compared
+		s.Password, s.PasswordHash, s.Scram, s.NoPassword, s.OverlapSeconds, s.Previous = "", "", nil, false, 0, nil
 	}
 	return json.Marshal(spec)
 }

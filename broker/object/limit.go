@@ -1,6 +1,7 @@
 package object
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,16 +32,10 @@ func (r Rate) Check() error {
 
 // Or returns the rate with unset fields taken from another one.
 func (r Rate) Or(o Rate) Rate {
-	or := func(a, b float64) float64 {
-		if a == 0 {
-			return b
-		}
-		return a
-	}
 	return Rate{
-		MessagesPerSecond: or(r.MessagesPerSecond, o.MessagesPerSecond),
-		BytesPerSecond:    or(r.BytesPerSecond, o.BytesPerSecond),
-		ConnectsPerSecond: or(r.ConnectsPerSecond, o.ConnectsPerSecond),
+		MessagesPerSecond: cmp.Or(r.MessagesPerSecond, o.MessagesPerSecond),
+		BytesPerSecond:    cmp.Or(r.BytesPerSecond, o.BytesPerSecond),
+		ConnectsPerSecond: cmp.Or(r.ConnectsPerSecond, o.ConnectsPerSecond),
 	}
 }
 

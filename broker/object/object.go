@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
@@ -46,10 +47,8 @@ func (k Kind) InVirtualHost() bool {
 
 // Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
 func (k Kind) Rank() int {
-	for i, o := range AllKinds {
-		if o == k {
-			return i
-		}
+	if i := slices.Index(AllKinds, k); i >= 0 {
+		return i
 	}
 	return len(AllKinds)
 }
@@ -196,6 +195,7 @@ type BindingSpec struct {
 // Name returns the binding's identity, since a binding has no name of its own: every field in which two bindings can
 // differ.
 func (b BindingSpec) Name() string {
+	escape := escaper.Replace
 	n := fmt.Sprintf("%s|%s|%s|%s", escape(b.Source), b.DestinationType, escape(b.Destination), escape(b.RoutingKey))
 	if len(b.Arguments) > 0 {
 		n += "|" + string(b.Arguments.canonical())
@@ -204,8 +204,6 @@ func (b BindingSpec) Name() string {
 }
 
 var escaper = strings.NewReplacer(`\`, `\\`, `|`, `\|`)
-
-func escape(s string) string { return escaper.Replace(s) }
 
 // UserSpec is an account of the broker. Password is accepted in a request and never stored or returned; PasswordHash is its
 // stored form, as package auth writes it, and Scram beside it: keys of the same password, at most one entry for each
@@ -269,6 +267,14 @@ type TopicRule struct {
 	Subscribe bool   `json:"subscribe,omitempty"`
 }
 
+// GlobalParameterSpec is a value that tools keep in the broker under a name. Only ClusterName has an effect.
+type GlobalParameterSpec struct {
+	Value json.RawMessage `json:"value"`
+}
+
+// ClusterName is the global parameter with the name that the broker reports for its cluster.
+const ClusterName = "cluster_name"
+
 // TopicPolicySpec limits messages on topics that match Filter and queues whose name matches QueuePattern, renames topics,
 // and subscribes clients. Where several policies match, the highest Priority wins, then the smaller name.
 type TopicPolicySpec struct {
@@ -296,6 +302,39 @@ type TopicPolicySpec struct {
 	Rewrite *TopicRewrite `json:"rewrite,omitempty"`
 	// AutoSubscribe are the subscriptions that MQTT clients get when they connect; all of the virtual host, or Subscribers.
 	AutoSubscribe []AutoSubscription `json:"autoSubscribe,omitempty"`
+}
+
+// TopicRewrite gives topics another name. To is a topic name, some of whose levels are placeholders: {1} is the level that
+// the first + of the policy's filter matches, {2} the second, and so on; {#} is the levels that # matches, which may be
+// none or several. %u stands for the user's name and %c for the client id, as in filters.
+type TopicRewrite struct {
+	To string `json:"to"`
+	// Publish renames the topics that clients publish to, Subscribe the filters that they subscribe with.
+	Publish   bool `json:"publish,omitempty"`
+	Subscribe bool `json:"subscribe,omitempty"`
+}
+
+// RewriteRest is the placeholder of the levels that # matches.
+const RewriteRest = "{#}"
+
+// RewritePlaceholder reads a level of TopicRewrite.To: which + it stands for, from 1; zero when it is no such placeholder.
+func RewritePlaceholder(level string) (plus int) {
+	n, err := strconv.ParseUint(strings.Trim(level, "{}"), 10, 16)
+	if err != nil || level != "{"+strconv.FormatUint(n, 10)+"}" {
+		return 0
+	}
+	return int(n)
+}
+
+// AutoSubscription is a subscription that clients get when they connect, as if they asked for it. Filter may have %u and
+// %c, and the beginnings $share/NAME/, $exclusive/ and $queue/.
+type AutoSubscription struct {
+	Filter            string `json:"filter"`
+	QoS               uint8  `json:"qos,omitempty"`
+	NoLocal           bool   `json:"noLocal,omitempty"`
+	RetainAsPublished bool   `json:"retainAsPublished,omitempty"`
+	// RetainHandling is 0, retained messages at each subscribing; 1, only with a new one; 2, none.
+	RetainHandling uint8 `json:"retainHandling,omitempty"`
 }
 
 // New returns an object with a spec.

@@ -100,16 +100,10 @@ func (r RoleRule) check() error {
 	if len(r.Filter) > maxRoleFilter {
 		return fmt.Errorf(".filter: is %d bytes long, the maximum is %d", len(r.Filter), maxRoleFilter)
 	}
-	rest := r.Filter
-	for {
-		_, after, ok := strings.Cut(rest, attributePrefix)
-		if !ok {
-			return nil
-		}
-		name, after, closed := strings.Cut(after, "}")
-		if !closed || !slices.Contains(CertificateAttributes, name) {
+	for _, after := range strings.Split(r.Filter, attributePrefix)[1:] {
+		if name, _, closed := strings.Cut(after, "}"); !closed || !slices.Contains(CertificateAttributes, name) {
 			return fmt.Errorf(".filter: %q has an unknown attribute of a certificate; there are %s", r.Filter, strings.Join(CertificateAttributes, ", "))
 		}
-		rest = after
 	}
+	return nil
 }

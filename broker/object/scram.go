@@ -40,16 +40,8 @@ type ScramKeys struct {
 	StoredKey, ServerKey []byte
 }
 
-// keyBytes returns how long the keys of a mechanism are; zero if there is no such mechanism.
-func keyBytes(mechanism string) int {
-	switch mechanism {
-	case ScramSHA256:
-		return 32
-	case ScramSHA512:
-		return 64
-	}
-	return 0
-}
+// keyBytes is how long the keys of each mechanism are.
+var keyBytes = map[string]int{ScramSHA256: 32, ScramSHA512: 64}
 
 func (k ScramKeys) String() string {
 	b64 := base64.StdEncoding.EncodeToString
@@ -63,7 +55,7 @@ func ParseScramKeys(s string) (ScramKeys, error) {
 	iterations, salt, _ := strings.Cut(how, ":")
 	storedKey, serverKey, _ := strings.Cut(keys, ":")
 	k := ScramKeys{Mechanism: mechanism}
-	size := keyBytes(mechanism)
+	size := keyBytes[mechanism]
 	if size == 0 {
 		return ScramKeys{}, fmt.Errorf("keys must begin with %s$ or %s$", ScramSHA256, ScramSHA512)
 	}

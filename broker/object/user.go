@@ -29,11 +29,6 @@ var HashPrefixes = []string{HashArgon2id, HashRabbitSHA256, HashRabbitSHA512, Ha
 // LongestOverlap is for how many seconds a password may be right beside the one that took its place.
 const LongestOverlap = 30 * 24 * 60 * 60
 
-// forgetPasswords removes the fields that are never returned nor compared.
-func (s *UserSpec) forgetPasswords() {
-	s.Password, s.PasswordHash, s.Scram, s.NoPassword, s.OverlapSeconds, s.Previous = "", "", nil, false, 0, nil
-}
-
 // SaltsOf returns the keys of SCRAM whose salts those of a new password must have: as long as both are valid, one salt must
 // do for both, since a client gets one before it shows which password it has.
 func (s UserSpec) SaltsOf(present UserSpec) []string {

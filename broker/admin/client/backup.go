@@ -57,7 +57,7 @@ type BackupOptions struct {
 
 // BackupWith is Backup with options.
 func (c *Client) BackupWith(ctx context.Context, o BackupOptions) (*Backup, error) {
-	resp, err := c.sendWith(ctx, http.MethodGet, "/v1/backup", nil, nil, http.Header{BackupPause: {strconv.Itoa(int(o.Pause.Seconds()))}})
+	resp, err := c.send(ctx, http.MethodGet, "/v1/backup", nil, nil, http.Header{BackupPause: {strconv.Itoa(int(o.Pause.Seconds()))}})
 	if err != nil {
 		return nil, err
 	}

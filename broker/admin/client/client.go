@@ -155,11 +155,9 @@ var ErrGone = errors.New("revision is too old")
 
 // Client talks to one broker. It is safe for concurrent use.
 type Client struct {
-	base     *url.URL
-	user     string
-	password string
-	token    string
-	http     *http.Client
+	base    *url.URL
+	options Options
+	http    *http.Client
 }
 
 // Options of New. URL is http://HOST:PORT or https://HOST:PORT. Token is sent in place of user and password, for a proxy
@@ -203,11 +201,8 @@ func New(o Options) (*Client, error) {
 	}
 	direct := &http.Transport{
 		TLSClientConfig: o.TLS, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 4, IdleConnTimeout: 90 * time.Second,
-		DialContext: dialer.DialContext,
-		HTTP2:       &http.HTTP2Config{SendPingTimeout: silence, PingTimeout: timeout},
-	}
-	if o.Proxy != nil {
-		direct.Proxy = http.ProxyURL(o.Proxy)
+		DialContext: dialer.DialContext, Proxy: http.ProxyURL(o.Proxy),
+		HTTP2: &http.HTTP2Config{SendPingTimeout: silence, PingTimeout: timeout},
 	}
 	var t http.RoundTripper = direct
 	if o.Wrap != nil {
@@ -215,7 +210,7 @@ func New(o Options) (*Client, error) {
 	}
 	// The API never redirects: a server that does is another one, and must not get the password.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &Client{base: base, user: o.User, password: o.Password, token: o.Token, http: &http.Client{Transport: t, CheckRedirect: stay}}, nil
+	return &Client{base: base, options: o, http: &http.Client{Transport: t, CheckRedirect: stay}}, nil
 }
 
 // Close ends idle connections.
@@ -305,42 +300,47 @@ func (c *Client) Alive(ctx context.Context) (Health, error) {
 // Watch calls fn for every change of metadata after revision since, until ctx ends, the connection breaks or fn returns
 // an error. It returns ErrGone when the broker cannot go back that far.
 func (c *Client) Watch(ctx context.Context, since uint64, fn func(Event) error) error {
-	resp, err := c.send(ctx, http.MethodGet, "/v1/watch", url.Values{"since": {strconv.FormatUint(since, 10)}}, nil)
+	return follow(ctx, c, "/v1/watch", url.Values{"since": {strconv.FormatUint(since, 10)}}, "watch "+c.base.Host, fn)
+}
+
+// ask sends a request, and returns the decoded response.
+func ask[T any](ctx context.Context, c *Client, method, path string, q url.Values, in any) (out T, err error) {
+	resp, err := c.send(ctx, method, path, q, in, nil)
+	if err != nil {
+		return out, err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(&out); err != nil {
+		return out, fmt.Errorf("%s %s: decode response: %w", method, path, err)
+	}
+	return out, nil
+}
+
+// do is ask for a response without content.
+func (c *Client) do(ctx context.Context, method, path string, q url.Values, in any) error {
+	_, err := ask[struct{}](ctx, c, method, path, q, in)
+	return err
+}
+
+// follow calls fn for each event of a stream, until either fails. What names the stream in errors.
+func follow[T any](ctx context.Context, c *Client, path string, q url.Values, what string, fn func(T) error) error {
+	resp, err := c.send(ctx, http.MethodGet, path, q, nil, nil)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	d := json.NewDecoder(resp.Body)
-	for {
-		var e Event
-		if err := d.Decode(&e); err != nil {
-			return fmt.Errorf("watch %s: %w", c.base.Host, err)
+	for d := json.NewDecoder(resp.Body); err == nil; {
+		var event T
+		if err := d.Decode(&event); err != nil {
+			return fmt.Errorf("%s: %w", what, err)
 		}
-		if err := fn(e); err != nil {
-			return err
-		}
+		err = fn(event)
 	}
+	return err
 }
 
-func (c *Client) call(ctx context.Context, method, path string, q url.Values, in, out any) error {
-	resp, err := c.send(ctx, method, path, q, in)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(out); err != nil {
-		return fmt.Errorf("%s %s: decode response: %w", method, path, err)
-	}
-	return nil
-}
-
-// send returns a response with status 200, or the error of any other.
-func (c *Client) send(ctx context.Context, method, path string, q url.Values, in any) (*http.Response, error) {
-	return c.sendWith(ctx, method, path, q, in, nil)
-}
-
-// sendWith is send with more headers.
-func (c *Client) sendWith(ctx context.Context, method, path string, q url.Values, in any, header http.Header) (*http.Response, error) {
+// send returns a response with status 200, or the error of any other. Header may be nil.
+func (c *Client) send(ctx context.Context, method, path string, q url.Values, in any, header http.Header) (*http.Response, error) {
 	var body io.Reader
 	switch in := in.(type) {
 	case nil:
@@ -364,10 +364,10 @@ func (c *Client) sendWith(ctx context.Context, method, path string, q url.Values
 		req.Header.Set("Content-Type", "application/json")
 	}
 	switch {
-	case c.token != "":
-		req.Header.Set("Authorization", "Bearer "+c.token)
-	case c.user != "":
-		req.SetBasicAuth(c.user, c.password)
+	case c.options.Token != "":
+		req.Header.Set("Authorization", "Bearer "+c.options.Token)
+	case c.options.User != "":
+		req.SetBasicAuth(c.options.User, c.options.Password)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {

@@ -109,7 +109,7 @@ func (c *Client) Connection(ctx context.Context, id uint64) (Connection, error) 
 // CloseConnection asks the broker to close a connection. The client gets the reason, which may be empty.
 func (c *Client) CloseConnection(ctx context.Context, id uint64, reason string) error {
 	q := url.Values{"id": {strconv.FormatUint(id, 10)}, "reason": {reason}}
-	return c.call(ctx, http.MethodDelete, "/v1/connection", q, nil, &struct{}{})
+	return c.do(ctx, http.MethodDelete, "/v1/connection", q, nil)
 }
 
 // A ConnectionSelector selects the connections that match all of its fields that are set. It needs one of ID, User, Name and All.
@@ -142,5 +142,5 @@ func (c *Client) Session(ctx context.Context, vhost, clientID string) (Session, 
 
 // EndSession deletes an MQTT session with its messages, and closes its connection.
 func (c *Client) EndSession(ctx context.Context, vhost, clientID string) error {
-	return c.call(ctx, http.MethodDelete, "/v1/session", url.Values{"vhost": {vhost}, "clientID": {clientID}}, nil, &struct{}{})
+	return c.do(ctx, http.MethodDelete, "/v1/session", url.Values{"vhost": {vhost}, "clientID": {clientID}}, nil)
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -199,21 +198,10 @@ func (c *Client) DeleteRetained(ctx context.Context, vhost, filter string) (Remo
 // returns an error. Truncate bounds the bytes of each payload; zero does not.
 func (c *Client) Subscribe(ctx context.Context, vhost, filter string, truncate int, fn func(LiveEvent) error) error {
 	q := url.Values{"vhost": {vhost}, "filter": {filter}, "truncate": {strconv.Itoa(truncate)}}
-	resp, err := c.send(ctx, http.MethodGet, "/v1/subscribe", q, nil)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	for d := json.NewDecoder(resp.Body); ; {
-		var e LiveEvent
-		if err := d.Decode(&e); err != nil {
-			return fmt.Errorf("subscription to %q: %w", filter, err)
-		}
+	return follow(ctx, c, "/v1/subscribe", q, fmt.Sprintf("subscription to %q", filter), func(e LiveEvent) error {
 		if e.Error != "" {
 			return fmt.Errorf("subscription to %q ended: %s", filter, e.Error)
 		}
-		if err := fn(e); err != nil {
-			return err
-		}
-	}
+		return fn(e)
+	})
 }

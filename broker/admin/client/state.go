@@ -98,7 +98,7 @@ func (c *Client) Goroutines(ctx context.Context) ([]byte, error) {
 
 // text asks for an answer that is not JSON.
 func (c *Client) text(ctx context.Context, path string) ([]byte, error) {
-	resp, err := c.send(ctx, http.MethodGet, path, nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, path, nil, nil, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -119,4 +119,34 @@ func (c *Client) Config(ctx context.Context) (ConfigState, error) {
 // force then. The broker refuses a text that changes keys which need a restart, with http.StatusConflict and their names.
 func (c *Client) TakeConfig(ctx context.Context, text string) (ConfigState, error) {
 	return ask[ConfigState](ctx, c, http.MethodPut, "/v1/config", nil, ConfigFile{Text: text})
+}
+
+// Question is the body of POST /v1/authorize: may this user do that.
+type Question struct {
+	// User is empty for an anonymous client.
+	User        string `json:"user"`
+	VirtualHost string `json:"vhost,omitempty"` // "/" when it is empty
+	ClientID    string `json:"clientID,omitempty"`
+	// Action is configure, write or read, of which Target names an exchange or a queue, or publish or subscribe, for which
+	// Target is a topic or filter of MQTT.
+	Action string `json:"action"`
+	Target string `json:"target"`
+	// Exchange makes Target the routing or binding key that an AMQP client uses with this exchange.
+	Exchange string `json:"exchange,omitempty"`
+}
+
+// Decision is the answer.
+type Decision struct {
+	Allowed bool `json:"allowed"`
+	// Rules are the rules that allow it, in the order in which the broker asks.
+	Rules []string `json:"rules,omitempty"`
+	// Why it is refused, in the words of the client's error.
+	Why string `json:"why,omitempty"`
+	// Topic is the topic or filter after topic policies have renamed it.
+	Topic string `json:"topic,omitempty"`
+}
+
+// Authorize asks whether a user may do something.
+func (c *Client) Authorize(ctx context.Context, q Question) (Decision, error) {
+	return ask[Decision](ctx, c, http.MethodPost, "/v1/authorize", nil, q)
 }

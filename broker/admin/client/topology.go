@@ -173,7 +173,7 @@ func (c *Client) DeclareExchange(ctx context.Context, vhost, name string, spec o
 func (c *Client) DeleteExchange(ctx context.Context, vhost, name string, ifUnused bool) error {
 	q := named(vhost, name)
 	q.Set("ifUnused", strconv.FormatBool(ifUnused))
-	return c.call(ctx, http.MethodDelete, "/v1/exchange", q, nil, &struct{}{})
+	return c.do(ctx, http.MethodDelete, "/v1/exchange", q, nil)
 }
 
 // Bind creates a binding.
@@ -183,7 +183,7 @@ func (c *Client) Bind(ctx context.Context, vhost string, b object.BindingSpec) (
 
 // Unbind deletes a binding.
 func (c *Client) Unbind(ctx context.Context, vhost string, b object.BindingSpec) error {
-	return c.call(ctx, http.MethodPost, "/v1/unbind", url.Values{"vhost": {vhost}}, b, &struct{}{})
+	return c.do(ctx, http.MethodPost, "/v1/unbind", url.Values{"vhost": {vhost}}, b)
 }
 
 // Route returns the queues that a message would reach. Nothing is published.
