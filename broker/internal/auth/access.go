@@ -3,7 +3,6 @@ package auth
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 )
@@ -39,11 +38,6 @@ func (a *Access) Tags() []string {
 	return nil
 }
 
-// Administrator reports whether the user may change the broker through the admin API.
-func (a *Access) Administrator() bool {
-	return slices.Contains(a.Tags(), catalog.TagAdministrator)
-}
-
 // Same reports whether another Access is of the same peer, in the same virtual host.
 func (a *Access) Same(o *Access) bool { return a.principal == o.principal && a.host == o.host }
 
@@ -65,17 +59,14 @@ func (a *Access) Revoked() bool { return a.enter() != nil }
 func (a *Access) enter() error {
 	a.authority.mu.RLock()
 	defer a.authority.mu.RUnlock()
-	if !a.authority.standingLocked(a.principal).admitted {
-		return a.denied(verbConnect, "", "the user is gone")
-	}
-	if a.host == "" {
-		return nil
-	}
 	// Whether a virtual host exists that the peer may not enter is not for the peer to know.
-	if _, ok := a.authority.hosts[a.host]; !ok {
+	switch _, exists := a.authority.hosts[a.host]; {
+	case !a.authority.standingLocked(a.principal).admitted:
+		return a.denied(verbConnect, "", "the user is gone")
+	case a.host == "":
+	case !exists:
 		return &Denied{Verb: verbConnect, User: a.principal.name, VirtualHost: a.host, Hidden: "it does not exist"}
-	}
-	if a.authority.permissionLocked(a.principal, a.host) == nil {
+	case a.authority.permissionLocked(a.principal, a.host) == nil:
 		return &Denied{Verb: verbConnect, User: a.principal.name, VirtualHost: a.host, Hidden: "no permission there"}
 	}
 	return nil
@@ -143,11 +134,6 @@ func (a *Access) OverMQTT() *Access {
 	c := *a
 	c.mqtt = true
 	return &c
-}
-
-// Publish is PublishTo for the exchange of MQTT.
-func (a *Access) Publish(topic string) error {
-	return a.PublishTo(a.authority.config().MQTT.Exchange, topic)
 }
 
 // PublishTo reports whether the peer may publish to a topic exchange, by the topic, which is in MQTT form: the rules of its roles and of
@@ -237,11 +223,28 @@ func (a *Access) Rules() Rules {
 // keyOf returns a topic, or a filter, as a routing key.
 func keyOf(name string) string { return topic.Swap(name) }
 
-func notByTopicPermission(exchange string) string {
-	return "its topic permission for exchange '" + exchange + "' does not match"
-}
-
 // mayPass reports whether a list of users includes a user; an empty list includes all.
 func mayPass(users []string, name string) bool {
 	return len(users) == 0 || slices.Contains(users, name)
+}
+
+// MayAnything reports whether the peer has the right of ActionConfigure, ActionWrite or ActionRead for any name in any virtual host.
+// It serves to refuse a request before its names are known. True promises nothing: it does not analyse expressions.
+func (a *Access) MayAnything(action Action) bool {
+	a.authority.mu.RLock()
+	defer a.authority.mu.RUnlock()
+	for host := range a.authority.hosts {
+		if p := a.authority.permissionLocked(a.principal, host); p != nil && p.mayAnything(action) {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *permission) mayAnything(action Action) bool {
+	if p == everything || len(p.roles) > 0 {
+		return true
+	}
+	pattern := map[Action]string{ActionConfigure: p.spec.Configure, ActionWrite: p.spec.Write, ActionRead: p.spec.Read}[action]
+	return pattern != "" && pattern != "^$" // the two usual ways to allow nothing
 }

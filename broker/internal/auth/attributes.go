@@ -25,24 +25,34 @@ func attributesOf(c *x509.Certificate) (a Attributes) {
 	if c == nil {
 		return a
 	}
-	uri := ""
-	if len(c.URIs) > 0 {
-		uri = c.URIs[0].String()
-	}
-	values := map[string]string{
-		object.AttributeCommonName:         c.Subject.CommonName,
-		object.AttributeOrganization:       first(c.Subject.Organization),
-		object.AttributeOrganizationalUnit: first(c.Subject.OrganizationalUnit),
-		object.AttributeSerialNumber:       fmt.Sprintf("%x", c.SerialNumber),
-		object.AttributeDNSName:            first(c.DNSNames),
-		object.AttributeEmail:              first(c.EmailAddresses),
-		object.AttributeURI:                uri,
-	}
-	var ordered [7]string
+	var values [7]string
 	for i, name := range object.CertificateAttributes {
-		ordered[i] = values[name]
+		values[i] = attributeOf(c, name)
 	}
-	return Attributes{unique.Make(ordered)}
+	return Attributes{unique.Make(values)}
+}
+
+// attributeOf returns one of object.CertificateAttributes; empty if the certificate lacks it, and for any other name.
+func attributeOf(c *x509.Certificate, name string) string {
+	switch name {
+	case object.AttributeCommonName:
+		return c.Subject.CommonName
+	case object.AttributeOrganization:
+		return first(c.Subject.Organization)
+	case object.AttributeOrganizationalUnit:
+		return first(c.Subject.OrganizationalUnit)
+	case object.AttributeSerialNumber:
+		return fmt.Sprintf("%x", c.SerialNumber)
+	case object.AttributeDNSName:
+		return first(c.DNSNames)
+	case object.AttributeEmail:
+		return first(c.EmailAddresses)
+	case object.AttributeURI:
+		if len(c.URIs) > 0 {
+			return c.URIs[0].String()
+		}
+	}
+	return ""
 }
 
 func first(names []string) string {

@@ -11,8 +11,8 @@
 package auth
 
 import (
+	"cmp"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,34 +55,31 @@ type user struct {
 	id       uint64 // of the catalogue: a user that was deleted and made again is another
 	identity Identity
 	tags     []string
-	hash     string
-	// scram are keys of the same password, as object.ScramKeys writes them.
-	scram []string
-	// isDefault reports whether hash is that of a default password.
-	isDefault func() bool
+	storedPassword
 	keptGuest bool // see KeptGuest
-	// previous is the former password, as long as it is valid; nil if there is none.
-	previous *previous
-	clients  clientPatterns
+	// previous is the former password, which is valid until previousUntil; nil if there is none.
+	previous      *storedPassword
+	previousUntil time.Time
+	clients       clientPatterns
 
 	limits  object.UserLimits
 	account *rate.Limiter // the same for as long as the user exists
+}
+
+// A storedPassword is the current or the former password of a user.
+type storedPassword struct {
+	hash string
+	// scram are keys of the same password, as object.ScramKeys writes them.
+	scram []string
+	// isDefault reports whether it is a default password.
+	isDefault func() bool
 	// verified is the proof of the last password that was right. It goes with the user when that changes.
 	verified atomic.Pointer[Proof]
 }
 
-// previous is a password that is right for some time after another took its place.
-type previous struct {
-	hash      string
-	scram     []string
-	until     time.Time
-	isDefault func() bool
-	verified  atomic.Pointer[Proof]
-}
-
 // former returns the previous password if it is still valid at a time; nil otherwise, and for a nil user.
-func (u *user) former(now time.Time) *previous {
-	if u == nil || u.previous == nil || !now.Before(u.previous.until) {
+func (u *user) former(now time.Time) *storedPassword {
+	if u == nil || !now.Before(u.previousUntil) {
 		return nil
 	}
 	return u.previous
@@ -100,10 +97,12 @@ func New(config func() *config.Config, sources ...Authenticator) *Authority {
 		sources:       sources,
 		config:        config,
 		throttle:      newThrottle(),
+		guestKeys:     guestKeys{made: make(map[string]object.ScramKeys)},
 		clients:       clients{by: make(map[clientKey]*rate.Limiter)},
 		guest:         rate.NewLimiter(),
 		anonymousRate: rate.NewLimiter(),
 		hosts:         make(map[string]struct{}),
+		keepsDots:     make(map[string]bool),
 		users:         make(map[string]*user),
 		permissions:   make(map[permissionKey]*permission),
 		roles:         make(map[string]*roles),
@@ -150,10 +149,7 @@ func (a *Authority) find(name string) (u *user, none bool) {
 
 // Update applies a change of the catalogue. Changes come in the order of their revisions.
 func (a *Authority) Update(c catalog.Change) {
-	o := c.After
-	if o == nil {
-		o = c.Before
-	}
+	o := cmp.Or(c.After, c.Before)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch o.Kind {
@@ -173,7 +169,8 @@ func (a *Authority) Update(c catalog.Change) {
 	case object.KindRole:
 		a.setRole(o.VirtualHost, c)
 	case object.KindTopicPolicy:
-		a.setPolicy(o.VirtualHost, c)
+		list := changed(a.policies[o.VirtualHost].list(), c, newPolicy)
+		set(a.policies, o.VirtualHost, newPolicyList(list), len(list) > 0)
 	default:
 		return
 	}
@@ -189,18 +186,14 @@ func set[K comparable, V any](m map[K]V, k K, v V, there bool) {
 	}
 }
 
-func (a *Authority) setPolicy(host string, c catalog.Change) {
-	list := changed(a.policies[host].list(), c, newPolicy)
-	set(a.policies, host, newPolicyList(list), len(list) > 0)
-}
-
 // newUser returns a user that keeps the rate limiter of before, its former version; nil if it is new.
 func newUser(o *object.Object, before *user) *user {
 	s := decode[object.UserSpec](o)
-	u := &user{name: o.Name, id: o.ID, identity: newIdentity(o.ID, o.Name), tags: s.Tags, hash: s.PasswordHash, scram: s.Scram, limits: s.Limits, clients: newClientPatterns(s.ClientIDs, o.Name)}
-	u.isDefault, u.keptGuest = isDefaultHash(o.Name, s.PasswordHash), isKeptGuest(o.Name, s.PasswordHash)
+	u := &user{name: o.Name, id: o.ID, identity: newIdentity(o.ID, o.Name), tags: s.Tags, limits: s.Limits, clients: newClientPatterns(s.ClientIDs, o.Name)}
+	u.storedPassword = storedPassword{hash: s.PasswordHash, scram: s.Scram, isDefault: isDefaultHash(o.Name, s.PasswordHash)}
+	u.keptGuest = isKeptGuest(o.Name, s.PasswordHash)
 	if p := s.Previous; p != nil {
-		u.previous = &previous{hash: p.Hash, scram: p.Scram, until: time.Unix(p.Until, 0), isDefault: isDefaultHash(o.Name, p.Hash)}
+		u.previous, u.previousUntil = &storedPassword{hash: p.Hash, scram: p.Scram, isDefault: isDefaultHash(o.Name, p.Hash)}, time.Unix(p.Until, 0)
 	}
 	if before != nil && before.id == o.ID {
 		if u.account = before.account; u.limits.User != before.limits.User {
@@ -302,22 +295,17 @@ type Denied struct {
 func (d *Denied) StatusCode() errcode.Code { return errcode.Refused }
 
 func (d *Denied) Error() string {
-	var b strings.Builder
-	if d.User == "" {
-		b.WriteString("an anonymous client")
-	} else {
-		fmt.Fprintf(&b, "user '%s'", d.User)
+	peer, target := "an anonymous client", "vhost '"+d.VirtualHost+"'"
+	if d.User != "" {
+		peer = "user '" + d.User + "'"
 	}
-	fmt.Fprintf(&b, " may not %s ", d.Verb)
-	if d.Verb == verbConnect {
-		fmt.Fprintf(&b, "vhost '%s'", d.VirtualHost)
-	} else {
-		fmt.Fprintf(&b, "'%s' in vhost '%s'", d.Resource, d.VirtualHost)
+	if d.Verb != verbConnect {
+		target = "'" + d.Resource + "' in " + target
 	}
 	if d.Why != "" {
-		b.WriteString(": " + d.Why)
+		target += ": " + d.Why
 	}
-	return b.String()
+	return peer + " may not " + d.Verb + " " + target
 }
 
 const (

@@ -23,7 +23,7 @@ type Credentials struct {
 	ClientID    string // of MQTT
 }
 
-// An Authenticator is a login source: it finds out who a peer is. The Authority asks its sources in order, and then decides about
+// An Authenticator is a login source: it identifies a peer. The Authority asks its sources in order, and then decides about
 // client ids, virtual hosts and permissions in the same way for all of them.
 type Authenticator interface {
 	// Authenticate returns the principal that the credentials prove, or ErrNextSource to let the next source decide. Any other error

@@ -38,25 +38,8 @@ func (a *Authority) OverridesPassword(c *x509.Certificate) bool {
 
 // CertificateUser returns the name of the user that a certificate stands for; empty if it names none.
 func (a *Authority) CertificateUser(c *x509.Certificate) string {
-	return certificateName(c, a.config().Auth.CertificateName)
-}
-
-// certificateName returns the name of a certificate's bearer; empty if the certificate has no such name.
-func certificateName(c *x509.Certificate, which string) string {
-	switch which {
-	case config.CertificateNone:
-		return ""
-	case config.CertificateCommonName:
-		return c.Subject.CommonName
-	case config.CertificateDNSName:
-		return first(c.DNSNames)
-	case config.CertificateEmail:
-		return first(c.EmailAddresses)
-	case config.CertificateURI:
-		if len(c.URIs) == 0 {
-			return ""
-		}
-		return c.URIs[0].String()
+	if attribute := a.config().Auth.CertificateName; attribute != "" {
+		return attributeOf(c, attribute) // config.CertificateNone is no attribute
 	}
 	return cmp.Or(c.Subject.CommonName, first(c.DNSNames), first(c.EmailAddresses))
 }

@@ -1,19 +1,21 @@
 package auth
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // clientPatterns are patterns of names, such as the MQTT client ids that a user may have; none is any. Each is the text between its
 // wildcards, in which the user's name stands already, so that it is never a wildcard.
 type clientPatterns [][]string
 
 // newClientPatterns reads patterns in which * stands for any text and %u for the name of the user.
-func newClientPatterns(patterns []string, user string) (out clientPatterns) {
-	for _, p := range patterns {
-		parts := strings.Split(p, "*")
+func newClientPatterns(patterns []string, user string) clientPatterns {
+	out := newPatterns(patterns)
+	for _, parts := range out {
 		for i := range parts {
 			parts[i] = strings.ReplaceAll(parts[i], "%u", user)
 		}
-		out = append(out, parts)
 	}
 	return out
 }
@@ -28,15 +30,7 @@ func newPatterns(patterns []string) (out clientPatterns) {
 
 // admit reports whether a client id is one of them.
 func (c clientPatterns) admit(id string) bool {
-	if len(c) == 0 {
-		return true
-	}
-	for _, parts := range c {
-		if matchesParts(parts, id) {
-			return true
-		}
-	}
-	return false
+	return len(c) == 0 || slices.ContainsFunc(c, func(parts []string) bool { return matchesParts(parts, id) })
 }
 
 // matchesParts reports whether the parts are in a text in their order, the first at its beginning and the last at its end.
@@ -53,11 +47,9 @@ func matchesParts(parts []string, text string) bool {
 		return false
 	}
 	for _, p := range parts[1 : len(parts)-1] {
-		at := strings.Index(rest, p)
-		if at < 0 {
+		if _, rest, ok = strings.Cut(rest, p); !ok {
 			return false
 		}
-		rest = rest[at+len(p):]
 	}
 	return true
 }

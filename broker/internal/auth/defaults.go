@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // defaultPasswords are the passwords that message brokers and their container images come with, by user. Scanners of the
@@ -43,4 +45,32 @@ func (a *Authority) acceptsDefaults(user string, peer netip.Addr) bool {
 // wrong one.
 func errDefaultPassword(user string) error {
 	return fmt.Errorf("the password is a well-known default of user %q, which is accepted from loopback addresses only: set another password, or auth.defaultPasswords: always", user)
+}
+
+// When guest creates the first user, and that is no administrator, guest becomes a user of the catalogue itself: no other user could
+// manage the broker. The salt of its hash tells this kept guest from a user of the same name that an administrator has created or given a password.
+
+const keptGuestSalt = "turnstone: guest"
+
+// KeptGuest returns the spec of the kept guest.
+func KeptGuest(scramIterations int) (spec object.UserSpec, err error) {
+	e := encoded{memory: costMemory, time: costTime, threads: costThreads, salt: []byte(keptGuestSalt)}
+	e.hash = e.sum(GuestName, hashBytes)
+	spec.PasswordHash, spec.Tags = e.String(), []string{catalog.TagAdministrator}
+	spec.Scram, err = ScramKeys(GuestName, scramIterations, nil)
+	return spec, err
+}
+
+// KeepsGuest reports whether the kept guest exists.
+func (a *Authority) KeepsGuest() bool {
+	u, _ := a.find(GuestName)
+	return u != nil && u.keptGuest
+}
+
+func isKeptGuest(name, hash string) bool {
+	if name != GuestName {
+		return false
+	}
+	e, err := parse(hash)
+	return err == nil && string(e.salt) == keptGuestSalt
 }

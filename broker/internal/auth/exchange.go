@@ -54,12 +54,10 @@ func (f *Failure) Unwrap() error { return f.Err }
 
 // Reason returns the reason of a refusal for the log, which may have details that the peer does not get.
 func Reason(err error) string {
-	var f *Failure
-	var d *Denied
-	switch {
-	case errors.As(err, &f):
+	if f, ok := errors.AsType[*Failure](err); ok {
 		return f.Why
-	case errors.As(err, &d) && d.Hidden != "":
+	}
+	if d, ok := errors.AsType[*Denied](err); ok && d.Hidden != "" {
 		return err.Error() + ": " + d.Hidden
 	}
 	return err.Error()
@@ -70,7 +68,7 @@ func (a *Authority) Begin(mechanism string, naming Naming) (*Exchange, error) {
 	e := &Exchange{authority: a}
 	switch mechanism {
 	case object.ScramSHA256, object.ScramSHA512:
-		s, err := newScramSteps(a, mechanism, naming, nil)
+		s, err := newScramSteps(a, mechanism, naming)
 		if err != nil {
 			return nil, err
 		}

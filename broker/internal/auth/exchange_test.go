@@ -96,10 +96,11 @@ func TestExampleOfRFC7677(t *testing.T) {
 	hash, _ := quickHash("pencil")
 	w.apply(wish(t, object.KindUser, "", "user", object.UserSpec{PasswordHash: hash, Scram: []string{keys}}))
 	w.permit("user", anything)
-	steps, err := newScramSteps(w.Authority, object.ScramSHA256, names, func() string { return "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0" })
+	steps, err := newScramSteps(w.Authority, object.ScramSHA256, names)
 	if err != nil {
 		t.Fatal(err)
 	}
+	steps.nonce = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"
 	e := &Exchange{authority: w.Authority, steps: steps}
 	out, access, err := e.Step(t.Context(), []byte(clientFirst))
 	if string(out) != serverFirst || access != nil || err != nil {

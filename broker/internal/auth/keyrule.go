@@ -7,7 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // keyRule is an object.TopicPermission ready to be asked. An anonymous client is asked for as the user of that name.
@@ -119,4 +121,40 @@ func isOpenEnded(text string) bool {
 		text = rest
 	}
 	return !slices.ContainsFunc([]string{`$`, `\z`, `\b`, `\B`}, func(assertion string) bool { return strings.Contains(text, assertion) })
+}
+
+// followMapping lets topic permissions see the routing keys that their virtual host gives topics; mu is held.
+func (a *Authority) followMapping(o *object.Object) {
+	switch o.Kind {
+	case object.KindPermission:
+		if p := a.permissions[permissionKey{o.VirtualHost, o.Name}]; p != nil {
+			p.keepDots(a.keepsDots[o.VirtualHost])
+		}
+	case object.KindVirtualHost:
+		keeps := decode[object.VirtualHostSpec](o).TopicMapping == object.MappingRabbitMQ
+		if keeps == a.keepsDots[o.Name] {
+			return
+		}
+		set(a.keepsDots, o.Name, true, keeps)
+		for k, p := range a.permissions {
+			if k.host == o.Name {
+				p.keepDots(keeps)
+			}
+		}
+	}
+}
+
+func (p *permission) keepDots(keeps bool) {
+	for _, k := range p.keys {
+		k.write.keepsDots.Store(keeps)
+		k.read.keepsDots.Store(keeps)
+	}
+}
+
+// mapped returns a key that topic.SwapDots made of a topic as the virtual host has it.
+func (e *keyExpression) mapped(key string) string {
+	if e.keepsDots.Load() {
+		return topic.KeepDots.Key(topic.SwapDots.Topic(key))
+	}
+	return key
 }

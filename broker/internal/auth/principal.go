@@ -10,7 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 )
 
-// A Principal is an authenticated peer: the result of a login source. It says who the peer is and carries no rights, so an Access
+// A Principal is an authenticated peer: the result of a login source. It identifies the peer and carries no rights, so an Access
 // always has the rights that are in force. Equal principals are the same peer, and the zero Principal may do nothing.
 //
 // Only this file knows the kinds of principals. Other files read a standing.
@@ -61,7 +61,7 @@ func (a *Authority) principalOf(name string) Principal {
 	return Principal{kind: bearer, name: name}
 }
 
-// principalBehind returns who has logged in under a name, by whichever source. The empty name is an anonymous client from another
+// principalBehind returns the principal that has logged in under a name, by whichever source. The empty name is an anonymous client from another
 // machine, and guest is on this machine.
 func (a *Authority) principalBehind(name string) Principal {
 	switch _, alone := a.find(name); {
@@ -94,7 +94,8 @@ func (a *Authority) standingLocked(p Principal) standing {
 	case bearer:
 		return standing{admitted: a.admitsBearers() && a.users[p.name] == nil && catalog.CheckName(p.name) == nil, grantee: p.name}
 	case theGuest:
-		kept, reaches := a.keepsGuestLocked(), p.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways
+		u := a.users[GuestName]
+		kept, reaches := u != nil && u.keptGuest, p.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways
 		return standing{admitted: (kept || a.hasNoUsersLocked()) && reaches, tags: guestTags, grantee: GuestName, unrestricted: !kept}
 	case anonymous:
 		u, rule := a.users[anonymousName], a.config().Auth.Anonymous

@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"cmp"
+	"maps"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
@@ -17,11 +19,7 @@ type Rates struct {
 // Rates returns the peer's rates now: its user's rates, and the configuration's rates where the user has none.
 func (a *Access) Rates() Rates {
 	own, c := a.userLimits(), a.authority.config().Limits.Rates
-	r := Rates{Client: own.Client.Or(c.Client), User: own.User.Or(c.User), OnExcess: own.OnExcess}
-	if r.OnExcess == "" {
-		r.OnExcess = c.OnExcess
-	}
-	return r
+	return Rates{Client: own.Client.Or(c.Client), User: own.User.Or(c.User), OnExcess: cmp.Or(own.OnExcess, c.OnExcess)}
 }
 
 // MaxConnections returns how many connections the peer's user may have at a time; zero is any number.
@@ -54,9 +52,7 @@ func (a *Access) ClientLimiter() *rate.Limiter {
 
 // Connections returns how many connections a user has, in all virtual hosts.
 func (a *Authority) Connections(name string) int {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	if u := a.users[name]; u != nil {
+	if u, _ := a.find(name); u != nil {
 		return u.account.Connections()
 	}
 	return 0
@@ -91,11 +87,7 @@ func (c *clients) account(k clientKey) *rate.Limiter {
 
 // sweepLocked makes room, so much that the next sweep is far.
 func (c *clients) sweepLocked() {
-	for k, a := range c.by {
-		if a.Idle() {
-			delete(c.by, k)
-		}
-	}
+	maps.DeleteFunc(c.by, func(_ clientKey, a *rate.Limiter) bool { return a.Idle() })
 	if len(c.by) > maxClients/2 {
 		clear(c.by)
 	}

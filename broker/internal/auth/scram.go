@@ -38,8 +38,8 @@ func ScramKeys(password string, iterations int, salts []string) ([]string, error
 		salt, times := make([]byte, saltBytes), iterations
 		if like, ok := keysIn(salts, mechanism); ok {
 			salt, times = like.Salt, like.Iterations
-		} else if _, err := rand.Read(salt); err != nil {
-			return nil, fmt.Errorf("make salt: %w", err)
+		} else {
+			rand.Read(salt)
 		}
 		k, err := deriveScram(mechanism, password, salt, times)
 		if err != nil {
@@ -135,9 +135,6 @@ func (g *guestKeys) of(mechanism string, like object.ScramKeys) (object.ScramKey
 	if err != nil {
 		return object.ScramKeys{}, err
 	}
-	if g.made == nil {
-		g.made = make(map[string]object.ScramKeys)
-	}
 	g.made[mechanism] = k
 	return k, nil
 }
@@ -160,11 +157,8 @@ type scramSteps struct {
 	refused     error
 }
 
-func newScramSteps(a *Authority, mechanism string, naming Naming, nonce scram.NonceGeneratorFcn) (*scramSteps, error) {
+func newScramSteps(a *Authority, mechanism string, naming Naming) (*scramSteps, error) {
 	s := &scramSteps{authority: a, mechanism: mechanism, naming: naming, nonce: rand.Text()}
-	if nonce != nil {
-		s.nonce = nonce()
-	}
 	var err error
 	s.conversation, err = s.converse(s.lookUp)
 	return s, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 	"net/netip"
 	"sync"
 	"time"
@@ -108,10 +109,8 @@ func (t *throttle) await(ctx context.Context, c Credentials, limit int) (late bo
 	if end, ok := ctx.Deadline(); ok {
 		d = min(d, time.Until(end)/2)
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return true, nil
 	case <-ctx.Done():
 		return true, errBusy(ctx)
@@ -170,11 +169,7 @@ func (t *throttle) entryLocked(s Source, now time.Time) *failures {
 }
 
 func (t *throttle) sweepLocked(now time.Time) {
-	for s, f := range t.failures {
-		if now.Sub(f.since) >= time.Minute {
-			delete(t.failures, s)
-		}
-	}
+	maps.DeleteFunc(t.failures, func(_ Source, f *failures) bool { return now.Sub(f.since) >= time.Minute })
 	if len(t.failures) > maxSources-maxSources/16 { // or the next few failures would each read all entries again
 		clear(t.failures)
 	}

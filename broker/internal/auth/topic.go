@@ -62,7 +62,7 @@ func (a *Access) onTopic(q *question, exchange, subject string) error {
 		p = p.own
 	}
 	if k := p.keyRuleOf(exchange); k != nil && !q.key(k, subject, a.clientID) {
-		return a.denied(q.verb, subject, notByTopicPermission(exchange))
+		return a.denied(q.verb, subject, "its topic permission for exchange '"+exchange+"' does not match")
 	}
 	if len(p.topics) > 0 && a.allowing(p, q, subject) < 0 {
 		if q == &publishing {

@@ -73,18 +73,14 @@ func (v *verifier) known(u *user, password string) bool {
 	if u == nil {
 		return false
 	}
-	fits := func(right *Proof, hash string) bool {
-		if right == nil {
+	fits := func(p *storedPassword) bool {
+		if p == nil || p.verified.Load() == nil {
 			return false
 		}
-		got := v.proofOf(u.name, hash, password)
-		return hmac.Equal(got[:], right[:])
+		got := v.proofOf(u.name, p.hash, password)
+		return hmac.Equal(got[:], p.verified.Load()[:])
 	}
-	if fits(u.verified.Load(), u.hash) {
-		return true
-	}
-	p := u.former(time.Now())
-	return p != nil && fits(p.verified.Load(), p.hash)
+	return fits(&u.storedPassword) || fits(u.former(time.Now()))
 }
 
 // verify reports whether the credentials have the user's password; the user may be nil. It waits for a free hashing slot until ctx
@@ -103,12 +99,10 @@ func (v *verifier) verify(ctx context.Context, c Credentials, u *user, late bool
 	case <-shared.done:
 	case <-ctx.Done():
 	}
-	select {
-	case <-shared.done: // also if ctx has ended meanwhile
-		return shared.right, nil
-	default:
+	if !shared.isDone() { // a result counts also if ctx has ended meanwhile
 		return false, errBusy(ctx)
 	}
+	return shared.right, nil
 }
 
 func (v *verifier) join(key attemptKey) *verification {
@@ -182,11 +176,10 @@ func (v *verifier) compare(u *user, password string) bool {
 func (v *verifier) verifyHash(hash string, keep *atomic.Pointer[Proof], u *user, password string) bool {
 	ok := Verify(hash, password)
 	v.done.Add(1)
-	if ok && keep != nil {
-		p := v.proofOf(u.name, hash, password)
-		keep.Store(&p)
+	if ok = ok && keep != nil; ok {
+		keep.Store(new(v.proofOf(u.name, hash, password)))
 	}
-	return ok && keep != nil
+	return ok
 }
 
 // ErrBusy is the cause of a login that ended before its password was verified. Such a login has not failed: the error has the
