@@ -1,6 +1,7 @@
 package mosquitto
 
 import (
+	"cmp"
 	"crypto/sha512"
 	"encoding/base64"
 	"fmt"
@@ -74,10 +75,7 @@ func (i *importer) add(kind object.Kind, vhost, name string, spec any) {
 // admitAnonymous decides about clients without a name. Without the option they are admitted only if no listener is named.
 func (i *importer) admitAnonymous() {
 	named := i.listeners[0].at != "" || i.listeners[0].used
-	admitted := !named
-	if i.anonymous != nil {
-		admitted = *i.anonymous
-	}
+	admitted := *cmp.Or(i.anonymous, new(!named))
 	open := 0 // listeners
 	for _, l := range i.listeners {
 		if l.admitsAnonymous(admitted, i.perListener && named) {
@@ -195,18 +193,16 @@ func (i *importer) bearerRole() {
 }
 
 // topicsOf returns the rules of a role. Denials come first, wherever they stand in the file.
-func topicsOf(rules []rule) (out []object.RoleRule) {
+func topicsOf(rules []rule) []object.RoleRule {
+	var denials, others []object.RoleRule
 	for _, r := range rules {
-		if r.denies() {
-			out = append(out, object.RoleRule{Filter: r.filter, Publish: true, Subscribe: true, Deny: true})
+		if r.read || r.write {
+			others = append(others, object.RoleRule{Filter: r.filter, Publish: r.write, Subscribe: r.read})
+		} else {
+			denials = append(denials, object.RoleRule{Filter: r.filter, Publish: true, Subscribe: true, Deny: true})
 		}
 	}
-	for _, r := range rules {
-		if !r.denies() {
-			out = append(out, object.RoleRule{Filter: r.filter, Publish: r.write, Subscribe: r.read})
-		}
-	}
-	return out
+	return append(denials, others...)
 }
 
 // topicPolicy limits all topics where the configuration limits a listener or the broker.
@@ -279,8 +275,6 @@ type rule struct {
 	read, write bool
 }
 
-func (r rule) denies() bool { return !r.read && !r.write }
-
 // rules reads the lines "user NAME", "topic [ACCESS] FILTER" and "pattern [ACCESS] FILTER". Those about topics before the first user are of
 // clients without a name, patterns are of all. An invalid line is an error, as in Mosquitto: without it, a denial would be missing, or a
 // user would get the rules of the next one.
@@ -303,7 +297,7 @@ func (i *importer) rules(lines []line) error {
 			return fmt.Errorf("%s %s: %w", l.at, l.text, err)
 		case word == "pattern":
 			i.patternRules = append(i.patternRules, r)
-		case hasPlaceholder(r.filter):
+		case strings.Contains(r.filter, "%u") || strings.Contains(r.filter, "%c"):
 			i.skip(l.at+" "+l.text, "%%u and %%c stand for names here, and for themselves behind topic: write pattern, or another topic")
 		default:
 			*present = append(*present, r)
@@ -322,26 +316,13 @@ func cutWord(text string) (word, rest string) {
 }
 
 func newRule(text string) (rule, error) {
-	r := rule{filter: text, read: true, write: true}
 	access, filter := cutWord(text)
 	if filter == "" {
-		return r, topic.CheckFilter(r.filter, 0)
+		access, filter = "readwrite", text
 	}
-	r.filter = filter
-	switch access {
-	case "read":
-		r.write = false
-	case "write":
-		r.read = false
-	case "readwrite":
-	case "deny":
-		r.read, r.write = false, false
-	default:
+	r := rule{filter: filter, read: access == "read" || access == "readwrite", write: access == "write" || access == "readwrite"}
+	if !r.read && !r.write && access != "deny" {
 		return r, fmt.Errorf("access is read, write, readwrite or deny, not %s", access)
 	}
-	return r, topic.CheckFilter(r.filter, 0)
-}
-
-func hasPlaceholder(filter string) bool {
-	return strings.Contains(filter, "%u") || strings.Contains(filter, "%c")
+	return r, topic.CheckFilter(filter, 0)
 }

@@ -89,17 +89,14 @@ func (i *importer) newListener(d directive) {
 	port, host, _ := strings.Cut(d.value, " ")
 	host, _, _ = strings.Cut(" "+host, " #")
 	host = strings.TrimSpace(host)
-	l := &listener{at: d.String()}
-	i.listeners = append(i.listeners, l)
 	n, err := strconv.Atoi(port)
 	switch {
 	case err != nil || n < 0 || n > 65535 || n == 0 && host == "":
 		i.skip(d.String(), "want PORT [ADDRESS], or 0 PATH")
-		i.listeners = i.listeners[:len(i.listeners)-1]
 	case n == 0:
-		l.socket = host
+		i.listeners = append(i.listeners, &listener{at: d.String(), socket: host})
 	default:
-		l.port, l.host = n, host
+		i.listeners = append(i.listeners, &listener{at: d.String(), port: n, host: host})
 	}
 }
 
@@ -151,16 +148,15 @@ func (i *importer) listen() {
 	}
 	c := &i.out.Config
 	for _, l := range i.listeners {
-		if l.httpAPI {
-			i.skip(cmp.Or(l.at, i.name()), "there is no HTTP API of Mosquitto: the listener is left out; the admin API is at %s", admin)
-			continue
+		switch at := cmp.Or(l.at, i.name()); {
+		case l.httpAPI:
+			i.skip(at, "there is no HTTP API of Mosquitto: the listener is left out; the admin API is at %s", admin)
+		case l.preSharedKeys && l.certificate == "":
+			i.skip(at, "there is no TLS with pre-shared keys: the listener is left out; give it a certificate, and its CA to the clients")
+		default:
+			c.Listeners = append(c.Listeners, l.url())
+			i.useTLS(l, &c.TLS)
 		}
-		if l.preSharedKeys && l.certificate == "" {
-			i.skip(cmp.Or(l.at, i.name()), "there is no TLS with pre-shared keys: the listener is left out; give it a certificate, and its CA to the clients")
-			continue
-		}
-		c.Listeners = append(c.Listeners, l.url())
-		i.useTLS(l, &c.TLS)
 	}
 	i.limitConnections()
 	i.identifyByCertificate()

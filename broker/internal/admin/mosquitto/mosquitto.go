@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -40,7 +42,9 @@ func Import(path string) (*Imported, error) {
 	for _, d := range lines {
 		i.directive(d)
 	}
-	i.bridges()
+	for _, b := range i.bridges {
+		i.skip(b.at+b.address, "this broker opens no outgoing connections: configure the bridge on the other broker, or keep a Mosquitto that bridges to both")
+	}
 	i.listen()
 	if err := i.access(); err != nil {
 		return nil, err
@@ -57,7 +61,7 @@ type importer struct {
 	certificates map[string]config.ListenerCertificate // by scheme
 
 	listeners []*listener // the first is the default one, which is there only if options or the lack of others ask for it
-	bridge    []*bridge
+	bridges   []bridge
 
 	anonymous                    *bool // nil unless it is set
 	passwordFiles, accessFiles   []directive
@@ -71,6 +75,9 @@ type importer struct {
 	users                        map[string]*user
 	anonymousRules, patternRules []rule
 }
+
+// A bridge is a connection to another broker.
+type bridge struct{ at, address string }
 
 // name returns the configuration's name for reports that concern no single line of it.
 func (i *importer) name() string { return filepath.Base(i.path) }
@@ -93,4 +100,26 @@ func (i *importer) check() error {
 		return fmt.Errorf("%s makes a configuration that is refused: %w", i.path, err)
 	}
 	return nil
+}
+
+// unapplied returns the options that restrict access in Mosquitto and have no counterpart, each with a remedy.
+func (i *importer) unapplied() (out []client.Skipped) {
+	add := func(applies bool, option, remedy string) {
+		if applies {
+			out = append(out, client.Skipped{What: i.name() + " " + option, Why: remedy})
+		}
+	}
+	add(i.lostRestriction != "", i.lostRestriction, "use one password_file, one acl_file and one cafile for all listeners, with TLS in the broker itself")
+	add(i.nameIsClientID, "use_username_as_clientid", "remove it, and write %u in place of %c in the acl_file")
+	differ := func(files []directive) bool {
+		return len(files) > 0 && (len(files) < len(i.listeners) || slices.ContainsFunc(files, func(d directive) bool { return d.value != files[0].value }))
+	}
+	add(i.perListener && (differ(i.passwordFiles) || differ(i.accessFiles)), "per_listener_settings", "give all listeners the same password_file and acl_file")
+	return out
+}
+
+// WithoutValue returns the place and the option that an item of a report names, without the value, which may be a password.
+func WithoutValue(what string) string {
+	words := strings.Fields(what)
+	return strings.Join(words[:min(len(words), 2)], " ")
 }

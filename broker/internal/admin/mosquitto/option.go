@@ -1,7 +1,9 @@
 package mosquitto
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -223,18 +225,12 @@ func (i *importer) allowAnonymous(d directive) {
 	i.anonymous = &allowed
 }
 
-// logType: several types are the level of the most talkative.
+// logType sets the level of the log. Several types are the level of the most talkative.
 func (i *importer) logType(d directive) {
-	order := []string{"", "error", "warn", "info", "debug"}
-	level := map[string]int{"none": 1, "error": 1, "warning": 2, "debug": 4, "all": 4}[d.word()]
-	if level == 0 {
-		level = 3
-	}
-	for present, name := range order {
-		if name == i.out.Config.Log.Level && level > present {
-			i.out.Config.Log.Level = order[level]
-			return
-		}
+	order := []string{"error", "warn", "info", "debug"}
+	level := cmp.Or(map[string]string{"none": "error", "error": "error", "warning": "warn", "debug": "debug", "all": "debug"}[d.word()], "info")
+	if log := &i.out.Config.Log; slices.Index(order, level) > slices.Index(order, log.Level) {
+		log.Level = level
 	}
 }
 
@@ -258,4 +254,59 @@ func (i *importer) truth(d directive) bool {
 		i.skip(d.String(), "want true or false")
 	}
 	return false
+}
+
+// pluginOption reads an option of a plug-in; false for other options. From 2.1 on, Mosquitto has plug-ins that read password and
+// ACL files: these files are imported.
+func (i *importer) pluginOption(d directive) bool {
+	switch d.name {
+	case "plugin", "global_plugin", "auth_plugin", "plugin_load":
+		i.filePlugin = strings.Contains(d.value, "mosquitto_password_file.") || strings.Contains(d.value, "mosquitto_acl_file.")
+		if !i.filePlugin {
+			i.lostRestriction, i.lostTopicRules = d.name, d.name
+			i.skip(d.String(), "there are no plug-ins: users and rights that come from it are not imported")
+		}
+	case "plugin_use":
+		if len(i.accessFiles) > 0 || len(i.passwordFiles) > 1 {
+			i.lostRestriction = d.name
+		}
+		i.skip(d.String(), "users and their rights are the same on all listeners")
+	case "plugin_opt_password_file":
+		if i.filePlugin {
+			i.passwordFiles = append(i.passwordFiles, d)
+		}
+	case "plugin_opt_acl_file":
+		if i.filePlugin {
+			i.accessFiles = append(i.accessFiles, d)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+// bridgeOptions are those that only bridges have, beside those that begin as bridgePrefixes do.
+var (
+	bridgeOptions = []string{
+		"address", "addresses", "cleansession", "clientid", "idle_timeout", "keepalive_interval", "notification_topic", "notifications", "notifications_local_only",
+		"password", "restart_timeout", "round_robin", "start_type", "threshold", "topic", "try_private", "username",
+	}
+	bridgePrefixes = []string{"bridge_", "local_", "remote_"}
+)
+
+// bridgeOption reads an option of a bridge; false for other options.
+func (i *importer) bridgeOption(d directive) bool {
+	if d.name == "connection" {
+		i.bridges = append(i.bridges, bridge{at: d.String()})
+		return true
+	}
+	if !slices.Contains(bridgeOptions, d.name) && !slices.ContainsFunc(bridgePrefixes, func(p string) bool { return strings.HasPrefix(d.name, p) }) {
+		return false
+	}
+	if len(i.bridges) == 0 {
+		i.skip(d.String(), "it is for a bridge, and there is no connection before it")
+	} else if strings.HasPrefix(d.name, "address") {
+		i.bridges[len(i.bridges)-1].address = " to " + d.value
+	}
+	return true
 }

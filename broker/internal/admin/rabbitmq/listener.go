@@ -128,18 +128,18 @@ func (i *importer) join(s *setting, host, port string) string {
 // listenManagement adds the listeners of the admin API. The default one is there only if no other is configured.
 func (i *importer) listenManagement(add func(scheme string, addresses []string, options string)) {
 	configured := i.settings.has("management.tcp") || i.settings.has("management.ssl") || i.settings.has("management.listener")
-	fallback := func(name, port string) []string {
-		if i.settings.has(name) {
-			return []string{":" + port}
+	address := func(name, port string) []string {
+		if !i.settings.has(name) {
+			return nil
 		}
-		return nil
+		return i.address(name, port, []string{":" + port})
 	}
 	if !configured {
 		add("http", i.defaults("http", "15672", i.listed != ""), "")
 	}
-	add("http", i.address("management.tcp", "15672", fallback("management.tcp", "15672")), "")
-	add("https", i.address("management.ssl", "15671", fallback("management.ssl", "15671")), "management.ssl")
-	old := i.address("management.listener", "15672", fallback("management.listener", "15672"))
+	add("http", address("management.tcp", "15672"), "")
+	add("https", address("management.ssl", "15671"), "management.ssl")
+	old := address("management.listener", "15672")
 	if i.truth(i.settings.take("management.listener.ssl"), false) {
 		add("https", old, "management.listener.ssl_opts")
 	} else {

@@ -1,6 +1,7 @@
 package rabbitmq
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -59,9 +60,7 @@ func (i *importer) useCertificate(l securedListener, t *config.TLS) {
 	own := config.ListenerCertificate{
 		Listener: l.scheme, CertFile: i.settings.take(l.options + ".certfile").text(), KeyFile: i.settings.take(l.options + ".keyfile").text(),
 	}
-	if own.KeyFile == "" { // the certificate's file has the key too
-		own.KeyFile = own.CertFile
-	}
+	own.KeyFile = cmp.Or(own.KeyFile, own.CertFile) // without a key, the certificate's file has it
 	switch {
 	case own.CertFile == "":
 		i.fail(l.options+".certfile", "the listener %s needs this setting", l.scheme)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -149,9 +148,7 @@ func (i *importer) loopbackUsers() {
 		}
 	}
 	if len(found) == 0 && !i.confinable(auth.GuestName) {
-		i.out.Skipped = append(i.out.Skipped, client.Skipped{
-			What: "loopback_users", Why: "RabbitMQ confines guest to loopback by default. Here guest has a password of its own, and can log in from anywhere",
-		})
+		i.skip("loopback_users", "RabbitMQ confines guest to loopback by default. Here guest has a password of its own, and can log in from anywhere")
 	}
 	first := i.out.First
 	public := auth.IsDefaultPassword(first.Name, first.Password)

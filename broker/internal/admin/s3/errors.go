@@ -73,13 +73,16 @@ func refusal(r minio.ErrorResponse) error {
 	return errResponse
 }
 
-// download is the content of an object, with unquoted errors.
-type download struct{ io.ReadCloser }
+// A rewording passes on every error of a reader but io.EOF in another form.
+type rewording struct {
+	io.ReadCloser
+	reword func(error) error
+}
 
-func (d download) Read(b []byte) (int, error) {
-	n, err := d.ReadCloser.Read(b)
+func (r rewording) Read(b []byte) (int, error) {
+	n, err := r.ReadCloser.Read(b)
 	if err != nil && err != io.EOF { //nolint:errorlint // only io.EOF is the end
-		err = unquoted(err)
+		err = r.reword(err)
 	}
 	return n, err
 }

@@ -16,8 +16,10 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/minio/minio-go/v7"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
 )
@@ -113,6 +115,24 @@ func transport(secure bool, authorities string) (*http.Transport, error) {
 	return t, nil
 }
 
+// addRoots makes certificates of public authorities verifiable if the system has none, as in the broker's container
+// image. It affects the whole process, and is only for one that uses a public store: it costs memory.
+var addRoots = sync.OnceFunc(func() {
+	pool := x509.NewCertPool()
+	for root := range bundle.Roots() {
+		c, err := x509.ParseCertificate(root.Certificate)
+		if err != nil {
+			continue // others remain
+		}
+		if root.Constraint == nil {
+			pool.AddCert(c)
+		} else {
+			pool.AddCertWithConstraint(c, root.Constraint)
+		}
+	}
+	x509.SetFallbackRoots(pool)
+})
+
 // String returns the address of a backup, or of all for an empty name.
 func (p *Place) String() string { return Scheme + p.bucket + "/" + p.prefix + p.name }
 
@@ -141,7 +161,8 @@ func (p *Place) Put(ctx context.Context, name string, from io.Reader, atMost int
 		from = io.MultiReader(archive, atEnd(func() error { return p.mark(ctx, name, archive.Damage()) }))
 	}
 	// An io.ErrUnexpectedEOF of the reader would count as the end of the object.
-	info, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name, &wrapped{from}, -1, o)
+	from = rewording{io.NopCloser(from), func(err error) error { return sourceError{fmt.Errorf("read the backup: %w", err)} }}
+	info, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name, from, -1, o)
 	if err != nil {
 		return Object{}, p.explain("upload to", err)
 	}
@@ -165,17 +186,6 @@ func (p *Place) mark(ctx context.Context, name, damage string) error {
 type atEnd func() error
 
 func (f atEnd) Read([]byte) (int, error) { return 0, cmp.Or(f(), io.EOF) }
-
-// wrapped hides the kind of every error but io.EOF.
-type wrapped struct{ io.Reader }
-
-func (w *wrapped) Read(b []byte) (int, error) {
-	n, err := w.Reader.Read(b)
-	if err != nil && err != io.EOF { //nolint:errorlint // only io.EOF is the end
-		err = sourceError{fmt.Errorf("read the backup: %w", err)}
-	}
-	return n, err
-}
 
 // List returns all backups, the oldest first.
 func (p *Place) List(ctx context.Context) ([]Object, error) {
@@ -241,5 +251,5 @@ func (p *Place) Get(ctx context.Context) (Object, io.ReadCloser, error) {
 	if err != nil {
 		return Object{}, nil, p.explain("read "+name+" in", err)
 	}
-	return Object{Name: name, Bytes: info.Size}, download{from}, nil
+	return Object{Name: name, Bytes: info.Size}, rewording{from, unquoted}, nil
 }
