@@ -20,7 +20,7 @@ func (s *Server) serveAdmin(context.Context) error {
 	monitor.Collector(exporter)
 	s.admin = httpapi.New(httpapi.Options{
 		Hub: s.hub, Version: s.options.Version, Logger: s.logger, Management: s.management,
-		Connections: s.connections, Count: s.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.settings.take,
+		Connections: s.frontEnds.connections, Count: s.frontEnds.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.settings.take,
 		Problems: s.problems, Dead: s.dead, Stuck: s.isStuck,
 		API:     s.rabbitAPI(),
 		Storage: s.storage,
@@ -42,7 +42,7 @@ func (s *Server) serveAdmin(context.Context) error {
 // rabbitAPI returns RabbitMQ's management API of this broker.
 func (s *Server) rabbitAPI() *rabbitapi.API {
 	return rabbitapi.New(rabbitapi.Options{
-		Management: s.management, Logger: s.logger, Version: s.options.Version, Node: s.hub.Node().NodeName(), Members: s.hub.Node().MemberNodes, FullNodes: s.hub.Node().FullNodes,
+		Management: s.management, Version: s.options.Version, Node: s.hub.Node().NodeName(), Members: s.hub.Node().MemberNodes, FullNodes: s.hub.Node().FullNodes,
 		Draining:              func() bool { return s.admin.Draining() },
 		ConsumerTimeoutMillis: func() int64 { return s.hub.Limits().ConsumerTimeoutMillis },
 		CertificateExpiries:   s.sockets.Certificates.Expiries,

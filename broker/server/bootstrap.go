@@ -3,8 +3,10 @@ package server
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -75,13 +77,21 @@ func (p *provisioner) createUsers(ctx context.Context, users []config.BootstrapU
 		return err
 	}
 	changes = slices.DeleteFunc(changes, p.namesExistingHost)
-	results, err := p.server.hub.Apply(ctx, "", changes, hub.ApplyOptions{})
-	if err != nil {
+	if err := applyAll(ctx, p.server.hub, "", changes); err != nil {
 		return fmt.Errorf("create the first users: %w", err)
+	}
+	return nil
+}
+
+// applyAll applies changes, and returns the first refusal as an error.
+func applyAll(ctx context.Context, h *hub.Hub, owner string, changes []object.Change) error {
+	results, err := h.Apply(ctx, owner, changes, hub.ApplyOptions{})
+	if err != nil {
+		return err
 	}
 	for _, r := range results {
 		if r.Outcome == object.Refused || r.Outcome == object.Conflict {
-			return fmt.Errorf("create the first users: %s", r.Message)
+			return errors.New(r.Message)
 		}
 	}
 	return nil
@@ -95,43 +105,29 @@ func (p *provisioner) namesExistingHost(c object.Change) bool {
 
 // firstUsers returns the objects of users with all rights in their virtual hosts.
 func firstUsers(users []config.BootstrapUser) ([]object.Change, error) {
-	objects := make(map[object.Key]object.Object)
-	add := func(kind object.Kind, vhost, name string, spec any) error {
-		o, err := object.New(kind, vhost, name, spec)
-		objects[o.Key] = o
-		return err
+	changes := make(map[object.Key]object.Change)
+	add := func(kind object.Kind, vhost, name string, spec any) {
+		o, _ := object.New(kind, vhost, name, spec) // the specs are plain data
+		changes[o.Key] = object.Change{Object: o}
 	}
 	for _, u := range users {
 		password, err := passwordOf(u)
 		if err != nil {
 			return nil, err
 		}
-		if err := add(object.KindUser, "", u.Name, object.UserSpec{Password: password, Tags: u.Tags}); err != nil {
-			return nil, err
-		}
+		add(object.KindUser, "", u.Name, object.UserSpec{Password: password, Tags: u.Tags})
 		hosts := u.VirtualHosts
 		if len(hosts) == 0 {
 			hosts = []string{"/"}
 		}
 		for _, host := range hosts {
-			all := object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
-			if err := add(object.KindPermission, host, u.Name, all); err != nil {
-				return nil, err
-			}
-			if host == "/" { // it is there, possibly with limits
-				continue
-			}
-			if err := add(object.KindVirtualHost, "", host, object.VirtualHostSpec{}); err != nil {
-				return nil, err
+			add(object.KindPermission, host, u.Name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+			if host != "/" { // the default virtual host is there, possibly with limits
+				add(object.KindVirtualHost, "", host, object.VirtualHostSpec{})
 			}
 		}
 	}
-	changes := make([]object.Change, 0, len(objects))
-	for _, o := range objects {
-		changes = append(changes, object.Change{Object: o})
-	}
-	slices.SortFunc(changes, func(a, b object.Change) int { return a.Key.Compare(b.Key) })
-	return changes, nil
+	return slices.SortedFunc(maps.Values(changes), func(a, b object.Change) int { return a.Compare(b.Key) }), nil
 }
 
 func passwordOf(u config.BootstrapUser) (string, error) {

@@ -29,17 +29,15 @@ func (m *monitor) ofCluster() metrics.Group {
 			{Name: "turnstone_cluster_peer_leases_lost_total", Help: "Leases that other members have lost, also by a crash.", Counts: true},
 			{Name: "turnstone_cluster_slowdown", Help: "How many times longer than usual the timeouts between members are, because a member lacks processor time."},
 		},
-		Read: func(emit func(metrics.Sample)) {
+		Read: func(emit metrics.Emit) {
 			v := m.hub.Node().Members()
 			c, own := v.Census(), v.ProgressOf(m.hub.Node().Member())
 			lost, lostByPeers := m.hub.Node().LostLeases()
-			for i, value := range []float64{
-				float64(c.Members), float64(c.Responding), gaugeOf(m.hub.Node().HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
-				float64(v.Groups - own.CaughtUp), float64(own.LagBytes), float64(m.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
+			emit(nil,
+				float64(c.Members), float64(c.Responding), metrics.OneIf(m.hub.Node().HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
+				float64(v.Groups-own.CaughtUp), float64(own.LagBytes), float64(m.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
 				float64(m.hub.Node().Slowdown()),
-			} {
-				emit(metrics.Sample{Metric: i, Value: value})
-			}
+			)
 		},
 	}
 }
@@ -53,22 +51,21 @@ func (m *monitor) terms() (sum uint64) {
 
 // byPeer returns each of the other members.
 func (m *monitor) byPeer() metrics.Group {
-	const responds, skew = 0, 1
 	return metrics.Group{
 		Metrics: []metrics.Metric{
-			responds: {Name: "turnstone_peer_responds", Help: "1 if this node has heard from the member in the last second."},
-			skew:     {Name: "turnstone_clock_skew_seconds", Help: "How far the member's clock is ahead of this node's; 0 within 0.1 seconds, absent while it does not respond."},
+			{Name: "turnstone_peer_responds", Help: "1 if this node has heard from the member in the last second."},
+			{Name: "turnstone_clock_skew_seconds", Help: "How far the member's clock is ahead of this node's; 0 within 0.1 seconds, absent while it does not respond."},
 		},
 		Labels: []string{"member"},
-		Read: func(emit func(metrics.Sample)) {
+		Read: func(emit metrics.Emit) {
 			v := m.hub.Node().Members()
 			for _, p := range v.ProgressByName() {
-				if p.Member == m.hub.Node().Member() {
-					continue
-				}
-				emit(metrics.Sample{Metric: responds, Value: gaugeOf(p.Responds), Labels: []string{p.Name}})
-				if p.Responds {
-					emit(metrics.Sample{Metric: skew, Value: m.hub.Node().ClockAhead(p.Member).Seconds(), Labels: []string{p.Name}})
+				switch {
+				case p.Member == m.hub.Node().Member():
+				case p.Responds:
+					emit([]string{p.Name}, 1, m.hub.Node().ClockAhead(p.Member).Seconds())
+				default:
+					emit([]string{p.Name}, 0)
 				}
 			}
 		},

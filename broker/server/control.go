@@ -26,7 +26,6 @@ func (s *Server) listenControl(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("control socket %s: %w: set TURNSTONE_CONTROL_SOCKET to a path in a new directory", path, err)
 	}
-	s.api.Set(httpapi.Starting(s.options.Version))
 	s.onStop(s.sockets.ServeControl(httpapi.WithLocalPeer(context.Background()), l, http.HandlerFunc(s.serveControl)))
 	return nil
 }

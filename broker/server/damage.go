@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,8 +13,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // The parts of a data directory vouch for each other, so that a broker never takes a remainder for the whole: node.json says that
@@ -81,7 +82,7 @@ func (s *Server) refusal(err error) error {
 const witnessInterval = 5 * time.Second
 
 // guardData begins to look after the open data directory. The returned function ends that; the hub is closed by then.
-func (s *Server) guardData() (end func(), err error) {
+func (s *Server) guardData() (end func() error, err error) {
 	dir := s.options.Config.DataDir
 	n, err := readNode(dir)
 	if err != nil {
@@ -103,9 +104,7 @@ func (s *Server) guardData() (end func(), err error) {
 		failed = err != nil
 	}
 	witness()
-	var guard crash.Group
-	stop := make(chan struct{})
-	guard.Go(func() { // ends when stop is closed
+	endTicks := background(func(stop <-chan struct{}) {
 		tick := time.NewTicker(witnessInterval)
 		defer tick.Stop()
 		for {
@@ -118,11 +117,17 @@ func (s *Server) guardData() (end func(), err error) {
 			}
 		}
 	})
-	return func() {
-		close(stop)
-		guard.Wait()
-		witness()
+	return func() error {
+		defer witness()
+		return endTicks()
 	}, nil
+}
+
+// startScrubber begins to check the stored data in the background.
+func (s *Server) startScrubber(context.Context) error {
+	scrubber := s.hub.Storage().NewScrubber(&s.scrubbed)
+	s.onStop(background(func(stop <-chan struct{}) { scrubber.Run(scrub.Delay, stop) }))
+	return nil
 }
 
 // keepSetAside is how long a member keeps the journal that it had before it joined again, if its disk has room.

@@ -4,22 +4,21 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // maxDefinitions bounds a file that is read as a whole.
 const maxDefinitions = 256 << 20
 
-// loadDefinitions imports the configured files. Items that cannot be imported are logged, and the broker starts. One of several
-// members starts first and imports when it can serve, since the others may need it for their quorum.
+// loadDefinitions imports the configured files. Items that cannot be imported are logged, and the broker starts.
 func (p *provisioner) loadDefinitions(ctx context.Context) error {
 	if p.server.options.Config.Definitions == "" {
 		return nil
@@ -36,19 +35,14 @@ func (p *provisioner) loadDefinitions(ctx context.Context) error {
 		}
 		imports = append(imports, load)
 	}
-	all := func() error {
+	return p.importWhenAvailable(ctx, func() error {
 		for _, load := range imports {
 			if err := load(); err != nil {
 				return err
 			}
 		}
 		return nil
-	}
-	if p.server.hub.Node().Alone() {
-		return all()
-	}
-	p.server.running.Go(func() { p.importWithQuorum(ctx, all) }) // ends with ctx at the latest
-	return nil
+	})
 }
 
 // readDefinitions checks a file, and returns the function that imports it. That function can be called again after a failure.
@@ -75,6 +69,16 @@ func (p *provisioner) readDefinitions(ctx context.Context, name string) (load fu
 	}, nil
 }
 
+// importWhenAvailable runs an import. One of several members starts first and imports when it can serve, since the others may need
+// it for their quorum.
+func (p *provisioner) importWhenAvailable(ctx context.Context, load func() error) error {
+	if p.server.hub.Node().Alone() {
+		return load()
+	}
+	p.server.running.Go(func() { p.importWithQuorum(ctx, load) }) // ends with ctx at the latest
+	return nil
+}
+
 // importRetry is the pause before a member tries again to import definitions.
 const importRetry = time.Second
 
@@ -99,17 +103,7 @@ func (p *provisioner) importWithQuorum(ctx context.Context, load func() error) {
 }
 
 func (p *provisioner) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) error {
-	present, _ := p.server.hub.Catalog().List("", "")
-	imported.Keep(present, func(vhost string) bool {
-		v, err := p.server.hub.VirtualHost(vhost)
-		return err == nil && v.Unused()
-	})
-	if p.server.hub.Node().AwaitsLevel(feature.Parameters) {
-		imported.OmitLabels()
-	}
-	report, err := definitions.Apply(imported, false, func(changes []object.Change) ([]object.Result, error) {
-		return p.server.hub.Apply(ctx, catalog.Anyone, changes, hub.ApplyOptions{})
-	})
+	report, err := management.Import(ctx, p.server.hub, imported, hub.ApplyOptions{})
 	if err != nil {
 		return fmt.Errorf("definitions: %s: %w", name, err)
 	}
@@ -123,5 +117,46 @@ func (p *provisioner) importDefinitions(ctx context.Context, name string, import
 		p.server.logger.Info("definition was changed during the import", "file", name, "what", translated.What, "how", translated.Why)
 	}
 	p.server.logger.Info("definitions were imported", "file", name, "created", report.Created, "updated", report.Updated, "unchanged", report.Unchanged, "skipped", len(report.Skipped))
+	return nil
+}
+
+// Declared are the objects of a file that stays their source, such as the users of a password file. An object that the file
+// loses is deleted, which an import of definitions never does.
+type Declared struct {
+	Owner   string // empty if there is no such file
+	Objects []object.Object
+}
+
+// loadDeclared brings the declared objects into force. A refusal ends the start, since the objects are permissions.
+func (p *provisioner) loadDeclared(ctx context.Context) error {
+	if p.server.options.Declared.Owner == "" {
+		return nil
+	}
+	return p.importWhenAvailable(ctx, func() error { return p.applyDeclared(ctx) })
+}
+
+func (p *provisioner) applyDeclared(ctx context.Context) error {
+	d := p.server.options.Declared
+	var changes []object.Change
+	wanted := make(map[object.Key]bool)
+	for _, o := range d.Objects {
+		changes, wanted[o.Key] = append(changes, object.Change{Object: o}), true
+	}
+	present, _ := p.server.hub.Catalog().List(d.Owner, "")
+	for _, o := range slices.DeleteFunc(present, func(o object.Object) bool { return wanted[o.Key] }) {
+		changes = append(changes, object.Change{Object: object.Object{Key: o.Key}, Delete: object.DeleteAlways})
+	}
+	results, err := p.server.hub.Apply(ctx, d.Owner, changes, hub.ApplyOptions{})
+	if err != nil {
+		return fmt.Errorf("%s: %w", d.Owner, err)
+	}
+	for _, r := range results {
+		switch r.Outcome {
+		case object.Conflict:
+			return fmt.Errorf("%s: %s exists already and differs: rename it in the file, or start without the file and delete it", d.Owner, r.Key)
+		case object.Refused:
+			return fmt.Errorf("%s: %s: %s", d.Owner, r.Key, r.Message)
+		}
+	}
 	return nil
 }

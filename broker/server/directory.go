@@ -9,13 +9,18 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // The contents of a data directory.
@@ -82,15 +87,10 @@ func sign(f *os.File) error {
 	if err != nil {
 		host = "unknown"
 	}
-	b, err := json.Marshal(holder{os.Getpid(), host, time.Now().UTC().Truncate(time.Second)})
-	if err != nil {
-		return err
-	}
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
-	_, err = f.WriteAt(append(b, '\n'), 0)
-	return err
+	return json.NewEncoder(f).Encode(holder{os.Getpid(), host, time.Now().UTC().Truncate(time.Second)})
 }
 
 // heldBy returns a description of the process that holds a lock file. One that has just taken the lock may not have written
@@ -124,10 +124,13 @@ func identity(dir string) (string, error) {
 		return "", fmt.Errorf("data directory %s has a part of a backup: restore %s again, or empty the directory to begin anew", dir, r.Source)
 	}
 	n, err := readNode(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return newIdentity(dir)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return n.ID, err
 	}
-	return n.ID, err
+	if _, err := os.Stat(filepath.Join(dir, journalFolder)); err == nil {
+		return "", fmt.Errorf("data directory %s has a journal but no %s: restore that file from a copy, or %s", dir, identityFile, salvageAdvice(dir))
+	}
+	return makeIdentity(dir)
 }
 
 func readNode(dir string) (n node, err error) {
@@ -153,21 +156,10 @@ func salvageAdvice(dir string) string {
 const JoinAdvice = "for a member of a cluster whose other members work, start the node with an empty directory and --join instead, which loses nothing"
 
 func (n node) write(dir string) error {
-	b, err := json.Marshal(n)
-	if err == nil {
-		err = writeDurably(dir, identityFile, append(b, '\n'))
-	}
-	if err != nil {
+	if err := writeRecord(dir, identityFile, n); err != nil {
 		return fmt.Errorf("write identity: %w", err)
 	}
 	return nil
-}
-
-func newIdentity(dir string) (string, error) {
-	if _, err := os.Stat(filepath.Join(dir, journalFolder)); err == nil {
-		return "", fmt.Errorf("data directory %s has a journal but no %s: restore that file from a copy, or %s", dir, identityFile, salvageAdvice(dir))
-	}
-	return makeIdentity(dir)
 }
 
 // newID returns a random id for a data directory or a cluster.
@@ -182,14 +174,14 @@ func makeIdentity(dir string) (string, error) {
 	return n.ID, n.write(dir)
 }
 
-// writeDurably puts a file into place whole, or not at all.
-func writeDurably(dir, name string, content []byte) error {
+// writeRecord puts a file of JSON into place whole, or not at all.
+func writeRecord(dir, name string, record any) error {
 	f, err := os.CreateTemp(dir, name+".*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) //nolint:errcheck // it was renamed, unless something failed that is reported
-	if _, err := f.Write(content); err != nil {
+	if err := json.NewEncoder(f).Encode(record); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
@@ -198,9 +190,35 @@ func writeDurably(dir, name string, content []byte) error {
 	if err := os.Rename(f.Name(), filepath.Join(dir, name)); err != nil {
 		return err
 	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
+	return vfs.OS.SyncDir(dir)
+}
+
+// files is how the process shares the files that it may have open. Connections get the rest, so that the log can always
+// continue.
+type files struct {
+	journal     int   // segments of the log, which are opened again when they are needed
+	connections int64 // the rest, except for listener.AdminReserve, listeners, checkpoints, configuration and files that the process opens for a moment
+}
+
+// The shares of the log and of the process's other files: an eighth of the files each, within these bounds.
+const (
+	fewestFiles       = 16
+	maxJournalFiles   = 96
+	maxOtherFiles     = 64
+	shareOfEveryOther = 8
+)
+
+// shareFiles reads the limit of open files, which the Go runtime has raised to the hard one.
+func shareFiles() files {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {
+		return files{maxJournalFiles, math.MaxInt32}
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return filesOf(int64(limit.Cur))
+}
+
+func filesOf(limit int64) files {
+	share := func(maxShare int64) int64 { return min(max(limit/shareOfEveryOther, fewestFiles), maxShare) }
+	journal := share(maxJournalFiles)
+	return files{int(journal), max(limit-journal-share(maxOtherFiles)-listener.AdminReserve, 1)}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 
@@ -33,15 +32,11 @@ func answersHealth(scheme string) bool {
 }
 
 // listenAdmin opens the listeners of the admin API and of metrics, so that health is answered while the broker recovers.
-func (s *Server) listenAdmin(ctx context.Context) error {
-	s.api.Set(httpapi.Starting(s.options.Version))
-	s.metricsOnly.Set(httpapi.Starting(s.options.Version))
-	return s.listen(ctx, answersHealth)
-}
+func (s *Server) listenAdmin(ctx context.Context) error { return s.listen(ctx, answersHealth) }
 
 // listenClients opens the other listeners.
 func (s *Server) listenClients(ctx context.Context) error {
-	s.sockets.Attach(s.hub, s.routes)
+	s.sockets.Attach(s.hub, s.frontEnds)
 	s.onStop(s.sockets.CloseSilent)
 	return s.listen(ctx, func(scheme string) bool { return !answersHealth(scheme) && scheme != config.PeerScheme })
 }

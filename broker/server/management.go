@@ -8,7 +8,6 @@ import (
 	"os"
 	"runtime/metrics"
 	"slices"
-	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -21,7 +20,7 @@ import (
 func (s *Server) startManagement(ctx context.Context) error {
 	s.management = management.New(management.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.Node().NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
-		Connections: s.live, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
+		Connections: s.frontEnds.live, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})
 	s.runServices(ctx, s.management.Run, s.management.ServePeers)
@@ -31,7 +30,7 @@ func (s *Server) startManagement(ctx context.Context) error {
 // node returns the resources of the process that the hub does not know.
 func (s *Server) node() client.Node {
 	n := client.Node{
-		MemoryLimit: cmp.Or(cgroup.MemoryLimit(), machineMemory()), DiskFree: max(s.freeSpace(), 0),
+		MemoryLimit: cmp.Or(cgroup.MemoryLimit(), cgroup.MachineMemory()), DiskFree: max(s.freeSpace(), 0),
 		Problems: s.problems(),
 	}
 	n.Sockets, n.SocketLimit = s.sockets.Sockets()
@@ -63,26 +62,11 @@ func openFiles(sockets int64) int64 {
 // residentMemory returns the resident bytes of the process; without /proc, the bytes that the Go runtime has mapped.
 func residentMemory() int64 {
 	var size, pages int64
-	if scanFile("/proc/self/statm", "%d %d", &size, &pages) {
+	statm, _ := os.ReadFile("/proc/self/statm") // empty without /proc
+	if _, err := fmt.Sscan(string(statm), &size, &pages); err == nil {
 		return pages * int64(os.Getpagesize())
 	}
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(samples)
 	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
-}
-
-// machineMemory returns the bytes of the machine's memory; zero without /proc.
-var machineMemory = sync.OnceValue(func() int64 {
-	var kibibytes int64
-	scanFile("/proc/meminfo", "MemTotal: %d", &kibibytes)
-	return kibibytes << 10
-})
-
-// scanFile reports whether a file begins with values in a format.
-func scanFile(name, format string, values ...any) bool {
-	content, err := os.ReadFile(name)
-	if err == nil {
-		_, err = fmt.Sscanf(string(content), format, values...)
-	}
-	return err == nil
 }

@@ -168,7 +168,7 @@ func (s *Server) disperse(within time.Duration) {
 	if s.hub.Node().Alone() {
 		return
 	}
-	clients, began := s.live(), time.Now()
+	clients, began := s.frontEnds.live(), time.Now()
 	for i, c := range clients {
 		if !s.available() { // they gain nothing by staying
 			return

@@ -1,6 +1,12 @@
 package server
 
 import (
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -37,8 +43,8 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_messages_withheld_total", "Queued messages withheld from MQTT sessions whose users lost the permission.", stats.Withheld.Load)
 	m.Gauge("turnstone_durable_body_bytes", "Bodies of durable messages kept in memory.", func() float64 { return float64(m.hub.Storage().BodyBytes()) })
 	m.exposeBudget()
-	m.Gauge("turnstone_alarm_memory", "1 while publishers wait because messages fill limits.memoryBytes, or the share of their virtual host.", func() float64 { low, _ := m.hub.Storage().Alarms(); return gaugeOf(low) })
-	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := m.hub.Storage().Alarms(); return gaugeOf(low) })
+	m.Gauge("turnstone_alarm_memory", "1 while publishers wait because messages fill limits.memoryBytes, or the share of their virtual host.", func() float64 { low, _ := m.hub.Storage().Alarms(); return metrics.OneIf(low) })
+	m.Gauge("turnstone_alarm_disk", "1 while publishers wait because the disk is full, or too few members of the cluster have room.", func() float64 { _, low := m.hub.Storage().Alarms(); return metrics.OneIf(low) })
 	m.Gauge("turnstone_metadata_revision", "Revision of the metadata.", func() float64 { return float64(m.hub.Catalog().Revision()) })
 	m.Counter("turnstone_metadata_skipped_total", "Commands of the catalogue that were skipped because they cannot be decoded. The log names their objects.", m.hub.Catalog().Skipped)
 	m.Gauge("turnstone_sockets", "Open sockets of every listener.", func() float64 { open, _ := t.Sockets(); return float64(open) })
@@ -63,7 +69,7 @@ func (m *monitor) expose() {
 	m.exposeScrubber()
 	m.Group(m.overQueues())
 	m.Group(m.byProtocol())
-	for _, r := range m.server.routes {
+	for _, r := range m.server.frontEnds {
 		for _, c := range r.Counters() {
 			m.Counter(c.Name, c.Help, c.Value.Load)
 		}
@@ -80,13 +86,6 @@ func (m *monitor) once(count func() int) func() float64 {
 		}
 		return float64(count())
 	}
-}
-
-func gaugeOf(on bool) float64 {
-	if on {
-		return 1
-	}
-	return 0
 }
 
 func (m *monitor) exposeJournal() {
@@ -109,6 +108,36 @@ func (m *monitor) exposeJournal() {
 	})
 }
 
+func (m *monitor) exposeScrubber() {
+	c := &m.server.scrubbed
+	m.Counter("turnstone_scrub_bytes_total", "Bytes of stored files that were read in the background to find damage.", c.Bytes.Load)
+	m.Counter("turnstone_scrub_passes_total", "Completed passes over all stored files.", c.Passes.Load)
+	m.Counter("turnstone_scrub_damage_total", "Damaged files that were found, replaced or not.", c.Found.Load)
+	m.Gauge("turnstone_damaged_files", "Damaged files that have not been replaced.", func() float64 { return float64(c.Damaged.Load()) })
+	m.Counter("turnstone_replica_comparisons_total", "Digests of other replicas that this node compared with its own as a leader.", c.Compared.Load)
+	m.Counter("turnstone_replica_mismatches_total", "Digests of other replicas that differed from this node's after the same entry.", c.Mismatches.Load)
+}
+
+func (m *monitor) exposeWatchdog(to *metrics.Registry) {
+	to.Gauge("turnstone_stuck_components", "Components, such as a router or a shard, that have made no progress for health.stuckSeconds.",
+		func() float64 { return float64(m.server.watchdog.Verdict().Stuck) })
+}
+
+// handler serves the default metrics. A stuck broker has only the process's and the watchdog's metrics: the others take
+// locks that may never be released.
+func (m *monitor) handler() http.Handler {
+	lockFree := metrics.New(m.server.options.Version, m.server.options.Commit)
+	m.exposeWatchdog(lockFree)
+	all, few := m.Handler(), lockFree.Handler()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if m.server.isStuck() {
+			few.ServeHTTP(w, r)
+		} else {
+			all.ServeHTTP(w, r)
+		}
+	})
+}
+
 // overQueues returns the totals of the queues that this node leads.
 func (m *monitor) overQueues() metrics.Group {
 	return metrics.Group{
@@ -121,11 +150,9 @@ func (m *monitor) overQueues() metrics.Group {
 			{Name: "turnstone_dead_letters_pending", Help: "Dead letters that wait in their source queue because no queue accepts them."},
 			{Name: "turnstone_sessions", Help: "MQTT sessions, connected or not."},
 		},
-		Read: func(emit func(metrics.Sample)) {
+		Read: func(emit metrics.Emit) {
 			t := m.queueTotals()
-			for i, v := range []float64{float64(t.Queues), float64(t.Ready), float64(t.Unacked), float64(t.Bytes), float64(t.Consumers), float64(t.DeadLetters), float64(t.Sessions)} {
-				emit(metrics.Sample{Metric: i, Value: v})
-			}
+			emit(nil, float64(t.Queues), float64(t.Ready), float64(t.Unacked), float64(t.Bytes), float64(t.Consumers), float64(t.DeadLetters), float64(t.Sessions))
 		},
 	}
 }
@@ -135,9 +162,9 @@ func (m *monitor) byProtocol() metrics.Group {
 	return metrics.Group{
 		Metrics: []metrics.Metric{{Name: "turnstone_connections", Help: "Authenticated connections."}},
 		Labels:  []string{"protocol"},
-		Read: func(emit func(metrics.Sample)) {
-			for _, r := range m.server.routes {
-				emit(metrics.Sample{Value: float64(r.Count()), Labels: []string{r.Name}})
+		Read: func(emit metrics.Emit) {
+			for _, r := range m.server.frontEnds {
+				emit([]string{r.Name}, float64(r.Count()))
 			}
 		},
 	}
@@ -157,19 +184,92 @@ func (m *monitor) byQueue() metrics.Group {
 			{Name: "turnstone_queue_dead_letters_pending", Help: "Dead letters of the queue that wait, because no other queue takes them."},
 		},
 		Labels: []string{"vhost", "queue"},
-		Read: func(emit func(metrics.Sample)) {
+		Read: func(emit metrics.Emit) {
 			for _, q := range m.hub.Inspect("") {
-				if !q.Led {
-					continue
-				}
-				values := []float64{
-					float64(q.Ready), float64(q.Unacked), float64(q.Bytes), float64(q.Consumers),
-					float64(q.Published), float64(q.Delivered), float64(q.Settled), float64(q.DeadLetters),
-				}
-				for i, v := range values {
-					emit(metrics.Sample{Metric: i, Value: v, Labels: []string{q.VirtualHost, q.Name}})
+				if q.Led {
+					emit([]string{q.VirtualHost, q.Name},
+						float64(q.Ready), float64(q.Unacked), float64(q.Bytes), float64(q.Consumers),
+						float64(q.Published), float64(q.Delivered), float64(q.Settled), float64(q.DeadLetters),
+					)
 				}
 			}
 		},
 	}
+}
+
+// largestOwners is how many users and virtual hosts the metrics name.
+const largestOwners = 10
+
+// exposeBudget registers the metrics of the memory budget.
+func (m *monitor) exposeBudget() {
+	b := m.hub.Budget()
+	m.Gauge("turnstone_memory_budget_bytes", "The memory that clients may cause: limits.memoryBudgetBytes, or its default.", func() float64 { return float64(b.Limit()) })
+	m.Group(metrics.Group{
+		Labels: []string{"kind"},
+		Metrics: []metrics.Metric{
+			{Name: "turnstone_memory_used_bytes", Help: "The part of the memory budget that is in use, by kind."},
+			{Name: "turnstone_memory_refusals_total", Help: "Requests that were refused because their share of the memory budget was used up, by kind.", Counts: true},
+		},
+		Read: func(emit metrics.Emit) {
+			for _, k := range b.Kinds() {
+				emit([]string{k.Kind.String()}, float64(k.Bytes), float64(k.Refused))
+			}
+		},
+	})
+	m.Group(m.byOwner())
+}
+
+// byOwner returns the metrics of the largest users and virtual hosts.
+func (m *monitor) byOwner() metrics.Group {
+	return metrics.Group{
+		Labels:  []string{"owner", "name"},
+		Metrics: []metrics.Metric{{Name: "turnstone_memory_largest_bytes", Help: "The memory of the ten users and virtual hosts that hold most; owner is user or vhost."}},
+		Read: func(emit metrics.Emit) {
+			for _, o := range m.hub.Budget().Largest(largestOwners) {
+				owner := "user"
+				if o.VirtualHost {
+					owner = "vhost"
+				}
+				emit([]string{owner, o.Name}, float64(o.Bytes))
+			}
+		},
+	}
+}
+
+// newExporter returns the exporter of the metrics under RabbitMQ's names.
+func (m *monitor) newExporter() *exporter.Exporter {
+	return exporter.New(exporter.Options{
+		Hub: m.hub, Version: m.server.options.Version, Name: m.hub.Node().NodeName(), Counters: m.server.management.Counters, QueueTotals: m.queueTotals,
+		Connections: m.server.frontEnds.live,
+		Node: func() client.Node {
+			n := m.server.node()
+			n.Memory = residentMemory()
+			return n
+		},
+	})
+}
+
+// A scrape needs the totals of all queues twice, under our names and under RabbitMQ's. With more than maxExactQueues, one
+// walk over the queues serves all readers for maxTotalsAge.
+const (
+	maxExactQueues = 2000
+	maxTotalsAge   = time.Second
+)
+
+// latestTotals has the result of the latest walk.
+type latestTotals struct {
+	mu     sync.Mutex // guards all fields; held during a walk
+	totals hub.QueueTotals
+	at     time.Time
+}
+
+// queueTotals returns the sums over the queues that this node leads.
+func (m *monitor) queueTotals() hub.QueueTotals {
+	l := &m.totals
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.totals.Queues <= maxExactQueues || time.Since(l.at) >= maxTotalsAge {
+		l.totals, l.at = m.hub.LedTotals(), time.Now()
+	}
+	return l.totals
 }

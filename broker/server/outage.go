@@ -38,7 +38,7 @@ func (s *Server) watchOutages(ctx context.Context) error {
 			if !leaves {
 				stayedAt = time.Now()
 			}
-			s.hub.Node().SetLeaving(leaves && dismiss(s.live(), time.Since(stayedAt)))
+			s.hub.Node().SetLeaving(leaves && dismiss(s.frontEnds.live(), time.Since(stayedAt)))
 			switch {
 			case why != nil && lasted >= outageWarning && !warned:
 				warned = true
@@ -72,7 +72,7 @@ func (s *Server) reportOutage() (lasted time.Duration, why error) {
 	if v := s.watchdog.Verdict(); why != nil && v.Stuck > 0 {
 		why = errors.New(v.Problem())
 	}
-	for _, r := range s.routes {
+	for _, r := range s.frontEnds {
 		r.SetOutage(lasted, why)
 	}
 	s.outage.Store(&why)
@@ -97,12 +97,4 @@ func (s *Server) findOutage() (time.Duration, error) {
 	}
 	return time.Since(since), fmt.Errorf("it has founded a cluster of its own, but the member at %s of cluster %s expects a member here: "+
 		"start this node with --join and an empty data directory, or remove it from that cluster", other.address, other.cluster)
-}
-
-// outageProblem returns why a member is not ready; nil while it is, and for a single node.
-func (s *Server) outageProblem() []string {
-	if why := s.outage.Load(); why != nil && *why != nil {
-		return []string{"node is unavailable: " + (*why).Error()}
-	}
-	return nil
 }

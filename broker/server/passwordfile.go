@@ -14,7 +14,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -120,13 +119,7 @@ func (p *passwordFiles) save() error {
 	return passwordRecord{passwordFormat, p.taken, p.restored}.write(p.server.options.Config.DataDir)
 }
 
-func (r passwordRecord) write(dir string) error {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return writeDurably(dir, passwordsFile, append(b, '\n'))
-}
+func (r passwordRecord) write(dir string) error { return writeRecord(dir, passwordsFile, r) }
 
 // readPasswordRecord returns an empty record when the directory has none.
 func readPasswordRecord(dir string) (r passwordRecord, err error) {
@@ -155,7 +148,7 @@ func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser,
 		if err != nil {
 			return err
 		}
-		return p.applyAll(ctx, slices.DeleteFunc(changes, func(c object.Change) bool { return c.Kind == object.KindVirtualHost }))
+		return applyAll(ctx, p.server.hub, catalog.Anyone, slices.DeleteFunc(changes, func(c object.Change) bool { return c.Kind == object.KindVirtualHost }))
 	}
 	spec, err := object.Decode[object.UserSpec](there[i])
 	if err != nil {
@@ -172,19 +165,5 @@ func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser,
 	if err != nil {
 		return err
 	}
-	return p.applyAll(ctx, []object.Change{{Object: o}})
-}
-
-// applyAll applies changes to objects of any owner, and returns the first refusal as an error.
-func (p *passwordFiles) applyAll(ctx context.Context, changes []object.Change) error {
-	results, err := p.server.hub.Apply(ctx, catalog.Anyone, changes, hub.ApplyOptions{})
-	if err != nil {
-		return err
-	}
-	for _, r := range results {
-		if r.Outcome == object.Refused || r.Outcome == object.Conflict {
-			return errors.New(r.Message)
-		}
-	}
-	return nil
+	return applyAll(ctx, p.server.hub, catalog.Anyone, []object.Change{{Object: o}})
 }

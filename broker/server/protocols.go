@@ -24,19 +24,22 @@ var protocols = []endpoint.Protocol{
 	amqp091.Protocol,
 }
 
+// frontEnds has a route for each of protocols.
+type frontEnds []listener.Route
+
 // startFrontEnds starts the front ends, which are shut down together.
 func (s *Server) startFrontEnds(context.Context) error {
 	for _, p := range protocols {
-		s.routes = append(s.routes, listener.Route{Protocol: p, FrontEnd: p.New(endpoint.Options{Hub: s.hub, Logger: s.logger, Version: s.options.Version})})
+		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(endpoint.Options{Hub: s.hub, Logger: s.logger, Version: s.options.Version})})
 	}
 	s.onStop(s.drain)
 	return nil
 }
 
 // mqtt returns the front end whose traffic the topics below $SYS count.
-func (s *Server) mqtt() *mqtt.Endpoint {
-	i := slices.IndexFunc(s.routes, func(r listener.Route) bool { return r.Name == mqtt.Protocol.Name })
-	return s.routes[i].FrontEnd.(*mqtt.Endpoint)
+func (f frontEnds) mqtt() *mqtt.Endpoint {
+	i := slices.IndexFunc(f, func(r listener.Route) bool { return r.Name == mqtt.Protocol.Name })
+	return f[i].FrontEnd.(*mqtt.Endpoint)
 }
 
 // drain ends the connections, of all front ends at a time, within the drain time.
@@ -46,8 +49,8 @@ func (s *Server) drain() error {
 	defer cancel()
 	s.disperse(limit * 3 / 4) // the rest is for the last clients to close
 	var all crash.Group
-	errs := make([]error, len(s.routes))
-	for i, r := range s.routes {
+	errs := make([]error, len(s.frontEnds))
+	for i, r := range s.frontEnds {
 		all.Go(func() { // ends when the front end has, or the drain time
 			if err := r.Shutdown(ctx); err != nil {
 				errs[i] = fmt.Errorf("shut down %s: %w", r.Name, err)
@@ -69,30 +72,30 @@ func (s *Server) letIn(open bool) {
 	if open {
 		change, news = endpoint.FrontEnd.Resume, "draining ended: clients may connect again"
 	}
-	for _, r := range s.routes {
+	for _, r := range s.frontEnds {
 		change(r.FrontEnd)
 	}
 	s.logger.Info(news)
 }
 
 // connections describes the live connections, by the names of their protocols.
-func (s *Server) connections() (all []client.ConnectionState) {
-	for _, r := range slices.SortedFunc(slices.Values(s.routes), func(a, b listener.Route) int { return cmp.Compare(a.Name, b.Name) }) {
+func (f frontEnds) connections() (all []client.ConnectionState) {
+	for _, r := range slices.SortedFunc(slices.Values(f), func(a, b listener.Route) int { return cmp.Compare(a.Name, b.Name) }) {
 		all = append(all, r.Connections()...)
 	}
 	return all
 }
 
 // live returns the live connections of all protocols.
-func (s *Server) live() (all []endpoint.Inspectable) {
-	for _, r := range s.routes {
+func (f frontEnds) live() (all []endpoint.Inspectable) {
+	for _, r := range f {
 		all = r.AppendLive(all)
 	}
 	return all
 }
 
-func (s *Server) count() (n int) {
-	for _, r := range s.routes {
+func (f frontEnds) count() (n int) {
+	for _, r := range f {
 		n += r.Count()
 	}
 	return n

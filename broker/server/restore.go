@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -68,13 +69,7 @@ func readRestoreRecord(dir string) (r restoreRecord, err error) {
 	return r, nil
 }
 
-func (r restoreRecord) write(dir string) error {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return writeDurably(dir, restoreFile, append(b, '\n'))
-}
+func (r restoreRecord) write(dir string) error { return writeRecord(dir, restoreFile, r) }
 
 // NeedsBackup reports whether the directory is one for the backup. All nodes with a cluster.founder may run the same restore before
 // each start: only the founder needs it, and only until it has data from a cluster.
@@ -113,12 +108,10 @@ func (o RestoreOptions) restore() (Restored, error) {
 	if err != nil {
 		return Restored{}, err
 	}
-	switch {
-	case r.Source == "" || r.Finished:
-		if r.Finished && r.Source == o.Source {
-			return Restored{Manifest: backup.Manifest{Time: r.Backup}, Before: true}, nil
-		}
-	default:
+	if r.Finished && r.Source == o.Source {
+		return Restored{Manifest: backup.Manifest{Time: r.Backup}, Before: true}, nil
+	}
+	if r.Source != "" && !r.Finished {
 		if err := removeRestored(o.Dir); err != nil {
 			return Restored{}, err
 		}
@@ -139,10 +132,7 @@ func (o RestoreOptions) restore() (Restored, error) {
 
 // fill writes everything, and at last that it has finished.
 func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
-	record := restoreRecord{Source: o.Source}
-	if record.Source == "" {
-		record.Source = unnamedSource
-	}
+	record := restoreRecord{Source: cmp.Or(o.Source, unnamedSource)}
 	if err := record.write(o.Dir); err != nil {
 		return backup.Manifest{}, err
 	}

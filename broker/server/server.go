@@ -84,7 +84,7 @@ type Server struct {
 	api         switchHandler
 	metricsOnly switchHandler
 	sockets     *listener.Set
-	routes      []listener.Route // one for each of protocols
+	frontEnds   frontEnds
 	bound       []client.Listener
 
 	// Changed by the goroutine of Run.
@@ -177,6 +177,8 @@ func newServer(o Options) *Server {
 		Config: o.Config, Logger: s.logger, MaxFiles: func() int64 { return shareFiles().connections },
 		HeaderTimeout: httpapi.HeaderTimeout, HeaderBytes: httpapi.HeaderBytes,
 	})
+	s.api.Set(httpapi.Starting(o.Version))
+	s.metricsOnly.Set(httpapi.Starting(o.Version))
 	return s
 }
 
@@ -243,8 +245,8 @@ func (s *Server) onStop(f func() error) { s.undo = append(s.undo, f) }
 func (s *Server) stop() error {
 	s.phase.Store(stopping)
 	var errs []error
-	for i := len(s.undo) - 1; i >= 0; i-- {
-		errs = append(errs, s.undo[i]())
+	for _, undo := range slices.Backward(s.undo) {
+		errs = append(errs, undo())
 	}
 	s.running.Wait()
 	s.sockets.Wait()
@@ -265,7 +267,10 @@ func (s *Server) problems() []string {
 	if v := s.watchdog.Verdict(); v.Stuck > 0 { // an outage is then its consequence
 		return []string{v.Problem()}
 	}
-	return s.outageProblem()
+	if why := s.outage.Load(); why != nil && *why != nil {
+		return []string{"node is unavailable: " + (*why).Error()}
+	}
+	return nil
 }
 
 func (s *Server) openHub(ctx context.Context) error {
@@ -292,10 +297,8 @@ func (s *Server) openHub(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, h.Close(context.Background()))
 	}
-	s.onStop(func() error {
-		defer endGuard()
-		return h.Close(context.Background())
-	})
+	s.onStop(endGuard)
+	s.onStop(func() error { return h.Close(context.Background()) })
 	return nil
 }
 

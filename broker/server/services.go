@@ -8,7 +8,7 @@ import (
 
 // startSys starts the topics below $SYS.
 func (s *Server) startSys(ctx context.Context) error {
-	o := sys.Options{Hub: s.hub, Version: s.options.Version, MQTT: s.mqtt().Stats(), Clients: s.mqtt().Count, Sockets: s.sockets.Accepted.Load}
+	o := sys.Options{Hub: s.hub, Version: s.options.Version, MQTT: s.frontEnds.mqtt().Stats(), Clients: s.frontEnds.mqtt().Count, Sockets: s.sockets.Accepted.Load}
 	s.runServices(ctx, func(ctx context.Context) { sys.Run(ctx, o) })
 	return nil
 }

@@ -27,12 +27,8 @@ func diskUse(dir string) (bytes int64) {
 		if err != nil {
 			return nil // deleted meanwhile
 		}
-		info, err := entry.Info()
-		if err != nil {
-			return nil
-		}
-		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-			bytes += stat.Blocks * block
+		if info, err := entry.Info(); err == nil {
+			bytes += info.Sys().(*syscall.Stat_t).Blocks * block
 		}
 		return nil
 	})

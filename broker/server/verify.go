@@ -26,8 +26,7 @@ func Verify(ctx context.Context, o RestoreOptions, logTo io.Writer, fatal func()
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return r, c, fmt.Errorf("make directory: %w", err)
 	}
-	o.Dir, err = os.MkdirTemp(o.Dir, "turnstone-verify-")
-	if err != nil {
+	if o.Dir, err = os.MkdirTemp(o.Dir, "turnstone-verify-"); err != nil {
 		return r, c, fmt.Errorf("make directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()

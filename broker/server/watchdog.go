@@ -2,9 +2,7 @@ package server
 
 import (
 	"context"
-	"net/http"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 )
 
@@ -42,24 +40,4 @@ func (s *Server) dead() []string {
 		return []string{v.Problem()}
 	}
 	return nil
-}
-
-func (m *monitor) exposeWatchdog(to *metrics.Registry) {
-	to.Gauge("turnstone_stuck_components", "Components, such as a router or a shard, that have made no progress for health.stuckSeconds.",
-		func() float64 { return float64(m.server.watchdog.Verdict().Stuck) })
-}
-
-// handler serves the default metrics. A stuck broker has only the process's and the watchdog's metrics: the others take
-// locks that may never be released.
-func (m *monitor) handler() http.Handler {
-	lockFree := metrics.New(m.server.options.Version, m.server.options.Commit)
-	m.exposeWatchdog(lockFree)
-	all, few := m.Handler(), lockFree.Handler()
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if m.server.isStuck() {
-			few.ServeHTTP(w, r)
-		} else {
-			all.ServeHTTP(w, r)
-		}
-	})
 }

@@ -21,7 +21,7 @@ func (n *failoverNode) request(line string) *httptest.ResponseRecorder {
 	logger := slog.New(slog.DiscardHandler)
 	service := management.New(management.Options{Hub: n.hub, Logger: logger, Name: n.hub.Node().NodeName(), Reach: func(string) error { return nil }})
 	api := rabbitapi.New(rabbitapi.Options{
-		Management: service, Logger: logger, Node: n.hub.Node().NodeName(), Members: n.hub.Node().MemberNodes, FullNodes: n.hub.Node().FullNodes,
+		Management: service, Node: n.hub.Node().NodeName(), Members: n.hub.Node().MemberNodes, FullNodes: n.hub.Node().FullNodes,
 		Draining: func() bool { return false }, ConsumerTimeoutMillis: func() int64 { return 0 },
 	})
 	method, path, _ := strings.Cut(line, " ")

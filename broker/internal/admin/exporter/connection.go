@@ -1,10 +1,8 @@
 package exporter
 
 import (
-	"iter"
 	"strconv"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
@@ -48,39 +46,24 @@ var channelTable = table[channel]{
 	},
 }
 
-func (c *channel) add(d *client.Channel) {
-	c.consumers += d.Consumers
-	c.unacked += d.Unacked
-	c.prefetch += d.Prefetch
-	c.globalPrefetch += d.GlobalPrefetch
-}
-
 func readChannels(s *scrape) (rows []channel) {
-	for connection, d := range s.channels() {
-		c := channel{name: strconv.FormatUint(connection, 10) + "." + strconv.Itoa(d.Number)}
-		c.add(d)
-		rows = append(rows, c)
+	for _, connection := range s.connections() {
+		for _, d := range connection.ListChannels() {
+			name := strconv.FormatUint(connection.Summary().ID, 10) + "." + strconv.Itoa(d.Number)
+			rows = append(rows, channel{name, d.Consumers, d.Unacked, d.Prefetch, d.GlobalPrefetch})
+		}
 	}
 	return rows
 }
 
 func sumChannels(s *scrape) (sum channel) {
-	for _, d := range s.channels() {
-		sum.add(d)
-	}
-	return sum
-}
-
-// channels yields the open channels, each with the ID of its connection.
-func (s *scrape) channels() iter.Seq2[uint64, *client.Channel] {
-	return func(yield func(uint64, *client.Channel) bool) {
-		for _, c := range s.connections() {
-			channels := c.ListChannels()
-			for i := range channels {
-				if !yield(c.Summary().ID, &channels[i]) {
-					return
-				}
-			}
+	for _, connection := range s.connections() {
+		for _, d := range connection.ListChannels() {
+			sum.consumers += d.Consumers
+			sum.unacked += d.Unacked
+			sum.prefetch += d.Prefetch
+			sum.globalPrefetch += d.GlobalPrefetch
 		}
 	}
+	return sum
 }

@@ -8,6 +8,7 @@ package exporter
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -151,4 +152,65 @@ func (s *scrape) nameOf(name string) string {
 // wants reports whether the scrape includes a metric of some families.
 func (s *scrape) wants(families []string) bool {
 	return s.view != detailed || slices.ContainsFunc(families, func(f string) bool { return slices.Contains(s.families, f) })
+}
+
+// A kind is a type of metric, as the text format names it.
+type kind string
+
+const (
+	counter kind = "counter"
+	gauge   kind = "gauge"
+	untyped kind = "untyped"
+)
+
+// A table has the metrics of one kind of object. A row, of type R, holds the numbers of an object at one moment.
+type table[R any] struct {
+	// rows reads every object. It is nil for the node, whose only row is its total.
+	rows func(*scrape) []R
+	// labels appends the labels of a row.
+	labels func([]label, *R) []label
+	// total reads the row that stands for all objects in the aggregated view; nil leaves the table out of that view.
+	total   func(*scrape) R
+	metrics []metric[R]
+}
+
+// A metric is a column of a table.
+type metric[R any] struct {
+	name     string // without the prefix
+	kind     kind
+	families string // that select it in the detailed view, separated by spaces
+	help     string
+	value    func(*R) float64
+}
+
+// write writes the metrics that a scrape wants. It reads the objects only if there is such a metric, and only once.
+func (t *table[R]) write(s *scrape, to sink) {
+	var wanted []metric[R]
+	for _, m := range t.metrics {
+		if s.wants(strings.Fields(m.families)) {
+			wanted = append(wanted, m)
+		}
+	}
+	var rows []R
+	byObject := s.view != aggregated && t.rows != nil
+	switch {
+	case len(wanted) == 0:
+	case byObject:
+		rows = t.rows(s)
+	case t.total != nil:
+		rows = []R{t.total(s)}
+	}
+	if len(rows) == 0 {
+		return
+	}
+	var labels []label
+	for _, m := range wanted {
+		to.begin(s.nameOf(m.name), m.kind, m.help)
+		for i := range rows {
+			if byObject {
+				labels = t.labels(labels[:0], &rows[i])
+			}
+			to.add(labels, m.value(&rows[i]))
+		}
+	}
 }

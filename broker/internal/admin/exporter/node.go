@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -63,8 +64,8 @@ var nodeTable = table[node]{
 		{"process_open_tcp_sockets", gauge, "node_coarse_metrics", "Open sockets of every listener.", func(n *node) float64 { return float64(n.resources.Sockets) }},
 		{"process_max_tcp_sockets", gauge, "node_metrics", "Sockets beyond which clients are refused.", func(n *node) float64 { return float64(n.resources.SocketLimit) }},
 		{"erlang_uptime_seconds", gauge, "node_metrics", "Time since the broker began to serve.", func(n *node) float64 { return n.uptime.Seconds() }},
-		{"alarms_memory_used_watermark", gauge, "", "1 while publishers wait because transient messages fill limits.memoryBytes.", func(n *node) float64 { return oneIf(n.memoryAlarm) }},
-		{"alarms_free_disk_space_watermark", gauge, "", "1 while publishers wait because the disk is full.", func(n *node) float64 { return oneIf(n.diskAlarm) }},
+		{"alarms_memory_used_watermark", gauge, "", "1 while publishers wait because transient messages fill limits.memoryBytes.", func(n *node) float64 { return metrics.OneIf(n.memoryAlarm) }},
+		{"alarms_free_disk_space_watermark", gauge, "", "1 while publishers wait because the disk is full.", func(n *node) float64 { return metrics.OneIf(n.diskAlarm) }},
 		{"alarms_file_descriptor_limit", gauge, "", "Always 0: a lack of file descriptors refuses connections and blocks no publisher.", func(*node) float64 { return 0 }},
 		{"unreachable_cluster_peers_count", gauge, "", "Members of the cluster that do not respond.", func(n *node) float64 { return float64(n.unreachablePeers) }},
 
@@ -105,11 +106,4 @@ func (n *node) memoryLimit() int64 {
 		return min(limit, n.resources.MemoryLimit)
 	}
 	return limit
-}
-
-func oneIf(on bool) float64 {
-	if on {
-		return 1
-	}
-	return 0
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -9,44 +10,24 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-func (s *Server) apply(w http.ResponseWriter, r *http.Request) error {
-	options, err := applyOptions(r)
-	if err != nil {
-		return err
+func (s *Server) apply(r *request) (out client.ApplyResponse, err error) {
+	if err := s.Management.MayApplyAnything(r.caller); err != nil {
+		return out, err
 	}
-	request, err := s.readApply(r)
-	if err != nil {
-		return err
+	var in client.ApplyRequest
+	if err := applyBody.decode(r.http, &in); err != nil {
+		return out, err
 	}
-	results, err := s.Management.Apply(r.Context(), callerOf(r), request.Owner, request.Changes, options)
-	if err != nil {
-		return err
+	if len(in.Changes) > maxChanges {
+		return out, failf(http.StatusRequestEntityTooLarge, "%d changes are more than %d: send fewer at a time", len(in.Changes), maxChanges)
 	}
-	return answer(w, http.StatusOK, client.ApplyResponse{Incarnation: s.Hub.Incarnation(), Revision: s.Hub.Catalog().Revision(), Results: results})
-}
-
-func applyOptions(r *http.Request) (hub.ApplyOptions, error) {
-	p := parametersOf(r)
-	o := hub.ApplyOptions{DryRun: p.flag("dryRun")}
-	return o, p.err
-}
-
-func (s *Server) readApply(r *http.Request) (client.ApplyRequest, error) {
-	var request client.ApplyRequest
-	if err := s.Management.MayApplyAnything(callerOf(r)); err != nil {
-		return request, err
-	}
-	if err := applyBody.decode(r, &request); err != nil {
-		return request, err
-	}
-	if len(request.Changes) > maxChanges {
-		return request, failf(http.StatusRequestEntityTooLarge, "%d changes are more than %d: send fewer at a time", len(request.Changes), maxChanges)
-	}
-	return request, nil
+	results, err := s.Management.Apply(r.context(), r.caller, in.Owner, in.Changes, hub.ApplyOptions{DryRun: r.dryRun})
+	return client.ApplyResponse{Incarnation: s.Hub.Incarnation(), Revision: s.Hub.Catalog().Revision(), Results: results}, err
 }
 
 func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
@@ -72,9 +53,7 @@ func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	out.Objects = []object.Object{}
-	return answerItems(w, out, func(yield func(object.Object) bool) {
-		slices.Values(list)(func(o object.Object) bool { return yield(management.WithoutPasswords(o)) })
-	})
+	return answerItems(w, out, management.Map(slices.Values(list), management.WithoutPasswords))
 }
 
 // kindOf reads the parameter kind, which may be missing.
@@ -107,34 +86,48 @@ func bucketsOf(r *http.Request, kind object.Kind) (map[int]bool, error) {
 }
 
 // digest responds with the digests of all kinds, or the digests of the buckets of one kind.
-func (s *Server) digest(w http.ResponseWriter, r *http.Request) error {
-	kind, err := kindOf(r)
+func (s *Server) digest(r *request) (out client.Digests, err error) {
+	kind, err := kindOf(r.http)
 	if err != nil {
-		return err
+		return out, err
 	}
-	if _, err := s.awaitRevision(r, "revision"); err != nil {
-		return err
+	if _, err := s.awaitRevision(r.http, "revision"); err != nil {
+		return out, err
 	}
-	out := client.Digests{Incarnation: s.Hub.Incarnation()}
-	owner := r.URL.Query().Get("owner")
+	out.Incarnation = s.Hub.Incarnation()
 	if kind != "" {
-		buckets, revision, err := s.Hub.Catalog().BucketDigests(owner, kind)
-		if err != nil {
-			return err
-		}
+		buckets, revision, err := s.Hub.Catalog().BucketDigests(r.parameters.Get("owner"), kind)
 		out.Revision = revision
 		for _, d := range buckets {
 			out.Buckets = append(out.Buckets, client.Digest(d))
 		}
-		return answer(w, http.StatusOK, out)
+		return out, err
 	}
-	byKind, revision, err := s.Hub.Catalog().Digests(owner)
-	if err != nil {
-		return err
-	}
+	byKind, revision, err := s.Hub.Catalog().Digests(r.parameters.Get("owner"))
 	out.Revision, out.Kinds = revision, make(map[object.Kind]client.Digest, len(byKind))
 	for k, d := range byKind {
 		out.Kinds[k] = client.Digest(d)
 	}
-	return answer(w, http.StatusOK, out)
+	return out, err
+}
+
+// authorize reports whether a user may do something. It makes the same checks as for a client, and changes nothing.
+func (s *Server) authorize(_ *request, q client.Question) (out client.Decision, err error) {
+	action := auth.Action(q.Action)
+	switch {
+	case !slices.Contains(auth.Actions, action):
+		return out, failf(http.StatusBadRequest, "action %q is not one of %v", q.Action, auth.Actions)
+	case q.Target == "" && action != auth.ActionWrite && action != auth.ActionRead && q.Exchange == "":
+		return out, failf(http.StatusBadRequest, "target is empty: name the topic, exchange or queue")
+	case q.Exchange != "" && action != auth.ActionPublish && action != auth.ActionSubscribe:
+		return out, failf(http.StatusBadRequest, "exchange goes with publish and subscribe: target names what %s is about", action)
+	}
+	d, renamed := s.Hub.Authorize(hub.AuthorizationRequest{
+		User: q.User, VirtualHost: cmp.Or(q.VirtualHost, object.DefaultVirtualHost), ClientID: q.ClientID, Action: action, Target: q.Target, Exchange: q.Exchange,
+	})
+	out = client.Decision{Allowed: d.Refused == nil, Rules: d.Rules, Topic: renamed}
+	if d.Refused != nil {
+		out.Why = auth.Reason(d.Refused)
+	}
+	return out, nil
 }

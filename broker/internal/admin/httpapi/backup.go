@@ -37,7 +37,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 		s.Logger.Warn("backup may lack what other members have confirmed", "reason", err)
 		w.Header().Set(client.BackupBehind, m.Behind)
 	}
-	files := map[string]string{}
+	var files map[string]string
 	if s.Files != nil {
 		var err error
 		if files, err = s.Files(); err != nil {

@@ -1,9 +1,6 @@
 package httpapi
 
-import (
-	"net/http"
-	"slices"
-)
+import "net/http"
 
 // A member of a cluster answers from its own copy of the catalogue. The answers are linearizable because the member has a lease
 // before it looks, and because it responds only when all holders of leases have what it saw. So the operator never acts on an old
@@ -14,19 +11,6 @@ var localPaths = []string{
 	"/healthz", "/readyz", "/metrics", "/debug", "/v1/openapi.json", loginPath, membersPath,
 	"/v1/status", "/v1/history", "/v1/overview", "/v1/config", "/v1/safe-to-stop", "/v1/drain", "/v1/goroutines", "/v1/backup",
 	"/v1/connection", "/v1/connections", "/v1/list/connections", "/v1/list/channels", "/v1/subscribe",
-}
-
-func isLocal(path string) bool {
-	return slices.ContainsFunc(localPaths, func(folder string) bool { return below(path, folder) })
-}
-
-// serveLinearizably serves a request whose answer depends on the catalogue.
-func (s *Server) serveLinearizably(w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter)) {
-	if err := s.Hub.Node().AwaitLease(r.Context()); err != nil {
-		s.refuse(w, r, err)
-		return
-	}
-	serve(&barrierWriter{ResponseWriter: w, server: s, request: r})
 }
 
 // A barrierWriter holds a response back until the node's revision is visible on all members. If it does not become so, the client
@@ -57,8 +41,7 @@ func (b *barrierWriter) WriteHeader(code int) {
 // reportsLook reports whether a response is the result of a mere look. A change has passed the barrier itself, and the result of
 // another action, such as the messages of a get, must not be lost.
 func (b *barrierWriter) reportsLook(code int) bool {
-	reads := b.request.Method == http.MethodGet || b.request.Method == http.MethodHead
-	return code < http.StatusInternalServerError && (reads || code >= http.StatusBadRequest)
+	return code < http.StatusInternalServerError && (reads(b.request) || code >= http.StatusBadRequest)
 }
 
 func (b *barrierWriter) Write(p []byte) (int, error) {

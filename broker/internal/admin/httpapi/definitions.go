@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"mime"
 	"mime/multipart"
@@ -9,8 +10,8 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -18,12 +19,7 @@ import (
 const definitionsOf = "/api/definitions/"
 
 // hostOf returns the virtual host whose definitions are meant; empty is all of them.
-func hostOf(r *http.Request) string {
-	if name := r.PathValue("vhost"); name != "" {
-		return name
-	}
-	return r.URL.Query().Get("vhost")
-}
+func hostOf(r *http.Request) string { return cmp.Or(r.PathValue("vhost"), r.URL.Query().Get("vhost")) }
 
 func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error {
 	vhost := hostOf(r)
@@ -40,7 +36,7 @@ func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	setJSON(w)
+	SetJSON(w)
 	w.Write(file) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil
 }
@@ -57,9 +53,10 @@ func exportSize(all []object.Object, vhost string) int64 {
 }
 
 func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error {
-	options, err := applyOptions(r)
-	if err != nil {
-		return err
+	p := parameters{Values: r.URL.Query()}
+	options := hub.ApplyOptions{DryRun: p.flag("dryRun"), KeepGuest: true}
+	if p.err != nil {
+		return p.err
 	}
 	file, err := readDefinitions(r)
 	if err != nil {
@@ -69,16 +66,8 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return failf(http.StatusBadRequest, "%v", err)
 	}
-	present, _ := s.Hub.Catalog().List("", "")
-	imported.Keep(present, s.unused)
-	if s.Hub.Node().AwaitsLevel(feature.Parameters) {
-		imported.OmitLabels()
-	}
 	usersBefore, _ := s.Hub.Catalog().Users()
-	options.KeepGuest = true
-	report, err := definitions.Apply(imported, options.DryRun, func(changes []object.Change) ([]object.Result, error) {
-		return s.Hub.Apply(r.Context(), catalog.Anyone, changes, options)
-	})
+	report, err := management.Import(r.Context(), s.Hub, imported, options)
 	if err != nil {
 		return err
 	}
@@ -98,12 +87,6 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	return answer(w, http.StatusOK, report)
 }
 
-// unused reports whether nothing is in a virtual host yet.
-func (s *Server) unused(vhost string) bool {
-	v, err := s.Hub.VirtualHost(vhost)
-	return err == nil && v.Unused()
-}
-
 // readDefinitions reads the body, which is JSON or a form with the field "file". Any web page can post a form with the
 // password that a browser remembers, so forms of browsers are refused.
 func readDefinitions(r *http.Request) ([]byte, error) {
@@ -116,16 +99,13 @@ func readDefinitions(r *http.Request) ([]byte, error) {
 		return nil, failf(http.StatusForbidden, "forms of web pages are refused: send the file as application/json")
 	}
 	file, err := definitionsBody.read(r)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = definitionsBody.reserve(r, decodedSize(file, looseJSON), "decoded definitions")
 	}
-	if err := definitionsBody.reserve(r, decodedSize(file, looseJSON), "decoded definitions"); err != nil {
-		return nil, err
-	}
-	if form {
+	if err == nil && form {
 		return formFile(file, parameters["boundary"])
 	}
-	return file, nil
+	return file, err
 }
 
 // formFile returns the field "file" of a form.

@@ -1,11 +1,15 @@
 package httpapi
 
 import (
+	"bytes"
 	_ "embed"
+	"fmt"
 	"net/http"
+	"runtime/pprof"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 )
 
 //go:embed openapi.json
@@ -83,4 +87,38 @@ func notReady(health client.Health, why string) http.Handler {
 			answer(w, http.StatusServiceUnavailable, client.Error{Message: why}) //nolint:errcheck // plain data
 		}
 	})
+}
+
+// MetricsOnly returns a handler that serves the metrics and the health checks without a login, and nothing else.
+func (s *Server) MetricsOnly() http.Handler {
+	mux := http.NewServeMux()
+	for _, path := range []string{"/healthz", "/readyz", "/metrics", "/metrics/queues", "/metrics/per-object", "/metrics/detailed"} {
+		serve := s.routes[path][http.MethodGet].serve
+		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
+			deadline(w, answerTimeout)
+			if readsList(r) {
+				_, end, err := s.begin(w, r, management.Observer())
+				if err != nil {
+					s.refuse(w, r, err)
+					return
+				}
+				defer end()
+			}
+			serve(w, r) //nolint:errcheck // these routes write their own answers and return no error
+		})
+	}
+	return mux
+}
+
+// goroutines responds with the process's goroutines, grouped by their stacks: functions and lines alone.
+func (s *Server) goroutines(w http.ResponseWriter, _ *http.Request) error {
+	const bySite = 1
+	var text bytes.Buffer
+	if err := pprof.Lookup("goroutine").WriteTo(&text, bySite); err != nil {
+		return fmt.Errorf("write goroutine profile: %w", err)
+	}
+	deadline(w, answerTimeout)
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Write(text.Bytes()) //nolint:errcheck // the peer is gone: no one can get the error
+	return nil
 }

@@ -6,12 +6,12 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"net/http"
 	"net/netip"
 	"runtime"
@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Options of New. Each is needed but Management, API, Page, Drain, Dead and BookmarkEvery.
@@ -69,6 +69,20 @@ type Options struct {
 	BookmarkEvery time.Duration
 }
 
+// An API serves /api and the paths below it, except the paths of definitions, in a format of its own.
+type API interface {
+	// Serve answers a request of a caller with any tag. Requests of other origins were refused. A BodyLimit reads the body.
+	// It returns only internal errors, for which it has not responded.
+	Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) error
+	// IsLocal reports whether a path concerns the node itself, and so is served without a quorum.
+	IsLocal(path string) bool
+	// Refuse answers a request that was not admitted or found no quorum, or a request for definitions that failed. The text of the
+	// error is for the client.
+	Refuse(w http.ResponseWriter, r *http.Request, status int, err error)
+	// Imported answers a request that has imported definitions, completely or not.
+	Imported(w http.ResponseWriter, report client.ImportReport)
+}
+
 // Server is the handler of the API.
 type Server struct {
 	Options
@@ -110,8 +124,11 @@ type route struct {
 	method, path string
 	need         need
 	query        []string // known parameters
-	serve        func(w http.ResponseWriter, r *http.Request) error
+	serve        serveFunc
 }
+
+// A serveFunc responds to a request, or returns the error for the response.
+type serveFunc func(http.ResponseWriter, *http.Request) error
 
 // New makes the handler.
 func New(o Options) *Server {
@@ -136,9 +153,9 @@ func (s *Server) table() []route {
 		{http.MethodGet, "/healthz", nothing, nil, s.health},
 		{http.MethodGet, "/readyz", nothing, nil, s.ready},
 		{http.MethodGet, "/v1/openapi.json", nothing, nil, s.openAPI},
-		{http.MethodPost, "/v1/apply", policymaker, []string{"dryRun"}, s.apply},
+		{http.MethodPost, "/v1/apply", policymaker, []string{"dryRun"}, call(s.apply)},
 		{http.MethodGet, "/v1/objects", monitoring, []string{"owner", "kind", "buckets", "revision"}, s.objects},
-		{http.MethodGet, "/v1/digest", monitoring, []string{"owner", "kind", "revision"}, s.digest},
+		{http.MethodGet, "/v1/digest", monitoring, []string{"owner", "kind", "revision"}, call(s.digest)},
 		{http.MethodGet, "/v1/watch", monitoring, []string{"since"}, s.watch},
 		{http.MethodGet, "/v1/queues", monitoring, []string{"vhost"}, s.queues},
 		{http.MethodGet, "/v1/connections", monitoring, nil, s.connections},
@@ -153,7 +170,7 @@ func (s *Server) table() []route {
 		{http.MethodGet, "/v1/config", monitoring, nil, s.config},
 		{http.MethodPut, "/v1/config", administrator, nil, s.takeConfig},
 		{http.MethodGet, "/v1/safe-to-stop", monitoring, nil, s.safeToStop},
-		{http.MethodPost, "/v1/authorize", monitoring, nil, s.authorize},
+		{http.MethodPost, "/v1/authorize", monitoring, nil, withBody(ObjectBody, byTag, s.authorize)},
 		{http.MethodPost, "/v1/drain", administrator, nil, s.startDrain},
 		{http.MethodDelete, "/v1/drain", administrator, nil, s.endDrain},
 		{http.MethodGet, "/v1/goroutines", monitoring, nil, s.goroutines},
@@ -164,7 +181,7 @@ func (s *Server) table() []route {
 	})
 }
 
-func handler(h http.Handler) func(http.ResponseWriter, *http.Request) error {
+func handler(h http.Handler) serveFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		h.ServeHTTP(w, r)
 		return nil
@@ -206,31 +223,15 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 	// Deadlines are those of the connection: an earlier request may have left one.
 	deadline(w, answerTimeout)
-	byMethod, ok := s.routes[r.URL.Path]
-	if vhost, of := strings.CutPrefix(r.URL.Path, definitionsOf); !ok && of {
-		if strings.HasSuffix(r.URL.EscapedPath(), "/") { // a trailing slash, and not one of the name
-			vhost = strings.TrimSuffix(vhost, "/")
-		}
-		r.SetPathValue("vhost", vhost)
-		byMethod, ok = s.routes[definitionsOf+"{vhost}"]
+	if s.Page != nil && (r.URL.Path == "/" || below(r.URL.Path, "/ui")) {
+		s.Page.ServeHTTP(w, r)
+		return nil
 	}
-	if !ok {
-		if s.serveMounted(w, r) {
-			return nil
-		}
-		return failf(http.StatusNotFound, "%s does not exist; /v1/openapi.json lists what does", r.URL.Path)
+	rt, local, err := s.routeOf(w, r)
+	if err != nil {
+		return err
 	}
-	method := r.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
-	}
-	rt, ok := byMethod[method]
-	if !ok {
-		allowed := strings.Join(slices.Sorted(maps.Keys(byMethod)), ", ")
-		w.Header().Set("Allow", allowed)
-		return failf(http.StatusMethodNotAllowed, "%s takes %s", r.URL.Path, allowed)
-	}
-	if err := checkOrigin(r, method); err != nil {
+	if err := checkOrigin(r, rt.method); err != nil {
 		return err
 	}
 	r, end, err := s.admit(w, r, rt.need)
@@ -243,11 +244,59 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 			return failf(http.StatusBadRequest, "%s has no parameter %q; it has %v", r.URL.Path, name, rt.query)
 		}
 	}
-	if isLocal(rt.path) {
+	if local {
 		return rt.serve(w, r)
 	}
-	s.serveLinearizably(w, r, func(w http.ResponseWriter) { s.refuse(w, r, rt.serve(w, r)) })
+	if err := s.Hub.Node().AwaitLease(r.Context()); err != nil { // see barrier.go
+		return err
+	}
+	w = &barrierWriter{ResponseWriter: w, server: s, request: r}
+	s.refuse(w, r, rt.serve(w, r))
 	return nil
+}
+
+const rabbitmqadminPage = "https://www.rabbitmq.com/docs/management-cli"
+
+// routeOf returns the route of a request, and whether it concerns the node itself.
+func (s *Server) routeOf(w http.ResponseWriter, r *http.Request) (rt route, local bool, err error) {
+	path := r.URL.Path
+	byMethod, ok := s.routes[path]
+	if vhost, of := strings.CutPrefix(path, definitionsOf); !ok && of {
+		if strings.HasSuffix(r.URL.EscapedPath(), "/") { // a trailing slash, and not one of the name
+			vhost = strings.TrimSuffix(vhost, "/")
+		}
+		r.SetPathValue("vhost", vhost)
+		byMethod, ok = s.routes[definitionsOf+"{vhost}"]
+	}
+	switch {
+	case ok:
+	case s.API != nil && below(path, "/api"):
+		serve := func(w http.ResponseWriter, r *http.Request) error { return s.API.Serve(w, r, callerOf(r)) }
+		return route{r.Method, path, anyTag, nil, serve}, s.API.IsLocal(path), nil
+	case below(path, "/cli"): // where scripts download RabbitMQ's program from a broker
+		return rt, false, failf(http.StatusNotFound, "the broker does not include rabbitmqadmin, but works with it: get it as %s describes, or use the turnstone command", rabbitmqadminPage)
+	default:
+		return rt, false, failf(http.StatusNotFound, "%s does not exist; /v1/openapi.json lists what does", path)
+	}
+	method := r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	if rt, ok = byMethod[method]; !ok {
+		allowed := strings.Join(slices.Sorted(maps.Keys(byMethod)), ", ")
+		w.Header().Set("Allow", allowed)
+		return rt, false, failf(http.StatusMethodNotAllowed, "%s takes %s", path, allowed)
+	}
+	return rt, belowAny(rt.path, localPaths), nil
+}
+
+// below reports whether a path is a folder or lies in it.
+func below(path, folder string) bool {
+	return path == folder || strings.HasPrefix(path, folder+"/")
+}
+
+func belowAny(path string, folders []string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool { return below(path, folder) })
 }
 
 // credentials returns the user and password of the request, or else the client's certificate.
@@ -260,16 +309,10 @@ func credentials(r *http.Request) auth.Credentials {
 	return c
 }
 
+// peerOf returns the address of the client. Without an address it counts as an address of its own, and is not loopback.
 func peerOf(r *http.Request) netip.Addr {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		return netip.Addr{}
-	}
-	a, err := netip.ParseAddr(host)
-	if err != nil {
-		return netip.Addr{} // counts as an address of its own and is not loopback
-	}
-	return a
+	a, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return a.Addr()
 }
 
 // failure is an answer other than 200.
@@ -284,21 +327,46 @@ func failf(status int, format string, args ...any) error {
 	return &failure{status, fmt.Sprintf(format, args...)}
 }
 
+var statuses = map[errcode.Code]int{
+	errcode.NotFound: http.StatusNotFound, errcode.Refused: http.StatusForbidden,
+	errcode.Invalid: http.StatusBadRequest, errcode.BadTopic: http.StatusBadRequest,
+	errcode.Precondition: http.StatusConflict, errcode.Locked: http.StatusConflict, errcode.TooMany: http.StatusConflict,
+	errcode.TooFast: http.StatusTooManyRequests, errcode.Excess: http.StatusTooManyRequests,
+	errcode.Unavailable: http.StatusServiceUnavailable,
+}
+
+// StatusOf returns the HTTP status that /v1 gives an error of package management; 500 for one that is not for the client.
+func StatusOf(err error) int {
+	var f *failure
+	code, known := statuses[errcode.CodeOf(err)]
+	switch {
+	case errors.As(err, &f):
+		return f.status
+	case errors.Is(err, management.ErrLoginEnded):
+		return http.StatusUnauthorized
+	case errors.Is(err, errcode.ErrClosed), errors.Is(err, context.Canceled):
+		return http.StatusServiceUnavailable
+	case known:
+		return code
+	}
+	return http.StatusInternalServerError
+}
+
 // answer writes JSON. An error of the write is ignored: the peer is gone.
 func answer(w http.ResponseWriter, status int, body any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
-	setJSON(w)
+	SetJSON(w)
 	w.Header().Set("Content-Length", strconv.Itoa(len(b)+1))
 	w.WriteHeader(status)
 	w.Write(append(b, '\n')) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil
 }
 
-// setJSON prepares a response in JSON.
-func setJSON(w http.ResponseWriter) {
+// SetJSON prepares a response in JSON.
+func SetJSON(w http.ResponseWriter) {
 	deadline(w, answerTimeout) // a peer that does not read its answer must not keep it here for ever
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
@@ -307,13 +375,4 @@ func setJSON(w http.ResponseWriter) {
 
 func deadline(w http.ResponseWriter, timeout time.Duration) {
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout)) //nolint:errcheck // recorders of tests have none
-}
-
-// keys returns those of the configuration as the API shows them.
-func keys() []client.ConfigKey {
-	var out []client.ConfigKey
-	for _, k := range config.Keys() {
-		out = append(out, client.ConfigKey{Name: k.Name, Live: k.Live})
-	}
-	return out
 }

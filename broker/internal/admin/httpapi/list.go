@@ -16,7 +16,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
-	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // parameters reads the parameters of a request, and keeps the first error.
@@ -24,8 +23,6 @@ type parameters struct {
 	url.Values
 	err error
 }
-
-func parametersOf(r *http.Request) *parameters { return &parameters{Values: r.URL.Query()} }
 
 // flag returns a parameter that is true or false; false if it is missing.
 func (p *parameters) flag(name string) bool {
@@ -35,9 +32,6 @@ func (p *parameters) flag(name string) bool {
 	}
 	return text == "true"
 }
-
-// id returns a parameter that is the ID of a connection; zero if it is missing.
-func (p *parameters) id(name string) uint64 { return p.upTo(name, math.MaxUint64) }
 
 // number returns a parameter that is not negative; zero if it is missing.
 func (p *parameters) number(name string) int { return int(p.upTo(name, math.MaxInt32)) }
@@ -51,26 +45,15 @@ func (p *parameters) upTo(name string, limit uint64) uint64 {
 	return n
 }
 
-// query is the reverse of client.Query.Values.
-func (p *parameters) query() management.Query {
-	return management.Query{
-		VirtualHost: p.Get("vhost"), Name: p.Get("name"), Regex: p.flag("regex"), Sort: p.Get("sort"), Reverse: p.flag("reverse"),
-		Page: p.number("page"), PageSize: p.number("pageSize"), User: p.Get("user"), Connection: p.id("connection"),
-		Queue: p.Get("queue"), Source: p.Get("source"), Exchange: p.Get("exchange"), Sessions: p.flag("sessions"), History: p.flag("history"),
-		Kind: object.Kind(p.Get("kind")), Filter: p.Get("filter"), Truncate: p.number("truncate"),
-	}
-}
-
 // listRoute returns the route of a list, which has the parameters of all lists and some of its own.
 func listRoute[T any](name string, list func(*management.Caller, management.Query) (management.List[T], error), own ...string) route {
 	known := append([]string{"vhost", "name", "regex", "sort", "reverse", "page", "pageSize"}, own...)
 	return route{http.MethodGet, "/v1/list/" + name, anyTag, known, func(w http.ResponseWriter, r *http.Request) error {
-		p := parametersOf(r)
-		q := p.query()
-		if p.err != nil {
-			return p.err
+		in, err := requestOf(r)
+		if err != nil {
+			return err
 		}
-		l, err := list(callerOf(r), q)
+		l, err := list(in.caller, in.Query)
 		if err != nil {
 			return err
 		}
@@ -84,10 +67,9 @@ var listPaths = []string{
 	"/metrics/queues", "/metrics/per-object", "/metrics/detailed",
 }
 
-func readsList(r *http.Request) bool {
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	return reads && slices.ContainsFunc(listPaths, func(folder string) bool { return below(r.URL.Path, folder) })
-}
+func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+func readsList(r *http.Request) bool { return reads(r) && belowAny(r.URL.Path, listPaths) }
 
 // answerItems writes a value whose JSON ends in an empty list, with items in that list. It writes them one by one, so that the
 // JSON of a long list is never in memory as a whole. After an error the JSON stays incomplete.
@@ -96,7 +78,7 @@ func answerItems[T any](w http.ResponseWriter, empty any, items iter.Seq[T]) err
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
-	setJSON(w)
+	SetJSON(w)
 	const bufferSize = 32 << 10
 	out, end := bufio.NewWriterSize(w, bufferSize), bytes.LastIndexByte(frame, ']') // out keeps its first error, which Encode returns
 	fmt.Fprintf(out, "%s", frame[:end])

@@ -6,27 +6,25 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 func (s *Server) queues(w http.ResponseWriter, r *http.Request) error {
 	out := []client.QueueState{}
 	for _, q := range s.Hub.Inspect(r.URL.Query().Get("vhost")) {
-		out = append(out, s.queueState(q))
+		out = append(out, client.QueueState{
+			VirtualHost: q.VirtualHost, Name: q.Name, Spec: q.Spec, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Exclusive: q.Exclusive, Leader: q.Leader,
+			Owner: s.Hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost, Name: q.Name}),
+			Ready: q.Ready, Unacked: q.Unacked, DeadLetters: q.DeadLetters, Bytes: q.Bytes, Consumers: q.Consumers,
+			Published: q.Published, Delivered: q.Delivered, Settled: q.Settled,
+		})
 	}
 	return answerSlice(w, r, out)
-}
-
-func (s *Server) queueState(q hub.QueueInfo) client.QueueState {
-	return client.QueueState{
-		VirtualHost: q.VirtualHost, Name: q.Name, Spec: q.Spec, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Exclusive: q.Exclusive, Leader: q.Leader,
-		Owner: s.Hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost, Name: q.Name}),
-		Ready: q.Ready, Unacked: q.Unacked, DeadLetters: q.DeadLetters, Bytes: q.Bytes, Consumers: q.Consumers,
-		Published: q.Published, Delivered: q.Delivered, Settled: q.Settled,
-	}
 }
 
 func (s *Server) connections(w http.ResponseWriter, r *http.Request) error {
@@ -49,7 +47,10 @@ func (s *Server) config(w http.ResponseWriter, _ *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("encode configuration: %w", err)
 	}
-	out := client.ConfigState{Hash: c.Hash(), Config: raw, Keys: keys()}
+	out := client.ConfigState{Hash: c.Hash(), Config: raw}
+	for _, k := range config.Keys() {
+		out.Keys = append(out.Keys, client.ConfigKey(k))
+	}
 	pending, content, problem := s.Pending()
 	out.Content = content
 	if out.Pending = pending; problem != nil {
@@ -104,3 +105,37 @@ func (s *Server) safeToStop(w http.ResponseWriter, _ *http.Request) error {
 	}
 	return answer(w, http.StatusOK, out)
 }
+
+// draining is whether clients are kept out, for the time of this process.
+type draining struct {
+	mu sync.Mutex // held during a change, which may wait for connections
+	on atomic.Bool
+}
+
+// drainingProblem is why a draining broker is not ready.
+const drainingProblem = "broker is draining: DELETE /v1/drain lets clients in again"
+
+func (s *Server) startDrain(w http.ResponseWriter, r *http.Request) error {
+	if err := orderBody.decode(r, &struct{}{}); err != nil {
+		return err
+	}
+	s.setDraining(true)
+	return s.safeToStop(w, r)
+}
+
+func (s *Server) endDrain(w http.ResponseWriter, r *http.Request) error {
+	s.setDraining(false)
+	return s.safeToStop(w, r)
+}
+
+// setDraining is idempotent. The last call counts, also of concurrent requests.
+func (s *Server) setDraining(on bool) {
+	s.drain.mu.Lock()
+	defer s.drain.mu.Unlock()
+	if s.drain.on.Swap(on) != on && s.Drain != nil {
+		s.Drain(on)
+	}
+}
+
+// Draining reports whether the broker refuses clients because it is drained.
+func (s *Server) Draining() bool { return s.drain.on.Load() }

@@ -81,7 +81,7 @@ func (s *Server) identify(r *http.Request) (*management.Caller, error) {
 		return management.Local(), nil
 	}
 	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
-		if c, err := s.Management.Resume(cookie.Value); err == nil || r.Header.Get("Authorization") == "" {
+		if c, err := s.Management.Logins.Resume(cookie.Value); err == nil || r.Header.Get("Authorization") == "" {
 			return c, err
 		}
 	}
@@ -147,7 +147,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	token, caller, err := s.Management.Login(caller)
+	token, caller, err := s.Management.Logins.Begin(caller)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (s *Server) logout(w http.ResponseWriter, r *http.Request) error {
 // endLogin ends the login of the request's cookie, if it has one.
 func (s *Server) endLogin(r *http.Request) {
 	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
-		s.Management.Logout(cookie.Value)
+		s.Management.Logins.End(cookie.Value)
 	}
 }
 

@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"context"
+	"math"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -24,8 +26,8 @@ func (s *Server) managementRoutes() []route {
 		{get, "/v1/status", anyTag, nil, call(h.status)},
 		{get, "/v1/history", anyTag, []string{"seconds"}, call(h.history)},
 		{get, membersPath, monitoring, nil, call(h.members)},
-		{put, membersPath, administrator, nil, call(withBody(orderBody, byTag, m.Cluster.SetMembers))},
-		{post, membersPath + "/force", administrator, nil, call(withBody(orderBody, byTag, m.Cluster.ForceNewCluster))},
+		{put, membersPath, administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.SetMembers))},
+		{post, membersPath + "/force", administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.ForceNewCluster))},
 
 		listRoute("vhosts", m.VirtualHosts, "history"),
 		listRoute("queues", m.Queues, "sessions", "history"),
@@ -38,62 +40,76 @@ func (s *Server) managementRoutes() []route {
 		listRoute("retained", m.Retained, "filter", "truncate"),
 		listRoute("objects", h.listObjects, "kind"),
 
-		{get, "/v1/queue", anyTag, named, call(h.queue)},
-		{put, "/v1/queue", anyTag, named, call(h.declareQueue)},
+		{get, "/v1/queue", anyTag, named, call(withName("name", m.Queue))},
+		{put, "/v1/queue", anyTag, named, withBody(ObjectBody, auth.ActionConfigure, h.declareQueue)},
 		{del, "/v1/queue", anyTag, []string{"vhost", "name", "ifEmpty", "ifUnused"}, call(h.deleteQueue)},
-		{del, "/v1/queue/messages", anyTag, named, call(h.purge)},
-		{post, "/v1/queue/get", anyTag, nil, call(withBody(orderBody, auth.ActionRead, h.get))},
-		{post, "/v1/queue/move", anyTag, nil, call(withBody(orderBody, auth.ActionRead, m.Move))},
-		{get, "/v1/exchange", anyTag, named, call(h.exchange)},
-		{put, "/v1/exchange", anyTag, named, call(h.declareExchange)},
+		{del, "/v1/queue/messages", anyTag, named, call(withName("name", m.Purge))},
+		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get)},
+		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move))},
+		{get, "/v1/exchange", anyTag, named, call(withName("name", m.Exchange))},
+		{put, "/v1/exchange", anyTag, named, withBody(ObjectBody, auth.ActionConfigure, h.declareExchange)},
 		{del, "/v1/exchange", anyTag, []string{"vhost", "name", "ifUnused"}, call(h.deleteExchange)},
-		{post, "/v1/bind", anyTag, []string{"vhost"}, call(h.bind)},
-		{post, "/v1/unbind", anyTag, []string{"vhost"}, call(h.unbind)},
-		{post, "/v1/route", anyTag, nil, call(withBody(ObjectBody, byTag, h.route))},
-		{post, "/v1/publish", anyTag, nil, call(withBody(MessageBody, auth.ActionWrite, m.Publish))},
-		{post, "/v1/policy/preview", policymaker, nil, call(withBody(ObjectBody, byTag, m.PreviewPolicy))},
+		{post, "/v1/bind", anyTag, []string{"vhost"}, withBody(ObjectBody, auth.ActionWrite, h.bind)},
+		{post, "/v1/unbind", anyTag, []string{"vhost"}, withBody(ObjectBody, auth.ActionWrite, h.unbind)},
+		{post, "/v1/route", anyTag, nil, withBody(ObjectBody, byTag, h.route)},
+		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish))},
+		{post, "/v1/policy/preview", policymaker, nil, withBody(ObjectBody, byTag, withCaller(m.PreviewPolicy))},
 		{get, "/v1/connection", anyTag, []string{"id"}, call(h.connection)},
 		{del, "/v1/connection", administrator, []string{"id", "reason"}, call(h.closeConnection)},
 		{del, "/v1/connections", administrator, []string{"id", "vhost", "user", "name", "all", "reason"}, call(h.closeConnections)},
-		{get, "/v1/session", anyTag, session, call(h.session)},
+		{get, "/v1/session", anyTag, session, call(withName("clientID", m.Session))},
 		{del, "/v1/session", anyTag, session, call(h.endSession)},
 		{del, "/v1/retained", anyTag, []string{"vhost", "filter"}, call(h.deleteRetained)},
 		{get, "/v1/subscribe", anyTag, []string{"vhost", "filter", "truncate"}, s.subscribe},
 	}
 }
 
-// A request is an admitted request with its parameters.
+// A request is an admitted request with its parameters. It has only the parameters of its route: dispatch refuses others.
 type request struct {
-	*parameters
-	http   *http.Request
-	caller *management.Caller
+	client.Query
+	parameters url.Values
+	http       *http.Request
+	caller     *management.Caller
+
+	id          uint64
+	seconds     int
+	conditions  client.Conditions
+	all, dryRun bool
+}
+
+// requestOf reads the parameters of a request. Its Query is the reverse of client.Query.Values.
+func requestOf(r *http.Request) (*request, error) {
+	p := parameters{Values: r.URL.Query()}
+	q := client.Query{
+		VirtualHost: p.Get("vhost"), Name: p.Get("name"), Regex: p.flag("regex"), Sort: p.Get("sort"), Reverse: p.flag("reverse"),
+		Page: p.number("page"), PageSize: p.number("pageSize"), User: p.Get("user"), Connection: p.upTo("connection", math.MaxUint64),
+		Queue: p.Get("queue"), Source: p.Get("source"), Exchange: p.Get("exchange"), Sessions: p.flag("sessions"), History: p.flag("history"),
+		Kind: object.Kind(p.Get("kind")), Filter: p.Get("filter"), Truncate: p.number("truncate"),
+	}
+	out := &request{
+		Query: q, parameters: p.Values, http: r, caller: callerOf(r), id: p.upTo("id", math.MaxUint64), seconds: p.number("seconds"),
+		conditions: client.Conditions{IfEmpty: p.flag("ifEmpty"), IfUnused: p.flag("ifUnused")}, all: p.flag("all"), dryRun: p.flag("dryRun"),
+	}
+	return out, p.err
 }
 
 func (r *request) context() context.Context { return r.http.Context() }
-func (r *request) vhost() string            { return r.Get("vhost") }
-func (r *request) name() string             { return r.Get("name") }
 
 // byTag stands for the right that a route needs if its tag is enough.
 const byTag auth.Action = ""
-
-// read decodes the body, unless the caller has a right for no name at all. The service checks the names.
-func (r *request) read(limit BodyLimit, right auth.Action, body any) error {
-	if right != byTag {
-		if err := r.caller.MayAnything(right); err != nil {
-			return err
-		}
-	}
-	return limit.decode(r.http, body)
-}
 
 // done is the answer of an action that has nothing to report.
 type done struct{}
 
 // call returns a handler that answers with the result of a function.
-func call[T any](fn func(*request) (T, error)) func(http.ResponseWriter, *http.Request) error {
+func call[T any](fn func(*request) (T, error)) serveFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		http.NewResponseController(w).SetWriteDeadline(time.Time{}) //nolint:errcheck // a move takes as long as it needs; answer sets the deadline again
-		out, err := fn(&request{parametersOf(r), r, callerOf(r)})
+		in, err := requestOf(r)
+		if err != nil {
+			return err
+		}
+		out, err := fn(in)
 		if err != nil {
 			return err
 		}
@@ -101,15 +117,33 @@ func call[T any](fn func(*request) (T, error)) func(http.ResponseWriter, *http.R
 	}
 }
 
-// withBody adapts a method of the service whose argument is the body.
-func withBody[In, Out any](limit BodyLimit, right auth.Action, fn func(context.Context, *management.Caller, In) (Out, error)) func(*request) (Out, error) {
-	return func(r *request) (out Out, err error) {
+// withBody adapts a function that also takes the decoded body. The body stays unread if the caller has the right for no name at
+// all; the service checks the names.
+func withBody[In, Out any](limit BodyLimit, right auth.Action, fn func(*request, In) (Out, error)) serveFunc {
+	return call(func(r *request) (out Out, err error) {
+		if right != byTag {
+			if err := r.caller.MayAnything(right); err != nil {
+				return out, err
+			}
+		}
 		var in In
-		if err := r.read(limit, right, &in); err != nil {
+		if err := limit.decode(r.http, &in); err != nil {
 			return out, err
 		}
-		return fn(r.context(), r.caller, in)
-	}
+		return fn(r, in)
+	})
+}
+
+// withCaller adapts a method of the service whose only argument is the body.
+func withCaller[In, Out any](fn func(context.Context, *management.Caller, In) (Out, error)) func(*request, In) (Out, error) {
+	return func(r *request, in In) (Out, error) { return fn(r.context(), r.caller, in) }
+}
+
+const membersPath = "/v1/members"
+
+// withName adapts a method of the service whose arguments are the virtual host and another parameter.
+func withName[Out any](parameter string, fn func(c *management.Caller, vhost, name string) (Out, error)) func(*request) (Out, error) {
+	return func(r *request) (Out, error) { return fn(r.caller, r.VirtualHost, r.parameters.Get(parameter)) }
 }
 
 // managed has the handlers that only translate a request into a call of the service.
@@ -117,131 +151,71 @@ type managed struct{ service *management.Service }
 
 func (h managed) status(r *request) (client.Status, error) { return h.service.Status(r.caller) }
 
-const membersPath = "/v1/members"
-
 func (h managed) members(r *request) (client.Members, error) {
 	return h.service.Cluster.Members(r.caller)
 }
 
 func (h managed) history(r *request) (client.History, error) {
-	period := time.Duration(r.number("seconds")) * time.Second
-	if r.err != nil {
-		return client.History{}, r.err
-	}
-	return h.service.History(r.caller, period)
+	return h.service.History(r.caller, time.Duration(r.seconds)*time.Second)
 }
 
-func (h managed) queue(r *request) (client.QueueDetails, error) {
-	return h.service.Queue(r.caller, r.vhost(), r.name())
-}
-
-func (h managed) declareQueue(r *request) (client.Declared, error) {
-	var spec object.QueueSpec
-	if err := r.read(ObjectBody, auth.ActionConfigure, &spec); err != nil {
-		return client.Declared{}, err
-	}
-	return h.service.DeclareQueue(r.context(), r.caller, r.vhost(), r.name(), spec)
+func (h managed) declareQueue(r *request, spec object.QueueSpec) (client.Declared, error) {
+	return h.service.DeclareQueue(r.context(), r.caller, r.VirtualHost, r.Name, spec)
 }
 
 func (h managed) deleteQueue(r *request) (client.Removed, error) {
-	on := client.Conditions{IfEmpty: r.flag("ifEmpty"), IfUnused: r.flag("ifUnused")}
-	if r.err != nil {
-		return client.Removed{}, r.err
-	}
-	return h.service.DeleteQueue(r.context(), r.caller, r.vhost(), r.name(), on)
+	return h.service.DeleteQueue(r.context(), r.caller, r.VirtualHost, r.Name, r.conditions)
 }
 
-func (h managed) purge(r *request) (client.Removed, error) {
-	return h.service.Purge(r.caller, r.vhost(), r.name())
-}
-
-func (h managed) get(ctx context.Context, c *management.Caller, r client.GetRequest) (client.Messages, error) {
-	messages, err := h.service.Get(ctx, c, r)
+func (h managed) get(r *request, in client.GetRequest) (client.Messages, error) {
+	messages, err := h.service.Get(r.context(), r.caller, in)
 	return client.Messages{Messages: messages}, err
 }
 
-func (h managed) exchange(r *request) (client.Exchange, error) {
-	return h.service.Exchange(r.caller, r.vhost(), r.name())
-}
-
-func (h managed) declareExchange(r *request) (client.Declared, error) {
-	var spec object.ExchangeSpec
-	if err := r.read(ObjectBody, auth.ActionConfigure, &spec); err != nil {
-		return client.Declared{}, err
-	}
-	return h.service.DeclareExchange(r.context(), r.caller, r.vhost(), r.name(), spec)
+func (h managed) declareExchange(r *request, spec object.ExchangeSpec) (client.Declared, error) {
+	return h.service.DeclareExchange(r.context(), r.caller, r.VirtualHost, r.Name, spec)
 }
 
 func (h managed) deleteExchange(r *request) (done, error) {
-	ifUnused := r.flag("ifUnused")
-	if r.err != nil {
-		return done{}, r.err
-	}
-	return done{}, h.service.DeleteExchange(r.context(), r.caller, r.vhost(), r.name(), ifUnused)
+	return done{}, h.service.DeleteExchange(r.context(), r.caller, r.VirtualHost, r.Name, r.conditions.IfUnused)
 }
 
-func (h managed) bind(r *request) (client.Declared, error) {
-	var spec object.BindingSpec
-	if err := r.read(ObjectBody, auth.ActionWrite, &spec); err != nil {
-		return client.Declared{}, err
-	}
-	return h.service.Bind(r.context(), r.caller, r.vhost(), spec)
+func (h managed) bind(r *request, spec object.BindingSpec) (client.Declared, error) {
+	return h.service.Bind(r.context(), r.caller, r.VirtualHost, spec)
 }
 
-func (h managed) unbind(r *request) (done, error) {
-	var spec object.BindingSpec
-	if err := r.read(ObjectBody, auth.ActionWrite, &spec); err != nil {
-		return done{}, err
-	}
-	return done{}, h.service.Unbind(r.context(), r.caller, r.vhost(), spec)
+func (h managed) unbind(r *request, spec object.BindingSpec) (done, error) {
+	return done{}, h.service.Unbind(r.context(), r.caller, r.VirtualHost, spec)
 }
 
-func (h managed) route(_ context.Context, c *management.Caller, r client.RouteRequest) (client.Route, error) {
-	return h.service.Route(c, r)
+func (h managed) route(r *request, m client.RouteRequest) (client.Route, error) {
+	return h.service.Route(r.caller, m)
 }
 
 func (h managed) connection(r *request) (client.Connection, error) {
-	id := r.id("id")
-	if r.err != nil {
-		return client.Connection{}, r.err
-	}
-	return h.service.Connection(r.caller, id)
+	return h.service.Connection(r.caller, r.id)
 }
 
 func (h managed) closeConnection(r *request) (done, error) {
-	id := r.id("id")
-	if r.err != nil {
-		return done{}, r.err
-	}
-	return done{}, h.service.CloseConnection(r.context(), r.caller, id, r.Get("reason"))
+	return done{}, h.service.CloseConnection(r.context(), r.caller, r.id, r.parameters.Get("reason"))
 }
 
 func (h managed) closeConnections(r *request) (client.Closed, error) {
-	which := client.ConnectionSelector{ID: r.id("id"), VirtualHost: r.Get("vhost"), User: r.Get("user"), Name: r.Get("name"), All: r.flag("all")}
-	if r.err != nil {
-		return client.Closed{}, r.err
-	}
-	return h.service.CloseConnections(r.context(), r.caller, which, r.Get("reason"))
-}
-
-func (h managed) session(r *request) (client.Session, error) {
-	return h.service.Session(r.caller, r.vhost(), r.Get("clientID"))
+	which := client.ConnectionSelector{ID: r.id, VirtualHost: r.VirtualHost, User: r.User, Name: r.Name, All: r.all}
+	return h.service.CloseConnections(r.context(), r.caller, which, r.parameters.Get("reason"))
 }
 
 func (h managed) endSession(r *request) (done, error) {
-	return done{}, h.service.EndSession(r.context(), r.caller, r.vhost(), r.Get("clientID"))
+	return done{}, h.service.EndSession(r.context(), r.caller, r.VirtualHost, r.parameters.Get("clientID"))
 }
 
 func (h managed) deleteRetained(r *request) (client.Removed, error) {
-	return h.service.DeleteRetained(r.context(), r.caller, r.vhost(), r.Get("filter"))
+	return h.service.DeleteRetained(r.context(), r.caller, r.VirtualHost, r.Filter)
 }
 
 // listObjects is Service.Objects without the hashes of passwords, which /v1 returns only in definitions.
 func (h managed) listObjects(c *management.Caller, q management.Query) (management.List[object.Object], error) {
 	l, err := h.service.Objects(c, q)
-	items := l.Items
-	l.Items = func(yield func(object.Object) bool) {
-		items(func(o object.Object) bool { return yield(management.WithoutPasswords(o)) })
-	}
+	l.Items = management.Map(l.Items, management.WithoutPasswords)
 	return l, err
 }

@@ -31,8 +31,9 @@ func TestManagementNeedsTag(t *testing.T) {
 // plainAPI is an API that answers in plain text.
 type plainAPI struct{}
 
-func (plainAPI) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) {
+func (plainAPI) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) error {
 	fmt.Fprint(w, c.User(), " ", r.URL.EscapedPath())
+	return nil
 }
 
 func (plainAPI) IsLocal(string) bool { return false }

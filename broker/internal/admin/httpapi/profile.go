@@ -26,7 +26,7 @@ func (s *Server) profileRoutes() (routes []route) {
 	return routes
 }
 
-func profile(h http.Handler) func(http.ResponseWriter, *http.Request) error {
+func profile(h http.Handler) serveFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if text := r.URL.Query().Get("seconds"); text != "" {
 			seconds, err := strconv.Atoi(text)

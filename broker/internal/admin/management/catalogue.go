@@ -8,10 +8,12 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -111,10 +113,7 @@ func (s *Service) Object(c *Caller, k object.Key) (object.Object, error) {
 // Apply is hub.Hub.Apply for a caller. An administrator may make every change. A policymaker may change the policies of
 // its virtual hosts, with no owner or with AnyOwner. If one change is not permitted, none is made.
 func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []object.Change, o hub.ApplyOptions) ([]object.Result, error) {
-	if err := c.Require(Policymaker); err != nil { // without enter: the operator applies all the time, and reads no rates
-		return nil, err
-	}
-	if err := s.mayApply(c, owner, changes); err != nil {
+	if err := s.mayApply(c, owner, changes); err != nil { // without enter: the operator applies all the time, and reads no rates
 		return nil, err
 	}
 	o.KeepGuest = true
@@ -136,15 +135,12 @@ func (s *Service) MayApplyAnything(c *Caller) error {
 
 // MayApply returns an error if Apply would refuse every change of an object by the caller.
 func (s *Service) MayApply(c *Caller, k object.Key) error {
-	if err := c.Require(Policymaker); err != nil {
-		return err
-	}
 	return s.mayApply(c, AnyOwner, []object.Change{{Object: object.Object{Key: k}, Delete: object.DeleteAlways}})
 }
 
 func (s *Service) mayApply(c *Caller, owner string, changes []object.Change) error {
-	if c.Has(Administrator) {
-		return nil
+	if err := c.Require(Policymaker); err != nil || c.Has(Administrator) {
+		return err
 	}
 	for _, change := range changes {
 		if change.Kind != object.KindPolicy || change.Adopt != "" || change.Ref != "" || owner != "" && owner != AnyOwner {
@@ -227,4 +223,19 @@ func findTargets(out *client.PolicyPreview, v *hub.VirtualHost, o object.Object)
 			return applied.Policy
 		})
 	}
+}
+
+// Import applies definitions over the objects that a hub has. It checks no caller: the start of a broker imports too.
+func Import(ctx context.Context, h *hub.Hub, imported *definitions.Imported, o hub.ApplyOptions) (client.ImportReport, error) {
+	present, _ := h.Catalog().List("", "")
+	imported.Keep(present, func(vhost string) bool {
+		v, err := h.VirtualHost(vhost)
+		return err == nil && v.Unused()
+	})
+	if h.Node().AwaitsLevel(feature.Parameters) {
+		imported.OmitLabels()
+	}
+	return definitions.Apply(imported, o.DryRun, func(changes []object.Change) ([]object.Result, error) {
+		return h.Apply(ctx, AnyOwner, changes, o)
+	})
 }

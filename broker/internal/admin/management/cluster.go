@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -80,7 +79,10 @@ func (s *Service) ClusterStatus(ctx context.Context, c *Caller) (ClusterStatus, 
 	out := ClusterStatus{Status: own}
 	peers, counted := s.Cluster.peerReports(ctx)
 	for i := range peers {
-		peers[i].addClientsTo(&out.Totals, hosts)
+		for _, v := range hosts {
+			out.Totals.Connections += peers[i].Clients[v.Name()].Connections
+			out.Totals.Channels += peers[i].Clients[v.Name()].Channels
+		}
 	}
 	if own.Counters == nil {
 		return out, nil
@@ -97,13 +99,6 @@ func (s *Service) ClusterStatus(ctx context.Context, c *Caller) (ClusterStatus, 
 		*rate = round(*rate)
 	}
 	return out, nil
-}
-
-func (r *report) addClientsTo(t *client.Totals, hosts []*hub.VirtualHost) {
-	for _, v := range hosts {
-		t.Connections += r.Clients[v.Name()].Connections
-		t.Channels += r.Clients[v.Name()].Channels
-	}
 }
 
 // addCounts adds the counts of a peer, except the counts that every member counts for its own replica.
@@ -141,9 +136,7 @@ func (cl *Cluster) askForReports(ctx context.Context) [][]byte {
 
 // takeLocked replaces the reports. An older version responds with something else, and counts as silent.
 func (r *reports) takeLocked(responses [][]byte, members []string) {
-	if r.at, r.latest = time.Now(), nil; r.counted == nil {
-		r.counted = make(map[string]client.Counters)
-	}
+	r.at, r.latest = time.Now(), nil
 	for _, response := range responses {
 		var peer report
 		if json.Unmarshal(response, &peer) == nil && peer.Counters != nil && peer.Node != nil {

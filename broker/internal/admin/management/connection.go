@@ -2,7 +2,11 @@ package management
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"slices"
+	"strings"
+	"unicode/utf8"
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -30,19 +34,16 @@ func selects[T comparable](wanted, value T) bool {
 	return wanted == everything || wanted == value
 }
 
-// A connectionRow is a connection with its ID, by which it is ordered.
-type connectionRow struct {
-	endpoint.Inspectable
-	id uint64
-}
-
 // Connections lists the connections, the oldest first. Query.Name is matched with the name, the user and the peer's address.
 func (s *Service) Connections(c *Caller, q Query) (List[client.Connection], error) {
 	all, err := s.visibleConnections(c, q)
 	if err != nil {
 		return List[client.Connection]{}, err
 	}
-	type row = connectionRow
+	type row struct {
+		endpoint.Inspectable
+		id uint64 // by which it is ordered
+	}
 	rows := make([]row, len(all))
 	for i, conn := range all {
 		rows[i] = row{conn, conn.Summary().ID}
@@ -79,27 +80,18 @@ func (s *Service) describeConnection(conn endpoint.Inspectable) client.Connectio
 	return d
 }
 
-func (s *Service) findConnection(c *Caller, id uint64) (endpoint.Inspectable, error) {
-	found, err := s.visibleConnections(c, Query{Connection: id})
-	if err != nil {
-		return nil, err
-	}
-	switch {
-	case id != 0 && len(found) > 0:
-		return found[0], nil
-	case s.hub.Node().Alone():
-		return nil, errcode.Errorf(errcode.NotFound, "no connection %d", id)
-	}
-	return nil, errcode.Errorf(errcode.NotFound, "no connection %d on this node: each member of a cluster shows its own", id)
-}
-
 // Connection returns a connection. One that the caller may not see does not exist.
 func (s *Service) Connection(c *Caller, id uint64) (client.Connection, error) {
-	conn, err := s.findConnection(c, id)
-	if err != nil {
+	found, err := s.visibleConnections(c, Query{Connection: id})
+	switch {
+	case err != nil:
 		return client.Connection{}, err
+	case id != 0 && len(found) > 0:
+		return s.describeConnection(found[0]), nil
+	case s.hub.Node().Alone():
+		return client.Connection{}, errcode.Errorf(errcode.NotFound, "no connection %d", id)
 	}
-	return s.describeConnection(conn), nil
+	return client.Connection{}, errcode.Errorf(errcode.NotFound, "no connection %d on this node: each member of a cluster shows its own", id)
 }
 
 var channelTable = table[*client.Channel, client.Channel]{
@@ -231,4 +223,88 @@ func describeConsumer(limits *config.Limits, r consumerRow, conn endpoint.Inspec
 		out.Protocol, out.User, out.Peer, out.Local = d.Protocol, d.User, d.Peer, d.Local
 	}
 	return out
+}
+
+// maxReason is the bytes of a reason for closing a connection. The smallest frames of both AMQPs have room for it.
+const maxReason = 200
+
+// CloseConnection closes a connection of any node in its protocol's way, and does not wait for the client. The client gets the
+// reason, which may be empty. It needs an administrator.
+func (s *Service) CloseConnection(ctx context.Context, c *Caller, id uint64, reason string) error {
+	closed, err := s.close(ctx, c, client.ConnectionSelector{ID: id}, reason)
+	if err == nil && closed.Connections == 0 {
+		return errcode.Errorf(errcode.NotFound, "no connection %d", id)
+	}
+	return err
+}
+
+// CloseConnections is CloseConnection for the selected connections of all nodes.
+func (s *Service) CloseConnections(ctx context.Context, c *Caller, which client.ConnectionSelector, reason string) (client.Closed, error) {
+	if err := c.Require(Administrator); err != nil {
+		return client.Closed{}, err
+	}
+	if !selectsAny(which) {
+		return client.Closed{}, errcode.Errorf(errcode.Invalid, "name the connections by id, user or name, or set all")
+	}
+	if _, err := s.visibleHosts(c, which.VirtualHost); err != nil {
+		return client.Closed{}, err
+	}
+	return s.close(ctx, c, which, reason)
+}
+
+func selectsAny(w client.ConnectionSelector) bool {
+	return w.All || w.ID != 0 || w.User != "" || w.Name != ""
+}
+
+// A closeRequest is also the request to the other nodes, as JSON. They respond with a client.Closed.
+type closeRequest struct {
+	Close  client.ConnectionSelector `json:"close"`
+	Reason string                    `json:"reason"`
+	By     string                    `json:"by"`
+}
+
+func (s *Service) close(ctx context.Context, c *Caller, which client.ConnectionSelector, reason string) (client.Closed, error) {
+	if err := s.enter(c, Administrator); err != nil {
+		return client.Closed{}, err
+	}
+	if !utf8.ValidString(reason) || strings.ContainsRune(reason, 0) {
+		return client.Closed{}, errcode.Errorf(errcode.Invalid, "reason must be UTF-8 without NUL")
+	}
+	reason = cmp.Or(strings.ToValidUTF8(reason[:min(len(reason), maxReason)], ""), endpoint.ErrForced.Error())
+	return s.Cluster.closeEverywhere(ctx, closeRequest{Close: which, Reason: reason, By: c.User()})
+}
+
+func (cl *Cluster) closeEverywhere(ctx context.Context, r closeRequest) (client.Closed, error) {
+	closed := cl.closeHere(r)
+	if r.Close.ID != 0 && closed.Connections > 0 {
+		return closed, nil
+	}
+	request, _ := json.Marshal(r)
+	responses, err := cl.hub.Node().AskPeers(ctx, request)
+	for _, response := range responses {
+		var there client.Closed
+		if json.Unmarshal(response, &there) == nil {
+			closed.Connections += there.Connections
+		}
+	}
+	if err != nil {
+		return closed, errcode.Errorf(errcode.Unavailable, "%d connections were closed, but %v: try again", closed.Connections, err)
+	}
+	return closed, nil
+}
+
+func (cl *Cluster) closeHere(r closeRequest) (closed client.Closed) {
+	w := r.Close
+	if !selectsAny(w) {
+		return closed
+	}
+	for _, conn := range cl.options.Connections() {
+		is := conn.Summary()
+		if selects(w.ID, is.ID) && selects(w.VirtualHost, is.VirtualHost) && selects(w.User, is.User) && (w.Name == "" || w.Name == conn.Describe().Name) {
+			conn.Stop(endpoint.Forced(r.Reason))
+			cl.options.Logger.Info("connection closed", "by", r.By, "connection", is.ID, "user", is.User, "reason", r.Reason)
+			closed.Connections++
+		}
+	}
+	return closed
 }

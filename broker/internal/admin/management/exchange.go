@@ -11,19 +11,16 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// An exchangeRow is an exchange in its virtual host.
-type exchangeRow struct {
-	host *hub.VirtualHost
-	*router.Exchange
-}
-
 // Exchanges lists the exchanges: declared, transient and built-in ones.
 func (s *Service) Exchanges(c *Caller, q Query) (List[client.Exchange], error) {
 	hosts, err := s.visibleHosts(c, q.VirtualHost)
 	if err != nil {
 		return List[client.Exchange]{}, err
 	}
-	type row = exchangeRow
+	type row struct {
+		host *hub.VirtualHost
+		*router.Exchange
+	}
 	var rows []row
 	for _, v := range hosts {
 		all := v.Router().Exchanges()

@@ -64,13 +64,7 @@ func (t *table[R, T]) list(c *Caller, rows []R, q Query) (List[T], error) {
 	partition(entries[:to], from, compare)
 	page := entries[from:to]
 	slices.SortFunc(page, func(a, b entry[R]) int { return compare(&a, &b) })
-	return List[T]{paging, func(yield func(T) bool) {
-		for i := range page {
-			if !yield(t.item(page[i].row)) {
-				return
-			}
-		}
-	}}, nil
+	return List[T]{paging, Map(slices.Values(page), func(e entry[R]) T { return t.item(e.row) })}, nil
 }
 
 // entries returns the rows that match the name of a query.
@@ -92,8 +86,10 @@ func (t *table[R, T]) entries(rows []R, q Query) ([]entry[R], error) {
 		e.row = row
 		e.vhost, e.name = t.key(row)
 	}
-	if q.Name != "" {
-		entries = t.filter(entries, matches)
+	if q.Name != "" && t.labels != nil {
+		entries = slices.DeleteFunc(entries, func(e entry[R]) bool { return !slices.ContainsFunc(t.labels(e.row), matches) })
+	} else if q.Name != "" {
+		entries = slices.DeleteFunc(entries, func(e entry[R]) bool { return !matches(e.name) })
 	}
 	for i := 0; number != nil && i < len(entries); i++ {
 		entries[i].number = number(entries[i].row)
@@ -102,14 +98,6 @@ func (t *table[R, T]) entries(rows []R, q Query) ([]entry[R], error) {
 		entries[i].text = text(entries[i].row)
 	}
 	return entries, nil
-}
-
-// filter removes the entries without a name or a label that matches.
-func (t *table[R, T]) filter(entries []entry[R], matches func(string) bool) []entry[R] {
-	if t.labels != nil {
-		return slices.DeleteFunc(entries, func(e entry[R]) bool { return !slices.ContainsFunc(t.labels(e.row), matches) })
-	}
-	return slices.DeleteFunc(entries, func(e entry[R]) bool { return !matches(e.name) })
 }
 
 // order returns the total order of a query. Rows with equal values of the sort field stay in the default order.
@@ -204,6 +192,13 @@ func collect[T any](c *Caller, l List[T]) ([]T, error) {
 		return nil, err
 	}
 	return slices.AppendSeq([]T{}, l.Items), nil
+}
+
+// Map returns the items of a sequence, each converted when it is yielded.
+func Map[S, T any](items iter.Seq[S], convert func(S) T) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		items(func(item S) bool { return yield(convert(item)) })
+	}
 }
 
 // itself is the item function of tables whose rows point to their items.

@@ -36,27 +36,34 @@ type tokenKey [sha256.Size]byte
 
 func keyOf(token string) tokenKey { return sha256.Sum256([]byte(token)) }
 
-// logins are the callers that have a login.
-type logins struct {
+// Logins are the callers that have a login. Their methods are safe for concurrent use.
+type Logins struct {
+	sampler *sampler
+
 	mu      sync.Mutex
 	callers map[tokenKey]*Caller // guarded by mu
 }
 
-// Login begins a login for an authenticated user with a tag, and returns its token and its caller.
-func (s *Service) Login(c *Caller) (token string, _ *Caller, err error) {
-	if err := s.enter(c, Management); err != nil {
+// Begin begins a login for an authenticated user with a tag, and returns its token and its caller.
+func (l *Logins) Begin(c *Caller) (token string, _ *Caller, err error) {
+	if err := c.Require(Management); err != nil {
 		return "", nil, err
 	}
 	token, now := rand.Text(), time.Now()
+	l.sampler.markUse(now)
 	in := &Caller{access: c.access, password: c.password, login: &login{key: keyOf(token), expires: now.Add(loginTimeout)}}
 	in.login.lastUse.Store(now.UnixNano())
-	s.logins.add(in)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.makeRoomLocked(maxLoginsPerUser, func(other *Caller) bool { return other.User() == c.User() })
+	l.makeRoomLocked(maxLogins, func(*Caller) bool { return true })
+	l.callers[in.login.key] = in
 	return token, in, nil
 }
 
 // Resume returns the caller of a token, and renews its idle time. The error is ErrLoginEnded.
-func (s *Service) Resume(token string) (*Caller, error) {
-	l := &s.logins
+func (l *Logins) Resume(token string) (*Caller, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.callers[keyOf(token)]
@@ -71,9 +78,8 @@ func (s *Service) Resume(token string) (*Caller, error) {
 	return c, nil
 }
 
-// Logout ends the login of a token, if there is one.
-func (s *Service) Logout(token string) {
-	l := &s.logins
+// End ends the login of a token, if there is one.
+func (l *Logins) End(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.callers[keyOf(token)]; c != nil {
@@ -90,19 +96,8 @@ func (c *Caller) Identity() client.Identity {
 	return i
 }
 
-func (l *logins) add(c *Caller) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.callers == nil {
-		l.callers = make(map[tokenKey]*Caller)
-	}
-	l.makeRoomLocked(maxLoginsPerUser, func(other *Caller) bool { return other.User() == c.User() })
-	l.makeRoomLocked(maxLogins, func(*Caller) bool { return true })
-	l.callers[c.login.key] = c
-}
-
 // makeRoomLocked ends the least recently used of some logins if there are as many as the limit.
-func (l *logins) makeRoomLocked(limit int, counts func(*Caller) bool) {
+func (l *Logins) makeRoomLocked(limit int, counts func(*Caller) bool) {
 	var oldest *Caller
 	n := 0
 	for c := range maps.Values(l.callers) {
@@ -119,7 +114,7 @@ func (l *logins) makeRoomLocked(limit int, counts func(*Caller) bool) {
 }
 
 // sweep ends the logins that are no longer valid, so that a tag that is given back does not revive them.
-func (l *logins) sweep() {
+func (l *Logins) sweep() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.callers {
@@ -129,7 +124,7 @@ func (l *logins) sweep() {
 	}
 }
 
-func (l *logins) endLocked(c *Caller) {
+func (l *Logins) endLocked(c *Caller) {
 	c.login.ended.Store(true)
 	delete(l.callers, c.login.key)
 }

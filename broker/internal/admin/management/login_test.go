@@ -9,26 +9,26 @@ import (
 )
 
 func (f *fixture) login(c *Caller) string {
-	token, _, err := f.Login(c)
+	token, _, err := f.Logins.Begin(c)
 	return must(token, err)
 }
 
 func (f *fixture) valid(token string) bool {
-	_, err := f.Resume(token)
+	_, err := f.Logins.Resume(token)
 	return err == nil
 }
 
 func TestLoginEnds(t *testing.T) {
 	ann := object.Object{Key: object.Key{Kind: object.KindUser, Name: "ann"}, Spec: []byte("{}")}
 	for name, end := range map[string]func(f *fixture, token string){
-		"logout":   func(f *fixture, token string) { f.Logout(token) },
+		"logout":   func(f *fixture, token string) { f.Logins.End(token) },
 		"idle":     func(*fixture, string) { pass(loginIdleTimeout) },
 		"password": func(f *fixture, _ string) { f.user("ann", "new", Monitoring) },
 		"deleted":  func(f *fixture, _ string) { f.change(object.Change{Object: ann, Delete: object.DeleteAlways}) },
 		"no tags":  func(f *fixture, _ string) { f.change(object.Change{Object: ann}) },
 		"old": func(f *fixture, token string) {
 			for end := time.Now().Add(loginTimeout); time.Now().Before(end); pass(loginIdleTimeout / 2) {
-				must(f.Resume(token))
+				must(f.Logins.Resume(token))
 			}
 		},
 		"too many": func(f *fixture, _ string) {

@@ -41,12 +41,12 @@ type Options struct {
 // A Service manages one broker. Its methods are safe for concurrent use. Rates and history need a call of Run.
 type Service struct {
 	Cluster *Cluster
+	Logins  *Logins
 
 	options *Options
 	hub     *hub.Hub
 	started time.Time
 	sampler *sampler
-	logins  logins
 	shares  shares
 	views   chan struct{} // a slot for each live view
 }
@@ -65,8 +65,11 @@ func New(o Options) *Service {
 	if o.Draining == nil {
 		o.Draining = func() bool { return false }
 	}
+	sampler := &sampler{options: &o, hub: o.Hub, wake: make(chan struct{}, 1)}
 	return &Service{
-		Cluster: &Cluster{options: &o, hub: o.Hub}, sampler: &sampler{options: &o, hub: o.Hub, wake: make(chan struct{}, 1)},
+		Cluster: &Cluster{options: &o, hub: o.Hub, reports: reports{counted: make(map[string]client.Counters)}},
+		Logins:  &Logins{sampler: sampler, callers: make(map[tokenKey]*Caller)},
+		sampler: sampler, shares: shares{byUser: make(map[string]*share)},
 		options: &o, hub: o.Hub, started: time.Now(), views: make(chan struct{}, maxLiveViews),
 	}
 }

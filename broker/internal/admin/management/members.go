@@ -67,18 +67,14 @@ func (cl *Cluster) members(v membership.View) client.Members {
 			DiskFull: p.Full, Stuck: p.Stuck,
 		}
 		if p.Responds {
-			m.Version, m.Clients = cl.versionOf(p.Member), int64(clients[p.Member])
+			m.Version, m.Clients = cl.hub.Node().Usage().Version(p.Member), int64(clients[p.Member])
+			if p.Member == cl.hub.Node().Member() {
+				m.Version = cl.options.Version
+			}
 		}
 		out.Members = append(out.Members, m)
 	}
 	return out
-}
-
-func (cl *Cluster) versionOf(member uint64) string {
-	if member == cl.hub.Node().Member() {
-		return cl.options.Version
-	}
-	return cl.hub.Node().Usage().Version(member)
 }
 
 // obstacle returns why a node is not a voter that responds and makes progress; it is empty for such a voter, and for a node that leaves.

@@ -37,9 +37,6 @@ type shares struct {
 func (s *shares) join(user string) *share {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byUser == nil {
-		s.byUser = make(map[string]*share)
-	}
 	if s.byUser[user] == nil {
 		s.byUser[user] = &share{lists: make(chan struct{}, maxLists)}
 	}

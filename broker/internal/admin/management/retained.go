@@ -119,7 +119,7 @@ func retainedTopics(ctx context.Context, c *config.Config, user *inproc.Client, 
 			return nil, err
 		}
 		all, err := topics.Retained(ctx)
-		return func(yield func(string) bool) { all(func(m *message.Message) bool { return yield(m.Topic()) }) }, err
+		return Map(all, (*message.Message).Topic), err
 	}
 	if err := checkTopic(&c.Limits, filter); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -56,12 +57,6 @@ func (t *track) rates() client.QueueRates {
 	r := t.now.rates()
 	r.Ready, r.Unacked = round(float64(t.growth[0])), round(float64(t.growth[1]))
 	return r
-}
-
-// growthTo returns the growth up to a point that follows after some time.
-func (t *track) growthTo(p point, elapsed time.Duration) [2]float32 {
-	seconds := float32(elapsed.Seconds())
-	return [2]float32{(p.ready - t.now.ready) / seconds, (p.unacked - t.now.unacked) / seconds}
 }
 
 // add adds the point of a pass.
@@ -219,7 +214,8 @@ func (t *tracks) addQueueLocked(s *sweep, q *hub.Queue, m *hub.QueueMetrics) {
 	}
 	k.published, k.delivered, k.settled, k.pass = m.Published, m.Delivered, m.Settled, t.pass
 	if hasBaseline {
-		k.growth = k.growthTo(p, s.elapsed)
+		seconds := float32(s.elapsed.Seconds())
+		k.growth = [2]float32{(p.ready - k.now.ready) / seconds, (p.unacked - k.now.unacked) / seconds}
 	}
 	if s.complete && hasBaseline {
 		k.add(p, t.pass)
@@ -273,10 +269,7 @@ func (t *tracks) ofQueue(q *hub.Queue, history bool) (client.QueueRates, *client
 func (t *tracks) ofHost(name string, history bool) (client.QueueRates, *client.QueueHistory) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if k := t.hosts[name]; k != nil {
-		return t.describeLocked(k, history)
-	}
-	return client.QueueRates{}, nil
+	return t.describeLocked(cmp.Or(t.hosts[name], new(track)), history)
 }
 
 func (t *tracks) describeLocked(k *track, history bool) (client.QueueRates, *client.QueueHistory) {

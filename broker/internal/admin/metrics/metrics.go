@@ -1,6 +1,6 @@
 // Package metrics exposes the broker's counters to Prometheus.
 //
-// Hot paths count in a Counter, or keep counters of their own; a Registry reads them only when it is scraped. Our names begin
+// Hot paths keep counters of their own; a Registry reads them only when it is scraped. Our names begin
 // with turnstone_, and the number of label values does not grow with the actions of clients. docs/operate/monitoring.md lists the names.
 package metrics
 
@@ -8,22 +8,11 @@ import (
 	"net/http"
 	"runtime"
 	"strings"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
-
-// Counter is a total that only grows. It fills a cache line, so that counters do not slow one another down.
-type Counter struct {
-	n atomic.Uint64
-	_ [56]byte
-}
-
-// Add adds n, Load returns the total so far.
-func (c *Counter) Add(n uint64) { c.n.Add(n) }
-func (c *Counter) Load() uint64 { return c.n.Load() }
 
 // Registry has the exposed metrics.
 type Registry struct{ prometheus *prometheus.Registry }
@@ -42,29 +31,22 @@ func New(version, commit string) *Registry {
 	return r
 }
 
-// Label is one name and value, the same for the life of a metric.
-type Label struct{ Name, Value string }
-
-func labels(list []Label) prometheus.Labels {
-	out := make(prometheus.Labels, len(list))
-	for _, l := range list {
-		out[l.Name] = l.Value
-	}
-	return out
-}
-
 // Counter exposes a total that read returns.
-func (r *Registry) Counter(name, help string, read func() uint64, by ...Label) {
-	r.prometheus.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: name, Help: help, ConstLabels: labels(by),
-	}, func() float64 { return float64(read()) }))
+func (r *Registry) Counter(name, help string, read func() uint64) {
+	r.prometheus.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(read()) }))
 }
 
 // Gauge exposes a value that read returns.
-func (r *Registry) Gauge(name, help string, read func() float64, by ...Label) {
-	r.prometheus.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: name, Help: help, ConstLabels: labels(by),
-	}, read))
+func (r *Registry) Gauge(name, help string, read func() float64) {
+	r.prometheus.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, read))
+}
+
+// OneIf returns the value of a gauge that shows a condition.
+func OneIf(on bool) float64 {
+	if on {
+		return 1
+	}
+	return 0
 }
 
 // Histogram is a distribution of durations: Counts[i] is how many took less than Bounds[i] seconds and not less than
@@ -77,32 +59,17 @@ type Histogram struct {
 
 // Histogram exposes the histogram that read returns.
 func (r *Registry) Histogram(name, help string, read func() Histogram) {
-	r.prometheus.MustRegister(&histogram{prometheus.NewDesc(name, help, nil, nil), read})
-}
-
-type histogram struct {
-	desc *prometheus.Desc
-	read func() Histogram
-}
-
-func (h *histogram) Describe(to chan<- *prometheus.Desc) { to <- h.desc }
-
-func (h *histogram) Collect(to chan<- prometheus.Metric) {
-	v := h.read()
-	buckets, total := make(map[float64]uint64, len(v.Bounds)), uint64(0)
-	for i, n := range v.Counts {
-		if total += n; i < len(v.Bounds) {
-			buckets[v.Bounds[i]] = total
+	desc := prometheus.NewDesc(name, help, nil, nil)
+	r.prometheus.MustRegister(prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+		v := read()
+		buckets, total := make(map[float64]uint64, len(v.Bounds)), uint64(0)
+		for i, n := range v.Counts {
+			if total += n; i < len(v.Bounds) {
+				buckets[v.Bounds[i]] = total
+			}
 		}
-	}
-	to <- prometheus.MustNewConstHistogram(h.desc, total, v.Sum, buckets)
-}
-
-// Sample is one value of a Group, for the metric at its place in Group.Metrics.
-type Sample struct {
-	Metric int
-	Value  float64
-	Labels []string // values for Group.Labels
+		to <- prometheus.MustNewConstHistogram(desc, total, v.Sum, buckets)
+	}))
 }
 
 // Metric is one name of a Group.
@@ -115,8 +82,12 @@ type Metric struct {
 type Group struct {
 	Metrics []Metric
 	Labels  []string // names
-	Read    func(emit func(Sample))
+	Read    func(Emit)
 }
+
+// An Emit takes the values of a Group's metrics for one object, in their order, with the values of its labels. Metrics beyond the
+// last value have no series for the object.
+type Emit func(labels []string, values ...float64)
 
 // Group exposes a group.
 func (r *Registry) Group(g Group) { r.prometheus.MustRegister(newCollector(g)) }
@@ -143,16 +114,18 @@ func (c *collector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect is for prometheus.Collector.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
-	c.Read(func(s Sample) {
-		kind := prometheus.GaugeValue
-		if c.Metrics[s.Metric].Counts {
-			kind = prometheus.CounterValue
+	c.Read(func(labels []string, values ...float64) {
+		valid := make([]string, len(labels))
+		for i, name := range labels {
+			valid[i] = strings.ToValidUTF8(name, "\uFFFD") // a client may name a transient queue with any bytes
 		}
-		values := make([]string, len(s.Labels))
-		for i, name := range s.Labels {
-			values[i] = strings.ToValidUTF8(name, "\uFFFD") // a client may name a transient queue with any bytes
+		for i, value := range values {
+			kind := prometheus.GaugeValue
+			if c.Metrics[i].Counts {
+				kind = prometheus.CounterValue
+			}
+			out <- Series(c.descriptions[i], kind, value, valid...)
 		}
-		out <- Series(c.descriptions[s.Metric], kind, s.Value, values...)
 	})
 }
 

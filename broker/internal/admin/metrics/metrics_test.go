@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -20,16 +21,16 @@ func scrape(t *testing.T, h http.Handler) string {
 // TestScrape: values are read when they are asked for.
 func TestScrape(t *testing.T) {
 	r := New("1.2.3", "abc")
-	var c Counter
+	var c atomic.Uint64
 	level := 1.5
-	r.Counter("turnstone_things_total", "Things.", c.Load, Label{"kind", "good"})
+	r.Counter("turnstone_things_total", "Things.", c.Load)
 	r.Gauge("turnstone_level", "Level.", func() float64 { return level })
 	g := Group{
 		Metrics: []Metric{{Name: "turnstone_a", Help: "A."}, {Name: "turnstone_b_total", Help: "B.", Counts: true}},
 		Labels:  []string{"x"},
-		Read: func(emit func(Sample)) {
-			emit(Sample{Metric: 0, Value: 7, Labels: []string{`quo"ted`}})
-			emit(Sample{Metric: 1, Value: 8, Labels: []string{"y"}})
+		Read: func(emit Emit) {
+			emit([]string{`quo"ted`}, 7)
+			emit([]string{"y"}, 0, 8)
 		},
 	}
 	r.Group(g)
@@ -39,7 +40,7 @@ func TestScrape(t *testing.T) {
 	got := scrape(t, r.Handler())
 	for _, want := range []string{
 		`turnstone_build_info{commit="abc",goversion="go`, `version="1.2.3"} 1`,
-		`turnstone_things_total{kind="good"} 42`, "turnstone_level 2.5", "# TYPE turnstone_things_total counter", "# TYPE turnstone_level gauge",
+		`turnstone_things_total 42`, "turnstone_level 2.5", "# TYPE turnstone_things_total counter", "# TYPE turnstone_level gauge",
 		`turnstone_a{x="quo\"ted"} 7`, `turnstone_b_total{x="y"} 8`, "# TYPE turnstone_a gauge", "# TYPE turnstone_b_total counter",
 		"go_goroutines ", "process_start_time_seconds ",
 	} {
@@ -57,9 +58,9 @@ func TestNoNameBreaksAScrape(t *testing.T) {
 	got := scrape(t, GroupHandler(Group{
 		Metrics: []Metric{{Name: "turnstone_a", Help: "A."}},
 		Labels:  []string{"queue"},
-		Read: func(emit func(Sample)) {
+		Read: func(emit Emit) {
 			for _, name := range []string{"caf\xe9", "caf\xe8", "twice", "twice", "\x00\n\"", "last"} {
-				emit(Sample{Value: 1, Labels: []string{name}})
+				emit([]string{name}, 1)
 			}
 		},
 	}))
@@ -75,9 +76,9 @@ func TestBadSeriesIsLeftOut(t *testing.T) {
 	r.Group(Group{
 		Metrics: []Metric{{Name: "turnstone_a", Help: "A."}},
 		Labels:  []string{"member"},
-		Read: func(emit func(Sample)) {
+		Read: func(emit Emit) {
 			for _, labels := range [][]string{{"twice"}, {"twice"}, {"too", "many"}, {"last"}} {
-				emit(Sample{Value: 1, Labels: labels})
+				emit(labels, 1)
 			}
 		},
 	})

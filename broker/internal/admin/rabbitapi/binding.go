@@ -48,10 +48,6 @@ func propertiesKey(b object.BindingSpec) string {
 
 var bindingSorts = map[string]string{"vhost": "vhost", "source": "source", "destination": "destination", "routing_key": "routingKey"}
 
-func (a *API) listBindings(r *request) error {
-	return source[client.Binding, binding]{a.bindings, bindingOf, bindingSorts}.serve(r)
-}
-
 // bindings lists the bindings. A queue or exchange of a missing virtual host has none, as in RabbitMQ: Terraform forgets a
 // binding that a list lacks, but stops at a 404.
 func (a *API) bindings(c *management.Caller, q management.Query) (management.List[client.Binding], error) {

@@ -1,9 +1,13 @@
 package rabbitapi
 
 import (
+	"cmp"
+	"encoding/json"
 	"net/http"
+	"slices"
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -89,7 +93,7 @@ func lookup[T any](c *catalogue, r *request, k object.Key) (entry[T], error) {
 // edit changes some fields of an object's spec, or of an empty spec if the object does not exist. The other fields stay:
 // they belong to other paths, or only this broker has them. It reports whether it created the object.
 func edit[T any](c *catalogue, r *request, k object.Key, change func(spec *T, exists bool) error) (created bool, err error) {
-	if err := r.caller.Require(management.Administrator); err != nil { // for other users an object would seem to be missing
+	if err := r.administrator(); err != nil { // for other users an object would seem to be missing
 		return false, err
 	}
 	c.editing.Lock()
@@ -167,4 +171,88 @@ func statusOfRefusal(r object.Result) int {
 		return http.StatusNotFound
 	}
 	return http.StatusBadRequest
+}
+
+func policyOf(p entry[object.PolicySpec]) fields {
+	return fields{
+		"vhost": p.VirtualHost, "name": p.Name, "pattern": p.spec.Pattern, "apply-to": cmp.Or(p.spec.ApplyTo, object.ApplyToAll),
+		"priority": p.spec.Priority, "definition": fieldsOf(p.spec.Definition),
+	}
+}
+
+// policies has the handlers of policies, or of operator policies.
+type policies struct{ objects[object.PolicySpec] }
+
+func (p policies) put(r *request) error {
+	var body struct {
+		Pattern    *string           `json:"pattern"`
+		ApplyTo    object.ApplyTo    `json:"apply-to"`
+		Priority   integer           `json:"priority"`
+		Definition definitions.Pairs `json:"definition"`
+	}
+	if err := r.decode(p.catalogue.service.MayApply(r.caller, p.key(r)), &body); err != nil {
+		return err
+	}
+	if body.Pattern == nil || body.Definition == nil {
+		return badRequest("pattern and definition are required")
+	}
+	spec := object.PolicySpec{
+		Pattern: definitions.Expression(*body.Pattern), ApplyTo: cmp.Or(body.ApplyTo, object.ApplyToAll), Priority: int(body.Priority),
+		Definition: object.Arguments(body.Definition),
+	}
+	if p.kind == object.KindOperatorPolicy && spec.ApplyTo == object.ApplyToAll {
+		spec.ApplyTo = object.ApplyToQueues // an operator can limit nothing else
+	}
+	return r.stored(p.catalogue.store(r, p.key(r), spec))
+}
+
+type globalParameter = entry[object.GlobalParameterSpec]
+
+func globalKey(name string) object.Key {
+	return object.Key{Kind: object.KindGlobalParameter, Name: name}
+}
+
+// globalParameterOf decodes the value, so that columns can select from it.
+func globalParameterOf(p globalParameter) fields {
+	var value object.Arguments
+	if json.Unmarshal(slices.Concat([]byte(`{"value":`), p.spec.Value, []byte("}")), &value) != nil { // a number beyond a float
+		return fields{"name": p.Name, "value": p.spec.Value}
+	}
+	return fields{"name": p.Name, "value": value["value"]}
+}
+
+func (c *catalogue) putGlobalParameter(r *request) error {
+	var body object.GlobalParameterSpec
+	if err := r.decode(r.administrator(), &body); err != nil {
+		return err
+	}
+	if body.Value == nil {
+		return badRequest("value is required")
+	}
+	return r.stored(c.store(r, globalKey(r.path["name"]), body))
+}
+
+func (a *API) clusterName(r *request) error { return r.reply(fields{"name": a.service.Cluster.Name()}) }
+
+func (c *catalogue) setClusterName(r *request) error {
+	var body struct {
+		Name json.RawMessage `json:"name"`
+	}
+	if err := r.decode(r.administrator(), &body); err != nil {
+		return err
+	}
+	if body.Name == nil {
+		return badRequest("name is required")
+	}
+	_, err := c.store(r, globalKey(object.ClusterName), object.GlobalParameterSpec{Value: body.Name})
+	return r.done(err)
+}
+
+// clusterTags returns the global parameter that describes the cluster in the overview.
+func (c *catalogue) clusterTags(r *request) any {
+	p, err := lookup[object.GlobalParameterSpec](c, r, globalKey("cluster_tags"))
+	if err != nil {
+		return fields{}
+	}
+	return globalParameterOf(p)["value"]
 }

@@ -58,10 +58,8 @@ func peerOf(id uint64, remote, local string) peer {
 
 // splitAddress returns the host and the port of an address; the port of a Unix socket is zero.
 func splitAddress(address string) (host string, port int) {
-	host, digits, err := net.SplitHostPort(address)
-	if err == nil {
-		port, err = strconv.Atoi(digits)
-	}
+	host, digits, _ := net.SplitHostPort(address) // no digits after an error
+	port, err := strconv.Atoi(digits)
 	if err != nil {
 		return address, 0
 	}
@@ -96,11 +94,7 @@ func (a *API) connectionOf(c client.Connection) connection {
 }
 
 func (a *API) listConnections(r *request) error {
-	l, err := a.service.Connections(r.caller, r.scope())
-	if err != nil {
-		return err
-	}
-	return serveList(r, converted(l.Items, a.connectionOf))
+	return wholeList(r, a.service.Connections, r.scope(), a.connectionOf)
 }
 
 // findConnection returns the connection that the path names.

@@ -33,10 +33,6 @@ func exchangeOf(x client.Exchange) exchange {
 	}
 }
 
-func (a *API) listExchanges(r *request) error {
-	return source[client.Exchange, exchange]{a.service.Exchanges, exchangeOf, exchangeSorts}.serve(r)
-}
-
 func (a *API) getExchange(r *request) error {
 	x, err := a.service.Exchange(r.caller, r.path["vhost"], r.path["exchange"])
 	if err != nil {

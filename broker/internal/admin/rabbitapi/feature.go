@@ -17,7 +17,7 @@ var featureFlags = map[string]string{
 }
 
 func listFeatureFlags(r *request) error {
-	return serveList(r, converted(slices.Values(slices.Sorted(maps.Keys(featureFlags))), func(name string) fields {
+	return serveList(r, management.Map(slices.Values(slices.Sorted(maps.Keys(featureFlags))), func(name string) fields {
 		return fields{
 			"name": name, "desc": featureFlags[name], "doc_url": "", "state": "enabled", "stability": "required", "provided_by": "rabbit",
 			"require_level": "hard", "experiment_level": "supported", "callbacks": []string{},
@@ -26,7 +26,7 @@ func listFeatureFlags(r *request) error {
 }
 
 func enableFeatureFlag(r *request) error {
-	if err := r.caller.Require(management.Administrator); err != nil {
+	if err := r.administrator(); err != nil {
 		return err
 	}
 	if featureFlags[r.path["name"]] == "" {
@@ -36,7 +36,7 @@ func enableFeatureFlag(r *request) error {
 }
 
 // rebalance has nothing to move: one node leads all queues.
-func rebalance(r *request) error { return r.done(r.caller.Require(management.Administrator)) }
+func rebalance(r *request) error { return r.done(r.administrator()) }
 
 func authSettings(r *request) error { return r.reply(fields{"oauth_enabled": false}) }
 

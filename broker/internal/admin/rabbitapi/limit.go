@@ -1,8 +1,10 @@
 package rabbitapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math"
 	"net/http"
 	"slices"
@@ -27,19 +29,19 @@ func limitOf(value integer) (limit int, none bool) {
 	return min(max(int(value), 0), math.MaxInt32), value == 0
 }
 
-// limitValue returns the limit that a PUT sets, or unlimited for a DELETE.
-func (r *request) limitValue() (integer, error) {
+// valueOf returns the field "value" of the body of a PUT, or none for a DELETE.
+func valueOf[T any](r *request, none T) (T, error) {
 	if r.Method == http.MethodDelete {
-		return unlimited, nil
+		return none, nil
 	}
 	var body struct {
-		Value *integer `json:"value"`
+		Value *T `json:"value"`
 	}
 	if err := r.decode(r.administrator(), &body); err != nil {
-		return 0, err
+		return none, err
 	}
 	if body.Value == nil {
-		return 0, badRequest("value is required")
+		return none, badRequest("value is required")
 	}
 	return *body.Value, nil
 }
@@ -55,7 +57,7 @@ func hostLimitsOf(v client.VirtualHost) fields {
 }
 
 func (c *catalogue) setHostLimit(r *request) error {
-	value, err := r.limitValue()
+	value, err := valueOf(r, unlimited)
 	if err != nil {
 		return err
 	}
@@ -90,7 +92,7 @@ func (c *catalogue) userLimits(r *request) (all []fields, err error) {
 }
 
 func (c *catalogue) setUserLimit(r *request) error {
-	value, err := r.limitValue()
+	value, err := valueOf(r, unlimited)
 	if err != nil {
 		return err
 	}
@@ -124,4 +126,37 @@ func (l *limitValues) UnmarshalJSON(data []byte) error {
 		return nil
 	}
 	return json.Unmarshal(data, (*map[string]integer)(l))
+}
+
+// The only runtime parameter has the limits of a virtual host.
+
+func parameterOf(v client.VirtualHost) fields {
+	return fields{"component": "vhost-limits", "vhost": v.Name, "name": "limits", "value": definitions.HostLimits(v.Spec)}
+}
+
+func (c *catalogue) getParameter(r *request) error {
+	hosts, err := c.limitedHosts(r)
+	if err != nil || len(hosts) == 0 {
+		return cmp.Or[error](err, errNotFound)
+	}
+	return r.reply(parameterOf(hosts[0]))
+}
+
+// setParameter replaces all limits of a virtual host; a DELETE leaves none.
+func (c *catalogue) setParameter(r *request) error {
+	before, err := c.limitedHosts(r)
+	if err != nil {
+		return err
+	}
+	given, err := valueOf(r, map[string]integer{})
+	if err != nil {
+		return err
+	}
+	limits := map[string]integer{maxConnections: unlimited, maxQueues: unlimited}
+	maps.Copy(limits, given)
+	return r.stored(len(before) == 0 && r.Method == http.MethodPut, c.storeHostLimits(r, limits))
+}
+
+func refuseParameter(r *request) error {
+	return badRequest("parameters of component %.40q are not supported: the broker has no shovels, federation or other plug-ins", r.path["component"])
 }

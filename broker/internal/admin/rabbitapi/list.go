@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 )
 
@@ -46,40 +47,37 @@ func (r *request) listQuery() (q management.Query, err error) {
 	return q, nil
 }
 
-// A source is a list of the service with items of type S, which responses have as type T.
-type source[S, T any] struct {
-	list    func(*management.Caller, management.Query) (management.List[S], error)
-	convert func(S) T
-	// sorts has the service's names of the fields by which it sorts.
-	sorts map[string]string
-}
+// A source is a list of the service.
+type source[S any] = func(*management.Caller, management.Query) (management.List[S], error)
 
-// serve responds with the list. The service filters, sorts and pages it if it can, so that only the items of the page are
-// built; for other orders all items are.
-func (s source[S, T]) serve(r *request) error {
-	q, err := r.listQuery()
-	if err != nil {
-		return err
-	}
-	if field, known := s.sorts[q.Sort]; known || q.Sort == "" {
-		q.Sort = field
-		l, err := s.list(r.caller, q)
+// pagedList returns a handler that responds with a list of the service. The service filters, sorts and pages it if it can, so
+// that only the items of the page are built; for other orders all items are. Sorts has the service's names of the fields by which it sorts.
+func pagedList[S, T any](list source[S], convert func(S) T, sorts map[string]string) handler {
+	return func(r *request) error {
+		q, err := r.listQuery()
 		if err != nil {
 			return err
 		}
-		return writeList(r, q, l.Paging, converted(l.Items, s.convert))
+		field, known := sorts[q.Sort]
+		if !known && q.Sort != "" {
+			return wholeList(r, list, r.scope(), convert)
+		}
+		q.Sort = field
+		l, err := list(r.caller, q)
+		if err != nil {
+			return err
+		}
+		return writeList(r, q, l.Paging, management.Map(l.Items, convert))
 	}
-	l, err := s.list(r.caller, r.scope())
+}
+
+// wholeList builds all items of a query, and responds as serveList does.
+func wholeList[S, T any](r *request, list source[S], q management.Query, convert func(S) T) error {
+	l, err := list(r.caller, q)
 	if err != nil {
 		return err
 	}
-	return serveList(r, converted(l.Items, s.convert))
-}
-
-func converted[S, T any](items iter.Seq[S], convert func(S) T) iter.Seq[T] {
-	return func(yield func(T) bool) {
-		items(func(item S) bool { return yield(convert(item)) })
-	}
+	return serveList(r, management.Map(l.Items, convert))
 }
 
 // listOf returns a handler that responds with the items that fetch returns.
@@ -89,7 +87,7 @@ func listOf[S, T any](fetch func(*request) ([]S, error), convert func(S) T) hand
 		if err != nil {
 			return err
 		}
-		return serveList(r, converted(slices.Values(items), convert))
+		return serveList(r, management.Map(slices.Values(items), convert))
 	}
 }
 
@@ -143,7 +141,7 @@ func serveList[T any](r *request, items iter.Seq[T]) error {
 		from := min(min(q.Page-1, p.PageCount)*q.PageSize, len(rows))
 		rows = rows[from:min(from+q.PageSize, len(rows))]
 	}
-	return writeList(r, q, p, converted(slices.Values(rows), func(r row) *T { return r.item }))
+	return writeList(r, q, p, management.Map(slices.Values(rows), func(r row) *T { return r.item }))
 }
 
 // writeList writes a list or a page item by item, so that its JSON is never in memory as a whole. After an error the JSON
@@ -153,7 +151,7 @@ func writeList[T any](r *request, q management.Query, p client.Paging, items ite
 	if p.PageCount > 0 && q.Page > p.PageCount {
 		return &failure{code: http.StatusBadRequest, kind: "page_out_of_range", reason: fmt.Sprintf("the last page is %d", p.PageCount)}
 	}
-	setJSON(r.w)
+	httpapi.SetJSON(r.w)
 	const bufferSize = 32 << 10
 	out := bufio.NewWriterSize(r.w, bufferSize) // keeps its first error, which Encode returns
 	if paged {

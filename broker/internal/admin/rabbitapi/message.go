@@ -144,5 +144,5 @@ func (a *API) getMessages(r *request) error {
 	if err != nil {
 		return a.explainMissing(r, err, "queue_not_found")
 	}
-	return writeList(r, management.Query{}, client.Paging{}, converted(slices.Values(messages), messageOf))
+	return writeList(r, management.Query{}, client.Paging{}, management.Map(slices.Values(messages), messageOf))
 }

@@ -23,7 +23,7 @@ func (a *API) overview(r *request) error {
 	for _, n := range cluster.Nodes {
 		listeners = append(listeners, listenersOf(n.Status)...)
 	}
-	out := fields{
+	return r.reply(fields{
 		"rabbitmq_version": rabbitVersion, "management_version": rabbitVersion, "product_name": "Turnstone", "product_version": a.options.Version,
 		"erlang_version": "", "erlang_full_version": "", "cluster_name": a.service.Cluster.Name(), "cluster_tags": a.catalogue.clusterTags(r), "node": s.Name, "rates_mode": "basic",
 		"crypto_lib_version": "", "default_queue_type": object.QueueClassic, "is_op_policy_updating_enabled": true, "node_tags": fields{},
@@ -31,8 +31,7 @@ func (a *API) overview(r *request) error {
 		"object_totals": fields{"connections": t.Connections, "channels": t.Channels, "exchanges": t.Exchanges, "queues": t.Queues, "consumers": t.Consumers},
 		"queue_totals":  queueTotals(t, history.Samples), "message_stats": messageStats(s), "churn_rates": churn(s),
 		"listeners": listeners, "contexts": []fields{},
-	}
-	return r.reply(out)
+	})
 }
 
 func exchangeTypes() (all []fields) {

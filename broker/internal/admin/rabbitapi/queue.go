@@ -121,10 +121,6 @@ func (a *API) queues(c *management.Caller, q management.Query) (management.List[
 	return a.service.Queues(c, q)
 }
 
-func (a *API) listQueues(r *request) error {
-	return source[client.Queue, *queue]{a.queues, a.queueOf, queueSorts}.serve(r)
-}
-
 func (a *API) getQueue(r *request) error {
 	d, err := a.service.Queue(r.caller, r.path["vhost"], r.path["queue"])
 	if err != nil {

@@ -7,12 +7,12 @@
 package rabbitapi
 
 import (
-	"errors"
-	"log/slog"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 )
 
@@ -23,7 +23,6 @@ const rabbitVersion = "4.2.0"
 // Options configure New. All are needed.
 type Options struct {
 	Management *management.Service
-	Logger     *slog.Logger
 	// Version is the broker's own, and Node is its name in RabbitMQ's form.
 	Version, Node string
 	// Members returns the names of the nodes of the cluster, and of the nodes that respond; none for a single node.
@@ -54,17 +53,13 @@ func New(o Options) *API {
 }
 
 // Serve implements httpapi.API.
-func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) {
+func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) error {
 	err := a.dispatch(&request{Request: r, w: w, caller: c, query: r.URL.Query()})
-	if err == nil {
-		return
+	if err == nil || statusOf(err) == http.StatusInternalServerError {
+		return err
 	}
-	code := statusOf(err)
-	if code == http.StatusInternalServerError {
-		a.options.Logger.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "error", err)
-		err = errors.New("internal error; see the broker's log")
-	}
-	writeError(w, code, err)
+	writeError(w, statusOf(err), err)
+	return nil
 }
 
 // IsLocal implements httpapi.API.
@@ -86,4 +81,26 @@ func (a *API) Refuse(w http.ResponseWriter, _ *http.Request, code int, err error
 		code, err = http.StatusBadRequest, refusal(hostNotFound, "%v", err)
 	}
 	writeError(w, asRabbitMQ(code), err)
+}
+
+// maxFailuresInReason is how many items the reason of an incomplete import names. The report beside it has all.
+const maxFailuresInReason = 5
+
+// Imported implements httpapi.API. Scripts see only the status, so an import that lacks anything fails, although the rest is in force.
+func (a *API) Imported(w http.ResponseWriter, report client.ImportReport) {
+	failures := report.Failures()
+	if len(failures) == 0 {
+		writeJSON(w, http.StatusOK, report) //nolint:errcheck // plain data
+		return
+	}
+	var named []string
+	for _, f := range failures[:min(len(failures), maxFailuresInReason)] {
+		named = append(named, f.What+": "+f.Why)
+	}
+	reason := fmt.Sprintf("%d of the definitions were not imported, the others were: %s", len(failures), strings.Join(named, "; "))
+	writeJSON(w, http.StatusBadRequest, struct { //nolint:errcheck // plain data
+		Error  string `json:"error"`
+		Reason string `json:"reason"`
+		client.ImportReport
+	}{"bad_request", reason, report})
 }

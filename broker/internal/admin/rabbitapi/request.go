@@ -98,17 +98,11 @@ func writeJSON(w http.ResponseWriter, code int, value any) error {
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
-	setJSON(w)
+	httpapi.SetJSON(w)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(code)
 	w.Write(body) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil
-}
-
-func setJSON(w http.ResponseWriter) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
 }
 
 // A boolean is a bool that may be in quotes, as rabbitmqadmin sends it.

@@ -23,9 +23,12 @@ type route struct {
 // table returns the routes. The first route that has the path and the method of a request serves it.
 func (a *API) table() []route {
 	c, n := a.catalogue, &nodes{&a.options, a.service}
-	policies, operatorPolicies := newPolicies(c, object.KindPolicy), newPolicies(c, object.KindOperatorPolicy)
+	operatorPolicies := policies{objects[object.PolicySpec]{c, object.KindOperatorPolicy, "name", policyOf}}
+	policies := policies{objects[object.PolicySpec]{c, object.KindPolicy, "name", policyOf}}
 	users := objects[object.UserSpec]{c, object.KindUser, "user", userOf}
 	globals := objects[object.GlobalParameterSpec]{c, object.KindGlobalParameter, "name", globalParameterOf}
+	bindings, queues := pagedList(a.bindings, bindingOf, bindingSorts), pagedList(a.queues, a.queueOf, queueSorts)
+	exchanges := pagedList(a.service.Exchanges, exchangeOf, exchangeSorts)
 	return []route{
 		{path: "overview", get: a.overview},
 		{path: "cluster-name", get: a.clusterName, put: c.setClusterName},
@@ -77,26 +80,26 @@ func (a *API) table() []route {
 		{path: "consumers", get: a.listConsumers},
 		{path: "consumers/{vhost}", get: a.listConsumers},
 
-		{path: "exchanges", get: a.listExchanges},
-		{path: "exchanges/{vhost}", get: a.listExchanges},
+		{path: "exchanges", get: exchanges},
+		{path: "exchanges/{vhost}", get: exchanges},
 		{path: "exchanges/{vhost}/{exchange}", get: a.getExchange, put: a.putExchange, delete: a.deleteExchange},
 		{path: "exchanges/{vhost}/{exchange}/publish", post: a.publish},
-		{path: "exchanges/{vhost}/{source}/bindings/source", get: a.listBindings},
-		{path: "exchanges/{vhost}/{exchange}/bindings/destination", get: a.listBindings},
+		{path: "exchanges/{vhost}/{source}/bindings/source", get: bindings},
+		{path: "exchanges/{vhost}/{exchange}/bindings/destination", get: bindings},
 
-		{path: "queues", get: a.listQueues},
-		{path: "queues/detailed", get: a.listQueues},
-		{path: "queues/{vhost}", get: a.listQueues},
+		{path: "queues", get: queues},
+		{path: "queues/detailed", get: queues},
+		{path: "queues/{vhost}", get: queues},
 		{path: "queues/{vhost}/{queue}", get: a.getQueue, put: a.putQueue, delete: a.deleteQueue},
-		{path: "queues/{vhost}/{queue}/bindings", get: a.listBindings},
+		{path: "queues/{vhost}/{queue}/bindings", get: bindings},
 		{path: "queues/{vhost}/{queue}/contents", delete: a.purgeQueue},
 		{path: "queues/{vhost}/{queue}/get", post: a.getMessages},
 		{path: "queues/{vhost}/{queue}/actions", post: unsupported("queues have no mirrors to synchronise")},
 
-		{path: "bindings", get: a.listBindings},
-		{path: "bindings/{vhost}", get: a.listBindings},
-		{path: "bindings/{vhost}/e/{source}/q/{queue}", get: a.listBindings, post: a.bind},
-		{path: "bindings/{vhost}/e/{source}/e/{exchange}", get: a.listBindings, post: a.bind},
+		{path: "bindings", get: bindings},
+		{path: "bindings/{vhost}", get: bindings},
+		{path: "bindings/{vhost}/e/{source}/q/{queue}", get: bindings, post: a.bind},
+		{path: "bindings/{vhost}/e/{source}/e/{exchange}", get: bindings, post: a.bind},
 		{path: "bindings/{vhost}/e/{source}/q/{queue}/{key}", get: itemOf(a.findBinding, bindingOf), delete: a.unbind},
 		{path: "bindings/{vhost}/e/{source}/e/{exchange}/{key}", get: itemOf(a.findBinding, bindingOf), delete: a.unbind},
 

@@ -58,7 +58,7 @@ func hosts(s *management.Service, r *request) ([]client.VirtualHost, error) {
 
 func (a *API) listHosts(r *request) error {
 	states := a.nodeStates()
-	return source[client.VirtualHost, fields]{a.service.VirtualHosts, func(v client.VirtualHost) fields { return hostOf(v, states) }, nil}.serve(r)
+	return pagedList(a.service.VirtualHosts, func(v client.VirtualHost) fields { return hostOf(v, states) }, nil)(r)
 }
 
 func (a *API) getHost(r *request) error {
