@@ -143,10 +143,10 @@ const (
 
 // The names in a certificate that can be its user's.
 const (
-	CertificateCommonName = "common-name"
-	CertificateDNSName    = "dns-name"
-	CertificateEmail      = "email"
-	CertificateURI        = "uri"
+	CertificateCommonName = object.AttributeCommonName
+	CertificateDNSName    = object.AttributeDNSName
+	CertificateEmail      = object.AttributeEmail
+	CertificateURI        = object.AttributeURI
 	CertificateNone       = "none"
 )
 

@@ -155,7 +155,8 @@ func (i *importer) permissions(d *document) {
 			continue
 		}
 		t := object.TopicPermission{Exchange: p.Exchange, Write: i.expression(at+" write", p.Write, noKey), Read: i.expression(at+" read", p.Read, noKey)}
-		if topics[k] = withTopicPermissions(topics[k], t); has[k] {
+		topics[k] = withTopicPermissions(topics[k], t)
+		if has[k] {
 			continue
 		}
 		restrict(i, at, k, func(spec *object.PermissionSpec) {

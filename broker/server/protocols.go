@@ -37,9 +37,9 @@ func (s *Server) startFrontEnds(context.Context) error {
 }
 
 // mqtt returns the front end whose traffic the topics below $SYS count.
-func (f frontEnds) mqtt() *mqtt.Endpoint {
-	i := slices.IndexFunc(f, func(r listener.Route) bool { return r.Name == mqtt.Protocol.Name })
-	return f[i].FrontEnd.(*mqtt.Endpoint)
+func (f *frontEnds) mqtt() *mqtt.Endpoint {
+	i := slices.IndexFunc(*f, func(r listener.Route) bool { return r.Name == mqtt.Protocol.Name })
+	return (*f)[i].FrontEnd.(*mqtt.Endpoint)
 }
 
 // drain ends the connections, of all front ends at a time, within the drain time.
@@ -79,23 +79,23 @@ func (s *Server) letIn(open bool) {
 }
 
 // connections describes the live connections, by the names of their protocols.
-func (f frontEnds) connections() (all []client.ConnectionState) {
-	for _, r := range slices.SortedFunc(slices.Values(f), func(a, b listener.Route) int { return cmp.Compare(a.Name, b.Name) }) {
+func (f *frontEnds) connections() (all []client.ConnectionState) {
+	for _, r := range slices.SortedFunc(slices.Values(*f), func(a, b listener.Route) int { return cmp.Compare(a.Name, b.Name) }) {
 		all = append(all, r.Connections()...)
 	}
 	return all
 }
 
 // live returns the live connections of all protocols.
-func (f frontEnds) live() (all []endpoint.Inspectable) {
-	for _, r := range f {
+func (f *frontEnds) live() (all []endpoint.Inspectable) {
+	for _, r := range *f {
 		all = r.AppendLive(all)
 	}
 	return all
 }
 
-func (f frontEnds) count() (n int) {
-	for _, r := range f {
+func (f *frontEnds) count() (n int) {
+	for _, r := range *f {
 		n += r.Count()
 	}
 	return n

@@ -245,6 +245,12 @@ func (p *permission) mayAnything(action Action) bool {
 	if p == everything || len(p.roles) > 0 {
 		return true
 	}
-	pattern := map[Action]string{ActionConfigure: p.spec.Configure, ActionWrite: p.spec.Write, ActionRead: p.spec.Read}[action]
+	pattern := p.spec.Read
+	switch action {
+	case ActionConfigure:
+		pattern = p.spec.Configure
+	case ActionWrite:
+		pattern = p.spec.Write
+	}
 	return pattern != "" && pattern != "^$" // the two usual ways to allow nothing
 }

@@ -74,13 +74,15 @@ func (v *verifier) known(u *user, password string) bool {
 		return false
 	}
 	fits := func(p *storedPassword) bool {
-		if p == nil || p.verified.Load() == nil {
+		right := p.verified.Load()
+		if right == nil {
 			return false
 		}
 		got := v.proofOf(u.name, p.hash, password)
-		return hmac.Equal(got[:], p.verified.Load()[:])
+		return hmac.Equal(got[:], right[:])
 	}
-	return fits(&u.storedPassword) || fits(u.former(time.Now()))
+	former := u.former(time.Now())
+	return fits(&u.storedPassword) || former != nil && fits(former)
 }
 
 // verify reports whether the credentials have the user's password; the user may be nil. It waits for a free hashing slot until ctx
@@ -174,9 +176,9 @@ func (v *verifier) compare(u *user, password string) bool {
 
 // verifyHash verifies a password and, if it is right, keeps its proof.
 func (v *verifier) verifyHash(hash string, keep *atomic.Pointer[Proof], u *user, password string) bool {
-	ok := Verify(hash, password)
+	ok := Verify(hash, password) && keep != nil
 	v.done.Add(1)
-	if ok = ok && keep != nil; ok {
+	if ok {
 		keep.Store(new(v.proofOf(u.name, hash, password)))
 	}
 	return ok

@@ -38,6 +38,9 @@ func TestScrape(t *testing.T) {
 	c.Add(2)
 	level = 2.5
 	got := scrape(t, r.Handler())
+	if strings.Contains(got, `turnstone_b_total{x="quo`) {
+		t.Error("a row has a series for which it has no value")
+	}
 	for _, want := range []string{
 		`turnstone_build_info{commit="abc",goversion="go`, `version="1.2.3"} 1`,
 		`turnstone_things_total 42`, "turnstone_level 2.5", "# TYPE turnstone_things_total counter", "# TYPE turnstone_level gauge",

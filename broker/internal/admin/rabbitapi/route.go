@@ -24,7 +24,7 @@ type route struct {
 func (a *API) table() []route {
 	c, n := a.catalogue, &nodes{&a.options, a.service}
 	operatorPolicies := policies{objects[object.PolicySpec]{c, object.KindOperatorPolicy, "name", policyOf}}
-	policies := policies{objects[object.PolicySpec]{c, object.KindPolicy, "name", policyOf}}
+	userPolicies := policies{objects[object.PolicySpec]{c, object.KindPolicy, "name", policyOf}}
 	users := objects[object.UserSpec]{c, object.KindUser, "user", userOf}
 	globals := objects[object.GlobalParameterSpec]{c, object.KindGlobalParameter, "name", globalParameterOf}
 	bindings, queues := pagedList(a.bindings, bindingOf, bindingSorts), pagedList(a.queues, a.queueOf, queueSorts)
@@ -118,9 +118,9 @@ func (a *API) table() []route {
 		{path: "topic-permissions/{vhost}/{user}", get: c.getTopicPermissions, put: c.putTopicPermission, delete: c.deleteTopicPermissions},
 		{path: "topic-permissions/{vhost}/{user}/{exchange}", get: c.getTopicPermissions, delete: c.deleteTopicPermissions},
 
-		{path: "policies", get: policies.list},
-		{path: "policies/{vhost}", get: policies.list},
-		{path: "policies/{vhost}/{name}", get: policies.get, put: policies.put, delete: policies.delete},
+		{path: "policies", get: userPolicies.list},
+		{path: "policies/{vhost}", get: userPolicies.list},
+		{path: "policies/{vhost}/{name}", get: userPolicies.get, put: userPolicies.put, delete: userPolicies.delete},
 		{path: "operator-policies", get: operatorPolicies.list},
 		{path: "operator-policies/{vhost}", get: operatorPolicies.list},
 		{path: "operator-policies/{vhost}/{name}", get: operatorPolicies.get, put: operatorPolicies.put, delete: operatorPolicies.delete},
