@@ -28,3 +28,21 @@ func (s *Signal) Broadcast() {
 		s.next = nil
 	}
 }
+
+// Await waits until a condition holds, whose changes Broadcast announces. It returns false if ended or stop is closed before.
+func (s *Signal) Await(holds func() bool, ended, stop <-chan struct{}) bool {
+	for !holds() {
+		next := s.Next()
+		if holds() { // the change may have come before Next
+			break
+		}
+		select {
+		case <-next:
+		case <-ended:
+			return false
+		case <-stop:
+			return false
+		}
+	}
+	return true
+}
