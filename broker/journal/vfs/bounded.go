@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"container/list"
 	"errors"
 	"os"
@@ -140,10 +141,7 @@ func (f *boundedFile) ReadAt(p []byte, at int64) (n int, err error) {
 		return 0, err
 	}
 	n, err = file.ReadAt(p, at) // its error may be io.EOF itself
-	if ended := f.end(); err == nil {
-		err = ended
-	}
-	return n, err
+	return n, cmp.Or(err, f.end())
 }
 
 func (f *boundedFile) WriteAt(p []byte, at int64) (n int, err error) {

@@ -1,9 +1,10 @@
 package vfs
 
 import (
+	"cmp"
+	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -26,20 +27,14 @@ func (osFS) List(dir string) ([]string, error) {
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
-	slices.Sort(names)
 	return names, nil
 }
 
-func (osFS) Create(name string) (File, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	return osFile{f}, nil
-}
+func (osFS) Create(name string) (File, error) { return openFile(name, os.O_CREATE|os.O_EXCL) }
+func (osFS) Open(name string) (File, error)   { return openFile(name, 0) }
 
-func (osFS) Open(name string) (File, error) {
-	f, err := os.OpenFile(name, os.O_RDWR, 0)
+func openFile(name string, flags int) (File, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|flags, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -51,11 +46,7 @@ func (osFS) SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	err = f.Sync()
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	return err
+	return cmp.Or(f.Sync(), f.Close())
 }
 
 type osFile struct{ *os.File }
@@ -69,19 +60,11 @@ func (f osFile) Size() (int64, error) {
 }
 
 func (f osFile) Preallocate(size int64) error {
-	for {
-		err := fallocate(f.File, size)
-		if err == unix.EINTR {
-			continue
-		}
-		if err == unix.EOPNOTSUPP { // only written bytes are sure to have space
-			return f.fill(size)
-		}
-		if err != nil {
-			return &os.PathError{Op: "preallocate", Path: f.Name(), Err: err}
-		}
-		return nil
+	err := f.call("preallocate", func(f *os.File) error { return fallocate(f, size) })
+	if errors.Is(err, unix.EOPNOTSUPP) { // only written bytes are sure to have space
+		return f.fill(size)
 	}
+	return err
 }
 
 // fill writes zeros up to size.
@@ -95,15 +78,16 @@ func (f osFile) fill(size int64) error {
 	return err
 }
 
-func (f osFile) Sync() error {
-	for {
-		err := fdatasync(f.File)
-		if err == unix.EINTR {
-			continue
-		}
-		if err != nil {
-			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
-		}
-		return nil
+func (f osFile) Sync() error { return f.call("fdatasync", fdatasync) }
+
+// call makes a system call, and repeats it if a signal has interrupted it.
+func (f osFile) call(op string, call func(*os.File) error) error {
+	err := call(f.File)
+	for err == unix.EINTR {
+		err = call(f.File)
 	}
+	if err != nil {
+		return &os.PathError{Op: op, Path: f.Name(), Err: err}
+	}
+	return nil
 }

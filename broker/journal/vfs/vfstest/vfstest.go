@@ -2,6 +2,7 @@
 package vfstest
 
 import (
+	"cmp"
 	"os"
 	"strings"
 	"sync"
@@ -107,28 +108,20 @@ func (f *Faulty) match(op Op, name string) *Fault {
 }
 
 // Create makes a new file.
-func (f *Faulty) Create(name string) (vfs.File, error) {
-	if _, err := f.check(OpCreate, name); err != nil {
-		return nil, err
-	}
-	return f.wrap(name)(f.FS.Create(name))
-}
+func (f *Faulty) Create(name string) (vfs.File, error) { return f.add(OpCreate, name, f.FS.Create) }
 
 // Open opens an existing file.
-func (f *Faulty) Open(name string) (vfs.File, error) {
-	if _, err := f.check(OpOpen, name); err != nil {
+func (f *Faulty) Open(name string) (vfs.File, error) { return f.add(OpOpen, name, f.FS.Open) }
+
+func (f *Faulty) add(op Op, name string, open func(string) (vfs.File, error)) (vfs.File, error) {
+	if _, err := f.check(op, name); err != nil {
 		return nil, err
 	}
-	return f.wrap(name)(f.FS.Open(name))
-}
-
-func (f *Faulty) wrap(name string) func(vfs.File, error) (vfs.File, error) {
-	return func(file vfs.File, err error) (vfs.File, error) {
-		if err != nil {
-			return nil, err
-		}
-		return &faultyFile{File: file, fs: f, name: name}, nil
+	file, err := open(name)
+	if err != nil {
+		return nil, err
 	}
+	return &faultyFile{File: file, fs: f, name: name}, nil
 }
 
 // Rename gives a file another name. Files that are open keep the name under which they were opened for Fault.Name.
@@ -174,10 +167,7 @@ func (f *faultyFile) WriteAt(p []byte, off int64) (int, error) {
 		return f.File.WriteAt(p, off)
 	}
 	n, failed := f.File.WriteAt(p[:min(short, len(p))], off)
-	if failed != nil {
-		return n, failed
-	}
-	return n, err
+	return n, cmp.Or(failed, err)
 }
 
 func (f *faultyFile) Preallocate(size int64) error {
