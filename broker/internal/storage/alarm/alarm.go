@@ -23,19 +23,7 @@ func (g *Gate) Set(blocked bool) {
 
 // Wait returns when the alarm is clear, when the broker stops, or when the connection ends.
 func (g *Gate) Wait(stop, ended <-chan struct{}) {
-	for g.blocked.Load() {
-		cleared := g.cleared.Next()
-		if !g.blocked.Load() { // it may have cleared before Next
-			return
-		}
-		select {
-		case <-cleared:
-		case <-stop:
-			return
-		case <-ended:
-			return
-		}
-	}
+	g.cleared.Await(func() bool { return !g.Blocked() }, ended, stop)
 }
 
 // Blocked reports whether publishers wait.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -92,30 +93,16 @@ const checkInterval = time.Second
 
 // Run updates the alarms until stop is closed.
 func (m *Monitor) Run(stop <-chan struct{}) {
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-tick.C:
-			m.updateAlarms()
-		}
+	for syncs.Sleep(checkInterval, stop) {
+		m.updateAlarms()
 	}
 }
 
 // WatchSync checks the fsync that is under way until the journal is closed: a stop waits for the disk too.
 func (m *Monitor) WatchSync(closed <-chan struct{}, fatal func(error)) {
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
 	var pending time.Duration
 	warned := false
-	for {
-		select {
-		case <-closed:
-			return
-		case <-tick.C:
-		}
+	for syncs.Sleep(checkInterval, closed) {
 		pending = min(m.journal.SyncPending(), pending+checkInterval) // the time for which the process was stopped is not the disk's
 		switch {
 		case pending >= SyncTimeout:

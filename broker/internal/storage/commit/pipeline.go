@@ -128,7 +128,7 @@ const congestionInterval = 100 * time.Millisecond
 // awaitRoom serves the group alone while it is congested. The inbox fills meanwhile, and publishers wait.
 func (p *Pipeline[S]) awaitRoom() {
 	for p.group.Congested() {
-		again := crash.AfterFunc(congestionInterval, func() { p.inbox.putAlways(&timeoutOp[S]{}) })
+		again := crash.AfterFunc(congestionInterval, func() { p.PostToGroup(func(*raftgroup.Group) {}) })
 		p.inbox.takeExpected().Run(p.state, p.now())
 		again.Stop()
 		p.answerQuestions()
@@ -171,7 +171,14 @@ func (p *Pipeline[S]) finish(now int64) {
 		}
 	}
 	if p.open != nil && p.timer == nil {
-		p.timer = crash.AfterFunc(lazyInterval, func() { p.inbox.putAlways(&urgentOp[S]{p}) })
+		p.timer = crash.AfterFunc(lazyInterval, func() { p.PostToGroup(p.endLazyWait) })
+	}
+}
+
+// endLazyWait ends the wait of an entry for more records.
+func (p *Pipeline[S]) endLazyWait(*raftgroup.Group) {
+	if p.timer = nil; p.open != nil {
+		p.open.urgent = true
 	}
 }
 
@@ -207,9 +214,8 @@ func (p *Pipeline[S]) SetHasMessages() { p.building().hasMessages = true }
 
 // OnCommit adds an action to the entry that is being built; a caller waits for it.
 func (p *Pipeline[S]) OnCommit(a Action[S]) {
-	o := p.building()
-	o.urgent = true
-	o.actions = append(o.actions, a)
+	p.OnLazyCommit(a)
+	p.open.urgent = true
 }
 
 // OnEnqueue is OnCommit for an action that brings messages to queues; see Enqueuing.
@@ -388,16 +394,3 @@ func (o *groupOp[S]) Size() int64  { return 0 }
 func (o *groupOp[S]) Abandon()     {}
 func (o *groupOp[S]) Run(S, int64) { o.call(o.pipeline.group) }
 func (o *groupOp[S]) expected()    {}
-
-// urgentOp ends the wait of an entry for more records.
-type urgentOp[S State] struct{ pipeline *Pipeline[S] }
-
-func (o *urgentOp[S]) Size() int64 { return 0 }
-func (o *urgentOp[S]) Abandon()    {}
-func (o *urgentOp[S]) expected()   {}
-func (o *urgentOp[S]) Run(S, int64) {
-	o.pipeline.timer = nil
-	if o.pipeline.open != nil {
-		o.pipeline.open.urgent = true
-	}
-}

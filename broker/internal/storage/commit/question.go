@@ -51,14 +51,14 @@ func (p *Pipeline[S]) answerQuestions() {
 // quiesceTimeout is how long Quiesce waits for the log, and with it the state's callers.
 const quiesceTimeout = 250 * time.Millisecond
 
-// Quiesce waits until all written entries are applied, while other operations wait: the state then equals that of
+// Quiesce waits until all written entries are applied, while other operations wait: the state then equals the state of
 // the log. It returns false when that takes too long. Only a function of Ask may call it: the journal's responses
 // must be handled in their order.
 func (p *Pipeline[S]) Quiesce() bool {
-	over := &timeoutOp[S]{}
-	late := crash.AfterFunc(quiesceTimeout, func() { p.inbox.putAlways(over) })
+	over := false
+	late := crash.AfterFunc(quiesceTimeout, func() { p.PostToGroup(func(*raftgroup.Group) { over = true }) })
 	defer late.Stop()
-	for {
+	for !over {
 		if p.open != nil {
 			p.open.urgent = true
 		}
@@ -66,18 +66,9 @@ func (p *Pipeline[S]) Quiesce() bool {
 		if p.open == nil && len(p.flight) == 0 && !p.group.Pending() {
 			return true
 		}
-		o := p.inbox.takeExpected()
-		if o == Op[S](over) {
-			return false
+		if !over { // a job of Suspend may have taken the timeout
+			p.inbox.takeExpected().Run(p.state, p.now())
 		}
-		o.Run(p.state, p.now())
 	}
+	return false
 }
-
-// timeoutOp ends a call of Quiesce. It may come when that has ended already.
-type timeoutOp[S State] struct{ _ byte }
-
-func (*timeoutOp[S]) Size() int64  { return 0 }
-func (*timeoutOp[S]) Abandon()     {}
-func (*timeoutOp[S]) Run(S, int64) {}
-func (*timeoutOp[S]) expected()    {}

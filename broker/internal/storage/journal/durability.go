@@ -69,13 +69,3 @@ func (w *writer) catchUp() error {
 	w.j.counters.synced(time.Since(w.j.opened) - start)
 	return nil
 }
-
-// allSynced records that all written data are durable.
-func (w *writer) allSynced() {
-	w.unsynced.bytes = 0
-	w.j.counters.unsynced.Store(0)
-	if w.unsynced.timer != nil {
-		w.unsynced.timer.Stop()
-		w.unsynced.timer = nil
-	}
-}

@@ -46,10 +46,7 @@ func (x *index) reset() { x.data, x.count, x.last = x.data[:0], 0, headerSize }
 func (x *index) add(r *Record, offset uint32) {
 	x.data = binary.AppendUvarint(x.data, uint64(offset-x.last))
 	x.data = append(x.data, byte(r.Type))
-	x.data = binary.AppendUvarint(x.data, uint64(r.Group))
-	x.data = binary.AppendUvarint(x.data, r.Term)
-	x.data = binary.AppendUvarint(x.data, r.Index)
-	x.data = binary.AppendUvarint(x.data, uint64(len(r.Data)))
+	x.data = codec.AppendNumbers(x.data, uint64(r.Group), r.Term, r.Index, uint64(len(r.Data)))
 	x.last = offset + recordHeader + uint32(len(r.Data))
 	x.count++
 }

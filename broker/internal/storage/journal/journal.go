@@ -263,20 +263,12 @@ func (j *Journal) CommitOnce() bool {
 	if len(taken) == 0 {
 		return false
 	}
-	slices.SortStableFunc(taken, func(a, b request) int { return cmp.Compare(b.first(), a.first()) })
+	taken = slices.Concat(splitOwn(taken))
 	n := j.writer.commit(taken)
 	j.mu.Lock()
 	j.waiting = append(taken[n:], j.waiting...)
 	j.mu.Unlock()
 	return n > 0
-}
-
-// first returns 1 for releases, which make space for the others.
-func (r request) first() int {
-	if r.own {
-		return 1
-	}
-	return 0
 }
 
 // take waits for requests, or for the end of an interval, after which written data must become durable. It returns
@@ -312,16 +304,21 @@ func (j *Journal) stall(rest []request) []request {
 		j.answerProbeLocked()
 		j.filled.Wait()
 	}
-	var first []request
-	for _, from := range [...]*[]request{&rest, &j.waiting} {
-		*from = slices.DeleteFunc(*from, func(r request) bool {
-			if r.own {
-				first = append(first, r)
-			}
-			return r.own
-		})
-	}
-	return append(first, rest...)
+	own, rest := splitOwn(rest)
+	later, others := splitOwn(j.waiting)
+	j.waiting = others
+	return slices.Concat(own, later, rest)
+}
+
+// splitOwn takes the journal's own requests out of a list: they go first, because releases make space for the others.
+func splitOwn(all []request) (own, others []request) {
+	others = slices.DeleteFunc(all, func(r request) bool {
+		if r.own {
+			own = append(own, r)
+		}
+		return r.own
+	})
+	return own, others
 }
 
 func (j *Journal) closing() bool {

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -52,12 +53,7 @@ func damageAt(file string, offset int64, cause error) error {
 // and counted in Recovery. A bad record before data that are known to have been durable is damage, and so is a
 // missing or shortened segment, and an end before the one that RecordEnd has recorded: Open (for sealed segments: Replay, Read) fails with a DamageError and deletes nothing.
 func Open(o Options) (*Journal, error) {
-	if o.FS == nil {
-		o.FS = vfs.OS
-	}
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = defaultSegment
-	}
+	o.FS, o.SegmentBytes = cmp.Or(o.FS, vfs.OS), cmp.Or(o.SegmentBytes, defaultSegment)
 	if o.SegmentBytes < minSegment || o.SegmentBytes > maxSegment {
 		return nil, fmt.Errorf("journal segments of %d bytes: not within %d and %d", o.SegmentBytes, minSegment, int64(maxSegment))
 	}
@@ -67,9 +63,7 @@ func Open(o Options) (*Journal, error) {
 	if o.Spares <= 0 {
 		o.Spares = defaultSpares
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	j := &Journal{
 		fs: o.FS, dir: o.Dir, logger: o.Logger, onFatal: o.OnFatal, manual: o.Manual, opened: time.Now(), syncEvery: o.SyncEvery,
 		segments: make(map[uint64]*segment), done: make(chan struct{}),
@@ -88,7 +82,8 @@ func Open(o Options) (*Journal, error) {
 	}
 	j.writer.markDurable()
 	if !j.manual {
-		j.pool.start()
+		crash.Go(j.pool.fill) // ends when Close closes the pool
+		j.pool.nudge()
 		crash.Go(j.run) // ends when Close closes the journal
 	}
 	return j, nil

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // pool keeps spare segment files: full length, their space reserved. It holds one more than the reserve; from when
@@ -46,18 +46,8 @@ const (
 	retryEvery  = time.Second
 )
 
-// start begins to fill the pool.
-func (p *pool) start() {
-	crash.Go(p.fill) // ends when close closes stop
-	p.nudge()
-}
-
-func (p *pool) nudge() {
-	select {
-	case p.wake <- struct{}{}:
-	default: // it will look anyway
-	}
-}
+// nudge has the goroutine look at the pool.
+func (p *pool) nudge() { syncs.Offer(p.wake, struct{}{}) }
 
 func (p *pool) fill() {
 	defer close(p.ended)
@@ -128,11 +118,23 @@ const zeroAtOnce = 1 << 20
 func (p *pool) refill() {
 	for p.short() {
 		s, err := p.create()
-		p.created(s, err)
 		if err != nil {
+			p.fail(err)
 			return
 		}
+		p.put(s)
 	}
+}
+
+// fail records why no file can be made.
+func (p *pool) fail(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.failed == nil {
+		p.logger.Error("the journal has no space for another segment", "dir", p.dir, "error", err)
+	}
+	p.failed = err
+	p.change.Broadcast()
 }
 
 func (p *pool) short() bool {
@@ -166,35 +168,15 @@ func (p *pool) create() (*segment, error) {
 	return &segment{file: f, name: name, size: p.size}, nil
 }
 
-func (p *pool) created(s *segment, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	defer p.change.Broadcast()
-	switch {
-	case err == nil:
-		p.files = append(p.files, s)
-		p.recoveredLocked()
-	case p.failed == nil:
-		p.logger.Error("the journal has no space for another segment", "dir", p.dir, "error", err)
-		p.failed = err
-	default:
-		p.failed = err
-	}
-}
-
-func (p *pool) recoveredLocked() {
-	if p.failed != nil && len(p.files) > p.reserve {
-		p.logger.Info("the journal has space again", "dir", p.dir)
-		p.failed = nil
-	}
-}
-
 // put adds a spare file.
 func (p *pool) put(s *segment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.files = append(p.files, s)
-	p.recoveredLocked()
+	if p.failed != nil && len(p.files) > p.reserve {
+		p.logger.Info("the journal has space again", "dir", p.dir)
+		p.failed = nil
+	}
 	p.change.Broadcast()
 }
 
@@ -212,14 +194,10 @@ const minRoom = 64 << 10
 // FreeSpare removes a spare file of a full disk, to make room for data that let segments be released, such as a
 // checkpoint. No other file is made until done is called. It returns false when there is none to spare.
 func (j *Journal) FreeSpare() (done func(), ok bool) {
-	fewest := 1
+	p, fewest := &j.pool, 1
 	if j.left.Load() < minRoom {
 		fewest = 2
 	}
-	return j.pool.lend(fewest)
-}
-
-func (p *pool) lend(fewest int) (done func(), ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.files) < fewest || p.lent {

@@ -77,13 +77,6 @@ func (j *Journal) letGo(s *segment) {
 	}
 }
 
-// Oldest returns the sequence number of the first segment.
-func (j *Journal) Oldest() uint64 {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.oldest
-}
-
 // Newest returns the sequence number of the segment that is being written.
 func (j *Journal) Newest() uint64 {
 	j.mu.Lock()

@@ -28,7 +28,7 @@ const (
 	maxAhead = windowBytes / 8
 )
 
-var windows = sync.Pool{New: func() any { b := make([]byte, windowBytes); return &b }}
+var windows = sync.Pool{New: func() any { return new(make([]byte, windowBytes)) }}
 
 // NewReadAhead returns a ReadAhead for the journal.
 func (j *Journal) NewReadAhead() *ReadAhead { return &ReadAhead{journal: j} }

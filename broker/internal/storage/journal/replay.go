@@ -9,9 +9,6 @@ import (
 // progressInterval is how often a long replay logs its progress.
 const progressInterval = 5 * time.Second
 
-// Recovered returns the result of Open's search.
-func (j *Journal) Recovered() Recovery { return j.recovered }
-
 // Replay calls fn for every record of the segments from one on, in the order in which they were appended; Batch, Free and
 // Footer records are left out. It may be called before the first Append, several times. Data is valid during the call.
 func (j *Journal) Replay(from uint64, fn func(Record, Position) error) error {
@@ -85,7 +82,7 @@ func (s *scan) count() {
 // walk reads the records of a segment, whose header was checked. An error comes from fn.
 func walk(data []byte, sequence uint64, fn func(Record, Position) error) (s scan, err error) {
 	s.end = headerSize
-	defer func() { s.count() }()
+	defer s.count()
 	for s.end < int64(len(data)) {
 		r, size, err := decodeRecord(data[s.end:], sequence)
 		if err != nil {

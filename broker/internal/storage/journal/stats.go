@@ -75,11 +75,9 @@ func (j *Journal) Segments() []SegmentStats {
 	defer j.mu.Unlock()
 	all := make([]SegmentStats, 0, len(j.segments))
 	for n := j.oldest; n <= j.newest; n++ {
-		s := j.segments[n]
-		if s == nil {
-			continue
+		if s := j.segments[n]; s != nil {
+			all = append(all, SegmentStats{Sequence: n, Size: s.size, Sealed: s.end != 0, Bytes: s.end, Records: s.records})
 		}
-		all = append(all, SegmentStats{Sequence: n, Size: s.size, Sealed: s.end != 0, Bytes: s.end, Records: s.records})
 	}
 	return all
 }

@@ -60,7 +60,6 @@ func (j *Journal) TakeSuspects() (segments []uint64) {
 // verify checks the header and the checksums of the records up to an end.
 func (s *segment) verify(r *bufio.Reader, end int64) error {
 	var head [recordHeader]byte
-	name := s.name
 	if _, err := io.ReadFull(r, head[:headerSize]); err != nil {
 		return err
 	}
@@ -69,17 +68,17 @@ func (s *segment) verify(r *bufio.Reader, end int64) error {
 	}
 	for at := int64(headerSize); at < end; {
 		if at+recordHeader > end {
-			return damageAt(name, at, errShort)
+			return damageAt(s.name, at, errShort)
 		}
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return err
 		}
 		length, crc := int64(binary.LittleEndian.Uint32(head[4:])), crc32.Checksum(head[4:], castagnoli)
 		if binary.LittleEndian.Uint64(head[16:]) != s.sequence {
-			return damageAt(name, at, errOther)
+			return damageAt(s.name, at, errOther)
 		}
 		if at+recordHeader+length > end {
-			return damageAt(name, at, errShort)
+			return damageAt(s.name, at, errShort)
 		}
 		for rest := length; rest > 0; {
 			part, err := r.Peek(int(min(rest, int64(r.Size()))))
@@ -90,7 +89,7 @@ func (s *segment) verify(r *bufio.Reader, end int64) error {
 			r.Discard(len(part)) //nolint:errcheck // they are in the buffer
 		}
 		if crc != binary.LittleEndian.Uint32(head[:]) {
-			return damageAt(name, at, errChecksum)
+			return damageAt(s.name, at, errChecksum)
 		}
 		at += recordHeader + length
 	}

@@ -81,12 +81,11 @@ func (w *writer) admit(r *request) error {
 	if err != nil {
 		return w.j.full(err)
 	}
-	if err := w.roll(next); !errors.Is(err, ErrFull) {
-		return w.fail(err)
-	} else {
+	if err = w.roll(next); errors.Is(err, ErrFull) {
 		w.j.counters.refused.Add(1)
 		return err
 	}
+	return w.fail(err)
 }
 
 // fail makes an error of the disk fatal.
@@ -219,7 +218,12 @@ func (w *writer) sync() error {
 	if err := w.current.file.Sync(); err != nil {
 		return w.fail(fmt.Errorf("sync segment %d: %w", w.current.sequence, err))
 	}
-	w.allSynced()
+	w.unsynced.bytes = 0
+	w.j.counters.unsynced.Store(0)
+	if w.unsynced.timer != nil {
+		w.unsynced.timer.Stop()
+		w.unsynced.timer = nil
+	}
 	return nil
 }
 

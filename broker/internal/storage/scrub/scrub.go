@@ -10,11 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/compaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -56,10 +56,8 @@ type Totals struct {
 // A Scrubber checks the stored data of one node.
 type Scrubber struct {
 	*Totals
-	o Options
-
-	mu      sync.Mutex
-	damaged map[file]*finding // guarded by mu
+	o       Options
+	damaged sync.Map // *finding by file
 }
 
 // A file is a segment, or else the checkpoint of a group.
@@ -81,16 +79,14 @@ type finding struct {
 }
 
 // New returns a scrubber.
-func New(o Options) *Scrubber {
-	return &Scrubber{Totals: o.Totals, o: o, damaged: make(map[file]*finding)}
-}
+func New(o Options) *Scrubber { return &Scrubber{Totals: o.Totals, o: o} }
 
 // Run checks until stop is closed. Passes and comparisons begin after a delay.
 func (s *Scrubber) Run(delay time.Duration, stop <-chan struct{}) {
 	var passes crash.Group
 	defer passes.Wait()
 	passes.Go(func() { // ends when stop is closed
-		for wait := delay; sleep(wait, stop); wait = PassInterval {
+		for wait := delay; syncs.Sleep(wait, stop); wait = PassInterval {
 			s.pass(stop)
 		}
 	})
@@ -98,7 +94,7 @@ func (s *Scrubber) Run(delay time.Duration, stop <-chan struct{}) {
 	for i := range comparisons { // one group at a time
 		comparisons[i].due = time.Now().Add(delay + time.Duration(i)*stepInterval)
 	}
-	for sleep(stepInterval, stop) {
+	for syncs.Sleep(stepInterval, stop) {
 		s.checkSuspects(stop)
 		s.review()
 		for i := range comparisons {
@@ -107,36 +103,22 @@ func (s *Scrubber) Run(delay time.Duration, stop <-chan struct{}) {
 	}
 }
 
-// sleep returns false when stop is closed.
-func sleep(d time.Duration, stop <-chan struct{}) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-stop:
-		return false
-	}
-}
-
 // pass reads every file once.
 func (s *Scrubber) pass(stop <-chan struct{}) {
-	stopped := false
 	pace := func(bytes int) bool {
 		s.Bytes.Add(uint64(bytes))
-		stopped = stopped || !sleep(time.Duration(bytes)*time.Second/Rate, stop)
-		return !stopped
+		return syncs.Sleep(time.Duration(bytes)*time.Second/Rate, stop)
 	}
 	for id := range s.o.Groups {
 		s.checkCheckpoint(id, pace)
 	}
 	for _, segment := range s.o.Journal.Segments() {
-		if stopped {
+		if syncs.Closed(stop) {
 			return
 		}
 		s.checkSegment(segment.Sequence, pace)
 	}
-	if !stopped {
+	if !syncs.Closed(stop) {
 		s.Passes.Add(1)
 	}
 }
@@ -145,7 +127,7 @@ func (s *Scrubber) pass(stop <-chan struct{}) {
 func (s *Scrubber) checkSuspects(stop <-chan struct{}) {
 	pace := func(bytes int) bool {
 		s.Bytes.Add(uint64(bytes))
-		return sleep(0, stop)
+		return !syncs.Closed(stop)
 	}
 	for id := range s.o.Groups {
 		if s.o.Log.TakeSuspect(uint32(id)) {
@@ -153,10 +135,7 @@ func (s *Scrubber) checkSuspects(stop <-chan struct{}) {
 		}
 	}
 	for _, sequence := range s.o.Journal.TakeSuspects() {
-		s.mu.Lock()
-		known := s.damaged[file{segment: sequence}] != nil
-		s.mu.Unlock()
-		if !known {
+		if _, known := s.damaged.Load(file{segment: sequence}); !known {
 			s.checkSegment(sequence, pace)
 		}
 	}
@@ -192,10 +171,7 @@ func twice(check func() error) error {
 }
 
 func (s *Scrubber) found(f file, cause error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.damaged[f] == nil {
-		s.damaged[f] = &finding{cause: cause, due: time.Now().Add(RepairTimeout)}
+	if _, known := s.damaged.LoadOrStore(f, &finding{cause: cause, due: time.Now().Add(RepairTimeout)}); !known {
 		s.Found.Add(1)
 		s.Damaged.Add(1)
 		s.o.Logger.Warn("a stored file is damaged; the broker tries to replace it", "file", f.String(), "error", cause)
@@ -204,15 +180,10 @@ func (s *Scrubber) found(f file, cause error) {
 
 // review forgets the damaged files that have been replaced, and reports those that stay.
 func (s *Scrubber) review() {
-	s.mu.Lock()
-	damaged := maps.Clone(s.damaged)
-	s.mu.Unlock()
-	for f, x := range damaged {
-		switch {
+	for key, value := range s.damaged.Range {
+		switch f, x := key.(file), value.(*finding); {
 		case !s.remains(f):
-			s.mu.Lock()
-			delete(s.damaged, f)
-			s.mu.Unlock()
+			s.damaged.Delete(f)
 			s.Damaged.Add(-1)
 			s.o.Logger.Info("a damaged file has been replaced", "file", f.String())
 		case time.Now().After(x.due):
