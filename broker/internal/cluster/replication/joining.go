@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -31,9 +32,7 @@ func (a *JoiningNode) Receive(m Message) (Identity, bool) {
 // Join makes the journal of a joining node that was invited. One that it had is kept in a directory beside it, with the new
 // member's number in its name: a cluster invites only while all its groups have a quorum without the joining node.
 func Join(o journal.Options, id Identity) (*journal.Journal, error) {
-	if o.FS == nil {
-		o.FS = vfs.OS
-	}
+	o.FS = cmp.Or(o.FS, vfs.OS)
 	exists, err := journal.Exists(o.FS, o.Dir)
 	if err == nil && exists {
 		aside := fmt.Sprintf("%s-before-member-%d", o.Dir, id.Member)

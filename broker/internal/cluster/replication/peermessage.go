@@ -1,7 +1,5 @@
 package replication
 
-import "sync/atomic"
-
 // A PeerMessage is a message between the layers above the groups on two nodes. The messages of one service from one process to
 // another arrive in order, or not at all.
 type PeerMessage struct {
@@ -38,8 +36,6 @@ type Process struct{ Member, ID uint64 }
 // A Handler gets the peer messages of a service, on the goroutine that reads the connection to their sender. It must not wait for another
 // node or for the disk. The data is not trusted to be well-formed.
 type Handler func(from Process, data []byte)
-
-type handlers [MaxService + 1]atomic.Pointer[Handler]
 
 // Self returns the node's process.
 func (n *Node) Self() Process { return Process{n.Member(), n.o.Process} }

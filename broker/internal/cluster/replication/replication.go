@@ -65,8 +65,8 @@ type Node struct {
 
 	groups   atomic.Pointer[[]*group] // nil before Attach
 	routes   atomic.Pointer[map[uint64]route]
-	shown    atomic.Pointer[membership.View] // a copy of view
-	handlers handlers
+	view     atomic.Pointer[membership.View] // as of the last tick; never changed
+	handlers [MaxService + 1]atomic.Pointer[Handler]
 	pace     pace
 	verified atomic.Bool
 	draining atomic.Bool
@@ -84,7 +84,6 @@ type Node struct {
 	ticks        uint64
 	proposed     uint64 // the tick of the last ProposeRoster
 	balanced     uint64 // the tick of the last transfer for balance
-	view         membership.View
 	leased       uint64 // the last tick at which the node had a lease
 	warned       Reason
 	ended        bool
@@ -99,34 +98,26 @@ type route struct {
 
 // New returns a node. Nothing may have been appended to its journal yet.
 func New(o Options) *Node {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.SteadyTicks = cmp.Or(o.SteadyTicks, defaultSteadyTicks)
 	n := &Node{o: o, startEnd: o.Journal.End(), identity: o.Identity, unsaved: changedProcess}
 	n.identity.Start++
 	n.progress.end = n.startEnd
 	n.routes.Store(new(map[uint64]route))
-	n.shown.Store(new(membership.View))
+	n.view.Store(new(membership.View))
 	return n
 }
 
-// SetSlots sets the slot tables that the node passes on to new members. It is called before Attach.
-func (n *Node) SetSlots(l *slot.Layout) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.identity.Slots = l
-}
-
-// Attach gives the node its groups by their ids, after they have started. Until then it ignores ticks and messages.
-func (n *Node) Attach(c Catalogue, owners []Owner) {
+// Attach gives the node its groups by their ids, after they have started, and the slot tables that it passes on to new members. Until then
+// it ignores ticks and messages.
+func (n *Node) Attach(c Catalogue, owners []Owner, slots *slot.Layout) {
 	groups := make([]*group, len(owners))
 	for i, do := range owners {
 		groups[i] = &group{do: do}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.catalogue, n.identity.Groups = c, len(groups)
+	n.catalogue, n.identity.Groups, n.identity.Slots = c, len(groups), slots
 	n.groups.Store(&groups)
 }
 
@@ -147,7 +138,7 @@ func (n *Node) SetLeased(has bool) { n.unleased.Store(!has) }
 func (n *Node) SetStuck(is bool) { n.stuck.Store(is) }
 
 // View returns the cluster as of the last tick. It takes no lock.
-func (n *Node) View() membership.View { return *n.shown.Load() }
+func (n *Node) View() membership.View { return *n.view.Load() }
 
 // Probe passes through the lock that ticks and heartbeats need.
 func (n *Node) Probe() {
@@ -212,21 +203,21 @@ func (n *Node) Tick() {
 	roster := n.catalogue.Roster()
 	n.agePeers(roster)
 	own := n.report(roster)
-	n.view = n.viewWith(roster, own)
-	n.shown.Store(new(n.view))
-	n.o.Store.SetShortage(n.view.Shortage())
-	n.o.Store.SetFull(n.fullMembers())
+	v := n.viewWith(roster, own)
+	n.view.Store(v)
+	n.o.Store.SetShortage(v.Shortage())
+	n.o.Store.SetFull(fullMembers(v))
 	n.sendHeartbeats(roster, own)
 	n.saveIdentity(roster)
-	n.act(own)
-	n.handleFailures(own)
+	n.act(v, own)
+	n.handleFailures(v, own)
 	for _, g := range *n.groups.Load() {
 		g.tick()
 	}
 }
 
-func (n *Node) fullMembers() (members []uint64) {
-	for _, r := range n.view.Reports {
+func fullMembers(v *membership.View) (members []uint64) {
+	for _, r := range v.Reports {
 		if r.Full {
 			members = append(members, r.Member)
 		}

@@ -137,7 +137,7 @@ func (n *node) start(disk *vfstest.Crash) {
 	for range groups {
 		owners = append(owners, n.startGroup(store))
 	}
-	n.Attach(n.s, owners)
+	n.Attach(n.s, owners, nil)
 }
 
 func (n *node) startGroup(store *raftgroup.Store) replication.Owner {

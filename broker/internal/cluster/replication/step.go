@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -86,18 +87,15 @@ func (n *Node) report(roster membership.Roster) *membership.Report {
 	return r
 }
 
-func (n *Node) viewWith(roster membership.Roster, own *membership.Report) membership.View {
-	v := membership.View{Roster: roster, Groups: len(own.Replicas), Reports: make([]*membership.Report, 0, len(n.peers)+1)}
+func (n *Node) viewWith(roster membership.Roster, own *membership.Report) *membership.View {
+	v := &membership.View{Roster: roster, Groups: len(own.Replicas), Reports: make([]*membership.Report, 0, len(n.peers)+1)}
 	for _, p := range n.peers {
 		if p.silent < silentTicks {
 			v.Reports = append(v.Reports, p.report)
 		}
 	}
-	before := slices.IndexFunc(v.Reports, func(r *membership.Report) bool { return r.Member > own.Member })
-	if before < 0 {
-		before = len(v.Reports)
-	}
-	v.Reports = slices.Insert(v.Reports, before, own)
+	v.Reports = append(v.Reports, own)
+	slices.SortFunc(v.Reports, func(a, b *membership.Report) int { return cmp.Compare(a.Member, b.Member) })
 	for _, a := range n.joiningNodes {
 		v.JoiningNodes = append(v.JoiningNodes, a.JoiningNode)
 	}
@@ -110,8 +108,7 @@ const (
 )
 
 // act takes the steps that are this node's.
-func (n *Node) act(own *membership.Report) {
-	v := &n.view
+func (n *Node) act(v *membership.View, own *membership.Report) {
 	if v.Roster.Revision == 0 {
 		return
 	}
@@ -123,7 +120,7 @@ func (n *Node) act(own *membership.Report) {
 	}
 	for id := range own.Replicas {
 		if own.Replicas[id].Leads {
-			n.takeStep(id, own.Replicas[id].Members)
+			n.takeStep(v, id, own.Replicas[id].Members)
 		}
 	}
 	for _, t := range v.Handovers(own.Member) {
@@ -137,11 +134,11 @@ func (n *Node) act(own *membership.Report) {
 	}
 }
 
-func (n *Node) takeStep(id int, from raftgroup.Members) {
-	if leader, _ := n.view.Leader(id); leader != n.identity.Member {
+func (n *Node) takeStep(v *membership.View, id int, from raftgroup.Members) {
+	if leader, _ := v.Leader(id); leader != n.identity.Member {
 		return // it was deposed
 	}
-	switch step := n.view.NextStep(id); {
+	switch step := v.NextStep(id); {
 	case step.TransferTo != 0:
 		n.transfer(id, step.TransferTo)
 	case len(step.Members.Voters) > 0:
@@ -160,7 +157,7 @@ func (n *Node) transfer(id int, to uint64) {
 // handleFailures gives up the node when a replica is damaged and the other members can do without it. Until they can, its other
 // replicas go on. A replica that has ended for another reason needs only a restart. The node joins again as a whole, because all
 // groups share the journal and damage seldom stays in one group.
-func (n *Node) handleFailures(own *membership.Report) {
+func (n *Node) handleFailures(v *membership.View, own *membership.Report) {
 	for id, g := range *n.groups.Load() {
 		s := g.state.Load()
 		if s == nil || s.err == nil || errors.Is(s.err, raftgroup.ErrStopped) {
@@ -169,7 +166,7 @@ func (n *Node) handleFailures(own *membership.Report) {
 		switch err := fmt.Errorf("the replica of group %d has ended: %w", id, s.err); {
 		case !errors.Is(err, raftgroup.ErrDamaged):
 			n.end(n.o.OnFatal, err)
-		case n.view.QuorumWithout(own.Member):
+		case v.QuorumWithout(own.Member):
 			n.end(n.o.OnExpelled, err)
 		}
 	}

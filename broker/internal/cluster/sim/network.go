@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"iter"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
-)
+import "github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 
 // network loses, repeats, delays and reorders messages.
 type network struct {
@@ -36,8 +32,8 @@ func (nw *network) send(from *node, address string, l letter) {
 	}
 }
 
-// due takes the letters that have arrived at a node.
-func (nw *network) due(n *node) iter.Seq[letter] {
+// due takes the letters that have arrived at a node. They are valid until the next call.
+func (nw *network) due(n *node) []letter {
 	arrived, left := nw.spare[:0], n.mail[:0]
 	for i := range n.mail {
 		if n.mail[i].due <= n.w.now {
@@ -47,11 +43,7 @@ func (nw *network) due(n *node) iter.Seq[letter] {
 		}
 	}
 	nw.spare, n.mail = arrived, left
-	return func(yield func(letter) bool) {
-		for i := 0; i < len(arrived) && yield(arrived[i]); i++ {
-			continue
-		}
-	}
+	return arrived
 }
 
 // isolate cuts all connections of a node.

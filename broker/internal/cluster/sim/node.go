@@ -99,7 +99,7 @@ func (n *node) kill() {
 
 func (n *node) end() {
 	if n.process != nil {
-		n.process.compactor.end()
+		n.process.compactor.stop()
 	}
 	n.process, n.joiningNode, n.paused, n.disk.armed = nil, nil, 0, 0
 	n.startsAt = n.w.now + pick[int64](n.w.rng, 0, 200, 200, 1500)
@@ -221,7 +221,7 @@ func (n *node) run(j *journal.Journal, id replication.Identity) (err error) {
 		posts[i] = o.post
 		o.post(func(*raftgroup.Group) {})
 	}
-	p.replication.Attach(p.catalogue, posts)
+	p.replication.Attach(p.catalogue, posts, nil)
 	p.compactor.begin(p)
 	if n.process = p; n.disk.member != p.member {
 		n.disk.loss = loss{}
@@ -253,7 +253,7 @@ func (p *process) recoverGroups(founds bool) (err error) {
 
 // work is the turn of a node that runs.
 func (n *node) work() {
-	for l := range n.w.network.due(n) {
+	for _, l := range n.w.network.due(n) {
 		n.receive(l)
 	}
 	p := n.process

@@ -123,7 +123,7 @@ func newCompactor(p *process, pause func()) *compaction.Compactor {
 		}
 	}
 	return compaction.New(compaction.Options{
-		Journal: p.journal, Log: p.store, Groups: owners, SegmentBytes: p.journal.SegmentBytes, Logger: p.logger(), Yield: pause,
+		Journal: p.journal, Groups: owners, SegmentBytes: p.journal.SegmentBytes, Logger: p.logger(), Yield: pause,
 	})
 }
 
@@ -132,5 +132,3 @@ func (c *compactor) turn(p *process) {
 		c.resume()
 	}
 }
-
-func (c *compactor) end() { c.stop() }

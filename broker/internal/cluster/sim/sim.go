@@ -49,13 +49,6 @@ type InjectedBugs struct {
 // A Report counts the events of runs by their names.
 type Report map[string]int
 
-// Add adds the counts of another run.
-func (r Report) Add(o Report) {
-	for name, n := range o {
-		r[name] += n
-	}
-}
-
 // Violation is a promise that was broken.
 type Violation struct {
 	Time int64 // milliseconds since the run began

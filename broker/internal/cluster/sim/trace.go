@@ -27,10 +27,7 @@ func (t tracer) Handle(_ context.Context, r slog.Record) error {
 	if w.o.Trace == nil {
 		return nil
 	}
-	attrs := slices.Clone(t.attrs)
-	for a := range r.Attrs {
-		attrs = append(attrs, a)
-	}
+	attrs := slices.AppendSeq(slices.Clone(t.attrs), r.Attrs)
 	_, err := fmt.Fprintf(w.o.Trace, "%6d %s %s %v\n", w.now, t.node.address, r.Message, attrs)
 	return err
 }

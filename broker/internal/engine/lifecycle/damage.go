@@ -28,21 +28,10 @@ type Examined struct {
 }
 
 // Examine takes the place of Recover in a broker that will not start, and that has no catalogue: it recovers the shards, and reads
-// the bodies of all their messages. With onSkip, it passes over entries that cannot be applied.
+// the bodies of all their messages. For onSkip see replay.
 func (st *Store) Examine(onSkip func(group uint32, index uint64, cause any)) (all []Examined, err error) {
-	var groups []*raftgroup.Group
-	for _, s := range st.Shards() {
-		o := s.GroupOptions()
-		if onSkip != nil {
-			o.Machine = raftgroup.Tolerant{Machine: s.Shard, OnSkip: func(index uint64, cause any) { onSkip(o.ID, index, cause) }}
-		}
-		if err := s.Join(st.Groups(), o); err != nil {
-			return nil, fmt.Errorf("recover shard %d: %w", s.Number(), err)
-		}
-		groups = append(groups, s.Group())
-	}
-	if err := st.Groups().Replay(groups...); err != nil {
-		return nil, fmt.Errorf("recover: %w", err)
+	if _, err := st.replay(onSkip); err != nil {
+		return nil, err
 	}
 	for _, s := range st.Shards() {
 		all = append(all, examine(s.Shard))

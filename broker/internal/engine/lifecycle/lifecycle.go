@@ -41,7 +41,7 @@ func New(n *node.Node, o shard.Options, metadata compaction.Owner, marker node.S
 func (st *Store) MakeShards(stored *slot.Layout, isNew bool) {
 	st.Store.MakeShards(stored, isNew)
 	st.compactor = compaction.New(compaction.Options{
-		Journal: st.Journal(), Log: st.Groups(), Groups: st.owners(), Logger: st.Logger(),
+		Journal: st.Journal(), Groups: st.owners(), Logger: st.Logger(),
 		SegmentBytes: func() int64 { return st.Configuration().Storage.SegmentBytes },
 	})
 }
@@ -58,16 +58,11 @@ func (st *Store) owners() []compaction.Owner {
 // Recover restores the shards from their checkpoints and logs, and returns how many messages they have. It calls
 // adopt when their sessions are known.
 func (st *Store) Recover(metadata *raftgroup.Group, adopt func()) (messages int, err error) {
-	all := []*raftgroup.Group{metadata}
-	for _, s := range st.Shards() {
-		if err := s.Join(st.Groups(), s.GroupOptions()); err != nil {
-			return 0, fmt.Errorf("recover shard %d: %w", s.Number(), err)
-		}
-		all = append(all, s.Group())
+	all, err := st.replay(nil)
+	if err != nil {
+		return 0, err
 	}
-	if err := st.Groups().Replay(all[1:]...); err != nil {
-		return 0, fmt.Errorf("recover: %w", err)
-	}
+	all = append(all, metadata)
 	if err := st.Restored(slices.ContainsFunc(all, (*raftgroup.Group).HasPeers)); err != nil {
 		return 0, err
 	}
@@ -79,6 +74,24 @@ func (st *Store) Recover(metadata *raftgroup.Group, adopt func()) (messages int,
 	messages = st.FinishRecovery()
 	debug.FreeOSMemory() // whole segments were read, and the broker will not need that much memory
 	return messages, st.recallDeliveries()
+}
+
+// replay makes the groups of the shards from their checkpoints and logs. With onSkip, it passes over entries that cannot be applied.
+func (st *Store) replay(onSkip func(group uint32, index uint64, cause any)) (groups []*raftgroup.Group, err error) {
+	for _, s := range st.Shards() {
+		o := s.GroupOptions()
+		if onSkip != nil {
+			o.Machine = raftgroup.Tolerant{Machine: s.Shard, OnSkip: func(index uint64, cause any) { onSkip(o.ID, index, cause) }}
+		}
+		if err := s.Join(st.Groups(), o); err != nil {
+			return nil, fmt.Errorf("recover shard %d: %w", s.Number(), err)
+		}
+		groups = append(groups, s.Group())
+	}
+	if err := st.Groups().Replay(groups...); err != nil {
+		return nil, fmt.Errorf("recover: %w", err)
+	}
+	return groups, nil
 }
 
 // Start starts the shards. It returns when they and the metadata, whose leadership leads signals, take proposals.
@@ -165,14 +178,11 @@ func (st *Store) recordStop() error {
 // saveDecisions makes checkpoints of the shards whose recovery has decided values of an older version. If one fails, the next start decides again.
 func (st *Store) saveDecisions() {
 	for _, s := range st.Shards() {
-		if !s.Replica.HasDecided() {
-			continue
-		}
-		if write := s.Group().Checkpoints.Capture(); write != nil {
-			st.compactor.Checkpoint(func(question func(*raftgroup.Group)) bool { // the shard has no goroutine yet
+		if s.Replica.HasDecided() {
+			st.compactor.CheckpointIf(func(question func(*raftgroup.Group)) bool { // the shard has no goroutine yet
 				question(s.Group())
 				return true
-			}, write)
+			}, compaction.Always)
 		}
 	}
 }

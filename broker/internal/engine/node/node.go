@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -176,14 +177,7 @@ func (n *Node) Pressure() *alarm.Monitor { return n.pressure }
 func (n *Node) Image() (*raftgroup.Image, error) { return n.groups.Image() }
 
 // Stopping reports whether the node is being closed.
-func (n *Node) Stopping() bool {
-	select {
-	case <-n.stop:
-		return true
-	default:
-		return false
-	}
-}
+func (n *Node) Stopping() bool { return syncs.Closed(n.stop) }
 
 // Running returns the group of goroutines that Shutdown waits for. Those of the hub belong to it too: a shard may start one
 // until it ends.

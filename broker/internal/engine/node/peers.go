@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -96,10 +97,7 @@ func join(o journal.Options, p *Peers) (*journal.Journal, replication.Identity, 
 	joiningNode, invited := replication.JoiningNode{Endpoint: p.endpoint(), Cluster: p.Cluster}, make(chan replication.Identity, 1)
 	stop := p.Transport.Listen(func(m replication.Message) {
 		if id, ok := joiningNode.Receive(m); ok {
-			select {
-			case invited <- id:
-			default: // it was repeated
-			}
+			syncs.Offer(invited, id) // it may be repeated
 		}
 	}, func(string) {})
 	defer stop()
@@ -153,8 +151,7 @@ func (n *Node) Connect(c replication.Catalogue, owners []replication.Owner, slot
 		}
 		return nil
 	}
-	n.replica.SetSlots(slots)
-	n.replica.Attach(c, owners)
+	n.replica.Attach(c, owners, slots)
 	stopListening, stop := n.peers.Transport.Listen(n.replica.Receive, n.replica.Lost), make(chan struct{})
 	var ticking crash.Group
 	ticking.Go(func() { n.tick(stop) }) // ends with disconnect

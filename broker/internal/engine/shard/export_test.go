@@ -138,7 +138,7 @@ func FirstConsumer(q *Queue) (c *Consumer) {
 }
 
 func compactorOf(st *Store) *compaction.Compactor {
-	o := compaction.Options{Journal: st.Journal(), Log: st.Groups(), Logger: st.Logger()}
+	o := compaction.Options{Journal: st.Journal(), Logger: st.Logger()}
 	for _, s := range st.shards {
 		o.Groups = append(o.Groups, s.AskGroup)
 	}

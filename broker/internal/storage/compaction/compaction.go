@@ -21,7 +21,6 @@ import (
 // Options of New.
 type Options struct {
 	Journal      *journal.Journal
-	Log          *raftgroup.Store
 	Groups       []Owner // of all groups of the log
 	SegmentBytes func() int64
 	Logger       *slog.Logger
@@ -32,7 +31,7 @@ type Options struct {
 // An Owner runs a question on the goroutine that owns a group, and waits for it. It returns false if that has ended.
 type Owner func(question func(*raftgroup.Group)) bool
 
-// A Compactor belongs to one goroutine; Checkpoint and Evacuate are safe for concurrent use.
+// A Compactor belongs to one goroutine; Checkpoint, CheckpointIf and Evacuate are safe for concurrent use.
 type Compactor struct {
 	o         Options
 	stuck     map[uint64]bool // segments that cannot be moved before the next start
@@ -80,28 +79,35 @@ func (c *Compactor) vacateDamaged() {
 // CheckpointAll makes a checkpoint of every group.
 func (c *Compactor) CheckpointAll() {
 	for _, own := range c.o.Groups {
-		var write func(func(raftgroup.Checkpoint, error))
-		if own(func(g *raftgroup.Group) { write = g.Checkpoints.Capture() }); write != nil {
-			c.Checkpoint(own, write)
-		}
+		c.CheckpointIf(own, Always)
 	}
 }
+
+// Always is the condition of a checkpoint that is wanted in any case.
+func Always(*raftgroup.Group) bool { return true }
 
 // checkpointStale makes checkpoints of groups whose recovery begins too far back: four segments, or twice the size
 // of the checkpoint itself. A group may also ask for one.
 func (c *Compactor) checkpointStale() {
 	newest, segment := c.o.Journal.Newest(), c.o.SegmentBytes()
 	for _, own := range c.o.Groups {
-		var write func(func(raftgroup.Checkpoint, error))
-		own(func(g *raftgroup.Group) {
-			oldest := g.Entries.Oldest()
-			if allowed := max(spareSegments, uint64(2*g.Checkpoints.Newest().Size/segment)); oldest != 0 && oldest+allowed <= newest || g.Checkpoints.Needed() {
-				write = g.Checkpoints.Capture()
-			}
+		c.CheckpointIf(own, func(g *raftgroup.Group) bool {
+			oldest, allowed := g.Entries.Oldest(), max(spareSegments, uint64(2*g.Checkpoints.Newest().Size/segment))
+			return oldest != 0 && oldest+allowed <= newest || g.Checkpoints.Needed()
 		})
-		if write != nil {
-			c.Checkpoint(own, write)
+	}
+}
+
+// CheckpointIf makes a checkpoint of a group if one is wanted and possible.
+func (c *Compactor) CheckpointIf(own Owner, wanted func(*raftgroup.Group) bool) {
+	var write func(func(raftgroup.Checkpoint, error))
+	own(func(g *raftgroup.Group) {
+		if wanted(g) {
+			write = g.Checkpoints.Capture()
 		}
+	})
+	if write != nil {
+		c.Checkpoint(own, write)
 	}
 }
 
@@ -185,7 +191,7 @@ func (c *Compactor) release() bool {
 			return false
 		}
 	}
-	if err := c.o.Log.Release(free...); err != nil {
+	if err := c.o.Journal.Release(free...); err != nil {
 		c.o.Logger.Warn("cannot release segments", "segments", free, "error", err)
 		return false
 	}

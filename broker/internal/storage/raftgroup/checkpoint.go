@@ -222,15 +222,19 @@ func (cs *Checkpoints) open(c Checkpoint) (*CheckpointReader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("checkpoint: %w", asDamage(err))
 	}
-	r := &CheckpointReader{file: f, steps: &cs.g.log.steps, size: c.Size}
-	crc, err := r.checksum()
-	if err == nil && crc != c.CRC {
+	crc, _, err := checksum(f, c.Size, func(int) bool {
+		cs.g.CountStep()
+		return true
+	})
+	if err != nil {
+		err = fmt.Errorf("%w: %w", err, ErrDamaged)
+	} else if crc != c.CRC {
 		err = fmt.Errorf("its checksum is wrong: %w", ErrDamaged)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("checkpoint %s: %w", name, errors.Join(err, f.Close()))
 	}
-	return r, nil
+	return &CheckpointReader{file: f, steps: &cs.g.log.steps, size: c.Size}, nil
 }
 
 // read verifies the file of a checkpoint and passes it to restore.

@@ -1,12 +1,14 @@
 package raftgroup
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
@@ -57,8 +59,7 @@ func (w *CheckpointWriter) Block(b []byte) {
 
 // Text is Block for a string.
 func (w *CheckpointWriter) Text(s string) {
-	w.Uvarint(uint64(len(s)))
-	w.buf = append(w.buf, s...)
+	w.buf = codec.AppendText(w.buf, s)
 	w.full()
 }
 
@@ -70,9 +71,7 @@ func (w *CheckpointWriter) full() {
 
 func (w *CheckpointWriter) flush() {
 	if w.err == nil && len(w.buf) > 0 {
-		if _, err := w.file.WriteAt(w.buf, w.size); err != nil {
-			w.err = err
-		}
+		_, w.err = w.file.WriteAt(w.buf, w.size)
 		w.crc = crc32.Update(w.crc, castagnoli, w.buf)
 		w.size += int64(len(w.buf))
 	}
@@ -91,19 +90,6 @@ type CheckpointReader struct {
 	err   error
 
 	version uint32 // of the format
-}
-
-func (r *CheckpointReader) checksum() (crc uint32, err error) {
-	buf := make([]byte, min(checkpointBuffer, r.size))
-	for at := int64(0); at < r.size; at += int64(len(buf)) {
-		buf = buf[:min(int64(len(buf)), r.size-at)]
-		r.steps.Add(1)
-		if n, err := r.file.ReadAt(buf, at); n < len(buf) {
-			return 0, fmt.Errorf("%w: %w", err, ErrDamaged)
-		}
-		crc = crc32.Update(crc, castagnoli, buf)
-	}
-	return crc, nil
 }
 
 func (r *CheckpointReader) header(group uint32, c Checkpoint) error {
@@ -163,9 +149,7 @@ func (r *CheckpointReader) Uvarint() uint64 {
 	}
 	v, n := binary.Uvarint(r.buf)
 	if n <= 0 {
-		if r.err == nil {
-			r.err = fmt.Errorf("a number is cut short: %w", ErrDamaged)
-		}
+		r.err = cmp.Or(r.err, fmt.Errorf("a number is cut short: %w", ErrDamaged))
 		return 0
 	}
 	r.buf = r.buf[n:]
@@ -192,7 +176,7 @@ func (r *CheckpointReader) More() bool { return len(r.buf) > 0 || r.at < r.size 
 func (r *CheckpointReader) Err() error { return r.err }
 
 func (r *CheckpointReader) end() error {
-	if r.err == nil && (len(r.buf) > 0 || r.at < r.size) {
+	if r.err == nil && r.More() {
 		r.err = fmt.Errorf("it has %d bytes of unknown sections: %w", int64(len(r.buf))+r.size-r.at, feature.ErrNewer) // its checksum is right
 	}
 	return r.err

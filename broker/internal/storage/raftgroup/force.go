@@ -54,7 +54,7 @@ func (s *Store) ForceSoleVoter(group uint32, replica uint64) (Tail, []journal.Re
 // applyAll applies the membership changes among the entries after the checkpoint, committed or not.
 func (ms *membership) applyAll(all []found) error {
 	for _, f := range all {
-		if f.kind != journal.Membership || f.index <= ms.g.log.checkpoint.Index || ms.g.log.places.get(f.index).position() != f.position() {
+		if f.kind != journal.Membership || f.index <= ms.g.log.checkpoint.Index || ms.g.log.places.get(f.index).position() != f.at {
 			continue
 		}
 		e, err := ms.g.log.entry(f.index)

@@ -184,10 +184,10 @@ func (g *Group) handleReady(rd raft.Ready) {
 			return
 		case m.GetTo() == raft.LocalAppendThread:
 			g.writes.append(m)
+		case m.GetTo() == raft.LocalApplyThread && g.hold.waits():
+			g.hold.applies = append(g.hold.applies, m)
 		case m.GetTo() == raft.LocalApplyThread:
-			if !g.hold.keep(m) {
-				g.apply(m)
-			}
+			g.apply(m)
 		case g.options.LazyCommit && g.notices.skips(m):
 		default:
 			g.sendRaft(m)

@@ -15,14 +15,7 @@ func (g *Group) HoldEntries() { g.hold.on = true }
 // ReleaseEntries ends HoldEntries; Advance must follow.
 func (g *Group) ReleaseEntries() { g.hold.on = false }
 
-// keep reports whether a MsgStorageApply must wait.
-func (h *hold) keep(m *raftpb.Message) bool {
-	if h.waits() {
-		h.applies = append(h.applies, m)
-	}
-	return h.waits()
-}
-
+// waits reports whether a MsgStorageApply must wait.
 func (h *hold) waits() bool { return h.on || len(h.applies) > 0 }
 
 // resumeApplies applies the oldest entries that were held, and reports whether there were any.

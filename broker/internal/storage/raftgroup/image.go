@@ -16,7 +16,7 @@ type Image struct {
 	store       *Store
 	journal     *journal.Image
 	checkpoints []checkpointFile
-	kept        bool // the store keeps replaced checkpoints for this image
+	release     func() // see keepReplaced
 	bytes       int64
 	damage      []error // of checkpoints
 }
@@ -35,13 +35,13 @@ type replaced struct {
 
 // Image takes an image of everything that was committed before.
 func (s *Store) Image() (*Image, error) {
-	s.keepReplaced() // before the journal determines which checkpoints are valid
+	release := s.keepReplaced() // before the journal determines which checkpoints are valid
 	of, err := s.journal.Image()
 	if err != nil {
-		s.dropReplaced()
+		release()
 		return nil, err
 	}
-	image := &Image{store: s, journal: of, kept: true, bytes: of.Bytes()}
+	image := &Image{store: s, journal: of, release: release, bytes: of.Bytes()}
 	for _, r := range of.Checkpoints {
 		c, err := decodeCheckpoint(r)
 		if err != nil {
@@ -56,23 +56,22 @@ func (s *Store) Image() (*Image, error) {
 	return image, nil
 }
 
-func (s *Store) keepReplaced() {
+// keepReplaced keeps the files of replaced checkpoints until the first call of release.
+func (s *Store) keepReplaced() (release func()) {
 	s.replaced.mu.Lock()
+	defer s.replaced.mu.Unlock()
 	s.replaced.images++
-	s.replaced.mu.Unlock()
-}
-
-func (s *Store) dropReplaced() {
-	s.replaced.mu.Lock()
-	s.replaced.images--
-	var names []string
-	if s.replaced.images == 0 {
-		names, s.replaced.names = s.replaced.names, nil
-	}
-	s.replaced.mu.Unlock()
-	for _, name := range names {
-		s.removeCheckpoint(name)
-	}
+	return sync.OnceFunc(func() {
+		var names []string
+		s.replaced.mu.Lock()
+		if s.replaced.images--; s.replaced.images == 0 {
+			names, s.replaced.names = s.replaced.names, nil
+		}
+		s.replaced.mu.Unlock()
+		for _, name := range names {
+			s.removeCheckpoint(name)
+		}
+	})
 }
 
 // replaceCheckpoint removes the file of a checkpoint that a newer one has replaced, as soon as no image needs it.
@@ -102,12 +101,12 @@ func (s *Image) Each(fn func(name string, size int64, content io.Reader) error) 
 			return err
 		}
 	}
-	s.letReplacedGo()
+	s.release()
 	return s.journal.Each(fn)
 }
 
 func (s *Image) read(c checkpointFile, fn func(name string, size int64, content io.Reader) error) error {
-	if damage := s.store.VerifyCheckpoint(c.group, c.Checkpoint, unpaced); damage != nil {
+	if damage := s.store.VerifyCheckpoint(c.group, c.Checkpoint, always); damage != nil {
 		s.store.suspects.Store(c.group, nil)
 		s.damage = append(s.damage, damage)
 	}
@@ -122,15 +121,8 @@ func (s *Image) read(c checkpointFile, fn func(name string, size int64, content 
 // Damage returns the first damage in each file that Each has passed on.
 func (s *Image) Damage() []error { return slices.Concat(s.damage, s.journal.Damage()) }
 
-func (s *Image) letReplacedGo() {
-	if s.kept {
-		s.kept = false
-		s.store.dropReplaced()
-	}
-}
-
 // Close releases all files. The journal's Close waits for it. It is idempotent.
 func (s *Image) Close() {
-	s.letReplacedGo()
+	s.release()
 	s.journal.Close()
 }

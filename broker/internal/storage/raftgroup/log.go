@@ -251,15 +251,12 @@ func isEntry(t journal.Type) bool { return t == journal.Entry || t == journal.Me
 
 // decodeEntry is the reverse of record; the entry aliases the record's data.
 func decodeEntry(r journal.Record) (*raftpb.Entry, error) {
-	e := &raftpb.Entry{Term: &r.Term, Index: &r.Index, Data: r.Data}
-	switch r.Type {
-	case journal.Entry:
-		return e, nil
-	case journal.Membership:
-		e.Type = raftpb.EntryConfChangeV2.Enum()
-		return e, nil
+	if !isEntry(r.Type) {
+		return nil, fmt.Errorf("record of type %d is not an entry: %w", r.Type, ErrDamaged)
 	}
-	return nil, fmt.Errorf("record of type %d is not an entry: %w", r.Type, ErrDamaged)
+	e := &raftpb.Entry{Term: &r.Term, Index: &r.Index, Data: r.Data}
+	if r.Type == journal.Membership {
+		e.Type = raftpb.EntryConfChangeV2.Enum()
+	}
+	return e, nil
 }
-
-var _ raft.Storage = (*log)(nil)

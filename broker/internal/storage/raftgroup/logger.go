@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-
-	"go.etcd.io/raft/v3"
 )
 
 // logger logs raft's messages. Those of raft's level info are steps of its protocol, and are logged at debug level here.
@@ -29,5 +27,3 @@ func (l logger) Fatal(v ...any)              { panic(fmt.Sprint(v...)) }
 func (l logger) Fatalf(f string, v ...any)   { panic(fmt.Sprintf(f, v...)) }
 func (l logger) Panic(v ...any)              { panic(fmt.Sprint(v...)) }
 func (l logger) Panicf(f string, v ...any)   { panic(fmt.Sprintf(f, v...)) }
-
-var _ raft.Logger = logger{}

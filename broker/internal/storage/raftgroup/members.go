@@ -140,11 +140,11 @@ func (ms *membership) resume() bool {
 }
 
 func (ms *membership) apply(e *raftpb.Entry) error {
-	cc := &raftpb.ConfChangeV2{}
-	if err := proto.Unmarshal(e.Data, cc); err != nil {
-		return fmt.Errorf("entry %d: membership change: %w: %w", e.GetIndex(), err, ErrDamaged)
+	cc, conf := &raftpb.ConfChangeV2{}, ms.g.log.conf
+	err := proto.Unmarshal(e.Data, cc)
+	if err == nil {
+		conf, err = changeConf(conf, ms.g.log.last, cc)
 	}
-	conf, err := changeConf(ms.g.log.conf, ms.g.log.last, cc)
 	if err != nil {
 		return fmt.Errorf("entry %d: membership change: %w: %w", e.GetIndex(), err, ErrDamaged)
 	}

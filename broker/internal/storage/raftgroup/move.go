@@ -106,7 +106,8 @@ func (es *Entries) ApplyMoves(moves []Move) {
 			es.AddLive(m.Index, -live[m.Index])
 			es.g.log.locate(m.Index, m.to)
 			es.AddLive(m.Index, live[m.Index])
-			es.g.log.shares[m.to.segment()].addMoved(live[m.Index], m.size)
+			x := es.g.log.shares[m.to.segment()]
+			x.movedLive, x.movedSize = x.movedLive+live[m.Index], x.movedSize+m.size
 		}
 	}
 }

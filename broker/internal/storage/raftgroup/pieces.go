@@ -1,10 +1,12 @@
 package raftgroup
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 )
 
 // The data of a Relocation or Received record are the live pieces of an entry, each with its offset in the whole entry, in
@@ -60,21 +62,14 @@ func findMoved(data []byte, at uint32) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := uint64(len(list) / movedPiece)
-	low, high := uint64(0), n
-	for low < high { // the first piece that does not begin before at
-		if mid := (low + high) / 2; binary.LittleEndian.Uint32(list[mid*movedPiece:]) < at {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	if low == n || binary.LittleEndian.Uint32(list[low*movedPiece:]) != at {
+	n := len(list) / movedPiece
+	i, found := sort.Find(n, func(i int) int { return cmp.Compare(at, binary.LittleEndian.Uint32(list[i*movedPiece:])) })
+	if !found {
 		return nil, fmt.Errorf("piece at %d of a relocated entry: %w", at, ErrReleased)
 	}
-	from, to := uint64(binary.LittleEndian.Uint32(list[low*movedPiece+4:])), uint64(len(pieces))
-	if low+1 < n {
-		to = uint64(binary.LittleEndian.Uint32(list[(low+1)*movedPiece+4:]))
+	from, to := uint64(binary.LittleEndian.Uint32(list[i*movedPiece+4:])), uint64(len(pieces))
+	if i+1 < n {
+		to = uint64(binary.LittleEndian.Uint32(list[(i+1)*movedPiece+4:]))
 	}
 	if from > to || to > uint64(len(pieces)) {
 		return nil, errPieces
@@ -85,7 +80,7 @@ func findMoved(data []byte, at uint32) ([]byte, error) {
 // Pieces reads an entry, and returns a function that reports whether it has the piece at an offset.
 func (es *Entries) Pieces(index uint64) (has func(at uint32) bool, err error) {
 	body, err := es.Read(index)
-	if err != nil || !es.g.log.places.get(index).moved() {
+	if err != nil || !body.place.moved() {
 		return func(uint32) bool { return err == nil }, err
 	}
 	offsets, _, err := listPieces(body.data)

@@ -111,10 +111,6 @@ type share struct {
 	movedLive, movedSize int64
 }
 
-func (x *share) addMoved(live, size int64) {
-	x.movedLive, x.movedSize = x.movedLive+live, x.movedSize+size
-}
-
 // overhead returns about how many bytes the records of the live entries have beside the live bytes, as far as moves have shown.
 func (x *share) overhead() int64 {
 	if x.movedLive == 0 {

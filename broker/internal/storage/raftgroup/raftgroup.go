@@ -80,30 +80,22 @@ type Store struct {
 
 // found is a record of a group that Open found.
 type found struct {
-	kind    journal.Type
-	segment uint64
-	offset  uint32
-	index   uint64
-	term    uint64
-}
-
-func (f found) position() journal.Position {
-	return journal.Position{Segment: f.segment, Offset: f.offset}
+	kind  journal.Type
+	at    journal.Position
+	index uint64
+	term  uint64
 }
 
 // Open reads the journal's records of each group, without reading entries.
 func Open(o Options) (*Store, error) {
 	s := &Store{
-		fs: o.FS, dir: o.Dir, journal: o.Journal, logger: o.Logger, found: make(map[uint32][]found),
+		fs: o.FS, dir: o.Dir, journal: o.Journal, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), found: make(map[uint32][]found),
 		seed: cmp.Or(o.Seed, rand.Uint64()), maxLag: cmp.Or(o.MaxLagBytes, defaultMaxLag), snapshotRate: cmp.Or(o.SnapshotRate, defaultSnapshotRate),
-	}
-	if s.logger == nil {
-		s.logger = slog.New(slog.DiscardHandler)
 	}
 	for _, segment := range s.journal.Segments() {
 		err := s.journal.Index(segment.Sequence, func(x journal.Indexed) error {
 			if isEntry(x.Type) || x.Type == journal.Relocation || x.Type == journal.Received {
-				s.found[x.Group] = append(s.found[x.Group], found{x.Type, segment.Sequence, x.Offset, x.Index, x.Term})
+				s.found[x.Group] = append(s.found[x.Group], found{x.Type, journal.Position{Segment: segment.Sequence, Offset: x.Offset}, x.Index, x.Term})
 			}
 			return nil
 		})

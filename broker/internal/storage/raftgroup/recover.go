@@ -60,7 +60,7 @@ func (l *log) findEntries(all []found) error {
 	var stray truncatedRange         // entries behind a gap: the rest of an overwritten tail, if an entry follows that fits
 	terms := make(map[uint64]uint64) // of whole entries that the checkpoint covers, if peers may need them
 	for _, f := range all {
-		p := newPlace(f.position(), !isEntry(f.kind))
+		p := newPlace(f.at, !isEntry(f.kind))
 		switch {
 		case p.moved():
 			l.findPieces(f, p)
@@ -103,7 +103,7 @@ func (l *log) findEntries(all []found) error {
 func (l *log) provenChange(all []found) uint64 {
 	var proven, last uint64
 	for _, f := range all {
-		if f.kind == journal.Membership && f.index > l.checkpoint.Index && l.places.get(f.index).position() == f.position() {
+		if f.kind == journal.Membership && f.index > l.checkpoint.Index && l.places.get(f.index).position() == f.at {
 			proven, last = last, f.index
 		}
 	}

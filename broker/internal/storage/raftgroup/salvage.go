@@ -73,15 +73,13 @@ func CheckCheckpoints(from *journal.Survey, fs vfs.FS, dir string) (damage []err
 		}
 		c, err := decodeCheckpoint(record)
 		if err == nil {
-			err = s.VerifyCheckpoint(id, c.Checkpoint, unpaced)
+			err = s.VerifyCheckpoint(id, c.Checkpoint, always)
 		}
 		if err != nil {
 			damage = append(damage, err)
 		}
 	}
 }
-
-func unpaced(int) bool { return true }
 
 // salvage is the work on one group.
 type salvage struct {
@@ -144,7 +142,7 @@ func (g *salvage) copyCheckpoint(record journal.Record) (err error) {
 		return g.Checkpoint
 	}
 	if g.Checkpoint == nil {
-		g.Checkpoint = from.VerifyCheckpoint(g.Group, g.saved.Checkpoint, unpaced)
+		g.Checkpoint = from.VerifyCheckpoint(g.Group, g.saved.Checkpoint, always)
 	}
 	if g.Checkpoint != nil {
 		later, ok := from.laterCheckpoint(g.Group, record.Index)

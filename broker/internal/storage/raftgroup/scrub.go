@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // VerifyCheckpoint reads the file of a group's checkpoint and compares its checksum. It calls pace before each read, and ends without an
@@ -18,20 +20,27 @@ func (s *Store) VerifyCheckpoint(group uint32, c Checkpoint, pace func(bytes int
 		return fmt.Errorf("checkpoint: %w", asDamage(err))
 	}
 	defer f.Close()
-	buf, crc := make([]byte, min(checkpointBuffer, c.Size)), uint32(0)
-	for at := int64(0); at < c.Size; at += int64(len(buf)) {
-		if buf = buf[:min(int64(len(buf)), c.Size-at)]; !pace(len(buf)) {
-			return nil
-		}
-		if n, err := f.ReadAt(buf, at); n < len(buf) {
-			return fmt.Errorf("checkpoint %s: read at %d: %w", name, at+int64(n), asDamage(err))
-		}
-		crc = crc32.Update(crc, castagnoli, buf)
-	}
-	if crc != c.CRC {
+	switch crc, read, err := checksum(f, c.Size, pace); {
+	case err != nil:
+		return fmt.Errorf("checkpoint %s: read at %d: %w", name, read, asDamage(err))
+	case read == c.Size && crc != c.CRC:
 		return fmt.Errorf("checkpoint %s: its checksum is wrong: %w", name, ErrDamaged)
 	}
 	return nil
+}
+
+// checksum returns the CRC of a file of some size, and how many bytes it has read. It ends early when pace returns false.
+func checksum(f vfs.File, size int64, pace func(bytes int) bool) (crc uint32, read int64, err error) {
+	for buf := make([]byte, min(checkpointBuffer, size)); read < size; read += int64(len(buf)) {
+		if buf = buf[:min(int64(len(buf)), size-read)]; !pace(len(buf)) {
+			break
+		}
+		if n, err := f.ReadAt(buf, read); n < len(buf) {
+			return 0, read + int64(n), err
+		}
+		crc = crc32.Update(crc, castagnoli, buf)
+	}
+	return crc, read, nil
 }
 
 // TakeSuspect reports whether an image has found damage in a checkpoint of a group since the previous call.

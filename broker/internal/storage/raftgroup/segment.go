@@ -52,6 +52,3 @@ func (es *Entries) ReleaseSegment(n uint64) bool {
 	delete(es.g.log.shares, n)
 	return true
 }
-
-// Release releases segments that no group needs any more.
-func (s *Store) Release(segments ...uint64) error { return s.journal.Release(segments...) }

@@ -204,7 +204,6 @@ func (s *sender) serve(o *outgoing) {
 	}
 	o.waiting = false
 	c := &Chunk{At: o.cursor, Next: o.cursor.Entry}
-	var err error
 	switch limit := min(maxChunk, s.g.store.journal.MaxAppend()/2); {
 	case c.At.complete(o.checkpoint):
 		s.g.send(o.snap.GetTo(), Message{Raft: o.snap})
@@ -219,13 +218,10 @@ func (s *sender) serve(o *outgoing) {
 	default:
 		c.File = make([]byte, min(int64(limit), o.checkpoint.Size-c.At.Offset))
 		if n, cause := o.file.ReadAt(c.File, c.At.Offset); n < len(c.File) {
-			err = fmt.Errorf("read checkpoint %d: %w", o.checkpoint.Index, asDamage(cause))
+			s.g.fail(fmt.Errorf("read checkpoint %d: %w", o.checkpoint.Index, asDamage(cause)))
+			return
 		}
 		o.budget -= int64(len(c.File))
-	}
-	if err != nil {
-		s.g.fail(err)
-		return
 	}
 	s.sendChunk(o, c)
 }

@@ -285,7 +285,7 @@ func (r *replica) compact() {
 		return true
 	}
 	compaction.New(compaction.Options{
-		Journal: r.journal, Log: r.store, Groups: []compaction.Owner{own}, SegmentBytes: r.journal.SegmentBytes,
+		Journal: r.journal, Groups: []compaction.Owner{own}, SegmentBytes: r.journal.SegmentBytes,
 		Logger: slog.New(slog.DiscardHandler), Yield: func() { r.work() },
 	}).Run()
 }

@@ -38,9 +38,10 @@ const stallTicks = 10
 // Status returns the state of the replica as of the last Advance.
 func (g *Group) Status() Status {
 	m := &g.members
+	writing := g.writes.committed < m.index && m.index <= g.writes.hard.commit // the commit index of the newest change
 	s := Status{
 		Term: g.Term(), Leads: g.election.leading, Applied: g.log.applied, Members: m.current, MembersIndex: m.index,
-		Stable:  !m.changing && len(m.current.Outgoing) == 0 && !g.writes.mustWriteHardState() && !g.members.writing(),
+		Stable:  !m.changing && len(m.current.Outgoing) == 0 && !g.writes.mustWriteHardState() && !writing,
 		Stalled: g.writes.waited >= stallTicks, Failed: g.failed != nil,
 	}
 	if !s.Leads || m.alone {
@@ -56,9 +57,4 @@ func (g *Group) Status() Status {
 		}
 	})
 	return s
-}
-
-// writing reports whether the commit index of the newest membership change is on its way to the disk.
-func (ms *membership) writing() bool {
-	return ms.g.writes.committed < ms.index && ms.index <= ms.g.writes.hard.commit
 }

@@ -3,10 +3,12 @@ package raftgroup
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -113,7 +115,7 @@ func (ws *writes) write(w *Write, d journal.Durability) {
 		d = journal.None
 	}
 	ws.g.store.journal.AppendAs(d, w.records, func(at []journal.Position, err error) {
-		w.at, w.err = append([]journal.Position(nil), at...), err
+		w.at, w.err = slices.Clone(at), err
 		ws.g.options.Notify(w)
 	})
 }
@@ -154,8 +156,9 @@ func (h hardState) record(group uint32) journal.Record {
 }
 
 func decodeHardState(r journal.Record) (hardState, error) {
-	vote, n := binary.Uvarint(r.Data)
-	if n <= 0 || n != len(r.Data) {
+	in := codec.NewReader(r.Data, ErrDamaged)
+	vote := in.Uvarint()
+	if in.Err() != nil || in.More() {
 		return hardState{}, fmt.Errorf("hard state: %w", ErrDamaged)
 	}
 	return hardState{term: r.Term, vote: vote, commit: r.Index}, nil
