@@ -1,6 +1,8 @@
 package barrier
 
 import (
+	"slices"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 )
@@ -35,8 +37,9 @@ func (b *Barrier) Advance() {
 
 // answerLocked sends the answers that are due.
 func (b *Barrier) answerLocked() {
+	lacks := func(p visibility.Position) bool { return b.o.Applied(int(p.Source)) < p.Number }
 	for _, q := range b.questions {
-		if q.before == 0 && b.hasApplied(q.wanted) {
+		if q.before == 0 && !slices.ContainsFunc(q.wanted, lacks) {
 			q.before = b.writes.cut()
 		}
 		if q.answered || q.before == 0 || b.writes.anyBelow(q.before) {
@@ -49,15 +52,6 @@ func (b *Barrier) answerLocked() {
 		m := message{kind: answer, round: q.round, process: q.from.ID}
 		b.o.Peers.SendPeerMessage(q.from.Member, replication.Barriers, m.encode())
 	}
-}
-
-func (b *Barrier) hasApplied(wanted visibility.Positions) bool {
-	for _, p := range wanted {
-		if b.o.Applied(int(p.Source)) < p.Number {
-			return false
-		}
-	}
-	return true
 }
 
 // Owed returns the entries that rounds wait for and this node has not applied; the source of each is a shard. A process that stays in

@@ -185,15 +185,7 @@ func (v *View) Needs(member uint64) bool {
 }
 
 // MajorityResponds reports whether most voters of every group respond. Members that still copy the data do not count.
-func (v *View) MajorityResponds() bool {
-	responds := func(m uint64) bool { return v.report(m) != nil }
-	for g := range v.Groups {
-		if m := v.newestMembers(g); !majority(m.Voters, responds) || !majority(m.Outgoing, responds) {
-			return false
-		}
-	}
-	return true
-}
+func (v *View) MajorityResponds() bool { return v.mostVoters(func(*Report) bool { return true }) }
 
 // CanHandOver reports whether a member leads a group that another voter could take over.
 func (v *View) CanHandOver(member uint64) bool {

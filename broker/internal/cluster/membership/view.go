@@ -96,23 +96,11 @@ func majority(voters []uint64, counts func(member uint64) bool) bool {
 	return len(voters) == 0 || n > len(voters)/2
 }
 
-// QuorumWithout reports whether every group has a leader and a majority among the members that respond, not counting one of them.
-func (v *View) QuorumWithout(member uint64) bool {
+// quorumOf reports whether every group has a leader, and a majority of replicas that respond and count.
+func (v *View) quorumOf(counts func(member uint64, r *Replica) bool) bool {
 	for g := range v.Groups {
 		_, leader := v.Leader(g)
-		counts := func(m uint64) bool { return m != member && v.replica(m, g) != nil }
-		if leader == nil || !majority(leader.Members.Voters, counts) || !majority(leader.Members.Outgoing, counts) {
-			return false
-		}
-	}
-	return true
-}
-
-// HasQuorum reports whether every group can commit: it has a leader, and a majority of replicas that respond and are not stalled.
-func (v *View) HasQuorum() bool {
-	for g := range v.Groups {
-		_, leader := v.Leader(g)
-		works := func(m uint64) bool { r := v.replica(m, g); return r != nil && !r.Stalled }
+		works := func(m uint64) bool { r := v.replica(m, g); return r != nil && counts(m, r) }
 		if leader == nil || !majority(leader.Members.Voters, works) || !majority(leader.Members.Outgoing, works) {
 			return false
 		}
@@ -120,18 +108,31 @@ func (v *View) HasQuorum() bool {
 	return true
 }
 
+// QuorumWithout reports whether every group has a leader and a majority among the members that respond, not counting one of them.
+func (v *View) QuorumWithout(member uint64) bool {
+	return v.quorumOf(func(m uint64, _ *Replica) bool { return m != member })
+}
+
+// HasQuorum reports whether every group can commit: it has a leader, and a majority of replicas that respond and are not stalled.
+func (v *View) HasQuorum() bool {
+	return v.quorumOf(func(_ uint64, r *Replica) bool { return !r.Stalled })
+}
+
 // Shortage reports whether full disks leave a group without a majority that has room.
 func (v *View) Shortage() bool {
-	if !slices.ContainsFunc(v.Reports, func(r *Report) bool { return r.Full }) {
-		return false
-	}
-	hasRoom := func(m uint64) bool { r := v.report(m); return r != nil && !r.Full }
+	full := func(r *Report) bool { return r.Full }
+	return slices.ContainsFunc(v.Reports, full) && !v.mostVoters(func(r *Report) bool { return !r.Full })
+}
+
+// mostVoters reports whether most voters of every group respond with a report that counts.
+func (v *View) mostVoters(counts func(*Report) bool) bool {
+	responds := func(m uint64) bool { r := v.report(m); return r != nil && counts(r) }
 	for g := range v.Groups {
-		if m := v.newestMembers(g); !majority(m.Voters, hasRoom) || !majority(m.Outgoing, hasRoom) {
-			return true
+		if m := v.newestMembers(g); !majority(m.Voters, responds) || !majority(m.Outgoing, responds) {
+			return false
 		}
 	}
-	return false
+	return true
 }
 
 // agreed returns the members of a group if all its voters have them on disk. A majority is not enough: after the loss of

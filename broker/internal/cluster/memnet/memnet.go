@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A Network has transports by their addresses. The zero Network is ready for use, and safe for concurrent use.
@@ -97,9 +98,6 @@ func (t *Transport) Send(address string, m replication.Message) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if to := n.nodes[address]; to != nil && !n.cut[[2]string{t.address, address}] {
-		select {
-		case to.inbox <- transit{m, time.Now().Add(n.latency)}:
-		default:
-		}
+		syncs.Offer(to.inbox, transit{m, time.Now().Add(n.latency)})
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // The kinds of messages. The values are on the wire.
@@ -40,9 +42,7 @@ type Options struct {
 type Node struct {
 	o        Options
 	requests chan message
-
-	mu    sync.Mutex
-	calls map[uint64]chan message // guarded by mu; the responses, by the number of their request
+	calls    sync.Map // has a chan message for the responses, by the number of their request
 }
 
 type message struct {
@@ -52,7 +52,7 @@ type message struct {
 
 // New returns a node.
 func New(o Options) *Node {
-	return &Node{o: o, requests: make(chan message, inboxSize), calls: make(map[uint64]chan message)}
+	return &Node{o: o, requests: make(chan message, inboxSize)}
 }
 
 func (n *Node) send(member uint64, kind byte, number uint64, body []byte) {
@@ -65,18 +65,13 @@ func (n *Node) Handle(member uint64, data []byte) {
 		return
 	}
 	m := message{from: member, number: binary.BigEndian.Uint64(data[1:]), body: data[headerBytes:]}
-	var to chan message
 	switch data[0] {
 	case request:
-		to = n.requests
+		syncs.Offer(n.requests, m)
 	case response:
-		n.mu.Lock()
-		to = n.calls[m.number]
-		n.mu.Unlock()
-	}
-	select {
-	case to <- m:
-	default:
+		if inbox, ok := n.calls.Load(m.number); ok {
+			syncs.Offer(inbox.(chan message), m)
+		}
 	}
 }
 
@@ -96,8 +91,8 @@ func (n *Node) Serve(ctx context.Context, respond func(request []byte) []byte) {
 // longer a peer.
 func (n *Node) Ask(ctx context.Context, body []byte) (responses [][]byte, silent []uint64) {
 	number, inbox := rand.Uint64(), make(chan message, inboxSize) // a counter would repeat after a restart
-	n.setCall(number, inbox)
-	defer n.setCall(number, nil)
+	n.calls.Store(number, inbox)
+	defer n.calls.Delete(number)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	check := time.NewTicker(checkInterval)
@@ -119,14 +114,4 @@ func (n *Node) Ask(ctx context.Context, body []byte) (responses [][]byte, silent
 		}
 	}
 	return responses, silent
-}
-
-func (n *Node) setCall(number uint64, inbox chan message) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if inbox == nil {
-		delete(n.calls, number)
-	} else {
-		n.calls[number] = inbox
-	}
 }

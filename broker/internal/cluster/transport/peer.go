@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 const (
@@ -79,7 +81,7 @@ func (p *peer) maintain() {
 				backoff = 0
 			}
 		}
-		pause(p.life, backoff)
+		syncs.Sleep(backoff, p.life.Done())
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // maxQueued is the weight of one class's messages at which the class is full. A message of any size fits below it.
@@ -49,10 +50,7 @@ func (q *queue) push(m *replication.Message) {
 	}
 	q.mu.Unlock()
 	if wakes {
-		select {
-		case q.ready <- struct{}{}:
-		default:
-		}
+		syncs.Offer(q.ready, struct{}{})
 	}
 }
 

@@ -56,7 +56,8 @@ func (p *peer) resolve(host string) ([]string, error) {
 	select {
 	case <-impatient:
 	case answer := <-r.pending:
-		if r.pending = nil; answer.err == nil || isNotFound(answer.err) {
+		r.pending = nil
+		if dns, ok := errors.AsType[*net.DNSError](answer.err); answer.err == nil || ok && dns.IsNotFound {
 			r.known = answer.ips
 		}
 		if len(r.known) == 0 {
@@ -64,11 +65,6 @@ func (p *peer) resolve(host string) ([]string, error) {
 		}
 	}
 	return r.known, nil
-}
-
-func isNotFound(err error) bool {
-	dns, ok := errors.AsType[*net.DNSError](err)
-	return ok && dns.IsNotFound
 }
 
 // dial opens a plain connection to the first of the peer's IP addresses that accepts it. It returns the error of the first.

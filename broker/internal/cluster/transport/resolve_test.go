@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 func TestSlowLookup(t *testing.T) {
@@ -14,7 +15,7 @@ func TestSlowLookup(t *testing.T) {
 		const slow = 13 * time.Second
 		var ip atomic.Value
 		n.lookup = func(ctx context.Context, _ string) ([]string, error) {
-			if !pause(ctx, slow) {
+			if !syncs.Sleep(slow, ctx.Done()) {
 				return nil, ctx.Err()
 			}
 			return []string{ip.Load().(string)}, nil

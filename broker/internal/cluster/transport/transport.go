@@ -8,6 +8,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -73,9 +75,7 @@ func newTransport(o Options, dial dialer, lookup lookup) (*Transport, error) {
 	if _, _, err := net.SplitHostPort(o.Address); err != nil {
 		return nil, fmt.Errorf("the address for peers must be HOST:PORT: %w", err)
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	t := &Transport{
 		o: o, dial: dial, lookup: lookup, instance: rand.Uint64(), peers: make(map[string]*peer),
 		credentials: &credentials{dir: o.Certificates}, warnings: &warnings{logger: o.Logger},
@@ -191,7 +191,7 @@ func (t *Transport) open(address string, c *connection) bool {
 }
 
 func (t *Transport) forgetIdle() {
-	for pause(t.life, idleInterval) {
+	for syncs.Sleep(idleInterval, t.life.Done()) {
 		t.mu.Lock()
 		for address, p := range t.peers {
 			if !p.used.Swap(false) {
@@ -208,7 +208,7 @@ func (t *Transport) acceptAll() {
 	for {
 		raw, err := t.o.Listener.Accept()
 		if err != nil {
-			if errors.Is(err, net.ErrClosed) || !pause(t.life, acceptPause) {
+			if errors.Is(err, net.ErrClosed) || !syncs.Sleep(acceptPause, t.life.Done()) {
 				return
 			}
 			t.warnings.log("cannot accept connections of peers", t.o.Address, err)
@@ -243,14 +243,3 @@ func (t *Transport) accept(raw net.Conn) {
 }
 
 func (t *Transport) maxMessage() int64 { return wire.MaxMessage(t.o.SegmentBytes) }
-
-// pause waits, and reports whether the context is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}

@@ -1,7 +1,7 @@
 // Package visibility makes a change of the routes visible on all nodes before its client gets the answer, although each node
 // routes from its own copy. It has four state machines without goroutine, lock or clock: the Leases in the replicated state of
-// group 0, the Grantor at the leader of that group, and a Holder and a Barrier in each process. It does not know what a change
-// says or how messages travel. Times are those of the process's monotonic clock.
+// group 0, the Grantor at that group's leader, and a Holder and a Barrier in each process. It does not know what a change
+// says or how messages travel. Times come from the process's monotonic clock.
 //
 // A node uses routes only under a lease. The log of group 0 says which leases exist; only their renewals are not written.
 //
