@@ -220,8 +220,9 @@ func newHub(o Options) (*Hub, error) {
 	h.store = lifecycle.New(n, shard.Options{
 		Keys:            arguments.KeyReaders{Group: o.Formats.Group, Header: o.Formats.Header},
 		CompileSelector: o.compileSelector, Annotate: o.Formats.Annotate,
-		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues, CatchUp: h.metadata.CatchUp,
+		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
+		CatchUp:       func() bool { return h.metadata.CatchUpUntil(nil) },
 		AwaitRevision: func(revision uint64) bool { return h.metadata.AwaitRevision(nil, revision) },
 		Settings: func(q *shard.Queue) shard.Settings {
 			return hostOf(client.QueueOf(q)).Queues.settings(client.QueueOf(q))

@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -34,7 +35,7 @@ func (s *Store) Apply(ctx context.Context, r Request) ([]object.Result, error) {
 
 // enqueue waits until a request has had its turn.
 func (s writer) enqueue(a *applyRequest) ([]object.Result, error) {
-	if !s.IsLeader() && !s.stopped() {
+	if !s.IsLeader() && !syncs.Closed(s.stop) {
 		return nil, errNotLeading
 	}
 	var err error
@@ -140,7 +141,7 @@ func (q *applyQueue) take() []*applyRequest {
 
 // applyTogether makes one entry of the log for applications, brings it into force, and ends them.
 func (s writer) applyTogether(all []*applyRequest) {
-	if s.stopped() {
+	if syncs.Closed(s.stop) {
 		fail(all, errcode.ErrClosed)
 		return
 	}

@@ -2,14 +2,13 @@ package metadata
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -113,17 +112,17 @@ func (s writer) entryFor(all []*applyRequest, p plan) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("results %+v are not plain data: %v", p.results, err))
 	}
-	return slices.Concat(binary.AppendUvarint([]byte{kindCalls}, uint64(len(encoded))), encoded, p.command)
+	return append(codec.AppendText([]byte{kindCalls}, encoded), p.command...)
 }
 
 // applyCalls applies an entry with receipts.
 func (m machine) applyCalls(data []byte) ([]catalog.Change, error) {
-	size, n := binary.Uvarint(data)
-	if n <= 0 || size > uint64(len(data)-n) {
-		return nil, errors.New("receipts are cut short")
+	in := codec.NewReader(data, errors.New("receipts are cut short"))
+	encoded := in.Bytes()
+	if in.Err() != nil {
+		return nil, in.Err()
 	}
-	encoded := data[n:][:size]
-	command, err := m.decode(data[n:][size:])
+	command, err := m.decode(in.Rest())
 	if err != nil { // first: the caller of a command that is skipped must find no receipt
 		return nil, err
 	}

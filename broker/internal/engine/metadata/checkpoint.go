@@ -76,7 +76,7 @@ func (m machine) Restore(_ *raftgroup.Group, r *raftgroup.CheckpointReader) erro
 			m.o.OnSnapshot()
 		}
 		m.updates.add(update{changes: before.ChangesTo(restored), raisesLevel: m.FeatureLevel() > level, snapshot: restored.Revision()})
-		m.installer().wakeFollow()
+		m.wakeFollow()
 	}
 	return nil
 }

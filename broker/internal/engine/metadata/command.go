@@ -20,7 +20,7 @@ type plannedCommand struct {
 	decoded *catalog.Command
 }
 
-// commitCommand is commit for an entry with a command.
+// commitCommand is commit for an entry with a command, and returns its changes of objects.
 func (s writer) commitCommand(ctx context.Context, entry, command []byte) ([]catalog.Change, error) {
 	decoded, err := catalog.Decode(command)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -20,14 +21,15 @@ type proposal struct {
 	done    chan error
 }
 
-// A writer is a Store as it plans changes and has them committed. It runs on the goroutines of the callers.
+// A writer is a Store as it plans changes, has them committed and brings them into force. It runs on the goroutines of the callers and of Follow.
 type writer struct{ *Store }
 
 func (s *Store) writer() writer { return writer{s} }
 
-// commit writes an entry of the log, and returns its changes of objects when it is in force. It follows beginChange.
-func (s writer) commit(ctx context.Context, entry []byte) ([]catalog.Change, error) {
-	return s.commitProposal(ctx, &proposal{entry: entry})
+// commit writes an entry of the log, and returns when it is in force. It follows beginChange.
+func (s writer) commit(ctx context.Context, entry []byte) error {
+	_, err := s.commitProposal(ctx, &proposal{entry: entry})
+	return err
 }
 
 func (s writer) commitProposal(ctx context.Context, p *proposal) ([]catalog.Change, error) {
@@ -42,7 +44,7 @@ func (s writer) commitProposal(ctx context.Context, p *proposal) ([]catalog.Chan
 	if s.CountChangeStep(); err != nil {
 		return nil, err
 	}
-	s.installer().install(ctx)
+	s.install(ctx)
 	return p.applied, nil
 }
 
@@ -52,12 +54,12 @@ func (s writer) propose(g *raftgroup.Group, p *proposal) {
 	s.awaited = p
 	switch {
 	case p.tenure != s.tenure.Load():
-		s.machine().answer(errNotLeading)
-	case s.stopped() && g.HasPeers():
-		s.machine().answer(errcode.ErrClosed)
+		machine{s.Store}.answer(errNotLeading)
+	case syncs.Closed(s.stop) && g.HasPeers():
+		machine{s.Store}.answer(errcode.ErrClosed)
 	default:
 		if err := g.Propose(raftgroup.Proposal{Data: p.entry, Essential: true, Tag: p}); err != nil {
-			s.machine().answer(p.refusal(err))
+			machine{s.Store}.answer(p.refusal(err))
 		}
 	}
 }

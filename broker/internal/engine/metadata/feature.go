@@ -1,12 +1,15 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // FeatureLevel returns the feature level, which only rises. It takes no lock.
@@ -23,7 +26,7 @@ func (s *Store) RaiseFeatureLevel(ctx context.Context, level feature.Level) erro
 	switch {
 	case level <= s.FeatureLevel():
 		return nil
-	case s.stopped():
+	case syncs.Closed(s.stop):
 		return errcode.ErrClosed
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -31,8 +34,7 @@ func (s *Store) RaiseFeatureLevel(ctx context.Context, level feature.Level) erro
 	if err := s.writer().beginChange(ctx); err != nil {
 		return err
 	}
-	_, err := s.writer().commit(ctx, featureLevelEntry(level))
-	return err
+	return s.writer().commit(ctx, featureLevelEntry(level))
 }
 
 func featureLevelEntry(level feature.Level) []byte {
@@ -41,12 +43,9 @@ func featureLevelEntry(level feature.Level) []byte {
 
 // cutLevel returns the feature level with which data begin, and the rest.
 func cutLevel(data []byte) (_ feature.Level, rest []byte, err error) {
-	stored, n := binary.Uvarint(data)
-	if n <= 0 {
-		return 0, nil, errors.New("feature level is cut short")
-	}
-	level, err := feature.Parse(stored)
-	return level, data[n:], err
+	in := codec.NewReader(data, errors.New("feature level is cut short"))
+	level, err := feature.Parse(in.Uvarint())
+	return level, in.Rest(), cmp.Or(in.Err(), err)
 }
 
 func (m machine) applyFeatureLevel(data []byte) error {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -40,13 +41,8 @@ func (q *updateQueue) take() []update {
 	return list
 }
 
-// An installer is a Store as it brings committed changes into force in the running broker.
-type installer struct{ *Store }
-
-func (s *Store) installer() installer { return installer{s} }
-
 // install brings the queued updates into force; change is held.
-func (s installer) install(ctx context.Context) {
+func (s writer) install(ctx context.Context) {
 	for _, u := range s.updates.take() {
 		if u.raisesLevel {
 			s.runtime.FollowFeatureLevel()
@@ -69,7 +65,7 @@ func (s *Store) Follow() {
 	for {
 		select {
 		case <-s.behind:
-			s.Exclusively(s.installer().deleteAllUnbound)
+			s.Exclusively(s.writer().deleteAllUnbound)
 		case installed := <-s.barriers:
 			s.Exclusively(func() {})
 			close(installed)
@@ -80,14 +76,9 @@ func (s *Store) Follow() {
 }
 
 // wakeFollow has Follow run once more.
-func (s installer) wakeFollow() {
-	select {
-	case s.behind <- struct{}{}:
-	default:
-	}
-}
+func (m machine) wakeFollow() { syncs.Offer(m.behind, struct{}{}) }
 
-func (s installer) deleteAllUnbound() {
+func (s writer) deleteAllUnbound() {
 	hosts, _ := s.List("", object.KindVirtualHost)
 	names := make([]string, len(hosts))
 	for i := range hosts {

@@ -36,18 +36,28 @@ func (m machine) leading(leads bool) {
 	}
 	m.tenure.Store(m.group.Term())
 	m.lead.Do(func() { close(m.leads) })
-	m.installer().wakeFollow()
+	m.wakeFollow()
 }
 
 // beginChange brings the running broker up to date, and fails unless this node leads; change is held.
 func (s writer) beginChange(ctx context.Context) error {
 	s.CountChangeStep()
 	s.plannedIn = s.tenure.Load() // first: the entries of earlier leaders are queued by then
-	s.installer().install(ctx)
+	s.install(ctx)
 	if s.plannedIn == 0 {
 		return errNotLeading
 	}
 	return nil
+}
+
+// whileLeading calls a function while no other change is made. It fails unless this node leads.
+func (s writer) whileLeading(ctx context.Context, fn func() error) error {
+	s.change.Lock()
+	defer s.change.Unlock()
+	if err := s.beginChange(ctx); err != nil {
+		return err
+	}
+	return fn()
 }
 
 // Stop refuses further changes, and ends Follow. A change that is on its way to the log of a single node is completed; one
@@ -56,16 +66,7 @@ func (s *Store) Stop() {
 	close(s.stop)
 	s.loop.Do(func(g *raftgroup.Group) {
 		if g.HasPeers() {
-			s.machine().answer(errcode.ErrClosed)
+			machine{s}.answer(errcode.ErrClosed)
 		}
 	})
-}
-
-func (s *Store) stopped() bool {
-	select {
-	case <-s.stop:
-		return true
-	default:
-		return false
-	}
 }

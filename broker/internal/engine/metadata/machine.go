@@ -57,7 +57,7 @@ func (m machine) Apply(e raftgroup.Entry, proposed any) {
 		m.answer(nil)
 	case m.recovered:
 		m.updates.add(u)
-		m.installer().wakeFollow()
+		m.wakeFollow()
 	default:
 		m.rememberPolicies(e.Index, applied)
 	}
@@ -96,11 +96,7 @@ func (m machine) apply(index uint64, kind byte, data []byte) ([]catalog.Change, 
 	case kindLease:
 		return nil, m.applyLease(index, data)
 	}
-	return nil, unknownKind(kind)
-}
-
-func unknownKind(kind byte) error {
-	return fmt.Errorf("kind %d is unknown: %w", kind, feature.ErrNewer)
+	return nil, fmt.Errorf("kind %d is unknown: %w", kind, feature.ErrNewer)
 }
 
 // Dropped notifies the caller that its change was not made.
@@ -111,5 +107,3 @@ func (m machine) Dropped(proposed any, err error) {
 		refused()
 	}
 }
-
-func (s *Store) machine() machine { return machine{s} }

@@ -42,7 +42,7 @@ func FuzzApplyCalls(f *testing.F) {
 		if bytes.Contains(bytes.ToLower(data), []byte("put")) {
 			t.Skip("the catalogue trusts the objects that it has planned")
 		}
-		if _, err := s.machine().applyCalls(data); err == nil && receipts > len(data) {
+		if _, err := (machine{s}).applyCalls(data); err == nil && receipts > len(data) {
 			t.Errorf("%d bytes have %d receipts", len(data), receipts)
 		}
 	})

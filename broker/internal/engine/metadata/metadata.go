@@ -124,7 +124,7 @@ func New(r Runtime, o Options) *Store {
 
 // Recover reads the objects. Group makes the group of the log with a machine and its callbacks.
 func (s *Store) Recover(group func(raftgroup.Machine, func(*raftgroup.Write), func(leading bool)) (*raftgroup.Group, error)) error {
-	g, err := group(machine{s}, s.loop.Notify, s.machine().leading)
+	g, err := group(machine{s}, s.loop.Notify, machine{s}.leading)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"slices"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -27,7 +29,7 @@ func (m machine) rememberPolicies(index uint64, changes []catalog.Change) {
 		}
 	}
 	if n := len(m.policyChanges); n > 2*maxPolicyChanges {
-		m.policyChanges = append([]PolicyChange(nil), m.policyChanges[n-maxPolicyChanges:]...)
+		m.policyChanges = slices.Clone(m.policyChanges[n-maxPolicyChanges:])
 	}
 }
 

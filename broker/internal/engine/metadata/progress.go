@@ -8,20 +8,7 @@ func (s *Store) Installed() uint64 { return s.installed.Load() }
 
 // AwaitRevision waits until the objects of a revision are in force. It returns false if ended is closed, or the store stops, before.
 func (s *Store) AwaitRevision(ended <-chan struct{}, revision uint64) bool {
-	for s.Installed() < revision {
-		next := s.Progress()
-		if s.Installed() >= revision {
-			break
-		}
-		select {
-		case <-next:
-		case <-ended:
-			return false
-		case <-s.stop:
-			return false
-		}
-	}
-	return true
+	return s.progress.Await(func() bool { return s.Installed() >= revision }, ended, s.stop)
 }
 
 // Probe passes through the store's goroutine and the lock of the catalogue. AwaitChange does the same for changes.

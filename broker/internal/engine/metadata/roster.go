@@ -28,12 +28,7 @@ func (s *Store) ProposeRoster(r membership.Roster) {
 
 // SetRoster stores a roster that was made from the present one. The feature level is feature.Replication at least.
 func (s *Store) SetRoster(ctx context.Context, r membership.Roster) error {
-	s.change.Lock()
-	defer s.change.Unlock()
-	if err := s.writer().beginChange(ctx); err != nil {
-		return err
-	}
-	return s.writer().commitRoster(ctx, r)
+	return s.writer().whileLeading(ctx, func() error { return s.writer().commitRoster(ctx, r) })
 }
 
 // WantMembers stores which nodes should be the members, if this node leads in a term and ctx has not ended.
@@ -54,7 +49,7 @@ func (s *Store) WantMembers(ctx context.Context, term uint64, voterSlots []membe
 }
 
 func (s writer) commitRoster(ctx context.Context, r membership.Roster) error {
-	if _, err := s.commit(ctx, rosterEntry(r)); err != nil {
+	if err := s.commit(ctx, rosterEntry(r)); err != nil {
 		return err
 	}
 	if !slices.EqualFunc(s.Roster().Wanted, r.Wanted, func(a, b membership.VoterSlot) bool { return a.Name == b.Name && a.Address == b.Address }) {

@@ -24,13 +24,7 @@ func (s *Store) AddShards(ctx context.Context, current *slot.Layout, shards int)
 	if err := s.RaiseFeatureLevel(ctx, feature.Replication); err != nil {
 		return err
 	}
-	s.change.Lock()
-	defer s.change.Unlock()
-	if err := s.writer().beginChange(ctx); err != nil {
-		return err
-	}
-	_, err = s.writer().commit(ctx, slotsEntry(next))
-	return err
+	return s.writer().whileLeading(ctx, func() error { return s.writer().commit(ctx, slotsEntry(next)) })
 }
 
 func slotsEntry(l *slot.Layout) []byte { return l.Append([]byte{kindSlots}) }

@@ -18,7 +18,7 @@ func (s *Store) All(kind object.Kind) []catalog.Change { return s.view(kind).All
 // DeleteEnded deletes the transient objects whose lifetime has ended under the present leases. It fails unless this node leads.
 func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) bool) error {
 	var deletions []object.Change
-	err := s.writer().whileLeading(func() error {
+	err := s.writer().whileLeading(context.Background(), func() error {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		leases := s.Leases()
@@ -26,8 +26,8 @@ func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) boo
 		return nil
 	})
 	for some := range slices.Chunk(deletions, maxEnded) { // other changes take their turns in between
-		err = s.writer().whileLeading(func() error {
-			defer s.installer().deleteAllUnbound()
+		err = s.writer().whileLeading(context.Background(), func() error {
+			defer s.writer().deleteAllUnbound()
 			return s.ApplyHeld(some)
 		})
 		if err != nil {
@@ -35,14 +35,4 @@ func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) boo
 		}
 	}
 	return err
-}
-
-// whileLeading is Exclusively with the error of the function, or the error of a node that does not lead.
-func (s writer) whileLeading(fn func() error) error {
-	s.change.Lock()
-	defer s.change.Unlock()
-	if err := s.beginChange(context.Background()); err != nil {
-		return err
-	}
-	return fn()
 }

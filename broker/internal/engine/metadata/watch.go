@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -26,7 +27,7 @@ type watches struct {
 	changes []catalog.Change // newest last
 	bytes   int              // of the names and specs in changes
 	oldest  uint64           // changes after this revision are all in changes
-	next    chan struct{}    // closed when a change comes or the store is closed
+	changed syncs.Signal     // when a change comes or the store is closed
 	closed  bool
 }
 
@@ -35,7 +36,7 @@ func (w *watches) begin(revision uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.changes, w.bytes, w.oldest = nil, 0, revision
-	w.wake()
+	w.changed.Broadcast()
 }
 
 func (w *watches) add(changes []catalog.Change) {
@@ -53,7 +54,7 @@ func (w *watches) add(changes []catalog.Change) {
 		}
 		w.changes = slices.Clone(kept)
 	}
-	w.wake()
+	w.changed.Broadcast()
 }
 
 func bytesOf(c catalog.Change) (n int) {
@@ -65,17 +66,10 @@ func bytesOf(c catalog.Change) (n int) {
 	return n
 }
 
-func (w *watches) wake() {
-	if w.next != nil {
-		close(w.next)
-	}
-	w.next = make(chan struct{})
-}
-
 func (w *watches) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.wake()
+	w.changed.Broadcast()
 	w.closed = true
 }
 
@@ -93,7 +87,7 @@ func (w *watches) since(revision uint64) (changes []catalog.Change, next <-chan 
 	for i > 0 && w.changes[i-1].Revision > revision {
 		i--
 	}
-	return w.changes[i:len(w.changes):len(w.changes)], w.next, nil
+	return slices.Clip(w.changes[i:]), w.changed.Next(), nil
 }
 
 // Changes returns the changes of metadata after a revision; it waits for one if there is none, until ctx ends (then

@@ -1,6 +1,9 @@
 package liveness
 
-import "github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+)
 
 // A member that is being removed stops getting the entries of its groups, so every barrier would wait until its lease runs out. It
 // therefore surrenders the lease. Unlike a release, a surrender concerns one lease and not the process, because a removal can be
@@ -11,12 +14,8 @@ import "github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 
 // SetLeaving sets whether the process does without a lease.
 func (k *Keeper) SetLeaving(is bool) {
-	if k.leaving.Swap(is) == is {
-		return
-	}
-	select {
-	case k.leavingChanged <- struct{}{}:
-	default:
+	if k.leaving.Swap(is) != is {
+		syncs.Offer(k.leavingChanged, struct{}{})
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package liveness runs the state machines of package visibility in a member of a cluster: it keeps the lease of the process,
-// grants those of all processes while the node leads the metadata, and knows which changes of the catalogue have passed the
+// grants the leases of all processes while the node leads the metadata, and knows which changes of the catalogue have passed the
 // barrier. It also ends the transient objects that depend on leases and processes (reaper.go), and reports lost leases (loss.go).
 // The hub calls it.
 //
@@ -8,7 +8,7 @@
 //
 // Leases and changes are entries of the same log, so neither a new lease nor a barrier needs a ReadIndex:
 //
-//   - A process uses a lease when it has installed the entries before the one that began the lease.
+//   - A process uses a lease when it has installed the entries before the entry that began the lease.
 //   - A change has passed the barrier when this node has installed it, and the holder of each lease that this node lists has reported it.
 //     A lease that the node does not list has been fenced, or begins after the change.
 //
@@ -108,17 +108,10 @@ func New(o Options) *Keeper {
 	o.Peers.Handle(replication.Leases, func(from replication.Process, data []byte) {
 		if m, ok := decode(data); ok {
 			m.from = visibility.Process(from)
-			k.post(m)
+			syncs.Offer(k.inbox, m)
 		}
 	})
 	return k
-}
-
-func (k *Keeper) post(m message) {
-	select {
-	case k.inbox <- m:
-	default:
-	}
 }
 
 // Probe returns when the goroutine of Run has responded, or stop is closed.
@@ -136,6 +129,11 @@ func (k *Keeper) Lease() uint64 { return k.state.Load().validity.Number(k.now())
 
 // Leader returns the newest leader that has reported.
 func (k *Keeper) Leader() Leader { return k.state.Load().leader }
+
+// AwaitLeader waits until a leader has reported. It returns false if ended is closed, or the broker begins to stop, before.
+func (k *Keeper) AwaitLeader(ended <-chan struct{}) bool {
+	return k.changed.Await(func() bool { return k.Leader().Term != 0 }, ended, k.o.Closing)
+}
 
 // Changed returns a channel that is closed when the lease or the leader changes, or a change passes the barrier.
 func (k *Keeper) Changed() <-chan struct{} { return k.changed.Next() }

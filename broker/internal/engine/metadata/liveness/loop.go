@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // loop is the state that the goroutine of Run owns.
@@ -122,16 +123,12 @@ func (l *loop) tick() {
 	}
 }
 
-func (l *loop) awaitsFence() bool {
-	return slices.ContainsFunc(l.leases, func(l visibility.Lease) bool { return l.State == visibility.Ended })
-}
-
 func (l *loop) broadcast() { l.o.Peers.Broadcast(replication.Leases, l.own.encode()) }
 
 func (l *loop) send(member uint64, m message) {
 	if member == l.self.Member {
 		m.from = l.self
-		l.post(m)
+		syncs.Offer(l.inbox, m)
 		return
 	}
 	l.o.Peers.SendPeerMessage(member, replication.Leases, m.encode())
@@ -151,7 +148,7 @@ func (l *loop) receive(m message) {
 			p.released = m.from.ID
 		}
 		if l.office != nil {
-			l.office.release(m.from)
+			l.office.released[m.from.Member] = m.from.ID
 		}
 	case m.kind == surrender:
 		l.receiveSurrender(m)

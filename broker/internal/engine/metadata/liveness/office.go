@@ -1,10 +1,12 @@
 package liveness
 
 import (
+	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -54,12 +56,7 @@ func (o *office) fencePoll() <-chan time.Time {
 
 // confirm begins the ReadIndex that a grant needs.
 func (o *office) confirm(r visibility.Request) {
-	o.loop.o.Metadata.ConfirmTerm(o.term, func() {
-		select {
-		case o.confirmed <- r:
-		default:
-		}
-	})
+	o.loop.o.Metadata.ConfirmTerm(o.term, func() { syncs.Offer(o.confirmed, r) })
 }
 
 // grant answers a confirmed request, or keeps it until the leases change.
@@ -81,8 +78,6 @@ func (o *office) offer(r visibility.Request) bool {
 	}
 	return ok
 }
-
-func (o *office) release(p visibility.Process) { o.released[p.Member] = p.ID }
 
 // step proposes the records that are due.
 func (o *office) step(leasesChanged bool) {
@@ -107,7 +102,7 @@ func (o *office) step(leasesChanged bool) {
 	for _, record := range o.grantor.Tick(l.leases, l.now(), l.o.Shards.Fenced) {
 		o.propose(record)
 	}
-	if o.pollAfter == 0 && l.awaitsFence() {
+	if o.pollAfter == 0 && slices.ContainsFunc(l.leases, func(l visibility.Lease) bool { return l.State == visibility.Ended }) {
 		o.pollAfter = time.Millisecond
 	}
 }
@@ -129,10 +124,5 @@ func (o *office) tick() {
 }
 
 func (o *office) propose(record visibility.Lease) {
-	o.loop.o.Metadata.ProposeLease(o.term, record, func() {
-		select {
-		case o.refused <- record:
-		default:
-		}
-	})
+	o.loop.o.Metadata.ProposeLease(o.term, record, func() { syncs.Offer(o.refused, record) })
 }

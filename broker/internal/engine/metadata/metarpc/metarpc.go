@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -171,10 +172,10 @@ func (r *Relay) prepare(ctx context.Context, q request) (h header, err error) {
 
 // attempt makes one call. After metadata.ErrOutdated it has not taken effect, and never will.
 func (r *Relay) attempt(ctx context.Context, h header, body []byte) (response, error) {
-	leader, err := r.awaitLeader(ctx)
-	if err != nil {
-		return response{}, err
+	if !r.o.Keeper.AwaitLeader(ctx.Done()) {
+		return response{}, r.unlessClosing(r.errNoAnswer("this node knows no leader of the metadata, and nothing was changed"))
 	}
+	leader := r.o.Keeper.Leader()
 	h.term = leader.Term
 	c := r.begin(h)
 	defer r.end(c)
@@ -202,22 +203,6 @@ func (r *Relay) attempt(ctx context.Context, h header, body []byte) (response, e
 	}
 }
 
-func (r *Relay) awaitLeader(ctx context.Context) (liveness.Leader, error) {
-	for {
-		changed := r.o.Keeper.Changed()
-		if leader := r.o.Keeper.Leader(); leader.Term != 0 {
-			return leader, nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return liveness.Leader{}, r.errNoAnswer("this node knows no leader of the metadata, and nothing was changed")
-		case <-r.o.Closing:
-			return liveness.Leader{}, errcode.ErrClosed
-		}
-	}
-}
-
 // outcome finds out what has become of a call to an earlier leader.
 func (r *Relay) outcome(ctx context.Context, c *call, next liveness.Leader) (response, error) {
 	if !r.o.Metadata.AwaitRevision(ctx.Done(), next.Revision) {
@@ -235,12 +220,10 @@ func (r *Relay) outcome(ctx context.Context, c *call, next liveness.Leader) (res
 }
 
 func (r *Relay) unlessClosing(err error) error {
-	select {
-	case <-r.o.Closing:
+	if syncs.Closed(r.o.Closing) {
 		return errcode.ErrClosed
-	default:
-		return err
 	}
+	return err
 }
 
 func (r *Relay) begin(h header) *call {
@@ -285,8 +268,8 @@ func (r *Relay) receive(from replication.Process, data []byte) {
 	case h.process == r.self.ID:
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if c := r.pending[h.number]; c != nil && len(c.responses) == 0 {
-			c.responses <- body
+		if c := r.pending[h.number]; c != nil {
+			syncs.Offer(c.responses, body)
 		}
 	}
 }
