@@ -125,7 +125,7 @@ type PartMessages struct {
 // Write writes a captured state. It sorts the state's lists, so that the bytes do not depend on the order of maps.
 func (s *State) Write(w *raftgroup.CheckpointWriter) {
 	c := &coder{w: w}
-	for _, code := range s.writtenSections() {
+	for _, code := range s.sections()[:sectionsAt[s.Level]] {
 		code(c)
 	}
 }

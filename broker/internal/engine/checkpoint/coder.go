@@ -46,12 +46,15 @@ func list[T any](c *coder, all *[]T, element func(*coder, *T)) {
 	}
 }
 
-func number[T codec.Integer](c *coder, n *T) {
-	if c.w != nil {
-		c.w.Uvarint(uint64(*n))
-		return
+// number codes integers of one type.
+func number[T codec.Integer](c *coder, all ...*T) {
+	for _, n := range all {
+		if c.w != nil {
+			c.w.Uvarint(uint64(*n))
+		} else {
+			*n = T(c.r.Uvarint())
+		}
 	}
-	*n = T(c.r.Uvarint())
 }
 
 func text[T ~string](c *coder, s *T) {

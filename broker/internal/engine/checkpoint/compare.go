@@ -12,7 +12,7 @@ var partNames = map[byte]string{
 	digestSettled: "settled in part", digestDecided: "decided", digestDedup: "dedup", digestDelayed: "delayed", digestDueInPart: "due in part",
 	digestDelayedInPart: "delayed in part", digestWill: "will", digestProducer: "producer", digestAnnotations: "annotations",
 	digestOwner: "owner", digestDead: "dead letter", digestLevel: "feature level", digestAborted: "aborted",
-	digestWatermarks: "watermarks", digestInUse: "in use", digestRejection: "rejected in part",
+	digestWatermarks: "watermarks", digestInUse: "in use", digestClaim: "claim", digestRejection: "rejected in part",
 }
 
 // Len returns how many parts the digest of a captured state has, and how many queues.

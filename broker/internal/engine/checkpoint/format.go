@@ -46,15 +46,12 @@ func (s *State) sections() []section {
 		sorted(&s.Aborted, (*coder).transaction, record.TransactionID.Compare),
 
 		func(c *coder) { c.watermarks(&s.Watermarks) },
-		sorted(&s.InUse, number[uint64], cmp.Compare[uint64]),
+		sorted(&s.InUse, func(c *coder, id *uint64) { number(c, id) }, cmp.Compare[uint64]),
 
 		sorted(&s.Claims, (*coder).claim, compareClaims),
 		sorted(&s.Rejections, (*coder).rejection, compareRejections),
 	}
 }
-
-// writtenSections returns the sections that the feature level of the state has.
-func (s *State) writtenSections() []section { return s.sections()[:sectionsAt[s.Level]] }
 
 func (c *coder) session(v *Session) {
 	text(c, &v.VirtualHost)
@@ -62,8 +59,7 @@ func (c *coder) session(v *Session) {
 }
 
 func (c *coder) queue(v *Queue) {
-	number(c, &v.ID)
-	number(c, &v.Next)
+	number(c, &v.ID, &v.Next)
 	c.blocks(v)
 }
 
@@ -86,8 +82,7 @@ func (c *coder) partItems(v *PartItems) {
 
 func (c *coder) rejection(v *Rejection) {
 	c.transaction(&v.ID)
-	number(c, &v.Queue)
-	number(c, &v.Item)
+	number(c, &v.Queue, &v.Item)
 }
 
 func compareRejections(a, b Rejection) int {
@@ -112,10 +107,7 @@ func (c *coder) partMessages(v *PartMessages) {
 
 func (c *coder) will(v *Will) {
 	number(c, &v.Queue)
-	number(c, &v.Delay)
-	number(c, &v.Wait)
-	number(c, &v.Lifetime)
-	number(c, &v.Due)
+	number(c, &v.Delay, &v.Wait, &v.Lifetime, &v.Due)
 	c.ref(&v.Ref)
 }
 
@@ -140,8 +132,7 @@ func (c *coder) share(v *record.DedupShare) {
 }
 
 func (c *coder) annotations(v *Annotations) {
-	number(c, &v.Queue)
-	number(c, &v.Item)
+	number(c, &v.Queue, &v.Item)
 	c.block(&v.Text)
 }
 
@@ -159,10 +150,7 @@ func (c *coder) owner(v *record.Owner) {
 func (c *coder) claim(v *record.Claim) {
 	text(c, &v.VirtualHost)
 	text(c, &v.Name)
-	number(c, &v.Member)
-	number(c, &v.Lease)
-	number(c, &v.Token)
-	number(c, &v.Origin)
+	number(c, &v.Member, &v.Lease, &v.Token, &v.Origin)
 	var serves uint64
 	if v.Serves {
 		serves = 1
@@ -178,8 +166,7 @@ func (c *coder) deadLetters(v *Queue) {
 
 func (c *coder) ref(v *queue.Ref) {
 	number(c, &v.Index)
-	number(c, &v.At)
-	number(c, &v.Share)
+	number(c, &v.At, &v.Share)
 }
 
 func compareQueues(a, b Queue) int { return cmp.Compare(a.ID, b.ID) }

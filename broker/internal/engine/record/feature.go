@@ -7,60 +7,66 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
-// levels has the feature level that introduced each kind. A released level gets no further kinds. The kinds above
-// feature.Base are written by Append alone, whose caller compares LevelOf with the level of its log.
-var levels = map[byte]feature.Level{
-	kindEnqueue1:        feature.Base,
-	kindSettle:          feature.Base,
-	kindSession:         feature.Base,
-	kindEndSession:      feature.Base,
-	kindRetain1:         feature.Base,
-	kindPrepare:         feature.Base,
-	kindDecide:          feature.Base,
-	kindResolve:         feature.Base,
-	kindForget:          feature.Base,
-	kindReturn:          feature.Base,
-	kindReceive:         feature.Base,
-	kindDedupPacket:     feature.Base,
-	kindCompletePackets: feature.Base,
-	kindDelay:           feature.Base,
-	kindDue:             feature.Base,
-	kindWill:            feature.Base,
-	kindResolveWill:     feature.Base,
-	kindChangeSession:   feature.Base,
-	kindProducer:        feature.Base,
-	kindEndProducer:     feature.Base,
-	kindDedupTag:        feature.Base,
-	kindCompleteTags:    feature.Base,
-	kindDropVirtualHost: feature.Base,
-	kindAnnotate:        feature.Base,
-	kindDeleteQueue:     feature.Base,
-	kindEnqueue:         feature.Base,
-	kindRetain:          feature.Base,
-	kindOwner:           feature.Base,
-	kindDead:            feature.Base,
-	kindDedupShare:      feature.Base,
+// kinds describes each kind of record. A released level gets no further kinds. The kinds above feature.Base are written by
+// Append alone, whose caller compares LevelOf with the level of its log.
+var kinds = map[byte]struct {
+	level feature.Level // that introduced the kind
+	// empty returns an empty record at an offset of its entry. It is nil for a kind that has a case in Reader.read.
+	empty func(at uint32) coded
+}{
+	kindEnqueue1:        {feature.Base, nil},
+	kindSettle:          {feature.Base, nil},
+	kindSession:         {feature.Base, empty[Session]},
+	kindEndSession:      {feature.Base, empty[EndSession]},
+	kindRetain1:         {feature.Base, func(at uint32) coded { return &Retain{Offset: at, Undecided: true} }},
+	kindPrepare:         {feature.Base, nil},
+	kindDecide:          {feature.Base, empty[Decide]},
+	kindResolve:         {feature.Base, empty[Resolve]},
+	kindForget:          {feature.Base, empty[Forget]},
+	kindReturn:          {feature.Base, nil},
+	kindReceive:         {feature.Base, nil},
+	kindDedupPacket:     {feature.Base, nil},
+	kindCompletePackets: {feature.Base, nil},
+	kindDelay:           {feature.Base, nil},
+	kindDue:             {feature.Base, nil},
+	kindWill:            {feature.Base, func(at uint32) coded { return &KeepWill{Offset: at} }},
+	kindResolveWill:     {feature.Base, empty[ResolveWill]},
+	kindChangeSession:   {feature.Base, empty[ChangeSession]},
+	kindProducer:        {feature.Base, empty[Producer]},
+	kindEndProducer:     {feature.Base, empty[EndProducer]},
+	kindDedupTag:        {feature.Base, nil},
+	kindCompleteTags:    {feature.Base, nil},
+	kindDropVirtualHost: {feature.Base, empty[DropVirtualHost]},
+	kindAnnotate:        {feature.Base, nil},
+	kindDeleteQueue:     {feature.Base, nil},
+	kindEnqueue:         {feature.Base, nil},
+	kindRetain:          {feature.Base, func(at uint32) coded { return &Retain{Offset: at} }},
+	kindOwner:           {feature.Base, empty[Owner]},
+	kindDead:            {feature.Base, nil},
+	kindDedupShare:      {feature.Base, empty[DedupShare]},
 
-	kindAbort:        feature.Replication,
-	kindFeatureLevel: feature.Replication,
+	kindAbort:        {feature.Replication, empty[Abort]},
+	kindFeatureLevel: {feature.Replication, empty[FeatureLevel]},
 
-	kindWatermark:      feature.Forwarding,
-	kindFence:          feature.Forwarding,
-	kindInUse:          feature.Forwarding,
-	kindMaybeDelivered: feature.Forwarding,
+	kindWatermark:      {feature.Forwarding, nil},
+	kindFence:          {feature.Forwarding, nil},
+	kindInUse:          {feature.Forwarding, empty[InUse]},
+	kindMaybeDelivered: {feature.Forwarding, nil},
 
-	kindClaim:   feature.Claims,
-	kindRelease: feature.Claims,
-	kindReject:  feature.Claims,
+	kindClaim:   {feature.Claims, empty[Claim]},
+	kindRelease: {feature.Claims, empty[Release]},
+	kindReject:  {feature.Claims, nil},
 }
 
-// levelOfKind is levels without a map lookup for each record. A kind that is not listed is above every level.
+func empty[T any](uint32) coded { return any(new(T)).(coded) }
+
+// levelOfKind has the levels of kinds without a map lookup for each record. A kind that is not listed is above every level.
 var levelOfKind = func() (all [math.MaxUint8 + 1]feature.Level) {
 	for kind := range all {
 		all[kind] = feature.Supported + 1
 	}
-	for kind, level := range levels {
-		all[kind] = level
+	for kind, k := range kinds {
+		all[kind] = k.level
 	}
 	return all
 }()

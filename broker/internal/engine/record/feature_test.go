@@ -12,18 +12,18 @@ func TestEveryKindHasALevel(t *testing.T) {
 	for kind := range math.MaxUint8 + 1 {
 		_, err := ReadAt(0, []byte{byte(kind)})
 		readable := err == nil || !strings.Contains(err.Error(), "is unknown")
-		if level, listed := levels[byte(kind)]; listed != readable || level > feature.Supported {
-			t.Errorf("kind %d: readable %t, listed %t, with level %d", kind, readable, listed, level)
+		if k, listed := kinds[byte(kind)]; listed != readable || k.level > feature.Supported {
+			t.Errorf("kind %d: readable %t, listed %t, with level %d", kind, readable, listed, k.level)
 		}
 	}
 }
 
 // TestBaseIsClosed lists the kinds that versions without feature levels read.
 func TestBaseIsClosed(t *testing.T) {
-	for kind, level := range levels {
+	for kind, k := range kinds {
 		old := kind <= 24 || kind == 26 || kind == 27 || kind == 33 || kind == 34 || kind == 37 || kind == 38
-		if old != (level == feature.Base) {
-			t.Errorf("kind %d has level %d", kind, level)
+		if old != (k.level == feature.Base) {
+			t.Errorf("kind %d has level %d", kind, k.level)
 		}
 	}
 }

@@ -111,11 +111,9 @@ func readDead(d *codec.Reader) *Dead {
 
 // AppendReturn writes a Return.
 func AppendReturn(dst []byte, q uint64, items []queue.Return) []byte {
-	dst = binary.AppendUvarint(append(dst, kindReturn), q)
-	dst = binary.AppendUvarint(dst, uint64(len(items)))
+	dst = codec.AppendNumbers(append(dst, kindReturn), q, uint64(len(items)))
 	for i := range items {
-		dst = binary.AppendUvarint(dst, items[i].ID)
-		dst = binary.AppendUvarint(dst, uint64(items[i].Count))
+		dst = codec.AppendNumbers(dst, items[i].ID, uint64(items[i].Count))
 	}
 	return dst
 }

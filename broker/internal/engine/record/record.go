@@ -58,7 +58,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
-// The kinds are written to disk: never renumber them. Each has a line in levels.
+// The kinds are written to disk: never renumber them. Each has a line in kinds.
 const (
 	kindEnqueue1 byte = 1 + iota
 	kindSettle
@@ -178,51 +178,6 @@ func begin(c *codec.Codec, kind byte) *codec.Codec {
 // A coded record has one function for writing and reading its fields.
 type coded interface{ code(*codec.Codec) }
 
-// newCoded returns an empty record of a kind, at an offset of its entry. It returns nil for a kind that is not coded.
-func newCoded(kind byte, at uint32) coded {
-	switch kind {
-	case kindSession:
-		return new(Session)
-	case kindChangeSession:
-		return new(ChangeSession)
-	case kindEndSession:
-		return new(EndSession)
-	case kindOwner:
-		return new(Owner)
-	case kindWill:
-		return &KeepWill{Offset: at}
-	case kindResolveWill:
-		return new(ResolveWill)
-	case kindRetain, kindRetain1:
-		return &Retain{Offset: at, Undecided: kind == kindRetain1}
-	case kindDedupShare:
-		return new(DedupShare)
-	case kindProducer:
-		return new(Producer)
-	case kindEndProducer:
-		return new(EndProducer)
-	case kindDecide:
-		return new(Decide)
-	case kindAbort:
-		return new(Abort)
-	case kindResolve:
-		return new(Resolve)
-	case kindForget:
-		return new(Forget)
-	case kindDropVirtualHost:
-		return new(DropVirtualHost)
-	case kindFeatureLevel:
-		return new(FeatureLevel)
-	case kindInUse:
-		return new(InUse)
-	case kindClaim:
-		return new(Claim)
-	case kindRelease:
-		return new(Release)
-	}
-	return nil
-}
-
 // Reader reads the records of an entry. Records, which alias the entry, are valid until the next one is read.
 type Reader struct {
 	entry []byte
@@ -243,12 +198,10 @@ type Reader struct {
 
 // Reset begins to read an entry.
 func (r *Reader) Reset(entry []byte) error {
-	now, w := binary.Varint(entry)
-	if w <= 0 {
-		return errShort
-	}
-	r.entry, r.rest, r.now, r.part, r.open = entry, entry[w:], now, 0, false
-	return nil
+	in := codec.NewReader(entry, errShort)
+	r.now = in.Varint()
+	r.entry, r.rest, r.part, r.open = entry, in.Rest(), 0, false
+	return in.Err()
 }
 
 // Time returns when the entry was proposed, in milliseconds since 1970.
@@ -354,10 +307,11 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 	case kindMaybeDelivered:
 		rec = &MaybeDelivered{}
 	default:
-		fields := newCoded(kind, at)
-		if fields == nil {
+		empty := kinds[kind].empty
+		if empty == nil {
 			return nil, nil, fmt.Errorf("command %d is unknown: %w", kind, feature.ErrNewer)
 		}
+		fields := empty(at)
 		fields.code(&r.codec)
 		rec = fields
 	}

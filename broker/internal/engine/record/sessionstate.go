@@ -65,9 +65,7 @@ var errShortSession = errors.New("session record is cut short")
 // DecodeSession reads a state that Append wrote and returns the bytes after it. The state does not alias src.
 func DecodeSession(src []byte) (s SessionState, rest []byte, err error) {
 	d := codec.NewReader(src, errShortSession)
-	s.ClientID = d.Text()
-	s.QueueID = d.Uvarint()
-	s.Expiry = uint32(d.Uvarint())
+	s = SessionState{ClientID: d.Text(), QueueID: d.Uvarint(), Expiry: uint32(d.Uvarint())}
 	n := d.Count(1)
 	if n > 0 {
 		s.Subscriptions = make(map[string]router.Options, n)

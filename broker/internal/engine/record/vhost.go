@@ -54,11 +54,10 @@ func AppendDelay(dst []byte, vhost string, due int64, extraKeys []string, m *mes
 }
 
 func readDelay(d *codec.Reader, at uint32) *Delay {
-	r := &Delay{Offset: at, VirtualHost: d.Text(), Due: d.Varint()}
+	r := &Delay{Offset: at, VirtualHost: d.Text(), Due: d.Varint(), Message: new(message.Message)}
 	for range d.Count(1) {
 		r.ExtraKeys = append(r.ExtraKeys, d.Text())
 	}
-	r.Message = new(message.Message)
 	d.Resume(r.Message.Decode(d.Rest()))
 	return r
 }
