@@ -2,6 +2,8 @@ package claim
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,10 +50,7 @@ func (k *Keeper) SetLease(number uint64) {
 	}
 	k.mu.Lock()
 	k.lease.Store(number)
-	lost := make([]*Claim, 0, len(k.claims))
-	for _, c := range k.claims {
-		lost = append(lost, c)
-	}
+	lost := slices.Collect(maps.Values(k.claims))
 	k.mu.Unlock()
 	for _, c := range lost {
 		c.askToYield(true)

@@ -173,10 +173,7 @@ func (b *Backlog) Finish(batch []Letter) (r Result) {
 		if l.Err == nil && len(l.Has) > 0 {
 			r.Published++
 		}
-		if l.ID == 0 {
-			continue // a full queue refused it: it never was in the queue
-		}
-		if l.epoch != b.epoch {
+		if l.ID == 0 || l.epoch != b.epoch { // without an ID, a full queue refused it: it never was in the queue
 			continue
 		}
 		delete(b.sent, l.ID)

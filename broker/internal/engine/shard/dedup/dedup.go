@@ -1,5 +1,5 @@
-// Package dedup has the deduplication entries by which a repeated message is stored once: a Set has those of one publisher in all
-// shards, and a Table those of all publishers in one shard.
+// Package dedup has the deduplication entries by which a repeated message is stored once: a Set has the entries of one publisher in all
+// shards, and a Table has the entries of all publishers in one shard.
 package dedup
 
 import (
@@ -93,7 +93,7 @@ func (s *Set[S]) void(list []record.MessageID) (parts map[S][]record.MessageID) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, id := range list {
-		x, ok := s.messages.get(id)
+		x, _ := s.messages.get(id)
 		if len(x.shards) == 0 {
 			s.messages.delete(id)
 			continue
@@ -104,10 +104,8 @@ func (s *Set[S]) void(list []record.MessageID) (parts map[S][]record.MessageID) 
 			}
 			parts[shard] = append(parts[shard], id)
 		}
-		if ok && !x.void {
-			x.void = true
-			s.messages.put(id, x)
-		}
+		x.void = true
+		s.messages.put(id, x)
 	}
 	return parts
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -106,12 +107,7 @@ func (t *Timer) release(done func(waiter) bool) {
 // clockInterval is the longest time between two checks of the clock: the time of day can be set.
 const clockInterval = time.Minute
 
-func (c *Clock) wake() {
-	select {
-	case c.earlier <- struct{}{}:
-	default:
-	}
-}
+func (c *Clock) wake() { syncs.Offer(c.earlier, struct{}{}) }
 
 // Run fires timers, in goroutines of running, until stop is closed.
 func (c *Clock) Run(running *crash.Group, stop <-chan struct{}) {
@@ -150,6 +146,5 @@ func (c *Clock) start(running *crash.Group) time.Duration {
 			})
 		}
 	}
-
 	return wait
 }

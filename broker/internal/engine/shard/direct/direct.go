@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -94,9 +95,7 @@ func (c *Carrier) connectionTo(member uint64) *connection {
 
 func (c *Carrier) newConnectionLocked(member uint64) *connection {
 	conn := &connection{newSender(&c.o, member, c.closing), newReceiver(&c.o, member)}
-	select {
-	case <-c.closing:
-	default:
+	if !syncs.Closed(c.closing) {
 		c.running.Go(func() { conn.run(c.closing) }) // ends with Close
 	}
 	return conn

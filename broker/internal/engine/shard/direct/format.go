@@ -3,11 +3,13 @@ package direct
 import (
 	"encoding/binary"
 	"errors"
+	"math/bits"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // A peer message has the following format. Fixed numbers are big-endian, the others unsigned LEB128.
@@ -92,52 +94,43 @@ type decoder struct {
 // decode passes the runs of a peer message to deliver, up to the first that is malformed. Ahead is by how many milliseconds the
 // sender's clock is ahead of this node's.
 func (d *decoder) decode(src []byte, ahead int64, deliver func(queueID uint64, ds []queue.Delivery)) error {
-	src, err := d.decodeMessages(src, ahead)
-	for err == nil && len(src) > 0 {
-		src, err = d.decodeRun(src, deliver)
+	in := codec.NewReader(src, errMalformed)
+	for d.readMessages(&in, ahead); in.More(); {
+		d.readRun(&in, deliver)
 	}
 	clear(d.messages) // nothing keeps the peer message
 	d.last.Properties, d.last.Payload = nil, nil
-	return err
+	return in.Err()
 }
 
-func (d *decoder) decodeMessages(src []byte, ahead int64) (rest []byte, err error) {
-	count, n := binary.Uvarint(src)
-	if n <= 0 || count > maxMessages {
-		return nil, errMalformed
-	}
-	src, d.messages = src[n:], slices.Grow(d.messages[:0], int(count))
-	for m := &d.last; count > 0; count-- {
-		if src, err = m.Decode(src); err != nil {
-			return nil, errMalformed
-		}
-		if m.Origin, n = binary.Uvarint(src); n <= 0 {
-			return nil, errMalformed
-		}
+func (d *decoder) readMessages(in *codec.Reader, ahead int64) {
+	count := in.AtMost(maxMessages)
+	d.messages = slices.Grow(d.messages[:0], int(count))
+	for m := &d.last; count > 0 && in.Err() == nil; count-- {
+		rest, err := m.Decode(in.Rest())
+		in.Require(err == nil)
+		in.Resume(rest, nil)
+		m.Origin = in.Uvarint()
 		if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
 			m.Expiry = expiry
 		}
-		src, d.messages = src[n:], append(d.messages, *m)
+		d.messages = append(d.messages, *m)
 	}
-	return src, nil
 }
 
-func (d *decoder) decodeRun(src []byte, deliver func(uint64, []queue.Delivery)) (rest []byte, err error) {
-	if len(src) < runBytes {
-		return nil, errMalformed
-	}
-	queueID, src := binary.BigEndian.Uint64(src), src[8:]
+func (d *decoder) readRun(in *codec.Reader, deliver func(uint64, []queue.Delivery)) {
+	queueID := bits.ReverseBytes64(in.Uint64()) // it is big-endian
 	for d.deliveries = d.deliveries[:0]; ; {
-		reference, n := binary.Uvarint(src)
-		if n <= 0 || reference == 1 || reference>>1 > uint64(len(d.messages)) {
-			return nil, errMalformed
+		reference := in.Uvarint()
+		if in.Require(reference != 1 && reference>>1 <= uint64(len(d.messages))); in.Err() != nil {
+			return
 		}
-		if src = src[n:]; reference == 0 && len(d.deliveries) > 0 || len(d.deliveries) == maxDeliveries {
+		if reference == 0 && len(d.deliveries) > 0 || len(d.deliveries) == maxDeliveries {
 			deliver(queueID, d.deliveries)
 			d.deliveries = d.deliveries[:0]
 		}
 		if reference == 0 {
-			return src, nil
+			return
 		}
 		d.deliveries = append(d.deliveries, queue.Delivery{})
 		record.InitItem(&d.deliveries[len(d.deliveries)-1].Item, &d.messages[reference>>1-1], uint8(reference&1)*record.FlagShared)

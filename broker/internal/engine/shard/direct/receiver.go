@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 const (
@@ -51,10 +52,7 @@ func (r *receiver) push(a arrival) {
 		r.waiting, r.bytes = append(r.waiting, a), r.bytes+weight(a.data)
 	}
 	r.mu.Unlock()
-	select {
-	case r.ready <- struct{}{}:
-	default:
-	}
+	syncs.Offer(r.ready, struct{}{})
 }
 
 // deliverAll delivers the peer messages that wait.

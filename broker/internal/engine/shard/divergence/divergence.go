@@ -1,4 +1,4 @@
-// Package divergence chooses the parts of a shard's state that are compared with those of a replica after an entry. Package shard
+// Package divergence chooses the parts of a shard's state that are compared with a replica's state after an entry. Package check
 // does the comparison, in tests only.
 package divergence
 
@@ -71,28 +71,10 @@ func (s *Scope) add(index uint64, rec record.Record) bool {
 	switch rec := rec.(type) {
 	case *record.Claim:
 		s.Claims[rec.ClaimName] = true
-		return true
 	case *record.Release:
 		s.Claims[rec.ClaimName] = true
-		return true
 	case *record.Prepare, *record.Prepared, *record.Decide, *record.Abort, *record.Resolve, *record.Forget:
-		return true
 	case *record.Watermark, *record.MaybeDelivered: // the last one changes no digest
-		return true
-	}
-	return s.addItems(rec) || s.addClient(rec) || s.addDedup(rec) || s.addMessages(index, rec)
-}
-
-func (s *Scope) addItem(queue, id uint64) { s.addRuns(queue, record.Run{First: id, Last: id}) }
-
-func (s *Scope) addRuns(queue uint64, runs ...record.Run) {
-	s.Items[queue] = append(s.Items[queue], runs...)
-}
-
-var allItems = record.Run{First: 1, Last: 1 << 63}
-
-func (s *Scope) addItems(rec record.Record) bool {
-	switch rec := rec.(type) {
 	case *record.Enqueue:
 		for i := range rec.Items {
 			s.addItem(rec.Items[i].Queue, rec.Items[i].Item.ID)
@@ -117,41 +99,6 @@ func (s *Scope) addItems(rec record.Record) bool {
 		s.addRuns(rec.Queue)
 	case *record.DeleteQueue:
 		s.addRuns(rec.Queue, allItems)
-	default:
-		return false
-	}
-	return true
-}
-
-func (s *Scope) addClient(rec record.Record) bool {
-	var id uint64
-	switch rec := rec.(type) {
-	case *record.Session:
-		id = rec.State.QueueID
-	case *record.ChangeSession:
-		id = rec.State.QueueID
-	case *record.EndSession:
-		id = rec.State.QueueID
-		s.addRuns(id, allItems)
-	case *record.KeepWill:
-		id = rec.Queue
-	case *record.ResolveWill:
-		id, s.wills = rec.Queue, append(s.wills, *rec)
-	case *record.Owner:
-		id = rec.ID
-	case *record.Producer:
-		id = rec.ID
-	case *record.EndProducer:
-		id = rec.ID
-	default:
-		return false
-	}
-	s.Clients[id] = true
-	return true
-}
-
-func (s *Scope) addDedup(rec record.Record) bool {
-	switch rec := rec.(type) {
 	case *record.Dedup:
 		s.Dedup[rec.DedupKey] = true
 	case *record.DedupShare:
@@ -160,14 +107,6 @@ func (s *Scope) addDedup(rec record.Record) bool {
 		for _, id := range rec.Messages {
 			s.Dedup[record.DedupKey{Producer: rec.Producer, MessageID: id}] = true
 		}
-	default:
-		return false
-	}
-	return true
-}
-
-func (s *Scope) addMessages(index uint64, rec record.Record) bool {
-	switch rec := rec.(type) {
 	case *record.Retain:
 		s.Topics[Topic{rec.VirtualHost, rec.Message.Topic()}] = true
 	case *record.Delay:
@@ -176,11 +115,36 @@ func (s *Scope) addMessages(index uint64, rec record.Record) bool {
 		for _, m := range rec.Messages {
 			s.Delayed[checkpoint.Delayed{VirtualHost: rec.VirtualHost, Due: m.Due, Ref: m.Ref}] = true
 		}
+	case *record.Session:
+		s.Clients[rec.State.QueueID] = true
+	case *record.ChangeSession:
+		s.Clients[rec.State.QueueID] = true
+	case *record.EndSession:
+		s.Clients[rec.State.QueueID] = true
+		s.addRuns(rec.State.QueueID, allItems)
+	case *record.KeepWill:
+		s.Clients[rec.Queue] = true
+	case *record.ResolveWill:
+		s.Clients[rec.Queue], s.wills = true, append(s.wills, *rec)
+	case *record.Owner:
+		s.Clients[rec.ID] = true
+	case *record.Producer:
+		s.Clients[rec.ID] = true
+	case *record.EndProducer:
+		s.Clients[rec.ID] = true
 	default:
 		return false
 	}
 	return true
 }
+
+func (s *Scope) addItem(queue, id uint64) { s.addRuns(queue, record.Run{First: id, Last: id}) }
+
+func (s *Scope) addRuns(queue uint64, runs ...record.Run) {
+	s.Items[queue] = append(s.Items[queue], runs...)
+}
+
+var allItems = record.Run{First: 1, Last: 1 << 63}
 
 // addReferred adds the contents of prepared transactions, and the delayed messages that wills are or become.
 func (s *Scope) addReferred(before *checkpoint.State) {

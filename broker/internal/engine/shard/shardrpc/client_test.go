@@ -150,7 +150,7 @@ func (s *stage) join(o Options, flow *queue.Flow) *Consumer {
 		}
 	}, Result{})
 	s.sent = nil // the update that confirms the join
-	k.Resume()
+	k.Change(queue.ResumeConsumer{})
 	s.expect("Update")
 	s.finish()
 	return k
@@ -242,7 +242,7 @@ func TestNewEpochDescribesTheConsumers(t *testing.T) {
 				k := s.join(Options{Limit: 9}, nil)
 				s.emit(delivered(k, 1, 2, 3))
 				s.expectGot("item 1", "item 2", "item 3")
-				k.Settle(queue.Accept, nil, queue.Range{From: 1, To: 1})
+				k.Change(queue.Settle{Outcome: queue.Accept, Ranges: []queue.Range{{From: 1, To: 1}}})
 				counted := s.count()
 				s.expect("Update", "Call")
 				s.finish()
@@ -359,7 +359,7 @@ func TestWindowOfAConsumerFollowsItsSink(t *testing.T) {
 		s.full = true
 		deliver(2)
 		s.expect()
-		k.Resume()
+		k.Change(queue.ResumeConsumer{})
 		if u := s.expect("Update")[0].(*Update); u.Window != 2*window {
 			s.t.Errorf("the window is %d after the pause", u.Window)
 		}

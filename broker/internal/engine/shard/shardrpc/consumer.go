@@ -159,38 +159,6 @@ func (k *Consumer) followLimit(u *Update) {
 	}
 }
 
-// Resume lets deliveries begin or continue.
-func (k *Consumer) Resume() {
-	k.update(func(u *Update) {
-		k.followLimit(u)
-		if k.flow.Open(k.noAck) { // otherwise the connection resumes it again when the flow has room
-			k.open = true
-			k.widen(u)
-		}
-	})
-}
-
-// SetLimit changes how many deliveries may be unsettled.
-func (k *Consumer) SetLimit(n int) {
-	k.update(func(u *Update) {
-		k.options.Limit = n
-		k.followLimit(u)
-	})
-}
-
-// SetFlow adds the consumer to a flow.
-func (k *Consumer) SetFlow(f *queue.Flow) {
-	k.update(func(u *Update) {
-		if k.flow == nil {
-			k.flow = f
-			f.Add(k.held.live)
-		}
-		if k.followLimit(u); k.open && !f.Open(true) { // it was stopped: other consumers get the messages
-			k.rewind(u)
-		}
-	})
-}
-
 // Keep sets whether new deliveries need settling, and calls a function between those of either kind.
 func (k *Consumer) Keep(keep bool, between func()) (there bool) {
 	k.update(func(u *Update) {
@@ -201,21 +169,6 @@ func (k *Consumer) Keep(keep bool, between func()) (there bool) {
 		}
 	})
 	return there
-}
-
-// Grant sets the consumer's credit.
-func (k *Consumer) Grant(g queue.GrantCredit) {
-	k.update(func(u *Update) {
-		k.progress.UpTo, k.progress.Drain, u.Change = g.UpTo, g.Drain, g
-		if g.Drain || g.Ask {
-			k.asks, k.progress.Ask = k.asks+1, true
-		}
-	})
-}
-
-// Settle ends deliveries. Annotations may be nil.
-func (k *Consumer) Settle(o queue.Outcome, annotations []byte, ranges ...queue.Range) {
-	k.update(func(u *Update) { u.Outcome, u.Annotations, u.Runs = o, annotations, k.held.take(ranges...) })
 }
 
 var errTooLate = errcode.Errorf(errcode.Unavailable, "a message has gone to another consumer while this node was cut off: it may be delivered again")
@@ -259,43 +212,6 @@ func (k *Consumer) Settlement(ranges []queue.Range) Settlement {
 func (k *Consumer) Withdraw(ranges []queue.Range) {
 	k.update(func(*Update) { k.held.take(ranges...) })
 }
-
-// Stop ends new deliveries. It waits for the leader.
-func (k *Consumer) Stop() {
-	k.update(func(u *Update) {
-		k.rewind(u)
-		k.stopped, u.Change = true, queue.StopConsumer{}
-	})
-	k.sync()
-}
-
-// Suspend is Stop until Reattach.
-func (k *Consumer) Suspend() {
-	k.update(func(u *Update) {
-		k.rewind(u)
-		k.stopped, k.suspended, u.Change = true, true, queue.SuspendConsumer{}
-		k.progress.Again, k.progress.OnlyAgain = nil, false
-	})
-	k.sync()
-}
-
-// Close ends the consumer, and gives its unsettled deliveries an outcome. It waits for the leader. In an outage a return does not count.
-func (k *Consumer) Close(o queue.Outcome) {
-	k.update(func(u *Update) {
-		if k.client.consumers[k.id] == k {
-			k.client.removeConsumer(k)
-			k.rewind(u)
-			if o == queue.Requeue && (k.client.unleased || k.client.failure != nil) {
-				o = queue.Release
-			}
-			u.Outcome, u.Runs, u.Change = o, k.held.take(everything), queue.RemoveConsumer{}
-		}
-	})
-	k.sync()
-}
-
-// sync waits until clients of other nodes see the consumer's updates. Without a leader there is nothing to see.
-func (k *Consumer) sync() { k.client.Call(Call{Operation: Sync}) } //nolint:errcheck // the updates take effect when there is one
 
 // Get takes the next message. Without one, Err says whether the leader has answered.
 func (k *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
@@ -351,43 +267,72 @@ func (k *Consumer) Rehold(o Operation, numbers []uint64) {
 	})
 }
 
-// Redeliver has deliveries sent once more.
-func (k *Consumer) Redeliver(r queue.Redeliver) {
-	r.Tags = slices.Clone(r.Tags)
-	k.update(func(u *Update) {
-		if !k.suspended {
-			k.progress.Again, u.Change = append(k.progress.Again, r.Tags...), r
-			k.stopped, k.progress.OnlyAgain = k.stopped || r.Only, k.progress.OnlyAgain || r.Only
-		}
-	})
-}
-
-// Change makes any change of a consumer.
+// Change makes any change of a consumer. A change that ends deliveries waits until clients of other nodes see it.
 func (k *Consumer) Change(change queue.Request) {
 	switch r := change.(type) {
-	case queue.Settle:
-		k.Settle(r.Outcome, nil, r.Ranges...)
-	case queue.SettleAnnotated:
-		k.Settle(r.Outcome, r.Annotations, r.Range)
-	case queue.GrantCredit:
-		k.Grant(r)
-	case queue.SetPrefetch:
-		k.SetLimit(r.Limit)
-	case queue.Redeliver:
-		k.Redeliver(r)
 	case queue.CountLost:
 		k.Rehold(CountLost, r.Tags)
 	case queue.Claim:
 		k.Rehold(Claim, r.IDs)
-	case queue.ResumeConsumer:
-		k.Resume()
-	case queue.StopConsumer:
-		k.Stop()
-	case queue.SuspendConsumer:
-		k.Suspend()
-	case queue.RemoveConsumer:
-		k.Close(r.Outcome)
+	case queue.StopConsumer, queue.SuspendConsumer, queue.RemoveConsumer:
+		k.update(func(u *Update) { k.apply(change, u) })
+		k.client.Call(Call{Operation: Sync}) //nolint:errcheck // without a leader there is nothing to see; the next leader gets the update
+	default:
+		k.update(func(u *Update) { k.apply(change, u) })
+	}
+}
+
+// apply makes a change on this node, and describes it for the leader in an update; the client's lock is held.
+func (k *Consumer) apply(change queue.Request, u *Update) {
+	switch r := change.(type) {
+	case queue.Settle:
+		u.Outcome, u.Runs = r.Outcome, k.held.take(r.Ranges...)
+	case queue.SettleAnnotated:
+		u.Outcome, u.Annotations, u.Runs = r.Outcome, r.Annotations, k.held.take(r.Range)
+	case queue.GrantCredit:
+		k.progress.UpTo, k.progress.Drain, u.Change = r.UpTo, r.Drain, r
+		if r.Drain || r.Ask {
+			k.asks, k.progress.Ask = k.asks+1, true
+		}
+	case queue.SetPrefetch:
+		k.options.Limit = r.Limit
+		k.followLimit(u)
+	case queue.Redeliver:
+		if !k.suspended {
+			r.Tags = slices.Clone(r.Tags)
+			k.progress.Again, u.Change = append(k.progress.Again, r.Tags...), r
+			k.stopped, k.progress.OnlyAgain = k.stopped || r.Only, k.progress.OnlyAgain || r.Only
+		}
 	case queue.JoinFlow:
-		k.SetFlow(r.Flow)
+		if k.flow == nil {
+			k.flow = r.Flow
+			r.Flow.Add(k.held.live)
+		}
+		if k.followLimit(u); k.open && !r.Flow.Open(true) { // it was stopped: other consumers get the messages
+			k.rewind(u)
+		}
+	case queue.ResumeConsumer:
+		k.followLimit(u)
+		if k.flow.Open(k.noAck) { // otherwise the connection resumes it again when the flow has room
+			k.open = true
+			k.widen(u)
+		}
+	case queue.StopConsumer:
+		k.rewind(u)
+		k.stopped, u.Change = true, r
+	case queue.SuspendConsumer:
+		k.rewind(u)
+		k.stopped, k.suspended, u.Change = true, true, r
+		k.progress.Again, k.progress.OnlyAgain = nil, false
+	case queue.RemoveConsumer:
+		if k.client.consumers[k.id] != k {
+			return
+		}
+		k.client.removeConsumer(k)
+		k.rewind(u)
+		u.Outcome, u.Runs, u.Change = r.Outcome, k.held.take(everything), queue.RemoveConsumer{}
+		if u.Outcome == queue.Requeue && (k.client.unleased || k.client.failure != nil) { // in an outage a return does not count
+			u.Outcome = queue.Release
+		}
 	}
 }

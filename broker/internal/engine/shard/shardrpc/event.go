@@ -1,6 +1,8 @@
 package shardrpc
 
 import (
+	"cmp"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -76,10 +78,7 @@ type Result struct {
 // Fail sets the error of a result; nil leaves it as it is.
 func (r *Result) Fail(err error) {
 	if err != nil {
-		r.Code, r.Text = errcode.CodeOf(err), err.Error()
-		if r.Code == 0 {
-			r.Code = errcode.Unavailable
-		}
+		r.Code, r.Text = cmp.Or(errcode.CodeOf(err), errcode.Unavailable), err.Error()
 	}
 }
 

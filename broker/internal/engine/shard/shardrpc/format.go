@@ -27,29 +27,15 @@ const (
 	kindLeased
 )
 
-func kindOf(r Request) uint8 {
-	switch r.(type) {
-	case *Enqueue:
-		return kindEnqueue
-	case *Retain:
-		return kindRetain
-	case *Part:
-		return kindPart
-	case *Write:
-		return kindWrite
-	case *Update:
-		return kindUpdate
-	case *Register:
-		return kindRegister
-	case *Call:
-		return kindCall
-	case *Change:
-		return kindChange
-	case *Leased:
-		return kindLeased
-	}
-	return kindProbe
-}
+func (*Enqueue) kind() uint8  { return kindEnqueue }
+func (*Retain) kind() uint8   { return kindRetain }
+func (*Part) kind() uint8     { return kindPart }
+func (*Write) kind() uint8    { return kindWrite }
+func (*Update) kind() uint8   { return kindUpdate }
+func (*Register) kind() uint8 { return kindRegister }
+func (*Call) kind() uint8     { return kindCall }
+func (*Change) kind() uint8   { return kindChange }
+func (*Leased) kind() uint8   { return kindLeased }
 
 func newRequest(kind uint8) Request {
 	switch kind {
@@ -104,23 +90,27 @@ func (e *Envelope) Decode(data []byte, ahead int64) error {
 
 func (e *Envelope) code(c *coder) {
 	numbers(c, &e.Number, &e.Received, &e.Term, &e.Lease, &e.Epoch)
-	kind := kindOf(e.Request)
-	if number(c, &kind); c.Reads() {
-		e.Request = newRequest(kind)
-		c.Require(e.Request != nil || kind == kindProbe)
-	}
-	if e.Request != nil {
+	if codeKind(c, &e.Request); e.Request != nil {
 		e.Request.code(c)
 	}
 }
 
-func (r *Leased) code(c *coder) {
-	kind := kindOf(r.Request)
-	number(c, &r.Lease)
-	if number(c, &kind); c.Reads() {
-		r.Request = newRequest(kind)
+// codeKind codes the kind of a request. Reading makes an empty request of that kind, or nil for a probe.
+func codeKind(c *coder, r *Request) {
+	kind := kindProbe
+	if *r != nil {
+		kind = (*r).kind()
 	}
-	if c.Require(r.Request != nil && kind != kindLeased); c.Err() == nil {
+	if number(c, &kind); c.Reads() {
+		*r = newRequest(kind)
+		c.Require(*r != nil || kind == kindProbe)
+	}
+}
+
+func (r *Leased) code(c *coder) {
+	number(c, &r.Lease)
+	codeKind(c, &r.Request)
+	if c.Require(r.Request != nil && r.Request.kind() != kindLeased); c.Err() == nil {
 		r.Request.code(c)
 	}
 }
@@ -239,7 +229,7 @@ func codeRun(c *coder, r *queue.Run) {
 func (r *Write) code(c *coder) {
 	var entry []byte
 	if !c.Reads() {
-		entry = record.Append(binary.AppendVarint(nil, 0), r.Record)
+		entry = record.Append(record.Begin(nil, 0), r.Record)
 	}
 	if c.Bytes(&entry); !c.Reads() {
 		return

@@ -43,7 +43,7 @@ func (k *Consumer) awaitMemory(d *queue.Delivery) {
 				p.end()
 			}
 		})
-		k.Resume()
+		k.Change(queue.ResumeConsumer{})
 	})
 }
 

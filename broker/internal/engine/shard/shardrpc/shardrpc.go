@@ -37,6 +37,7 @@ type Envelope struct {
 
 // A Request is one of the types of this file. Neither side changes it after it was sent.
 type Request interface {
+	kind() uint8
 	code(*coder)
 	// Size returns about how many bytes it counts against the window of its client.
 	Size() int
