@@ -23,6 +23,9 @@ func (l *loop) noteEnds(before, now visibility.Leases) {
 
 // reportLosses logs and counts the lost leases that are fenced.
 func (l *loop) reportLosses() {
+	if len(l.inbox) > 0 { // a release or a surrender may wait there, although the log has its fence already
+		return
+	}
 	l.ended = slices.DeleteFunc(l.ended, func(lease visibility.Lease) bool {
 		if !l.o.Shards.Fenced(lease) {
 			return false
