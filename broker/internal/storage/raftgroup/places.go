@@ -7,11 +7,10 @@ import "github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 type place uint64
 
 const (
-	gone       place = 0
-	relocated  place = 1 << 63
-	chunkBits        = 10
-	chunkLen         = 1 << chunkBits
-	maxSegment       = 1<<31 - 1
+	gone      place = 0
+	relocated place = 1 << 63
+	chunkBits       = 10
+	chunkLen        = 1 << chunkBits
 )
 
 func newPlace(p journal.Position, moved bool) place {
