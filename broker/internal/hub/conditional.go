@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -85,9 +86,7 @@ func (h editor) releaseAfterOutcome(claims []*client.DeletionClaim) {
 				release(claims)
 				return
 			}
-			select {
-			case <-time.After(discardInterval):
-			case <-h.closing:
+			if !syncs.Sleep(discardInterval, h.closing) {
 				return
 			}
 		}

@@ -1,6 +1,10 @@
 package hub
 
-import "time"
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+)
 
 // After a review there is a pause of reviewRest times its duration, and maxReviewRest at most: many changes, one
 // after the other, take a tenth of a core, or are gathered for a second.
@@ -11,8 +15,6 @@ const (
 
 // followPermissions reviews the subscriptions of all sessions after changes. It ends when the hub stops.
 func (h *Hub) followPermissions() {
-	rest := time.NewTimer(0)
-	defer rest.Stop()
 	for {
 		select {
 		case <-h.store.Done():
@@ -23,19 +25,11 @@ func (h *Hub) followPermissions() {
 		for _, v := range h.VirtualHosts() {
 			v.sessions.Review()
 		}
-		rest.Reset(min(reviewRest*time.Since(began), maxReviewRest))
-		select {
-		case <-h.store.Done():
+		if !syncs.Sleep(min(reviewRest*time.Since(began), maxReviewRest), h.store.Done()) {
 			return
-		case <-rest.C:
 		}
 	}
 }
 
-// permissionsChanged triggers a review by followPermissions.
-func (h *Hub) permissionsChanged() {
-	select {
-	case h.permissions <- struct{}{}:
-	default: // a review is pending
-	}
-}
+// permissionsChanged triggers a review by followPermissions, unless a review is pending.
+func (h *Hub) permissionsChanged() { syncs.Offer(h.permissions, struct{}{}) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -44,10 +45,7 @@ func (h editor) discard(queues ...*Queue) <-chan struct{} {
 		defer close(done)
 		for some := range slices.Chunk(queues, portionSize) {
 			for !h.tryToDiscard(some) {
-				select {
-				case <-time.After(discardInterval):
-				case <-h.closing:
-				}
+				syncs.Sleep(discardInterval, h.closing)
 			}
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A queue is locked for deletion before it is removed. The deletion may still fail, so the queue drops no message: it takes
@@ -201,9 +202,7 @@ func (q Removal) PostponeRemoval() {
 		q.Unlock()
 		q.lockIfClaimed()
 	}), wait)
-	select {
-	case <-time.After(removalInterval):
-	case <-q.host.store.Done():
+	if !syncs.Sleep(removalInterval, q.host.store.Done()) {
 		return
 	}
 	q.send(localStep(func(*Queue, int64) { q.removalPostponed = false }), wait)

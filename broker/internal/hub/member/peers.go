@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -115,10 +116,7 @@ func (n *Node) CatchUp(ctx context.Context) error {
 			}
 		case <-ctx.Done():
 		}
-		select {
-		case <-time.After(raftgroup.TickInterval):
-		case <-ctx.Done():
-		}
+		syncs.Sleep(raftgroup.TickInterval, ctx.Done())
 	}
 	return errcode.Errorf(errcode.Unavailable, "this node's copy of the metadata is behind, or has no leader: check the members of the cluster")
 }

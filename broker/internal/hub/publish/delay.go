@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -96,11 +97,7 @@ func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 		}
 		h.Node.Logger().Debug("cannot deliver delayed messages, retrying", "vhost", h.Name(), "count", len(run), "error", err)
 		h.Node.Pressure().Disk.Wait(h.Closing, nil)
-		t := time.NewTimer(retryInterval)
-		select {
-		case <-t.C:
-		case <-h.Closing: // the stop waits for due messages, and the disk may stay full
-			t.Stop()
+		if !syncs.Sleep(retryInterval, h.Closing) { // the stop waits for due messages, and the disk may stay full
 			return
 		}
 	}

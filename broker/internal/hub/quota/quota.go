@@ -78,9 +78,7 @@ func (t *Tracker) Run(stop <-chan struct{}) {
 			return
 		}
 		t.send()
-		select {
-		case <-time.After(minReportInterval):
-		case <-stop:
+		if !syncs.Sleep(minReportInterval, stop) {
 			return
 		}
 	}

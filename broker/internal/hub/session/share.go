@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A Group is a shared subscription: each message goes to one of its members. The router knows it by a queue that
@@ -244,9 +245,7 @@ func (c *Client) tryForward(shares []string, left []queue.Delivery) (unplaced ma
 		if err := c.Claim().Err(); err != nil {
 			return nil, err
 		}
-		select {
-		case <-time.After(retryForwarding):
-		case <-r.o.Done:
+		if !syncs.Sleep(retryForwarding, r.o.Done) {
 			return nil, errcode.ErrClosed // they are still in the log at the next start
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Every node times the expiry of every session, so that a change of leader does not begin it anew. But only the leader of a
@@ -82,10 +84,7 @@ func (w *sweeper) work() {
 	for c := w.next(); c != nil; c = w.next() {
 		if err := c.sweep(); err != nil {
 			o.Logger.Debug("cannot end a session, trigger its will or forward its messages, retrying", "vhost", o.Host.Name(), "client", c.ClientID(), "error", err)
-			select {
-			case <-time.After(sweepInterval):
-			case <-o.Done:
-			}
+			syncs.Sleep(sweepInterval, o.Done)
 		}
 		w.mu.Lock()
 		delete(w.listed, c)

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Recover ends the transactions that a crash left open: parts whose transaction was decided take effect, the others are
@@ -72,19 +73,11 @@ const (
 // So shards need not ask across nodes. A decide needs the coordinator's own part, which is why an abort can be forgotten.
 func RunResolver(store *client.Store) {
 	r := resolver{store: store, shards: store.Shards()}
-	next := time.NewTimer(resolveInterval)
-	defer next.Stop()
-	for {
-		select {
-		case <-store.Done():
-			return
-		case <-next.C:
-		}
-		interval := resolveInterval
+	for interval := resolveInterval; syncs.Sleep(interval, store.Done()); {
+		interval = resolveInterval
 		if store.FeatureLevel() >= feature.Replication && r.round() {
 			interval = hurriedInterval
 		}
-		next.Reset(interval)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A publisher removes its deduplication entries before it ends. Some stay all the same: the entries of a deleted virtual host, and of a
@@ -16,14 +17,7 @@ import (
 const dedupSweepInterval = time.Minute
 
 func (st *Store) sweepDedup() {
-	ticker := time.NewTicker(dedupSweepInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-st.Done():
-			return
-		}
+	for syncs.Sleep(dedupSweepInterval, st.Done()) {
 		if ended := st.endedPublishers(); len(ended) > 0 {
 			for _, s := range st.shards {
 				s.removeDedupOf(ended)

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Estimates of memory, in bytes.
@@ -59,7 +60,7 @@ func (b *Batch) Admit() error {
 	}
 	if b.Ended != nil {
 		b.awaitMemory()
-		if !isClosed(b.Ended) {
+		if !syncs.Closed(b.Ended) {
 			return nil
 		}
 	}
@@ -71,15 +72,6 @@ func (b *Batch) Admit() error {
 
 // MustWait reports whether Admit would wait.
 func (b *Batch) MustWait() bool { return b.Empty() && b.host.Memory().Excess() > 0 }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
 
 func (b *Batch) awaitMemory() {
 	b.Blockage.Set(counters.MemoryLimit)
