@@ -3,6 +3,7 @@
 package churn
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -57,12 +58,7 @@ const (
 // again, and put through a long run of replacements.
 func Run(t *testing.T, o Options, create func(*testing.T) Structure) {
 	t.Helper()
-	if o.Peak == 0 {
-		o.Peak = 20_000
-	}
-	if o.Replacements == 0 {
-		o.Replacements = 1_000_000
-	}
+	o.Peak, o.Replacements = cmp.Or(o.Peak, 20_000), cmp.Or(o.Replacements, 1_000_000)
 	turns := 4 // how often the keys of a small size are replaced in each order
 	if testing.Short() {
 		o.Replacements, turns = o.Replacements/50, 1

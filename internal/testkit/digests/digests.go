@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"path"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -68,31 +70,16 @@ func (d *Directory) Compared() int {
 	return d.compared
 }
 
-// directories are those of disks, until the test ends that used them first.
-var directories struct {
-	mu sync.Mutex
-	of map[any]*Directory // guarded by mu
-}
+// directories has the *Directory of each disk, until the test ends that used it first.
+var directories sync.Map
 
 // Of returns the Directory of a disk: a file system, or the path of a data directory.
 func Of(t testing.TB, disk any) *Directory {
-	all := &directories
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	d := all.of[disk]
-	if d == nil {
-		d = new(Directory)
-		if all.of == nil {
-			all.of = make(map[any]*Directory)
-		}
-		all.of[disk] = d
-		t.Cleanup(func() {
-			all.mu.Lock()
-			defer all.mu.Unlock()
-			delete(all.of, disk)
-		})
+	d, known := directories.LoadOrStore(disk, new(Directory))
+	if !known {
+		t.Cleanup(func() { directories.Delete(disk) })
 	}
-	return d
+	return d.(*Directory)
 }
 
 // Logger returns a logger for a broker on a disk, which checks the digests of its shards and passes everything on to the next
@@ -106,14 +93,10 @@ func Logger(t testing.TB, disk any, next slog.Handler) *slog.Logger {
 
 // Copy makes the digests of one disk count for another one, which is a copy of it as it is now.
 func Copy(t testing.TB, from, to any) {
-	Of(t, to)
-	all := &directories
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	d := all.of[from]
+	d := Of(t, from)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all.of[to].reports = maps.Clone(d.reports)
+	Of(t, to).reports = maps.Clone(d.reports)
 }
 
 type handler struct {
@@ -147,18 +130,16 @@ func (h *handler) WithGroup(name string) slog.Handler {
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Message == difference {
 		text := r.Message
-		r.Attrs(func(a slog.Attr) bool {
+		for a := range r.Attrs {
 			text += "\n" + a.String()
-			return true
-		})
+		}
 		h.fail(text)
 	}
 	if r.Message == message {
 		values := make(map[string]slog.Value)
-		r.Attrs(func(a slog.Attr) bool {
+		for a := range r.Attrs {
 			values[a.Key] = a.Value
-			return true
-		})
+		}
 		if err := h.directory.Check(int(values["shard"].Int64()), values["index"].Uint64(), values["digest"].String(), values["when"].String()); err != nil {
 			h.fail(err)
 		}
@@ -167,4 +148,39 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		return nil
 	}
 	return h.Handler.Handle(ctx, r)
+}
+
+// An exception changes the checks for one test and its subtests.
+type exception struct {
+	noReplicas bool
+	found      *atomic.Bool // takes differences in place of the test
+}
+
+// exceptions has an exception by the name of its test.
+var exceptions sync.Map
+
+func except(t testing.TB, e exception) {
+	exceptions.Store(t.Name(), e)
+	t.Cleanup(func() { exceptions.Delete(t.Name()) })
+}
+
+func exceptionOf(t testing.TB) exception {
+	for name := t.Name(); name != "." && name != "/"; name = path.Dir(name) {
+		if e, ok := exceptions.Load(name); ok {
+			return e.(exception)
+		}
+	}
+	_, measures := t.(*testing.B)
+	return exception{noReplicas: measures}
+}
+
+// WithoutReplicas switches the detached replicas off for the brokers that a test opens afterwards. It is for tests that
+// measure memory or allocations, to which the replicas would add. Benchmarks never have them.
+func WithoutReplicas(t testing.TB) { except(t, exception{noReplicas: true}) }
+
+// ExpectDifference keeps differences from failing a test that has broken the broker on purpose. Found reports whether there was one.
+func ExpectDifference(t testing.TB) (found func() bool) {
+	e := exception{found: new(atomic.Bool)}
+	except(t, e)
+	return e.found.Load
 }
