@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -41,20 +42,15 @@ type collector struct {
 	broker  *v1alpha1.MessageBroker
 	bundle  *bundle.Bundle
 	pods    []corev1.Pod
-	users   []*v1alpha1.User
+	users   map[string]*v1alpha1.User
 
-	mu      sync.Mutex // guards the next two while several pods are asked
-	missing []string   // the parts that could not be gathered, and why
-	later   []entry    // files, held until all secrets are known
-}
-
-type entry struct {
-	name    string
-	content []byte
+	mu      sync.Mutex        // guards the next two while several pods are asked
+	missing []string          // the parts that could not be gathered, and why
+	later   map[string][]byte // files by name, held until all secrets are known
 }
 
 func (p *plugin) bundleCommand() *cobra.Command {
-	d := &collector{plugin: p}
+	d := &collector{plugin: p, later: make(map[string][]byte)}
 	c := &cobra.Command{
 		Use:   "debug-bundle BROKER [flags]",
 		Short: "Collect diagnostics into one file, without secrets",
@@ -62,7 +58,7 @@ func (p *plugin) bundleCommand() *cobra.Command {
 			"configuration, queues, connections, metrics and goroutines. Omitted are the contents of Secrets, the values of environment variables and\n" +
 			"third-party annotations, and any text that equals a value of the broker's Secrets or looks like a password, hash, key or token.\n" +
 			"Messages are not included; addresses and the names of queues, topics and clients are.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return d.run(c.Context(), args[0]) },
 	}
 	f := c.Flags()
@@ -79,9 +75,7 @@ func (d *collector) run(ctx context.Context, name string) (err error) {
 	}
 	now := time.Now().UTC()
 	folder := fmt.Sprintf("turnstone-%s-%s", name, now.Format("20060102-150405"))
-	if d.file == "" {
-		d.file = folder + ".tar.gz"
-	}
+	d.file = cmp.Or(d.file, folder+".tar.gz")
 	out := d.Out
 	if d.file != "-" {
 		const private = 0o600
@@ -89,7 +83,7 @@ func (d *collector) run(ctx context.Context, name string) (err error) {
 		if err != nil {
 			return err
 		}
-		defer f.Close() //nolint:errcheck // it was only read
+		defer f.Close() //nolint:errcheck // the error of closing the bundle counts
 		out = f
 	}
 	d.bundle = bundle.New(out, folder, now)
@@ -133,15 +127,14 @@ func (d *collector) miss(subject string, err error) {
 func (d *collector) add(name string, content []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.later = append(d.later, entry{name, content})
+	d.later[name] = content
 }
 
 // write writes all files, when all secrets are known.
 func (d *collector) write(now time.Time) error {
 	d.add("README.txt", d.readme(now))
-	slices.SortFunc(d.later, func(a, b entry) int { return strings.Compare(a.name, b.name) })
-	for _, e := range d.later {
-		if err := d.bundle.Add(e.name, e.content); err != nil {
+	for _, name := range slices.Sorted(maps.Keys(d.later)) {
+		if err := d.bundle.Add(name, d.later[name]); err != nil {
 			return err
 		}
 	}
@@ -152,8 +145,8 @@ func (d *collector) readme(now time.Time) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Debug bundle of MessageBroker %s/%s, made at %s.\n\n", d.broker.Namespace, d.broker.Name, now.Format(time.RFC3339))
 	fmt.Fprintf(&b, "Secrets and possible secrets are replaced with %s.\n\nFiles:\n", bundle.Removed)
-	for _, e := range d.later {
-		fmt.Fprintf(&b, "  %s\n", e.name)
+	for _, name := range slices.Sorted(maps.Keys(d.later)) {
+		fmt.Fprintf(&b, "  %s\n", name)
 	}
 	if len(d.missing) > 0 {
 		fmt.Fprintf(&b, "\nNot gathered:\n")
@@ -183,13 +176,11 @@ func (d *collector) objects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.users = usersOf(objects)
 	byKind := make(map[string][]runtime.Object)
 	for _, o := range objects {
 		kind := o.GetObjectKind().GroupVersionKind().Kind
 		byKind[kind] = append(byKind[kind], o)
-		if u, ok := o.(*v1alpha1.User); ok {
-			d.users = append(d.users, u)
-		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 		if err := d.manifests("objects/"+strings.ToLower(kind)+".yaml", byKind[kind]...); err != nil {
@@ -316,12 +307,9 @@ func (d *collector) containerLog(ctx context.Context, pod corev1.Pod, container 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	o := &corev1.PodLogOptions{Container: container, Previous: previous, TailLines: &d.lines, LimitBytes: new(int64(maxLogBytes))}
-	if d.since > 0 {
-		o.SinceSeconds = new(int64(max(d.since/time.Second, 1)))
-	}
-	stream, err := d.cluster.Clientset.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, o).Stream(ctx)
+	stream, err := d.cluster.Logs(ctx, pod, o, d.since)
 	if err != nil {
-		d.miss(name, cluster.Explain(err))
+		d.miss(name, err)
 		return
 	}
 	defer stream.Close()

@@ -10,6 +10,7 @@ import (
 
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // verbs are the operations whose permission can be checked.
@@ -26,20 +27,15 @@ func (p *plugin) canICommand() *cobra.Command {
 		Long: "Ask a broker whether a user may do something, and by which rule. The broker decides as if the user tried, without doing it: TARGET is an\n" +
 			"MQTT topic or filter for publish and subscribe, with --exchange a routing or binding key of AMQP, and for the others the name of an\n" +
 			"exchange or queue. Exit code 0 when the answer is yes, 1 when it is no.",
-		Example: "  kubectl turnstone can-i publish sensors/1 --as app\n  kubectl turnstone can-i read orders --as app --vhost tenant -b broker",
-		Args:    cobra.ExactArgs(2),
-		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			if len(args) > 0 {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return verbs, cobra.ShellCompDirectiveNoFileComp
-		},
+		Example:           "  kubectl turnstone can-i publish sensors/1 --as app\n  kubectl turnstone can-i read orders --as app --vhost tenant -b broker",
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: first(words(verbs...)),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case !slices.Contains(verbs, args[0]):
-				return usagef("%q is not one of %s", args[0], strings.Join(verbs, ", "))
+				return manage.Usagef("%q is not one of %s", args[0], strings.Join(verbs, ", "))
 			case (q.User == "") == !anonymous:
-				return usagef("use --as USER, or --anonymous")
+				return manage.Usagef("use --as USER, or --anonymous")
 			}
 			q.Action, q.Target = args[0], args[1]
 			return t.canI(c.Context(), q, quiet, output)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,7 +39,7 @@ func (p *plugin) diffCommand() *cobra.Command {
 		Long: "Show differences between Kubernetes objects and a broker: resources that are missing in the broker, have different settings, or belong to\n" +
 			"a deleted object. --all includes unmanaged resources, such as those declared by clients. Without a name, all brokers in the namespace\n" +
 			"are compared. Exit code 1 if there are differences.",
-		Args: cobra.MaximumNArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return p.diff(c.Context(), args, all, output) },
 	}
 	output.addFormat(c, formatJSON, formatYAML)
@@ -48,11 +49,7 @@ func (p *plugin) diffCommand() *cobra.Command {
 }
 
 func (p *plugin) diff(ctx context.Context, args []string, all bool, output format) error {
-	c, err := p.connect()
-	if err != nil {
-		return err
-	}
-	brokers, err := p.chosen(ctx, c, args, false)
+	c, brokers, err := p.chosen(ctx, args, inNamespace)
 	if err != nil {
 		return err
 	}
@@ -72,10 +69,7 @@ func (p *plugin) diff(ctx context.Context, args []string, all bool, output forma
 			list = append(list, d)
 		}
 	}
-	clean := true
-	for _, d := range list {
-		clean = clean && d.What == "unmanaged"
-	}
+	clean := !slices.ContainsFunc(list, func(d differing) bool { return d.What != "unmanaged" })
 	if done, err := output.structured(p.Out, list); done || err != nil {
 		return answer(clean, err)
 	}

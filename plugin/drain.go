@@ -23,18 +23,17 @@ type drain struct {
 	wait    bool
 	pod     string
 	timeout time.Duration
-	every   time.Duration // between two checks
 }
 
 func (p *plugin) drainCommand() *cobra.Command {
-	d := &drain{plugin: p, every: time.Second}
+	d := &drain{plugin: p}
 	c := &cobra.Command{
 		Use:   "drain BROKER [flags]",
 		Short: "Drain a broker's clients until it is safe to stop",
 		Long: "Refuse new clients, ask connected clients to disconnect, and wait until the broker can stop without breaking a delivery guarantee.\n" +
 			"The pods keep running but are not ready until kubectl turnstone undrain or a restart. Exit code 1 if the broker is not safe to stop\n" +
 			"within --timeout. Without --pod all pods are drained, so that a broker with several replicas serves no clients.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return d.run(c.Context(), args[0]) },
 	}
 	f := c.Flags()
@@ -49,7 +48,7 @@ func (p *plugin) undrainCommand() *cobra.Command {
 	d := &drain{plugin: p, undo: true}
 	c := &cobra.Command{
 		Use: "undrain BROKER [flags]", Short: "Make a drained broker accept clients again",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return d.run(c.Context(), args[0]) },
 	}
 	d.addFlags(c)
@@ -78,27 +77,22 @@ func (d *drain) run(ctx context.Context, name string) error {
 		}
 		return d.awaitAll(ctx, []*process{p})
 	}
-	pods, err := d.pods(ctx, c, b)
+	all, err := c.Pods(ctx, b)
 	if err != nil {
 		return err
 	}
+	pods := cluster.Running(all)
+	if len(pods) == 0 {
+		return cluster.WhyNotRunning(b, all)
+	}
+	if d.pod != "" {
+		pod, err := cluster.RunningPod(b, all, d.pod)
+		if err != nil {
+			return err
+		}
+		pods = []corev1.Pod{pod}
+	}
 	return d.runOn(ctx, c, b, pods)
-}
-
-func (d *drain) pods(ctx context.Context, c *cluster.Cluster, b *v1alpha1.MessageBroker) ([]corev1.Pod, error) {
-	all, err := c.Pods(ctx, b)
-	if err != nil {
-		return nil, err
-	}
-	running := cluster.Running(all)
-	if len(running) == 0 {
-		return nil, cluster.WhyNotRunning(b, all)
-	}
-	if d.pod == "" {
-		return running, nil
-	}
-	pod, err := cluster.RunningPod(b, all, d.pod)
-	return []corev1.Pod{pod}, err
 }
 
 // A process is one node of the broker.
@@ -180,7 +174,7 @@ func (d *drain) await(ctx context.Context, p *process, deadline time.Time) error
 			}
 			fmt.Fprintf(d.Err, "%s: not safe to stop within %s; clients are still refused (kubectl turnstone undrain accepts them again)\n", subject, d.timeout)
 			return errNo
-		case <-time.After(d.every):
+		case <-time.After(time.Second):
 		}
 		var err error
 		if state, err = a.SafeToStop(ctx); err != nil {

@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 	"github.com/turnstone-mq/turnstone/plugin/rabbitmq"
 )
@@ -25,7 +27,7 @@ func (p *plugin) exportCommand() *cobra.Command {
 			"set spec.passwordSecretRef. Built-in resources are omitted (the virtual host /, the users admin and default). Resources that cannot\n" +
 			"be exported are listed on standard error, with exit code 1.",
 		Example: "  kubectl turnstone export broker > topology.yaml\n  kubectl turnstone export old --to new | kubectl apply -f -",
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error {
 			_, b, a, err := p.reach(c.Context(), args[0])
 			if err != nil {
@@ -36,10 +38,7 @@ func (p *plugin) exportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			t := manifest.Target{Broker: b.Name}
-			if to != "" {
-				t.Broker = to
-			}
+			t := manifest.Target{Broker: cmp.Or(to, b.Name)}
 			if withNamespace {
 				t.Namespace = b.Namespace
 			}
@@ -93,7 +92,7 @@ func (p *plugin) importCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			out, skipped, err := p.translate(args, recursive, vhost, t)
 			if err != nil {
-				return usage(err)
+				return manage.Usage(err)
 			}
 			if err := manifest.Write(p.Out, out); err != nil {
 				return err
@@ -133,9 +132,12 @@ func (p *plugin) translate(paths []string, recursive bool, vhost string, t manif
 		if resources = append(resources, docs...); definitions == nil {
 			continue
 		}
-		r, err := translateDefinitions(path, definitions, vhost, t)
+		if t.Broker == "" {
+			return nil, nil, fmt.Errorf("%s: definitions do not name a broker: choose one with --broker", path)
+		}
+		r, err := rabbitmq.Definitions(definitions, vhost, t)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, fmt.Errorf("%s: %w", path, err)
 		}
 		out, skipped = append(out, r.Objects...), append(skipped, r.Skipped...)
 	}
@@ -155,15 +157,4 @@ func (p *plugin) readImport(path string, recursive bool) (docs []manifest.Docume
 	}
 	docs, err = manifest.ReadStream(path, file)
 	return docs, nil, err
-}
-
-func translateDefinitions(path string, file []byte, vhost string, t manifest.Target) (rabbitmq.Result, error) {
-	if t.Broker == "" {
-		return rabbitmq.Result{}, fmt.Errorf("%s: definitions do not name a broker: choose one with --broker", path)
-	}
-	r, err := rabbitmq.Definitions(file, vhost, t)
-	if err != nil {
-		err = fmt.Errorf("%s: %w", path, err)
-	}
-	return r, err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -34,7 +35,7 @@ func (p *plugin) forceCommand() *cobra.Command {
 		Long: "Make one pod the only member of a new cluster, when most members have lost their data for good (QuorumLost). The operator\n" +
 			"then adds the other pods. Confirmed messages and changes that had not reached the pod are lost, and acknowledged messages may be\n" +
 			"delivered again. This cannot be undone. Exit code 1 if the pod does not serve within --timeout.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c.Context(), args[0]) },
 	}
 	c.Flags().BoolVar(&f.accepted, "accept-data-loss", false, "confirm that data which only other pods have are lost")
@@ -46,9 +47,9 @@ func (p *plugin) forceCommand() *cobra.Command {
 func (f *force) run(ctx context.Context, name string) (err error) {
 	switch {
 	case !f.accepted:
-		return usagef("force-new-cluster loses the data that only other pods have: put their volumes back if you can, or add --accept-data-loss")
+		return manage.Usagef("force-new-cluster loses the data that only other pods have: put their volumes back if you can, or add --accept-data-loss")
 	case f.pod == "":
-		return usagef("name the pod whose data are kept with --pod: kubectl turnstone status %s says which still have some", name)
+		return manage.Usagef("name the pod whose data are kept with --pod: kubectl turnstone status %s says which still have some", name)
 	}
 	if f.cluster, f.broker, err = f.find(ctx, name); err != nil {
 		return err

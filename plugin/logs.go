@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/logline"
 )
@@ -42,7 +43,7 @@ func (p *plugin) logsCommand() *cobra.Command {
 		Long: "Print the logs of all pods of a broker in chronological order, with their JSON fields formatted as text. Exit code 1 if no line matches\n" +
 			"--grep or --level.",
 		Example: "  kubectl turnstone logs broker -f --level warn\n  kubectl turnstone logs broker --since 1h --grep 'client=sensor-7'",
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return l.run(c.Context(), args[0]) },
 	}
 	f := c.Flags()
@@ -54,21 +55,19 @@ func (p *plugin) logsCommand() *cobra.Command {
 	f.Int64Var(&l.tail, "tail", -1, "number of recent lines of each pod; -1 for all")
 	f.StringVar(&l.grep, "grep", "", "only lines that match the regular `EXPRESSION`, as they are printed")
 	f.StringVar(&l.level, "level", "debug", "only lines of this level or above: debug, info, warn, error")
-	complete(c, "level", func(*cobra.Command) ([]string, cobra.ShellCompDirective) {
-		return []string{"debug", "info", "warn", "error"}, cobra.ShellCompDirectiveNoFileComp
-	})
+	complete(c, "level", words("debug", "info", "warn", "error"))
 	return c
 }
 
 func (l *logs) check() (err error) {
 	if l.pattern, err = regexp.Compile(l.grep); err != nil {
-		return usagef("--grep: %w", err)
+		return manage.Usagef("--grep: %w", err)
 	}
 	if err := l.minimum.UnmarshalText([]byte(l.level)); err != nil {
-		return usagef("--level: want debug, info, warn or error, not %q", l.level)
+		return manage.Usagef("--level: want debug, info, warn or error, not %q", l.level)
 	}
 	if l.follow && l.previous {
-		return usagef("--previous selects terminated containers: they cannot be followed")
+		return manage.Usagef("--previous selects terminated containers: they cannot be followed")
 	}
 	return nil
 }
@@ -137,15 +136,12 @@ func (l *logs) openAll(ctx context.Context, c *cluster.Cluster, pods []corev1.Po
 
 func (l *logs) open(ctx context.Context, c *cluster.Cluster, pod corev1.Pod) (io.ReadCloser, error) {
 	o := &corev1.PodLogOptions{Container: brokerContainer, Follow: l.follow, Previous: l.previous}
-	if l.since > 0 {
-		o.SinceSeconds = new(int64(max(l.since/time.Second, 1)))
-	}
 	if l.tail >= 0 {
 		o.TailLines = &l.tail
 	}
-	stream, err := c.Clientset.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, o).Stream(ctx)
+	stream, err := c.Logs(ctx, pod, o, l.since)
 	if err != nil {
-		return nil, fmt.Errorf("logs of pod %s: %w", pod.Name, cluster.Explain(err))
+		return nil, fmt.Errorf("logs of pod %s: %w", pod.Name, err)
 	}
 	return stream, nil
 }
@@ -164,10 +160,10 @@ type source struct {
 // next reads a line; it returns false at the end.
 func (s *source) next() (bool, error) {
 	text, err := s.lines.ReadString('\n')
-	if text == "" || err != nil && !errors.Is(err, io.EOF) {
-		if errors.Is(err, io.EOF) {
-			err = nil
-		}
+	if errors.Is(err, io.EOF) {
+		err = nil // the last line needs no end
+	}
+	if text == "" || err != nil {
 		return false, err
 	}
 	s.head = logline.Parse([]byte(strings.TrimRight(text, "\r\n")))
@@ -199,7 +195,7 @@ func (l *logs) printInOrder(sources []*source) (printed int, err error) {
 	}
 	for len(left) > 0 {
 		s := slices.MinFunc(left, func(a, b *source) int { return a.time.Compare(b.time) })
-		n, err := l.line(s, s.head)
+		n, err := l.line(s)
 		if err != nil {
 			return printed, err
 		}
@@ -226,7 +222,7 @@ func (l *logs) printAsTheyCome(ctx context.Context, sources []*source) (printed 
 				mu.Lock()
 				if ok && err == nil {
 					var n int
-					n, err = l.line(s, s.head)
+					n, err = l.line(s)
 					printed += n
 				}
 				if err != nil && ctx.Err() == nil {
@@ -246,8 +242,9 @@ func (l *logs) printAsTheyCome(ctx context.Context, sources []*source) (printed 
 	return printed, errors.Join(errs...)
 }
 
-// line prints a line unless the options filter it out.
-func (l *logs) line(s *source, line logline.Line) (int, error) {
+// line prints a source's next line unless the options filter it out.
+func (l *logs) line(s *source) (int, error) {
+	line := s.head
 	text := line.String()
 	if l.raw {
 		text = line.Raw

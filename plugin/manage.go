@@ -63,29 +63,17 @@ func (t *target) Connect(ctx context.Context, _ bool) (manage.Broker, error) {
 
 // admin connects to the broker's admin API.
 func (t *target) admin(ctx context.Context) (*v1alpha1.MessageBroker, *cluster.Admin, error) {
-	c, err := t.connect()
+	var name []string
+	if t.broker != "" {
+		name = []string{t.broker}
+	}
+	c, list, err := t.chosen(ctx, name, inNamespace)
 	if err != nil {
 		return nil, nil, err
-	}
-	b, err := t.only(ctx, c, t.broker)
-	if err != nil {
-		return nil, nil, err
-	}
-	a, err := c.Admin(ctx, b, t.address)
-	return b, a, err
-}
-
-// only returns the broker of a name, or without a name the only broker of the namespace.
-func (p *plugin) only(ctx context.Context, c *cluster.Cluster, name string) (*v1alpha1.MessageBroker, error) {
-	if name != "" {
-		return c.Broker(ctx, name)
-	}
-	list, err := p.chosen(ctx, c, nil, false)
-	if err != nil {
-		return nil, err
 	}
 	if len(list) > 1 {
-		return nil, usagef("namespace %q has %d brokers: name one with --broker", c.Namespace, len(list))
+		return nil, nil, manage.Usagef("namespace %q has %d brokers: name one with --broker", c.Namespace, len(list))
 	}
-	return &list[0], nil
+	a, err := c.Admin(ctx, &list[0], t.address)
+	return &list[0], a, err
 }

@@ -1,10 +1,10 @@
 package plugin
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -86,9 +86,9 @@ func (s *brokerStatus) addUnready(ctx context.Context, c *cluster.Cluster, b *v1
 	}
 }
 
-func (s *brokerStatus) printMembers(w io.Writer) error {
+func (s *brokerStatus) printMembers(w *bufio.Writer) {
 	if len(s.Members) == 0 || s.Hibernated {
-		return nil
+		return
 	}
 	title, header := "members, as the operator last saw them", []string{"MEMBER", "STATE", "LEADS"}
 	if s.MembersSeenBy != "" {
@@ -103,5 +103,5 @@ func (s *brokerStatus) printMembers(w io.Writer) error {
 		rows = append(rows, append(row, m.Obstacle))
 	}
 	fmt.Fprintf(w, "\n%s\n", console.Visible(title))
-	return table(w, "  ", append(header, "OBSTACLE"), rows)
+	table(w, "  ", append(header, "OBSTACLE"), rows)
 }

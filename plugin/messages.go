@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/messages"
 )
 
@@ -33,11 +35,12 @@ func (l *access) addFlags(c *cobra.Command) {
 	f.StringVar(&l.vhost, "vhost", "/", "virtual host")
 }
 
-// ports are those of the listeners, by scheme.
-var ports = map[string]int{"mqtts": resource.PortMQTTS, "amqps": resource.PortAMQPS}
-
-// endpoint returns the listener for a protocol, mqtt or amqp; end closes the connection to it.
-func (l *access) endpoint(ctx context.Context, broker, protocol string) (e messages.Endpoint, end func(), err error) {
+// endpoint returns the listener for AMQP or else MQTT; end closes the connection to it.
+func (l *access) endpoint(ctx context.Context, broker string, amqp bool) (e messages.Endpoint, end func(), err error) {
+	protocol, port := "mqtt", resource.PortMQTTS
+	if amqp {
+		protocol, port = "amqp", resource.PortAMQPS
+	}
 	end = func() {}
 	k, b, err := l.find(ctx, broker)
 	if err != nil {
@@ -49,14 +52,20 @@ func (l *access) endpoint(ctx context.Context, broker, protocol string) (e messa
 	}
 	e = messages.Endpoint{TLS: credentials.TLS, Username: credentials.Username, Password: credentials.Password, VHost: l.vhost}
 	if l.address != "" {
-		err := l.at(&e, protocol)
-		return e, end, err
+		u, err := url.Parse(l.address)
+		if err != nil || u.Host == "" || u.Port() == "" || u.Scheme != protocol && u.Scheme != protocol+"s" {
+			return e, end, manage.Usagef("--address: want %s://HOST:PORT or %ss://HOST:PORT, not %q", protocol, protocol, l.address)
+		}
+		if e.Address = u.Host; u.Scheme == protocol {
+			e.TLS = nil
+		}
+		return e, end, nil
 	}
 	pod, err := k.ServingPod(ctx, b)
 	if err != nil {
 		return e, end, err
 	}
-	t, err := k.Forward(ctx, pod, ports[protocol+"s"])
+	t, err := k.Forward(ctx, pod, port)
 	if err != nil {
 		return e, end, err
 	}
@@ -64,29 +73,14 @@ func (l *access) endpoint(ctx context.Context, broker, protocol string) (e messa
 	return e, t.Close, nil
 }
 
-// at parses the address of the flag.
-func (l *access) at(e *messages.Endpoint, protocol string) error {
-	u, err := url.Parse(l.address)
-	if err != nil || u.Host == "" || u.Port() == "" || u.Scheme != protocol && u.Scheme != protocol+"s" {
-		return usagef("--address: want %s://HOST:PORT or %ss://HOST:PORT, not %q", protocol, protocol, l.address)
-	}
-	if u.Scheme == protocol {
-		e.TLS = nil
-	}
-	e.Address = u.Host
-	return nil
-}
-
 // publication has the options of the command pub.
 type publication struct {
 	access
-	exchange, key, queue string
-	amqp                 bool
-	file                 string
-	headers              []string
-	count                int
-	qos                  uint8
-	message              messages.Message
+	message     messages.Message
+	amqp        bool
+	queue, file string
+	headers     []string
+	count       int
 }
 
 func (p *plugin) pubCommand() *cobra.Command {
@@ -98,7 +92,7 @@ func (p *plugin) pubCommand() *cobra.Command {
 			"it (with QoS 0, once it is written). Without MESSAGE the body is read from --file, or standard input: byte for byte. Exit code 1\n" +
 			"when a message was unroutable.",
 		Example: "  kubectl turnstone pub broker sensors/1 21.5 --retain\n  kubectl turnstone pub broker --queue orders --file order.bin",
-		Args:    cobra.RangeArgs(1, 3), ValidArgsFunction: p.brokerArgument,
+		Args:    cobra.RangeArgs(1, 3), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error {
 			l.amqp = c.Flags().Changed("queue") || c.Flags().Changed("exchange")
 			if err := l.read(args); err != nil {
@@ -111,8 +105,8 @@ func (p *plugin) pubCommand() *cobra.Command {
 	}
 	l.addFlags(c)
 	f := c.Flags()
-	f.StringVar(&l.exchange, "exchange", "", "`EXCHANGE` to publish to, over AMQP")
-	f.StringVar(&l.key, "key", "", "routing `KEY` for the exchange")
+	f.StringVar(&l.message.Exchange, "exchange", "", "`EXCHANGE` to publish to, over AMQP")
+	f.StringVar(&l.message.Key, "key", "", "routing `KEY` for the exchange")
 	f.StringVar(&l.queue, "queue", "", "`QUEUE` to publish to, over AMQP")
 	f.StringVarP(&l.file, "file", "f", "", "`FILE` with the body, - for standard input")
 	f.StringArrayVarP(&l.headers, "header", "H", nil, "`NAME=VALUE` of a header, or user property; repeatable")
@@ -121,7 +115,7 @@ func (p *plugin) pubCommand() *cobra.Command {
 	f.DurationVar(&l.message.Expiry, "expiry", 0, "time to live of the message, such as 30s")
 	f.BoolVar(&l.message.Retain, "retain", false, "retain the message for later subscribers (MQTT)")
 	f.BoolVar(&l.message.Persistent, "persistent", true, "survive a restart in durable queues (AMQP)")
-	f.Uint8VarP(&l.qos, "qos", "q", 1, "quality of service 0, 1 or 2 (MQTT)")
+	f.Uint8VarP(&l.message.QoS, "qos", "q", 1, "quality of service 0, 1 or 2 (MQTT)")
 	f.IntVar(&l.count, "count", 1, "number of times to publish the message")
 	f.DurationVar(&l.timeout, "timeout", 30*time.Second, "timeout of the whole command")
 	return c
@@ -132,32 +126,31 @@ func (l *publication) read(args []string) error {
 	rest := args[1:]
 	if !l.amqp {
 		if len(rest) == 0 {
-			return usagef("name a TOPIC, --queue or --exchange")
+			return manage.Usagef("name a TOPIC, --queue or --exchange")
 		}
 		l.message.Topic, rest = rest[0], rest[1:]
 	}
 	switch {
 	case len(rest) > 1:
-		return usagef("%q is one argument too many: put a MESSAGE with spaces in quotes", rest[1])
+		return manage.Usagef("%q is one argument too many: put a MESSAGE with spaces in quotes", rest[1])
 	case len(rest) == 1 && l.file != "":
-		return usagef("give MESSAGE or --file")
-	case l.amqp && l.queue != "" && (l.exchange != "" || l.key != ""):
-		return usagef("give --queue, or --exchange and --key")
+		return manage.Usagef("give MESSAGE or --file")
+	case l.amqp && l.queue != "" && (l.message.Exchange != "" || l.message.Key != ""):
+		return manage.Usagef("give --queue, or --exchange and --key")
 	case l.amqp && l.message.Retain:
-		return usagef("--retain is for MQTT: publish to a topic")
-	case l.qos > 2:
-		return usagef("--qos: want 0, 1 or 2")
+		return manage.Usagef("--retain is for MQTT: publish to a topic")
+	case l.message.QoS > 2:
+		return manage.Usagef("--qos: want 0, 1 or 2")
 	case l.count < 1:
-		return usagef("--count: want 1 or more")
+		return manage.Usagef("--count: want 1 or more")
 	}
-	l.message.Exchange, l.message.Key, l.message.QoS = l.exchange, l.key, l.qos
 	if l.queue != "" {
 		l.message.Key = l.queue // the routing key of the default exchange is the queue's name
 	}
 	for _, h := range l.headers {
 		name, value, ok := strings.Cut(h, "=")
 		if !ok || name == "" {
-			return usagef("--header %q: want NAME=VALUE", h)
+			return manage.Usagef("--header %q: want NAME=VALUE", h)
 		}
 		l.message.Headers = append(l.message.Headers, messages.Property{Name: name, Value: value})
 	}
@@ -174,7 +167,7 @@ func (l *publication) readBody() error {
 	if l.file != "" && l.file != "-" {
 		f, err := os.Open(l.file)
 		if err != nil {
-			return usage(err)
+			return manage.Usage(err)
 		}
 		defer f.Close() //nolint:errcheck // it was only read
 		in = f
@@ -182,30 +175,34 @@ func (l *publication) readBody() error {
 	const maxBodyBytes = 256 << 20 // more than any broker accepts
 	b, err := io.ReadAll(io.LimitReader(in, maxBodyBytes+1))
 	if err == nil && len(b) > maxBodyBytes {
-		return usagef("the body is longer than %d bytes", maxBodyBytes)
+		return manage.Usagef("the body is longer than %d bytes", maxBodyBytes)
 	}
 	l.message.Body = b
 	return err
 }
 
 func (l *publication) run(ctx context.Context, broker string) error {
-	protocol := "mqtt"
-	if l.amqp {
-		protocol = "amqp"
-	}
-	e, done, err := l.endpoint(ctx, broker, protocol)
+	e, done, err := l.endpoint(ctx, broker, l.amqp)
 	if err != nil {
 		return err
 	}
 	defer done()
-	publish, end, err := l.publisher(ctx, e)
+	var client interface {
+		Publish(context.Context, messages.Message) (unrouted bool, err error)
+		Close()
+	}
+	if l.amqp {
+		client, err = messages.DialAMQP(ctx, e)
+	} else {
+		client, err = messages.DialMQTT(ctx, e)
+	}
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer client.Close()
 	unwanted := 0
 	for range l.count {
-		unrouted, err := publish(ctx, l.message)
+		unrouted, err := client.Publish(ctx, l.message)
 		if err != nil {
 			return fmt.Errorf("publish: %w", err)
 		}
@@ -219,21 +216,6 @@ func (l *publication) run(ctx context.Context, broker string) error {
 	}
 	fmt.Fprintln(l.Err, said)
 	return answer(unwanted == 0, nil)
-}
-
-func (l *publication) publisher(ctx context.Context, e messages.Endpoint) (publish func(context.Context, messages.Message) (bool, error), end func(), err error) {
-	if l.amqp {
-		a, err := messages.DialAMQP(ctx, e)
-		if err != nil {
-			return nil, nil, err
-		}
-		return a.Publish, a.Close, nil
-	}
-	m, err := messages.DialMQTT(ctx, e)
-	if err != nil {
-		return nil, nil, err
-	}
-	return m.Publish, m.Close, nil
 }
 
 // subscription has the options of the command sub.
@@ -261,7 +243,7 @@ func (p *plugin) subCommand() *cobra.Command {
 			"Warning: --queue without --ack counts towards the queue's delivery limit (20 by default in quorum queues). A message over the limit\n" +
 			"is dead-lettered, or lost if the queue has no dead-letter exchange.",
 		Example: "  kubectl turnstone sub broker 'sensors/#' --count 5\n  kubectl turnstone sub broker --queue orders -o raw --count 1 > order.bin",
-		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return l.run(c.Context(), args[0], args[1:]) },
 	}
 	l.addFlags(c)
@@ -286,15 +268,15 @@ func (l *subscription) check(filters []string) error {
 	}
 	switch {
 	case kinds != 1:
-		return usagef("name one of FILTER, --queue or --exchange")
+		return manage.Usagef("name one of FILTER, --queue or --exchange")
 	case l.ack && l.queue == "":
-		return usagef("--ack is for --queue")
+		return manage.Usagef("--ack is for --queue")
 	case len(l.keys) > 0 && l.exchange == "":
-		return usagef("--key is for --exchange")
+		return manage.Usagef("--key is for --exchange")
 	case l.count < 0:
-		return usagef("--count: want 0 or more")
+		return manage.Usagef("--count: want 0 or more")
 	case l.qos > 2:
-		return usagef("--qos: want 0, 1 or 2")
+		return manage.Usagef("--qos: want 0, 1 or 2")
 	}
 	return nil
 }
@@ -303,76 +285,36 @@ func (l *subscription) run(ctx context.Context, broker string, filters []string)
 	if err := l.check(filters); err != nil {
 		return err
 	}
-	protocol := "amqp"
-	if len(filters) > 0 {
-		protocol = "mqtt"
-	}
-	e, done, err := l.endpoint(ctx, broker, protocol)
+	e, done, err := l.endpoint(ctx, broker, len(filters) == 0)
 	if err != nil {
 		return err
 	}
 	defer done()
-	limited := ctx
 	if l.timeout > 0 {
 		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, l.timeout)
+		ctx, cancel = context.WithTimeout(ctx, l.timeout)
 		defer cancel()
 	}
-	next, end, err := l.source(limited, e, filters)
-	if err != nil || next == nil {
+	if len(filters) == 0 {
+		return l.overAMQP(ctx, e)
+	}
+	m, err := messages.DialMQTT(ctx, e)
+	if err != nil {
 		return err
 	}
-	defer end()
-	seen := 0
-	for ; l.count == 0 || seen < l.count; seen++ {
-		m, dealt, err := next(limited)
-		switch {
-		case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
-			fmt.Fprintf(l.Err, "%s within %s\n", plural(seen, "message", "messages"), l.timeout)
-			return answer(l.count == 0, nil)
-		case errors.Is(err, context.Canceled):
-			return nil // interrupting sub is its normal end
-		case err != nil:
-			return err
-		}
-		if err := l.write(m); err != nil {
-			return err // unacknowledged, so the broker keeps the message
-		}
-		if err := dealt(); err != nil {
-			return err
-		}
+	defer m.Close()
+	if err := m.Subscribe(ctx, filters, l.qos); err != nil {
+		return fmt.Errorf("subscribe: %w", err)
 	}
-	return nil
+	return l.print(ctx, m.Next)
 }
 
-func (l *subscription) write(m messages.Message) error {
-	f := console.Text
-	if l.output != "" {
-		f = console.Format(l.output)
-	}
-	return m.Write(l.Out, f)
-}
-
-// source starts to receive messages; next is nil when everything has been printed already.
-func (l *subscription) source(ctx context.Context, e messages.Endpoint, filters []string) (next func(context.Context) (messages.Message, func() error, error), end func(), err error) {
-	if len(filters) > 0 {
-		m, err := messages.DialMQTT(ctx, e)
-		if err != nil {
-			return nil, nil, err
-		}
-		if err := m.Subscribe(ctx, filters, l.qos); err != nil {
-			m.Close()
-			return nil, nil, fmt.Errorf("subscribe: %w", err)
-		}
-		return func(ctx context.Context) (messages.Message, func() error, error) {
-			msg, err := m.Next(ctx)
-			return msg, func() error { return nil }, err
-		}, m.Close, nil
-	}
+func (l *subscription) overAMQP(ctx context.Context, e messages.Endpoint) error {
 	a, err := messages.DialAMQP(ctx, e)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
+	defer a.Close()
 	switch {
 	case l.exchange != "":
 		if len(l.keys) == 0 {
@@ -382,22 +324,45 @@ func (l *subscription) source(ctx context.Context, e messages.Endpoint, filters 
 	case l.ack:
 		err = a.Consume(l.queue, l.count)
 	default:
-		defer a.Close()
-		return nil, nil, l.peek(a)
+		return l.peek(a)
 	}
 	if err != nil {
-		a.Close()
-		return nil, nil, err
+		return err
 	}
-	return a.Next, a.Close, nil
+	return l.print(ctx, a.Next)
+}
+
+// print prints messages until --count or --timeout is reached.
+func (l *subscription) print(ctx context.Context, next func(context.Context) (messages.Delivery, error)) error {
+	for seen := 0; l.count == 0 || seen < l.count; seen++ {
+		d, err := next(ctx)
+		switch {
+		case errors.Is(err, context.DeadlineExceeded):
+			fmt.Fprintf(l.Err, "%s within %s\n", plural(seen, "message", "messages"), l.timeout)
+			return answer(l.count == 0, nil)
+		case errors.Is(err, context.Canceled):
+			return nil // interrupting sub is its normal end
+		case err != nil:
+			return err
+		}
+		if err := l.write(d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write prints a message, and then acknowledges it. So the broker keeps a message that could not be printed.
+func (l *subscription) write(d messages.Delivery) error {
+	if err := d.Write(l.Out, cmp.Or(console.Format(l.output), console.Text)); err != nil || d.Acknowledge == nil {
+		return err
+	}
+	return d.Acknowledge()
 }
 
 func (l *subscription) peek(a *messages.AMQP) error {
 	const quickLook = 10
-	n := l.count
-	if n == 0 {
-		n = quickLook
-	}
+	n := cmp.Or(l.count, quickLook)
 	seen, err := a.Peek(l.queue, n, l.write)
 	if err == nil && seen < n {
 		fmt.Fprintf(l.Err, "%s in queue %q\n", plural(seen, "message waits", "messages wait"), l.queue)

@@ -1,10 +1,10 @@
 package plugin
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // format is the output format of a command.
@@ -28,31 +29,9 @@ const (
 
 // addFormat adds the flag -o with some formats to a command.
 func (f *format) addFormat(c *cobra.Command, formats ...format) {
-	var list []string
-	for _, o := range formats {
-		list = append(list, string(o))
-	}
-	c.Flags().VarP(&formatValue{f, list}, "output", "o", "`FORMAT`: "+strings.Join(list, ", "))
-	complete(c, "output", func(*cobra.Command) ([]string, cobra.ShellCompDirective) {
-		return list, cobra.ShellCompDirectiveNoFileComp
-	})
-}
-
-// formatValue is the flag.
-type formatValue struct {
-	to      *format
-	formats []string
-}
-
-func (v *formatValue) String() string { return "" }
-func (v *formatValue) Type() string   { return "format" }
-
-func (v *formatValue) Set(s string) error {
-	if !slices.Contains(v.formats, s) {
-		return fmt.Errorf("want one of %s", strings.Join(v.formats, ", "))
-	}
-	*v.to = format(s)
-	return nil
+	value := manage.OneOf(f, formats...)
+	c.Flags().VarP(value, "output", "o", "`FORMAT`: "+strings.Join(value.Choices(), ", "))
+	complete(c, "output", words(value.Choices()...))
 }
 
 // structured prints v as JSON or YAML; it returns false if the output is for people.
@@ -73,8 +52,8 @@ func (f format) structured(w io.Writer, v any) (bool, error) {
 	return false, nil
 }
 
-// table prints rows below a header, in columns.
-func table(w io.Writer, indent string, header []string, rows [][]string) error {
+// table prints rows below a header, in columns. The Flush of w reports errors.
+func table(w *bufio.Writer, indent string, header []string, rows [][]string) {
 	t := printers.GetNewTabWriter(w)
 	for _, row := range append([][]string{header}, rows...) {
 		cells := make([]string, len(row))
@@ -83,7 +62,7 @@ func table(w io.Writer, indent string, header []string, rows [][]string) error {
 		}
 		fmt.Fprintf(t, "%s%s\n", indent, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
 	}
-	return t.Flush()
+	t.Flush() //nolint:errcheck // w keeps the error
 }
 
 // age returns how long ago a time was, as kubectl writes it.

@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/difference"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
@@ -56,8 +58,6 @@ type planned struct {
 	source v1alpha1.Topology
 }
 
-func (r planned) title() string { return strings.ToLower(r.Kind) + "/" + r.Name }
-
 // planner plans the manifests of all brokers.
 type planner struct {
 	*plugin
@@ -71,7 +71,8 @@ type planner struct {
 func (p *plugin) planCommand() *cobra.Command {
 	var output format
 	var files []string
-	var recursive, local, deletes bool
+	var recursive bool
+	plan := &planner{plugin: p}
 	c := &cobra.Command{
 		Use:   "plan -f FILE|DIR|- [flags]",
 		Short: "Preview the changes that manifests would make in the brokers",
@@ -83,34 +84,33 @@ func (p *plugin) planCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if len(files) == 0 {
-				return usagef("name manifests with -f FILE, -f DIR or -f -")
+				return manage.Usagef("name manifests with -f FILE, -f DIR or -f -")
 			}
-			if deletes && local {
-				return usagef("--client cannot be used with --delete")
+			if plan.deletes && plan.local {
+				return manage.Usagef("--client cannot be used with --delete")
 			}
 			docs, err := manifest.Read(files, recursive, p.In)
 			if err != nil {
-				return usage(err)
+				return manage.Usage(err)
 			}
-			k, err := p.connect()
-			if err != nil {
+			if plan.cluster, err = p.connect(); err != nil {
 				return err
 			}
-			return (&planner{plugin: p, cluster: k, local: local, deletes: deletes}).run(c.Context(), docs, output)
+			return plan.run(c.Context(), docs, output)
 		},
 	}
 	output.addFormat(c, formatWide, formatJSON, formatYAML)
 	c.Flags().StringArrayVarP(&files, "filename", "f", nil, "`FILE`, directory, or - for standard input; repeatable")
 	c.Flags().BoolVarP(&recursive, "recursive", "R", false, "read directories recursively")
-	c.Flags().BoolVar(&local, "client", false, "skip validation by the API server")
-	c.Flags().BoolVar(&deletes, "delete", false, "preview deleting the manifests")
+	c.Flags().BoolVar(&plan.local, "client", false, "skip validation by the API server")
+	c.Flags().BoolVar(&plan.deletes, "delete", false, "preview deleting the manifests")
 	p.addAddress(c)
 	return c
 }
 
 func (p *planner) run(ctx context.Context, docs []manifest.Document, output format) error {
 	if err := p.load(docs); err != nil {
-		return usage(err)
+		return manage.Usage(err)
 	}
 	ask := p.applied
 	if p.deletes {
@@ -430,13 +430,9 @@ func waiting(queues []admin.QueueState, k object.Key) int {
 }
 
 func (p *planner) print(w io.Writer, wide bool) {
-	broker := ""
 	for _, key := range p.brokers() {
+		fmt.Fprintf(w, "MessageBroker %s\n", key)
 		for _, r := range p.of(key) {
-			if r.Broker != broker {
-				broker = r.Broker
-				fmt.Fprintf(w, "MessageBroker %s\n", broker)
-			}
 			if r.Action != actionUnchanged || wide {
 				r.print(w, wide)
 			}
@@ -446,7 +442,7 @@ func (p *planner) print(w io.Writer, wide bool) {
 }
 
 func (r *planned) print(w io.Writer, wide bool) {
-	fmt.Fprintf(w, "  %-3s %s", signs[r.Action], console.Visible(r.title()))
+	fmt.Fprintf(w, "  %-3s %s", signs[r.Action], console.Visible(strings.ToLower(r.Kind)+"/"+r.Name))
 	if wide && r.Object != "" {
 		fmt.Fprintf(w, " (%s)", console.Visible(r.Object))
 	}
@@ -475,16 +471,10 @@ func (p *planner) summary() string {
 		lost += r.MessagesLost
 	}
 	var parts []string
-	for _, a := range []struct {
-		action action
-		text   string
-	}{
-		{actionCreate, "to create"}, {actionUpdate, "to update"}, {actionRecreate, "to recreate"}, {actionWait, "to wait"},
-		{actionDelete, "to delete"}, {actionRetain, "retained"}, {actionBlock, "blocked"},
-		{actionRefused, "refused"}, {actionUnchanged, "unchanged"},
-	} {
-		if n := count[a.action]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, a.text))
+	done := map[action]string{actionRetain: "retained", actionBlock: "blocked", actionRefused: "refused", actionUnchanged: "unchanged"}
+	for _, a := range []action{actionCreate, actionUpdate, actionRecreate, actionWait, actionDelete, actionRetain, actionBlock, actionRefused, actionUnchanged} {
+		if count[a] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", count[a], cmp.Or(done[a], "to "+string(a))))
 		}
 	}
 	text := "plan: " + strings.Join(parts, ", ")

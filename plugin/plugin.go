@@ -33,11 +33,6 @@ type Version struct{ Version, Commit string }
 // errNo is the error of a command whose negative answer has been printed already.
 var errNo = &manage.ExitError{Code: ExitNo}
 
-// usage marks an error as a mistake in the command line or in a file.
-func usage(err error) error { return &manage.ExitError{Code: ExitUsage, Err: err} }
-
-func usagef(format string, args ...any) error { return usage(fmt.Errorf(format, args...)) }
-
 // Streams are the standard streams of the process.
 type Streams struct {
 	In       io.Reader
@@ -101,11 +96,11 @@ func (p *plugin) root(v Version) *cobra.Command {
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: programName},
 	}
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usagef("%w (%s --help lists the flags)", err, c.CommandPath())
+		return manage.Usagef("%w (%s --help lists the flags)", err, c.CommandPath())
 	})
 	root.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return usagef("there is no command %q; there are %s", args[0], strings.Join(names(c), ", "))
+			return manage.Usagef("there is no command %q; there are %s", args[0], strings.Join(names(c), ", "))
 		}
 		return c.Help()
 	}
@@ -118,29 +113,15 @@ func (p *plugin) root(v Version) *cobra.Command {
 	root.AddGroup(&cobra.Group{ID: "kubernetes", Title: "Work with MessageBrokers:"}, &cobra.Group{ID: "manage", Title: "Manage the objects and clients in a broker:"})
 	for _, c := range root.Commands() {
 		c.GroupID, c.DisableFlagsInUseLine = "kubernetes", true
-		checkArguments(c, ": "+c.UseLine())
+		manage.CheckArguments(c, ": "+c.UseLine())
 	}
 	for _, c := range p.managementCommands(root) {
 		c.GroupID = "manage"
-		checkArguments(c, "") // their errors have the usage
+		manage.CheckArguments(c, "") // their errors have the usage
 		root.AddCommand(c)
 	}
 	complete(root, "namespace", p.namespaces)
 	return root
-}
-
-// checkArguments makes wrong arguments of a command, and of the commands below it, errors of usage that end with a hint.
-func checkArguments(c *cobra.Command, hint string) {
-	check := c.Args
-	c.Args = func(c *cobra.Command, args []string) error {
-		if err := check(c, args); err != nil {
-			return usagef("%w%s", err, hint)
-		}
-		return nil
-	}
-	for _, below := range c.Commands() {
-		checkArguments(below, hint)
-	}
 }
 
 func names(c *cobra.Command) (out []string) {
@@ -180,6 +161,30 @@ func (p *plugin) find(ctx context.Context, name string) (*cluster.Cluster, *v1al
 	return c, b, err
 }
 
+// chosen returns the MessageBroker that the arguments name or, without arguments, all of the namespace or of the cluster.
+func (p *plugin) chosen(ctx context.Context, args []string, all bool) (*cluster.Cluster, []v1alpha1.MessageBroker, error) {
+	if len(args) > 0 {
+		c, b, err := p.find(ctx, args[0])
+		if err != nil {
+			return nil, nil, err
+		}
+		return c, []v1alpha1.MessageBroker{*b}, nil
+	}
+	c, err := p.connect()
+	if err != nil {
+		return nil, nil, err
+	}
+	namespace, where := c.Namespace, fmt.Sprintf("in namespace %q: name its namespace with -n, or use -A", c.Namespace)
+	if all {
+		namespace, where = "", "in this cluster: kubectl apply one (config/samples/broker.yaml is an example)"
+	}
+	list, err := c.Brokers(ctx, namespace)
+	if err == nil && len(list) == 0 {
+		err = fmt.Errorf("there is no MessageBroker %s", where)
+	}
+	return c, list, err
+}
+
 // reach is find, and connects to the broker's admin API.
 func (p *plugin) reach(ctx context.Context, name string) (*cluster.Cluster, *v1alpha1.MessageBroker, *cluster.Admin, error) {
 	c, b, err := p.find(ctx, name)
@@ -190,52 +195,57 @@ func (p *plugin) reach(ctx context.Context, name string) (*cluster.Cluster, *v1a
 	return c, b, a, err
 }
 
-// brokerArgument completes the name of a broker as the first argument.
-func (p *plugin) brokerArgument(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+// first limits a completion to the first argument.
+func first(complete cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return complete(c, args, word)
 	}
-	return p.brokers(c)
 }
 
-func (p *plugin) brokers(c *cobra.Command) ([]string, cobra.ShellCompDirective) {
-	k, err := p.connect()
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	list, err := k.Brokers(c.Context(), k.Namespace)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	var out []string
-	for _, b := range list {
-		out = append(out, b.Name)
-	}
-	return out, cobra.ShellCompDirectiveNoFileComp
+// words completes a fixed list.
+func words(list ...string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(list, cobra.ShellCompDirectiveNoFileComp)
+}
+
+// brokers completes the names of the brokers in the namespace.
+func (p *plugin) brokers(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return p.ofBrokers(c.Context(), inNamespace, (*v1alpha1.MessageBroker).GetName)
 }
 
 // namespaces completes the namespaces that have brokers.
-func (p *plugin) namespaces(c *cobra.Command) ([]string, cobra.ShellCompDirective) {
-	k, err := p.connect()
+func (p *plugin) namespaces(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return p.ofBrokers(c.Context(), everywhere, (*v1alpha1.MessageBroker).GetNamespace)
+}
+
+// The namespaces in which brokers are listed.
+const inNamespace, everywhere = false, true
+
+// ofBrokers completes the values of a field of the brokers.
+func (p *plugin) ofBrokers(ctx context.Context, all bool, field func(*v1alpha1.MessageBroker) string) (values []string, _ cobra.ShellCompDirective) {
+	c, err := p.connect()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	list, err := k.Brokers(c.Context(), "")
+	if all {
+		c.Namespace = ""
+	}
+	list, err := c.Brokers(ctx, c.Namespace)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	var out []string
-	for _, b := range list {
-		out = append(out, b.Namespace)
+	for i := range list {
+		values = append(values, field(&list[i]))
 	}
-	slices.Sort(out)
-	return slices.Compact(out), cobra.ShellCompDirectiveNoFileComp
+	slices.Sort(values)
+	return slices.Compact(values), cobra.ShellCompDirectiveNoFileComp
 }
 
 // complete sets the completion of a flag.
-func complete(c *cobra.Command, flag string, values func(*cobra.Command) ([]string, cobra.ShellCompDirective)) {
-	err := c.RegisterFlagCompletionFunc(flag, func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) { return values(c) })
-	if err != nil {
+func complete(c *cobra.Command, flag string, values cobra.CompletionFunc) {
+	if err := c.RegisterFlagCompletionFunc(flag, values); err != nil {
 		panic(fmt.Sprintf("completion of --%s: %v", flag, err)) // the command has no such flag, or two completions for it
 	}
 }

@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -91,8 +93,7 @@ type objectStatus struct {
 
 func (p *plugin) statusCommand() *cobra.Command {
 	var output format
-	var all bool
-	live := true
+	var all, live bool
 	c := &cobra.Command{
 		Use:   "status [BROKER] [flags]",
 		Short: "Show the status of brokers and their objects",
@@ -100,7 +101,7 @@ func (p *plugin) statusCommand() *cobra.Command {
 			"that is not ready. Without a name, all brokers in the namespace are shown. The verdict comes from the pods and the broker's\n" +
 			"answer. Exit code 1 if anything is not ready, and 3 if a broker does not answer.",
 		Example: "  kubectl turnstone status\n  kubectl turnstone status broker -o wide\n  kubectl turnstone status -A -o json",
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return p.status(c.Context(), args, all, live, output) },
 	}
 	output.addFormat(c, formatWide, formatJSON, formatYAML)
@@ -112,13 +113,9 @@ func (p *plugin) statusCommand() *cobra.Command {
 
 func (p *plugin) status(ctx context.Context, args []string, all, live bool, output format) error {
 	if all && len(args) > 0 {
-		return usagef("name a broker, or use --all-namespaces")
+		return manage.Usagef("name a broker, or use --all-namespaces")
 	}
-	c, err := p.connect()
-	if err != nil {
-		return err
-	}
-	brokers, err := p.chosen(ctx, c, args, all)
+	c, brokers, err := p.chosen(ctx, args, all)
 	if err != nil {
 		return err
 	}
@@ -150,25 +147,6 @@ func answer(yes bool, err error) error {
 		return errNo
 	}
 	return err
-}
-
-func (p *plugin) chosen(ctx context.Context, c *cluster.Cluster, args []string, all bool) ([]v1alpha1.MessageBroker, error) {
-	if len(args) > 0 {
-		b, err := c.Broker(ctx, args[0])
-		if err != nil {
-			return nil, err
-		}
-		return []v1alpha1.MessageBroker{*b}, nil
-	}
-	namespace, where := c.Namespace, fmt.Sprintf("in namespace %q: name its namespace with -n, or use -A", c.Namespace)
-	if all {
-		namespace, where = "", "in this cluster: kubectl apply one (config/samples/broker.yaml is an example)"
-	}
-	list, err := c.Brokers(ctx, namespace)
-	if err == nil && len(list) == 0 {
-		err = fmt.Errorf("there is no MessageBroker %s", where)
-	}
-	return list, err
 }
 
 func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.MessageBroker, live bool) (brokerStatus, error) {
@@ -339,25 +317,20 @@ func askNode(ctx context.Context, a *cluster.Admin, b *v1alpha1.MessageBroker) (
 	return out, problems, nil
 }
 
-func (s *brokerStatus) print(w io.Writer, wide bool, now time.Time) error {
+func (s *brokerStatus) print(out io.Writer, wide bool, now time.Time) error {
+	w := bufio.NewWriter(out)
 	fmt.Fprintf(w, "MessageBroker %s/%s: %s\n", s.Namespace, s.Name, console.Visible(s.state()))
 	s.printFacts(w, wide, now)
-	if err := s.printPods(w, wide, now); err != nil {
-		return err
-	}
-	if err := s.printMembers(w); err != nil {
-		return err
-	}
-	if err := s.printObjects(w); err != nil {
-		return err
-	}
+	s.printPods(w, wide, now)
+	s.printMembers(w)
+	s.printObjects(w)
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nproblems")
 		for _, problem := range s.Problems {
 			fmt.Fprintf(w, "  - %s\n", console.Visible(problem))
 		}
 	}
-	return nil
+	return w.Flush()
 }
 
 func (s *brokerStatus) printFacts(w io.Writer, wide bool, now time.Time) {
@@ -407,9 +380,9 @@ func (s *brokerStatus) modeText() string {
 	return fmt.Sprintf("%s of %s", s.Mode, plural(int(s.MemberCount), "member", "members"))
 }
 
-func (s *brokerStatus) printPods(w io.Writer, wide bool, now time.Time) error {
+func (s *brokerStatus) printPods(w *bufio.Writer, wide bool, now time.Time) {
 	if len(s.Pods) == 0 {
-		return nil
+		return
 	}
 	header := []string{"POD", "READY", "STATUS", "RESTARTS", "AGE"}
 	if wide {
@@ -424,25 +397,26 @@ func (s *brokerStatus) printPods(w io.Writer, wide bool, now time.Time) error {
 		rows = append(rows, row)
 	}
 	fmt.Fprintln(w)
-	return table(w, "  ", header, rows)
+	table(w, "  ", header, rows)
 }
 
-func (s *brokerStatus) printObjects(w io.Writer) error {
+func (s *brokerStatus) printObjects(w *bufio.Writer) {
 	if len(s.Kinds) == 0 {
-		return nil
+		return
 	}
 	var rows [][]string
 	for _, k := range s.Kinds {
 		rows = append(rows, []string{k.Kind, strconv.Itoa(k.Total), strconv.Itoa(k.Ready), strconv.Itoa(k.Total - k.Ready)})
 	}
 	fmt.Fprintln(w)
-	if err := table(w, "  ", []string{"KIND", "OBJECTS", "READY", "NOT READY"}, rows); err != nil || len(s.NotReady) == 0 {
-		return err
+	table(w, "  ", []string{"KIND", "OBJECTS", "READY", "NOT READY"}, rows)
+	if len(s.NotReady) == 0 {
+		return
 	}
 	rows = nil
 	for _, o := range s.NotReady {
 		rows = append(rows, []string{strings.ToLower(o.Kind) + "/" + o.Name, o.Reason, o.Message})
 	}
 	fmt.Fprintln(w)
-	return table(w, "  ", []string{"NOT READY", "REASON", "MESSAGE"}, rows)
+	table(w, "  ", []string{"NOT READY", "REASON", "MESSAGE"}, rows)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/loopback"
 )
 
@@ -32,7 +33,7 @@ func (p *plugin) uiCommand() *cobra.Command {
 		Short: "Open a broker's web page in the browser",
 		Long: "Serve the broker's web page on a loopback port of this machine and open it in the browser, until Ctrl-C. The browser uses\n" +
 			"plain HTTP; the plugin connects to the broker over TLS and verifies its certificate. You log in on the page.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: p.brokerArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return u.run(c.Context(), args[0]) },
 	}
 	c.Flags().Uint16Var(&u.port, "port", 0, "local `PORT` (default: any free one)")
@@ -80,7 +81,7 @@ func hostPort(address string) (string, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" {
-		return "", usagef("--address %q: want https://HOST:PORT", address)
+		return "", manage.Usagef("--address %q: want https://HOST:PORT", address)
 	}
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")), nil
 }

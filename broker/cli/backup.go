@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,10 +78,7 @@ func writeResult(file string, done archived, failed error) error {
 // otherNames lets a flag have a second name.
 func otherNames(cmd *cobra.Command, names map[string]string) {
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if first, ok := names[name]; ok {
-			name = first
-		}
-		return pflag.NormalizedName(name)
+		return pflag.NormalizedName(cmp.Or(names[name], name))
 	})
 }
 
@@ -133,7 +131,7 @@ func listBackups(stdout io.Writer) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			place, err := s3.Open(args[0], os.Getenv)
 			if err != nil {
-				return usageError{err}
+				return manage.Usage(err)
 			}
 			ctx, stop := signalled()
 			defer stop()
@@ -158,10 +156,10 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 	var err error
 	switch inBucket := strings.HasPrefix(destination, s3.Scheme); {
 	case o.keep < 0, o.keep > 0 && !inBucket:
-		return archived{}, usageError{fmt.Errorf("--keep %d: want a number of backups to keep in a bucket", o.keep)}
+		return archived{}, manage.Usagef("--keep %d: want a number of backups to keep in a bucket", o.keep)
 	case inBucket:
 		if place, err = s3.Open(destination, os.Getenv); err != nil {
-			return archived{}, usageError{err}
+			return archived{}, manage.Usage(err)
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)

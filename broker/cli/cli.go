@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,20 +35,16 @@ func BuildOf(version, commit string) Build {
 	if !ok {
 		return b
 	}
-	if b.Version == "" {
-		b.Version = strings.TrimPrefix(info.Main.Version, "v")
-	}
+	b.Version = cmp.Or(b.Version, strings.TrimPrefix(info.Main.Version, "v"))
 	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && b.Commit == "" {
-			b.Commit = s.Value
+		if s.Key == "vcs.revision" {
+			b.Commit = cmp.Or(b.Commit, s.Value)
 		}
 	}
 	if b.Version == "" || b.Version == "(devel)" {
 		b.Version = "0.1.0-dev"
 	}
-	if b.Commit == "" {
-		b.Commit = "unknown"
-	}
+	b.Commit = cmp.Or(b.Commit, "unknown")
 	return b
 }
 
@@ -61,11 +58,6 @@ const (
 	exitCrash   = 3 // an internal error in state that all connections share
 	exitDamaged = 4 // check-data has found damage
 )
-
-// usageError is a mistake in the command line or the configuration.
-type usageError struct{ error }
-
-func (e usageError) Unwrap() error { return e.error }
 
 // Main runs the program's command line and ends the process.
 func Main(b Build) {
@@ -81,35 +73,25 @@ func execute(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return manage.Usage(err) })
+	manage.CheckArguments(root, "")
 	err := root.Execute()
 	if err == nil {
 		return 0
 	}
-	var exit *manage.ExitError
-	hasCode := errors.As(err, &exit)
+	exit, hasCode := errors.AsType[*manage.ExitError](err)
 	if !hasCode || exit.Err != nil {
 		fmt.Fprintf(stderr, "turnstone: %s\n", console.Visible(strings.ReplaceAll(err.Error(), "\n", "; ")))
 	}
-	switch {
-	case hasCode:
+	if hasCode {
 		return exit.Code
-	case errors.As(err, new(usageError)):
-		return exitUsage
 	}
 	return exitFailed
 }
 
 func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
-	root := &cobra.Command{
-		Use:           "turnstone",
-		Short:         "A message broker that speaks MQTT and AMQP",
-		SilenceErrors: true,
-		SilenceUsage:  true,
-		Args:          noCommand,
-
-		SuggestionsMinimumDistance: 2,
-	}
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	root := &cobra.Command{Use: "turnstone", Short: "A message broker that speaks MQTT and AMQP", Args: noCommand, SuggestionsMinimumDistance: 2}
 	// Cobra's own flag needs a template for this text, and with templates the linker keeps every exported method of the program.
 	version := root.Flags().BoolP("version", "v", false, "version for turnstone")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -117,7 +99,7 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 			_, err := io.WriteString(stdout, b.line())
 			return err
 		}
-		return usageError{fmt.Errorf("name a command, such as serve, status or queues (see %s --help)", cmd.CommandPath())}
+		return manage.Usagef("name a command, such as serve, status or queues (see %s --help)", cmd.CommandPath())
 	}
 	root.AddCommand(serve(b, stderr), checkConfig(stdout), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
 		checkDataCommand(stdout, stderr), peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
@@ -131,7 +113,6 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 		}
 		root.AddCommand(c)
 	}
-	checkUsage(root)
 	return root
 }
 
@@ -140,7 +121,7 @@ func parent(use, short, choices string, below ...*cobra.Command) *cobra.Command 
 	cmd := &cobra.Command{
 		Use: use, Short: short, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageError{fmt.Errorf("name %s (see %s --help)", choices, cmd.CommandPath())}
+			return manage.Usagef("name %s (see %s --help)", choices, cmd.CommandPath())
 		},
 	}
 	cmd.AddCommand(below...)
@@ -157,21 +138,6 @@ func noCommand(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("%w: did you mean %s?", err, strings.Join(similar, " or "))
 	}
 	return err
-}
-
-// checkUsage makes wrong arguments of a command, or of one below it, errors of usage.
-func checkUsage(c *cobra.Command) {
-	if check := c.Args; check != nil {
-		c.Args = func(cmd *cobra.Command, args []string) error {
-			if err := check(cmd, args); err != nil {
-				return usageError{err}
-			}
-			return nil
-		}
-	}
-	for _, below := range c.Commands() {
-		checkUsage(below)
-	}
 }
 
 func showVersion(b Build, stdout io.Writer) *cobra.Command {
@@ -195,7 +161,7 @@ func checkConfig(stdout io.Writer) *cobra.Command {
 				err = f.override(c).Validate()
 			}
 			if err != nil {
-				return usageError{err}
+				return manage.Usage(err)
 			}
 			_, err = fmt.Fprintf(stdout, "%s is valid\n", args[0])
 			return err
@@ -263,7 +229,7 @@ func (f *flags) defineStopped(cmd *cobra.Command) {
 func (f *flags) serve(b Build, stderr io.Writer) error {
 	c, err := f.load()
 	if err != nil {
-		return usageError{err}
+		return manage.Usage(err)
 	}
 	ctx, stop := signalled()
 	defer stop()
@@ -360,24 +326,15 @@ func (f *flags) generatedUser(c config.Config) config.BootstrapUser {
 
 // override applies the command line to a configuration, and the first user of the environment where neither names one.
 func (f *flags) override(c config.Config) config.Config {
-	for _, o := range []struct {
-		flag string
-		key  *string
-	}{
-		{f.data, &c.DataDir},
-		{f.tlsCert, &c.TLS.CertFile},
-		{f.tlsKey, &c.TLS.KeyFile},
-		{f.tlsClients, &c.TLS.ClientCAFile},
-		{f.name, &c.Cluster.Name},
-		{f.peerAddress, &c.Cluster.Address},
-		{f.peerCerts, &c.Cluster.Certificates},
-		{f.logFormat, &c.Log.Format},
-		{f.logLevel, &c.Log.Level},
-	} {
-		if o.flag != "" {
-			*o.key = o.flag
-		}
-	}
+	c.DataDir = cmp.Or(f.data, c.DataDir)
+	c.TLS.CertFile = cmp.Or(f.tlsCert, c.TLS.CertFile)
+	c.TLS.KeyFile = cmp.Or(f.tlsKey, c.TLS.KeyFile)
+	c.TLS.ClientCAFile = cmp.Or(f.tlsClients, c.TLS.ClientCAFile)
+	c.Cluster.Name = cmp.Or(f.name, c.Cluster.Name)
+	c.Cluster.Address = cmp.Or(f.peerAddress, c.Cluster.Address)
+	c.Cluster.Certificates = cmp.Or(f.peerCerts, c.Cluster.Certificates)
+	c.Log.Format = cmp.Or(f.logFormat, c.Log.Format)
+	c.Log.Level = cmp.Or(f.logLevel, c.Log.Level)
 	c.Cluster.Join = c.Cluster.Join || f.join
 	if len(f.listen) > 0 {
 		c.Listeners = f.listen

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +61,7 @@ func importDefinitions(stdout io.Writer) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file, err := readFile(args[0], cmd.InOrStdin())
 			if err != nil {
-				return usageError{err}
+				return manage.Usage(err)
 			}
 			return r.call(func(ctx context.Context, c *client.Client) error {
 				report, err := c.Import(ctx, file, r.vhost, dryRun)
@@ -85,17 +86,7 @@ func readFile(name string, stdin io.Reader) ([]byte, error) {
 
 // showItems prints the items that were not imported, with their place in the files.
 func showItems(stdout io.Writer, report client.ImportReport) error {
-	for _, s := range report.Skipped {
-		if _, err := fmt.Fprintf(stdout, "not imported: %s: %s\n", s.What, s.Why); err != nil {
-			return err
-		}
-	}
-	for _, t := range report.Translated {
-		if _, err := fmt.Fprintf(stdout, "translated: %s: %s\n", t.What, t.Why); err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(printItems(stdout, "not imported", report.Skipped), printItems(stdout, "translated", report.Translated))
 }
 
 func showReport(stdout io.Writer, report client.ImportReport, dryRun bool) error {
@@ -129,7 +120,8 @@ func exportDefinitions(stdout io.Writer) *cobra.Command {
 				if _, err := stdout.Write(file); err != nil {
 					return err
 				}
-				return showBeyond(cmd.ErrOrStderr(), file)
+				beyond, err := definitions.Beyond(file)
+				return cmp.Or(err, printItems(cmd.ErrOrStderr(), "not in RabbitMQ", beyond))
 			})
 		},
 	}
@@ -137,14 +129,10 @@ func exportDefinitions(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// showBeyond prints the items of an export that RabbitMQ would not import.
-func showBeyond(stderr io.Writer, file []byte) error {
-	beyond, err := definitions.Beyond(file)
-	if err != nil {
-		return err
-	}
-	for _, b := range beyond {
-		if _, err := fmt.Fprintf(stderr, "not in RabbitMQ: %s: %s\n", b.What, b.Why); err != nil {
+// printItems prints a line for each item, behind a label.
+func printItems(w io.Writer, label string, items []client.Skipped) error {
+	for _, s := range items {
+		if _, err := fmt.Fprintf(w, "%s: %s: %s\n", label, s.What, s.Why); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -21,7 +22,7 @@ const (
 	variableGenerated = "TURNSTONE_GENERATED_USER"
 )
 
-var firstUserPrefixes = []string{"TURNSTONE_DEFAULT_", "RABBITMQ_DEFAULT_"}
+const ownPrefix, rabbitPrefix = "TURNSTONE_DEFAULT_", "RABBITMQ_DEFAULT_"
 
 // firstUser is the administrator that the variables of the environment ask for. Without a name there is none; without a password the
 // broker generates one.
@@ -34,14 +35,7 @@ func (u firstUser) public() bool { return auth.IsDefaultPassword(u.Name, u.Passw
 
 // namedUserOf returns the fields of the first user that variables set.
 func namedUserOf(getenv func(string) string) (u config.BootstrapUser) {
-	value := func(variable string) string {
-		for _, prefix := range firstUserPrefixes {
-			if v := getenv(prefix + variable); v != "" {
-				return v
-			}
-		}
-		return ""
-	}
+	value := func(variable string) string { return cmp.Or(getenv(ownPrefix+variable), getenv(rabbitPrefix+variable)) }
 	u.Name, u.Password, u.PasswordFile = value(variableUser), value(variablePassword), value(variablePasswordFile)
 	if host := value(variableVirtualHost); host != "" {
 		u.VirtualHosts = slices.Compact([]string{"/", host})
@@ -53,7 +47,7 @@ func namedUserOf(getenv func(string) string) (u config.BootstrapUser) {
 func firstUserOf(getenv func(string) string) (u firstUser, err error) {
 	u.BootstrapUser = namedUserOf(getenv)
 	if u.Password != "" && u.PasswordFile != "" {
-		return u, fmt.Errorf("variables %[1]s%[2]s and %[1]s%[3]s are mutually exclusive: set one of them", firstUserPrefixes[0], variablePassword, variablePasswordFile)
+		return u, fmt.Errorf("variables %[1]s%[2]s and %[1]s%[3]s are mutually exclusive: set one of them", ownPrefix, variablePassword, variablePasswordFile)
 	}
 	switch {
 	case u.Name != "":

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/s3"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // restoreOptions are the flags of the command restore.
@@ -38,13 +39,10 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signalled()
 			defer stop()
-			switch {
-			case o.dir != "":
-			case o.verify:
-				o.dir = os.TempDir()
-			default:
-				o.dir = config.DefaultHere().DataDir
+			if o.verify {
+				o.dir = cmp.Or(o.dir, os.TempDir())
 			}
+			o.dir = cmp.Or(o.dir, config.DefaultHere().DataDir)
 			done, said, err := o.restore(ctx, args[0], cmd.InOrStdin(), stderr)
 			if err = writeResult(o.result, done, err); err != nil {
 				return err
@@ -63,16 +61,21 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 
 // restore restores or verifies the backup, depending on the flags, and returns a sentence about the result.
 func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Reader, stderr io.Writer) (done archived, said string, err error) {
-	p := &progress{to: stderr, reportedAt: time.Now()}
-	to := server.RestoreOptions{Dir: o.dir, Progress: p.onProgress, Cluster: config.DefaultHere().Cluster}
+	last := time.Now()
+	to := server.RestoreOptions{Dir: o.dir, Cluster: config.DefaultHere().Cluster, Progress: func(m backup.Manifest, written int64) {
+		if time.Since(last) >= progressInterval && m.Bytes > 0 {
+			last = time.Now()
+			fmt.Fprintf(stderr, "restored %d of %d MiB (%d %%)\n", written>>20, m.Bytes>>20, written*100/m.Bytes)
+		}
+	}}
 	if needed, err := to.NeedsBackup(); !needed && !o.verify {
 		return done, o.dir + " gets its data from a cluster: nothing to do", err
 	}
-	from, err := sourceOf(ctx, source, stdin)
-	if err != nil {
+	from := &archiveReader{ctx: ctx, source: source, stdin: stdin}
+	if to.Source, err = from.name(); err != nil {
 		return done, "", err
 	}
-	to.Source, to.Open = from.name, from.open
+	to.Open = from.open
 	var r server.Restored
 	var contents server.Contents
 	if o.verify {
@@ -109,76 +112,64 @@ func wasDamaged(note string) string {
 	return "the data was damaged when the backup was made: " + console.Visible(note)
 }
 
-// archiveSource is where an archive comes from.
-type archiveSource struct {
-	name   string // the same for the same source; empty when there is no telling
-	object string // the name in a bucket, when it is open
-	from   func() (io.ReadCloser, error)
-	ctx    context.Context // of the command
-	read   int64           // bytes
-}
-
-func sourceOf(ctx context.Context, source string, stdin io.Reader) (*archiveSource, error) {
-	if source == "-" {
-		return &archiveSource{ctx: ctx, from: func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil }}, nil
-	}
-	if strings.HasPrefix(source, s3.Scheme) {
-		s := &archiveSource{name: source, ctx: ctx}
-		s.from = func() (io.ReadCloser, error) { // a directory that has the backup needs no access to the bucket
-			place, err := s3.Open(source, os.Getenv)
-			if err != nil {
-				return nil, usageError{err}
-			}
-			o, from, err := place.Get(ctx)
-			s.object = o.Name
-			return from, err
-		}
-		return s, nil
-	}
-	name, err := filepath.Abs(source)
-	if err != nil {
-		return nil, err
-	}
-	return &archiveSource{ctx: ctx, name: name, from: func() (io.ReadCloser, error) {
-		return unlessStalled(ctx, "the source", func() (io.ReadCloser, error) { return os.Open(source) }) // a named pipe waits for its writer
-	}}, nil
-}
-
-func (s *archiveSource) open() (io.ReadCloser, error) {
-	from, err := s.from()
-	if err != nil {
-		return nil, err
-	}
-	return &archiveReader{watchReader(s.ctx, "the source", from), from, s}, nil
-}
-
-// archiveReader counts the bytes that are read, and ends with the command or when its source stalls.
+// An archiveReader reads the source of a restore. It counts the bytes, and ends with the command or when the source stalls.
 type archiveReader struct {
-	io.Reader
 	io.Closer
-	source *archiveSource
+	ctx     context.Context // of the command
+	source  string
+	stdin   io.Reader
+	watched io.Reader
+	object  string // the name in a bucket, when it is open
+	read    int64  // bytes
+}
+
+// name returns a text that is the same for the same source; empty when there is no telling.
+func (r *archiveReader) name() (string, error) {
+	switch {
+	case r.source == "-":
+		return "", nil
+	case strings.HasPrefix(r.source, s3.Scheme):
+		return r.source, nil
+	}
+	return filepath.Abs(r.source)
+}
+
+// open is called only when the archive is needed: a directory that has the backup needs no access to the bucket.
+func (r *archiveReader) open() (_ io.ReadCloser, err error) {
+	var from io.ReadCloser
+	switch {
+	case r.source == "-":
+		from = io.NopCloser(r.stdin)
+	case strings.HasPrefix(r.source, s3.Scheme):
+		from, err = r.download()
+	default: // a named pipe waits for its writer
+		from, err = unlessStalled(r.ctx, "the source", func() (io.ReadCloser, error) { return os.Open(r.source) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.Closer, r.watched = from, watchReader(r.ctx, "the source", from)
+	return r, nil
+}
+
+func (r *archiveReader) download() (io.ReadCloser, error) {
+	place, err := s3.Open(r.source, os.Getenv)
+	if err != nil {
+		return nil, manage.Usage(err)
+	}
+	o, from, err := place.Get(r.ctx)
+	r.object = o.Name
+	return from, err
 }
 
 func (r *archiveReader) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
-	if r.source.ctx.Err() != nil {
+	n, err := r.watched.Read(b)
+	if r.ctx.Err() != nil {
 		return 0, errors.New("the restore was interrupted")
 	}
-	r.source.read += int64(n)
+	r.read += int64(n)
 	return n, err
 }
 
-// progress prints every few seconds how far a restore is.
-type progress struct {
-	to         io.Writer
-	reportedAt time.Time
-}
-
+// progressInterval is the least time before a line about the progress of a restore.
 const progressInterval = 5 * time.Second
-
-func (p *progress) onProgress(m backup.Manifest, written int64) {
-	if now := time.Now(); now.Sub(p.reportedAt) >= progressInterval && m.Bytes > 0 {
-		p.reportedAt = now
-		fmt.Fprintf(p.to, "restored %d of %d MiB (%d %%)\n", written>>20, m.Bytes>>20, written*100/m.Bytes)
-	}
-}

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 // userCommand manages the users of a broker that no operator manages.
@@ -44,7 +45,7 @@ func addUser(stdout io.Writer) *cobra.Command {
 		Example: "  turnstone user add alice:secret --administrator\n  turnstone user add sensor:pa55 --user alice:secret",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := u.read(args[0], cmd.InOrStdin()); err != nil {
-				return usageError{err}
+				return manage.Usage(err)
 			}
 			u.grant = cmd.Flags().Changed("vhost")
 			return r.call(func(ctx context.Context, c *client.Client) error { return u.add(ctx, c, stdout) })
@@ -73,34 +74,17 @@ func (u *userToAdd) read(arg string, stdin io.Reader) error {
 }
 
 func (u *userToAdd) add(ctx context.Context, c *client.Client, stdout io.Writer) error {
-	users, err := c.Objects(ctx, "", object.KindUser)
+	spec, found, err := manage.LookupUser(ctx, c, u.name)
 	if err != nil {
 		return err
-	}
-	var spec object.UserSpec
-	there := slices.IndexFunc(users.Objects, func(o object.Object) bool { return o.Name == u.name })
-	if there >= 0 {
-		before, err := object.Decode[object.UserSpec](users.Objects[there])
-		if err != nil {
-			return err
-		}
-		spec = object.UserSpec{Tags: before.Tags, Limits: before.Limits, ClientIDs: before.ClientIDs}
 	}
 	spec.Password = u.password
 	if u.administrator && !slices.Contains(spec.Tags, catalog.TagAdministrator) {
 		spec.Tags = append(spec.Tags, catalog.TagAdministrator)
 	}
-	user, err := object.New(object.KindUser, "", u.name, spec)
+	changes, err := manage.UserChanges(u.name, spec, u.vhost, !found || u.grant)
 	if err != nil {
 		return err
-	}
-	changes := []object.Change{{Object: user}}
-	if there < 0 || u.grant {
-		permission, err := object.New(object.KindPermission, u.vhost, u.name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
-		if err != nil {
-			return err
-		}
-		changes = append(changes, object.Change{Object: permission})
 	}
 	return applyChanges(ctx, c, stdout, changes)
 }

@@ -68,8 +68,7 @@ func (m Message) object() any {
 		out.Exchange, out.Key = &m.Exchange, &m.Key
 	}
 	if utf8.Valid(m.Body) {
-		body := string(m.Body)
-		out.Body = &body
+		out.Body = new(string(m.Body))
 	} else {
 		out.Base64 = base64.StdEncoding.EncodeToString(m.Body)
 	}

@@ -67,8 +67,8 @@ func (o *options) addCompletion(cmd *cobra.Command, arguments []completer) {
 	byFlag := map[string]completer{"vhost": vhostNames, "queue": queueNames, "exchange": exchangeNames, "source": exchangeNames, "of": userNames}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		var complete cobra.CompletionFunc
-		if fixed, ok := f.Value.(interface{ choices() []string }); ok {
-			complete = cobra.FixedCompletions(fixed.choices(), cobra.ShellCompDirectiveNoFileComp)
+		if fixed, ok := f.Value.(interface{ Choices() []string }); ok {
+			complete = cobra.FixedCompletions(fixed.Choices(), cobra.ShellCompDirectiveNoFileComp)
 		} else if names := byFlag[f.Name]; names != nil {
 			complete = o.completion(names)
 		} else {

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -82,7 +83,7 @@ func consumers() verb {
 func parseConnectionID(arg string) (uint64, error) {
 	id, err := strconv.ParseUint(arg, 10, 64)
 	if err != nil {
-		return 0, usagef("%q is no ID of a connection: want a number from \"turnstone connections\"", arg)
+		return 0, Usagef("%q is no ID of a connection: want a number from \"turnstone connections\"", arg)
 	}
 	return id, nil
 }
@@ -107,15 +108,12 @@ func showConnection() verb {
 			if err != nil {
 				return err
 			}
-			if err := c.describe(map[string]any{"connection": n, "channels": open.Items},
+			return cmp.Or(c.describe(map[string]any{"connection": n, "channels": open.Items},
 				field{"ID", n.ID}, field{"Name", n.Name}, field{"Protocol", n.Protocol}, field{"Virtual host", n.VirtualHost}, field{"User", n.User},
 				field{"Peer", n.Peer}, field{"Listener", n.Local}, field{"TLS", strings.TrimSpace(n.TLSVersion + " " + n.TLSCipher)},
 				field{"Since", n.Since}, field{"Heartbeat seconds", n.HeartbeatSeconds}, field{"Blocked by", n.Blocked},
 				field{"Received", size(n.ReceivedBytes)}, field{"Sent", size(n.SentBytes)}, field{"Properties", n.Properties},
-			); err != nil {
-				return err
-			}
-			return channelTable.section(c.printer, "Channels", open.Items)
+			), channelTable.section(c.printer, "Channels", open.Items))
 		},
 	}
 }
@@ -134,7 +132,7 @@ func closeConnections() verb {
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if len(enabled(map[string]bool{"IDs": len(args) > 0, "of": which.User != "", "name": which.Name != "", "all": which.All})) != 1 {
-				return usagef("name the connections by one of ID, --of USER, --name NAME or --all")
+				return Usagef("name the connections by one of ID, --of USER, --name NAME or --all")
 			}
 			which.VirtualHost = c.VirtualHost
 			if s, err := c.Client.Status(ctx); which.Name != "" || err == nil && s.Clustered {

@@ -78,9 +78,6 @@ func (c *Contexts) read(mode fs.FileMode) error {
 	return nil
 }
 
-// Path returns the name of the file.
-func (c *Contexts) Path() string { return c.path }
-
 // Names returns the names of the contexts in order.
 func (c *Contexts) Names() []string { return slices.Sorted(maps.Keys(c.ByName)) }
 

@@ -52,7 +52,7 @@ func listContexts() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			file, err := LoadContexts()
 			if err != nil {
-				return &ExitError{exitUsage, err}
+				return Usage(err)
 			}
 			var list []savedContext
 			for _, name := range file.Names() {
@@ -80,11 +80,11 @@ func changeContexts(use, short string, change func(*Contexts, []string) (string,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file, err := LoadContexts()
 			if err != nil {
-				return &ExitError{exitUsage, err}
+				return Usage(err)
 			}
 			done, err := change(file, args)
 			if err != nil {
-				return &ExitError{exitUsage, err}
+				return Usage(err)
 			}
 			if err := file.Save(); err != nil {
 				return err
@@ -120,9 +120,9 @@ func setContext() *cobra.Command {
 		}
 		file.ByName[name] = c
 		if file.Current == name {
-			return fmt.Sprintf("saved the current context %q in %s", name, file.Path()), nil
+			return fmt.Sprintf("saved the current context %q in %s", name, file.path), nil
 		}
-		return fmt.Sprintf("saved context %q in %s; \"turnstone context use\" makes it the current one", name, file.Path()), nil
+		return fmt.Sprintf("saved context %q in %s; \"turnstone context use\" makes it the current one", name, file.path), nil
 	})
 	cmd.Aliases = []string{"add"}
 	cmd.Long = cmd.Short + ". The first context becomes the current one. A new URL or user drops the saved password."
@@ -146,7 +146,7 @@ func updatedContext(cmd *cobra.Command, c, given Context) (_ Context, err error)
 			return c, err
 		}
 		if u.User != nil {
-			return c, usagef("--url: give the user with --user, not in the URL")
+			return c, Usagef("--url: give the user with --user, not in the URL")
 		}
 		c.URL, c.Password, c.PasswordFile = given.URL, "", ""
 	}
@@ -165,7 +165,7 @@ func updatedContext(cmd *cobra.Command, c, given Context) (_ Context, err error)
 	switch {
 	case !changed("password-file"):
 	case c.User == "":
-		err = usagef("--password-file needs --user")
+		err = Usagef("--password-file needs --user")
 	case given.PasswordFile == "-":
 		c.PasswordFile = ""
 		c.Password, err = ReadPassword("-", cmd.InOrStdin())

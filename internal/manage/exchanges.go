@@ -41,13 +41,10 @@ func showExchange() verb {
 			if err != nil {
 				return err
 			}
-			if err := c.describe(map[string]any{"exchange": e, "bindings": from.Items},
+			return cmp.Or(c.describe(map[string]any{"exchange": e, "bindings": from.Items},
 				field{"Name", exchangeName(e.Name)}, field{"Virtual host", e.VirtualHost}, field{"Type", e.Spec.Type}, field{"Features", exchangeFeatures(e)},
 				field{"Owner", e.Owner}, field{"Arguments", e.Spec.Arguments}, field{"Policy", e.Policy}, field{"Alternate exchange", e.Alternate},
-			); err != nil {
-				return err
-			}
-			return bindingTable.section(c.printer, "Bindings", from.Items)
+			), bindingTable.section(c.printer, "Bindings", from.Items))
 		},
 	}
 }

@@ -10,27 +10,28 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A choice is a flag with a fixed set of values.
-type choice[T ~string] struct {
+// A Choice is the value of a flag with a fixed set of values.
+type Choice[T ~string] struct {
 	value   *T
 	allowed []T
 }
 
-func oneOf[T ~string](value *T, allowed ...T) choice[T] { return choice[T]{value, allowed} }
+// OneOf returns a Choice that sets a variable.
+func OneOf[T ~string](value *T, allowed ...T) Choice[T] { return Choice[T]{value, allowed} }
 
-func (c choice[T]) String() string { return string(*c.value) }
-func (c choice[T]) Type() string   { return "string" }
+func (c Choice[T]) String() string { return string(*c.value) }
+func (c Choice[T]) Type() string   { return "string" }
 
-func (c choice[T]) Set(s string) error {
+func (c Choice[T]) Set(s string) error {
 	if !slices.Contains(c.allowed, T(s)) {
-		return fmt.Errorf("want one of %s", strings.Join(c.choices(), ", "))
+		return fmt.Errorf("want one of %s", strings.Join(c.Choices(), ", "))
 	}
 	*c.value = T(s)
 	return nil
 }
 
-func (c choice[T]) choices() []string {
-	var texts []string
+// Choices returns the allowed values.
+func (c Choice[T]) Choices() (texts []string) {
 	for _, v := range c.allowed {
 		texts = append(texts, string(v))
 	}

@@ -94,7 +94,7 @@ func (l layout[T]) pick(names []string) (positions []int, header []string, err e
 	for _, name := range names {
 		i := slices.Index(titles, strings.ToUpper(name))
 		if i < 0 {
-			return nil, nil, usagef("--columns: no column %q: want some of %s", name, strings.ToLower(strings.Join(titles, ",")))
+			return nil, nil, Usagef("--columns: no column %q: want some of %s", name, strings.ToLower(strings.Join(titles, ",")))
 		}
 		positions, header = append(positions, i), append(header, titles[i])
 	}
@@ -204,10 +204,10 @@ func (l layout[T]) list(noun string, from source[T], filters func(*pflag.FlagSet
 		},
 		run: func(ctx context.Context, c *call, _ []string) error {
 			if q.PageSize < 0 {
-				return usagef("--limit: want 0 or more")
+				return Usagef("--limit: want 0 or more")
 			}
 			if c.format == formatJSON && len(s.columns) > 0 {
-				return usagef("--columns is for tables and CSV: JSON has all fields")
+				return Usagef("--columns is for tables and CSV: JSON has all fields")
 			}
 			q.VirtualHost, q.Sort = c.VirtualHost, l.sortField(q.Sort)
 			n, err := l.print(c.printer, s, func(yield func(T) error) error { return from(ctx, c, q, yield) })

@@ -89,8 +89,30 @@ func (e *ExitError) Error() string {
 	return e.Err.Error()
 }
 
-func usagef(format string, args ...any) error {
-	return &ExitError{exitUsage, fmt.Errorf(format, args...)}
+// Usage marks an error as a mistake in the command line or in a file. It returns nil for nil.
+func Usage(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &ExitError{exitUsage, err}
+}
+
+// Usagef is Usage with a formatted text.
+func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
+
+// CheckArguments makes wrong arguments of a command, and of the commands below it, errors of usage that end with a hint.
+func CheckArguments(c *cobra.Command, hint string) {
+	if check := c.Args; check != nil {
+		c.Args = func(c *cobra.Command, args []string) error {
+			if err := check(c, args); err != nil {
+				return Usagef("%w%s", err, hint)
+			}
+			return nil
+		}
+	}
+	for _, below := range c.Commands() {
+		CheckArguments(below, hint)
+	}
 }
 
 const (
@@ -157,7 +179,7 @@ func (p Program) command(v verb) *cobra.Command {
 	o.addCompletion(cmd, v.complete)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("vhost") && o.vhost == "" && !v.allVhosts { // an unset variable of a script must not mean /
-			return usagef("--vhost is empty: name a virtual host")
+			return Usagef("--vhost is empty: name a virtual host")
 		}
 		ctx := cmd.Context()
 		c, err := o.connect(ctx, cmd, withPrompts)
@@ -240,9 +262,9 @@ func noVerb(cmd *cobra.Command, args []string) error {
 
 func explainFlag(_ *cobra.Command, err error) error {
 	if strings.HasPrefix(err.Error(), "unknown shorthand flag") {
-		return usagef("%w: put -- before a name that begins with a dash", err)
+		return Usagef("%w: put -- before a name that begins with a dash", err)
 	}
-	return &ExitError{exitUsage, err}
+	return Usage(err)
 }
 
 // explain adds the remedy to an error of a request.
@@ -262,6 +284,6 @@ func (c *call) explain(err error) error {
 }
 
 func hasStatus(err error, status int) bool {
-	var refusal *client.Error
-	return errors.As(err, &refusal) && refusal.Status == status
+	refusal, ok := errors.AsType[*client.Error](err)
+	return ok && refusal.Status == status
 }

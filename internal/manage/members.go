@@ -40,12 +40,9 @@ func (c *call) members(ctx context.Context) (client.Members, error) {
 	return m, err
 }
 
-func memberNames(ctx context.Context, c *call, _ client.Query) (names []string, err error) {
+func memberNames(ctx context.Context, c *call, _ client.Query) ([]string, error) {
 	m, err := c.members(ctx)
-	for _, w := range m.Wanted() {
-		names = append(names, w.Name)
-	}
-	return names, err
+	return namesOf(m.Wanted()), err
 }
 
 func listMembers() verb {
@@ -100,7 +97,7 @@ func withMembers(wanted []client.WantedMember, args []string) ([]client.WantedMe
 	for _, arg := range args {
 		name, address, _ := strings.Cut(arg, "=")
 		if name == "" || address == "" {
-			return nil, usagef("%q: want NAME=HOST:PORT", arg)
+			return nil, Usagef("%q: want NAME=HOST:PORT", arg)
 		}
 		if i := indexOfMember(wanted, name); i >= 0 {
 			wanted[i].Address = address
@@ -146,22 +143,21 @@ func changeMembers(v verb, edit func(wanted []client.WantedMember, args []string
 			return err
 		}
 		if noWait {
-			return c.report(m, "changing the members to %s: \"turnstone members\" shows the progress", namesOf(wanted))
+			return c.report(m, "changing the members to %s: \"turnstone members\" shows the progress", strings.Join(namesOf(wanted), ", "))
 		}
 		if m, err = c.followChange(ctx, m); err != nil {
 			return err
 		}
-		return c.report(m, "the members are %s", namesOf(wanted))
+		return c.report(m, "the members are %s", strings.Join(namesOf(wanted), ", "))
 	}
 	return v
 }
 
-func namesOf(wanted []client.WantedMember) string {
-	var names []string
+func namesOf(wanted []client.WantedMember) (names []string) {
 	for _, m := range wanted {
 		names = append(names, m.Name)
 	}
-	return strings.Join(names, ", ")
+	return names
 }
 
 // summaryOf names the members, with the state of each that is not a responding voter.
@@ -215,7 +211,7 @@ func (c *call) followChange(ctx context.Context, m client.Members) (client.Membe
 			c.showOnce(shown, "", "no progress is known: "+c.explain(err).Error())
 		case err != nil:
 		case !slices.Equal(next.Wanted(), wanted):
-			return m, fmt.Errorf("another change has replaced this one: the wanted members are %s", namesOf(next.Wanted()))
+			return m, fmt.Errorf("another change has replaced this one: the wanted members are %s", strings.Join(namesOf(next.Wanted()), ", "))
 		default:
 			m = next
 		}

@@ -76,7 +76,7 @@ func (p *publication) run(ctx context.Context, c *call, args []string) error {
 	}
 	body, err := p.body(args, c.cmd.InOrStdin())
 	if err != nil {
-		return &ExitError{exitUsage, err}
+		return Usage(err)
 	}
 	p.VirtualHost = c.vhost()
 	p.Payload, p.PayloadEncoding = client.Encode(body)
@@ -101,17 +101,17 @@ func (p *publication) run(ctx context.Context, c *call, args []string) error {
 func (p *publication) check(c *call, amqp bool, args []string) error {
 	switch {
 	case p.queue != "" && c.given("exchange"), !amqp && (len(args) == 0 || args[0] == ""), amqp && len(args) > 1:
-		return usagef("name one of TOPIC, --queue or --exchange")
+		return Usagef("name one of TOPIC, --queue or --exchange")
 	case c.given("key") && !c.given("exchange"):
-		return usagef("--key is for --exchange")
+		return Usagef("--key is for --exchange")
 	case amqp && (c.given("qos") || p.Retain):
-		return usagef("--qos and --retain are for topics")
+		return Usagef("--qos and --retain are for topics")
 	case !amqp && (p.transient || c.given("priority")):
-		return usagef("--transient and --priority are for --queue and --exchange")
+		return Usagef("--transient and --priority are for --queue and --exchange")
 	case p.QoS > 2:
-		return usagef("--qos: want 0, 1 or 2")
+		return Usagef("--qos: want 0, 1 or 2")
 	case p.expiry < 0 || p.expiry.Milliseconds() > object.MaxMillis:
-		return usagef("--expiry: want a duration from 0 to ten years")
+		return Usagef("--expiry: want a duration from 0 to ten years")
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func sub() verb {
 		flags:   func(set *pflag.FlagSet) { set.IntVarP(&wanted, "count", "n", 0, "end after `N` messages") },
 		run: func(ctx context.Context, c *call, args []string) error {
 			if wanted < 0 {
-				return usagef("--count: want 0 or more")
+				return Usagef("--count: want 0 or more")
 			}
 			return c.subscribe(ctx, args[0], wanted)
 		},

@@ -3,7 +3,6 @@ package manage
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -35,10 +34,10 @@ func entries[S any](kind object.Kind) source[entry[S]] {
 	}
 }
 
-// lookup returns the spec of an object that is about to be changed. It refuses unknown fields, which the change would drop.
-func lookup[S any](ctx context.Context, c *call, k object.Key) (spec S, found bool, err error) {
+// Lookup returns the spec of an object that is about to be changed. It refuses unknown fields, which the change would drop.
+func Lookup[S any](ctx context.Context, c *client.Client, k object.Key) (spec S, found bool, err error) {
 	q := client.Query{Kind: k.Kind, VirtualHost: k.VirtualHost, Name: "^" + regexp.QuoteMeta(k.Name) + "$", Regex: true}
-	err = client.Each(ctx, c.Client, "objects", q, func(o object.Object) (err error) {
+	err = client.Each(ctx, c, "objects", q, func(o object.Object) (err error) {
 		if o.Key == k {
 			found = true
 			spec, err = object.Decode[S](o)
@@ -46,6 +45,23 @@ func lookup[S any](ctx context.Context, c *call, k object.Key) (spec S, found bo
 		return err
 	})
 	return spec, found, err
+}
+
+// existing is Lookup for an object that must exist.
+func existing[S any](ctx context.Context, c *call, k object.Key) (S, error) {
+	spec, found, err := Lookup[S](ctx, c.Client, k)
+	if err == nil && !found {
+		err = missing(k)
+	}
+	return spec, err
+}
+
+// key returns the key of an object, in the call's virtual host if its kind belongs to a virtual host.
+func (c *call) key(kind object.Kind, name string) object.Key {
+	if !kind.InVirtualHost() {
+		return object.Key{Kind: kind, Name: name}
+	}
+	return object.Key{Kind: kind, VirtualHost: c.vhost(), Name: name}
 }
 
 var nouns = map[object.Kind]string{object.KindVirtualHost: "vhost", object.KindOperatorPolicy: "operator policy", object.KindPermission: "permission of user"}
@@ -58,54 +74,84 @@ func nameOf(k object.Key) string {
 
 func missing(k object.Key) error { return fmt.Errorf("%s does not exist", nameOf(k)) }
 
-// An edit has the flags of a command that changes the catalogue.
-type edit struct {
-	dryRun, force               bool
-	ifEmpty, ifUnused, ifExists bool
+// A kindFlag is the kind of a verb's objects. For policies, the flag --operator changes it.
+type kindFlag struct {
+	usual    object.Kind
+	operator bool
 }
+
+func ofKind(kind object.Kind) *kindFlag { return &kindFlag{usual: kind} }
+
+func (k *kindFlag) addFlag(set *pflag.FlagSet) {
+	if k.usual == object.KindPolicy {
+		set.BoolVar(&k.operator, "operator", false, "operator policies in place of policies")
+	}
+}
+
+func (k *kindFlag) kind() object.Kind {
+	if k.operator {
+		return object.KindOperatorPolicy
+	}
+	return k.usual
+}
+
+func (k *kindFlag) names(ctx context.Context, c *call, q client.Query) ([]string, error) {
+	switch k.usual {
+	case object.KindVirtualHost:
+		return vhostNames(ctx, c, q)
+	case object.KindPermission:
+		return userNames(ctx, c, q)
+	}
+	return objectNames(k.kind())(ctx, c, q)
+}
+
+// An edit has the flags of a command that changes the catalogue.
+type edit struct{ dryRun, force, ifExists bool }
 
 func (e *edit) addFlags(set *pflag.FlagSet) {
 	set.BoolVar(&e.dryRun, "dry-run", false, "print the effect, and change nothing")
 	set.BoolVar(&e.force, "force", false, "also change an object that has an owner, such as the Kubernetes operator")
 }
 
-// addDeleteFlags adds the flags of a deletion, and those of the conditions that the kind has.
-func (e *edit) addDeleteFlags(set *pflag.FlagSet, kind object.Kind) {
-	if object.DeleteIfEmpty.Check(kind) == nil {
-		set.BoolVar(&e.ifEmpty, "if-empty", false, "fail if it has messages")
-	}
-	if object.DeleteIfUnused.Check(kind) == nil {
-		set.BoolVar(&e.ifUnused, "if-unused", false, "fail if it is in use")
-	}
-	set.BoolVar(&e.ifExists, "if-exists", false, "succeed if it does not exist")
-	e.addFlags(set)
-}
-
 // put creates or updates an object.
 func (e *edit) put(ctx context.Context, c *call, k object.Key, spec any) error {
-	change, err := wanted(k, spec)
+	o, err := object.New(k.Kind, k.VirtualHost, k.Name, spec)
 	if err != nil {
 		return err
 	}
-	return e.apply(ctx, c, change)
+	return e.apply(ctx, c, object.Change{Object: o})
 }
 
-func wanted(k object.Key, spec any) (object.Change, error) {
-	raw, err := json.Marshal(spec)
-	return object.Change{Object: object.Object{Key: k, Spec: raw}}, err
-}
-
-func (e *edit) delete(ctx context.Context, c *call, k object.Key) error {
-	change := object.Change{Object: object.Object{Key: k}, Delete: object.DeleteAlways}
-	switch {
-	case e.ifEmpty && e.ifUnused:
-		return usagef("give --if-empty or --if-unused, not both")
-	case e.ifEmpty:
-		change.Delete = object.DeleteIfEmpty
-	case e.ifUnused:
-		change.Delete = object.DeleteIfUnused
+// deleteObject returns the verb that deletes an object, with the flags of the conditions that its kind has.
+func deleteObject(k *kindFlag, argument, short string, aliases ...string) verb {
+	var e edit
+	var ifEmpty, ifUnused bool
+	return verb{
+		use: "delete " + argument, short: short, aliases: aliases, complete: []completer{k.names},
+		flags: func(set *pflag.FlagSet) {
+			k.addFlag(set)
+			if object.DeleteIfEmpty.Check(k.kind()) == nil {
+				set.BoolVar(&ifEmpty, "if-empty", false, "fail if it has messages")
+			}
+			if object.DeleteIfUnused.Check(k.kind()) == nil {
+				set.BoolVar(&ifUnused, "if-unused", false, "fail if it is in use")
+			}
+			set.BoolVar(&e.ifExists, "if-exists", false, "succeed if it does not exist")
+			e.addFlags(set)
+		},
+		run: func(ctx context.Context, c *call, args []string) error {
+			change := object.Change{Object: object.Object{Key: c.key(k.kind(), args[0])}, Delete: object.DeleteAlways}
+			switch {
+			case ifEmpty && ifUnused:
+				return Usagef("give --if-empty or --if-unused, not both")
+			case ifEmpty:
+				change.Delete = object.DeleteIfEmpty
+			case ifUnused:
+				change.Delete = object.DeleteIfUnused
+			}
+			return e.apply(ctx, c, change)
+		},
 	}
-	return e.apply(ctx, c, change)
 }
 
 // apply sends changes as one commit, and prints their results.

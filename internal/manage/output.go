@@ -31,8 +31,8 @@ const (
 // addFlag adds --output, with table, JSON and more formats.
 func (f *format) addFlag(cmd *cobra.Command, more ...format) {
 	*f = formatTable
-	value := oneOf(f, append([]format{formatTable, formatJSON}, more...)...)
-	cmd.Flags().VarP(value, "output", "o", "`FORMAT`: "+strings.Join(value.choices(), ", "))
+	value := OneOf(f, append([]format{formatTable, formatJSON}, more...)...)
+	cmd.Flags().VarP(value, "output", "o", "`FORMAT`: "+strings.Join(value.Choices(), ", "))
 }
 
 // A printer writes the results of a command to standard output, and remarks to standard error.

@@ -32,7 +32,8 @@ var permissionTable = layout[permission]{
 
 func permissions() verb {
 	return subject("permissions", "List, set, delete and check the permissions of users",
-		permissionTable.list("permissions", permissionsOf, ofUser), setPermission(), deletePermission(), checkPermission())
+		permissionTable.list("permissions", permissionsOf, ofUser), setPermission(), checkPermission(),
+		deleteObject(ofKind(object.KindPermission), "USER", "Delete the permission of a user in a virtual host", "clear", "rm"))
 }
 
 // permissionsOf yields the permissions, or those of the query's user.
@@ -47,10 +48,6 @@ func permissionsOf(ctx context.Context, c *call, q client.Query, yield func(perm
 		}
 		return yield(p)
 	})
-}
-
-func (c *call) permissionKey(user string) object.Key {
-	return object.Key{Kind: object.KindPermission, VirtualHost: c.vhost(), Name: user}
 }
 
 func setPermission() verb {
@@ -71,9 +68,9 @@ func setPermission() verb {
 		run: func(ctx context.Context, c *call, args []string) error {
 			hasRules := len(publish)+len(subscribe) > 0
 			if allTopics && hasRules {
-				return usagef("give --all-topics, or --publish and --subscribe")
+				return Usagef("give --all-topics, or --publish and --subscribe")
 			}
-			spec, _, err := lookup[object.PermissionSpec](ctx, c, c.permissionKey(args[0]))
+			spec, _, err := Lookup[object.PermissionSpec](ctx, c.Client, c.key(object.KindPermission, args[0]))
 			if err != nil {
 				return err
 			}
@@ -87,18 +84,7 @@ func setPermission() verb {
 			for _, filter := range subscribe {
 				spec.Topics = append(spec.Topics, object.TopicRule{Filter: filter, Subscribe: true})
 			}
-			return e.put(ctx, c, c.permissionKey(args[0]), spec)
-		},
-	}
-}
-
-func deletePermission() verb {
-	var e edit
-	return verb{
-		use: "delete USER", short: "Delete the permission of a user in a virtual host", aliases: []string{"clear", "rm"}, complete: []completer{userNames},
-		flags: func(set *pflag.FlagSet) { e.addDeleteFlags(set, object.KindPermission) },
-		run: func(ctx context.Context, c *call, args []string) error {
-			return e.delete(ctx, c, c.permissionKey(args[0]))
+			return e.put(ctx, c, c.key(object.KindPermission, args[0]), spec)
 		},
 	}
 }

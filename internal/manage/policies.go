@@ -25,46 +25,25 @@ var targetTable = layout[client.Target]{
 	row:     func(t client.Target) []any { return []any{t.Kind, t.Name, cmp.Or(t.Before, "-"), cmp.Or(t.After, "-")} },
 }
 
-// policyKind is the flag --operator.
-type policyKind struct{ operator bool }
-
-func (k *policyKind) addFlag(set *pflag.FlagSet) {
-	set.BoolVar(&k.operator, "operator", false, "operator policies in place of policies")
-}
-
-func (k *policyKind) kind() object.Kind {
-	if k.operator {
-		return object.KindOperatorPolicy
-	}
-	return object.KindPolicy
-}
-
-func (k *policyKind) key(c *call, name string) object.Key {
-	return object.Key{Kind: k.kind(), VirtualHost: c.vhost(), Name: name}
-}
-
-func (k *policyKind) names(ctx context.Context, c *call, q client.Query) ([]string, error) {
-	return objectNames(k.kind())(ctx, c, q)
-}
-
 func policies() verb {
-	var k policyKind
+	k := ofKind(object.KindPolicy)
 	from := func(ctx context.Context, c *call, q client.Query, yield func(policy) error) error {
 		return entries[object.PolicySpec](k.kind())(ctx, c, q, yield)
 	}
 	list := policyTable.list("policies", from, func(set *pflag.FlagSet, _ *client.Query) { k.addFlag(set) })
-	return subject("policies", "List, set and delete policies", list, showPolicy(), setPolicy(), deletePolicy())
+	return subject("policies", "List, set and delete policies", list, showPolicy(), setPolicy(),
+		deleteObject(ofKind(object.KindPolicy), "POLICY", "Delete a policy", "clear", "rm"))
 }
 
 func showPolicy() verb {
-	var k policyKind
+	k := ofKind(object.KindPolicy)
 	return verb{
 		use: "show POLICY", short: "Show a policy", complete: []completer{k.names}, flags: k.addFlag,
 		run: func(ctx context.Context, c *call, args []string) error {
-			key := k.key(c, args[0])
-			spec, found, err := lookup[object.PolicySpec](ctx, c, key)
-			if err != nil || !found {
-				return cmp.Or(err, missing(key))
+			key := c.key(k.kind(), args[0])
+			spec, err := existing[object.PolicySpec](ctx, c, key)
+			if err != nil {
+				return err
 			}
 			return c.describe(policy{Key: key, Spec: spec},
 				field{"Name", key.Name}, field{"Virtual host", key.VirtualHost}, field{"Pattern", spec.Pattern},
@@ -75,14 +54,14 @@ func showPolicy() verb {
 
 func setPolicy() verb {
 	var e edit
-	var k policyKind
+	k := ofKind(object.KindPolicy)
 	var spec object.PolicySpec
 	return verb{
 		use: "set POLICY PATTERN DEFINITION...", short: "Create or replace a policy", aliases: []string{"declare", "add"},
 		long:    "PATTERN is a regular expression over names. DEFINITION is NAME=VALUE or a JSON object.\n--dry-run lists the queues and exchanges that the policy concerns.",
 		example: "  turnstone policies set cap '^orders\\.' max-length=10000 --apply-to queues --dry-run\n  turnstone policies set ttl '.*' '{\"message-ttl\": 60000}'",
 		flags: func(set *pflag.FlagSet) {
-			kinds := oneOf(&spec.ApplyTo, object.ApplyToAll, object.ApplyToQueues, object.ApplyToExchanges, object.ApplyToClassicQueues, object.ApplyToQuorumQueues)
+			kinds := OneOf(&spec.ApplyTo, object.ApplyToAll, object.ApplyToQueues, object.ApplyToExchanges, object.ApplyToClassicQueues, object.ApplyToQuorumQueues)
 			set.Var(kinds, "apply-to", "`KIND`: all, queues, exchanges, classic_queues or quorum_queues")
 			set.IntVar(&spec.Priority, "priority", 0, "of the matching policies, the one with the highest `N` applies")
 			k.addFlag(set)
@@ -92,11 +71,11 @@ func setPolicy() verb {
 			spec.Pattern = args[1]
 			for _, setting := range args[2:] {
 				if err := (argumentsFlag{&spec.Definition}).Set(setting); err != nil {
-					return usagef("DEFINITION %q: %w", setting, err)
+					return Usagef("DEFINITION %q: %w", setting, err)
 				}
 			}
 			if !e.dryRun {
-				return e.put(ctx, c, k.key(c, args[0]), spec)
+				return e.put(ctx, c, c.key(k.kind(), args[0]), spec)
 			}
 			p, err := c.Client.PreviewPolicy(ctx, client.PolicyRequest{VirtualHost: c.vhost(), Name: args[0], Operator: k.operator, Spec: spec})
 			if err != nil {
@@ -121,21 +100,5 @@ func (e *edit) reportPreview(c *call, p client.PolicyPreview) error {
 	if p.Released > 0 {
 		effect += fmt.Sprintf("; %d would lose it", p.Released)
 	}
-	if err := c.line("%s", effect); err != nil {
-		return err
-	}
-	return targetTable.section(c.printer, "Policies before and after", p.Targets)
-}
-
-func deletePolicy() verb {
-	var e edit
-	var k policyKind
-	return verb{
-		use: "delete POLICY", short: "Delete a policy", aliases: []string{"clear", "rm"}, complete: []completer{k.names},
-		flags: func(set *pflag.FlagSet) {
-			k.addFlag(set)
-			e.addDeleteFlags(set, object.KindPolicy)
-		},
-		run: func(ctx context.Context, c *call, args []string) error { return e.delete(ctx, c, k.key(c, args[0])) },
-	}
+	return cmp.Or(c.line("%s", effect), targetTable.section(c.printer, "Policies before and after", p.Targets))
 }

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -57,10 +58,7 @@ func showQueue() verb {
 			for _, warning := range d.Warnings {
 				c.remark("warning: %s", warning)
 			}
-			if err := consumerTable.section(c.printer, "Consumers", d.Consumers); err != nil {
-				return err
-			}
-			return bindingTable.section(c.printer, "Bindings", d.Bindings)
+			return cmp.Or(consumerTable.section(c.printer, "Consumers", d.Consumers), bindingTable.section(c.printer, "Bindings", d.Bindings))
 		},
 	}
 }
@@ -72,7 +70,7 @@ func declareQueue() verb {
 		use: "declare QUEUE", short: "Create a queue, unless an equal one exists", aliases: []string{"add", "create"},
 		example: "  turnstone queues declare orders --arg x-max-length=10000 --arg x-dead-letter-exchange=failed",
 		flags: func(set *pflag.FlagSet) {
-			set.Var(oneOf(&kind, object.QueueTypes...), "type", "`TYPE`: classic or quorum (default that of the virtual host)")
+			set.Var(OneOf(&kind, object.QueueTypes...), "type", "`TYPE`: classic or quorum (default that of the virtual host)")
 			set.BoolVar(&spec.Durable, "durable", true, "keep the queue over a restart")
 			set.BoolVar(&spec.AutoDelete, "auto-delete", false, "delete the queue when its last consumer leaves")
 			set.Var(argumentsFlag{&spec.Arguments}, "arg", "an argument"+argumentsHelp)
@@ -175,9 +173,9 @@ func getMessages() verb {
 		run: func(ctx context.Context, c *call, args []string) error {
 			switch {
 			case r.Count < 1:
-				return usagef("--count: want 1 or more")
+				return Usagef("--count: want 1 or more")
 			case ack && reject:
-				return usagef("give --ack or --reject, not both")
+				return Usagef("give --ack or --reject, not both")
 			case ack:
 				r.AckMode = client.Ack
 			case reject:
@@ -212,7 +210,7 @@ func moveMessages() verb {
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if c.given("count") && r.Count < 1 {
-				return usagef("--count: want 1 or more")
+				return Usagef("--count: want 1 or more")
 			}
 			r.VirtualHost, r.From, r.To = c.vhost(), args[0], args[1]
 			moved, err := c.Client.Move(ctx, r)

@@ -62,7 +62,7 @@ func deleteRetained() verb {
 		use: "delete FILTER", short: "Delete the retained messages that match a topic filter", aliases: []string{"rm"},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if args[0] == "" {
-				return usagef("FILTER is empty: want a topic filter, or '#' for all")
+				return Usagef("FILTER is empty: want a topic filter, or '#' for all")
 			}
 			r, err := c.Client.DeleteRetained(ctx, c.vhost(), args[0])
 			if err != nil {

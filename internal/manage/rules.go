@@ -1,12 +1,9 @@
 package manage
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
-
-	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -47,21 +44,18 @@ type rules[S any] struct {
 
 func (r rules[S]) name() string { return strings.ReplaceAll(r.plural, " ", "-") }
 
-func (r rules[S]) key(c *call, name string) object.Key {
-	return object.Key{Kind: r.kind, VirtualHost: c.vhost(), Name: name}
-}
-
 func (r rules[S]) subject() verb {
-	return subject(r.name(), "List, set and delete "+r.plural, r.table.list(r.plural, entries[S](r.kind), nil), r.show(), r.set(), r.delete())
+	return subject(r.name(), "List, set and delete "+r.plural, r.table.list(r.plural, entries[S](r.kind), nil), r.show(), r.set(),
+		deleteObject(ofKind(r.kind), "NAME", "Delete a "+r.noun, "rm"))
 }
 
 func (r rules[S]) show() verb {
 	return verb{
 		use: "show NAME", short: "Print the spec of a " + r.noun + " as JSON, for set", complete: []completer{objectNames(r.kind)},
 		run: func(ctx context.Context, c *call, args []string) error {
-			spec, found, err := lookup[S](ctx, c, r.key(c, args[0]))
-			if err != nil || !found {
-				return cmp.Or(err, missing(r.key(c, args[0])))
+			spec, err := existing[S](ctx, c, c.key(r.kind, args[0]))
+			if err != nil {
+				return err
 			}
 			return c.json(spec)
 		},
@@ -78,21 +72,12 @@ func (r rules[S]) set() verb {
 			d := json.NewDecoder(strings.NewReader(args[1]))
 			d.DisallowUnknownFields()
 			if err := d.Decode(&spec); err != nil {
-				return usagef("SPEC: %w", err)
+				return Usagef("SPEC: %w", err)
 			}
 			if d.More() {
-				return usagef("SPEC: there is text after the object")
+				return Usagef("SPEC: there is text after the object")
 			}
-			return e.put(ctx, c, r.key(c, args[0]), spec)
+			return e.put(ctx, c, c.key(r.kind, args[0]), spec)
 		},
-	}
-}
-
-func (r rules[S]) delete() verb {
-	var e edit
-	return verb{
-		use: "delete NAME", short: "Delete a " + r.noun, aliases: []string{"rm"}, complete: []completer{objectNames(r.kind)},
-		flags: func(set *pflag.FlagSet) { e.addDeleteFlags(set, r.kind) },
-		run:   func(ctx context.Context, c *call, args []string) error { return e.delete(ctx, c, r.key(c, args[0])) },
 	}
 }

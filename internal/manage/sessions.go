@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -44,13 +45,10 @@ func showSession() verb {
 			if err != nil {
 				return err
 			}
-			if err := c.describe(s,
+			return cmp.Or(c.describe(s,
 				field{"Client", s.ClientID}, field{"Virtual host", s.VirtualHost}, field{"User", s.User}, field{"Connected", s.Connection != 0},
 				field{"Expiry", expiry(s)}, field{"Ready", s.Ready}, field{"Unacknowledged", s.Unacked}, field{"Bytes", size(s.Bytes)},
-			); err != nil {
-				return err
-			}
-			return subscriptionTable.section(c.printer, "Subscriptions", s.Subscriptions)
+			), subscriptionTable.section(c.printer, "Subscriptions", s.Subscriptions))
 		},
 	}
 }

@@ -49,7 +49,7 @@ func (t *Target) AddFlags(cmd *cobra.Command) {
 func (t *Target) Connect(_ context.Context, prompts bool) (Broker, error) {
 	b, err := t.resolve(prompts)
 	if err != nil {
-		return b, &ExitError{exitUsage, err}
+		return b, Usage(err)
 	}
 	b.Close, b.Remedy = b.Client.Close, func(err error) error { return remedy(b, err) }
 	return b, nil

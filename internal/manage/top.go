@@ -30,7 +30,7 @@ func watch() verb {
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&w.once, "once", false, "print one table, with rates from two samples")
 			set.DurationVar(&w.interval, "interval", 2*time.Second, "`DURATION` between samples")
-			set.Var(oneOf(&w.view.Order, top.Orders...), "sort", fmt.Sprintf("`ORDER` of the queues: %v", top.Orders))
+			set.Var(OneOf(&w.view.Order, top.Orders...), "sort", fmt.Sprintf("`ORDER` of the queues: %v", top.Orders))
 			set.IntVar(&w.view.Most, "limit", 0, "print at most `N` rows")
 		},
 	}
@@ -39,9 +39,9 @@ func watch() verb {
 func (w *watcher) run(ctx context.Context, c *call, _ []string) error {
 	switch {
 	case w.interval < minInterval:
-		return usagef("--interval: want %s or more", minInterval)
+		return Usagef("--interval: want %s or more", minInterval)
 	case w.view.Most < 0:
-		return usagef("--limit: want 0 or more")
+		return Usagef("--limit: want 0 or more")
 	}
 	ctx, stop := untilInterrupted(ctx)
 	defer stop()

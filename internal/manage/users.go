@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,20 +27,35 @@ var userTable = layout[entry[object.UserSpec]]{
 
 func users() verb {
 	v := subject("users", "List, add, change and delete users",
-		userTable.list("users", entries[object.UserSpec](object.KindUser), nil), showUser(), addUser(), changePassword(), setUser(), deleteUser())
+		userTable.list("users", entries[object.UserSpec](object.KindUser), nil), showUser(), addUser(), changePassword(), setUser(),
+		deleteObject(ofKind(object.KindUser), "USER", "Delete a user with its permissions, and close its connections", "rm"))
 	v.long = "A new user has no permissions: see \"turnstone permissions\"."
 	return v
 }
 
-func userKey(name string) object.Key { return object.Key{Kind: object.KindUser, Name: name} }
+// LookupUser returns the spec of a user without its password, so that applying the spec keeps the password.
+func LookupUser(ctx context.Context, c *client.Client, name string) (_ object.UserSpec, found bool, err error) {
+	spec, found, err := Lookup[object.UserSpec](ctx, c, object.Key{Kind: object.KindUser, Name: name})
+	return object.UserSpec{Tags: spec.Tags, Limits: spec.Limits, ClientIDs: spec.ClientIDs}, found, err
+}
 
-// user returns the spec of an existing user. It has no password, so applying it keeps the password.
+// user is LookupUser for a user that must exist.
 func (c *call) user(ctx context.Context, name string) (object.UserSpec, error) {
-	spec, found, err := lookup[object.UserSpec](ctx, c, userKey(name))
+	spec, found, err := LookupUser(ctx, c.Client, name)
 	if err == nil && !found {
-		err = missing(userKey(name))
+		err = missing(c.key(object.KindUser, name))
 	}
-	return object.UserSpec{Tags: spec.Tags, Limits: spec.Limits, ClientIDs: spec.ClientIDs}, err
+	return spec, err
+}
+
+// UserChanges returns the change that creates or updates a user and, with grant, the change that gives the user a whole virtual host.
+func UserChanges(name string, spec object.UserSpec, vhost string, grant bool) ([]object.Change, error) {
+	user, err := object.New(object.KindUser, "", name, spec)
+	if err != nil || !grant {
+		return []object.Change{{Object: user}}, err
+	}
+	access, err := object.New(object.KindPermission, vhost, name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+	return []object.Change{{Object: user}, {Object: access}}, err
 }
 
 func showUser() verb {
@@ -57,13 +73,10 @@ func showUser() verb {
 			}); err != nil {
 				return err
 			}
-			if err := c.describe(map[string]any{"name": args[0], "spec": spec, "permissions": granted},
+			return cmp.Or(c.describe(map[string]any{"name": args[0], "spec": spec, "permissions": granted},
 				field{"Name", args[0]}, field{"Tags", spec.Tags}, field{"Client IDs", spec.ClientIDs},
 				field{"Connection limit", limitText(spec.Limits.MaxConnections, spec.Limits.NoConnections)},
-			); err != nil {
-				return err
-			}
-			return permissionTable.section(c.printer, "Permissions", granted)
+			), permissionTable.section(c.printer, "Permissions", granted))
 		},
 	}
 }
@@ -83,11 +96,11 @@ func (p *newPassword) addFlags(set *pflag.FlagSet) {
 func (p *newPassword) read(c *call, args []string) (password string, err error) {
 	switch given := len(args) > 1; {
 	case given && (p.none || p.file != ""), p.none && p.file != "":
-		return "", usagef("give one of PASSWORD, --new-password-file and --no-password")
+		return "", Usagef("give one of PASSWORD, --new-password-file and --no-password")
 	case p.none:
 		return "", nil
 	case given && args[1] == "":
-		return "", usagef("PASSWORD is empty: give one, or --no-password")
+		return "", Usagef("PASSWORD is empty: give one, or --no-password")
 	case given:
 		return args[1], nil
 	case p.file != "":
@@ -97,10 +110,7 @@ func (p *newPassword) read(c *call, args []string) (password string, err error) 
 	default:
 		password, err = ReadPassword("-", c.cmd.InOrStdin())
 	}
-	if err != nil {
-		return "", &ExitError{exitUsage, err}
-	}
-	return password, nil
+	return password, Usage(err)
 }
 
 func promptTwice(cmd *cobra.Command, user string) (string, error) {
@@ -137,16 +147,9 @@ func addUser() verb {
 			if spec.Password, err = password.read(c, args); err != nil {
 				return err
 			}
-			changes := make([]object.Change, 1, 2)
-			if changes[0], err = wanted(userKey(args[0]), spec); err != nil {
+			changes, err := UserChanges(args[0], spec, c.vhost(), grant)
+			if err != nil {
 				return err
-			}
-			if grant {
-				access, err := wanted(c.permissionKey(args[0]), object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
-				if err != nil {
-					return err
-				}
-				changes = append(changes, access)
 			}
 			if err = e.apply(ctx, c, changes...); err == nil && first && !e.dryRun && slices.Contains(spec.Tags, tagAdministrator) {
 				c.remark("guest is now disabled: log in with --user, or save the login with \"turnstone context set\"")
@@ -158,7 +161,7 @@ func addUser() verb {
 
 // checkNewUser refuses a user that exists, and reports whether the user would be the first.
 func (c *call) checkNewUser(ctx context.Context, name string) (first bool, err error) {
-	_, found, err := lookup[object.UserSpec](ctx, c, userKey(name))
+	_, found, err := LookupUser(ctx, c.Client, name)
 	if err != nil {
 		return false, err
 	}
@@ -189,7 +192,7 @@ func changePassword() verb {
 				return err
 			}
 			spec.NoPassword, spec.OverlapSeconds = password.none, int64(overlap.Seconds())
-			return e.put(ctx, c, userKey(args[0]), spec)
+			return e.put(ctx, c, c.key(object.KindUser, args[0]), spec)
 		},
 	}
 }
@@ -208,7 +211,7 @@ func setUser() verb {
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if !c.given("tags") && !c.given("max-connections") {
-				return usagef("nothing to change: give --tags or --max-connections")
+				return Usagef("nothing to change: give --tags or --max-connections")
 			}
 			spec, err := c.user(ctx, args[0])
 			if err != nil {
@@ -220,16 +223,7 @@ func setUser() verb {
 			if c.given("max-connections") {
 				spec.Limits.MaxConnections, spec.Limits.NoConnections = limit(maxConnections)
 			}
-			return e.put(ctx, c, userKey(args[0]), spec)
+			return e.put(ctx, c, c.key(object.KindUser, args[0]), spec)
 		},
-	}
-}
-
-func deleteUser() verb {
-	var e edit
-	return verb{
-		use: "delete USER", short: "Delete a user with its permissions, and close its connections", aliases: []string{"rm"}, complete: []completer{userNames},
-		flags: func(set *pflag.FlagSet) { e.addDeleteFlags(set, object.KindUser) },
-		run:   func(ctx context.Context, c *call, args []string) error { return e.delete(ctx, c, userKey(args[0])) },
 	}
 }

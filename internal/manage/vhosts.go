@@ -19,15 +19,14 @@ var vhostTable = layout[client.VirtualHost]{
 
 func vhosts() verb {
 	from := func(ctx context.Context, c *call, q client.Query, yield func(client.VirtualHost) error) error {
-		if !c.given("vhost") { // that of the context does not hide the others
+		if !c.given("vhost") { // the context's virtual host does not hide the others
 			q.VirtualHost = ""
 		}
 		return client.Each(ctx, c.Client, "vhosts", q, yield)
 	}
-	return subject("vhosts", "List, add, change and delete virtual hosts", vhostTable.list("virtual hosts", from, nil), showVhost(), setVhost(), deleteVhost())
+	return subject("vhosts", "List, add, change and delete virtual hosts", vhostTable.list("virtual hosts", from, nil), showVhost(), setVhost(),
+		deleteObject(ofKind(object.KindVirtualHost), "VHOST", "Delete a virtual host with everything in it", "rm"))
 }
-
-func vhostKey(name string) object.Key { return object.Key{Kind: object.KindVirtualHost, Name: name} }
 
 func showVhost() verb {
 	return verb{
@@ -38,7 +37,7 @@ func showVhost() verb {
 				return err
 			}
 			if len(page.Items) == 0 || page.Items[0].Name != args[0] {
-				return missing(vhostKey(args[0]))
+				return missing(c.key(object.KindVirtualHost, args[0]))
 			}
 			v := page.Items[0]
 			return c.describe(v, append([]field{
@@ -67,14 +66,14 @@ func setVhost() verb {
 		use: "add VHOST", short: "Create a virtual host, or change the settings that flags name", aliases: []string{"set", "declare", "create"},
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&given.Description, "description", "", "`TEXT` for people")
-			set.Var(oneOf(&given.DefaultQueueType, object.QueueTypes...), "default-queue-type", "`TYPE` of queues that name none: classic or quorum")
+			set.Var(OneOf(&given.DefaultQueueType, object.QueueTypes...), "default-queue-type", "`TYPE` of queues that name none: classic or quorum")
 			set.IntVar(&given.MaxConnections, "max-connections", -1, "allow `N` connections; -1 is unlimited")
 			set.IntVar(&given.MaxQueues, "max-queues", -1, "allow `N` queues; -1 is unlimited")
 			set.BoolVar(&given.ProtectedFromDeletion, "protected", false, "refuse the deletion of the virtual host")
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
-			spec, found, err := lookup[object.VirtualHostSpec](ctx, c, vhostKey(args[0]))
+			spec, found, err := Lookup[object.VirtualHostSpec](ctx, c.Client, c.key(object.KindVirtualHost, args[0]))
 			if err != nil {
 				return err
 			}
@@ -92,19 +91,10 @@ func setVhost() verb {
 					spec.ProtectedFromDeletion = given.ProtectedFromDeletion
 				}
 			})
-			if err = e.put(ctx, c, vhostKey(args[0]), spec); err == nil && !found && !e.dryRun {
+			if err = e.put(ctx, c, c.key(object.KindVirtualHost, args[0]), spec); err == nil && !found && !e.dryRun {
 				c.remark("users need a permission to use it: see \"turnstone permissions set --help\"")
 			}
 			return err
 		},
-	}
-}
-
-func deleteVhost() verb {
-	var e edit
-	return verb{
-		use: "delete VHOST", short: "Delete a virtual host with everything in it", aliases: []string{"rm"}, complete: []completer{vhostNames},
-		flags: func(set *pflag.FlagSet) { e.addDeleteFlags(set, object.KindVirtualHost) },
-		run:   func(ctx context.Context, c *call, args []string) error { return e.delete(ctx, c, vhostKey(args[0])) },
 	}
 }

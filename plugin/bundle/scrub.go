@@ -26,10 +26,7 @@ func (s *Scrubber) Know(secret []byte) {
 	if len(secret) < shortest {
 		return
 	}
-	quoted, err := json.Marshal(string(secret))
-	if err != nil {
-		quoted = nil
-	}
+	quoted, _ := json.Marshal(string(secret)) // every string has a form in JSON
 	for _, form := range [][]byte{
 		secret, []byte(base64.StdEncoding.EncodeToString(secret)), []byte(base64.RawURLEncoding.EncodeToString(secret)),
 		[]byte(url.QueryEscape(string(secret))), []byte(url.PathEscape(string(secret))), []byte(url.User(string(secret)).String()), bytes.Trim(quoted, `"`),
@@ -102,8 +99,5 @@ var secretNamed = regexp.MustCompile(secretName + `$`)
 
 // LooksSecret reports whether a value is secret by its name or by its form.
 func LooksSecret(name, value string) bool {
-	if secretNamed.MatchString(name) {
-		return true
-	}
-	return slices.ContainsFunc(looks, func(l look) bool { return l.expression.MatchString(value) })
+	return secretNamed.MatchString(name) || slices.ContainsFunc(looks, func(l look) bool { return l.expression.MatchString(value) })
 }

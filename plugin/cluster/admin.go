@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -78,14 +79,12 @@ func (c *Cluster) adminAt(ctx context.Context, b *v1alpha1.MessageBroker, addres
 // ExplainAdmin adds the remedy to an error of the admin API.
 func ExplainAdmin(err error) error {
 	var answer *admin.Error
-	var unknown x509.UnknownAuthorityError
-	var wrong x509.HostnameError
 	switch {
 	case errors.As(err, &answer) && answer.Status == http.StatusUnauthorized:
 		return fmt.Errorf("%w: the broker's password differs from the one in the administrator's Secret", err)
 	case errors.As(err, &answer) && answer.Status == http.StatusNotFound:
 		return fmt.Errorf("%w: the broker is older than this plugin", err)
-	case errors.As(err, &unknown), errors.As(err, &wrong):
+	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.HostnameError)):
 		return fmt.Errorf("%w: the server at this address does not have this broker's certificate", err)
 	}
 	return err
@@ -99,9 +98,7 @@ type Credentials struct {
 
 // Credentials returns the credentials in the Secret of a user; with an empty name, those of the broker's default user.
 func (c *Cluster) Credentials(ctx context.Context, b *v1alpha1.MessageBroker, secret string) (Credentials, error) {
-	if secret == "" {
-		secret = resource.DefaultUserSecret(b.Name)
-	}
+	secret = cmp.Or(secret, resource.DefaultUserSecret(b.Name))
 	s := &corev1.Secret{}
 	if err := c.Client.Get(ctx, client.ObjectKey{Namespace: b.Namespace, Name: secret}, s); err != nil {
 		return Credentials{}, fmt.Errorf("secret %s: %w", secret, Explain(err))

@@ -7,15 +7,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -30,11 +33,7 @@ import (
 // Scheme has the kinds of Kubernetes and ours.
 var Scheme = func() *runtime.Scheme {
 	s := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{scheme.AddToScheme, v1alpha1.AddToScheme} {
-		if err := add(s); err != nil {
-			panic(fmt.Sprintf("scheme: %v", err)) // two types of one name
-		}
-	}
+	utilruntime.Must(errors.Join(scheme.AddToScheme(s), v1alpha1.AddToScheme(s))) // it fails for two types of one name
 	return s
 }()
 
@@ -77,8 +76,6 @@ func From(config *rest.Config, namespace string) (*Cluster, error) {
 
 // Explain adds the remedy to an error of the Kubernetes API.
 func Explain(err error) error {
-	var dial *net.OpError
-	var broken *url.Error
 	switch {
 	case err == nil:
 		return nil
@@ -88,7 +85,7 @@ func Explain(err error) error {
 		return fmt.Errorf("%w: ask for a Role with that verb, or use another --context", err)
 	case apierrors.IsUnauthorized(err):
 		return fmt.Errorf("%w: log in to the cluster again", err)
-	case errors.As(err, &dial), errors.As(err, &broken):
+	case errors.As(err, new(*net.OpError)), errors.As(err, new(*url.Error)):
 		return fmt.Errorf("%w: is the cluster of this --context up?", err)
 	}
 	return err
@@ -178,14 +175,19 @@ func (c *Cluster) Pods(ctx context.Context, b *v1alpha1.MessageBroker) ([]corev1
 	return list.Items, nil
 }
 
+// Logs opens the log of a pod; if since is positive, only its lines that are newer.
+func (c *Cluster) Logs(ctx context.Context, pod corev1.Pod, o *corev1.PodLogOptions, since time.Duration) (io.ReadCloser, error) {
+	if since > 0 {
+		o.SinceSeconds = new(int64(max(since/time.Second, 1)))
+	}
+	stream, err := c.Clientset.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, o).Stream(ctx)
+	return stream, Explain(err)
+}
+
 // Running returns the pods that accept connections, ready ones first.
 func Running(pods []corev1.Pod) []corev1.Pod {
-	out := slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool {
-		return p.Status.Phase != corev1.PodRunning
-	})
-	slices.SortStableFunc(out, func(a, b corev1.Pod) int {
-		return rank(a) - rank(b)
-	})
+	out := slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool { return p.Status.Phase != corev1.PodRunning })
+	slices.SortStableFunc(out, func(a, b corev1.Pod) int { return rank(a) - rank(b) })
 	return out
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 )
 
@@ -38,10 +39,8 @@ func Of(from, to []byte) ([]Field, error) {
 }
 
 func fields(path string, a, b map[string]json.RawMessage) (out []Field) {
-	all := maps.Clone(a)
-	if all == nil {
-		all = make(map[string]json.RawMessage)
-	}
+	all := make(map[string]json.RawMessage)
+	maps.Copy(all, a)
 	maps.Copy(all, b)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		from, to := a[name], b[name]
@@ -62,13 +61,5 @@ func fields(path string, a, b map[string]json.RawMessage) (out []Field) {
 // equal reports whether two values are the same, in whatever form they are written.
 func equal(a, b json.RawMessage) bool {
 	var x, y any
-	if a == nil || b == nil || json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
-		return false
-	}
-	p, err := json.Marshal(x)
-	if err != nil {
-		return false
-	}
-	q, err := json.Marshal(y)
-	return err == nil && bytes.Equal(p, q)
+	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
 }

@@ -27,9 +27,8 @@ func Parse(raw []byte) Line {
 	if !ok {
 		return l
 	}
-	var text strings.Builder
-	var rest []field
 	var message string
+	var rest strings.Builder
 	for _, f := range fields {
 		switch f.name {
 		case slog.TimeKey:
@@ -39,14 +38,10 @@ func Parse(raw []byte) Line {
 		case slog.MessageKey:
 			message = f.text()
 		default:
-			rest = append(rest, f)
+			fmt.Fprintf(&rest, " %s=%s", f.name, quoted(f.text()))
 		}
 	}
-	fmt.Fprintf(&text, "%-5s %s", l.Level, message)
-	for _, f := range rest {
-		fmt.Fprintf(&text, " %s=%s", f.name, quoted(f.text()))
-	}
-	l.Text = text.String()
+	l.Text = fmt.Sprintf("%-5s %s%s", l.Level, message, rest.String())
 	return l
 }
 
@@ -73,34 +68,21 @@ func (f field) text() string {
 }
 
 // object reads the fields of a JSON object in their order.
-func object(raw []byte) ([]field, bool) {
-	if !bytes.HasPrefix(bytes.TrimSpace(raw), []byte("{")) {
-		return nil, false
-	}
+func object(raw []byte) (out []field, ok bool) {
 	d := json.NewDecoder(bytes.NewReader(raw))
-	if _, err := d.Token(); err != nil {
+	if first, err := d.Token(); err != nil || first != json.Delim('{') {
 		return nil, false
 	}
-	var out []field
 	for d.More() {
+		var f field
 		name, err := d.Token()
-		if err != nil {
+		if f.name, ok = name.(string); err != nil || !ok || d.Decode(&f.value) != nil {
 			return nil, false
 		}
-		var value json.RawMessage
-		if d.Decode(&value) != nil {
-			return nil, false
-		}
-		text, ok := name.(string)
-		if !ok {
-			return nil, false
-		}
-		out = append(out, field{text, value})
+		out = append(out, f)
 	}
-	if _, err := d.Token(); err != nil {
-		return nil, false
-	}
-	return out, true
+	_, err := d.Token()
+	return out, err == nil
 }
 
 func quoted(s string) string {

@@ -2,7 +2,9 @@ package manifest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -25,13 +27,6 @@ type Source struct {
 	At string
 }
 
-func (s Source) where() string {
-	if s.At != "" {
-		return s.At
-	}
-	return s.Key.String()
-}
-
 // Export returns manifests for a broker's objects, in the order of keys. Objects that every broker has by default
 // are left out without a report; objects and fields that a manifest cannot have are reported as skipped. The
 // permissions of a user with a manifest refer to that, so that they wait for it.
@@ -52,7 +47,7 @@ func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admi
 	for i, s := range sources {
 		made, err := t.make(s.Object, names[i], users)
 		if err != nil {
-			skipped = append(skipped, admin.Skipped{What: s.where(), Why: err.Error()})
+			skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()), Why: err.Error()})
 			continue
 		}
 		if u, ok := made.(*v1alpha1.User); ok {
@@ -67,7 +62,10 @@ func (t Target) make(o object.Object, name string, users map[string]*v1alpha1.Us
 	if name == "" {
 		return nil, fmt.Errorf("no Kubernetes object name can be derived from its name")
 	}
-	made, err := from(o)
+	if kinds[o.Kind] == nil {
+		return nil, fmt.Errorf("kind %q has no Kubernetes object", o.Kind)
+	}
+	made, err := kinds[o.Kind](o)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +73,9 @@ func (t Target) make(o object.Object, name string, users map[string]*v1alpha1.Us
 	made.SetNamespace(t.Namespace)
 	made.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(string(o.Kind)))
 	Place(made, t.Broker)
-	call(made, o.Name)
+	if inBroker := specField(made, "Name"); inBroker.IsValid() && o.Name != name { // permissions and bindings have none
+		inBroker.SetString(o.Name)
+	}
 	byName := make(map[string]*v1alpha1.User)
 	if p, ok := made.(*v1alpha1.Permission); ok && users[o.Name] != nil {
 		u := users[o.Name]
@@ -108,83 +108,39 @@ func same(o, back object.Object) error {
 	return nil
 }
 
-// withoutProtection returns a virtual host without its protection from deletion, which a manifest has as its deletionPolicy.
-func withoutProtection(o object.Object) object.Object {
-	s, err := object.Decode[object.VirtualHostSpec](o)
-	if err != nil {
-		return o
-	}
-	s.ProtectedFromDeletion = false
-	if plain, err := object.New(o.Kind, "", o.Name, s); err == nil {
-		o.Spec = plain.Spec
+// sameMeaning returns an object as its manifest states it: a policy with its default, and a virtual host without its protection from
+// deletion, which is the manifest's deletionPolicy.
+func sameMeaning(o object.Object) object.Object {
+	switch o.Kind {
+	case object.KindVirtualHost:
+		return edited(o, func(s *object.VirtualHostSpec) { s.ProtectedFromDeletion = false })
+	case object.KindPolicy, object.KindOperatorPolicy:
+		return edited(o, func(s *object.PolicySpec) { s.ApplyTo = appliesTo(o.Kind, s.ApplyTo) })
 	}
 	return o
 }
 
-// sameMeaning sets the empty fields of a policy to their default, as its Kubernetes object does.
-func sameMeaning(o object.Object) object.Object {
-	switch o.Kind {
-	case object.KindPolicy, object.KindOperatorPolicy:
-	case object.KindVirtualHost:
-		return withoutProtection(o)
-	default:
-		return o
-	}
-	s, err := object.Decode[object.PolicySpec](o)
+// edited returns an object with a changed spec, unless the spec is invalid.
+func edited[S any](o object.Object, edit func(*S)) object.Object {
+	s, err := object.Decode[S](o)
 	if err != nil {
 		return o
 	}
-	switch {
-	case o.Kind == object.KindPolicy && s.ApplyTo == "":
-		s.ApplyTo = object.ApplyToAll
-	case o.Kind == object.KindOperatorPolicy && (s.ApplyTo == "" || s.ApplyTo == object.ApplyToAll):
-		s.ApplyTo = object.ApplyToQueues
+	edit(&s)
+	if changed, err := object.New(o.Kind, o.VirtualHost, o.Name, s); err == nil {
+		o.Spec = changed.Spec
 	}
-	said, err := object.New(o.Kind, o.VirtualHost, o.Name, s)
-	if err != nil {
-		return o
-	}
-	return said
+	return o
 }
 
 // Place sets the broker of an object.
 func Place(o v1alpha1.Topology, broker string) {
-	ref, _ := fields(o)
-	ref.Name = broker
+	specField(o, "BrokerRef").Addr().Interface().(*v1alpha1.BrokerReference).Name = broker
 }
 
-// call sets the name of an object in its broker, if that differs from the one in Kubernetes.
-func call(o v1alpha1.Topology, name string) {
-	if _, field := fields(o); field != nil && name != o.GetName() {
-		*field = name
-	}
-}
-
-// fields returns the fields for the broker of an object and its name there, which permissions and bindings do not have.
-func fields(o v1alpha1.Topology) (*v1alpha1.BrokerReference, *string) {
-	switch o := o.(type) {
-	case *v1alpha1.VirtualHost:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.User:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.Permission:
-		return &o.Spec.BrokerRef, nil
-	case *v1alpha1.Role:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.TopicPolicy:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.Policy:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.OperatorPolicy:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.Exchange:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.Queue:
-		return &o.Spec.BrokerRef, &o.Spec.Name
-	case *v1alpha1.Binding:
-		return &o.Spec.BrokerRef, nil
-	}
-	panic(fmt.Sprintf("%T is of a kind without fields", o))
+// specField returns a field of an object's spec; the zero Value if the kind has no such field.
+func specField(o v1alpha1.Topology, name string) reflect.Value {
+	return reflect.ValueOf(o).Elem().FieldByName("Spec").FieldByName(name)
 }
 
 // refName returns the name of the Kubernetes object that an object already has.

@@ -162,7 +162,7 @@ func TestExport(t *testing.T) {
 	if len(skipped) > 0 {
 		t.Fatalf("skipped %+v", skipped)
 	}
-	text, err := Bytes(made)
+	text, err := written(made)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -284,4 +284,10 @@ func TestNames(t *testing.T) {
 	if had[0] != "mine" {
 		t.Errorf("an object of Kubernetes is called %q", had[0])
 	}
+}
+
+func written(objects []v1alpha1.Topology) ([]byte, error) {
+	var b bytes.Buffer
+	err := Write(&b, objects)
+	return b.Bytes(), err
 }

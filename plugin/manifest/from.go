@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -15,40 +16,29 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// from returns the Kubernetes object for an object of a broker, without its metadata, its broker and its name. It is
-// the reverse of the operator's translation.
-func from(o object.Object) (v1alpha1.Topology, error) {
-	switch o.Kind {
-	case object.KindVirtualHost:
-		return make1(o, virtualHost)
-	case object.KindUser:
-		return make1(o, user)
-	case object.KindPermission:
-		return make1(o, permission)
-	case object.KindRole:
-		return make1(o, role)
-	case object.KindTopicPolicy:
-		return make1(o, topicPolicy)
-	case object.KindPolicy:
-		return make1(o, policy)
-	case object.KindOperatorPolicy:
-		return make1(o, operatorPolicy)
-	case object.KindExchange:
-		return make1(o, exchange)
-	case object.KindQueue:
-		return make1(o, queue)
-	case object.KindBinding:
-		return make1(o, binding)
-	}
-	return nil, fmt.Errorf("kind %q has no Kubernetes object", o.Kind)
+// kinds has a function for each kind that returns the Kubernetes object for an object of a broker, without its metadata, its broker and
+// its name. They are the reverse of the operator's translation.
+var kinds = map[object.Kind]func(object.Object) (v1alpha1.Topology, error){
+	object.KindVirtualHost:    from(virtualHost),
+	object.KindUser:           from(user),
+	object.KindPermission:     from(permission),
+	object.KindRole:           from(role),
+	object.KindTopicPolicy:    from(topicPolicy),
+	object.KindPolicy:         from(policy),
+	object.KindOperatorPolicy: from(policy),
+	object.KindExchange:       from(exchange),
+	object.KindQueue:          from(queue),
+	object.KindBinding:        from(binding),
 }
 
-func make1[S any](o object.Object, f func(object.Object, S) (v1alpha1.Topology, error)) (v1alpha1.Topology, error) {
-	spec, err := object.Decode[S](o)
-	if err != nil {
-		return nil, err
+func from[S any](f func(object.Object, S) (v1alpha1.Topology, error)) func(object.Object) (v1alpha1.Topology, error) {
+	return func(o object.Object) (v1alpha1.Topology, error) {
+		spec, err := object.Decode[S](o)
+		if err != nil {
+			return nil, err
+		}
+		return f(o, spec)
 	}
-	return f(o, spec)
 }
 
 func virtualHost(_ object.Object, s object.VirtualHostSpec) (v1alpha1.Topology, error) {
@@ -92,29 +82,24 @@ func rate(r object.Rate) (*v1alpha1.Rate, error) {
 		return nil, nil
 	}
 	out := &v1alpha1.Rate{}
-	for _, f := range []struct {
-		name string
-		from float64
-		to   **int64
-	}{
-		{"messagesPerSecond", r.MessagesPerSecond, &out.MessagesPerSecond}, {"bytesPerSecond", r.BytesPerSecond, &out.BytesPerSecond},
-		{"connectsPerSecond", r.ConnectsPerSecond, &out.ConnectsPerSecond},
-	} {
-		var err error
-		if *f.to, err = whole(f.from); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.name, err)
-		}
+	var err error
+	if out.MessagesPerSecond, err = whole("messagesPerSecond", r.MessagesPerSecond); err != nil {
+		return nil, err
 	}
-	return out, nil
+	if out.BytesPerSecond, err = whole("bytesPerSecond", r.BytesPerSecond); err != nil {
+		return nil, err
+	}
+	out.ConnectsPerSecond, err = whole("connectsPerSecond", r.ConnectsPerSecond)
+	return out, err
 }
 
 // whole returns a number as an integer field of a Kubernetes object; none for zero.
-func whole(f float64) (*int64, error) {
+func whole(field string, f float64) (*int64, error) {
 	if f == 0 {
 		return nil, nil
 	}
 	if f != math.Trunc(f) || math.Abs(f) >= 1<<53 {
-		return nil, fmt.Errorf("%v is not a whole number, and nothing else can be written", f)
+		return nil, fmt.Errorf("%s: %v is not a whole number, and nothing else can be written", field, f)
 	}
 	return new(int64(f)), nil
 }
@@ -158,11 +143,11 @@ func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1alpha1.Topology, 
 		out.Spec.MaxPayloadBytes = &s.MaxPayloadBytes
 	}
 	var err error
-	if out.Spec.MaxMessagesPerSecond, err = whole(s.MaxMessagesPerSecond); err != nil {
-		return nil, fmt.Errorf("maxMessagesPerSecond: %w", err)
+	if out.Spec.MaxMessagesPerSecond, err = whole("maxMessagesPerSecond", s.MaxMessagesPerSecond); err != nil {
+		return nil, err
 	}
-	if out.Spec.MaxBytesPerSecond, err = whole(s.MaxBytesPerSecond); err != nil {
-		return nil, fmt.Errorf("maxBytesPerSecond: %w", err)
+	if out.Spec.MaxBytesPerSecond, err = whole("maxBytesPerSecond", s.MaxBytesPerSecond); err != nil {
+		return nil, err
 	}
 	if r := s.Rewrite; r != nil {
 		out.Spec.Rewrite = &v1alpha1.TopicRewrite{To: r.To, Publish: r.Publish, Subscribe: r.Subscribe}
@@ -183,34 +168,39 @@ func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1alpha1.Topology, 
 }
 
 func policy(o object.Object, s object.PolicySpec) (v1alpha1.Topology, error) {
-	definition, err := Raw(s.Definition)
-	if s.ApplyTo == "" {
-		s.ApplyTo = object.ApplyToAll
-	}
-	return &v1alpha1.Policy{Spec: v1alpha1.PolicySpec{
-		VHost: o.VirtualHost, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: int32(s.Priority), Definition: definition,
-	}}, err
+	s.ApplyTo = appliesTo(o.Kind, s.ApplyTo)
+	return Policy(o.Kind, "", o.VirtualHost, s)
 }
 
-func operatorPolicy(o object.Object, s object.PolicySpec) (v1alpha1.Topology, error) {
-	definition, err := Raw(s.Definition)
-	if s.ApplyTo == "" || s.ApplyTo == object.ApplyToAll {
-		s.ApplyTo = object.ApplyToQueues // its limits are for queues
+// appliesTo returns the applyTo of a policy with its default. The limits of an operator policy are for queues.
+func appliesTo(kind object.Kind, to object.ApplyTo) object.ApplyTo {
+	if to = cmp.Or(to, object.ApplyToAll); kind == object.KindOperatorPolicy && to == object.ApplyToAll {
+		return object.ApplyToQueues
 	}
-	return &v1alpha1.OperatorPolicy{Spec: v1alpha1.OperatorPolicySpec{
-		VHost: o.VirtualHost, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: int32(s.Priority), Definition: definition,
-	}}, err
+	return to
+}
+
+// Policy returns the Kubernetes object for the spec of a policy or an operator policy.
+func Policy(kind object.Kind, name, vhost string, s object.PolicySpec) (v1alpha1.Topology, error) {
+	definition, err := Raw(s.Definition)
+	spec := v1alpha1.PolicySpec{Name: name, VHost: vhost, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: int32(s.Priority), Definition: definition}
+	if kind == object.KindOperatorPolicy {
+		return &v1alpha1.OperatorPolicy{Spec: v1alpha1.OperatorPolicySpec(spec)}, err
+	}
+	return &v1alpha1.Policy{Spec: spec}, err
 }
 
 func exchange(o object.Object, s object.ExchangeSpec) (v1alpha1.Topology, error) {
-	out, err := Exchange(s)
-	out.Spec.VHost = o.VirtualHost
-	return out, err
+	return Exchange(o.VirtualHost, s)
+}
+
+func queue(o object.Object, s object.QueueSpec) (v1alpha1.Topology, error) {
+	return Queue(o.VirtualHost, s)
 }
 
 // Exchange returns the Kubernetes object for the spec of an exchange.
-func Exchange(s object.ExchangeSpec) (*v1alpha1.Exchange, error) {
-	out := &v1alpha1.Exchange{Spec: v1alpha1.ExchangeSpec{Type: s.Type, Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, Internal: s.Internal}}
+func Exchange(vhost string, s object.ExchangeSpec) (*v1alpha1.Exchange, error) {
+	out := &v1alpha1.Exchange{Spec: v1alpha1.ExchangeSpec{VHost: vhost, Type: s.Type, Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, Internal: s.Internal}}
 	rest := maps.Clone(s.Arguments)
 	out.Spec.AlternateExchange = takeText(rest, object.AlternateExchange)
 	out.Spec.DelayedType = takeText(rest, object.DelayedType)
@@ -219,18 +209,12 @@ func Exchange(s object.ExchangeSpec) (*v1alpha1.Exchange, error) {
 	return out, err
 }
 
-func queue(o object.Object, s object.QueueSpec) (v1alpha1.Topology, error) {
-	out, err := Queue(s)
-	out.Spec.VHost = o.VirtualHost
-	return out, err
-}
-
 // Queue returns the Kubernetes object for the spec of a queue.
-func Queue(s object.QueueSpec) (*v1alpha1.Queue, error) {
+func Queue(vhost string, s object.QueueSpec) (*v1alpha1.Queue, error) {
 	typed, rest := queueSettings(s.Arguments)
 	arguments, err := Raw(rest)
 	return &v1alpha1.Queue{Spec: v1alpha1.QueueSpec{
-		Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, QueueSettings: typed, Arguments: arguments,
+		VHost: vhost, Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, QueueSettings: typed, Arguments: arguments,
 	}}, err
 }
 

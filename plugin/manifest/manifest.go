@@ -4,7 +4,7 @@
 package manifest
 
 import (
-	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 
@@ -30,45 +30,23 @@ func Write(w io.Writer, objects []v1alpha1.Topology) error {
 	return nil
 }
 
-// Bytes returns the output of Write.
-func Bytes(objects []v1alpha1.Topology) ([]byte, error) {
-	var b bytes.Buffer
-	err := Write(&b, objects)
-	return b.Bytes(), err
-}
-
 // Default sets the defaults of the CRDs, for objects that were not sent to an API server.
 func Default(o v1alpha1.Topology) {
-	or := func(s *string, otherwise string) {
-		if *s == "" {
-			*s = otherwise
-		}
+	if vhost := specField(o, "VHost"); vhost.IsValid() && vhost.IsZero() {
+		vhost.SetString("/")
 	}
-	const host = "/"
 	switch o := o.(type) {
-	case *v1alpha1.Permission:
-		or(&o.Spec.VHost, host)
-	case *v1alpha1.Role:
-		or(&o.Spec.VHost, host)
-	case *v1alpha1.TopicPolicy:
-		or(&o.Spec.VHost, host)
 	case *v1alpha1.Policy:
-		or(&o.Spec.VHost, host)
-		or(&o.Spec.ApplyTo, "all")
+		o.Spec.ApplyTo = cmp.Or(o.Spec.ApplyTo, "all")
 	case *v1alpha1.OperatorPolicy:
-		or(&o.Spec.VHost, host)
-		or(&o.Spec.ApplyTo, "queues")
+		o.Spec.ApplyTo = cmp.Or(o.Spec.ApplyTo, "queues")
 	case *v1alpha1.Exchange:
-		or(&o.Spec.VHost, host)
-		or(&o.Spec.Type, "direct")
-	case *v1alpha1.Queue:
-		or(&o.Spec.VHost, host)
+		o.Spec.Type = cmp.Or(o.Spec.Type, "direct")
 	case *v1alpha1.Binding:
-		or(&o.Spec.VHost, host)
-		or(&o.Spec.DestinationType, "queue")
+		o.Spec.DestinationType = cmp.Or(o.Spec.DestinationType, "queue")
 	case *v1alpha1.User:
 		if r := o.Spec.PasswordSecretRef; r != nil {
-			or(&r.Key, "password")
+			r.Key = cmp.Or(r.Key, "password")
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
@@ -69,29 +70,20 @@ func nameAll(subjects []subject) []string {
 func hashed(s subject) string {
 	sum := sha256.Sum256([]byte(string(s.key.Kind) + "\x00" + s.key.VirtualHost + "\x00" + s.key.Name))
 	const digits = 10
-	name := clean(s.base)
-	if limit := longestName - digits - 1; len(name) > limit {
-		name = strings.TrimRight(name[:limit], "-.")
-	}
-	if name == "" {
-		name = strings.ToLower(string(s.key.Kind))
-	}
+	name := cmp.Or(shorten(clean(s.base), longestName-digits-1), strings.ToLower(string(s.key.Kind)))
 	return name + "-" + hex.EncodeToString(sum[:])[:digits]
 }
 
 // clean makes a DNS-1123 subdomain of a text: lower-case letters and digits, with - and . between them. It may be empty.
 func clean(text string) string {
-	var b strings.Builder
-	for _, r := range strings.ToLower(text) {
-		switch {
-		case r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '.':
-			b.WriteRune(r)
-		default:
-			b.WriteByte('-')
+	allowed := strings.Map(func(r rune) rune {
+		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '.' {
+			return r
 		}
-	}
+		return '-'
+	}, strings.ToLower(text))
 	var labels []string
-	for _, l := range strings.Split(b.String(), ".") {
+	for l := range strings.SplitSeq(allowed, ".") {
 		for strings.Contains(l, "--") && !strings.Contains(text, "--") {
 			l = strings.ReplaceAll(l, "--", "-")
 		}
@@ -99,11 +91,12 @@ func clean(text string) string {
 			labels = append(labels, l)
 		}
 	}
-	name := strings.Join(labels, ".")
-	if len(name) > longestName {
-		name = strings.TrimRight(name[:longestName], "-.")
-	}
-	return name
+	return shorten(strings.Join(labels, "."), longestName)
+}
+
+// shorten cuts a clean name to a length.
+func shorten(name string, length int) string {
+	return strings.TrimRight(name[:min(len(name), length)], "-.")
 }
 
 // baseOf returns the text from which the name of an object is made.

@@ -3,6 +3,7 @@ package manifest
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,7 +46,11 @@ func Read(paths []string, recursive bool, in io.Reader) ([]Document, error) {
 			return nil, err
 		}
 		for _, name := range files {
-			docs, err := read(name, in)
+			file, err := ReadBytes(name, in)
+			if err != nil {
+				return nil, err
+			}
+			docs, err := ReadStream(name, file)
 			if err != nil {
 				return nil, err
 			}
@@ -61,11 +66,8 @@ func files(path string, recursive bool) ([]string, error) {
 		return []string{path}, nil
 	}
 	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.IsDir() {
-		return []string{path}, nil
+	if err != nil || !info.IsDir() {
+		return []string{path}, err
 	}
 	var out []string
 	err = filepath.WalkDir(path, func(name string, d fs.DirEntry, err error) error {
@@ -103,14 +105,6 @@ func ReadBytes(name string, in io.Reader) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return b, nil
-}
-
-func read(name string, in io.Reader) ([]Document, error) {
-	file, err := ReadBytes(name, in)
-	if err != nil {
-		return nil, err
-	}
-	return ReadStream(name, file)
 }
 
 // ReadStream parses the documents of a file.
@@ -175,15 +169,15 @@ func Parse(at string, text []byte) ([]Document, error) {
 	return out, nil
 }
 
-// Ours reports whether a document is of our API group.
-func (d Document) Ours() bool {
+// Group returns the API group of a document.
+func (d Document) Group() string {
 	group, _, _ := strings.Cut(d.APIVersion, "/")
-	return group == v1alpha1.GroupVersion.Group
+	return group
 }
 
 // Topology returns a document as a topology object; nil when it is a MessageBroker or not ours.
 func (d Document) Topology(s *runtime.Scheme, namespace string) (v1alpha1.Topology, error) {
-	if !d.Ours() {
+	if d.Group() != v1alpha1.GroupVersion.Group {
 		return nil, nil
 	}
 	if d.APIVersion != v1alpha1.GroupVersion.String() {
@@ -204,9 +198,7 @@ func (d Document) Topology(s *runtime.Scheme, namespace string) (v1alpha1.Topolo
 	if t.GetName() == "" {
 		return nil, fmt.Errorf("%s: %s has no metadata.name", d.At, d.Kind)
 	}
-	if t.GetNamespace() == "" {
-		t.SetNamespace(namespace)
-	}
+	t.SetNamespace(cmp.Or(t.GetNamespace(), namespace))
 	return t, nil
 }
 

@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // AMQP is a client of AMQP 0-9-1 with one channel, until Close.
@@ -29,10 +32,7 @@ func DialAMQP(ctx context.Context, e Endpoint) (*AMQP, error) {
 	if err != nil {
 		return nil, err
 	}
-	vhost := e.VHost
-	if vhost == "" {
-		vhost = "/"
-	}
+	vhost := cmp.Or(e.VHost, "/")
 	const heartbeat = 30 * time.Second
 	c := amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: e.Username, Password: e.Password}}, Vhost: vhost, Heartbeat: heartbeat, Properties: amqp.Table{"connection_name": "kubectl-turnstone"}}
 	conn, err := amqp.Open(socket, c)
@@ -77,11 +77,14 @@ func (a *AMQP) Publish(ctx context.Context, msg Message) (unrouted bool, err err
 	if err != nil {
 		return false, err
 	}
-	ok, err := a.confirmed(ctx, confirm)
-	switch {
-	case err != nil:
-		return false, err
-	case !ok:
+	select {
+	case <-confirm.Done():
+	case err := <-a.closed:
+		return false, closedBy(err)
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	if !confirm.Acked() {
 		return false, errors.New("broker did not take the message (nack): its queue is full, or it cannot store it now")
 	}
 	select { // a return comes before the confirm
@@ -89,18 +92,6 @@ func (a *AMQP) Publish(ctx context.Context, msg Message) (unrouted bool, err err
 		return true, nil
 	default:
 		return false, nil
-	}
-}
-
-// confirmed waits for the broker's confirmation, or for its reason to close the channel.
-func (a *AMQP) confirmed(ctx context.Context, c *amqp.DeferredConfirmation) (bool, error) {
-	select {
-	case <-c.Done():
-		return c.Acked(), nil
-	case err := <-a.closed:
-		return false, closedBy(err)
-	case <-ctx.Done():
-		return false, ctx.Err()
 	}
 }
 
@@ -113,19 +104,15 @@ func closedBy(err *amqp.Error) error {
 
 // Peek reads up to n messages of a queue. Close requeues them, which counts towards the queue's delivery limit, as
 // every way to return a message in AMQP 0-9-1 does.
-func (a *AMQP) Peek(queue string, n int, fn func(Message) error) (seen int, err error) {
-	for seen < n {
+func (a *AMQP) Peek(queue string, n int, fn func(Delivery) error) (seen int, err error) {
+	for ; seen < n; seen++ {
 		d, ok, err := a.channel.Get(queue, false)
-		if err != nil {
+		if err != nil || !ok {
 			return seen, err
-		}
-		if !ok {
-			return seen, nil
 		}
 		if err := fn(received(d)); err != nil {
 			return seen, err
 		}
-		seen++
 	}
 	return seen, nil
 }
@@ -169,60 +156,55 @@ func (a *AMQP) Listen(exchange string, keys []string) error {
 	return err
 }
 
-// Next returns the next message. The caller calls done when it has handled the message.
-func (a *AMQP) Next(ctx context.Context) (msg Message, done func() error, err error) {
+// Next returns the next message.
+func (a *AMQP) Next(ctx context.Context) (Delivery, error) {
 	select {
 	case d, ok := <-a.consumed:
 		if !ok {
-			return Message{}, nil, closedBy(<-a.closed)
+			return Delivery{}, closedBy(<-a.closed)
 		}
-		done = func() error { return nil }
+		msg := received(d)
 		if a.ack {
-			done = func() error { return a.acknowledge(d) }
+			msg.Acknowledge = func() error { return a.acknowledge(d) }
 		}
-		return received(d), done, nil
+		return msg, nil
 	case <-ctx.Done():
-		return Message{}, nil, ctx.Err()
+		return Delivery{}, ctx.Err()
 	}
 }
 
-func received(d amqp.Delivery) Message {
-	msg := Message{Time: time.Now(), Exchange: d.Exchange, Key: d.RoutingKey, Body: d.Body}
-	add := func(name, value string) {
-		if value != "" {
-			msg.Properties = append(msg.Properties, Property{Name: name, Value: value})
-		}
-	}
+func received(d amqp.Delivery) Delivery {
+	msg := Delivery{Message: console.Message{Time: time.Now(), Exchange: d.Exchange, Key: d.RoutingKey, Body: d.Body}}
 	switch d.DeliveryMode {
 	case amqp.Persistent:
-		add("deliveryMode", "persistent")
+		msg.add("deliveryMode", "persistent")
 	case amqp.Transient:
-		add("deliveryMode", "transient")
+		msg.add("deliveryMode", "transient")
 	}
 	if d.Redelivered {
-		add("redelivered", "true")
+		msg.add("redelivered", "true")
 	}
 	if d.Priority > 0 {
-		add("priority", strconv.Itoa(int(d.Priority)))
+		msg.add("priority", strconv.Itoa(int(d.Priority)))
 	}
-	add("contentType", d.ContentType)
-	add("contentEncoding", d.ContentEncoding)
-	add("correlationId", d.CorrelationId)
-	add("replyTo", d.ReplyTo)
-	add("expiration", d.Expiration)
-	add("messageId", d.MessageId)
+	msg.add("contentType", d.ContentType)
+	msg.add("contentEncoding", d.ContentEncoding)
+	msg.add("correlationId", d.CorrelationId)
+	msg.add("replyTo", d.ReplyTo)
+	msg.add("expiration", d.Expiration)
+	msg.add("messageId", d.MessageId)
 	if !d.Timestamp.IsZero() {
-		add("timestamp", d.Timestamp.UTC().Format(time.RFC3339))
+		msg.add("timestamp", d.Timestamp.UTC().Format(time.RFC3339))
 	}
-	add("type", d.Type)
-	add("userId", d.UserId)
-	add("appId", d.AppId)
+	msg.add("type", d.Type)
+	msg.add("userId", d.UserId)
+	msg.add("appId", d.AppId)
 	for _, name := range slices.Sorted(maps.Keys(d.Headers)) {
 		value := d.Headers[name]
 		if b, ok := value.([]byte); ok {
 			value = bytesText(b)
 		}
-		add("header."+name, fmt.Sprint(value))
+		msg.add("header."+name, fmt.Sprint(value))
 	}
 	return msg
 }

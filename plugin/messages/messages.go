@@ -5,7 +5,6 @@ package messages
 import (
 	"context"
 	"crypto/tls"
-	"io"
 	"net"
 	"time"
 
@@ -34,11 +33,10 @@ func (e Endpoint) dial(ctx context.Context) (net.Conn, error) {
 // Property is a property or header of a message.
 type Property = console.Property
 
-// Message is a message that is published, or that was received.
+// Message is a message that is published.
 type Message struct {
-	Time       time.Time // when it was received
-	Topic      string    // of MQTT
-	Exchange   string    // of AMQP, with Key
+	Topic      string // of MQTT
+	Exchange   string // of AMQP, with Key
 	Key        string
 	QoS        byte
 	Retain     bool
@@ -47,11 +45,19 @@ type Message struct {
 	Expiry     time.Duration
 	ReplyTo    string
 	Headers    []Property
-	Properties []Property // of a received message, in printed form
 	Body       []byte
 }
 
-// Write writes a received message.
-func (m Message) Write(w io.Writer, f console.Format) error {
-	return console.Message{Time: m.Time, Topic: m.Topic, Exchange: m.Exchange, Key: m.Key, Properties: m.Properties, Body: m.Body}.Write(w, f)
+// A Delivery is a received message.
+type Delivery struct {
+	console.Message
+	// Acknowledge is called when the message has been handled; nil if the message needs no acknowledgement.
+	Acknowledge func() error
+}
+
+// add adds a property unless it is empty.
+func (d *Delivery) add(name, value string) {
+	if value != "" {
+		d.Properties = append(d.Properties, Property{Name: name, Value: value})
+	}
 }

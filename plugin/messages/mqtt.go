@@ -12,12 +12,14 @@ import (
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
+
+	"github.com/turnstone-mq/turnstone/internal/console"
 )
 
 // MQTT is a client of MQTT 5, until Close.
 type MQTT struct {
 	client   *paho.Client
-	received chan Message
+	received chan Delivery
 	ended    chan error // the first reason for which the connection ended
 }
 
@@ -31,7 +33,7 @@ func DialMQTT(ctx context.Context, e Endpoint) (*MQTT, error) {
 		return nil, err
 	}
 	const held = 64 // received messages that wait for Next; when they are more, the connection is not read
-	m := &MQTT{received: make(chan Message, held), ended: make(chan error, 1)}
+	m := &MQTT{received: make(chan Delivery, held), ended: make(chan error, 1)}
 	m.client = paho.NewClient(paho.ClientConfig{
 		Conn: packets.NewThreadSafeConn(conn),
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){func(p paho.PublishReceived) (bool, error) {
@@ -84,8 +86,7 @@ func (m *MQTT) Publish(ctx context.Context, msg Message) (unrouted bool, err err
 		ContentType: msg.Type, ResponseTopic: msg.ReplyTo,
 	}}
 	if msg.Expiry > 0 {
-		seconds := uint32(max(msg.Expiry/time.Second, 1))
-		p.Properties.MessageExpiry = &seconds
+		p.Properties.MessageExpiry = new(uint32(max(msg.Expiry/time.Second, 1)))
 	}
 	for _, h := range msg.Headers {
 		p.Properties.User.Add(h.Name, h.Value)
@@ -119,40 +120,35 @@ func (m *MQTT) Subscribe(ctx context.Context, filters []string, qos byte) error 
 }
 
 // Next returns the next message, in their order.
-func (m *MQTT) Next(ctx context.Context) (Message, error) {
+func (m *MQTT) Next(ctx context.Context) (Delivery, error) {
 	select {
 	case msg := <-m.received:
 		return msg, nil
 	case err := <-m.ended:
-		return Message{}, err
+		return Delivery{}, err
 	case <-ctx.Done():
-		return Message{}, ctx.Err()
+		return Delivery{}, ctx.Err()
 	}
 }
 
 // take queues a received message for Next; the connection is not read meanwhile.
 func (m *MQTT) take(p *paho.Publish) {
-	msg := Message{Time: time.Now(), Topic: p.Topic, QoS: p.QoS, Retain: p.Retain, Body: p.Payload}
-	add := func(name, value string) { msg.Properties = append(msg.Properties, Property{Name: name, Value: value}) }
-	add("qos", strconv.Itoa(int(p.QoS)))
+	msg := Delivery{Message: console.Message{Time: time.Now(), Topic: p.Topic, Body: p.Payload}}
+	msg.add("qos", strconv.Itoa(int(p.QoS)))
 	if p.Retain {
-		add("retain", "true")
+		msg.add("retain", "true")
 	}
 	if q := p.Properties; q != nil {
-		if q.ContentType != "" {
-			add("contentType", q.ContentType)
-		}
-		if q.ResponseTopic != "" {
-			add("responseTopic", q.ResponseTopic)
-		}
+		msg.add("contentType", q.ContentType)
+		msg.add("responseTopic", q.ResponseTopic)
 		if q.CorrelationData != nil {
-			add("correlationData", bytesText(q.CorrelationData))
+			msg.Properties = append(msg.Properties, Property{Name: "correlationData", Value: bytesText(q.CorrelationData)})
 		}
 		if q.MessageExpiry != nil {
-			add("messageExpiry", strconv.FormatUint(uint64(*q.MessageExpiry), 10)+"s")
+			msg.add("messageExpiry", strconv.FormatUint(uint64(*q.MessageExpiry), 10)+"s")
 		}
 		for _, u := range q.User {
-			add("user."+u.Key, u.Value)
+			msg.Properties = append(msg.Properties, Property{Name: "user." + u.Key, Value: u.Value})
 		}
 	}
 	select {

@@ -2,6 +2,7 @@ package rabbitmq
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"sigs.k8s.io/yaml"
@@ -40,9 +41,7 @@ func (t *translation) secret(name string) (keys map[string]string, found bool) {
 	for key, value := range s.Data {
 		keys[key] = string(value)
 	}
-	for key, value := range s.StringData {
-		keys[key] = value
-	}
+	maps.Copy(keys, s.StringData)
 	return keys, true
 }
 

@@ -52,7 +52,7 @@ kind: Secret
 		if spec.Name != c.name || key != c.key || !strings.Contains(report, c.report) || (report == "") != (c.report == "") {
 			t.Errorf("%s: user %q with the key %q; report %q", c.secret, spec.Name, key, report)
 		}
-		text, err := manifest.Bytes(r.Objects)
+		text, err := written(r.Objects)
 		if all := fmt.Sprint(string(text), r.Skipped); err != nil || strings.Contains(all, "hidden") || strings.Contains(all, hash) {
 			t.Errorf("%s: a secret is in the output (%v): %s", c.secret, err, all)
 		}

@@ -3,25 +3,23 @@ package rabbitmq
 import (
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 
-func (t *translation) queue(s queueSpec) (v1alpha1.Topology, reference, error) {
+func (t *translation) queue(s queueSpec) (v1alpha1.Topology, error) {
 	if s.Type == "stream" {
-		return nil, s.Cluster, fmt.Errorf("streams do not exist")
+		return nil, fmt.Errorf("streams do not exist")
 	}
 	a, err := arguments(s.Arguments)
 	if err != nil {
-		return nil, s.Cluster, err
+		return nil, err
 	}
 	if kind, _, _ := a.Text(object.QueueType); kind == "stream" {
-		return nil, s.Cluster, fmt.Errorf("streams do not exist")
+		return nil, fmt.Errorf("streams do not exist")
 	}
 	if s.Type == "quorum" {
 		if a == nil {
@@ -29,11 +27,8 @@ func (t *translation) queue(s queueSpec) (v1alpha1.Topology, reference, error) {
 		}
 		a[object.QueueType] = s.Type
 	}
-	o, err := manifest.Queue(object.QueueSpec{Durable: s.Durable != nil && *s.Durable, AutoDelete: s.AutoDelete, Arguments: a})
-	if err != nil {
-		return nil, s.Cluster, err
-	}
-	o.Spec.Name, o.Spec.VHost, o.Spec.DeletionPolicy = t.nameIn(s.Name), s.VHost, deletion(s.DeletionPolicy)
+	o, err := manifest.Queue(s.VHost, object.QueueSpec{Durable: s.Durable, AutoDelete: s.AutoDelete, Arguments: a})
+	o.Spec.Name, o.Spec.DeletionPolicy = t.nameIn(s.Name), deletion(s.DeletionPolicy)
 	switch {
 	case o.Spec.DeletionPolicy != "" || s.DeleteIfEmpty:
 	case s.DeleteIfUnused:
@@ -41,40 +36,37 @@ func (t *translation) queue(s queueSpec) (v1alpha1.Topology, reference, error) {
 	default:
 		o.Spec.DeletionPolicy = v1alpha1.DeletionDelete // as RabbitMQ's operator does
 	}
-	return o, s.Cluster, nil
+	return o, err
 }
 
-func (t *translation) exchange(s exchangeSpec) (v1alpha1.Topology, reference, error) {
+func (t *translation) exchange(s exchangeSpec) (v1alpha1.Topology, error) {
 	if s.Type != "" && !slices.Contains(object.ExchangeTypes, s.Type) {
-		return nil, s.Cluster, fmt.Errorf("exchanges of type %s do not exist; there are %v", s.Type, object.ExchangeTypes)
+		return nil, fmt.Errorf("exchanges of type %s do not exist; there are %v", s.Type, object.ExchangeTypes)
 	}
 	a, err := arguments(s.Arguments)
 	if err != nil {
-		return nil, s.Cluster, err
+		return nil, err
 	}
-	o, err := manifest.Exchange(object.ExchangeSpec{Type: s.Type, Durable: s.Durable != nil && *s.Durable, AutoDelete: s.AutoDelete, Arguments: a})
-	if err != nil {
-		return nil, s.Cluster, err
-	}
-	o.Spec.Name, o.Spec.VHost, o.Spec.DeletionPolicy = t.nameIn(s.Name), s.VHost, deletion(s.DeletionPolicy)
-	return o, s.Cluster, nil
+	o, err := manifest.Exchange(s.VHost, object.ExchangeSpec{Type: s.Type, Durable: s.Durable, AutoDelete: s.AutoDelete, Arguments: a})
+	o.Spec.Name, o.Spec.DeletionPolicy = t.nameIn(s.Name), deletion(s.DeletionPolicy)
+	return o, err
 }
 
-func (t *translation) binding(s bindingSpec) (v1alpha1.Topology, reference, error) {
+func (t *translation) binding(s bindingSpec) (v1alpha1.Topology, error) {
 	if s.Source == "" {
-		return nil, s.Cluster, fmt.Errorf("every queue is bound to the default exchange already")
+		return nil, fmt.Errorf("every queue is bound to the default exchange already")
 	}
 	a, err := arguments(s.Arguments)
 	if err != nil {
-		return nil, s.Cluster, err
+		return nil, err
 	}
 	raw, err := manifest.Raw(a)
 	return &v1alpha1.Binding{Spec: v1alpha1.BindingSpec{
 		VHost: s.VHost, Source: s.Source, Destination: s.Destination, DestinationType: s.DestinationType, RoutingKey: s.RoutingKey, Arguments: raw,
-	}}, s.Cluster, err
+	}}, err
 }
 
-func (t *translation) virtualHost(s vhostSpec) (v1alpha1.Topology, reference, error) {
+func (t *translation) virtualHost(s vhostSpec) (v1alpha1.Topology, error) {
 	o := &v1alpha1.VirtualHost{Spec: v1alpha1.VirtualHostSpec{Name: t.nameIn(s.Name), DeletionPolicy: deletion(s.DeletionPolicy)}}
 	if l := s.Limits; l != nil {
 		o.Spec.MaxConnections, o.Spec.NoConnections = limit(l.Connections)
@@ -91,7 +83,7 @@ func (t *translation) virtualHost(s vhostSpec) (v1alpha1.Topology, reference, er
 		t.skip("spec.defaultQueueType", "there are classic and quorum queues here: those that name no type become classic ones")
 	}
 	o.Spec.TopicMapping = string(object.MappingRabbitMQ) // bindings may rely on it
-	return o, s.Cluster, nil
+	return o, nil
 }
 
 // limit translates a limit of RabbitMQ, where a negative number is none, and zero allows nothing.
@@ -102,7 +94,7 @@ func limit(n *int32) (maximum int32, nothing bool) {
 	return *n, *n == 0
 }
 
-func (t *translation) user(s userSpec) (v1alpha1.Topology, reference, error) {
+func (t *translation) user(s userSpec) (v1alpha1.Topology, error) {
 	o := &v1alpha1.User{Spec: v1alpha1.UserSpec{Tags: s.Tags}}
 	if l := s.Limits; l != nil {
 		maximum, nothing := limit(l.Connections)
@@ -122,58 +114,31 @@ func (t *translation) user(s userSpec) (v1alpha1.Topology, reference, error) {
 	} else {
 		t.skip("name", "RabbitMQ's operator gave the user a random name and password; this one is called %q, with credentials in Secret %s", t.meta.Name, t.meta.Name+"-user-credentials")
 	}
-	return o, s.Cluster, nil
+	return o, nil
 }
 
-func (t *translation) permission(s permissionSpec) (v1alpha1.Topology, reference, error) {
+func (t *translation) permission(s permissionSpec) (v1alpha1.Topology, error) {
 	o := &v1alpha1.Permission{Spec: v1alpha1.PermissionSpec{
 		VHost: s.VHost, Configure: s.Permissions.Configure, Write: s.Permissions.Write, Read: s.Permissions.Read,
 	}}
 	switch {
 	case s.UserRef != nil:
-		o.Spec.UserRef = &v1alpha1.LocalReference{Name: s.UserRef.Name}
+		o.Spec.UserRef = s.UserRef
 	case s.User != "":
 		o.Spec.User = s.User
 	default:
-		return nil, s.Cluster, fmt.Errorf("it names no user")
+		return nil, fmt.Errorf("it names no user")
 	}
-	return o, s.Cluster, nil
+	return o, nil
 }
 
-func (t *translation) policy(s policySpec) (v1alpha1.Topology, reference, error) {
-	definition, err := t.definition(s, false)
-	if err != nil {
-		return nil, s.Cluster, err
-	}
-	if s.ApplyTo == "streams" {
-		return nil, s.Cluster, fmt.Errorf("streams do not exist")
-	}
-	raw, err := manifest.Raw(definition)
-	return &v1alpha1.Policy{Spec: v1alpha1.PolicySpec{
-		Name: t.nameIn(s.Name), VHost: s.VHost, Pattern: s.Pattern, ApplyTo: s.ApplyTo, Priority: s.Priority, Definition: raw,
-	}}, s.Cluster, err
-}
-
-func (t *translation) operatorPolicy(s policySpec) (v1alpha1.Topology, reference, error) {
-	definition, err := t.definition(s, true)
-	if err != nil {
-		return nil, s.Cluster, err
-	}
-	if s.ApplyTo == "all" {
-		s.ApplyTo = "" // it can limit only queues, and applies to them by default
-	}
-	raw, err := manifest.Raw(definition)
-	return &v1alpha1.OperatorPolicy{Spec: v1alpha1.OperatorPolicySpec{
-		Name: t.nameIn(s.Name), VHost: s.VHost, Pattern: s.Pattern, ApplyTo: s.ApplyTo, Priority: s.Priority, Definition: raw,
-	}}, s.Cluster, err
-}
-
-// definition returns that of a policy, without keys that the broker does not know.
-func (t *translation) definition(s policySpec, operator bool) (object.Arguments, error) {
+// policy leaves out the keys that the broker does not know.
+func (t *translation) policy(kind object.Kind, s policySpec) (v1alpha1.Topology, error) {
 	a, err := arguments(s.Definition)
 	if err != nil {
 		return nil, err
 	}
+	operator := kind == object.KindOperatorPolicy
 	known := object.PolicyKeys(operator)
 	for _, key := range slices.Sorted(maps.Keys(a)) {
 		if !slices.Contains(known, key) {
@@ -181,19 +146,14 @@ func (t *translation) definition(s policySpec, operator bool) (object.Arguments,
 			delete(a, key)
 		}
 	}
-	if len(a) == 0 {
+	switch {
+	case len(a) == 0:
 		return nil, fmt.Errorf("nothing is left of its definition")
+	case !operator && s.ApplyTo == "streams":
+		return nil, fmt.Errorf("streams do not exist")
+	case operator && s.ApplyTo == "all":
+		s.ApplyTo = "" // it can limit only queues, and applies to them by default
 	}
-	return a, nil
-}
-
-// fieldsOf returns the names of a struct's fields in JSON.
-func fieldsOf(v any) []string {
-	var out []string
-	typ := reflect.TypeOf(v)
-	for i := range typ.NumField() {
-		name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ",")
-		out = append(out, name)
-	}
-	return out
+	spec := object.PolicySpec{Pattern: s.Pattern, ApplyTo: object.ApplyTo(s.ApplyTo), Priority: int(s.Priority), Definition: a}
+	return manifest.Policy(kind, t.nameIn(s.Name), s.VHost, spec)
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
@@ -14,7 +15,7 @@ import (
 // compare compares manifests, and the skipped items behind them, with a file.
 func compare(t *testing.T, file string, r Result) {
 	t.Helper()
-	got, err := manifest.Bytes(r.Objects)
+	got, err := written(r.Objects)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +53,7 @@ func TestDefinitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	compare(t, "definitions.golden.yaml", r)
-	if text, err := manifest.Bytes(r.Objects); err != nil || bytes.Contains(text, []byte("rabbit-sha256")) || bytes.Contains(text, []byte("passwordHash")) {
+	if text, err := written(r.Objects); err != nil || bytes.Contains(text, []byte("rabbit-sha256")) || bytes.Contains(text, []byte("passwordHash")) {
 		t.Errorf("a hash is in the manifests (%v)", err)
 	}
 	if _, err := Definitions([]byte(`{"queues": 5}`), "", manifest.Target{Broker: "b"}); err == nil {
@@ -93,8 +94,14 @@ func TestProtectedVirtualHostIsRetained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := manifest.Bytes(r.Objects)
+	got, err := written(r.Objects)
 	if err != nil || !bytes.Contains(got, []byte("deletionPolicy: Retain")) {
 		t.Errorf("%s, %v; skipped %v", got, err, r.Skipped)
 	}
+}
+
+func written(objects []v1alpha1.Topology) ([]byte, error) {
+	var b bytes.Buffer
+	err := manifest.Write(&b, objects)
+	return b.Bytes(), err
 }

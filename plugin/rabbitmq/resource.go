@@ -1,9 +1,12 @@
 package rabbitmq
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -16,56 +19,41 @@ import (
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 
-// group is that of RabbitMQ's operators.
+// group is the API group of RabbitMQ's operators.
 const group = "rabbitmq.com"
-
-// IsResource reports whether a document is a resource of RabbitMQ's operators.
-func IsResource(d manifest.Document) bool {
-	g, _, _ := strings.Cut(d.APIVersion, "/")
-	return g == group
-}
 
 // metadata are the fields that are kept of a resource's metadata.
 type metadata struct {
-	Name        string            `json:"name"`
-	Namespace   string            `json:"namespace,omitempty"`
-	Labels      map[string]string `json:"labels,omitempty"`
-	Annotations map[string]string `json:"annotations,omitempty"`
+	Name      string            `json:"name"`
+	Namespace string            `json:"namespace,omitempty"`
+	Labels    map[string]string `json:"labels,omitempty"`
 }
 
-// reference names the RabbitmqCluster.
+// reference is the part of every spec that names the RabbitmqCluster.
 type reference struct {
-	Name             string    `json:"name,omitempty"`
-	Namespace        string    `json:"namespace,omitempty"`
-	ConnectionSecret *struct{} `json:"connectionSecret,omitempty"`
-}
-
-type local struct {
-	Name string `json:"name"`
+	Cluster struct{ Name, Namespace string } `json:"rabbitmqClusterReference"`
 }
 
 type queueSpec struct {
 	Name           string                `json:"name"`
 	VHost          string                `json:"vhost,omitempty"`
 	Type           string                `json:"type,omitempty"`
-	Durable        *bool                 `json:"durable,omitempty"`
+	Durable        bool                  `json:"durable,omitempty"`
 	AutoDelete     bool                  `json:"autoDelete,omitempty"`
 	DeleteIfEmpty  bool                  `json:"deleteIfEmpty,omitempty"`
 	DeleteIfUnused bool                  `json:"deleteIfUnused,omitempty"`
 	Arguments      *runtime.RawExtension `json:"arguments,omitempty"`
 	DeletionPolicy string                `json:"deletionPolicy,omitempty"`
-	Cluster        reference             `json:"rabbitmqClusterReference"`
 }
 
 type exchangeSpec struct {
 	Name           string                `json:"name"`
 	VHost          string                `json:"vhost,omitempty"`
 	Type           string                `json:"type,omitempty"`
-	Durable        *bool                 `json:"durable,omitempty"`
+	Durable        bool                  `json:"durable,omitempty"`
 	AutoDelete     bool                  `json:"autoDelete,omitempty"`
 	Arguments      *runtime.RawExtension `json:"arguments,omitempty"`
 	DeletionPolicy string                `json:"deletionPolicy,omitempty"`
-	Cluster        reference             `json:"rabbitmqClusterReference"`
 }
 
 type bindingSpec struct {
@@ -75,7 +63,6 @@ type bindingSpec struct {
 	DestinationType string                `json:"destinationType,omitempty"`
 	RoutingKey      string                `json:"routingKey,omitempty"`
 	Arguments       *runtime.RawExtension `json:"arguments,omitempty"`
-	Cluster         reference             `json:"rabbitmqClusterReference"`
 }
 
 type vhostSpec struct {
@@ -87,30 +74,27 @@ type vhostSpec struct {
 		Connections *int32 `json:"connections,omitempty"`
 		Queues      *int32 `json:"queues,omitempty"`
 	} `json:"limits,omitempty"`
-	DeletionPolicy string    `json:"deletionPolicy,omitempty"`
-	Cluster        reference `json:"rabbitmqClusterReference"`
+	DeletionPolicy string `json:"deletionPolicy,omitempty"`
 }
 
 type userSpec struct {
-	Tags              []string `json:"tags,omitempty"`
-	ImportCredentials *local   `json:"importCredentialsSecret,omitempty"`
+	Tags              []string                 `json:"tags,omitempty"`
+	ImportCredentials *v1alpha1.LocalReference `json:"importCredentialsSecret,omitempty"`
 	Limits            *struct {
 		Connections *int32 `json:"connections,omitempty"`
 		Channels    *int32 `json:"channels,omitempty"`
 	} `json:"limits,omitempty"`
-	Cluster reference `json:"rabbitmqClusterReference"`
 }
 
 type permissionSpec struct {
-	VHost       string `json:"vhost"`
-	User        string `json:"user,omitempty"`
-	UserRef     *local `json:"userReference,omitempty"`
+	VHost       string                   `json:"vhost"`
+	User        string                   `json:"user,omitempty"`
+	UserRef     *v1alpha1.LocalReference `json:"userReference,omitempty"`
 	Permissions struct {
 		Configure string `json:"configure,omitempty"`
 		Write     string `json:"write,omitempty"`
 		Read      string `json:"read,omitempty"`
 	} `json:"permissions"`
-	Cluster reference `json:"rabbitmqClusterReference"`
 }
 
 type policySpec struct {
@@ -120,7 +104,6 @@ type policySpec struct {
 	ApplyTo    string                `json:"applyTo,omitempty"`
 	Priority   int32                 `json:"priority,omitempty"`
 	Definition *runtime.RawExtension `json:"definition"`
-	Cluster    reference             `json:"rabbitmqClusterReference"`
 }
 
 // untranslated are the kinds for which there is no equivalent.
@@ -138,28 +121,15 @@ func Resources(docs []manifest.Document, t manifest.Target) Result {
 	var r Result
 	secrets := slices.DeleteFunc(slices.Clone(docs), func(d manifest.Document) bool { return !isSecret(d) })
 	for _, d := range docs {
-		at := placeOf(d)
-		if isSecret(d) {
+		switch at := placeOf(d); {
+		case isSecret(d):
 			r.skip(at, "Secrets are not copied: Users refer to them, so keep this one in the namespace of its Users")
-			continue
-		}
-		if !IsResource(d) {
+		case d.Group() != group:
 			r.skip(at, "%s is not an API of RabbitMQ", d.APIVersion)
-			continue
-		}
-		if d.Kind == topicPermissionKind {
-			continue // restrict has them
-		}
-		o, err := (&translation{at: at, target: t, result: &r, secrets: secrets}).translate(d)
-		if err == nil && o != nil {
-			_, err = topology.Translate(o, map[string]*v1alpha1.User{userRefOf(o): {}})
-		}
-		if err != nil {
-			r.skip(at, "%v", err)
-			continue
-		}
-		if o != nil {
-			r.Objects = append(r.Objects, o)
+		case d.Kind != topicPermissionKind: // restrict has those
+			if err := (&translation{at: at, target: t, result: &r, secrets: secrets}).add(d); err != nil {
+				r.skip(at, "%v", err)
+			}
 		}
 	}
 	r.restrict(docs, t)
@@ -168,13 +138,6 @@ func Resources(docs []manifest.Document, t manifest.Target) Result {
 
 // placeOf returns the place of a document in its file, for messages.
 func placeOf(d manifest.Document) string { return fmt.Sprintf("%s %s %s", d.At, d.Kind, d.Name) }
-
-func userRefOf(o v1alpha1.Topology) string {
-	if p, ok := o.(*v1alpha1.Permission); ok && p.Spec.UserRef != nil {
-		return p.Spec.UserRef.Name
-	}
-	return ""
-}
 
 // translation is that of one resource.
 type translation struct {
@@ -189,9 +152,10 @@ func (t *translation) skip(field, format string, args ...any) {
 	t.result.skip(t.at+" "+field, format, args...)
 }
 
-func (t *translation) translate(d manifest.Document) (v1alpha1.Topology, error) {
+// add adds the translation of a document to the result.
+func (t *translation) add(d manifest.Document) error {
 	if why, ok := untranslated[d.Kind]; ok {
-		return nil, errors.New(why)
+		return errors.New(why)
 	}
 	switch d.Kind {
 	case "Queue":
@@ -206,87 +170,82 @@ func (t *translation) translate(d manifest.Document) (v1alpha1.Topology, error) 
 		return read(t, d, t.user)
 	case "Permission":
 		return read(t, d, t.permission)
-	case "Policy":
-		return read(t, d, t.policy)
-	case "OperatorPolicy":
-		return read(t, d, t.operatorPolicy)
+	case "Policy", "OperatorPolicy":
+		return read(t, d, func(s policySpec) (v1alpha1.Topology, error) { return t.policy(object.Kind(d.Kind), s) })
 	}
-	return nil, fmt.Errorf("kind %s is not known", d.Kind)
+	return fmt.Errorf("kind %s is not known", d.Kind)
 }
 
-// read decodes a resource, reports unknown fields, and completes the result of f.
-func read[S any](t *translation, d manifest.Document, f func(S) (v1alpha1.Topology, reference, error)) (v1alpha1.Topology, error) {
+// read decodes a resource, reports unknown fields, and adds the result of f.
+func read[S any](t *translation, d manifest.Document, f func(S) (v1alpha1.Topology, error)) error {
 	var resource struct {
-		APIVersion string          `json:"apiVersion"`
-		Kind       string          `json:"kind"`
-		Metadata   metadata        `json:"metadata"`
-		Spec       json.RawMessage `json:"spec"`
+		Metadata metadata        `json:"metadata"`
+		Spec     json.RawMessage `json:"spec"`
 	}
 	if err := yaml.Unmarshal(d.JSON, &resource); err != nil {
-		return nil, err
+		return err
 	}
 	if resource.Metadata.Name == "" {
-		return nil, errors.New("it has no metadata.name")
+		return errors.New("it has no metadata.name")
 	}
 	var spec S
-	if err := json.Unmarshal(resource.Spec, &spec); err != nil {
-		return nil, fmt.Errorf("spec: %w", err)
+	var in reference
+	if err := cmp.Or(json.Unmarshal(resource.Spec, &spec), json.Unmarshal(resource.Spec, &in)); err != nil {
+		return fmt.Errorf("spec: %w", err)
 	}
 	t.meta = resource.Metadata
-	for _, field := range unknown(resource.Spec, spec) {
+	for _, field := range unknown(resource.Spec, spec, in) {
 		t.skip("spec."+field, "the field is not known")
 	}
-	o, cluster, err := f(spec)
+	o, err := f(spec)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return o, t.finish(o, d.Kind, cluster)
+	return t.finish(o, d.Kind, in)
 }
 
-// unknown returns the fields of a JSON object that a type does not have.
-func unknown(text json.RawMessage, v any) []string {
+// unknown returns the fields of a JSON object that none of some structs has.
+func unknown(text json.RawMessage, structs ...any) []string {
 	var has map[string]json.RawMessage
 	if json.Unmarshal(text, &has) != nil {
 		return nil
 	}
-	known := fieldsOf(v)
-	var out []string
-	for name := range has {
-		if !slices.Contains(known, name) {
-			out = append(out, name)
+	for _, s := range structs {
+		for field := range reflect.TypeOf(s).Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			delete(has, name)
 		}
 	}
-	slices.Sort(out)
-	return out
+	return slices.Sorted(maps.Keys(has))
 }
 
-// finish gives an object its metadata and its broker.
-func (t *translation) finish(o v1alpha1.Topology, kind string, cluster reference) error {
+// finish gives an object its metadata and its broker, and adds it to the result if the operator can translate it.
+func (t *translation) finish(o v1alpha1.Topology, kind string, in reference) error {
 	if kind == "Vhost" {
 		kind = string(object.KindVirtualHost)
 	}
 	o.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(kind))
 	o.SetName(t.meta.Name)
 	o.SetLabels(t.meta.Labels)
-	namespace := t.meta.Namespace
-	if t.target.Namespace != "" {
-		namespace = t.target.Namespace
-	}
-	o.SetNamespace(namespace)
-	broker := t.target.Broker
-	switch {
-	case broker != "":
-	case cluster.Name != "":
-		broker = cluster.Name
-	default:
+	o.SetNamespace(cmp.Or(t.target.Namespace, t.meta.Namespace))
+	broker := cmp.Or(t.target.Broker, in.Cluster.Name)
+	if broker == "" {
 		return errors.New("it names no RabbitmqCluster: use --broker")
 	}
-	if cluster.Namespace != "" && cluster.Namespace != namespace {
+	if in.Cluster.Namespace != "" && in.Cluster.Namespace != o.GetNamespace() {
 		t.skip("spec.rabbitmqClusterReference.namespace", "an object lives in the namespace of its MessageBroker: apply it there")
 	}
 	manifest.Place(o, broker)
 	manifest.Default(o)
-	return nil
+	users := map[string]*v1alpha1.User{}
+	if p, ok := o.(*v1alpha1.Permission); ok {
+		users[userOf(p)] = &v1alpha1.User{}
+	}
+	_, err := topology.Translate(o, users)
+	if err == nil {
+		t.result.Objects = append(t.result.Objects, o)
+	}
+	return err
 }
 
 // nameIn returns a name in the broker, or none if it is that of the Kubernetes object.

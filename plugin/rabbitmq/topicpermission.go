@@ -1,11 +1,10 @@
 package rabbitmq
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
@@ -18,21 +17,17 @@ const topicPermissionKind = "TopicPermission"
 type topicPermission struct {
 	Metadata metadata `json:"metadata"`
 	Spec     struct {
-		VHost       string `json:"vhost"`
-		User        string `json:"user,omitempty"`
-		UserRef     *local `json:"userReference,omitempty"`
-		Permissions struct {
-			Exchange string `json:"exchange,omitempty"`
-			Write    string `json:"write,omitempty"`
-			Read     string `json:"read,omitempty"`
-		} `json:"permissions"`
+		VHost       string                   `json:"vhost"`
+		User        string                   `json:"user,omitempty"`
+		UserRef     *v1alpha1.LocalReference `json:"userReference,omitempty"`
+		Permissions v1alpha1.TopicPermission `json:"permissions"`
 	} `json:"spec"`
 }
 
 // restrict adds the topic permissions among documents to the Permissions of the result.
 func (r *Result) restrict(docs []manifest.Document, t manifest.Target) {
 	for _, d := range docs {
-		if !IsResource(d) || d.Kind != topicPermissionKind {
+		if d.Group() != group || d.Kind != topicPermissionKind {
 			continue
 		}
 		if err := r.restrictBy(d, t); err != nil {
@@ -43,22 +38,15 @@ func (r *Result) restrict(docs []manifest.Document, t manifest.Target) {
 
 func (r *Result) restrictBy(d manifest.Document, t manifest.Target) error {
 	var p topicPermission
-	text, err := yaml.YAMLToJSON(d.JSON)
-	if err == nil {
-		err = json.Unmarshal(text, &p)
-	}
-	if err != nil {
+	if err := json.Unmarshal(d.JSON, &p); err != nil {
 		return err
 	}
 	if p.Spec.Permissions.Exchange == "" {
 		return errors.New("it names no exchange, and the default exchange has no topics")
 	}
-	user, namespace := p.Spec.User, p.Metadata.Namespace
+	user, namespace := p.Spec.User, cmp.Or(t.Namespace, p.Metadata.Namespace)
 	if p.Spec.UserRef != nil {
 		user = p.Spec.UserRef.Name
-	}
-	if t.Namespace != "" {
-		namespace = t.Namespace
 	}
 	found := false
 	for _, o := range r.Objects {
@@ -67,9 +55,7 @@ func (r *Result) restrictBy(d manifest.Document, t manifest.Target) error {
 			continue
 		}
 		found = true
-		of.Spec.TopicPermissions = append(of.Spec.TopicPermissions, v1alpha1.TopicPermission{
-			Exchange: p.Spec.Permissions.Exchange, Write: p.Spec.Permissions.Write, Read: p.Spec.Permissions.Read,
-		})
+		of.Spec.TopicPermissions = append(of.Spec.TopicPermissions, p.Spec.Permissions)
 	}
 	if !found {
 		return fmt.Errorf("there is no Permission of user %q in vhost %q that it restricts: add it to spec.topicPermissions of such a Permission", user, p.Spec.VHost)

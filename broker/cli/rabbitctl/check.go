@@ -15,33 +15,45 @@ import (
 )
 
 var checkCommands = map[string]command{
-	"check_running":           {run: checkRunning("Checking if RabbitMQ is running on node %s ...")},
-	"is_running":              {run: checkRunning("Asking node %s for its status ...")},
-	"check_local_alarms":      {run: checkAlarms("no local alarms")},
-	"check_alarms":            {run: checkAlarms("no alarms, local or clusterwide")},
-	"check_virtual_hosts":     {run: checkVirtualHosts},
+	"check_running":           check(requireReady, "Checking if RabbitMQ is running on node NODE ...", booted),
+	"is_running":              check(requireReady, "Asking node NODE for its status ...", booted),
+	"check_local_alarms":      check(requireNoAlarm, askingForAlarms, "Node NODE reported no local alarms"),
+	"check_alarms":            check(requireNoAlarm, askingForAlarms, "Node NODE reported no alarms, local or clusterwide"),
 	"check_port_connectivity": {usage: "[--address ADDRESS]", run: checkPorts, flags: func(set *pflag.FlagSet) { set.String("address", "", "`ADDRESS` to connect to") }},
 	"check_port_listener":     {usage: "PORT", min: 1, max: 1, run: checkPortListener},
 	"check_protocol_listener": {usage: "PROTOCOL", min: 1, max: 1, run: checkProtocolListener},
 	"listeners":               {run: showListeners},
+	// Virtual hosts do not fail by themselves.
+	"check_virtual_hosts": check(requireReady, "Checking if all vhosts are running on node NODE ...", "Node NODE reported all vhosts as running"),
+}
+
+const (
+	booted          = "RabbitMQ on node NODE is fully booted and running"
+	askingForAlarms = "Asking node NODE to report any local resource alarms ..."
+)
+
+// check returns a command that tests a requirement. In its texts, NODE stands for the node's name.
+func check(require func(context.Context, *call) error, announcement, conclusion string) command {
+	return command{run: func(ctx context.Context, c *call, _ []string) error {
+		c.announce("%s", strings.Replace(announcement, "NODE", c.node, 1))
+		if err := require(ctx, c); err != nil {
+			return err
+		}
+		return c.conclude("%s", strings.Replace(conclusion, "NODE", c.node, 1))
+	}}
+}
+
+func requireReady(ctx context.Context, c *call) error {
+	_, err := c.api.Ready(ctx)
+	return err
 }
 
 // serving returns the status of a broker that is ready.
 func (c *call) serving(ctx context.Context) (client.Status, error) {
-	if _, err := c.api.Ready(ctx); err != nil {
+	if err := requireReady(ctx, c); err != nil {
 		return client.Status{}, err
 	}
 	return c.api.Status(ctx)
-}
-
-func checkRunning(announcement string) func(context.Context, *call, []string) error {
-	return func(ctx context.Context, c *call, _ []string) error {
-		c.announce(announcement, c.node)
-		if _, err := c.api.Ready(ctx); err != nil {
-			return err
-		}
-		return c.conclude("RabbitMQ on node %s is fully booted and running", c.node)
-	}
 }
 
 func alarmsOf(s client.Status) []string {
@@ -56,31 +68,12 @@ func alarmsOf(s client.Status) []string {
 }
 
 // requireNoAlarm returns an error unless the broker is ready and takes messages.
-func (c *call) requireNoAlarm(ctx context.Context) error {
+func requireNoAlarm(ctx context.Context, c *call) error {
 	s, err := c.serving(ctx)
 	if alarms := alarmsOf(s); len(alarms) > 0 {
 		return failf(exitUnavailable, "Node %s reported alarms: %s", c.node, strings.Join(alarms, ", "))
 	}
 	return err
-}
-
-func checkAlarms(result string) func(context.Context, *call, []string) error {
-	return func(ctx context.Context, c *call, _ []string) error {
-		c.announce("Asking node %s to report any local resource alarms ...", c.node)
-		if err := c.requireNoAlarm(ctx); err != nil {
-			return err
-		}
-		return c.conclude("Node %s reported %s", c.node, result)
-	}
-}
-
-// checkVirtualHosts passes for a broker that is ready: virtual hosts do not fail by themselves.
-func checkVirtualHosts(ctx context.Context, c *call, _ []string) error {
-	c.announce("Checking if all vhosts are running on node %s ...", c.node)
-	if _, err := c.api.Ready(ctx); err != nil {
-		return err
-	}
-	return c.conclude("Node %s reported all vhosts as running", c.node)
 }
 
 // A listener is a TCP listener in RabbitMQ's terms.

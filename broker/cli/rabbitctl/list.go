@@ -123,7 +123,7 @@ func listQueues(ctx context.Context, c *call, args []string) error {
 		return err
 	}
 	c.announce("Timeout: %d.0 seconds ...\nListing queues for vhost %s ...", c.timeoutSeconds, c.vhost)
-	if _, found, err := lookup[struct{}](ctx, c, hostKey(c.vhost)); err != nil {
+	if found, err := c.hasHost(ctx, c.vhost); err != nil {
 		return err
 	} else if !found { // which is no error in RabbitMQ
 		fmt.Fprintf(c.Err, "Warning: virtual host '%s' does not exist\n", c.vhost)
@@ -154,14 +154,6 @@ var hostColumns = columns[client.VirtualHost]{
 	"name":               func(v client.VirtualHost) any { return v.Name },
 	"description":        func(v client.VirtualHost) any { return v.Spec.Description },
 	"default_queue_type": func(v client.VirtualHost) any { return cmp.Or(v.Spec.DefaultQueueType, object.QueueClassic) },
-}
-
-func (c *call) hostNames(ctx context.Context) (names []string, err error) {
-	page, err := c.api.ListVirtualHosts(ctx, client.Query{})
-	for _, v := range page.Items {
-		names = append(names, v.Name)
-	}
-	return names, err
 }
 
 func listVirtualHosts(ctx context.Context, c *call, args []string) error {

@@ -10,14 +10,17 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
 // nodeCommands are in both rabbitmqctl and rabbitmq-diagnostics.
 var nodeCommands = map[string]command{
-	"ping":              {run: ping},
+	// RabbitMQ's ping passes before the broker is ready, but a service that depends on the ping expects to connect.
+	"ping":              check(requireReady, "Will ping NODE. This checks that the broker is ready for clients.", "Ping succeeded"),
 	"status":            {run: status},
 	"cluster_status":    {run: clusterStatus},
-	"node_health_check": {run: healthCheck},
+	"node_health_check": check(requireNoAlarm, "Checking health of node NODE ...", "Health check passed"),
 }
 
 var lifeCommands = map[string]command{
@@ -27,23 +30,6 @@ var lifeCommands = map[string]command{
 	}},
 	"stop":     {usage: "[PIDFILE]", max: 1, run: stop},
 	"shutdown": {run: stop},
-}
-
-// ping passes only when the broker is ready. RabbitMQ's passes earlier, but a service that depends on it expects to connect.
-func ping(ctx context.Context, c *call, _ []string) error {
-	c.announce("Will ping %s. This checks that the broker is ready for clients.", c.node)
-	if _, err := c.api.Ready(ctx); err != nil {
-		return err
-	}
-	return c.conclude("Ping succeeded")
-}
-
-func healthCheck(ctx context.Context, c *call, _ []string) error {
-	c.announce("Checking health of node %s ...", c.node)
-	if err := c.requireNoAlarm(ctx); err != nil {
-		return err
-	}
-	return c.conclude("Health check passed")
 }
 
 // pollInterval is how often awaitStartup asks.
@@ -108,7 +94,7 @@ func status(ctx context.Context, c *call, _ []string) error {
 	if err != nil {
 		return err
 	}
-	hosts, err := c.hostNames(ctx)
+	hosts, err := c.api.ListVirtualHosts(ctx, client.Query{})
 	if err != nil {
 		return err
 	}
@@ -117,7 +103,7 @@ func status(ctx context.Context, c *call, _ []string) error {
 		return c.printJSON(map[string]any{
 			"pid": n.PID, "uptime": n.UptimeSeconds, "product_name": "Turnstone", "product_version": s.Version, "is_under_maintenance": false,
 			"alarms": alarmsOf(s), "listeners": listeners, "disk_free": n.DiskFree, "memory": map[string]any{"total": map[string]int64{"rss": n.Memory}},
-			"totals": map[string]int64{"connection_count": s.Totals.Connections, "queue_count": s.Totals.Queues, "virtual_host_count": int64(len(hosts))},
+			"totals": map[string]int64{"connection_count": s.Totals.Connections, "queue_count": s.Totals.Queues, "virtual_host_count": int64(len(hosts.Items))},
 		})
 	}
 	var addresses []string
@@ -135,7 +121,7 @@ func status(ctx context.Context, c *call, _ []string) error {
 		section{"File Descriptors", []string{line("Total: %d, limit: %d", n.Files, n.FileLimit)}},
 		section{"Free Disk Space", []string{line("Free disk space: %.4f gb", float64(n.DiskFree)/1e9)}},
 		section{"Totals", []string{
-			line("Connection count: %d", s.Totals.Connections), line("Queue count: %d", s.Totals.Queues), line("Virtual host count: %d", len(hosts)),
+			line("Connection count: %d", s.Totals.Connections), line("Queue count: %d", s.Totals.Queues), line("Virtual host count: %d", len(hosts.Items)),
 		}},
 		section{"Listeners", addresses},
 	)

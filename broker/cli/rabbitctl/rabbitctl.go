@@ -137,8 +137,8 @@ func (t Tool) explain(err error) *failure {
 }
 
 func isUnreachable(err error) bool {
-	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial"
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
 }
 
 // defineFlags defines the flags that every command has, before or behind its name.

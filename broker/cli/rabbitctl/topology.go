@@ -10,7 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 var topologyCommands = map[string]command{
@@ -30,9 +32,14 @@ var topologyCommands = map[string]command{
 
 func hostKey(name string) object.Key { return object.Key{Kind: object.KindVirtualHost, Name: name} }
 
+func (c *call) hasHost(ctx context.Context, name string) (bool, error) {
+	_, found, err := manage.Lookup[json.RawMessage](ctx, c.api, hostKey(name))
+	return found, err
+}
+
 // requireHost returns an error with an exit code unless a virtual host exists. RabbitMQ's codes differ by command.
 func (c *call) requireHost(ctx context.Context, name string, code int) error {
-	_, found, err := lookup[struct{}](ctx, c, hostKey(name))
+	found, err := c.hasHost(ctx, name)
 	if err == nil && !found {
 		return failf(code, "Virtual host '%s' does not exist", name)
 	}
@@ -66,7 +73,7 @@ func (c *call) importItem(ctx context.Context, section string, item map[string]a
 // addVirtualHost leaves a virtual host that exists as it is.
 func addVirtualHost(ctx context.Context, c *call, args []string) error {
 	c.announce("Adding vhost %q ...", args[0])
-	if _, found, err := lookup[struct{}](ctx, c, hostKey(args[0])); found || err != nil {
+	if found, err := c.hasHost(ctx, args[0]); found || err != nil {
 		return err
 	}
 	metadata := map[string]any{"description": c.option("description")}
@@ -131,4 +138,30 @@ func exportDefinitions(ctx context.Context, c *call, args []string) error {
 	}
 	c.announce("Exporting definitions in JSON to a file at %q ...", args[0])
 	return os.WriteFile(args[0], file, 0o600) // it has the hashes of passwords
+}
+
+// anyOwner changes the objects of every owner, and leaves them theirs.
+const anyOwner = "*"
+
+// put creates or changes an object.
+func (c *call) put(ctx context.Context, k object.Key, spec any) error {
+	o, err := object.New(k.Kind, k.VirtualHost, k.Name, spec)
+	if err != nil {
+		return err
+	}
+	return c.apply(ctx, object.Change{Object: o})
+}
+
+func (c *call) delete(ctx context.Context, k object.Key) error {
+	return c.apply(ctx, object.Change{Object: object.Object{Key: k}, Delete: object.DeleteAlways})
+}
+
+func (c *call) apply(ctx context.Context, change object.Change) error {
+	answer, err := c.api.Apply(ctx, client.ApplyRequest{Owner: anyOwner, Changes: []object.Change{change}})
+	for _, r := range answer.Results {
+		if r.Outcome == object.Refused || r.Outcome == object.Conflict {
+			return failf(exitUnavailable, "%s: %s", r.Key, r.Message)
+		}
+	}
+	return err
 }

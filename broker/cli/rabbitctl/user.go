@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 var userCommands = map[string]command{
@@ -26,11 +27,10 @@ func userKey(name string) object.Key { return object.Key{Kind: object.KindUser, 
 
 // user returns the spec of an existing user. It has no password, so applying it keeps the password.
 func (c *call) user(ctx context.Context, name string) (object.UserSpec, error) {
-	spec, found, err := lookup[object.UserSpec](ctx, c, userKey(name))
+	spec, found, err := manage.LookupUser(ctx, c.api, name)
 	if err == nil && !found {
 		err = failf(exitNoUser, "User %q does not exist", name)
 	}
-	spec.PasswordHash, spec.Scram, spec.Previous = "", nil, nil
 	return spec, err
 }
 
@@ -59,7 +59,7 @@ func addUser(ctx context.Context, c *call, args []string) error {
 		}
 		spec.Password = ""
 	}
-	if _, found, err := lookup[object.UserSpec](ctx, c, userKey(args[0])); err != nil {
+	if _, found, err := manage.LookupUser(ctx, c.api, args[0]); err != nil {
 		return err
 	} else if found {
 		return failf(exitSoftware, "User %q already exists", args[0])
@@ -106,7 +106,7 @@ func (c *call) permission(ctx context.Context, user string) (key object.Key, spe
 		err = c.requireHost(ctx, c.vhost, exitUnavailable)
 	}
 	if err == nil {
-		spec, _, err = lookup[object.PermissionSpec](ctx, c, key)
+		spec, _, err = manage.Lookup[object.PermissionSpec](ctx, c.api, key)
 	}
 	return key, spec, err
 }

@@ -125,11 +125,11 @@ func (s *Screen) draw() {
 	}
 	s.table.Clear()
 	for column, text := range header {
-		s.table.SetCell(0, column, tview.NewTableCell(text).SetSelectable(false).SetAttributes(tcell.AttrBold).SetAlign(s.align(header, column)))
+		s.table.SetCell(0, column, tview.NewTableCell(text).SetSelectable(false).SetAttributes(tcell.AttrBold).SetAlign(align(header[column])))
 	}
 	for row, cells := range rows {
 		for column, text := range cells {
-			s.table.SetCell(row+1, column, tview.NewTableCell(tview.Escape(text)).SetAlign(s.align(header, column)).SetExpansion(expansion(header[column])))
+			s.table.SetCell(row+1, column, tview.NewTableCell(tview.Escape(text)).SetAlign(align(header[column])).SetExpansion(expansion(header[column])))
 		}
 	}
 	current, other := "queues by "+string(s.view.Order), "connections"
@@ -139,9 +139,8 @@ func (s *Screen) draw() {
 	s.foot.SetText(fmt.Sprintf("%s | Tab %s | o order | ↑↓ scroll | q quit", current, other))
 }
 
-func (s *Screen) align(header []string, column int) int {
-	numbers := []string{"READY", "UNACKED", "BYTES", "CONSUMERS", "IN/S", "OUT/S", "ACK/S", "CHANNELS"}
-	if slices.Contains(numbers, header[column]) {
+func align(title string) int {
+	if slices.Contains([]string{"READY", "UNACKED", "BYTES", "CONSUMERS", "IN/S", "OUT/S", "ACK/S", "CHANNELS"}, title) {
 		return tview.AlignRight
 	}
 	return tview.AlignLeft

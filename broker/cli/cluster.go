@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/internal/console"
+	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
 func forceNewClusterCommand(stdout io.Writer) *cobra.Command {
@@ -22,11 +23,11 @@ func forceNewClusterCommand(stdout io.Writer) *cobra.Command {
 			"This cannot be undone: copy the directory first. If the command is interrupted, run it again.",
 		RunE: func(*cobra.Command, []string) error {
 			if !accepted {
-				return usageError{errors.New("force-new-cluster loses the data that only other members have: start a majority of them if you can, or add --accept-data-loss")}
+				return manage.Usagef("force-new-cluster loses the data that only other members have: start a majority of them if you can, or add --accept-data-loss")
 			}
 			c, err := f.load()
 			if err != nil {
-				return usageError{err}
+				return manage.Usage(err)
 			}
 			forced, err := server.ForceNewCluster(c)
 			if err != nil {
@@ -51,4 +52,19 @@ func printForced(stdout io.Writer, dir string, f server.Forced) error {
 	}
 	_, err = fmt.Fprintf(stdout, "%s is the only member of the new cluster %s: start it, and add nodes with empty data directories\n", dir, f.Cluster)
 	return err
+}
+
+func peerCertsCommand(stdout io.Writer) *cobra.Command {
+	return &cobra.Command{
+		Use: "peer-certs DIR", Short: "Create the certificates by which the members of a cluster authenticate each other", Args: cobra.ExactArgs(1),
+		Long: "Create an authority (ca.crt, ca.key) and a certificate (tls.crt, tls.key) for one cluster. Every node gets ca.crt, tls.crt and\n" +
+			"tls.key in the directory of its --peer-certs. These files give access to all data of the cluster: keep them secret.",
+		RunE: func(_ *cobra.Command, args []string) error {
+			if err := server.CreatePeerCertificates(args[0]); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintf(stdout, "created certificates in %s: copy ca.crt, tls.crt and tls.key to every node, and keep ca.key elsewhere\n", args[0])
+			return err
+		},
+	}
 }

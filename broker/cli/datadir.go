@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/manage"
@@ -71,4 +72,36 @@ func checkedText(o server.CheckOptions, c server.Checked) string {
 		fmt.Fprintln(&text, server.JoinAdvice)
 	}
 	return text.String()
+}
+
+func addShardsCommand(stdout io.Writer) *cobra.Command {
+	var f flags
+	var shards int
+	cmd := &cobra.Command{
+		Use: "add-shards --shards N", Short: "Raise the number of shards of a stopped broker", Args: cobra.NoArgs,
+		Long: "Raise the number of shards in the data directory of a stopped broker. Existing queues and sessions stay in their\n" +
+			"shards; new ones are distributed over all. The next start moves retained messages, and takes longer.\n\n" +
+			"This cannot be undone, and versions without this command cannot open the directory afterwards: make a backup first.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if shards < 1 || shards > slot.MaxShards {
+				return manage.Usagef("--shards: want the new number of shards, at most %d", slot.MaxShards)
+			}
+			c, err := f.load()
+			if err != nil {
+				return manage.Usage(err)
+			}
+			before, err := server.AddShards(cmd.Context(), c, shards)
+			switch {
+			case err != nil:
+			case before == shards:
+				_, err = fmt.Fprintf(stdout, "%s has %d shards already: nothing to do\n", c.DataDir, shards)
+			default:
+				_, err = fmt.Fprintf(stdout, "%s has %d shards instead of %d; versions without add-shards cannot open it any more\n", c.DataDir, shards, before)
+			}
+			return err
+		},
+	}
+	f.defineStopped(cmd)
+	cmd.Flags().IntVar(&shards, "shards", 0, "new total `N` of shards")
+	return cmd
 }

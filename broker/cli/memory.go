@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -77,4 +79,60 @@ const (
 // garbage or is free.
 func worthCollecting(allocated, held, live uint64) bool {
 	return allocated < quiet && held > live+max(worth, live/16)
+}
+
+// stayWithin has the collector run more often before the process needs so much memory; 0 is any. A GOMEMLIMIT of the user's takes
+// its place.
+func stayWithin(bytes int64) {
+	const ask = -1
+	if bytes > 0 && debug.SetMemoryLimit(ask) == math.MaxInt64 {
+		debug.SetMemoryLimit(bytes)
+	}
+	if limit := debug.SetMemoryLimit(ask); limit < math.MaxInt64/2 {
+		g := guard{limit: limit + limit/tolerance, used: runtimeMemory(), collect: debug.FreeOSMemory}
+		crash.Go(g.run) // as long as the process lives
+	}
+}
+
+const (
+	// tolerance is the fraction by which the runtime exceeds its limit in ordinary operation.
+	tolerance = 64
+	// fastestGrowth is how many bytes a second a guard expects the process to grow by at most.
+	fastestGrowth = 4 << 30
+)
+
+// A guard enforces the runtime's memory limit. The runtime gives its limit up when the collector would need more than half of the
+// processors, so clients that cause garbage fast enough could get the process killed. They wait for a collection instead.
+type guard struct {
+	limit   int64
+	used    func() int64
+	collect func()
+}
+
+func (g guard) run() {
+	for {
+		time.Sleep(g.check())
+	}
+}
+
+// check collects if the limit is exceeded, and returns the time until the next check.
+func (g guard) check() time.Duration {
+	room := g.limit - g.used()
+	if room < 0 {
+		began := time.Now()
+		turn.Halt(g.collect)
+		if room = g.limit - g.used(); room < 0 {
+			return time.Since(began) // it is no garbage: consumers need half of the time to free it
+		}
+	}
+	return min(max(time.Duration(float64(room)/fastestGrowth*float64(time.Second)), 2*time.Millisecond), time.Second)
+}
+
+// runtimeMemory returns a function that measures what the runtime's limit is about.
+func runtimeMemory() func() int64 {
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	return func() int64 {
+		metrics.Read(samples)
+		return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
+	}
 }
