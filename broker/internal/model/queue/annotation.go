@@ -1,14 +1,14 @@
 package queue
 
 // A consumer of AMQP 1.0 that returns a message may annotate it for the next consumer. Annotations last until the
-// message is settled: those of a durable item until its owner reports that the log has the settlement (Trim), since
+// message is settled. A durable item's annotations last until its owner reports that the log has the settlement (Trim), since
 // before that the item may come back. Only endpoints interpret them.
 
-// maxNote is how many bytes of annotations a message keeps; longer ones are not accepted.
+// maxNote is how many bytes of annotations a message keeps; longer annotations are not accepted.
 const maxNote = 16 << 10
 
-// An AnnotateFunc returns an item's new annotations from the old ones; nil when it has none. It must change neither
-// the old ones nor, later, its result.
+// An AnnotateFunc returns an item's new annotations from its old annotations; nil when it has none. It must change neither
+// its argument nor, later, its result.
 type AnnotateFunc func(old []byte) []byte
 
 // Annotations has the annotations of a queue's items.
@@ -30,24 +30,26 @@ type Return struct {
 	Annotations []byte // nil when they have not changed
 }
 
-// annotator returns a function that annotates returned items. Items without annotations share the new ones.
-func (a *Annotations) annotator(of AnnotateFunc) func(*Item) (text []byte) {
-	var first []byte
-	return func(it *Item) []byte {
-		old := a.Of(it.ID)
-		text := first
-		if old != nil || first == nil {
-			text = of(old)
-		}
-		if old == nil {
-			first = text
-		}
-		if len(text) == 0 || len(text) > maxNote {
-			return nil
-		}
-		a.set(it.ID, annotation{text: text, durable: it.Durable})
-		return text
+// An annotator annotates the items of one settlement.
+type annotator struct {
+	of    AnnotateFunc
+	first []byte // the new annotations that all items without annotations share
+}
+
+// annotate sets and returns the new annotations of an item; nil if they do not change.
+func (r *annotator) annotate(a *Annotations, it *Item) []byte {
+	old, text := a.Of(it.ID), r.first
+	if old != nil || text == nil {
+		text = r.of(old)
 	}
+	if old == nil {
+		r.first = text
+	}
+	if len(text) == 0 || len(text) > maxNote {
+		return nil
+	}
+	a.set(it.ID, annotation{text: text, durable: it.Durable})
+	return text
 }
 
 func (a *Annotations) set(id uint64, n annotation) {
@@ -91,7 +93,7 @@ func (a *Annotations) Restore(id uint64, text []byte) {
 	a.set(id, annotation{text: text, durable: true})
 }
 
-// Each calls fn for the annotations of every durable item that may be delivered again, also of those that have left.
+// Each calls fn for the annotations of every durable item that may be delivered again, even if the item has left.
 func (a *Annotations) Each(fn func(id uint64, text []byte)) {
 	for id, n := range a.byID {
 		if n.durable {
@@ -103,8 +105,8 @@ func (a *Annotations) Each(fn func(id uint64, text []byte)) {
 // RecordAnnotations makes TakeReturned return a rejected durable item with its annotations, which the rejection does not.
 func (q *Queue) RecordAnnotations(d *Dead) {
 	if d.Durable && d.Reason == Rejected && d.Annotations != nil {
-		q.Effects.returned = append(q.Effects.returned, Return{ID: d.ID, Count: d.Count, Annotations: d.Annotations})
-		q.markReturned(&d.Item)
+		q.Effects.addReturn(&d.Item, d.Annotations)
+		d.markReturned(&q.options)
 	}
 }
 
@@ -112,7 +114,7 @@ func (q *Queue) RecordAnnotations(d *Dead) {
 func (q *Queue) RestoreCount(id uint64, count uint32) {
 	for _, it := range q.extract(id, id) {
 		it.Count = count
-		q.markReturned(&it)
+		it.markReturned(&q.options)
 		q.put(it)
 	}
 }

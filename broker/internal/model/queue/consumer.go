@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 )
@@ -57,7 +58,9 @@ type ConsumerOptions struct {
 func (q *Queue) AddConsumer(o ConsumerOptions) *Consumer {
 	c := &Consumer{Owner: o.Owner, queue: q, noAck: o.NoAck, passive: o.Passive, final: o.Final, priority: o.Priority, limit: o.Limit, flow: o.Flow, credit: credit{counted: o.Credited}}
 	q.Consumers.add(c)
-	q.selection.lookUp(c, o)
+	if o.Filter != nil || o.Browse || q.groups != nil && !o.Passive {
+		q.selection.beginLooking(c, o)
+	}
 	c.review()
 	if !c.passive {
 		q.Consumers.active++
@@ -85,7 +88,7 @@ func (c *Consumer) Remove(o Outcome) {
 	}
 	q.Consumers.remove(c)
 	c.gone = true
-	c.held.drain(func(it Item) { c.back(&it, o, nil) })
+	c.held.each(0, math.MaxUint64, func(it Item) { c.back(&it, o, nil) })
 }
 
 // Stop ends new deliveries to a consumer; it keeps the unsettled ones until they are settled or it leaves.
@@ -133,16 +136,13 @@ func (c *Consumer) Pause(paused bool) {
 	c.review()
 }
 
-// Unsettled returns how many deliveries the consumer holds.
-func (c *Consumer) Unsettled() int { return c.held.live }
-
 // wants reports whether the consumer takes a delivery now.
 func (c *Consumer) wants() bool { return c.hasRoom() && c.flow.Open(c.noAck) }
 
 // hasRoom is wants without the flow, which other queues change. A change that can make it true is followed by review.
 func (c *Consumer) hasRoom() bool {
 	return !c.passive && !c.paused && !c.starved && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0) &&
-		(c.noAck || c.limit == 0 || c.held.live < c.limit) && !c.throttled()
+		(c.noAck || c.limit == 0 || c.held.live < c.limit) && (c.throttle == 0 || c.held.live < int(c.throttle))
 }
 
 func (c *Consumer) offer(it *Item, tag uint64) {
@@ -155,7 +155,7 @@ func (c *Consumer) offer(it *Item, tag uint64) {
 	}
 	n := len(c.pending)
 	c.pending = slices.Grow(c.pending, 1)[:n+1]
-	c.queue.setDelivery(&c.pending[n], it, tag)
+	c.pending[n].set(c.queue, it, tag)
 	if c.offered += int32(it.Size) + deliveryBytes; c.offered >= maxOffered {
 		c.queue.Effects.more = true
 	}
@@ -171,7 +171,7 @@ const deliveryBytes = 100
 func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
 	q := c.queue
 	q.expire(now)
-	it, ok := q.first(now, c)
+	it, ok := c.takeFirst(now)
 	if !ok {
 		return Delivery{}, 0, false
 	}
@@ -179,7 +179,7 @@ func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
 	if q.groups != nil && it.Key != 0 {
 		q.groups.onGet(q, c, &it)
 	}
-	q.setDelivery(&d, &it, 0)
+	d.set(q, &it, 0)
 	if c.noAck {
 		q.leave(&it)
 		return d, q.ready, true
@@ -189,48 +189,41 @@ func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
 	return d, q.ready, true
 }
 
-// setDelivery makes d the delivery of an item. It writes in place, since copies of a Delivery dominate the cost of a message.
-func (q *Queue) setDelivery(d *Delivery, it *Item, tag uint64) {
+// set makes d the delivery of a queue's item. It writes in place, since copies of a Delivery dominate the cost of a message.
+func (d *Delivery) set(q *Queue, it *Item, tag uint64) {
 	d.Item = *it
 	d.Tag, d.Annotations, d.Returned = tag, q.Annotations.Of(it.ID), it.Returned || it.ID < q.MaybeDelivered
 }
 
-// first removes and returns the next item for Get. There is none behind an expired one whose death is postponed.
-func (q *Queue) first(now int64, c *Consumer) (it Item, ok bool) {
+// takeFirst removes and returns the next item for Get. There is none behind an expired item whose death is postponed.
+func (c *Consumer) takeFirst(now int64) (it Item, ok bool) {
+	q := c.queue
 	switch {
 	case q.ready == 0:
 		return Item{}, false
 	case q.groups != nil:
 		return q.groups.firstFree(now, c)
 	}
-	d := q.nextLevel()
+	d := q.favoured.next(q.levels, &q.options)
 	if d.front().expired(now) {
 		return Item{}, false
 	}
 	it = q.take(d)
-	q.favour(it.Priority)
+	q.favoured.count(q.options.level(it.Priority))
 	return it, true
 }
 
 // Settle ends those deliveries of tags from to to that the consumer still holds, and returns how many there were.
-func (c *Consumer) Settle(from, to uint64, o Outcome) int {
-	n := 0
-	c.held.each(from, to, func(it Item) {
-		n++
-		c.back(&it, o, nil)
-	})
-	c.review()
-	return n
-}
+func (c *Consumer) Settle(from, to uint64, o Outcome) int { return c.SettleAnnotated(from, to, o, nil) }
 
-// SettleAnnotated is Settle with annotations for the next consumer of the messages.
-func (c *Consumer) SettleAnnotated(from, to uint64, o Outcome, r AnnotateFunc) int {
-	n, annotate := 0, c.queue.Annotations.annotator(r)
+// SettleAnnotated is Settle with annotations for the next consumer of the messages, unless of is nil.
+func (c *Consumer) SettleAnnotated(from, to uint64, o Outcome, of AnnotateFunc) (n int) {
+	annotator := annotator{of: of}
 	c.held.each(from, to, func(it Item) {
 		n++
 		var left []byte
-		if o != Accept {
-			left = annotate(&it)
+		if of != nil && o != Accept {
+			left = annotator.annotate(&c.queue.Annotations, &it)
 		}
 		c.back(&it, o, left)
 	})
@@ -262,9 +255,9 @@ func (c *Consumer) back(it *Item, o Outcome, left []byte) {
 			it.Count++
 		}
 		if it.Durable && (counts || left != nil || !it.Returned) {
-			q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count, Annotations: left})
+			q.Effects.addReturn(it, left)
 		}
-		q.markReturned(it)
+		it.markReturned(&q.options)
 		if counts && q.options.HasDeliveryLimit && it.Count > q.options.DeliveryLimit {
 			q.die(*it, DeliveryLimit)
 			return
@@ -273,25 +266,9 @@ func (c *Consumer) back(it *Item, o Outcome, left []byte) {
 	}
 }
 
-// markReturned marks an item as delivered before.
-func (q *Queue) markReturned(it *Item) {
-	it.Returned = true
-	if q.options.KeepSent && it.QoS == 2 {
-		it.Expiry = 0 // [MQTT5-4.3.3-7]
-	}
-}
-
-// recordReturned is markReturned for a change that the log must have too.
-func (q *Queue) recordReturned(it *Item) {
-	if it.Durable && !it.Returned {
-		q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count})
-	}
-	q.markReturned(it)
-}
-
 // UndoSettle returns a settled item to the queue, when the log refused its settlement.
 func (q *Queue) UndoSettle(it Item) {
-	q.recordReturned(&it)
+	q.Effects.recordReturned(&it, &q.options)
 	q.Restore(it)
 }
 
@@ -310,4 +287,10 @@ func (c *Consumer) hold(it *Item) uint64 {
 	return tag
 }
 
-func (c *Consumer) each(fn func(*Item)) { c.held.items(fn) }
+// Throttle sets whether the consumer gets further deliveries only as it settles others.
+func (c *Consumer) Throttle(on bool) {
+	if c.throttle = 0; on {
+		c.throttle = int32(c.held.live)
+	}
+	c.review()
+}

@@ -67,11 +67,7 @@ func (q *Queue) die(it Item, why DeathReason) {
 
 // TakeCount returns how many of the items that left for good since the last call had died. The owner finishes
 // them like dead letters.
-func (d *Deaths) TakeCount() int {
-	n := d.gone
-	d.gone = 0
-	return n
-}
+func (d *Deaths) TakeCount() int { return reset(&d.gone) }
 
 // Finish is called when the owner is done with n dead items. It reports whether Pump should be called, because
 // other items waited for room to die.

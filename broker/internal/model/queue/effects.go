@@ -21,10 +21,9 @@ type Effects struct {
 // call of a method. The owner calls Take until DeliverMore returns false: in between, deliver may pause a consumer.
 func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead []Dead) {
 	for _, c := range e.touched {
-		if c.gone {
-			continue
+		if !c.gone {
+			deliver(c, c.pending)
 		}
-		deliver(c, c.pending)
 	}
 	for i, c := range e.touched {
 		c.clearPending()
@@ -67,18 +66,26 @@ func (q *Queue) Yield() bool {
 	return q.Effects.more
 }
 
+// takeFreed takes over a level's count of dropped bodies.
+func (e *Effects) takeFreed(l *level) { e.freed, l.freed = e.freed+l.freed, 0 }
+
 // TakeFreedBytes returns how many bytes of bodies the queue has dropped from memory since the last call: the log has them.
-func (e *Effects) TakeFreedBytes() int64 {
-	n := e.freed
-	e.freed = 0
-	return n
-}
+func (e *Effects) TakeFreedBytes() int64 { return reset(&e.freed) }
 
 // TakeDroppedCount returns how many items were dropped since the last call because there was no room.
-func (e *Effects) TakeDroppedCount() int64 {
-	n := e.lost
-	e.lost = 0
-	return n
+func (e *Effects) TakeDroppedCount() int64 { return reset(&e.lost) }
+
+// addReturn has the log record an item's count, and its annotations unless they are nil.
+func (e *Effects) addReturn(it *Item, annotations []byte) {
+	e.returned = append(e.returned, Return{ID: it.ID, Count: it.Count, Annotations: annotations})
+}
+
+// recordReturned is Item.markReturned for a change that the log must have too.
+func (e *Effects) recordReturned(it *Item, o *Options) {
+	if it.Durable && !it.Returned {
+		e.addReturn(it, nil)
+	}
+	it.markReturned(o)
 }
 
 // returnBytes is about how many bytes the log needs for a return without annotations.
@@ -108,11 +115,7 @@ func (e *Effects) TakeReturned(room int) []Return {
 func (e *Effects) HasReturned() bool { return len(e.returned) > 0 }
 
 // TakeAcceptedCount returns how many deliveries consumers have accepted since the last call.
-func (e *Effects) TakeAcceptedCount() uint32 {
-	n := e.accepted
-	e.accepted = 0
-	return n
-}
+func (e *Effects) TakeAcceptedCount() uint32 { return reset(&e.accepted) }
 
 // TakeReceived returns the durable items that were marked since the last call, for the log. It is valid until the
 // next call of a method.
@@ -124,3 +127,10 @@ func (e *Effects) TakeReceived() []Item {
 
 // HasReceived reports whether TakeReceived would return an item.
 func (e *Effects) HasReceived() bool { return len(e.received) > 0 }
+
+// reset sets a count to zero, and returns what it was.
+func reset[N int | int64 | uint32](count *N) N {
+	n := *count
+	*count = 0
+	return n
+}

@@ -24,38 +24,39 @@ func (o *Options) level(priority uint8) int {
 // keyed reports whether items belong together by their keys. A queue with FairPriority then keeps the order of publishes.
 func (o *Options) keyed() bool { return o.LastValue || o.GroupBuckets > 0 }
 
-// mergeLevels moves items of high priority to the others, for a queue with FairPriority that has become keyed.
-func (q *Queue) mergeLevels() {
-	normal, high := &q.levels[0], &q.levels[1]
-	if high.len() == 0 {
-		return
+// mergeHigh moves the items of high priority to the others, for a queue with FairPriority that has become keyed. It returns the ID of
+// the first item that it has moved, or zero.
+func (ls levels) mergeHigh() (first uint64) {
+	normal, high := &ls[0], &ls[1]
+	if high.len() > 0 {
+		first = high.front().ID
 	}
-	from := high.front().ID
 	for high.len() > 0 {
 		normal.insert(high.popFront())
 	}
-	q.Effects.freed += normal.freed
-	normal.freed = 0
-	q.selection.lookAgain(q, from)
+	return first
 }
 
-// nextLevel returns the level whose first item is delivered next. At least one item must wait.
-func (q *Queue) nextLevel() *level {
-	if !q.options.FairPriority || q.favoured < maxFavoured {
-		return q.levels.highest()
+// favoured counts the deliveries of high priority since the last delivery of normal priority.
+type favoured uint8
+
+// next returns the level whose first item is delivered next. At least one item must wait.
+func (f favoured) next(ls levels, o *Options) *level {
+	if !o.FairPriority || f < maxFavoured {
+		return ls.highest()
 	}
-	normal, high := &q.levels[0], &q.levels[1]
+	normal, high := &ls[0], &ls[1]
 	if normal.len() == 0 || high.len() > 0 && high.front().ID < normal.front().ID {
 		return high
 	}
 	return normal
 }
 
-// favour counts a delivery.
-func (q *Queue) favour(priority uint8) {
-	if q.options.level(priority) == 0 {
-		q.favoured = 0
+// count counts a delivery from a level.
+func (f *favoured) count(level int) {
+	if level == 0 {
+		*f = 0
 		return
 	}
-	q.favoured = min(q.favoured+1, maxFavoured)
+	*f = min(*f+1, maxFavoured)
 }

@@ -177,7 +177,7 @@ func (q *Queue) regroup() {
 		if q.groups == nil {
 			continue
 		}
-		c.each(func(it *Item) {
+		c.held.items(func(it *Item) {
 			if it.Key == 0 {
 				return
 			}

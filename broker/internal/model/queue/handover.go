@@ -63,8 +63,8 @@ func (c *Consumer) claim(r Run) {
 		}
 		if r.Count > it.Count { // the log lacks a return
 			it.Count = r.Count
-			q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count})
-			q.markReturned(&it)
+			q.Effects.addReturn(&it, nil)
+			it.markReturned(&q.options)
 		}
 		if !c.held.restore(r.Tag+it.ID-r.ID, it) {
 			q.put(it)
@@ -147,13 +147,6 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 // A leader delivers a returned item before the log has the return, so its successor may learn of the later delivery first. The return
 // then counts once, and keeps its annotations.
 func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) (all bool) {
-	settle := func(holder *Consumer, from, to uint64, o Outcome) {
-		if annotate == nil {
-			holder.Settle(from, to, o)
-		} else {
-			holder.SettleAnnotated(from, to, o, annotate)
-		}
-	}
 	if annotate != nil && q.OnHold && o != Accept {
 		q.annotateAdopted(c, r, annotate)
 	}
@@ -165,7 +158,7 @@ func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) 
 				}
 			})
 		}
-		settle(holder, tags.From, tags.To, o)
+		holder.SettleAnnotated(tags.From, tags.To, o, annotate)
 	})
 	done()
 	return n == int(r.Length)
@@ -178,18 +171,18 @@ func (o *Options) counts(outcome Outcome) bool {
 
 // annotateAdopted annotates the items of a run that other consumers than c hold.
 func (q *Queue) annotateAdopted(c *Consumer, r Run, of AnnotateFunc) {
-	annotate := q.Annotations.annotator(of)
+	annotator := annotator{of: of}
 	for other := range q.Consumers.all() {
 		if other == c {
 			continue
 		}
-		other.each(func(it *Item) {
+		other.held.items(func(it *Item) {
 			if it.ID < r.ID || it.ID-r.ID >= uint64(r.Length) {
 				return
 			}
-			if text := annotate(it); text != nil {
-				q.Effects.returned = append(q.Effects.returned, Return{ID: it.ID, Count: it.Count, Annotations: text})
-				q.markReturned(it)
+			if text := annotator.annotate(&q.Annotations, it); text != nil {
+				q.Effects.addReturn(it, text)
+				it.markReturned(&q.options)
 			}
 		})
 	}
@@ -224,10 +217,7 @@ func (c *Consumer) Continue(p Progress) {
 // Sort puts the consumers of equal priority into the order in which they joined.
 func (cs *Consumers) Sort(joined func(a, b *Consumer) int) {
 	all := slices.SortedStableFunc(cs.all(), func(a, b *Consumer) int {
-		if a.priority != b.priority {
-			return cmp.Compare(b.priority, a.priority)
-		}
-		return joined(a, b)
+		return cmp.Or(cmp.Compare(b.priority, a.priority), joined(a, b))
 	})
 	cs.consumerTree = consumerTree{}
 	for _, c := range all {

@@ -86,7 +86,14 @@ func (h *holding) slot(tag uint64) *held { return &h.ring[tag&uint64(len(h.ring)
 // that a client cannot make it long.
 func (h *holding) each(from, to uint64, fn func(Item)) {
 	if len(h.old) > 0 {
-		h.eachOld(from, to, fn)
+		h.oldTags(from, to, func(t uint64) {
+			it := h.old[t]
+			if delete(h.old, t); len(h.old) == 0 {
+				h.old = nil // it may have been large
+			}
+			h.live--
+			fn(it)
+		})
 	}
 	from, to = max(from, h.first), min(to, h.next-1)
 	if h.next == 0 {
@@ -125,17 +132,6 @@ func (h *holding) visit(from, to uint64, fn func(*Item)) {
 	}
 }
 
-func (h *holding) eachOld(from, to uint64, fn func(Item)) {
-	h.oldTags(from, to, func(t uint64) {
-		it := h.old[t]
-		if delete(h.old, t); len(h.old) == 0 {
-			h.old = nil // it may have been large
-		}
-		h.live--
-		fn(it)
-	})
-}
-
 // oldTags calls fn for the tags from from to to that the map has, in order. It reads the range or the map, whichever is shorter.
 func (h *holding) oldTags(from, to uint64, fn func(tag uint64)) {
 	if len(h.old) == 0 || from >= h.first {
@@ -152,15 +148,15 @@ func (h *holding) oldTags(from, to uint64, fn func(tag uint64)) {
 		}
 		return
 	}
-	for _, t := range sortedTags(h.old, from, to) {
-		visit(t)
+	tags := make([]uint64, 0, len(h.old))
+	for t := range h.old {
+		if t >= from && t <= to {
+			tags = append(tags, t)
+		}
 	}
-}
-
-// drain removes all deliveries, oldest first.
-func (h *holding) drain(fn func(Item)) {
-	if h.next > 0 {
-		h.each(0, h.next-1, fn)
+	slices.Sort(tags)
+	for _, t := range tags {
+		visit(t)
 	}
 }
 
@@ -175,15 +171,4 @@ func (h *holding) items(fn func(*Item)) {
 			fn(&s.item)
 		}
 	}
-}
-
-func sortedTags(m map[uint64]Item, from, to uint64) []uint64 {
-	tags := make([]uint64, 0, len(m))
-	for t := range m {
-		if t >= from && t <= to {
-			tags = append(tags, t)
-		}
-	}
-	slices.Sort(tags)
-	return tags
 }

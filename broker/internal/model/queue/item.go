@@ -1,6 +1,11 @@
 package queue
 
-import "github.com/turnstone-mq/turnstone/broker/internal/model/message"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+)
 
 // Ref is the position of a message in the log of the queue's shard: an entry, and an offset in it. It is the same on
 // every replica. The zero Ref refers to nothing.
@@ -105,6 +110,21 @@ type Dead struct {
 	Item
 	Reason      DeathReason
 	Annotations []byte // left by previous consumers
+}
+
+// markReturned marks the item as delivered before.
+func (it *Item) markReturned(o *Options) {
+	it.Returned = true
+	if o.KeepSent && it.QoS == 2 {
+		it.Expiry = 0 // [MQTT5-4.3.3-7]
+	}
+}
+
+// compareID orders an item and an ID, for searches.
+func compareID(it Item, id uint64) int { return cmp.Compare(it.ID, id) }
+
+func sortByID(items []Item) {
+	slices.SortFunc(items, func(a, b Item) int { return compareID(a, b.ID) })
 }
 
 func (it *Item) own() {

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"cmp"
 	"slices"
 	"sort"
 )
@@ -62,9 +61,9 @@ func (l *level) load() {
 // open unpacks the first page behind the head.
 func (l *level) open() {
 	if p := l.pages[0]; l.head.len() == 0 {
-		l.head.refill(p.n, func(room []Item) []Item { return l.appendItems(room, p) })
+		l.head.refill(p.n, p.appendItems)
 	} else {
-		for _, it := range l.items(p) {
+		for _, it := range p.unpacked() {
 			l.head.insert(it)
 		}
 	}
@@ -72,25 +71,6 @@ func (l *level) open() {
 	if l.pages = l.pages[1:]; len(l.pages) == 0 {
 		l.pages = nil
 	}
-}
-
-// items unpacks a page that this package packed or verified. The caller must not change them.
-func (l *level) items(p *page) []Item {
-	if p.items != nil {
-		return p.items
-	}
-	return l.appendItems(make([]Item, 0, p.n), p)
-}
-
-func (l *level) appendItems(dst []Item, p *page) []Item {
-	if p.items != nil {
-		return append(dst, p.items...)
-	}
-	items, err := unpack(dst, p.data)
-	if err != nil {
-		panic("queue: " + err.Error())
-	}
-	return items
 }
 
 // insert puts an item into the place of its ID. It replaces one that is there.
@@ -147,11 +127,11 @@ func (l *level) insertPacked(it Item) {
 	i := l.pageOf(it.ID)
 	if l.pages[i] != l.edited {
 		l.endEdit()
-		l.edited = &page{items: slices.Clone(l.items(l.pages[i]))}
+		l.edited = &page{items: slices.Clone(l.pages[i].unpacked())}
 		l.pages[i] = l.edited
 	}
 	p := l.edited
-	if at, there := slices.BinarySearchFunc(p.items, it.ID, func(o Item, id uint64) int { return cmp.Compare(o.ID, id) }); there {
+	if at, there := slices.BinarySearchFunc(p.items, it.ID, compareID); there {
 		p.items[at] = it
 		l.n--
 	} else {
@@ -235,7 +215,7 @@ func (l *level) removePacked(first, last uint64, fn func(*Item)) {
 			kept = append(kept, l.pages[i:]...)
 			break
 		}
-		items := l.items(p)
+		items := p.unpacked()
 		rest := make([]Item, 0, p.n)
 		for k := range items {
 			if it := &items[k]; it.ID >= first && it.ID <= last {
@@ -271,7 +251,7 @@ func (l *level) has(id uint64) bool {
 	if i == len(l.pages) || id < l.pages[i].first {
 		return false
 	}
-	_, there := slices.BinarySearchFunc(l.items(l.pages[i]), id, func(it Item, id uint64) int { return cmp.Compare(it.ID, id) })
+	_, there := slices.BinarySearchFunc(l.pages[i].unpacked(), id, compareID)
 	return there
 }
 
@@ -280,10 +260,7 @@ func (l *level) each(fn func(*Item)) {
 	l.merge()
 	l.head.each(fn)
 	for _, p := range l.pages {
-		items := l.items(p)
-		for i := range items {
-			fn(&items[i])
-		}
+		p.each(fn)
 	}
 	l.tail.each(fn)
 }
@@ -300,10 +277,7 @@ func (l *level) eachIn(first, last uint64, fn func(*Item)) {
 		if i+1 < len(l.pages) && l.pages[i+1].items == nil && l.pages[i+1].index < first && p.items == nil {
 			continue
 		}
-		items := l.items(p)
-		for k := range items {
-			fn(&items[k])
-		}
+		p.each(fn)
 	}
 	l.tail.each(fn)
 }
@@ -325,4 +299,15 @@ func (ls levels) highest() *level {
 		}
 	}
 	return nil
+}
+
+// of returns the level of a priority. The first call makes the levels.
+func (ls *levels) of(o *Options, priority uint8) *level {
+	if *ls == nil {
+		*ls = make([]level, int(o.MaxPriority)+1)
+		for i := range *ls {
+			(*ls)[i].packs = o.LastValue
+		}
+	}
+	return &(*ls)[o.level(priority)]
 }

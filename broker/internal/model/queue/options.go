@@ -43,7 +43,10 @@ func (q *Queue) Configure(o Options) {
 	regroup := o.GroupBuckets != q.options.GroupBuckets
 	q.options = o
 	if o.FairPriority && o.keyed() && q.levels != nil {
-		q.mergeLevels()
+		if first := q.levels.mergeHigh(); first != 0 {
+			q.Effects.takeFreed(&q.levels[0])
+			q.selection.lookAgain(q, first)
+		}
 	}
 	if regroup {
 		q.regroup()
@@ -63,4 +66,9 @@ func (o *Options) Expiry(now, own int64) int64 {
 		return at
 	}
 	return own
+}
+
+// exceeded reports whether so many waiting items and bytes are more than the limits allow.
+func (o *Options) exceeded(items int, bytes int64) bool {
+	return o.HasMaxLength && int64(items) > o.MaxLength || o.HasMaxBytes && bytes > o.MaxBytes
 }

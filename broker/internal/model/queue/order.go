@@ -49,12 +49,24 @@ func (q *Queue) KeepOrder(marksOf func(*Consumer) Marks) {
 				bound = max(bound, takers[len(takers)-1].newest)
 			}
 		}
-		for _, it := range q.takeOvertaken(level, bound) {
+		if bound <= q.MaybeDelivered {
+			continue
+		}
+		overtaken := func(it *Item, _ int) verdict {
+			switch {
+			case it.ID >= bound:
+				return stop
+			case it.Returned:
+				return leave
+			}
+			return take
+		}
+		for _, it := range q.takeFrom(&q.levels[level], q.MaybeDelivered, overtaken) {
 			if t := closest(takers, it.ID); t != nil {
 				t.newest = it.ID
 				t.consumer.give(&it)
 			} else {
-				q.recordReturned(&it)
+				q.Effects.recordReturned(&it, &q.options)
 				q.put(it)
 			}
 		}
@@ -84,27 +96,6 @@ func (c *Consumer) KeepOwnOrder(marks Marks, d *Delivery) {
 type taker struct {
 	consumer *Consumer
 	newest   uint64
-}
-
-// takeOvertaken removes the ready items of a level that are below an ID and do not count as redelivered.
-func (q *Queue) takeOvertaken(level int, below uint64) (items []Item) {
-	if below <= q.MaybeDelivered {
-		return nil
-	}
-	q.levels[level].sift(q.MaybeDelivered, func(it *Item) verdict {
-		switch {
-		case it.ID >= below:
-			return stop
-		case it.Returned:
-			return leave
-		}
-		items = append(items, *it)
-		return take
-	})
-	for i := range items {
-		q.left(&items[i])
-	}
-	return items
 }
 
 // closest returns the consumer with room whose newest item is the highest below an ID; nil for none.

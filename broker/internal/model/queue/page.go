@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -135,7 +134,7 @@ func pack(items []Item) (pg *page, freed int64) {
 
 // EncodeItems packs durable items in the order of their IDs, in the format of checkpoints; DecodeItems is the reverse.
 func EncodeItems(items []Item) []byte {
-	slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(a.ID, b.ID) })
+	sortByID(items)
 	return encode(items)
 }
 
@@ -202,4 +201,31 @@ func unpack(dst []Item, data []byte) ([]Item, error) {
 		dst = append(dst, it)
 	}
 	return dst, nil
+}
+
+// unpacked returns the items of a page that this package packed or verified. The caller must not change them.
+func (p *page) unpacked() []Item {
+	if p.items != nil {
+		return p.items
+	}
+	return p.appendItems(make([]Item, 0, p.n))
+}
+
+func (p *page) appendItems(dst []Item) []Item {
+	if p.items != nil {
+		return append(dst, p.items...)
+	}
+	items, err := unpack(dst, p.data)
+	if err != nil {
+		panic("queue: " + err.Error())
+	}
+	return items
+}
+
+// each calls fn for every item; fn must not change it.
+func (p *page) each(fn func(*Item)) {
+	items := p.unpacked()
+	for i := range items {
+		fn(&items[i])
+	}
 }

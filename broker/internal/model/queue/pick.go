@@ -110,11 +110,11 @@ func (cs *Consumers) sole() *Consumer {
 	return cs.single
 }
 
-// chosen is pick, and also takes room in the consumer's flow. Only deliveries need that room. [MQTT5-3.3.4-10],
+// choose is pick, and also takes room in the consumer's flow. Only deliveries need that room. [MQTT5-3.3.4-10],
 // [MQTT5-4.9.0-2], [MQTT5-4.9.0-3]
-func (q *Queue) chosen(it *Item, size uint32) *Consumer {
+func (cs *Consumers) choose(it *Item, size uint32, singleActive bool) *Consumer {
 	for {
-		c := q.Consumers.pick(it, q.options.SingleActive)
+		c := cs.pick(it, singleActive)
 		if c == nil || c.takeRoom(size) {
 			return c
 		}
@@ -153,4 +153,31 @@ func (cs *Consumers) hasTaker(meets func(*Consumer) bool) bool {
 		c = cs.from(c.next, awake)
 	}
 	return false
+}
+
+// ConsumerState describes a consumer.
+type ConsumerState struct {
+	NoAck     bool
+	Standby   bool // it waits behind the single active consumer
+	Credited  bool
+	Credit    uint32
+	Limit     int
+	Priority  int
+	Unsettled int
+}
+
+// Inspect calls fn for every consumer that gets messages without Get. It changes nothing.
+func (q *Queue) Inspect(fn func(*Consumer, ConsumerState)) {
+	sole := q.Consumers.single
+	if sole == nil || !sole.takesItems() {
+		sole = q.Consumers.firstWith(taking)
+	}
+	for c := range q.Consumers.all() {
+		if c.Active() {
+			fn(c, ConsumerState{
+				NoAck: c.noAck, Standby: q.options.SingleActive && c.takesItems() && c != sole, Credited: c.credit.counted, Credit: c.credit.left,
+				Limit: c.limit, Priority: c.priority, Unsettled: c.held.live,
+			})
+		}
+	}
 }

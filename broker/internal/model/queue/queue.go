@@ -9,6 +9,8 @@ package queue
 import (
 	"math"
 	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 // Queue is the state machine. Make it with New. It has its parts by value, and they do not point back to it, so that an idle queue
@@ -28,7 +30,7 @@ type Queue struct {
 	// OnHold makes the queue only store: it delivers nothing, lets nothing expire, and drops nothing over its limits.
 	OnHold bool
 
-	favoured  uint8 // with FairPriority: deliveries of high priority since the last one of normal priority
+	favoured  favoured // with FairPriority
 	options   Options
 	levels    levels // nil while there was no item
 	ready     int
@@ -157,10 +159,10 @@ func (q *Queue) arrive(it *Item) {
 func (s *selection) taker(q *Queue, it *Item) *Consumer {
 	switch {
 	case s.cursors == 0:
-		return q.chosen(nil, it.Size)
+		return q.Consumers.choose(nil, it.Size, q.options.SingleActive)
 	case q.groups != nil:
 		q.groups.arriving = *it // filters get a pointer to it, for which every item would have to be allocated
-		c := q.chosen(&q.groups.arriving, it.Size)
+		c := q.Consumers.choose(&q.groups.arriving, it.Size, q.options.SingleActive)
 		q.groups.arriving = Item{}
 		return c
 	}
@@ -198,30 +200,19 @@ func (q *Queue) put(it Item) {
 		return
 	}
 	it.own()
-	l := q.level(it.Priority)
+	l := q.levels.of(&q.options, it.Priority)
 	n := l.len()
 	l.insert(it)
 	q.ready += l.len() - n
 	q.bytes += int64(it.BodySize())
-	q.Effects.freed += l.freed
-	l.freed = 0
+	q.Effects.takeFreed(l)
 	q.selection.came(q, q.options.level(it.Priority), it.ID, it.Returned)
-}
-
-func (q *Queue) level(priority uint8) *level {
-	if q.levels == nil {
-		q.levels = make([]level, int(q.options.MaxPriority)+1)
-		for i := range q.levels {
-			q.levels[i].packs = q.options.LastValue
-		}
-	}
-	return &q.levels[q.options.level(priority)]
 }
 
 // dropOverLimit drops items over the limits from the head, as far as deaths are allowed. Refusing publishes is up to the
 // caller (Full), and a lowered limit does not remove items that were accepted under a refusing rule.
 func (q *Queue) dropOverLimit() {
-	if q.options.Overflow != DropHead || !q.over() || q.OnHold {
+	if q.options.Overflow != DropHead || !q.options.exceeded(q.ready, q.bytes) || q.OnHold {
 		return
 	}
 	if q.Deaths.skips > 0 {
@@ -229,7 +220,7 @@ func (q *Queue) dropOverLimit() {
 		return
 	}
 	var begun []Item // at the head: their exchanges of QoS 2 have begun
-	for q.ready > 0 && q.over() && q.Deaths.allowed() {
+	for q.ready > 0 && q.options.exceeded(q.ready, q.bytes) && q.Deaths.allowed() {
 		if it := q.take(q.levels.lowest()); it.Received || q.options.KeepSent && it.QoS == 2 && it.Returned {
 			begun = append(begun, it)
 		} else {
@@ -240,11 +231,6 @@ func (q *Queue) dropOverLimit() {
 		q.put(it)
 	}
 	q.Deaths.skips = int32(len(begun) / 8)
-}
-
-// over reports whether more items wait than the limits allow.
-func (q *Queue) over() bool {
-	return q.options.HasMaxLength && int64(q.ready) > q.options.MaxLength || q.options.HasMaxBytes && q.bytes > q.options.MaxBytes
 }
 
 func (q *Queue) take(d *level) Item {
@@ -284,7 +270,7 @@ func (q *Queue) Pump(now int64) {
 // serve gives the items at the heads to consumers that take them.
 func (q *Queue) serve(now int64) {
 	for q.ready > 0 {
-		d := q.nextLevel()
+		d := q.favoured.next(q.levels, &q.options)
 		if d.front().expired(now) {
 			if !q.Deaths.allowed() {
 				return
@@ -292,12 +278,12 @@ func (q *Queue) serve(now int64) {
 			q.die(q.take(d), Expired)
 			continue
 		}
-		c := q.chosen(d.front(), d.front().Size)
+		c := q.Consumers.choose(d.front(), d.front().Size, q.options.SingleActive)
 		if c == nil {
 			return
 		}
 		it := q.take(d)
-		q.favour(it.Priority)
+		q.favoured.count(q.options.level(it.Priority))
 		c.give(&it)
 	}
 }
@@ -343,14 +329,10 @@ func (c *Consumer) give(it *Item) {
 	q.unacked++
 	c.offer(it, c.hold(it))
 	if it.QoS == 2 && q.options.KeepSent && it.Durable && !it.Returned {
-		q.recordSent(c)
+		// The log marks the delivery as sent: after a crash it must not expire, be dropped or go to another member of its shared
+		// subscription. [MQTT5-4.3.3-7], [MQTT5-4.8.2-5]
+		q.Effects.recordReturned(&c.held.slot(c.held.next-1).item, &q.options)
 	}
-}
-
-// recordSent has the log mark a consumer's newest delivery as sent: after a crash it must not expire, be dropped or go to
-// another member of its shared subscription. [MQTT5-4.3.3-7], [MQTT5-4.8.2-5]
-func (q *Queue) recordSent(c *Consumer) {
-	q.recordReturned(&c.held.slot(c.held.next - 1).item)
 }
 
 // leave records that an item is settled.
@@ -403,7 +385,7 @@ func (q *Queue) Each(fn func(*Item)) {
 		q.levels[i].each(fn)
 	}
 	for c := range q.Consumers.all() {
-		c.each(fn)
+		c.held.items(fn)
 	}
 }
 
@@ -419,6 +401,24 @@ func (q *Queue) EachRef(first, last uint64, fn func(Ref)) {
 		q.levels[i].eachIn(first, last, within)
 	}
 	for c := range q.Consumers.all() {
-		c.each(within)
+		c.held.items(within)
 	}
+}
+
+// Estimates of the memory that a stored item takes without its body, in bytes. Items that are not packed count as message.Overhead,
+// since the cache may keep their messages.
+const (
+	packedBytes    = 12 // in a page, with the position of its entry if it has one to itself
+	unsettledBytes = 160
+)
+
+// IndexBytes estimates the memory of the places of the items, waiting or with consumers.
+func (q *Queue) IndexBytes() int64 {
+	n := int64(q.unacked) * unsettledBytes
+	for i := range q.levels {
+		l := &q.levels[i]
+		unpacked := min(l.head.len()+l.tail.len(), 2*maxUnpacked) // more are not stored, and MemoryBytes has their places
+		n += int64(unpacked)*message.Overhead + int64(l.n-unpacked)*packedBytes
+	}
+	return n
 }

@@ -71,13 +71,7 @@ func (c *Consumer) takes(it *Item) verdict {
 	return v
 }
 
-// lookUp makes a new consumer examine items if it has to, beginning with the first.
-func (s *selection) lookUp(c *Consumer, o ConsumerOptions) {
-	if o.Filter != nil || o.Browse || c.queue.groups != nil && !o.Passive {
-		s.beginLooking(c, o)
-	}
-}
-
+// beginLooking makes a consumer examine items, beginning with the first.
 func (s *selection) beginLooking(c *Consumer, o ConsumerOptions) {
 	c.cursor = &cursor{filter: o.Filter, browse: o.Browse, discard: o.Discard, next: make([]uint64, int(c.queue.options.MaxPriority)+1)}
 	s.cursors++
@@ -324,6 +318,21 @@ func (q *Queue) left(it *Item) {
 	q.LastValues.noLongerWaits(it)
 }
 
+// takeFrom removes and returns the items of a level, with IDs from first on, for which choose returns take. It gets how many these are so far.
+func (q *Queue) takeFrom(l *level, first uint64, choose func(it *Item, taken int) verdict) (items []Item) {
+	l.sift(first, func(it *Item) verdict {
+		v := choose(it, len(items))
+		if v == take {
+			items = append(items, *it)
+		}
+		return v
+	})
+	for i := range items {
+		q.left(&items[i])
+	}
+	return items
+}
+
 // verdict is the result of examining an item.
 type verdict uint8
 
@@ -354,7 +363,7 @@ func (l *level) sift(first uint64, fn func(*Item) verdict) {
 // siftPage is sift for one page, which is packed again when items were removed, or dropped when all were.
 func (l *level) siftPage(i int, first uint64, fn func(*Item) verdict) (stopped bool) {
 	p := l.pages[i]
-	items := l.items(p)
+	items := p.unpacked()
 	var rest []Item // nil while nothing was taken
 	var it Item     // shared by all calls, which avoids an allocation
 	for k := range items {

@@ -1,9 +1,6 @@
 package queue
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // A Snapshot has the durable items of a queue at one moment. It shares the queue's packed pages, so that it costs
 // little to take; another goroutine may read it.
@@ -24,22 +21,19 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 	for i := range q.levels {
 		l := &q.levels[i]
 		l.merge()
+		l.head.each(s.levels[i].add)
+		l.tail.each(s.levels[i].add)
 		for _, p := range l.pages {
 			if p.items == nil {
 				s.levels[i].pages = append(s.levels[i].pages, p)
-			}
-		}
-		l.head.each(func(it *Item) { s.levels[i].add(it) })
-		l.tail.each(func(it *Item) { s.levels[i].add(it) })
-		for _, p := range l.pages {
-			for k := range p.items {
-				s.levels[i].add(&p.items[k])
+			} else {
+				p.each(s.levels[i].add)
 			}
 		}
 	}
 	add := func(it *Item) { s.levels[q.options.level(it.Priority)].add(it) }
 	for c := range q.Consumers.all() {
-		c.each(add)
+		c.held.items(add)
 	}
 	for i := range others {
 		add(&others[i])
@@ -61,13 +55,7 @@ func (s *Snapshot) Each(fn func(*Item)) {
 	for i := range s.levels {
 		l := &s.levels[i]
 		for _, p := range l.pages {
-			items, err := unpack(make([]Item, 0, p.n), p.data)
-			if err != nil {
-				panic("queue: " + err.Error()) // it was packed or verified by this package
-			}
-			for k := range items {
-				fn(&items[k])
-			}
+			p.each(fn)
 		}
 		for k := range l.loose {
 			fn(&l.loose[k])
@@ -95,10 +83,10 @@ func (s *Snapshot) Select(wanted func(first, last uint64) bool) *Snapshot {
 func (s *Snapshot) Blocks(write func([]byte)) {
 	for i := range s.levels {
 		l := &s.levels[i]
-		slices.SortFunc(l.loose, func(a, b Item) int { return cmp.Compare(a.ID, b.ID) })
+		sortByID(l.loose)
 		rest := l.loose
 		for _, p := range l.pages {
-			n, _ := slices.BinarySearchFunc(rest, p.first, func(it Item, id uint64) int { return cmp.Compare(it.ID, id) })
+			n, _ := slices.BinarySearchFunc(rest, p.first, compareID)
 			writeItems(rest[:n], write)
 			write(p.data)
 			rest = rest[n:]
@@ -120,10 +108,10 @@ func (q *Queue) RestoreBlock(block []byte, fn func(*Item)) error {
 	if err != nil || len(items) == 0 {
 		return err
 	}
-	l := q.level(items[0].Priority)
+	l := q.levels.of(&q.options, items[0].Priority)
 	whole := q.LastValues.newest == nil && l.takes(items[0].ID)
 	for i := range items { // the queue may have other priorities than when they were saved
-		whole = whole && q.level(items[i].Priority) == l
+		whole = whole && q.levels.of(&q.options, items[i].Priority) == l
 	}
 	if whole {
 		p := &page{first: items[0].ID, last: items[len(items)-1].ID, index: items[0].Ref.Index, n: len(items), data: block}

@@ -124,7 +124,7 @@ func (c *Consumer) Claim(ids []uint64) {
 				q.put(it)
 				continue
 			}
-			q.recordReturned(&it)
+			q.Effects.recordReturned(&it, &q.options)
 			q.unacked++
 			c.hold(&it)
 		}

@@ -70,15 +70,13 @@ func (q *Queue) Discard(id uint64) {
 // TakeNext removes up to n ready items, those with IDs beyond after, and returns them in the order of their IDs. It
 // is for a queue without priorities.
 func (q *Queue) TakeNext(after uint64, n int) (items []Item) {
-	q.level(0).sift(after+1, func(it *Item) verdict {
-		if len(items) == n {
+	items = q.takeFrom(q.levels.of(&q.options, 0), after+1, func(_ *Item, taken int) verdict {
+		if taken == n {
 			return stop
 		}
-		items = append(items, *it)
 		return take
 	})
 	for i := range items {
-		q.left(&items[i])
 		if !items[i].Durable {
 			q.held -= items[i].held()
 		}
