@@ -17,14 +17,14 @@ func differences(before *object.Object, wanted object.Object) []object.Differenc
 	if err != nil {
 		panic(fmt.Sprintf("catalogue contains an invalid object: %v", err))
 	}
-	if wanted.Kind == object.KindUser && before != nil && stored[object.UserSpec](before).PasswordHash != stored[object.UserSpec](&wanted).PasswordHash {
+	if wanted.Kind == object.KindUser && before != nil && Stored[object.UserSpec](before).PasswordHash != Stored[object.UserSpec](&wanted).PasswordHash {
 		out = append(out, object.Difference{Field: "password", Old: `"(one)"`, New: `"(another)"`})
 	}
 	return out
 }
 
 // explained returns the differences, if the caller asked for them.
-func (d *draft) explained(before *object.Object, wanted object.Object) []object.Difference {
+func (d *Draft) explained(before *object.Object, wanted object.Object) []object.Difference {
 	if !d.explain {
 		return nil
 	}

@@ -110,7 +110,7 @@ func (s *State) link(o *object.Object, life *Lifetime) {
 		s.transient[o.Key] = life
 		return
 	}
-	s.digests.change(nil, o)
+	s.digests.change(o, 1)
 	if o.Kind == object.KindQueue {
 		s.queues[o.VirtualHost]++
 	}
@@ -132,7 +132,7 @@ func (s *State) unlink(o *object.Object) {
 		delete(s.transient, o.Key)
 		return
 	}
-	s.digests.change(o, nil)
+	s.digests.change(o, -1)
 	if o.Kind == object.KindQueue {
 		s.queues[o.VirtualHost]--
 		if s.queues[o.VirtualHost] == 0 {
@@ -154,7 +154,7 @@ func parents(o *object.Object) []object.Key {
 	case object.KindPermission:
 		up = append(up, object.Key{Kind: object.KindUser, Name: o.Name})
 	case object.KindBinding:
-		b := stored[object.BindingSpec](o)
+		b := Stored[object.BindingSpec](o)
 		if !BuiltIn(b.Source) {
 			up = append(up, object.Key{Kind: object.KindExchange, VirtualHost: o.VirtualHost, Name: b.Source})
 		}
@@ -167,8 +167,8 @@ func parents(o *object.Object) []object.Key {
 	return up
 }
 
-// stored decodes the spec of an object that Plan has checked.
-func stored[T any](o *object.Object) T {
+// Stored decodes the spec of an object that Plan has checked.
+func Stored[T any](o *object.Object) T {
 	spec, err := object.Decode[T](*o)
 	if err != nil {
 		panic(fmt.Sprintf("catalogue contains an invalid object: %v", err))
@@ -177,7 +177,7 @@ func stored[T any](o *object.Object) T {
 }
 
 func administrates(o *object.Object) bool {
-	return o.Kind == object.KindUser && slices.Contains(stored[object.UserSpec](o).Tags, TagAdministrator)
+	return o.Kind == object.KindUser && slices.Contains(Stored[object.UserSpec](o).Tags, TagAdministrator)
 }
 
 // Administrators returns how many users have the tag administrator.

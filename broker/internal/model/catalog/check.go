@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -93,13 +94,13 @@ func check(o object.Object, strict Strictness) (object.Object, error) {
 	case object.KindOperatorPolicy:
 		err = checked(&o, func(s *object.PolicySpec) error { return checkPolicy(s, true) })
 	case object.KindExchange:
-		err = checked(&o, func(s *object.ExchangeSpec) error { return checkExchange(s, strict) })
+		err = checked(&o, func(s *object.ExchangeSpec) error { return CheckExchange(*s, strict) })
 	case object.KindQueue:
-		err = checked(&o, func(s *object.QueueSpec) error { return checkQueue(s, strict) })
+		err = checked(&o, func(s *object.QueueSpec) error { return CheckQueue(*s, strict) })
 	case object.KindBinding:
 		err = checked(&o, checkBinding)
 	case object.KindGlobalParameter:
-		err = checked(&o, func(s *object.GlobalParameterSpec) error { return checkGlobalParameter(o.Name, s) })
+		err = checked(&o, func(s *object.GlobalParameterSpec) error { return CheckGlobalParameter(o.Name, *s) })
 	}
 	return o, err
 }
@@ -208,10 +209,8 @@ func checkPermission(s *object.PermissionSpec) error {
 	if s.Configure != "" || s.Write != "" || s.Read != "" || len(s.Topics) > 0 {
 		s.NoAccess = false // a program that edits the expressions may not know the field
 	}
-	for _, e := range []struct{ field, expression string }{{"configure", s.Configure}, {"write", s.Write}, {"read", s.Read}} {
-		if err := checkExpression(e.field, e.expression); err != nil {
-			return err
-		}
+	if err := checkAccess("", s.Configure, s.Write, s.Read); err != nil {
+		return err
 	}
 	for i, t := range s.Topics {
 		if err := topic.CheckFilter(t.Filter, 0); err != nil {
@@ -229,13 +228,31 @@ func checkPermission(s *object.PermissionSpec) error {
 		if slices.ContainsFunc(s.TopicPermissions[:i], func(o object.TopicPermission) bool { return o.Exchange == t.Exchange }) {
 			return fmt.Errorf("%sexchange: %q is named twice: name it once", at, t.Exchange)
 		}
-		for _, e := range []struct{ field, expression string }{{"write", t.Write}, {"read", t.Read}} {
-			if err := checkExpression(at+e.field, e.expression); err != nil {
-				return err
-			}
+		if err := checkAccess(at, "", t.Write, t.Read); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func checkRole(s *object.RoleSpec) error {
+	if err := s.Check(); err != nil {
+		return err
+	}
+	if err := checkAccess("", s.Configure, s.Write, s.Read); err != nil {
+		return err
+	}
+	for i, r := range s.Topics {
+		if err := topic.CheckFilter(r.Filter, 0); err != nil {
+			return fmt.Errorf("topics[%d].filter: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// checkAccess checks the expressions of a permission, whose fields' names have a prefix.
+func checkAccess(prefix, configure, write, read string) error {
+	return cmp.Or(checkExpression(prefix+"configure", configure), checkExpression(prefix+"write", write), checkExpression(prefix+"read", read))
 }
 
 func checkExpression(field, expression string) error {
@@ -285,16 +302,11 @@ func checkTopicPolicy(s *object.TopicPolicySpec) error {
 }
 
 // CheckExchange returns the rule that an exchange's spec breaks, also for exchanges that are no objects.
-func CheckExchange(s object.ExchangeSpec, strict Strictness) error { return checkExchange(&s, strict) }
-
-func checkExchange(s *object.ExchangeSpec, strict Strictness) error {
+func CheckExchange(s object.ExchangeSpec, strict Strictness) error {
 	if !slices.Contains(object.ExchangeTypes, s.Type) {
 		return fmt.Errorf("type %q does not exist; there are %v", s.Type, object.ExchangeTypes)
 	}
-	if err := checkHashing(s, strict); err != nil {
-		return err
-	}
-	if err := checkDelaying(s, strict); err != nil {
+	if err := cmp.Or(checkHashing(s, strict), checkDelaying(s, strict)); err != nil {
 		return err
 	}
 	for name := range s.Arguments {
@@ -310,7 +322,7 @@ func checkExchange(s *object.ExchangeSpec, strict Strictness) error {
 }
 
 // checkHashing checks that a consistent-hash exchange hashes only one property.
-func checkHashing(s *object.ExchangeSpec, strict Strictness) error {
+func checkHashing(s object.ExchangeSpec, strict Strictness) error {
 	if strict == KeepUnknown && s.RoutesAs() != object.ExchangeConsistentHash {
 		return nil // other exchanges ignore them
 	}
@@ -337,7 +349,7 @@ func checkHashing(s *object.ExchangeSpec, strict Strictness) error {
 }
 
 // checkDelaying checks that an exchange that delays messages names the type by which it routes them.
-func checkDelaying(s *object.ExchangeSpec, strict Strictness) error {
+func checkDelaying(s object.ExchangeSpec, strict Strictness) error {
 	if strict == KeepUnknown && s.Type != object.ExchangeDelayed {
 		return nil // other exchanges ignore it
 	}
@@ -390,7 +402,7 @@ func inequivalent(before *object.Object, wanted object.Object, e Equivalence) er
 	}
 	switch wanted.Kind {
 	case object.KindExchange:
-		w, b := stored[object.ExchangeSpec](&wanted), stored[object.ExchangeSpec](before)
+		w, b := Stored[object.ExchangeSpec](&wanted), Stored[object.ExchangeSpec](before)
 		switch {
 		case w.Type != b.Type:
 			return differ("type", w.Type, b.Type)
@@ -403,7 +415,7 @@ func inequivalent(before *object.Object, wanted object.Object, e Equivalence) er
 		}
 		return argument(e.Exchange, w.Arguments, b.Arguments)
 	case object.KindQueue:
-		w, b := stored[object.QueueSpec](&wanted), stored[object.QueueSpec](before)
+		w, b := Stored[object.QueueSpec](&wanted), Stored[object.QueueSpec](before)
 		switch {
 		case w.Durable != b.Durable:
 			return differ("durable", w.Durable, b.Durable)

@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -89,4 +90,56 @@ func (s *State) Execute(c *Command) []Change {
 		}
 	}
 	return changes
+}
+
+// ChangesTo returns the changes that lead to a later state: deletions, each before those of the objects that it refers to, and
+// then creations and updates in dependency order. An object that was deleted and created again has both. All have the
+// revision of the later state.
+func (s *State) ChangesTo(later *State) []Change {
+	var deleted, written []Change
+	for k, before := range s.objects {
+		if after := later.objects[k]; after == nil || after.ID != before.ID {
+			deleted = append(deleted, Change{Revision: later.revision, Before: before, Lifetime: s.transient[k]})
+		}
+	}
+	for k, after := range later.objects {
+		switch before := s.objects[k]; {
+		case before == nil || before.ID != after.ID:
+			written = append(written, Change{Revision: later.revision, After: after, Lifetime: later.transient[k]})
+		case before.Revision != after.Revision:
+			written = append(written, Change{Revision: later.revision, Before: before, After: after, Lifetime: later.transient[k]})
+		}
+	}
+	slices.SortFunc(deleted, func(a, b Change) int { return b.Before.Key.Compare(a.Before.Key) })
+	slices.SortFunc(written, func(a, b Change) int { return a.After.Key.Compare(b.After.Key) })
+	return append(deleted, written...)
+}
+
+// Salvage makes a state consistent that has missed some commands. It adds objects, unless they exist, and then deletes those that
+// refer to one that is missing, and returns their keys.
+func (s *State) Salvage(added []object.Object) (deleted []object.Key) {
+	present := make(map[object.Key]bool)
+	all := s.View("").All() // each after those that it refers to
+	for _, c := range all {
+		present[c.After.Key] = true
+	}
+	var c Command
+	for i, o := range added {
+		if !present[o.Key] {
+			present[o.Key], c.Steps = true, append(c.Steps, step{Put: &added[i]})
+		}
+	}
+	for _, change := range all {
+		o := change.After
+		for _, parent := range parents(o) {
+			if !present[parent] && present[o.Key] {
+				present[o.Key], deleted = false, append(deleted, o.Key)
+			}
+		}
+	}
+	for _, k := range slices.Backward(deleted) {
+		c.Steps = append(c.Steps, step{Delete: &k})
+	}
+	s.Execute(&c)
+	return deleted
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // remove plans a deletion. The object's children are deleted with it, even if they have other owners.
-func (d *draft) remove(c object.Change) object.Result {
+func (d *Draft) remove(c object.Change) object.Result {
 	if r, ends := d.spare(c); ends {
 		return r
 	}
@@ -18,7 +18,7 @@ func (d *draft) remove(c object.Change) object.Result {
 }
 
 // spare returns the result of a deletion that deletes nothing. A deletion with an id spares a later object of the same name.
-func (d *draft) spare(c object.Change) (_ object.Result, spared bool) {
+func (d *Draft) spare(c object.Change) (_ object.Result, spared bool) {
 	if err := c.Delete.Check(c.Kind); err != nil {
 		return refused(c.Key, object.ReasonInvalid, "%v", err), true
 	}
@@ -40,7 +40,7 @@ func (d *draft) spare(c object.Change) (_ object.Result, spared bool) {
 		return conflict(before), true
 	case d.get(c.Key) == nil: // it was deleted with another object of this draft
 		return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision}, true
-	case c.Kind == object.KindVirtualHost && stored[object.VirtualHostSpec](before).ProtectedFromDeletion:
+	case c.Kind == object.KindVirtualHost && Stored[object.VirtualHostSpec](before).ProtectedFromDeletion:
 		return refused(c.Key, object.ReasonProtected, "%s is protected from deletion: apply it without protectedFromDeletion first", c.Key), true
 	case administrates(before) && len(d.admins) == 1:
 		return refused(c.Key, object.ReasonProtected, "user %q is the last administrator: create another one first", c.Name), true
@@ -55,14 +55,14 @@ func (d *draft) spare(c object.Change) (_ object.Result, spared bool) {
 }
 
 // childrenOf returns the objects that refer to one, in the state or in the draft. The draft may have deleted some.
-func (d *draft) childrenOf(k object.Key) []object.Key {
+func (d *Draft) childrenOf(k object.Key) []object.Key {
 	return slices.AppendSeq(slices.Clone(d.created[k]), maps.Keys(d.children[k]))
 }
 
 // outOf returns how many bindings have an exchange as their source.
-func (d *draft) outOf(exchange object.Key) (n int) {
+func (d *Draft) outOf(exchange object.Key) (n int) {
 	for _, k := range d.childrenOf(exchange) {
-		if o := d.get(k); o != nil && !d.hidden(k) && k.Kind == object.KindBinding && stored[object.BindingSpec](o).Source == exchange.Name {
+		if o := d.get(k); o != nil && !d.hidden(k) && k.Kind == object.KindBinding && Stored[object.BindingSpec](o).Source == exchange.Name {
 			n++
 		}
 	}
@@ -70,7 +70,7 @@ func (d *draft) outOf(exchange object.Key) (n int) {
 }
 
 // bindings returns how many bindings are deleted with an object.
-func (d *draft) bindings(of object.Key) (n int) {
+func (d *Draft) bindings(of object.Key) (n int) {
 	for _, k := range d.childrenOf(of) {
 		if k.Kind == object.KindBinding && d.get(k) != nil && !d.hidden(k) {
 			n++
@@ -80,7 +80,7 @@ func (d *draft) bindings(of object.Key) (n int) {
 }
 
 // cascade deletes an object after all that refer to it.
-func (d *draft) cascade(k object.Key) {
+func (d *Draft) cascade(k object.Key) {
 	children := d.childrenOf(k)
 	slices.SortFunc(children, func(a, b object.Key) int { return b.Compare(a) })
 	for _, child := range children {

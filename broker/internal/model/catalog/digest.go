@@ -37,65 +37,44 @@ type sum struct {
 	total object.Sum
 }
 
-func (s Sums) add(o *object.Object) error {
-	n, err := o.Sum()
+// add adds an object n times: once, or minus once to remove it.
+func (s Sums) add(o *object.Object, n int) error {
+	own, err := o.Sum()
 	if err != nil {
 		return err
 	}
-	b := s.bucket(o.Key)
-	b.count, b.total = b.count+1, b.total.Add(n)
+	if n < 0 {
+		own = object.Sum{}.Sub(own)
+	}
+	s.of(o.Kind)[o.Bucket()].add(sum{n, own})
 	return nil
 }
 
-func (s Sums) remove(o *object.Object) error {
-	n, err := o.Sum()
-	if err != nil {
-		return err
+// of returns the buckets of a kind, which it makes if there are none.
+func (s Sums) of(kind object.Kind) *[object.Buckets]sum {
+	if s[kind] == nil {
+		s[kind] = new([object.Buckets]sum)
 	}
-	b := s.bucket(o.Key)
-	b.count, b.total = b.count-1, b.total.Sub(n)
-	return nil
+	return s[kind]
 }
 
-func (s Sums) bucket(k object.Key) *sum {
-	if s[k.Kind] == nil {
-		s[k.Kind] = new([object.Buckets]sum)
-	}
-	return &s[k.Kind][k.Bucket()]
-}
+func (s *sum) add(other sum) { s.count, s.total = s.count+other.count, s.total.Add(other.total) }
 
-// change updates the sums; before is nil for a new object, after for a deleted one. The caller has exclusive access to the state.
-func (d *digests) change(before, after *object.Object) {
+// change is Sums.add for the sums of an object's owner. The caller has exclusive access to the state.
+func (d *digests) change(o *object.Object, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.byOwner) == 0 {
-		return
-	}
-	var err error
-	if before != nil {
-		if s := d.byOwner[before.Owner]; s != nil {
-			err = s.remove(before)
-		}
-	}
-	if after != nil && err == nil {
-		if s := d.byOwner[after.Owner]; s != nil {
-			err = s.add(after)
-		}
-	}
-	if err != nil { // the next request reads all objects, and gets the error
-		d.byOwner = nil
+	if s := d.byOwner[o.Owner]; s != nil && s.add(o, n) != nil {
+		d.byOwner = nil // the next request reads all objects, and gets the error
 	}
 }
 
 // merge adds other sums.
 func (s Sums) merge(other Sums) {
 	for kind, buckets := range other {
-		if s[kind] == nil {
-			s[kind] = new([object.Buckets]sum)
-		}
+		own := s.of(kind)
 		for i, b := range buckets {
-			own := &s[kind][i]
-			own.count, own.total = own.count+b.count, own.total.Add(b.total)
+			own[i].add(b)
 		}
 	}
 }
@@ -122,7 +101,7 @@ func (s *State) Sums(owner string) func() (Sums, error) {
 	return func() (Sums, error) {
 		for _, st := range v.steps {
 			if st.Lifetime == nil && (owner == "" || st.Put.Owner == owner) {
-				if err := out.add(st.Put); err != nil {
+				if err := out.add(st.Put, 1); err != nil {
 					return nil, err
 				}
 			}
@@ -144,7 +123,7 @@ func (s Sums) Digests() map[object.Kind]Digest {
 		var all sum
 		if s[k] != nil {
 			for _, b := range s[k] {
-				all.count, all.total = all.count+b.count, all.total.Add(b.total)
+				all.add(b)
 			}
 		}
 		out[k] = Digest{Count: all.count, Digest: all.total.String()}

@@ -16,15 +16,15 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 	case object.KindGlobalParameter:
 		return feature.Parameters, "a global parameter"
 	case object.KindVirtualHost:
-		if s := stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
+		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"
 		}
 	case object.KindPermission:
-		if bytes.Contains(o.Spec, []byte(`"noAccess"`)) && stored[object.PermissionSpec](o).NoAccess { // a checkpoint need not decode them all
+		if bytes.Contains(o.Spec, []byte(`"noAccess"`)) && Stored[object.PermissionSpec](o).NoAccess { // a checkpoint need not decode them all
 			return feature.Parameters, "a topic permission without a permission"
 		}
 	case object.KindOperatorPolicy:
-		if stored[object.PolicySpec](o).Definition["overflow"] != nil {
+		if Stored[object.PolicySpec](o).Definition["overflow"] != nil {
 			return feature.Parameters, "overflow in an operator policy"
 		}
 	}
@@ -37,7 +37,7 @@ func (d *Draft) Allow(level feature.Level) { d.allowed = level }
 // Level returns the highest feature level that the objects in the draft's command need.
 func (d *Draft) Level() feature.Level { return d.needed }
 
-func (d *draft) checkLevel(o *object.Object) error {
+func (d *Draft) checkLevel(o *object.Object) error {
 	if level, part := LevelOf(o); level > d.allowed {
 		return fmt.Errorf("%s: storing %s needs feature level %d, and the cluster has level %d: upgrade all members first", o.Key, part, level, d.allowed)
 	}

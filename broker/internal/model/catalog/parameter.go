@@ -18,10 +18,6 @@ var hostChoosers = []string{"mqtt_default_vhosts", "mqtt_port_to_vhost_mapping"}
 
 // CheckGlobalParameter returns the rule that a global parameter breaks.
 func CheckGlobalParameter(name string, s object.GlobalParameterSpec) error {
-	return checkGlobalParameter(name, &s)
-}
-
-func checkGlobalParameter(name string, s *object.GlobalParameterSpec) error {
 	switch {
 	case len(s.Value) == 0:
 		return errors.New("value is required")

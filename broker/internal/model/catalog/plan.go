@@ -26,8 +26,9 @@ type Passwords struct {
 	Now    func() time.Time
 }
 
-// draft is the planned state, step by step: the present state with the changes of the plan so far.
-type draft struct {
+// A Draft is the present state with the changes that have been planned so far, which become one command. The state must not change as
+// long as the draft is used.
+type Draft struct {
 	*State
 	owner     string
 	client    *Client // see For
@@ -60,13 +61,9 @@ func (s *State) Plan(owner string, changes []object.Change, with Passwords) (Pla
 	return Plan{Results: results, Command: b}, err
 }
 
-// Draft is the planned state after several lists of changes, which become one command. The state must not change as
-// long as the draft is used.
-type Draft struct{ draft }
-
 // Draft returns a draft without changes.
 func (s *State) Draft(with Passwords) *Draft {
-	return &Draft{draft{
+	return &Draft{
 		State: s, with: with,
 		changed:   make(map[object.Key]*object.Object),
 		lifetimes: make(map[object.Key]*Lifetime),
@@ -77,7 +74,7 @@ func (s *State) Draft(with Passwords) *Draft {
 		globals:   s.Count(object.KindGlobalParameter),
 		allowed:   feature.Supported,
 		revision:  s.revision,
-	}}
+	}
 }
 
 // Explain adds the differences of each change to the results, field by field.
@@ -102,7 +99,9 @@ func (d *Draft) Plan(owner string, changes []object.Change) (_ []object.Result, 
 	d.owner = owner
 	a := Arrange(changes)
 	for _, i := range a.Order {
-		if a.Results[i], err = d.change(a.Changes[i]); err != nil {
+		if c := a.Changes[i]; c.Delete != "" {
+			a.Results[i] = d.remove(c)
+		} else if a.Results[i], err = d.want(c); err != nil {
 			return nil, err
 		}
 	}
@@ -138,22 +137,15 @@ func conflict(o *object.Object) object.Result {
 	return r
 }
 
-func (d *draft) get(k object.Key) *object.Object {
+func (d *Draft) get(k object.Key) *object.Object {
 	if o, ok := d.changed[k]; ok {
 		return o
 	}
 	return d.objects[k]
 }
 
-func (d *draft) change(c object.Change) (object.Result, error) {
-	if c.Delete != "" {
-		return d.remove(c), nil
-	}
-	return d.want(c)
-}
-
 // want plans an object as requested.
-func (d *draft) want(c object.Change) (object.Result, error) {
+func (d *Draft) want(c object.Change) (object.Result, error) {
 	o := c.Object
 	if reason, err := checkKey(o.Key, d.owner); err != nil && !d.isReplyQueue(o.Key) {
 		return refused(o.Key, reason, "%v", err), nil
@@ -191,13 +183,13 @@ func (d *draft) want(c object.Change) (object.Result, error) {
 }
 
 // checkWeight checks that the key of a binding to a consistent-hash exchange is a weight.
-func (d *draft) checkWeight(o *object.Object) error {
+func (d *Draft) checkWeight(o *object.Object) error {
 	if o.Kind != object.KindBinding {
 		return nil
 	}
-	b := stored[object.BindingSpec](o)
+	b := Stored[object.BindingSpec](o)
 	x := d.get(object.Key{Kind: object.KindExchange, VirtualHost: o.VirtualHost, Name: b.Source})
-	if x == nil || stored[object.ExchangeSpec](x).Type != object.ExchangeConsistentHash {
+	if x == nil || Stored[object.ExchangeSpec](x).Type != object.ExchangeConsistentHash {
 		return nil
 	}
 	_, err := object.Weight(b.RoutingKey)
@@ -205,7 +197,7 @@ func (d *draft) checkWeight(o *object.Object) error {
 }
 
 // create plans a new object with its parents.
-func (d *draft) create(o object.Object, up []object.Key) (object.Result, error) {
+func (d *Draft) create(o object.Object, up []object.Key) (object.Result, error) {
 	if d.owner != Anyone {
 		o.Owner = d.owner
 	}
@@ -232,14 +224,14 @@ func (d *draft) create(o object.Object, up []object.Key) (object.Result, error) 
 }
 
 // room reports whether a virtual host may have one more queue, or the broker one more global parameter.
-func (d *draft) room(k object.Key) (object.Result, bool) {
+func (d *Draft) room(k object.Key) (object.Result, bool) {
 	if k.Kind == object.KindGlobalParameter && d.globals >= maxGlobalParameters {
 		return refused(k, object.ReasonInvalid, "the broker has %d global parameters, which is the maximum: delete one", maxGlobalParameters), false
 	}
 	if k.Kind != object.KindQueue {
 		return object.Result{}, true
 	}
-	host := stored[object.VirtualHostSpec](d.get(object.Key{Kind: object.KindVirtualHost, Name: k.VirtualHost}))
+	host := Stored[object.VirtualHostSpec](d.get(object.Key{Kind: object.KindVirtualHost, Name: k.VirtualHost}))
 	switch limit := host.MaxQueues; {
 	case host.NoQueues && d.owner == Anyone:
 		return refused(k, object.ReasonUnavailable, "vhost %q takes no new queues of clients: unset its noQueues", k.VirtualHost), false
@@ -249,7 +241,7 @@ func (d *draft) room(k object.Key) (object.Result, bool) {
 	return object.Result{}, true
 }
 
-func (d *draft) update(before *object.Object, wanted object.Object, how object.Adoption) (object.Result, error) {
+func (d *Draft) update(before *object.Object, wanted object.Object, how object.Adoption) (object.Result, error) {
 	wanted.Owner = d.owner
 	if d.owner == Anyone {
 		wanted.Owner, wanted.Ref = before.Owner, before.Ref
@@ -268,7 +260,7 @@ func (d *draft) update(before *object.Object, wanted object.Object, how object.A
 		return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil // the first declaration counts
 	}
 	if wanted.Kind == object.KindUser {
-		if err := d.setPassword(&wanted, stored[object.UserSpec](before)); err != nil {
+		if err := d.setPassword(&wanted, Stored[object.UserSpec](before)); err != nil {
 			return object.Result{}, err
 		}
 	}
@@ -295,14 +287,14 @@ func (d *draft) update(before *object.Object, wanted object.Object, how object.A
 
 // changedInPlace returns a queue with those of the wanted arguments that can change while it exists; a client's
 // declaration changes nothing.
-func (d *draft) changedInPlace(before *object.Object, wanted object.Object) *object.Object {
+func (d *Draft) changedInPlace(before *object.Object, wanted object.Object) *object.Object {
 	if wanted.Kind != object.KindQueue || d.owner == Anyone {
 		return before
 	}
-	spec := stored[object.QueueSpec](before)
+	spec := Stored[object.QueueSpec](before)
 	spec.Arguments = maps.Clone(spec.Arguments)
 	maps.DeleteFunc(spec.Arguments, func(name string, _ any) bool { return object.ChangesInPlace(name) })
-	for name, v := range stored[object.QueueSpec](&wanted).Arguments {
+	for name, v := range Stored[object.QueueSpec](&wanted).Arguments {
 		if object.ChangesInPlace(name) {
 			if spec.Arguments == nil {
 				spec.Arguments = make(object.Arguments)
@@ -316,7 +308,7 @@ func (d *draft) changedInPlace(before *object.Object, wanted object.Object) *obj
 }
 
 // locksOut reports whether a change removes the password of the last administrator that has one.
-func (d *draft) locksOut(before, wanted *object.Object) bool {
+func (d *Draft) locksOut(before, wanted *object.Object) bool {
 	if !administrates(before) || !hasPassword(before) || hasPassword(wanted) {
 		return false
 	}
@@ -328,12 +320,12 @@ func (d *draft) locksOut(before, wanted *object.Object) bool {
 	return true
 }
 
-func hasPassword(user *object.Object) bool { return stored[object.UserSpec](user).PasswordHash != "" }
+func hasPassword(user *object.Object) bool { return Stored[object.UserSpec](user).PasswordHash != "" }
 
 // setPassword replaces the password in a user's spec by its stored forms: the present ones if they are of the same
 // password, or if the spec has no password. Keys never outlive their hash.
-func (d *draft) setPassword(o *object.Object, present object.UserSpec) (err error) {
-	u := stored[object.UserSpec](o)
+func (d *Draft) setPassword(o *object.Object, present object.UserSpec) (err error) {
+	u := Stored[object.UserSpec](o)
 	switch {
 	case u.NoPassword:
 		u.Scram = nil
@@ -360,7 +352,7 @@ func (d *draft) setPassword(o *object.Object, present object.UserSpec) (err erro
 
 // previous returns the previous password that remains valid: the replaced one, for the overlap, or otherwise the one
 // that is still valid.
-func (d *draft) previous(u, present object.UserSpec) *object.PreviousPassword {
+func (d *Draft) previous(u, present object.UserSpec) *object.PreviousPassword {
 	now := d.with.Now()
 	switch before := present.Previous; {
 	case u.PasswordHash != present.PasswordHash && present.PasswordHash != "" && u.OverlapSeconds > 0:
@@ -371,7 +363,7 @@ func (d *draft) previous(u, present object.UserSpec) *object.PreviousPassword {
 	return nil
 }
 
-func (d *draft) put(o object.Object, life *Lifetime) {
+func (d *Draft) put(o object.Object, life *Lifetime) {
 	if d.get(o.Key) == nil && o.Kind == object.KindQueue && life == nil {
 		d.queues[o.VirtualHost]++
 	}

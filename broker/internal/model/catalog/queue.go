@@ -47,9 +47,7 @@ var queueArguments = map[string]func(a object.Arguments, name string) error{
 var streamArguments = []string{"x-max-age", "x-stream-filter-size-bytes", "x-stream-max-segment-size-bytes"}
 
 // CheckQueue returns the rule that a queue's spec breaks, also for queues that are no objects.
-func CheckQueue(s object.QueueSpec, strict Strictness) error { return checkQueue(&s, strict) }
-
-func checkQueue(s *object.QueueSpec, strict Strictness) error {
+func CheckQueue(s object.QueueSpec, strict Strictness) error {
 	if err := checkQueueArguments(s.Arguments, strict); err != nil {
 		return err
 	}
@@ -120,12 +118,8 @@ func text(a object.Arguments, name string) error {
 
 // named checks that an argument is a text that is not empty.
 func named(a object.Arguments, name string) error {
-	s, _, err := a.Text(name)
-	if err == nil && s == "" {
+	if s, _, err := a.Text(name); err == nil && s == "" {
 		return fmt.Errorf("argument %q must not be empty", name)
-	}
-	if err != nil {
-		return err
 	}
 	return text(a, name)
 }

@@ -29,12 +29,7 @@ func checkRewrite(s *object.TopicPolicySpec) error {
 		return errors.New(".to: must not begin with $: such topics are the broker's")
 	}
 	filter, to := strings.Split(s.Filter, "/"), strings.Split(r.To, "/")
-	pluses := 0
-	for _, l := range filter {
-		if l == "+" {
-			pluses++
-		}
-	}
+	pluses := strings.Count(s.Filter, "+") // the filter is valid, so each is a level
 	for i, l := range to {
 		n := object.RewritePlaceholder(l)
 		switch {

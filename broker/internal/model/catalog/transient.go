@@ -46,7 +46,7 @@ func (s *State) Ended(ended func(*Lifetime) bool) (deletions []object.Change) {
 }
 
 // lifetime returns that of a planned object; nil unless it is transient.
-func (d *draft) lifetime(k object.Key) *Lifetime {
+func (d *Draft) lifetime(k object.Key) *Lifetime {
 	if _, changed := d.changed[k]; changed {
 		return d.lifetimes[k]
 	}
@@ -54,10 +54,10 @@ func (d *draft) lifetime(k object.Key) *Lifetime {
 }
 
 // hidden reports whether an object is transient, and the present changes are not a client's.
-func (d *draft) hidden(k object.Key) bool { return d.client == nil && d.lifetime(k) != nil }
+func (d *Draft) hidden(k object.Key) bool { return d.client == nil && d.lifetime(k) != nil }
 
 // newLifetime returns the lifetime of an object that is about to be created; nil unless it is transient.
-func (d *draft) newLifetime(o *object.Object) *Lifetime {
+func (d *Draft) newLifetime(o *object.Object) *Lifetime {
 	c := d.client
 	if c == nil {
 		return nil
@@ -77,15 +77,15 @@ func (d *draft) newLifetime(o *object.Object) *Lifetime {
 func durable(o *object.Object) bool {
 	switch o.Kind {
 	case object.KindQueue:
-		return stored[object.QueueSpec](o).Durable
+		return Stored[object.QueueSpec](o).Durable
 	case object.KindExchange:
-		return stored[object.ExchangeSpec](o).Durable
+		return Stored[object.ExchangeSpec](o).Durable
 	}
 	return true
 }
 
 // isReplyQueue reports whether a client declares its queue for direct replies, whose name is reserved otherwise.
-func (d *draft) isReplyQueue(k object.Key) bool {
+func (d *Draft) isReplyQueue(k object.Key) bool {
 	return d.client != nil && d.client.Origin != 0 && k.Kind == object.KindQueue && strings.HasPrefix(k.Name, ReplyTo+".")
 }
 

@@ -36,9 +36,6 @@ func (s *State) View(kind object.Kind) View {
 // List is View.List for the objects of a kind.
 func (s *State) List(owner string, kind object.Kind) []object.Object { return s.View(kind).List(owner) }
 
-// Snapshot is View.Snapshot.
-func (s *State) Snapshot() []byte { return s.View("").Snapshot() }
-
 // Count returns how many objects of a kind there are, transient ones included.
 func (s *State) Count(kind object.Kind) int { return len(s.byKind[kind]) }
 

@@ -92,11 +92,9 @@ func (e *Queue[H]) Close() {
 	e.closed = true
 	e.mu.Unlock()
 	e.filled.Signal()
-	t := time.NewTimer(stopTimeout)
-	defer t.Stop()
 	select {
 	case <-e.ended:
-	case <-t.C: // a shard takes nothing
+	case <-time.After(stopTimeout): // a shard takes nothing
 	}
 }
 

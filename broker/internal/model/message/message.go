@@ -198,12 +198,13 @@ func Decode(src []byte) (m Message, rest []byte, err error) {
 func (m *Message) Decode(src []byte) (rest []byte, err error) {
 	exchange, key, publisher := m.Exchange, m.Key, m.Publisher
 	*m = Message{}
-	if len(src) < 3 {
+	r := codec.NewReader(src, errShort)
+	head := r.Take(3)
+	if head == nil {
 		return nil, errShort
 	}
-	m.Encoding, m.QoS = Encoding(src[0]), src[1]
-	flags := src[2]
-	src = src[3:]
+	m.Encoding, m.QoS = Encoding(head[0]), head[1]
+	flags := head[2]
 	if m.Encoding < MQTT || m.Encoding > AMQP10 {
 		return nil, fmt.Errorf("message encoding %d is unknown", m.Encoding)
 	}
@@ -213,29 +214,14 @@ func (m *Message) Decode(src []byte) (rest []byte, err error) {
 		m.Mapping = topic.KeepDots
 	}
 	if flags&flagPriority != 0 {
-		if len(src) < 1 {
-			return nil, errShort
-		}
-		m.Priority, src = src[0], src[1:]
+		m.Priority = r.Byte()
 	}
 	if flags&flagExpiry != 0 {
-		v, n := binary.Varint(src)
-		if n <= 0 {
-			return nil, errShort
-		}
-		m.Expiry, src = v, src[n:]
+		m.Expiry = r.Varint()
 	}
-	var fields [5][]byte
-	for i := range fields {
-		n, w := binary.Uvarint(src)
-		if w <= 0 || n > uint64(len(src)-w) {
-			return nil, errShort
-		}
-		fields[i], src = src[w:w+int(n):w+int(n)], src[w+int(n):]
-	}
-	m.Exchange, m.Key, m.Publisher = same(exchange, fields[0]), same(key, fields[1]), same(publisher, fields[2])
-	m.Properties, m.Payload = fields[3], fields[4]
-	return src, nil
+	m.Exchange, m.Key, m.Publisher = same(exchange, r.Bytes()), same(key, r.Bytes()), same(publisher, r.Bytes())
+	m.Properties, m.Payload = r.Bytes(), r.Bytes()
+	return r.Rest(), r.Err()
 }
 
 // same is b as a string, which is old if that is the same.

@@ -51,7 +51,7 @@ func (e Effect) update(r *ranking, c catalog.Change) {
 	name := c.Object().Name
 	e.changed.collect(r.byName[name])
 	if delete(r.byName, name); c.After != nil {
-		spec := decode[object.PolicySpec](c.After)
+		spec := catalog.Stored[object.PolicySpec](c.After)
 		r.byName[name] = &policy{name: name, priority: spec.Priority, pattern: pattern.Stored(spec.Pattern), applyTo: spec.ApplyTo, definition: spec.Definition}
 		e.changed.collect(r.byName[name])
 	}
@@ -62,19 +62,11 @@ func defaultsOf(o *object.Object) *policy {
 	if o == nil {
 		return nil
 	}
-	text := decode[object.TopicPolicySpec](o).QueuePattern
+	text := catalog.Stored[object.TopicPolicySpec](o).QueuePattern
 	if text == "" {
 		return nil
 	}
 	return &policy{pattern: pattern.Stored(text), applyTo: object.ApplyToQueues}
-}
-
-func decode[T any](o *object.Object) T {
-	spec, err := object.Decode[T](*o)
-	if err != nil {
-		panic("catalogue has an invalid object: " + err.Error())
-	}
-	return spec
 }
 
 func newRanking() *ranking { return &ranking{byName: make(map[string]*policy)} }

@@ -34,13 +34,7 @@ func (x *expiry) discard(at int64, topics *ordered) {
 	if len(x.entries) < minSweep || x.stale <= len(x.entries)/2 {
 		return
 	}
-	living := x.entries[:0]
-	for _, e := range x.entries {
-		if e.lives(topics) {
-			living = append(living, e)
-		}
-	}
-	clear(x.entries[len(living):])
+	living := slices.DeleteFunc(x.entries, func(e expiring) bool { return !e.lives(topics) })
 	slices.SortFunc(living, expiring.compare) // a sorted slice is a heap
 	x.entries, x.stale = capacity.Trim(slices.Compact(living), minSweep), 0
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
 
 // Position is the place of a message in a log that the store's caller keeps; the zero Position is nowhere.
@@ -30,12 +31,7 @@ func newRecord(m *message.Message, at Position, stub bool) record {
 		kept.Exchange, kept.Publisher, kept.Properties, kept.Payload = "", "", nil, nil
 	}
 	var space [512]byte
-	b := binary.AppendUvarint(space[:0], at.Index)
-	b = binary.AppendUvarint(b, uint64(at.At))
-	b = binary.AppendUvarint(b, uint64(at.Share))
-	b = binary.AppendUvarint(b, m.Origin)
-	b = binary.AppendUvarint(b, uint64(omitted))
-	b = kept.Append(b)
+	b := kept.Append(codec.AppendNumbers(space[:0], at.Index, uint64(at.At), uint64(at.Share), m.Origin, uint64(omitted)))
 	return append(make(record, 0, len(b)), b...) // with no room for more
 }
 

@@ -18,7 +18,6 @@ type Store struct {
 	mu       sync.RWMutex
 	topics   ordered // guarded by mu
 	expiring expiry  // guarded by mu
-	bytes    int64   // guarded by mu; sum of the messages' sizes
 
 	hidesStaged bool            // see NewReplica
 	account     *budget.Account // see CountIn
@@ -45,23 +44,6 @@ func (s *Store) Len() int {
 	return s.topics.size
 }
 
-// Bytes returns how many bytes of the messages count against limits, message.Size of each.
-func (s *Store) Bytes() int64 {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.bytes
-}
-
-// Get returns the message of a topic, nil if there is none. It may have expired, and may be a stub.
-func (s *Store) Get(topic string) *message.Message {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if it := s.topics.get(topic); it != nil {
-		return it.record.message(it.topic)
-	}
-	return nil
-}
-
 // Has reports whether a topic has a message.
 func (s *Store) Has(topic string) bool {
 	s.mu.RLock()
@@ -76,7 +58,6 @@ func (s *Store) Set(topic string, m *message.Message, at Position) (previous Pos
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.topics.set(topic, r)
-	s.bytes += int64(m.Size())
 	if old == nil {
 		s.account.Add(int64(len(r)) + topicBytes(topic))
 		s.expiring.add(topic, m.Expiry)
@@ -84,7 +65,6 @@ func (s *Store) Set(topic string, m *message.Message, at Position) (previous Pos
 		return previous, false
 	}
 	before := old.message(topic)
-	s.bytes -= int64(before.Size() + old.omitted())
 	s.account.Add(int64(len(r) - len(old)))
 	if before.Expiry != m.Expiry { // else the existing entry is right
 		s.expiring.add(topic, m.Expiry)
@@ -113,17 +93,14 @@ func (s *Store) ClearAll(topics []string) []Position {
 }
 
 func (s *Store) clearLocked(topic string) (previous Position, existed bool) {
-	it := s.topics.get(topic)
-	if it == nil {
+	old := s.topics.remove(topic)
+	if old == nil {
 		return previous, false
 	}
-	m := it.record.message(topic)
-	old := s.topics.remove(topic)
 	previous, _ = old.place()
-	s.bytes -= int64(m.Size() + old.omitted())
 	s.account.Add(-int64(len(old)) - topicBytes(topic))
 	s.countLocked(topic, +1)
-	s.expiring.discard(m.Expiry, &s.topics)
+	s.expiring.discard(old.message(topic).Expiry, &s.topics)
 	return previous, true
 }
 

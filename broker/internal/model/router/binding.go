@@ -136,31 +136,28 @@ func (t *Table[T]) newBinding(source, key string, args object.Arguments) (*bindi
 	case source == "":
 		return nil, errorf(Reserved, source, "operation not permitted on the default exchange")
 	}
-	text, err := argumentsText(args)
+	sp, err := newSpecial(x.spec.RoutesAs(), key, args)
 	if err != nil {
 		return nil, errorf(BadArgument, source, "binding of exchange '%s': %v", source, err)
 	}
-	b := &binding[T]{
-		source: x, key: key, bound: new(bound),
-		options: Options{QoS: MaxQoS},
+	return &binding[T]{source: x, key: key, bound: &bound{special: sp}, options: Options{QoS: MaxQoS}}, nil
+}
+
+// newSpecial returns the special part of a binding from an exchange that routes as a type; nil if the binding needs none.
+func newSpecial(routesAs, key string, args object.Arguments) (sp *special, err error) {
+	if len(args) == 0 && routesAs != object.ExchangeHeaders && routesAs != object.ExchangeConsistentHash {
+		return nil, nil
 	}
-	routesAs := x.spec.RoutesAs()
-	if len(args) > 0 || routesAs == object.ExchangeHeaders || routesAs == object.ExchangeConsistentHash {
-		b.bound.special = &special{arguments: text, args: args}
+	sp = &special{args: args}
+	switch sp.arguments, err = argumentsText(args); {
+	case err != nil:
+	case routesAs == object.ExchangeHeaders:
+		sp.headers, err = newPredicate(args)
+	case routesAs == object.ExchangeConsistentHash:
+		weight, invalid := object.Weight(key)
+		sp.weight, err = float64(weight), invalid
 	}
-	if routesAs == object.ExchangeHeaders {
-		if b.bound.special.headers, err = newPredicate(args); err != nil {
-			return nil, errorf(BadArgument, source, "binding of exchange '%s': %v", source, err)
-		}
-	}
-	if routesAs == object.ExchangeConsistentHash {
-		weight, err := object.Weight(key)
-		if err != nil {
-			return nil, errorf(BadArgument, source, "binding of exchange '%s': %v", source, err)
-		}
-		b.bound.special.weight = float64(weight)
-	}
-	return b, nil
+	return sp, err
 }
 
 func argumentsText(args object.Arguments) (string, error) {
@@ -240,18 +237,18 @@ func (t *Table[T]) drop(b *binding[T], gone []string) []string {
 	return gone
 }
 
-func (t *Table[T]) unbindFrom(e *endpoint[T], source, key string, args object.Arguments) (removed bool, gone []string) {
-	b := t.find(e, source, key, args)
+// unbind is drop for a binding that may be nil.
+func (t *Table[T]) unbind(b *binding[T]) (removed bool, gone []string) {
 	if b == nil {
 		return false, nil
 	}
 	return true, t.drop(b, nil)
 }
 
-// find returns a binding that ends at an endpoint; nil if there is none.
+// find returns a binding that ends at an endpoint; nil if there is none, or no such endpoint.
 func (t *Table[T]) find(e *endpoint[T], source, key string, args object.Arguments) *binding[T] {
 	text, err := argumentsText(args)
-	if err != nil || source == "" {
+	if e == nil || err != nil || source == "" {
 		return nil
 	}
 	return e.links.find(identity[T]{source: t.exchanges[source], key: key, form: topic.AMQP, arguments: text})
@@ -265,7 +262,7 @@ func (t *Table[T]) Has(b Binding[T]) bool {
 	if x := t.exchanges[b.Exchange]; b.ToExchange && x != nil {
 		e = &x.endpoint
 	}
-	return e != nil && t.find(e, b.Source, b.Key, b.Arguments) != nil
+	return t.find(e, b.Source, b.Key, b.Arguments) != nil
 }
 
 // Binding describes a binding. The ends that are not exchanges are targets.

@@ -1,9 +1,6 @@
 package router
 
-import (
-	"errors"
-	"fmt"
-)
+import "fmt"
 
 // Code is the kind of failure of an Error; an endpoint maps it to its protocol's code.
 type Code uint8
@@ -29,12 +26,6 @@ type Error struct {
 }
 
 func (e *Error) Error() string { return e.text }
-
-// ErrNoExchange matches every Error with the code NotFound, for errors.Is.
-var ErrNoExchange = errors.New("no such exchange")
-
-// Is makes errors.Is(err, ErrNoExchange) work.
-func (e *Error) Is(target error) bool { return target == ErrNoExchange && e.Code == NotFound }
 
 func errorf(c Code, exchange, format string, args ...any) *Error {
 	return &Error{Code: c, Exchange: exchange, text: fmt.Sprintf(format, args...)}

@@ -197,14 +197,6 @@ func (t *Table[T]) SetAlternate(name, alternate string) {
 	}
 }
 
-// InUse reports whether bindings begin at an exchange.
-func (t *Table[T]) InUse(name string) bool {
-	t.rlock()
-	defer t.runlock()
-	x := t.exchanges[name]
-	return x != nil && x.out > 0
-}
-
 func (t *Table[T]) add(name string, spec object.ExchangeSpec, alternate string) {
 	x := &exchange[T]{endpoint: endpoint[T]{name: name}, spec: spec, alternate: alternate, index: newIndex[T](spec)}
 	x.exchange = x
@@ -226,4 +218,51 @@ func (t *Table[T]) remove(x *exchange[T], gone []string) []string {
 	t.ids.give(x.id)
 	t.generation.Add(1)
 	return gone
+}
+
+// ExchangeCount returns how many exchanges there are.
+func (t *Table[T]) ExchangeCount() int {
+	t.rlock()
+	defer t.runlock()
+	return len(t.exchanges)
+}
+
+// BindingCount returns how many bindings and subscriptions begin at an exchange.
+func (t *Table[T]) BindingCount(name string) int {
+	t.rlock()
+	defer t.runlock()
+	if x := t.exchanges[name]; x != nil {
+		return x.out
+	}
+	return 0
+}
+
+// InUse reports whether bindings begin at an exchange.
+func (t *Table[T]) InUse(name string) bool { return t.BindingCount(name) > 0 }
+
+// IsPredeclared reports whether every virtual host has an exchange of a name.
+func IsPredeclared(name string) bool {
+	_, ok := predeclared[name]
+	return ok
+}
+
+// KeepAbandoned makes the table keep an auto-delete exchange that loses its last binding, until Delete. The tables of
+// several nodes need that: they differ in their MQTT subscriptions, so one node decides for all. It is called before the
+// table is used.
+func (t *Table[T]) KeepAbandoned() { t.abandoned = make(map[*exchange[T]]struct{}) }
+
+// KeepsAbandoned reports whether KeepAbandoned was called.
+func (t *Table[T]) KeepsAbandoned() bool { return t.abandoned != nil }
+
+// Abandoned returns the sorted names of the exchanges that only KeepAbandoned has kept.
+func (t *Table[T]) Abandoned() (names []string) {
+	t.rlock()
+	defer t.runlock()
+	for x := range t.abandoned {
+		if x.out == 0 { // otherwise it was bound again
+			names = append(names, x.name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

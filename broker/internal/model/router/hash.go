@@ -14,7 +14,7 @@ import (
 // needs no state: where a message goes does not depend on the order in which the bindings came, so that it is the same
 // after a restart and on every node.
 type hashed[T comparable] struct {
-	all      list[T]
+	flat[T]
 	header   string // hashed in place of the key when not empty
 	property string // likewise
 }
@@ -25,11 +25,6 @@ func newHashed[T comparable](a object.Arguments) *hashed[T] {
 	x.property, _, _ = a.Text(object.HashProperty)
 	return x
 }
-
-func (x *hashed[T]) add(b *binding[T])    { x.all.add(b, inIndex) }
-func (x *hashed[T]) remove(b *binding[T]) { x.all.remove(b, inIndex) }
-
-func (x *hashed[T]) each(visit func(*binding[T])) { x.all.each(visit) }
 
 func (x *hashed[T]) match(m *Message, visit func(*binding[T])) {
 	if b := x.pick(hash(x.subject(m))); b != nil {
@@ -82,12 +77,7 @@ func mix(h uint64) uint64 {
 }
 
 // lottery gives each message to one binding, any of them.
-type lottery[T comparable] struct{ all list[T] }
-
-func (x *lottery[T]) add(b *binding[T])    { x.all.add(b, inIndex) }
-func (x *lottery[T]) remove(b *binding[T]) { x.all.remove(b, inIndex) }
-
-func (x *lottery[T]) each(visit func(*binding[T])) { x.all.each(visit) }
+type lottery[T comparable] struct{ flat[T] }
 
 func (x *lottery[T]) match(m *Message, visit func(*binding[T])) {
 	if n := uint64(len(x.all)); n > 0 {

@@ -2,6 +2,7 @@ package router
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -131,12 +132,9 @@ func (x *headers[T]) match(m *Message, visit func(*binding[T])) {
 		return
 	}
 	for name := range x.names {
-		value, ok := m.Attributes.Header(name)
-		if !ok {
-			continue
-		}
+		value, there := m.Attributes.Header(name)
 		v, ok := fileUnder(name, value)
-		if !ok {
+		if !there || !ok {
 			continue
 		}
 		for _, f := range x.filed[v] {
@@ -166,19 +164,11 @@ func newPredicate(args object.Arguments) (*predicate, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := new(predicate)
-	withX := false
-	switch {
-	case !present, kind == "all":
-	case kind == "any":
-		p.any = true
-	case kind == "all-with-x":
-		withX = true
-	case kind == "any-with-x":
-		p.any, withX = true, true
-	default:
+	if present && !slices.Contains([]string{"all", "any", "all-with-x", "any-with-x"}, kind) {
 		return nil, fmt.Errorf("argument \"x-match\" is %q; there are all, any, all-with-x, any-with-x", kind)
 	}
+	kind, withX := strings.CutSuffix(kind, "-with-x")
+	p := &predicate{any: kind == "any"}
 	for name, value := range args {
 		if name != "x-match" && (withX || !strings.HasPrefix(name, "x-")) {
 			p.terms = append(p.terms, term{name: name, value: value})
@@ -228,15 +218,9 @@ func equal(a, b any) bool {
 		return ok && slices.EqualFunc(a, b, equal)
 	case map[string]any:
 		b, ok := b.(map[string]any)
-		return ok && equalTable(a, b)
-	case string:
-		b, ok := b.(string)
-		return ok && a == b
-	case bool:
-		b, ok := b.(bool)
-		return ok && a == b
-	case nil:
-		return b == nil
+		return ok && maps.EqualFunc(a, b, equal)
+	case string, bool, nil:
+		return a == b
 	}
 	return false
 }
@@ -244,16 +228,4 @@ func equal(a, b any) bool {
 // equalNumber is exact: 1<<53 + 1 is no float64.
 func equalNumber(i int64, f float64) bool {
 	return f == math.Trunc(f) && f >= -1<<63 && f < 1<<63 && int64(f) == i
-}
-
-func equalTable(a, b map[string]any) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for name, v := range a {
-		if w, ok := b[name]; !ok || !equal(v, w) {
-			return false
-		}
-	}
-	return true
 }

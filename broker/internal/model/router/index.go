@@ -26,18 +26,12 @@ func (d direct[T]) remove(b *binding[T]) {
 }
 
 func (d direct[T]) match(m *Message, visit func(*binding[T])) {
-	d.matchKey(m.key(), visit)
+	d[m.key()].each(visit)
 	for _, key := range m.ExtraKeys {
 		if m.Form == topic.MQTT {
 			key = m.Mapping.Key(key)
 		}
-		d.matchKey(key, visit)
-	}
-}
-
-func (d direct[T]) matchKey(key string, visit func(*binding[T])) {
-	for _, b := range d[key] {
-		visit(b)
+		d[key].each(visit)
 	}
 }
 
@@ -47,17 +41,17 @@ func (d direct[T]) each(visit func(*binding[T])) {
 	}
 }
 
+// flat is the part of an index that keeps all bindings in one list.
+type flat[T comparable] struct{ all list[T] }
+
+func (f *flat[T]) add(b *binding[T])            { f.all.add(b, inIndex) }
+func (f *flat[T]) remove(b *binding[T])         { f.all.remove(b, inIndex) }
+func (f *flat[T]) each(visit func(*binding[T])) { f.all.each(visit) }
+
 // fanout gives every message to every binding. AMQP 0-9-1 §3.1.3.2.
-type fanout[T comparable] struct{ all list[T] }
+type fanout[T comparable] struct{ flat[T] }
 
-func (f *fanout[T]) add(b *binding[T])    { f.all.add(b, inIndex) }
-func (f *fanout[T]) remove(b *binding[T]) { f.all.remove(b, inIndex) }
-
-func (f *fanout[T]) each(visit func(*binding[T])) { f.all.each(visit) }
-
-func (f *fanout[T]) match(_ *Message, visit func(*binding[T])) {
-	f.all.each(visit)
-}
+func (f *fanout[T]) match(_ *Message, visit func(*binding[T])) { f.all.each(visit) }
 
 // topics matches keys with patterns of both forms. AMQP 0-9-1 §3.1.3.3, MQTT §4.7.
 type topics[T comparable] struct {

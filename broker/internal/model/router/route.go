@@ -51,12 +51,6 @@ type reached[T comparable] struct {
 	match    int
 }
 
-func newRouting[T comparable]() *routing[T] {
-	r := new(routing[T])
-	r.visit = r.follow
-	return r
-}
-
 func (r *routing[T]) begin(endpoints int, dst []Match[T]) {
 	r.matches = dst
 	if len(r.at) < endpoints {
@@ -130,4 +124,45 @@ func (t *Table[T]) Cacheable(name string) bool {
 		}
 	}
 	return true
+}
+
+// A Step is a binding that a message follows, or with Alternate its way from Source to the alternate exchange.
+type Step[T comparable] struct {
+	Binding[T]
+	Alternate bool
+}
+
+// Trace returns the steps by which Route finds the targets of a message, exchange by exchange.
+func (t *Table[T]) Trace(name string, m *Message) (steps []Step[T], err error) {
+	t.rlock()
+	defer t.runlock()
+	first := t.exchanges[name]
+	if first == nil {
+		return nil, noExchange(name)
+	}
+	todo, seen := []*exchange[T]{first}, map[*exchange[T]]bool{first: true}
+	reach := func(x *exchange[T]) {
+		if x != nil && !seen[x] {
+			todo, seen[x] = append(todo, x), true
+		}
+	}
+	for i := 0; i < len(todo); i++ {
+		x := todo[i]
+		var matched []*binding[T]
+		followed := make(map[*binding[T]]bool) // several keys of a message may match one binding
+		x.index.match(m, func(b *binding[T]) {
+			if !followed[b] {
+				matched, followed[b] = append(matched, b), true
+				reach(b.to.exchange)
+			}
+		})
+		for _, b := range describe(matched) {
+			steps = append(steps, Step[T]{Binding: b})
+		}
+		if a := t.exchanges[x.alternate]; len(matched) == 0 && x.alternate != "" && a != nil {
+			steps = append(steps, Step[T]{Binding[T]{Source: x.name, ToExchange: true, Exchange: a.name}, true})
+			reach(a)
+		}
+	}
+	return steps, nil
 }

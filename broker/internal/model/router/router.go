@@ -111,7 +111,11 @@ var predeclared = map[string]string{
 func New[T comparable]() *Table[T] {
 	t := &Table[T]{state: &state[T]{exchanges: make(map[string]*exchange[T]), targets: make(map[T]*endpoint[T])}}
 	t.posted.view = Table[T]{state: t.state, locked: true}
-	t.scratch.New = func() any { return newRouting[T]() }
+	t.scratch.New = func() any {
+		r := new(routing[T])
+		r.visit = r.follow
+		return r
+	}
 	for name, kind := range predeclared {
 		t.add(name, object.ExchangeSpec{Type: kind, Durable: true}, "")
 	}
@@ -138,11 +142,7 @@ func (t *Table[T]) AddQueue(name string, target T) {
 	}
 	e := t.target(target)
 	e.name = name
-	t.insertBinding(&binding[T]{
-		source: x, key: name, bound: new(bound),
-		to:      e,
-		options: Options{QoS: MaxQoS},
-	})
+	t.insertBinding(&binding[T]{source: x, key: name, to: e, bound: new(bound), options: Options{QoS: MaxQoS}})
 }
 
 // RemoveTarget removes a target's bindings, and returns the names of the auto-delete exchanges that are gone because it had
@@ -178,10 +178,7 @@ func (t *Table[T]) Bind(source string, target T, key string, args object.Argumen
 func (t *Table[T]) Unbind(source string, target T, key string, args object.Arguments) (removed bool, gone []string) {
 	t.lock()
 	defer t.unlock()
-	if e := t.targets[target]; e != nil {
-		return t.unbindFrom(e, source, key, args)
-	}
-	return false, nil
+	return t.unbind(t.find(t.targets[target], source, key, args))
 }
 
 // BindExchange feeds an exchange from another one. Cycles are allowed: a message visits each exchange once.
@@ -211,7 +208,7 @@ func (t *Table[T]) UnbindExchange(source, destination, key string, args object.A
 	t.lock()
 	defer t.unlock()
 	if to := t.exchanges[destination]; to != nil {
-		return t.unbindFrom(&to.endpoint, source, key, args)
+		return t.unbind(t.find(&to.endpoint, source, key, args))
 	}
 	return false, nil
 }
@@ -247,13 +244,8 @@ func (t *Table[T]) Subscribe(exchange, filter string, target T, o Options) error
 func (t *Table[T]) Unsubscribe(exchange, filter string, target T) (removed bool, gone []string) {
 	t.lock()
 	defer t.unlock()
-	e := t.targets[target]
-	if e == nil {
-		return false, nil
+	if e := t.targets[target]; e != nil {
+		return t.unbind(e.links.find(identity[T]{source: t.exchanges[exchange], key: filter, form: topic.MQTT}))
 	}
-	b := e.links.find(identity[T]{source: t.exchanges[exchange], key: filter, form: topic.MQTT})
-	if b == nil {
-		return false, nil
-	}
-	return true, t.drop(b, nil)
+	return false, nil
 }

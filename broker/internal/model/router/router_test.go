@@ -17,12 +17,12 @@ import (
 func TestErrorsAreTyped(t *testing.T) {
 	table := New[int]()
 	_, err := table.Route("missing", &Message{Key: "k", Form: topic.AMQP}, nil)
-	if !errors.Is(err, ErrNoExchange) {
-		t.Errorf("route: %v is not ErrNoExchange", err)
+	if e, ok := errors.AsType[*Error](err); !ok || e.Code != NotFound {
+		t.Errorf("route: %v has not the code NotFound", err)
 	}
 	err = table.Declare("amq.topic", object.ExchangeSpec{Type: object.ExchangeTopic, Durable: true, Internal: true})
 	var e *Error
-	if !errors.As(err, &e) || e.Code != Inequivalent || e.Field != "internal" || e.Exchange != "amq.topic" || errors.Is(err, ErrNoExchange) {
+	if !errors.As(err, &e) || e.Code != Inequivalent || e.Field != "internal" || e.Exchange != "amq.topic" {
 		t.Errorf("declare: %v", err)
 	}
 	err = table.Declare("x", object.ExchangeSpec{Type: "nonsense"})

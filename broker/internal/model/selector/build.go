@@ -94,20 +94,14 @@ func (b *builder) terms(to []condition, t *tree, all, negated, exact bool) []con
 		return to
 	}
 	// A term of the other operator can simplify to one of this.
-	switch c := b.condition(t, negated, exact).(type) {
-	case *conjunction:
-		if all {
-			return append(to, c.terms...)
-		}
-		return append(to, c)
-	case *disjunction:
-		if !all {
-			return append(to, c.terms...)
-		}
-		return append(to, c)
-	default:
-		return append(to, c)
+	c := b.condition(t, negated, exact)
+	if and, ok := c.(*conjunction); ok && all {
+		return append(to, and.terms...)
 	}
+	if or, ok := c.(*disjunction); ok && !all {
+		return append(to, or.terms...)
+	}
+	return append(to, c)
 }
 
 func (b *builder) comparison(t *tree, negated bool) condition {
@@ -164,15 +158,18 @@ func (b *builder) in(t *tree, negated bool) condition {
 	case is == booleanType, is == textType && c.texts == nil, is == numberType && c.numbers == nil:
 		b.refuse(t, "%s is in no list of %s", is, kindsOf(elements[0]))
 	case len(c.numbers)+len(c.texts) == 1:
-		op := opEqual
-		if negated {
-			op = opUnequal
-		}
-		return newComparison(op, x, literal(elements[0]))
+		return newComparison(equality(negated), x, literal(elements[0]))
 	case isLiteral(x):
 		return c.truth(nil)
 	}
 	return c
+}
+
+func equality(negated bool) operator {
+	if negated {
+		return opUnequal
+	}
+	return opEqual
 }
 
 func kindsOf(v Value) string {
@@ -193,11 +190,7 @@ func (b *builder) like(t *tree, negated bool) condition {
 		b.refuse(t, "%s is like no pattern: LIKE is for strings", is)
 	}
 	if s, plain := t.like.plain(); plain {
-		op := opEqual
-		if negated {
-			op = opUnequal
-		}
-		return newComparison(op, x, literal(String(s)))
+		return newComparison(equality(negated), x, literal(String(s)))
 	}
 	c := &like{x, t.like, negated}
 	if isLiteral(x) {

@@ -117,33 +117,15 @@ func (l *lexer) word() (token, *Error) {
 }
 
 // identifierStart returns the length of the character that s begins with, if an identifier may begin with it; else 0.
-func identifierStart(s string) int {
-	if c := s[0]; c < utf8.RuneSelf {
-		if 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c == '$' {
-			return 1
-		}
-		return 0
-	}
-	r, n := utf8.DecodeRuneInString(s)
-	if unicode.In(r, unicode.L, unicode.Nl, unicode.Sc, unicode.Pc) {
-		return n
-	}
-	return 0
-}
+func identifierStart(s string) int { return lengthIn(s, unicode.L, unicode.Nl, unicode.Sc, unicode.Pc) }
 
 // identifierPart is identifierStart for the characters that follow.
 func identifierPart(s string) int {
-	if n := identifierStart(s); n > 0 {
-		return n
-	}
-	if s[0] < utf8.RuneSelf {
-		if isDigit(s[0]) {
-			return 1
-		}
-		return 0
-	}
-	r, n := utf8.DecodeRuneInString(s)
-	if unicode.In(r, unicode.Nd, unicode.Mn, unicode.Mc) {
+	return lengthIn(s, unicode.L, unicode.Nd, unicode.Nl, unicode.Sc, unicode.Pc, unicode.Mn, unicode.Mc)
+}
+
+func lengthIn(s string, classes ...*unicode.RangeTable) int {
+	if r, n := utf8.DecodeRuneInString(s); unicode.In(r, classes...) {
 		return n
 	}
 	return 0

@@ -1,6 +1,7 @@
 package selector
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -234,10 +235,7 @@ func newFinder(pieces []piece) *finder {
 		n += p.any
 	}
 	f.end = 1 << (n - 1)
-	for c := range places {
-		f.characters = append(f.characters, c)
-	}
-	slices.Sort(f.characters)
+	f.characters = slices.Sorted(maps.Keys(places))
 	for _, c := range f.characters {
 		f.places = append(f.places, places[c]|f.any)
 	}

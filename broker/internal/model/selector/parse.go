@@ -1,6 +1,7 @@
 package selector
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -109,15 +110,11 @@ func parse(text string, limits Limits) (*tree, error) {
 }
 
 func (p *parser) advance() {
-	t, err := p.next()
-	if p.err != nil {
-		return
-	}
-	if err != nil {
+	if t, err := p.next(); err != nil {
 		p.stop(err)
-		return
+	} else if p.err == nil {
+		p.token = t
 	}
-	p.token = t
 }
 
 func (p *parser) stop(err *Error) {
@@ -134,14 +131,7 @@ func (p *parser) refuse(at int, format string, args ...any) {
 }
 
 func (p *parser) expected(description string) {
-	p.refuse(p.token.at, "expected %s, found %s", description, p.found())
-}
-
-func (p *parser) found() string {
-	if p.token.kind == tokenEnd {
-		return "the end"
-	}
-	return excerpt(p.text[p.token.at:p.token.end])
+	p.refuse(p.token.at, "expected %s, found %s", description, cmp.Or(excerpt(p.text[p.token.at:p.token.end]), "the end"))
 }
 
 // is reports whether a keyword or symbol is next, and take passes over it.

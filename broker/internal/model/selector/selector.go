@@ -6,6 +6,11 @@
 // unknown, and unknown does not match. Its time is linear in the selector and in the texts that it reads.
 package selector
 
+import (
+	"fmt"
+	"unicode/utf8"
+)
+
 // Selector is a compiled selector. It is immutable and safe for concurrent use.
 type Selector struct {
 	root  condition
@@ -73,3 +78,33 @@ func (s *Selector) Never() bool { return s.root == condition(no) }
 // String returns the normal form: a text that compiles to an equal selector, in which constants are folded, NOT stands at the
 // leaves, and spelling is uniform. It can have more bytes and nodes than the text that was compiled.
 func (s *Selector) String() string { return string(s.root.append(nil, levelOr)) }
+
+// Error is the reason for which a selector is refused.
+type Error struct {
+	Position int // counted in characters from 1; zero when it is the whole selector
+	Reason   string
+}
+
+func (e *Error) Error() string {
+	if e.Position == 0 {
+		return "selector: " + e.Reason
+	}
+	return fmt.Sprintf("selector, position %d: %s", e.Position, e.Reason)
+}
+
+// errorAt returns an error at a byte of a text.
+func errorAt(text string, at int, format string, args ...any) *Error {
+	return &Error{1 + utf8.RuneCountInString(text[:at]), fmt.Sprintf(format, args...)}
+}
+
+// excerpt returns a part of a text as errors show it.
+func excerpt(s string) string {
+	const longest = 32
+	n := 0
+	for i := range s {
+		if n++; n > longest {
+			return s[:i] + "…"
+		}
+	}
+	return s
+}

@@ -96,13 +96,7 @@ func compareNumbers(a, b Value) (order int, ok bool) {
 		return -order, ok
 	}
 	x, y := a.float(), b.float()
-	switch {
-	case x < y:
-		return -1, true
-	case x > y:
-		return 1, true
-	}
-	return 0, x == y
+	return cmp.Compare(x, y), !math.IsNaN(x) && !math.IsNaN(y)
 }
 
 func compareMixed(i int64, f float64) (order int, ok bool) {

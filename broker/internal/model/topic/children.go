@@ -117,22 +117,9 @@ func (t *children[V]) put(c *node[V], depth int) {
 }
 
 func (t *children[V]) split(depth int) {
-	old := t.groups
-	t.groups, t.fans = nil, new([1 << fanBits]*children[V])
-	for i := range old {
-		for _, c := range old[i].nodes {
-			if c != nil {
-				t.pass(c, depth)
-			}
-		}
-	}
-}
-
-// join is the reverse of split.
-func (t *children[V]) join(depth int) {
 	old := *t
-	t.groups, t.fans = make([]group[V], 1+int(t.n)/(perGroup-2)), nil
-	old.each(func(c *node[V]) { t.place(c, depth) })
+	t.groups, t.fans = nil, new([1 << fanBits]*children[V])
+	old.each(func(c *node[V]) { t.pass(c, depth) })
 }
 
 // pass puts a child into its fan.
@@ -158,16 +145,11 @@ func (t *children[V]) place(c *node[V], depth int) {
 	}
 }
 
+// resize moves all children, also the children in fans, to a number of groups.
 func (t *children[V]) resize(groups, depth int) {
-	old := t.groups
-	t.groups = make([]group[V], groups)
-	for i := range old {
-		for _, c := range old[i].nodes {
-			if c != nil {
-				t.place(c, depth)
-			}
-		}
-	}
+	old := *t
+	t.groups, t.fans = make([]group[V], groups), nil
+	old.each(func(c *node[V]) { t.place(c, depth) })
 }
 
 // remove takes out a child that is there.
@@ -179,7 +161,7 @@ func (t *children[V]) remove(c *node[V], depth int) {
 			*f = nil
 		}
 		if t.n <= maxHere/4 {
-			t.join(depth)
+			t.resize(1+int(t.n)/(perGroup-2), depth)
 		}
 		return
 	}

@@ -1,6 +1,9 @@
 package topic
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Match calls visit with every value that has a pattern which matches the name: once for each such pattern, in no
 // order that callers may rely on. The name may be any text; in the form of MQTT it is a valid topic name. Match does
@@ -112,12 +115,7 @@ func (m members[V]) has(n *node[V]) bool {
 		_, ok := m.index[n]
 		return ok
 	}
-	for _, o := range m.list {
-		if o == n {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(m.list, n)
 }
 
 // with adds a node that is not a member.

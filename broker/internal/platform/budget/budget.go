@@ -14,7 +14,7 @@
 // Owners that fill their shares one after another would each leave a ninth of what the one before has left, and soon nothing. So the
 // last eighth of the budget, or for those requests the last sixteenth, is a reserve for owners that hold at most a quarter of what is free.
 //
-// Memory is admitted where a client's request enters the cluster, with Take, Await or Check. What follows from the log is counted
+// Memory is admitted where a client's request enters the cluster, with Take, AwaitEither or Check. What follows from the log is counted
 // with Add, which never refuses: the state must not depend on the memory of the node that applies it.
 package budget
 

@@ -23,13 +23,8 @@ type waiter struct {
 	woken chan struct{} // holds one signal
 }
 
-// Await is Take, but it waits for room until done is closed. It refuses at once what would not fit even if all other accounts
-// were empty. A caller must not wait while it holds memory that only it can release, unless done has a deadline.
-func (a *Account) Await(n int64, what string, done <-chan struct{}) error {
-	return a.AwaitEither(n, what, done, nil)
-}
-
-// AwaitEither is Await until one of two channels is closed.
+// AwaitEither is Take, but it waits for room until one of two channels is closed. It refuses at once what would not fit even if all
+// other accounts were empty. A caller must not wait while it holds memory that only it can release, unless a channel has a deadline.
 func (a *Account) AwaitEither(n int64, what string, done, stop <-chan struct{}) error {
 	f := factorOf(n)
 	if a.take(n, f) {
@@ -74,9 +69,6 @@ func (b *Budget) Wait(ready func() bool, done, stop <-chan struct{}) bool {
 	}
 	return true
 }
-
-// Waiting returns how many goroutines wait for memory.
-func (b *Budget) Waiting() int { return int(b.waiters.count.Load()) }
 
 // Wake wakes the waiters that can go on. The budget's owner calls it periodically: the limit may have changed, or little was released.
 func (b *Budget) Wake() {

@@ -116,3 +116,17 @@ func lines(root fs.FS, file string) iter.Seq[string] {
 	text, _ := fs.ReadFile(root, file)
 	return strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == '\n' })
 }
+
+// MachineMemory returns how many bytes of memory the machine has, which bounds every group; 0 if that is not known.
+func MachineMemory() int64 { return machineMemory(os.DirFS("/")) }
+
+func machineMemory(root fs.FS) int64 {
+	for line := range lines(root, "proc/meminfo") {
+		if f := strings.Fields(line); len(f) == 3 && f[0] == "MemTotal:" && f[2] == "kB" {
+			if kib, err := strconv.ParseInt(f[1], 10, 64); err == nil {
+				return kib << 10
+			}
+		}
+	}
+	return 0
+}

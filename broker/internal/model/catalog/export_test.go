@@ -1,0 +1,4 @@
+package catalog
+
+// Snapshot is View.Snapshot.
+func (s *State) Snapshot() []byte { return s.View("").Snapshot() }
