@@ -9,8 +9,6 @@ import (
 // that may get a nil Evaluation.
 type condition interface {
 	truth(e *Evaluation) truth
-	// append writes the condition where operators of a level may stand.
-	append(dst []byte, at level) []byte
 	visit(func(*identifier))
 }
 

@@ -280,34 +280,3 @@ func (f *finder) placesOf(s string) (places uint64, n int) {
 	}
 	return f.any, n
 }
-
-// text returns a pattern that compiles to p, and its escape, which is empty when none is needed.
-func (p *pattern) text() (text, escape string) {
-	runs := append([]run{p.first}, p.rest...)
-	for _, r := range runs {
-		for _, piece := range r.pieces {
-			if strings.ContainsAny(piece.text, "%_") {
-				escape = `\`
-			}
-		}
-	}
-	var b strings.Builder
-	for i, r := range runs {
-		if i > 0 {
-			b.WriteByte('%')
-		}
-		b.WriteString(strings.Repeat("_", r.skip))
-		for _, piece := range r.pieces {
-			b.WriteString(escaped(piece.text, escape))
-			b.WriteString(strings.Repeat("_", piece.any))
-		}
-	}
-	return b.String(), escape
-}
-
-func escaped(s, escape string) string {
-	if escape == "" {
-		return s
-	}
-	return strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`).Replace(s)
-}

@@ -8,14 +8,6 @@ type Name struct {
 	Property string
 }
 
-// String returns the name in the spelling of the normal form, without quotes.
-func (n Name) String() string {
-	if n.Header != 0 {
-		return n.Header.String()
-	}
-	return n.Property
-}
-
 // Header is a field of a message that is no application property: of the sections header and properties of AMQP 1.0
 // (§3.2.1, §3.2.4), or derived from them.
 type Header uint8
@@ -81,9 +73,6 @@ var headerOf = func() map[string]Header {
 	}
 	return all
 }()
-
-// String returns the name that the normal form has for the header.
-func (h Header) String() string { return headers[h].name }
 
 // nameOf returns the header or property that an identifier names. It returns false for names that are reserved and are no
 // header, so that a misspelled header is noticed and does not stand for a property that no message has. JMSX and JMS_ begin

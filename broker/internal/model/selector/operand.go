@@ -3,7 +3,6 @@ package selector
 // operand is a value of a message. A literal is the only one to be given no Evaluation.
 type operand interface {
 	value(e *Evaluation) Value
-	append(dst []byte, at level) []byte
 	visit(func(*identifier))
 }
 

@@ -52,16 +52,6 @@ var (
 	products    = map[string]operator{"*": opMultiply, "/": opDivide, "%": opRemainder}
 )
 
-// spelling of the operators between two operands.
-var spelling = func() (all [opMinus + 1]string) {
-	for _, table := range []map[string]operator{comparisons, sums, products} {
-		for symbol, op := range table {
-			all[op] = symbol
-		}
-	}
-	return all
-}()
-
 // parser reads a selector by recursive descent; it never goes back. Its first error stays, and then all tokens are the end.
 //
 //	or         = and { OR and }

@@ -65,19 +65,8 @@ func (s *Selector) Matches(p Properties, e *Evaluation) bool {
 	return matches
 }
 
-// Names returns the names that the selector may read from a message, in the order of their first appearance in the normal
-// form. The caller must not change them.
-func (s *Selector) Names() []Name { return s.names }
-
 // Always reports whether the selector is known to match every message, and need not be evaluated.
 func (s *Selector) Always() bool { return s.root == condition(yes) }
-
-// Never reports whether the selector is known to match no message.
-func (s *Selector) Never() bool { return s.root == condition(no) }
-
-// String returns the normal form: a text that compiles to an equal selector, in which constants are folded, NOT stands at the
-// leaves, and spelling is uniform. It can have more bytes and nodes than the text that was compiled.
-func (s *Selector) String() string { return string(s.root.append(nil, levelOr)) }
 
 // Error is the reason for which a selector is refused.
 type Error struct {

@@ -6,6 +6,79 @@ import (
 	"strings"
 )
 
+// The normal form of a selector shows the tests what Compile has made of a text. No program prints a selector.
+
+// A printer is a condition or an operand.
+type printer interface {
+	// append writes it where operators of a level may stand.
+	append(dst []byte, at level) []byte
+}
+
+func printerOf(node any) printer { return node.(printer) }
+
+// String returns the normal form: a text that compiles to an equal selector, in which constants are folded, NOT stands at the
+// leaves, and spelling is uniform. It can have more bytes and nodes than the text that was compiled.
+func (s *Selector) String() string { return string(printerOf(s.root).append(nil, levelOr)) }
+
+// Names returns the names that the selector may read from a message, in the order of their first appearance in the normal
+// form. The caller must not change them.
+func (s *Selector) Names() []Name { return s.names }
+
+// Never reports whether the selector is known to match no message.
+func (s *Selector) Never() bool { return s.root == condition(no) }
+
+// String returns the name in the spelling of the normal form, without quotes.
+func (n Name) String() string {
+	if n.Header != 0 {
+		return n.Header.String()
+	}
+	return n.Property
+}
+
+// String returns the name that the normal form has for the header.
+func (h Header) String() string { return headers[h].name }
+
+// spelling of the operators between two operands.
+var spelling = func() (all [opMinus + 1]string) {
+	for _, table := range []map[string]operator{comparisons, sums, products} {
+		for symbol, op := range table {
+			all[op] = symbol
+		}
+	}
+	return all
+}()
+
+// text returns a pattern that compiles to p, and its escape, which is empty when none is needed.
+func (p *pattern) text() (text, escape string) {
+	runs := append([]run{p.first}, p.rest...)
+	for _, r := range runs {
+		for _, piece := range r.pieces {
+			if strings.ContainsAny(piece.text, "%_") {
+				escape = `\`
+			}
+		}
+	}
+	var b strings.Builder
+	for i, r := range runs {
+		if i > 0 {
+			b.WriteByte('%')
+		}
+		b.WriteString(strings.Repeat("_", r.skip))
+		for _, piece := range r.pieces {
+			b.WriteString(escaped(piece.text, escape))
+			b.WriteString(strings.Repeat("_", piece.any))
+		}
+	}
+	return b.String(), escape
+}
+
+func escaped(s, escape string) string {
+	if escape == "" {
+		return s
+	}
+	return strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`).Replace(s)
+}
+
 // level is the rank of an operator in the grammar (see parser): an operator with a lower rank than its place stands in
 // parentheses.
 type level uint8
@@ -50,7 +123,7 @@ func appendTerms(dst []byte, terms []condition, operator string, is, at level) [
 		if i > 0 {
 			dst = append(dst, operator...)
 		}
-		dst = t.append(dst, is+1)
+		dst = printerOf(t).append(dst, is+1)
 	}
 	return is.close(dst, at)
 }
@@ -62,18 +135,18 @@ func (c *comparison) append(dst []byte, at level) []byte {
 }
 
 func appendBinary(dst []byte, op operator, left, right operand, atLeft, atRight level) []byte {
-	dst = left.append(dst, atLeft)
+	dst = printerOf(left).append(dst, atLeft)
 	dst = append(dst, ' ')
 	dst = append(dst, spelling[op]...)
 	dst = append(dst, ' ')
-	return right.append(dst, atRight)
+	return printerOf(right).append(dst, atRight)
 }
 
 func (c *between) append(dst []byte, at level) []byte {
 	dst = levelComparison.open(dst, at)
-	dst = c.x.append(dst, levelSum)
-	dst = c.low.append(append(dst, not(c.negated, " BETWEEN ")...), levelSum)
-	dst = c.high.append(append(dst, " AND "...), levelSum)
+	dst = printerOf(c.x).append(dst, levelSum)
+	dst = printerOf(c.low).append(append(dst, not(c.negated, " BETWEEN ")...), levelSum)
+	dst = printerOf(c.high).append(append(dst, " AND "...), levelSum)
 	return levelComparison.close(dst, at)
 }
 
@@ -86,7 +159,7 @@ func not(negated bool, operator string) string {
 
 func (c *membership) append(dst []byte, at level) []byte {
 	dst = levelComparison.open(dst, at)
-	dst = c.x.append(dst, levelSum)
+	dst = printerOf(c.x).append(dst, levelSum)
 	dst = append(dst, not(c.negated, " IN (")...)
 	for _, elements := range [][]Value{c.numbers, c.texts} {
 		for i, v := range elements {
@@ -101,7 +174,7 @@ func (c *membership) append(dst []byte, at level) []byte {
 
 func (c *like) append(dst []byte, at level) []byte {
 	dst = levelComparison.open(dst, at)
-	dst = c.x.append(dst, levelSum)
+	dst = printerOf(c.x).append(dst, levelSum)
 	text, escape := c.pattern.text()
 	dst = appendQuoted(append(dst, not(c.negated, " LIKE ")...), text, '\'')
 	if escape != "" {
@@ -112,7 +185,7 @@ func (c *like) append(dst []byte, at level) []byte {
 
 func (c *absence) append(dst []byte, at level) []byte {
 	dst = levelComparison.open(dst, at)
-	dst = c.x.append(dst, levelSum)
+	dst = printerOf(c.x).append(dst, levelSum)
 	if c.negated {
 		dst = append(dst, " IS NOT NULL"...)
 	} else {
@@ -189,10 +262,10 @@ func (s *sign) append(dst []byte, at level) []byte {
 	} else {
 		dst = append(dst, '+')
 	}
-	return levelSign.close(s.x.append(dst, levelPrimary), at)
+	return levelSign.close(printerOf(s.x).append(dst, levelPrimary), at)
 }
 
 // append writes the condition in parentheses, which every operand allows.
 func (o *outcome) append(dst []byte, _ level) []byte {
-	return o.condition.append(dst, levelPrimary)
+	return printerOf(o.condition).append(dst, levelPrimary)
 }
