@@ -214,7 +214,14 @@ func (c *Consumer) takeFirst(now int64) (it Item, ok bool) {
 }
 
 // Settle ends those deliveries of tags from to to that the consumer still holds, and returns how many there were.
-func (c *Consumer) Settle(from, to uint64, o Outcome) int { return c.SettleAnnotated(from, to, o, nil) }
+func (c *Consumer) Settle(from, to uint64, o Outcome) (n int) {
+	c.held.each(from, to, func(it Item) {
+		n++
+		c.back(&it, o, nil)
+	})
+	c.review()
+	return n
+}
 
 // SettleAnnotated is Settle with annotations for the next consumer of the messages, unless of is nil.
 func (c *Consumer) SettleAnnotated(from, to uint64, o Outcome, of AnnotateFunc) (n int) {
