@@ -167,3 +167,40 @@ func TestStopOnAFullDisk(t *testing.T) {
 		s.expect(t, "due")
 	})
 }
+
+// TestSessionsExpireOnAFullDisk: members of a shared subscription whose messages cannot move do not hold up the end of other sessions.
+func TestSessionsExpireOnAFullDisk(t *testing.T) {
+	const members = 300 // more than are swept at a time
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfstest.NewFaulty(vfs.NewMemory())
+		b := open(t, disk, small())
+		absent := func(client, filter string, expiry uint32) {
+			s, _ := b.session(client, false, newSink())
+			b.subscribes(s, filter, 1)
+			check(t, s.SetExpiry(t.Context(), expiry))
+			check(t, leave(s))
+		}
+		for i := range members {
+			absent(fmt.Sprint("member-", i), "$share/g/t", 60)
+		}
+		absent("heir", "$share/g/t", hub.NeverExpires)
+		absent("other", "u", 120)
+		p := b.publisher(message.MQTT)
+		for range members + 1 {
+			p.send("amq.topic", "t", durable("shared"))
+		}
+		p.settle()
+		b.queue("filler", object.QueueSpec{Durable: true})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
+		for p = b.publisher(message.AMQP091); b.hub.Storage().Alarm() == ""; p.await() {
+			p.send("", "filler", durable(string(make([]byte, 200<<10))))
+			p.Submit()
+		}
+		<-time.After(121 * time.Second)
+		if b.host.Sessions().Lookup("other") != nil {
+			t.Error("the session has not expired")
+		}
+		disk.Clear()
+		eventually(t, "the members have expired", func() bool { return b.host.Sessions().Count() == 1 })
+	})
+}

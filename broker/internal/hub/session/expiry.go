@@ -58,7 +58,7 @@ func (c *Client) expire(timer **time.Timer) {
 	c.mu.Lock()
 	c.overdue = c.overdue || c.ending == *timer
 	c.mu.Unlock()
-	c.host.sweeper.add(c)
+	c.sweepSoon()
 }
 
 func (c *Client) endExpired() error {

@@ -26,7 +26,7 @@ func (r *Registry) SessionEnded(saved *state.Session) {
 }
 
 // SessionLed does what was left to the leader of a session.
-func (r *Registry) SessionLed(saved *state.Session) { r.sweeper.add(r.clientOf(saved)) }
+func (r *Registry) SessionLed(saved *state.Session) { r.clientOf(saved).sweepSoon() }
 
 // ClaimChanged follows the holder of a session.
 func (r *Registry) ClaimChanged(clientID string, fenced bool) {

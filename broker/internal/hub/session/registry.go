@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -43,8 +41,9 @@ type Registry struct {
 	// replica of one shard is behind that of another.
 	exclusive map[string][]*Client
 
-	sweeper sweeper
-	stopped atomic.Bool // no expiry begins
+	// Members of shared subscriptions have a sweeper of their own: their end waits while other members cannot take their messages.
+	sweeper, memberSweeper sweeper
+	stopped                atomic.Bool // no expiry begins
 }
 
 // Options of New.
@@ -71,7 +70,7 @@ type Options struct {
 // New returns an empty registry for a virtual host.
 func New(o Options) *Registry {
 	r := &Registry{o: o, sessions: make(map[string]*Client), groups: make(map[string]*Group), exclusive: make(map[string][]*Client)}
-	r.sweeper.registry = r
+	r.sweeper.registry, r.memberSweeper.registry = r, r
 	return r
 }
 
@@ -135,6 +134,7 @@ func (r *Registry) Serve() {
 func (r *Registry) Stop() {
 	r.stopped.Store(true)
 	r.sweeper.stop()
+	r.memberSweeper.stop()
 	for _, s := range r.list() {
 		s.mu.Lock()
 		s.stopEndLocked()
@@ -157,11 +157,8 @@ func (r *Registry) EndAll() {
 		}
 		r.o.Host.Lock(s.ClientID())
 		s.displace()
-		err := s.end(context.Background())
+		s.end(context.Background()) //nolint:errcheck // it logs its error
 		r.o.Host.Unlock(s.ClientID())
-		if err != nil && !errors.Is(err, errcode.ErrClosed) {
-			r.o.Logger.Warn("cannot delete session of a deleted virtual host", "vhost", r.o.Host.Name(), "client", s.ClientID(), "error", err)
-		}
 	}
 }
 

@@ -27,7 +27,7 @@ func (c *Client) follow() {
 	}
 	changed, denied := c.review(access)
 	if !changed || current == nil {
-		c.host.sweeper.add(c)
+		c.sweepSoon()
 		return
 	}
 	if c.host.mayWithhold(access) {

@@ -272,7 +272,7 @@ func (s *Session) closeLocked(ctx context.Context) error {
 	st.full.Store(false)
 	if st.IsPersistent() {
 		st.awaitEnd()
-		st.host.sweeper.add(st)
+		st.sweepSoon()
 		return nil
 	}
 	err := st.end(ctx)

@@ -14,7 +14,7 @@ import (
 // It also forwards the messages of shared subscriptions that an absent client may no longer read.
 
 const (
-	// maxSweepers is how many sessions of a virtual host are swept at a time. Their records share the fsyncs.
+	// maxSweepers is how many sessions a sweeper sweeps at a time. Their records share the fsyncs.
 	maxSweepers = 256
 	// sweepInterval is the time before a sweep that has failed is repeated.
 	sweepInterval = 500 * time.Millisecond
@@ -42,7 +42,7 @@ func (c *Client) followHolder(changed bool) {
 	if !timed {
 		c.awaitEnd()
 	}
-	c.host.sweeper.add(c)
+	c.sweepSoon()
 }
 
 // needsSweep reports whether this node must act on the session, and whether it must end it.
@@ -53,11 +53,18 @@ func (c *Client) needsSweep() (needs, ends bool) {
 	return (c.overdue || waits && !c.closed) && c.Holder() == 0 && c.IsLed(), c.overdue
 }
 
-// add sweeps a session soon, if it needs that. It does not block.
-func (w *sweeper) add(c *Client) {
-	if needs, _ := c.needsSweep(); !needs {
-		return
+// sweepSoon has the session swept, if it needs that. It does not block.
+func (c *Client) sweepSoon() {
+	switch needs, _ := c.needsSweep(); {
+	case !needs:
+	case len(c.shares()) > 0:
+		c.host.memberSweeper.add(c)
+	default:
+		c.host.sweeper.add(c)
 	}
+}
+
+func (w *sweeper) add(c *Client) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped || w.listed[c] {
@@ -89,7 +96,7 @@ func (w *sweeper) work() {
 		w.mu.Lock()
 		delete(w.listed, c)
 		w.mu.Unlock()
-		w.add(c)
+		c.sweepSoon()
 	}
 }
 
