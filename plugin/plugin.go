@@ -22,9 +22,9 @@ import (
 
 // The exit codes, on which scripts rely.
 const (
-	ExitNo     = 1 // the answer is no: not allowed, not ready, something differs
-	ExitUsage  = 2 // the command line or a file is wrong
-	ExitFailed = 3 // the operation failed
+	ExitNo     = 1                // the answer is no: not allowed, not ready, something differs
+	ExitUsage  = manage.ExitUsage // the command line or a file is wrong
+	ExitFailed = 3                // the operation failed
 )
 
 // Version of the program.

@@ -53,10 +53,10 @@ func (b Build) line() string { return fmt.Sprintf("turnstone %s (commit %s)\n", 
 
 // The exit codes, on which scripts rely.
 const (
-	exitFailed  = 1 // the broker could not start, or ended badly
-	exitUsage   = 2 // the command line or the configuration is wrong
-	exitCrash   = 3 // an internal error in state that all connections share
-	exitDamaged = 4 // check-data has found damage
+	exitFailed  = 1                // the broker could not start, or ended badly
+	exitUsage   = manage.ExitUsage // the command line or the configuration is wrong
+	exitCrash   = 3                // an internal error in state that all connections share
+	exitDamaged = 4                // check-data has found damage
 )
 
 // Main runs the program's command line and ends the process.

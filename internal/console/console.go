@@ -10,8 +10,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
-
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
 // Visible returns s with escapes in place of control characters, bidirectional controls and bytes that are not UTF-8.
@@ -67,20 +65,4 @@ func Terminal(stream any) (fd int, ok bool) {
 func IsTerminal(w io.Writer) bool {
 	_, ok := Terminal(w)
 	return ok
-}
-
-// MemberWarnings returns a clause for each member of a cluster that does not respond, is stuck or has a full disk.
-func MemberWarnings(members []client.Member) (warnings []string) {
-	for _, m := range members {
-		switch {
-		case m.State == client.MemberWaiting, m.State == client.MemberLeaving:
-		case !m.Responds:
-			warnings = append(warnings, "member "+Visible(m.Name)+" does not respond")
-		case m.Stuck:
-			warnings = append(warnings, "member "+Visible(m.Name)+" is stuck")
-		case m.DiskFull:
-			warnings = append(warnings, "the disk of member "+Visible(m.Name)+" is full")
-		}
-	}
-	return warnings
 }

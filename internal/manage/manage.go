@@ -72,7 +72,7 @@ func (p Program) Commands() (all []*cobra.Command) {
 // The exit codes. Errors without a code have exitNegative.
 const (
 	exitNegative = 1 // the command failed, or its answer is no
-	exitUsage    = 2
+	ExitUsage    = 2
 	exitUnknown  = 3 // of status: the broker is unreachable, or refuses the user
 )
 
@@ -89,12 +89,14 @@ func (e *ExitError) Error() string {
 	return e.Err.Error()
 }
 
+func (e *ExitError) Unwrap() error { return e.Err }
+
 // Usage marks an error as a mistake in the command line or in a file. It returns nil for nil.
 func Usage(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &ExitError{exitUsage, err}
+	return &ExitError{ExitUsage, err}
 }
 
 // Usagef is Usage with a formatted text.

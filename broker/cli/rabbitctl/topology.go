@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 )
@@ -138,30 +137,4 @@ func exportDefinitions(ctx context.Context, c *call, args []string) error {
 	}
 	c.announce("Exporting definitions in JSON to a file at %q ...", args[0])
 	return os.WriteFile(args[0], file, 0o600) // it has the hashes of passwords
-}
-
-// anyOwner changes the objects of every owner, and leaves them theirs.
-const anyOwner = "*"
-
-// put creates or changes an object.
-func (c *call) put(ctx context.Context, k object.Key, spec any) error {
-	o, err := object.New(k.Kind, k.VirtualHost, k.Name, spec)
-	if err != nil {
-		return err
-	}
-	return c.apply(ctx, object.Change{Object: o})
-}
-
-func (c *call) delete(ctx context.Context, k object.Key) error {
-	return c.apply(ctx, object.Change{Object: object.Object{Key: k}, Delete: object.DeleteAlways})
-}
-
-func (c *call) apply(ctx context.Context, change object.Change) error {
-	answer, err := c.api.Apply(ctx, client.ApplyRequest{Owner: anyOwner, Changes: []object.Change{change}})
-	for _, r := range answer.Results {
-		if r.Outcome == object.Refused || r.Outcome == object.Conflict {
-			return failf(exitUnavailable, "%s: %s", r.Key, r.Message)
-		}
-	}
-	return err
 }

@@ -12,7 +12,6 @@ package auth
 
 import (
 	"cmp"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -188,7 +187,7 @@ func set[K comparable, V any](m map[K]V, k K, v V, there bool) {
 
 // newUser returns a user that keeps the rate limiter of before, its former version; nil if it is new.
 func newUser(o *object.Object, before *user) *user {
-	s := decode[object.UserSpec](o)
+	s := catalog.Stored[object.UserSpec](o)
 	u := &user{name: o.Name, id: o.ID, identity: newIdentity(o.ID, o.Name), tags: s.Tags, limits: s.Limits, clients: newClientPatterns(s.ClientIDs, o.Name)}
 	u.storedPassword = storedPassword{hash: s.PasswordHash, scram: s.Scram, isDefault: isDefaultHash(o.Name, s.PasswordHash)}
 	u.keptGuest = isKeptGuest(o.Name, s.PasswordHash)
@@ -203,15 +202,6 @@ func newUser(o *object.Object, before *user) *user {
 		u.account = rate.NewLimiter()
 	}
 	return u
-}
-
-// decode reads a spec that the catalogue has checked.
-func decode[T any](o *object.Object) T {
-	s, err := object.Decode[T](*o)
-	if err != nil {
-		panic(fmt.Sprintf("catalogue contains an invalid object: %v", err))
-	}
-	return s
 }
 
 // permission is a compiled PermissionSpec, or the combination of one with the roles of its user.
@@ -232,7 +222,7 @@ type rule struct {
 }
 
 func newPermission(o *object.Object) *permission {
-	s := decode[object.PermissionSpec](o)
+	s := catalog.Stored[object.PermissionSpec](o)
 	p := &permission{spec: s, expressions: newExpressions(s.Configure, s.Write, s.Read)}
 	for _, t := range s.Topics {
 		p.topics = append(p.topics, rule{newTemplate(t.Filter), t.Publish, t.Subscribe})

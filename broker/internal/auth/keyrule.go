@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -131,7 +132,7 @@ func (a *Authority) followMapping(o *object.Object) {
 			p.keepDots(a.keepsDots[o.VirtualHost])
 		}
 	case object.KindVirtualHost:
-		keeps := decode[object.VirtualHostSpec](o).TopicMapping == object.MappingRabbitMQ
+		keeps := catalog.Stored[object.VirtualHostSpec](o).TopicMapping == object.MappingRabbitMQ
 		if keeps == a.keepsDots[o.Name] {
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -24,7 +25,7 @@ type policy struct {
 }
 
 func newPolicy(o *object.Object) *policy {
-	s := decode[object.TopicPolicySpec](o)
+	s := catalog.Stored[object.TopicPolicySpec](o)
 	const millis = 1000
 	p := &policy{
 		name: o.Name, priority: s.Priority, hasFilter: s.Filter != "",

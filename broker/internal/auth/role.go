@@ -24,7 +24,7 @@ type roleRule struct {
 }
 
 func newRole(o *object.Object) *role {
-	s := decode[object.RoleSpec](o)
+	s := catalog.Stored[object.RoleSpec](o)
 	r := &role{name: o.Name, priority: s.Priority, users: newPatterns(s.Users), expressions: newExpressions(s.Configure, s.Write, s.Read)}
 	for _, t := range s.Topics {
 		r.rules = append(r.rules, roleRule{rule{parseTemplate(t.Filter, true), t.Publish, t.Subscribe}, t.Deny})

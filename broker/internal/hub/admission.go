@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -141,7 +142,7 @@ func (h *Hub) hostSpec(name string) object.VirtualHostSpec {
 	if last := h.lastHostSpec.Load(); last != nil && bytes.Equal(last.encoded, o.Spec) {
 		return last.spec
 	}
-	spec := specOf[object.VirtualHostSpec](&o)
+	spec := catalog.Stored[object.VirtualHostSpec](&o)
 	h.lastHostSpec.Store(&decodedHostSpec{o.Spec, spec})
 	return spec
 }

@@ -39,7 +39,7 @@ func (n *failoverNode) retain(topic, payload string) {
 
 // retainedOf returns the payload that the node's replica has for a topic.
 func (n *failoverNode) retainedOf(topic string) string {
-	if m := n.host.Retained().Get(topic); m != nil {
+	if m, _ := n.host.Retained().Visible(topic); m != nil {
 		return string(m.Payload)
 	}
 	return ""

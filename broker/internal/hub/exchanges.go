@@ -54,7 +54,10 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 	}
 	if xs.hub.node.Catalogues(d.Spec.Durable) {
 		err := xs.hub.editor().declare(ctx, object.KindExchange, xs.host.Name(), d.Name, d.Spec)
-		if spec, ok := xs.host.router.Exchange(d.Name); ok && err != nil && !xs.host.IsOutage(err) { // another client has declared it meanwhile
+		if err == nil || xs.host.IsOutage(err) {
+			return err
+		}
+		if spec, missing := xs.existing(ctx, d.Name); missing == nil { // another client has declared it meanwhile
 			return xs.equivalent(d, spec)
 		}
 		return err

@@ -40,16 +40,16 @@ func storedSize(o *object.Object) int64 {
 	case object.KindBinding:
 		return size + objectBytes/2 // it has two more parents
 	case object.KindPolicy, object.KindOperatorPolicy:
-		s := specOf[object.PolicySpec](o)
+		s := catalog.Stored[object.PolicySpec](o)
 		size, expressions = size+s.Definition.Size(), []string{s.Pattern}
 	case object.KindTopicPolicy:
-		s := specOf[object.TopicPolicySpec](o)
+		s := catalog.Stored[object.TopicPolicySpec](o)
 		size, expressions = size+s.QueueArguments.Size(), []string{s.QueuePattern}
 	case object.KindRole:
-		s := specOf[object.RoleSpec](o)
+		s := catalog.Stored[object.RoleSpec](o)
 		expressions = []string{s.Configure, s.Write, s.Read}
 	case object.KindPermission:
-		s := specOf[object.PermissionSpec](o)
+		s := catalog.Stored[object.PermissionSpec](o)
 		expressions = []string{s.Configure, s.Write, s.Read}
 		for _, t := range s.TopicPermissions {
 			expressions = append(expressions, t.Write, t.Read)
@@ -88,22 +88,13 @@ func totalSize(o *object.Object) int64 {
 	case !bytes.Contains(o.Spec, []byte(`"arguments"`)):
 		return storedSize(o) + runningSize(o.Kind, name, nil)
 	case o.Kind == object.KindExchange:
-		args = specOf[object.ExchangeSpec](o).Arguments
+		args = catalog.Stored[object.ExchangeSpec](o).Arguments
 	case o.Kind == object.KindQueue:
-		args = specOf[object.QueueSpec](o).Arguments
+		args = catalog.Stored[object.QueueSpec](o).Arguments
 	case o.Kind == object.KindBinding:
-		args = specOf[object.BindingSpec](o).Arguments
+		args = catalog.Stored[object.BindingSpec](o).Arguments
 	}
 	return storedSize(o) + runningSize(o.Kind, o.Name, args)
-}
-
-// specOf decodes a spec that the catalogue has checked.
-func specOf[T any](o *object.Object) T {
-	spec, err := object.Decode[T](*o)
-	if err != nil {
-		panic("catalogue has an invalid object: " + err.Error())
-	}
-	return spec
 }
 
 // checkRoom returns why the objects of a virtual host may not grow by a size.

@@ -9,7 +9,7 @@ import (
 
 // kinds describes each kind of record. A released level gets no further kinds. The kinds above feature.Base are written by
 // Append alone, whose caller compares LevelOf with the level of its log.
-var kinds = map[byte]struct {
+var kinds = [math.MaxUint8 + 1]*struct {
 	level feature.Level // that introduced the kind
 	// empty returns an empty record at an offset of its entry. It is nil for a kind that has a case in Reader.read.
 	empty func(at uint32) coded
@@ -58,21 +58,20 @@ var kinds = map[byte]struct {
 	kindReject:  {feature.Claims, nil},
 }
 
-func empty[T any](uint32) coded { return any(new(T)).(coded) }
+func empty[T any, P interface {
+	*T
+	coded
+}](uint32) coded {
+	return P(new(T))
+}
 
-// levelOfKind has the levels of kinds without a map lookup for each record. A kind that is not listed is above every level.
-var levelOfKind = func() (all [math.MaxUint8 + 1]feature.Level) {
-	for kind := range all {
-		all[kind] = feature.Supported + 1
+// LevelOf returns the feature level of the record at the start of data. A kind that is not listed is above every level.
+func LevelOf(data []byte) feature.Level {
+	if k := kinds[data[0]]; k != nil {
+		return k.level
 	}
-	for kind, k := range kinds {
-		all[kind] = k.level
-	}
-	return all
-}()
-
-// LevelOf returns the feature level of the record at the start of data.
-func LevelOf(data []byte) feature.Level { return levelOfKind[data[0]] }
+	return feature.Supported + 1
+}
 
 // FeatureLevel raises the feature level of a shard.
 type FeatureLevel struct{ Level feature.Level }

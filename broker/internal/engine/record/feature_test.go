@@ -12,8 +12,8 @@ func TestEveryKindHasALevel(t *testing.T) {
 	for kind := range math.MaxUint8 + 1 {
 		_, err := ReadAt(0, []byte{byte(kind)})
 		readable := err == nil || !strings.Contains(err.Error(), "is unknown")
-		if k, listed := kinds[byte(kind)]; listed != readable || k.level > feature.Supported {
-			t.Errorf("kind %d: readable %t, listed %t, with level %d", kind, readable, listed, k.level)
+		if k := kinds[kind]; (k != nil) != readable || k != nil && k.level > feature.Supported {
+			t.Errorf("kind %d: readable %t, listed as %v", kind, readable, k)
 		}
 	}
 }
@@ -22,8 +22,8 @@ func TestEveryKindHasALevel(t *testing.T) {
 func TestBaseIsClosed(t *testing.T) {
 	for kind, k := range kinds {
 		old := kind <= 24 || kind == 26 || kind == 27 || kind == 33 || kind == 34 || kind == 37 || kind == 38
-		if old != (k.level == feature.Base) {
-			t.Errorf("kind %d has level %d", kind, k.level)
+		if k != nil && old != (k.level == feature.Base) {
+			t.Errorf("kind %d is listed as %v", kind, k)
 		}
 	}
 }

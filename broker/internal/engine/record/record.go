@@ -307,11 +307,11 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 	case kindMaybeDelivered:
 		rec = &MaybeDelivered{}
 	default:
-		empty := kinds[kind].empty
-		if empty == nil {
+		k := kinds[kind]
+		if k == nil || k.empty == nil {
 			return nil, nil, fmt.Errorf("command %d is unknown: %w", kind, feature.ErrNewer)
 		}
-		fields := empty(at)
+		fields := k.empty(at)
 		fields.code(&r.codec)
 		rec = fields
 	}

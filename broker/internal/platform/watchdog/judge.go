@@ -1,9 +1,7 @@
 package watchdog
 
 import (
-	"runtime/metrics"
 	"slices"
-	"syscall"
 	"time"
 )
 
@@ -71,27 +69,4 @@ func (j *judge) decide(t Thresholds, p period, seen []observation) (v Verdict, c
 	v.Restart = t.Restart > 0 && v.For >= t.Restart
 	// The cause has stopped first, but its probe may have begun a few checks after those of the components that wait for it.
 	return v, slices.IndexFunc(j.waited, func(d time.Duration) bool { return d >= v.For-t.Stuck/2 })
-}
-
-// A meter measures periods.
-type meter struct {
-	at  time.Time
-	cpu time.Duration
-}
-
-// read returns the period since the last call, as far as the clock and the processors go.
-func (m *meter) read() period {
-	goroutines := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
-	metrics.Read(goroutines)
-	now, cpu := time.Now(), processorTime()
-	p := period{elapsed: now.Sub(m.at), cpu: cpu - m.cpu, busy: goroutines[0].Value.Uint64()+goroutines[1].Value.Uint64() > 1}
-	m.at, m.cpu = now, cpu
-	return p
-}
-
-// processorTime returns for how long the threads of the process have run.
-func processorTime() time.Duration {
-	var u syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &u) //nolint:errcheck // it fails only for invalid arguments
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

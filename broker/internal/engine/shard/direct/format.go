@@ -95,7 +95,8 @@ type decoder struct {
 // sender's clock is ahead of this node's.
 func (d *decoder) decode(src []byte, ahead int64, deliver func(queueID uint64, ds []queue.Delivery)) error {
 	in := codec.NewReader(src, errMalformed)
-	for d.readMessages(&in, ahead); in.More(); {
+	d.readMessages(&in, ahead)
+	for in.More() {
 		d.readRun(&in, deliver)
 	}
 	clear(d.messages) // nothing keeps the peer message
