@@ -2,8 +2,8 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"go/format"
 	"log"
@@ -44,17 +44,15 @@ func main() {
 }
 
 func parse(file string) ([]method, error) {
-	f, err := os.Open(file)
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() //nolint:errcheck // it was only read
 	var methods []method
 	var class string
 	var number int
-	lines := bufio.NewScanner(f)
-	for n := 1; lines.Scan(); n++ {
-		words := strings.Fields(lines.Text())
+	for i, line := range strings.Split(string(text), "\n") {
+		words := strings.Fields(line)
 		switch {
 		case len(words) == 0 || strings.HasPrefix(words[0], "#"):
 		case words[0] == "class" && len(words) == 3:
@@ -68,10 +66,10 @@ func parse(file string) ([]method, error) {
 			err = fmt.Errorf("neither a class nor a method")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", file, n, err)
+			return nil, fmt.Errorf("%s:%d: %w", file, i+1, err)
 		}
 	}
-	return methods, lines.Err()
+	return methods, nil
 }
 
 func parseMethod(class string, number int, words []string) (method, error) {
@@ -113,17 +111,14 @@ var kinds = map[string]struct{ goType, read, write, zero string }{
 	"table":    {"Table", "table", "appendLong(dst, %s)", "append(dst, 0, 0, 0, 0)"},
 }
 
-func camel(words ...string) string {
-	var b strings.Builder
-	for _, w := range strings.Split(strings.Join(words, "-"), "-") {
-		switch w {
-		case "id":
-			b.WriteString("ID")
-		default:
-			b.WriteString(strings.ToUpper(w[:1]) + w[1:])
+func camel(words ...string) (name string) {
+	for w := range strings.SplitSeq(strings.Join(words, "-"), "-") {
+		if w == "id" {
+			w = "ID"
 		}
+		name += strings.ToUpper(w[:1]) + w[1:]
 	}
-	return b.String()
+	return name
 }
 
 func (m method) typeName() string { return camel(m.class, m.name) }
@@ -154,20 +149,31 @@ func renderLookup(b *bytes.Buffer, methods []method) {
 
 func renderMethod(b *bytes.Buffer, m method) {
 	t := m.typeName()
-	fmt.Fprintf(b, "// %s is %s.%s.\ntype %s struct {\n", t, m.class, m.name, t)
-	for _, f := range m.fields {
-		if f.name != "" {
-			fmt.Fprintf(b, "%s %s\n", camel(f.name), kinds[f.kind].goType)
-		}
+	fmt.Fprintf(b, "// %s is %s.%s.\ntype %s struct {%s}\n\n", t, m.class, m.name, t, members(m.fields))
+	fmt.Fprintf(b, "// ID is %sID.\nfunc (*%s) ID() ID { return %sID }\n\n", t, t, t)
+	if len(m.fields) == 0 {
+		return
 	}
-	fmt.Fprintf(b, "}\n\n// ID is %sID.\nfunc (*%s) ID() ID { return %sID }\n\n", t, t, t)
 	fmt.Fprintf(b, "// Decode reads the arguments; see Method.\nfunc (m *%s) Decode(src []byte) error {\n", t)
 	b.WriteString("c := cursor{src: src}\n")
 	renderDecode(b, m.fields)
 	b.WriteString("return c.end()\n}\n\n")
 	fmt.Fprintf(b, "// Append writes the arguments; see Method.\nfunc (m *%s) Append(dst []byte) []byte {\n", t)
 	renderAppend(b, m.fields)
-	b.WriteString("return dst\n}\n\n")
+	b.WriteString("}\n\n")
+}
+
+// members returns the inside of a method's struct.
+func members(fields []field) (text string) {
+	if len(fields) == 0 {
+		return "noArguments"
+	}
+	for _, f := range fields {
+		if f.name != "" {
+			text += "\n" + camel(f.name) + " " + kinds[f.kind].goType
+		}
+	}
+	return text
 }
 
 func renderDecode(b *bytes.Buffer, fields []field) {
@@ -193,31 +199,30 @@ func renderDecode(b *bytes.Buffer, fields []field) {
 }
 
 func renderAppend(b *bytes.Buffer, fields []field) {
-	for i := 0; i < len(fields); {
-		f := fields[i]
-		if f.kind != "bit" {
-			line := kinds[f.kind].zero
-			if f.name != "" {
-				line = fmt.Sprintf(kinds[f.kind].write, "m."+camel(f.name))
-			}
-			fmt.Fprintf(b, "dst = %s\n", line)
-			i++
-			continue
+	for len(fields) > 0 {
+		var call string
+		if call, fields = appendCall(fields); len(fields) > 0 {
+			fmt.Fprintf(b, "dst = %s\n", call)
+		} else {
+			fmt.Fprintf(b, "return %s\n", call)
 		}
-		var terms []string
-		for bit := 0; i < len(fields) && fields[i].kind == "bit" && bit < 8; bit++ {
-			if fields[i].name != "" {
-				term := "bit(m." + camel(fields[i].name) + ")"
-				if bit > 0 {
-					term += "<<" + strconv.Itoa(bit)
-				}
-				terms = append(terms, term)
-			}
-			i++
-		}
-		if len(terms) == 0 {
-			terms = []string{"0"}
-		}
-		fmt.Fprintf(b, "dst = append(dst, %s)\n", strings.Join(terms, "|"))
 	}
+}
+
+// appendCall returns the call that appends the first field, with the bits that share its octet, and the remaining fields.
+func appendCall(fields []field) (call string, rest []field) {
+	switch f := fields[0]; {
+	case f.kind == "bit":
+	case f.name == "":
+		return kinds[f.kind].zero, fields[1:]
+	default:
+		return fmt.Sprintf(kinds[f.kind].write, "m."+camel(f.name)), fields[1:]
+	}
+	var terms []string
+	for bit := 0; len(fields) > 0 && fields[0].kind == "bit" && bit < 8; bit, fields = bit+1, fields[1:] {
+		if name := fields[0].name; name != "" {
+			terms = append(terms, strings.TrimSuffix(fmt.Sprintf("bit(m.%s)<<%d", camel(name), bit), "<<0"))
+		}
+	}
+	return "append(dst, " + cmp.Or(strings.Join(terms, "|"), "0") + ")", fields
 }

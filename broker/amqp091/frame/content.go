@@ -139,8 +139,8 @@ func (p Properties) Scan(l Limits, s *Summary) error {
 	if err != nil {
 		return err
 	}
-	c.skip(flags, flagContentType)
-	c.skip(flags, flagContentEncoding)
+	c.optional(flags, flagContentType)
+	c.optional(flags, flagContentEncoding)
 	if flags&flagHeaders != 0 {
 		if s.Headers = c.table(); c.err == nil && len(s.Headers) > 0 {
 			c.err = s.Headers.Check(l)
@@ -152,27 +152,17 @@ func (p Properties) Scan(l Limits, s *Summary) error {
 	if flags&flagPriority != 0 {
 		s.Priority = c.octet()
 	}
-	if flags&flagCorrelationID != 0 {
-		s.CorrelationID = c.shortBytes()
-	}
-	if flags&flagReplyTo != 0 {
-		s.ReplyTo = c.shortBytes()
-	}
-	if flags&flagExpiration != 0 {
-		s.Expiration = c.shortBytes()
-	}
-	if flags&flagMessageID != 0 {
-		s.MessageID = c.shortBytes()
-	}
+	s.CorrelationID = c.optional(flags, flagCorrelationID)
+	s.ReplyTo = c.optional(flags, flagReplyTo)
+	s.Expiration = c.optional(flags, flagExpiration)
+	s.MessageID = c.optional(flags, flagMessageID)
 	if flags&flagTimestamp != 0 {
 		s.Timestamp = c.longLong()
 	}
-	c.skip(flags, flagType)
-	if flags&flagUserID != 0 {
-		s.UserID = c.shortBytes()
-	}
-	c.skip(flags, flagAppID)
-	c.skip(flags, flagClusterID)
+	c.optional(flags, flagType)
+	s.UserID = c.optional(flags, flagUserID)
+	c.optional(flags, flagAppID)
+	c.optional(flags, flagClusterID)
 	return c.end()
 }
 
@@ -184,10 +174,12 @@ func (c *cursor) flags() (uint16, error) {
 	return flags, c.err
 }
 
-func (c *cursor) skip(flags, flag uint16) {
-	if flags&flag != 0 {
-		c.shortBytes()
+// optional reads a property that is a short string; nil if its flag is not set.
+func (c *cursor) optional(flags, flag uint16) []byte {
+	if flags&flag == 0 {
+		return nil
 	}
+	return c.shortBytes()
 }
 
 // Decode reads all properties. It does not check the headers: see Table.Check.
@@ -198,13 +190,8 @@ func (b *Basic) Decode(p Properties) error {
 	if err != nil {
 		return err
 	}
-	text := func(flag uint16, to *[]byte) {
-		if flags&flag != 0 {
-			*to = c.shortBytes()
-		}
-	}
-	text(flagContentType, &b.ContentType)
-	text(flagContentEncoding, &b.ContentEncoding)
+	b.ContentType = c.optional(flags, flagContentType)
+	b.ContentEncoding = c.optional(flags, flagContentEncoding)
 	if flags&flagHeaders != 0 {
 		b.Headers = c.table()
 	}
@@ -214,17 +201,17 @@ func (b *Basic) Decode(p Properties) error {
 	if flags&flagPriority != 0 {
 		b.Priority = c.octet()
 	}
-	text(flagCorrelationID, &b.CorrelationID)
-	text(flagReplyTo, &b.ReplyTo)
-	text(flagExpiration, &b.Expiration)
-	text(flagMessageID, &b.MessageID)
+	b.CorrelationID = c.optional(flags, flagCorrelationID)
+	b.ReplyTo = c.optional(flags, flagReplyTo)
+	b.Expiration = c.optional(flags, flagExpiration)
+	b.MessageID = c.optional(flags, flagMessageID)
 	if flags&flagTimestamp != 0 {
 		b.Timestamp = c.longLong()
 	}
-	text(flagType, &b.Type)
-	text(flagUserID, &b.UserID)
-	text(flagAppID, &b.AppID)
-	text(flagClusterID, &b.ClusterID)
+	b.Type = c.optional(flags, flagType)
+	b.UserID = c.optional(flags, flagUserID)
+	b.AppID = c.optional(flags, flagAppID)
+	b.ClusterID = c.optional(flags, flagClusterID)
 	return c.end()
 }
 

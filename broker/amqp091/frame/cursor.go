@@ -98,9 +98,7 @@ func Shorten(s string) string {
 }
 
 func appendShort[T string | []byte](dst []byte, s T) []byte {
-	if len(s) > longestShort {
-		s = s[:longestShort]
-	}
+	s = s[:min(len(s), longestShort)]
 	dst = append(dst, byte(len(s)))
 	return append(dst, s...)
 }

@@ -8,6 +8,7 @@
 package frame
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 )
@@ -29,19 +30,9 @@ const (
 	TypeHeartbeat Type = 8
 )
 
-func (t Type) String() string {
-	switch t {
-	case TypeMethod:
-		return "method"
-	case TypeHeader:
-		return "content header"
-	case TypeBody:
-		return "content body"
-	case TypeHeartbeat:
-		return "heartbeat"
-	}
-	return fmt.Sprintf("type %d", uint8(t))
-}
+var typeNames = map[Type]string{TypeMethod: "method", TypeHeader: "content header", TypeBody: "content body", TypeHeartbeat: "heartbeat"}
+
+func (t Type) String() string { return cmp.Or(typeNames[t], fmt.Sprintf("type %d", uint8(t))) }
 
 const (
 	end        = 0xCE
@@ -67,17 +58,14 @@ type Frame struct {
 // Read reads the frame that src begins with, of at most maxSize bytes with its overhead, and returns its length; zero when src
 // holds only a part of it. The error is a *Error of the code FrameError.
 func Read(src []byte, maxSize int) (f Frame, n int, err error) {
+	if len(src) > 0 && !known(Type(src[0])) {
+		return f, 0, errorf(FrameError, "unknown frame %s", Type(src[0]))
+	}
 	if len(src) < headerSize {
-		if len(src) > 0 && !known(Type(src[0])) {
-			return f, 0, errorf(FrameError, "unknown frame %s", Type(src[0]))
-		}
 		return f, 0, nil
 	}
 	f.Type, f.Channel = Type(src[0]), binary.BigEndian.Uint16(src[1:])
 	size := binary.BigEndian.Uint32(src[3:])
-	if !known(f.Type) {
-		return f, 0, errorf(FrameError, "unknown frame %s", f.Type)
-	}
 	if uint64(size)+Overhead > uint64(maxSize) {
 		return f, 0, errorf(FrameError, "frame of %d bytes is larger than the maximum of %d", uint64(size)+Overhead, maxSize)
 	}

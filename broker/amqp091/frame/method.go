@@ -22,6 +22,15 @@ type Method interface {
 	Append(dst []byte) []byte
 }
 
+// noArguments has Decode and Append for the methods without arguments.
+type noArguments struct{}
+
+// Decode reads the arguments; see Method.
+func (*noArguments) Decode(src []byte) error { return (&cursor{src: src}).end() }
+
+// Append writes the arguments; see Method.
+func (*noArguments) Append(dst []byte) []byte { return dst }
+
 // properties are a method's properties in methods.txt.
 type properties struct {
 	name       string

@@ -172,8 +172,7 @@ func (m *ConnectionStart) Append(dst []byte) []byte {
 	dst = append(dst, m.VersionMinor)
 	dst = appendLong(dst, m.ServerProperties)
 	dst = appendLong(dst, m.Mechanisms)
-	dst = appendLong(dst, m.Locales)
-	return dst
+	return appendLong(dst, m.Locales)
 }
 
 // ConnectionStartOk is connection.start-ok.
@@ -202,8 +201,7 @@ func (m *ConnectionStartOk) Append(dst []byte) []byte {
 	dst = appendLong(dst, m.ClientProperties)
 	dst = appendShort(dst, m.Mechanism)
 	dst = appendLong(dst, m.Response)
-	dst = appendShort(dst, m.Locale)
-	return dst
+	return appendShort(dst, m.Locale)
 }
 
 // ConnectionSecure is connection.secure.
@@ -223,8 +221,7 @@ func (m *ConnectionSecure) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ConnectionSecure) Append(dst []byte) []byte {
-	dst = appendLong(dst, m.Challenge)
-	return dst
+	return appendLong(dst, m.Challenge)
 }
 
 // ConnectionSecureOk is connection.secure-ok.
@@ -244,8 +241,7 @@ func (m *ConnectionSecureOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ConnectionSecureOk) Append(dst []byte) []byte {
-	dst = appendLong(dst, m.Response)
-	return dst
+	return appendLong(dst, m.Response)
 }
 
 // ConnectionTune is connection.tune.
@@ -271,8 +267,7 @@ func (m *ConnectionTune) Decode(src []byte) error {
 func (m *ConnectionTune) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, m.ChannelMax)
 	dst = binary.BigEndian.AppendUint32(dst, m.FrameMax)
-	dst = binary.BigEndian.AppendUint16(dst, m.Heartbeat)
-	return dst
+	return binary.BigEndian.AppendUint16(dst, m.Heartbeat)
 }
 
 // ConnectionTuneOk is connection.tune-ok.
@@ -298,8 +293,7 @@ func (m *ConnectionTuneOk) Decode(src []byte) error {
 func (m *ConnectionTuneOk) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, m.ChannelMax)
 	dst = binary.BigEndian.AppendUint32(dst, m.FrameMax)
-	dst = binary.BigEndian.AppendUint16(dst, m.Heartbeat)
-	return dst
+	return binary.BigEndian.AppendUint16(dst, m.Heartbeat)
 }
 
 // ConnectionOpen is connection.open.
@@ -323,13 +317,11 @@ func (m *ConnectionOpen) Decode(src []byte) error {
 func (m *ConnectionOpen) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.VirtualHost)
 	dst = append(dst, 0)
-	dst = append(dst, 0)
-	return dst
+	return append(dst, 0)
 }
 
 // ConnectionOpenOk is connection.open-ok.
-type ConnectionOpenOk struct {
-}
+type ConnectionOpenOk struct{}
 
 // ID is ConnectionOpenOkID.
 func (*ConnectionOpenOk) ID() ID { return ConnectionOpenOkID }
@@ -343,8 +335,7 @@ func (m *ConnectionOpenOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ConnectionOpenOk) Append(dst []byte) []byte {
-	dst = append(dst, 0)
-	return dst
+	return append(dst, 0)
 }
 
 // ConnectionClose is connection.close.
@@ -373,27 +364,14 @@ func (m *ConnectionClose) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, m.ReplyCode)
 	dst = appendShort(dst, m.ReplyText)
 	dst = binary.BigEndian.AppendUint16(dst, m.ClassID)
-	dst = binary.BigEndian.AppendUint16(dst, m.MethodID)
-	return dst
+	return binary.BigEndian.AppendUint16(dst, m.MethodID)
 }
 
 // ConnectionCloseOk is connection.close-ok.
-type ConnectionCloseOk struct {
-}
+type ConnectionCloseOk struct{ noArguments }
 
 // ID is ConnectionCloseOkID.
 func (*ConnectionCloseOk) ID() ID { return ConnectionCloseOkID }
-
-// Decode reads the arguments; see Method.
-func (m *ConnectionCloseOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ConnectionCloseOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // ConnectionBlocked is connection.blocked.
 type ConnectionBlocked struct {
@@ -412,27 +390,14 @@ func (m *ConnectionBlocked) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ConnectionBlocked) Append(dst []byte) []byte {
-	dst = appendShort(dst, m.Reason)
-	return dst
+	return appendShort(dst, m.Reason)
 }
 
 // ConnectionUnblocked is connection.unblocked.
-type ConnectionUnblocked struct {
-}
+type ConnectionUnblocked struct{ noArguments }
 
 // ID is ConnectionUnblockedID.
 func (*ConnectionUnblocked) ID() ID { return ConnectionUnblockedID }
-
-// Decode reads the arguments; see Method.
-func (m *ConnectionUnblocked) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ConnectionUnblocked) Append(dst []byte) []byte {
-	return dst
-}
 
 // ConnectionUpdateSecret is connection.update-secret.
 type ConnectionUpdateSecret struct {
@@ -454,31 +419,17 @@ func (m *ConnectionUpdateSecret) Decode(src []byte) error {
 // Append writes the arguments; see Method.
 func (m *ConnectionUpdateSecret) Append(dst []byte) []byte {
 	dst = appendLong(dst, m.NewSecret)
-	dst = appendShort(dst, m.Reason)
-	return dst
+	return appendShort(dst, m.Reason)
 }
 
 // ConnectionUpdateSecretOk is connection.update-secret-ok.
-type ConnectionUpdateSecretOk struct {
-}
+type ConnectionUpdateSecretOk struct{ noArguments }
 
 // ID is ConnectionUpdateSecretOkID.
 func (*ConnectionUpdateSecretOk) ID() ID { return ConnectionUpdateSecretOkID }
 
-// Decode reads the arguments; see Method.
-func (m *ConnectionUpdateSecretOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ConnectionUpdateSecretOk) Append(dst []byte) []byte {
-	return dst
-}
-
 // ChannelOpen is channel.open.
-type ChannelOpen struct {
-}
+type ChannelOpen struct{}
 
 // ID is ChannelOpenID.
 func (*ChannelOpen) ID() ID { return ChannelOpenID }
@@ -492,13 +443,11 @@ func (m *ChannelOpen) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ChannelOpen) Append(dst []byte) []byte {
-	dst = append(dst, 0)
-	return dst
+	return append(dst, 0)
 }
 
 // ChannelOpenOk is channel.open-ok.
-type ChannelOpenOk struct {
-}
+type ChannelOpenOk struct{}
 
 // ID is ChannelOpenOkID.
 func (*ChannelOpenOk) ID() ID { return ChannelOpenOkID }
@@ -512,8 +461,7 @@ func (m *ChannelOpenOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ChannelOpenOk) Append(dst []byte) []byte {
-	dst = append(dst, 0, 0, 0, 0)
-	return dst
+	return append(dst, 0, 0, 0, 0)
 }
 
 // ChannelFlow is channel.flow.
@@ -534,8 +482,7 @@ func (m *ChannelFlow) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ChannelFlow) Append(dst []byte) []byte {
-	dst = append(dst, bit(m.Active))
-	return dst
+	return append(dst, bit(m.Active))
 }
 
 // ChannelFlowOk is channel.flow-ok.
@@ -556,8 +503,7 @@ func (m *ChannelFlowOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ChannelFlowOk) Append(dst []byte) []byte {
-	dst = append(dst, bit(m.Active))
-	return dst
+	return append(dst, bit(m.Active))
 }
 
 // ChannelClose is channel.close.
@@ -586,27 +532,14 @@ func (m *ChannelClose) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, m.ReplyCode)
 	dst = appendShort(dst, m.ReplyText)
 	dst = binary.BigEndian.AppendUint16(dst, m.ClassID)
-	dst = binary.BigEndian.AppendUint16(dst, m.MethodID)
-	return dst
+	return binary.BigEndian.AppendUint16(dst, m.MethodID)
 }
 
 // ChannelCloseOk is channel.close-ok.
-type ChannelCloseOk struct {
-}
+type ChannelCloseOk struct{ noArguments }
 
 // ID is ChannelCloseOkID.
 func (*ChannelCloseOk) ID() ID { return ChannelCloseOkID }
-
-// Decode reads the arguments; see Method.
-func (m *ChannelCloseOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ChannelCloseOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // AccessRequest is access.request.
 type AccessRequest struct {
@@ -637,8 +570,7 @@ func (m *AccessRequest) Decode(src []byte) error {
 // Append writes the arguments; see Method.
 func (m *AccessRequest) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Realm)
-	dst = append(dst, bit(m.Exclusive)|bit(m.Passive)<<1|bit(m.Active)<<2|bit(m.Write)<<3|bit(m.Read)<<4)
-	return dst
+	return append(dst, bit(m.Exclusive)|bit(m.Passive)<<1|bit(m.Active)<<2|bit(m.Write)<<3|bit(m.Read)<<4)
 }
 
 // AccessRequestOk is access.request-ok.
@@ -658,8 +590,7 @@ func (m *AccessRequestOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *AccessRequestOk) Append(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint16(dst, m.Ticket)
-	return dst
+	return binary.BigEndian.AppendUint16(dst, m.Ticket)
 }
 
 // ExchangeDeclare is exchange.declare.
@@ -699,27 +630,14 @@ func (m *ExchangeDeclare) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Exchange)
 	dst = appendShort(dst, m.Type)
 	dst = append(dst, bit(m.Passive)|bit(m.Durable)<<1|bit(m.AutoDelete)<<2|bit(m.Internal)<<3|bit(m.NoWait)<<4)
-	dst = appendLong(dst, m.Arguments)
-	return dst
+	return appendLong(dst, m.Arguments)
 }
 
 // ExchangeDeclareOk is exchange.declare-ok.
-type ExchangeDeclareOk struct {
-}
+type ExchangeDeclareOk struct{ noArguments }
 
 // ID is ExchangeDeclareOkID.
 func (*ExchangeDeclareOk) ID() ID { return ExchangeDeclareOkID }
-
-// Decode reads the arguments; see Method.
-func (m *ExchangeDeclareOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ExchangeDeclareOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // ExchangeDelete is exchange.delete.
 type ExchangeDelete struct {
@@ -746,27 +664,14 @@ func (m *ExchangeDelete) Decode(src []byte) error {
 func (m *ExchangeDelete) Append(dst []byte) []byte {
 	dst = append(dst, 0, 0)
 	dst = appendShort(dst, m.Exchange)
-	dst = append(dst, bit(m.IfUnused)|bit(m.NoWait)<<1)
-	return dst
+	return append(dst, bit(m.IfUnused)|bit(m.NoWait)<<1)
 }
 
 // ExchangeDeleteOk is exchange.delete-ok.
-type ExchangeDeleteOk struct {
-}
+type ExchangeDeleteOk struct{ noArguments }
 
 // ID is ExchangeDeleteOkID.
 func (*ExchangeDeleteOk) ID() ID { return ExchangeDeleteOkID }
-
-// Decode reads the arguments; see Method.
-func (m *ExchangeDeleteOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ExchangeDeleteOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // ExchangeBind is exchange.bind.
 type ExchangeBind struct {
@@ -800,27 +705,14 @@ func (m *ExchangeBind) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Source)
 	dst = appendShort(dst, m.RoutingKey)
 	dst = append(dst, bit(m.NoWait))
-	dst = appendLong(dst, m.Arguments)
-	return dst
+	return appendLong(dst, m.Arguments)
 }
 
 // ExchangeBindOk is exchange.bind-ok.
-type ExchangeBindOk struct {
-}
+type ExchangeBindOk struct{ noArguments }
 
 // ID is ExchangeBindOkID.
 func (*ExchangeBindOk) ID() ID { return ExchangeBindOkID }
-
-// Decode reads the arguments; see Method.
-func (m *ExchangeBindOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ExchangeBindOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // ExchangeUnbind is exchange.unbind.
 type ExchangeUnbind struct {
@@ -854,27 +746,14 @@ func (m *ExchangeUnbind) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Source)
 	dst = appendShort(dst, m.RoutingKey)
 	dst = append(dst, bit(m.NoWait))
-	dst = appendLong(dst, m.Arguments)
-	return dst
+	return appendLong(dst, m.Arguments)
 }
 
 // ExchangeUnbindOk is exchange.unbind-ok.
-type ExchangeUnbindOk struct {
-}
+type ExchangeUnbindOk struct{ noArguments }
 
 // ID is ExchangeUnbindOkID.
 func (*ExchangeUnbindOk) ID() ID { return ExchangeUnbindOkID }
-
-// Decode reads the arguments; see Method.
-func (m *ExchangeUnbindOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ExchangeUnbindOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // QueueDeclare is queue.declare.
 type QueueDeclare struct {
@@ -910,8 +789,7 @@ func (m *QueueDeclare) Append(dst []byte) []byte {
 	dst = append(dst, 0, 0)
 	dst = appendShort(dst, m.Queue)
 	dst = append(dst, bit(m.Passive)|bit(m.Durable)<<1|bit(m.Exclusive)<<2|bit(m.AutoDelete)<<3|bit(m.NoWait)<<4)
-	dst = appendLong(dst, m.Arguments)
-	return dst
+	return appendLong(dst, m.Arguments)
 }
 
 // QueueDeclareOk is queue.declare-ok.
@@ -937,8 +815,7 @@ func (m *QueueDeclareOk) Decode(src []byte) error {
 func (m *QueueDeclareOk) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Queue)
 	dst = binary.BigEndian.AppendUint32(dst, m.MessageCount)
-	dst = binary.BigEndian.AppendUint32(dst, m.ConsumerCount)
-	return dst
+	return binary.BigEndian.AppendUint32(dst, m.ConsumerCount)
 }
 
 // QueueBind is queue.bind.
@@ -973,27 +850,14 @@ func (m *QueueBind) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Exchange)
 	dst = appendShort(dst, m.RoutingKey)
 	dst = append(dst, bit(m.NoWait))
-	dst = appendLong(dst, m.Arguments)
-	return dst
+	return appendLong(dst, m.Arguments)
 }
 
 // QueueBindOk is queue.bind-ok.
-type QueueBindOk struct {
-}
+type QueueBindOk struct{ noArguments }
 
 // ID is QueueBindOkID.
 func (*QueueBindOk) ID() ID { return QueueBindOkID }
-
-// Decode reads the arguments; see Method.
-func (m *QueueBindOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *QueueBindOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // QueuePurge is queue.purge.
 type QueuePurge struct {
@@ -1018,8 +882,7 @@ func (m *QueuePurge) Decode(src []byte) error {
 func (m *QueuePurge) Append(dst []byte) []byte {
 	dst = append(dst, 0, 0)
 	dst = appendShort(dst, m.Queue)
-	dst = append(dst, bit(m.NoWait))
-	return dst
+	return append(dst, bit(m.NoWait))
 }
 
 // QueuePurgeOk is queue.purge-ok.
@@ -1039,8 +902,7 @@ func (m *QueuePurgeOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *QueuePurgeOk) Append(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint32(dst, m.MessageCount)
-	return dst
+	return binary.BigEndian.AppendUint32(dst, m.MessageCount)
 }
 
 // QueueDelete is queue.delete.
@@ -1070,8 +932,7 @@ func (m *QueueDelete) Decode(src []byte) error {
 func (m *QueueDelete) Append(dst []byte) []byte {
 	dst = append(dst, 0, 0)
 	dst = appendShort(dst, m.Queue)
-	dst = append(dst, bit(m.IfUnused)|bit(m.IfEmpty)<<1|bit(m.NoWait)<<2)
-	return dst
+	return append(dst, bit(m.IfUnused)|bit(m.IfEmpty)<<1|bit(m.NoWait)<<2)
 }
 
 // QueueDeleteOk is queue.delete-ok.
@@ -1091,8 +952,7 @@ func (m *QueueDeleteOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *QueueDeleteOk) Append(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint32(dst, m.MessageCount)
-	return dst
+	return binary.BigEndian.AppendUint32(dst, m.MessageCount)
 }
 
 // QueueUnbind is queue.unbind.
@@ -1123,27 +983,14 @@ func (m *QueueUnbind) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Queue)
 	dst = appendShort(dst, m.Exchange)
 	dst = appendShort(dst, m.RoutingKey)
-	dst = appendLong(dst, m.Arguments)
-	return dst
+	return appendLong(dst, m.Arguments)
 }
 
 // QueueUnbindOk is queue.unbind-ok.
-type QueueUnbindOk struct {
-}
+type QueueUnbindOk struct{ noArguments }
 
 // ID is QueueUnbindOkID.
 func (*QueueUnbindOk) ID() ID { return QueueUnbindOkID }
-
-// Decode reads the arguments; see Method.
-func (m *QueueUnbindOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *QueueUnbindOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // BasicQos is basic.qos.
 type BasicQos struct {
@@ -1169,27 +1016,14 @@ func (m *BasicQos) Decode(src []byte) error {
 func (m *BasicQos) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, m.PrefetchSize)
 	dst = binary.BigEndian.AppendUint16(dst, m.PrefetchCount)
-	dst = append(dst, bit(m.Global))
-	return dst
+	return append(dst, bit(m.Global))
 }
 
 // BasicQosOk is basic.qos-ok.
-type BasicQosOk struct {
-}
+type BasicQosOk struct{ noArguments }
 
 // ID is BasicQosOkID.
 func (*BasicQosOk) ID() ID { return BasicQosOkID }
-
-// Decode reads the arguments; see Method.
-func (m *BasicQosOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *BasicQosOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // BasicConsume is basic.consume.
 type BasicConsume struct {
@@ -1226,8 +1060,7 @@ func (m *BasicConsume) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.Queue)
 	dst = appendShort(dst, m.ConsumerTag)
 	dst = append(dst, bit(m.NoLocal)|bit(m.NoAck)<<1|bit(m.Exclusive)<<2|bit(m.NoWait)<<3)
-	dst = appendLong(dst, m.Arguments)
-	return dst
+	return appendLong(dst, m.Arguments)
 }
 
 // BasicConsumeOk is basic.consume-ok.
@@ -1247,8 +1080,7 @@ func (m *BasicConsumeOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *BasicConsumeOk) Append(dst []byte) []byte {
-	dst = appendShort(dst, m.ConsumerTag)
-	return dst
+	return appendShort(dst, m.ConsumerTag)
 }
 
 // BasicCancel is basic.cancel.
@@ -1272,8 +1104,7 @@ func (m *BasicCancel) Decode(src []byte) error {
 // Append writes the arguments; see Method.
 func (m *BasicCancel) Append(dst []byte) []byte {
 	dst = appendShort(dst, m.ConsumerTag)
-	dst = append(dst, bit(m.NoWait))
-	return dst
+	return append(dst, bit(m.NoWait))
 }
 
 // BasicCancelOk is basic.cancel-ok.
@@ -1293,8 +1124,7 @@ func (m *BasicCancelOk) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *BasicCancelOk) Append(dst []byte) []byte {
-	dst = appendShort(dst, m.ConsumerTag)
-	return dst
+	return appendShort(dst, m.ConsumerTag)
 }
 
 // BasicPublish is basic.publish.
@@ -1325,8 +1155,7 @@ func (m *BasicPublish) Append(dst []byte) []byte {
 	dst = append(dst, 0, 0)
 	dst = appendShort(dst, m.Exchange)
 	dst = appendShort(dst, m.RoutingKey)
-	dst = append(dst, bit(m.Mandatory)|bit(m.Immediate)<<1)
-	return dst
+	return append(dst, bit(m.Mandatory)|bit(m.Immediate)<<1)
 }
 
 // BasicReturn is basic.return.
@@ -1355,8 +1184,7 @@ func (m *BasicReturn) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, m.ReplyCode)
 	dst = appendShort(dst, m.ReplyText)
 	dst = appendShort(dst, m.Exchange)
-	dst = appendShort(dst, m.RoutingKey)
-	return dst
+	return appendShort(dst, m.RoutingKey)
 }
 
 // BasicDeliver is basic.deliver.
@@ -1389,8 +1217,7 @@ func (m *BasicDeliver) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, m.DeliveryTag)
 	dst = append(dst, bit(m.Redelivered))
 	dst = appendShort(dst, m.Exchange)
-	dst = appendShort(dst, m.RoutingKey)
-	return dst
+	return appendShort(dst, m.RoutingKey)
 }
 
 // BasicGet is basic.get.
@@ -1416,8 +1243,7 @@ func (m *BasicGet) Decode(src []byte) error {
 func (m *BasicGet) Append(dst []byte) []byte {
 	dst = append(dst, 0, 0)
 	dst = appendShort(dst, m.Queue)
-	dst = append(dst, bit(m.NoAck))
-	return dst
+	return append(dst, bit(m.NoAck))
 }
 
 // BasicGetOk is basic.get-ok.
@@ -1450,13 +1276,11 @@ func (m *BasicGetOk) Append(dst []byte) []byte {
 	dst = append(dst, bit(m.Redelivered))
 	dst = appendShort(dst, m.Exchange)
 	dst = appendShort(dst, m.RoutingKey)
-	dst = binary.BigEndian.AppendUint32(dst, m.MessageCount)
-	return dst
+	return binary.BigEndian.AppendUint32(dst, m.MessageCount)
 }
 
 // BasicGetEmpty is basic.get-empty.
-type BasicGetEmpty struct {
-}
+type BasicGetEmpty struct{}
 
 // ID is BasicGetEmptyID.
 func (*BasicGetEmpty) ID() ID { return BasicGetEmptyID }
@@ -1470,8 +1294,7 @@ func (m *BasicGetEmpty) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *BasicGetEmpty) Append(dst []byte) []byte {
-	dst = append(dst, 0)
-	return dst
+	return append(dst, 0)
 }
 
 // BasicAck is basic.ack.
@@ -1495,8 +1318,7 @@ func (m *BasicAck) Decode(src []byte) error {
 // Append writes the arguments; see Method.
 func (m *BasicAck) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, m.DeliveryTag)
-	dst = append(dst, bit(m.Multiple))
-	return dst
+	return append(dst, bit(m.Multiple))
 }
 
 // BasicReject is basic.reject.
@@ -1520,8 +1342,7 @@ func (m *BasicReject) Decode(src []byte) error {
 // Append writes the arguments; see Method.
 func (m *BasicReject) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, m.DeliveryTag)
-	dst = append(dst, bit(m.Requeue))
-	return dst
+	return append(dst, bit(m.Requeue))
 }
 
 // BasicRecoverAsync is basic.recover-async.
@@ -1542,8 +1363,7 @@ func (m *BasicRecoverAsync) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *BasicRecoverAsync) Append(dst []byte) []byte {
-	dst = append(dst, bit(m.Requeue))
-	return dst
+	return append(dst, bit(m.Requeue))
 }
 
 // BasicRecover is basic.recover.
@@ -1564,27 +1384,14 @@ func (m *BasicRecover) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *BasicRecover) Append(dst []byte) []byte {
-	dst = append(dst, bit(m.Requeue))
-	return dst
+	return append(dst, bit(m.Requeue))
 }
 
 // BasicRecoverOk is basic.recover-ok.
-type BasicRecoverOk struct {
-}
+type BasicRecoverOk struct{ noArguments }
 
 // ID is BasicRecoverOkID.
 func (*BasicRecoverOk) ID() ID { return BasicRecoverOkID }
-
-// Decode reads the arguments; see Method.
-func (m *BasicRecoverOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *BasicRecoverOk) Append(dst []byte) []byte {
-	return dst
-}
 
 // BasicNack is basic.nack.
 type BasicNack struct {
@@ -1609,8 +1416,7 @@ func (m *BasicNack) Decode(src []byte) error {
 // Append writes the arguments; see Method.
 func (m *BasicNack) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, m.DeliveryTag)
-	dst = append(dst, bit(m.Multiple)|bit(m.Requeue)<<1)
-	return dst
+	return append(dst, bit(m.Multiple)|bit(m.Requeue)<<1)
 }
 
 // ConfirmSelect is confirm.select.
@@ -1631,132 +1437,47 @@ func (m *ConfirmSelect) Decode(src []byte) error {
 
 // Append writes the arguments; see Method.
 func (m *ConfirmSelect) Append(dst []byte) []byte {
-	dst = append(dst, bit(m.NoWait))
-	return dst
+	return append(dst, bit(m.NoWait))
 }
 
 // ConfirmSelectOk is confirm.select-ok.
-type ConfirmSelectOk struct {
-}
+type ConfirmSelectOk struct{ noArguments }
 
 // ID is ConfirmSelectOkID.
 func (*ConfirmSelectOk) ID() ID { return ConfirmSelectOkID }
 
-// Decode reads the arguments; see Method.
-func (m *ConfirmSelectOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *ConfirmSelectOk) Append(dst []byte) []byte {
-	return dst
-}
-
 // TxSelect is tx.select.
-type TxSelect struct {
-}
+type TxSelect struct{ noArguments }
 
 // ID is TxSelectID.
 func (*TxSelect) ID() ID { return TxSelectID }
 
-// Decode reads the arguments; see Method.
-func (m *TxSelect) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *TxSelect) Append(dst []byte) []byte {
-	return dst
-}
-
 // TxSelectOk is tx.select-ok.
-type TxSelectOk struct {
-}
+type TxSelectOk struct{ noArguments }
 
 // ID is TxSelectOkID.
 func (*TxSelectOk) ID() ID { return TxSelectOkID }
 
-// Decode reads the arguments; see Method.
-func (m *TxSelectOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *TxSelectOk) Append(dst []byte) []byte {
-	return dst
-}
-
 // TxCommit is tx.commit.
-type TxCommit struct {
-}
+type TxCommit struct{ noArguments }
 
 // ID is TxCommitID.
 func (*TxCommit) ID() ID { return TxCommitID }
 
-// Decode reads the arguments; see Method.
-func (m *TxCommit) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *TxCommit) Append(dst []byte) []byte {
-	return dst
-}
-
 // TxCommitOk is tx.commit-ok.
-type TxCommitOk struct {
-}
+type TxCommitOk struct{ noArguments }
 
 // ID is TxCommitOkID.
 func (*TxCommitOk) ID() ID { return TxCommitOkID }
 
-// Decode reads the arguments; see Method.
-func (m *TxCommitOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *TxCommitOk) Append(dst []byte) []byte {
-	return dst
-}
-
 // TxRollback is tx.rollback.
-type TxRollback struct {
-}
+type TxRollback struct{ noArguments }
 
 // ID is TxRollbackID.
 func (*TxRollback) ID() ID { return TxRollbackID }
 
-// Decode reads the arguments; see Method.
-func (m *TxRollback) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *TxRollback) Append(dst []byte) []byte {
-	return dst
-}
-
 // TxRollbackOk is tx.rollback-ok.
-type TxRollbackOk struct {
-}
+type TxRollbackOk struct{ noArguments }
 
 // ID is TxRollbackOkID.
 func (*TxRollbackOk) ID() ID { return TxRollbackOkID }
-
-// Decode reads the arguments; see Method.
-func (m *TxRollbackOk) Decode(src []byte) error {
-	c := cursor{src: src}
-	return c.end()
-}
-
-// Append writes the arguments; see Method.
-func (m *TxRollbackOk) Append(dst []byte) []byte {
-	return dst
-}

@@ -1,6 +1,10 @@
 package frame
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+)
 
 // ReplyCode is the reason for which a connection or a channel is closed, or a message is returned. §1.2
 type ReplyCode uint16
@@ -38,12 +42,7 @@ var replyNames = map[ReplyCode]string{
 }
 
 // String returns the name that RabbitMQ puts before the text.
-func (c ReplyCode) String() string {
-	if n, ok := replyNames[c]; ok {
-		return n
-	}
-	return fmt.Sprintf("%d", uint16(c))
-}
+func (c ReplyCode) String() string { return cmp.Or(replyNames[c], strconv.Itoa(int(c))) }
 
 // Hard reports whether the code closes the connection; the others close one channel. §1.2
 func (c ReplyCode) Hard() bool {

@@ -142,11 +142,7 @@ func (t Table) All() iter.Seq2[[]byte, Value] {
 
 // Lookup finds a field. Of several with one name the last counts, as it does in a map.
 func (t Table) Lookup(name string) (v Value, ok bool) {
-	for c := (cursor{src: t}); len(c.src) > 0; {
-		n, w := c.shortBytes(), c.value()
-		if c.err != nil {
-			break
-		}
+	for n, w := range t.All() {
 		if string(n) == name {
 			v, ok = w, true
 		}
@@ -199,7 +195,11 @@ func (v Value) Any() any {
 	case LongString, Bytes:
 		return string(b)
 	case Array:
-		return v.array()
+		a := []any{}
+		for _, w := range v.Elements() {
+			a = append(a, w.Any())
+		}
+		return a
 	case Nested:
 		if m := Table(b).Map(); m != nil {
 			return m
@@ -230,14 +230,6 @@ func (v Value) Elements() (all []Value) {
 		all = append(all, w)
 	}
 	return all
-}
-
-func (v Value) array() []any {
-	a := []any{}
-	for _, w := range v.Elements() {
-		a = append(a, w.Any())
-	}
-	return a
 }
 
 // NewTable encodes plain data, sorted by name. It panics on types that Value.Any does not make.
