@@ -108,25 +108,25 @@ func AppendUUID(dst []byte, v [16]byte) []byte { return append(append(dst, encUU
 
 // AppendBinary writes a binary.
 func AppendBinary[T string | []byte](dst []byte, v T) []byte {
-	return appendVariable(dst, encBinary8, v)
+	return append(appendLength(dst, encBinary8, len(v)), v...)
 }
 
 // AppendString writes a string, which has to be UTF-8.
 func AppendString[T string | []byte](dst []byte, v T) []byte {
-	return appendVariable(dst, encString8, v)
+	return append(appendLength(dst, encString8, len(v)), v...)
 }
 
 // AppendSymbol writes a symbol, which has to be ASCII.
 func AppendSymbol[T string | []byte](dst []byte, v T) []byte {
-	return appendVariable(dst, encSymbol8, v)
+	return append(appendLength(dst, encSymbol8, len(v)), v...)
 }
 
-func appendVariable[T string | []byte](dst []byte, code8 byte, v T) []byte {
-	if len(v) <= math.MaxUint8 {
-		return append(append(dst, code8, byte(len(v))), v...)
+// appendLength writes the code and the length of a binary, string or symbol.
+func appendLength(dst []byte, code8 byte, size int) []byte {
+	if size <= math.MaxUint8 {
+		return append(dst, code8, byte(size))
 	}
-	dst = binary.BigEndian.AppendUint32(append(dst, code8|encLong32), uint32(len(v)))
-	return append(dst, v...)
+	return binary.BigEndian.AppendUint32(append(dst, code8|encLong32), uint32(size))
 }
 
 // AppendDescriptor writes a descriptor, which applies to the value that is written next.

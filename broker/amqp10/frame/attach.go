@@ -29,7 +29,7 @@ const (
 )
 
 func (m SenderSettleMode) String() string {
-	return nameOf(uint8(m), "unsettled", "settled", "mixed")
+	return nameOf(uint8(m), "%d", "unsettled", "settled", "mixed")
 }
 
 // ReceiverSettleMode determines when the receiver settles. 2 §2.8.3
@@ -41,14 +41,14 @@ const (
 	ReceiverSecond ReceiverSettleMode = 1 // after the sender
 )
 
-func (m ReceiverSettleMode) String() string { return nameOf(uint8(m), "first", "second") }
+func (m ReceiverSettleMode) String() string { return nameOf(uint8(m), "%d", "first", "second") }
 
-// nameOf returns the name of one of the values of a restricted type.
-func nameOf(v uint8, names ...string) string {
-	if int(v) < len(names) {
+// nameOf returns the name of a value of a restricted type. A value without a name is written in a format.
+func nameOf(v uint8, format string, names ...string) string {
+	if int(v) < len(names) && names[v] != "" {
 		return names[v]
 	}
-	return fmt.Sprint(v)
+	return fmt.Sprintf(format, v)
 }
 
 // Attach attaches a link to a session. 2 §2.7.3
@@ -122,18 +122,13 @@ func (a *Attach) Append(dst []byte) []byte {
 	w.field(AppendBool(w.dst, bool(a.Role)))
 	w.ubyte(uint8(a.SenderSettleMode), uint8(SenderMixed))
 	w.ubyte(uint8(a.ReceiverSettleMode), uint8(ReceiverFirst))
-	if a.Source != nil {
+	if w.has(a.Source != nil) {
 		w.field(a.Source.append(w.dst))
-	} else {
-		w.null()
 	}
-	switch {
-	case a.Coordinator != nil:
+	if a.Coordinator != nil {
 		w.field(a.Coordinator.append(w.dst))
-	case a.Target != nil:
+	} else if w.has(a.Target != nil) {
 		w.field(a.Target.append(w.dst))
-	default:
-		w.null()
 	}
 	w.mapping(a.Unsettled)
 	w.flag(a.IncompleteUnsettled)

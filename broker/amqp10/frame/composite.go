@@ -16,9 +16,13 @@ func begin(dst []byte, d Descriptor) composite {
 
 func (w *composite) done() []byte { return endCompound(w.dst[:w.end], w.at, encList8, w.kept) }
 
-func (w *composite) null() {
-	w.dst = append(w.dst, encNull)
-	w.count++
+// has reports whether the next field is present, and writes null if it is not.
+func (w *composite) has(present bool) bool {
+	if !present {
+		w.dst = append(w.dst, encNull)
+		w.count++
+	}
+	return present
 }
 
 // field takes dst with one more field written to it.
@@ -29,152 +33,115 @@ func (w *composite) field(dst []byte) {
 }
 
 func (w *composite) flag(v bool) {
-	if !v {
-		w.null()
-		return
+	if w.has(v) {
+		w.field(append(w.dst, encTrue))
 	}
-	w.field(append(w.dst, encTrue))
 }
 
 func (w *composite) ubyte(v, otherwise uint8) {
-	if v == otherwise {
-		w.null()
-		return
+	if w.has(v != otherwise) {
+		w.field(AppendUbyte(w.dst, v))
 	}
-	w.field(AppendUbyte(w.dst, v))
 }
 
 func (w *composite) ushort(v, otherwise uint16) {
-	if v == otherwise {
-		w.null()
-		return
+	if w.has(v != otherwise) {
+		w.field(AppendUshort(w.dst, v))
 	}
-	w.field(AppendUshort(w.dst, v))
 }
 
 func (w *composite) optUshort(v Optional[uint16]) {
-	if !v.Present {
-		w.null()
-		return
+	if w.has(v.Present) {
+		w.field(AppendUshort(w.dst, v.Value))
 	}
-	w.field(AppendUshort(w.dst, v.Value))
 }
 
 func (w *composite) mustUint(v uint32) { w.field(AppendUint(w.dst, v)) }
 
 func (w *composite) uint(v, otherwise uint32) {
-	if v == otherwise {
-		w.null()
-		return
+	if w.has(v != otherwise) {
+		w.mustUint(v)
 	}
-	w.mustUint(v)
 }
 
 func (w *composite) optUint(v Optional[uint32]) {
-	if !v.Present {
-		w.null()
-		return
+	if w.has(v.Present) {
+		w.mustUint(v.Value)
 	}
-	w.mustUint(v.Value)
 }
 
 func (w *composite) ulong(v, otherwise uint64) {
-	if v == otherwise {
-		w.null()
-		return
+	if w.has(v != otherwise) {
+		w.field(AppendUlong(w.dst, v))
 	}
-	w.field(AppendUlong(w.dst, v))
 }
 
 func (w *composite) optTimestamp(v Optional[int64]) {
-	if !v.Present {
-		w.null()
-		return
+	if w.has(v.Present) {
+		w.field(AppendTimestamp(w.dst, v.Value))
 	}
-	w.field(AppendTimestamp(w.dst, v.Value))
 }
 
 func (w *composite) binary(v []byte) {
-	if v == nil {
-		w.null()
-		return
+	if w.has(v != nil) {
+		w.field(AppendBinary(w.dst, v))
 	}
-	w.field(AppendBinary(w.dst, v))
 }
 
 func (w *composite) str(v []byte) {
-	if v == nil {
-		w.null()
-		return
+	if w.has(v != nil) {
+		w.field(AppendString(w.dst, v))
 	}
-	w.field(AppendString(w.dst, v))
 }
 
 func (w *composite) symbol(v []byte) {
-	if v == nil {
-		w.null()
-		return
+	if w.has(v != nil) {
+		w.field(AppendSymbol(w.dst, v))
 	}
-	w.field(AppendSymbol(w.dst, v))
 }
 
 func (w *composite) text(v string) {
-	if v == "" {
-		w.null()
-		return
+	if w.has(v != "") {
+		w.field(AppendString(w.dst, v))
 	}
-	w.field(AppendString(w.dst, v))
 }
 
 func (w *composite) mustSymbol(v string) { w.field(AppendSymbol(w.dst, v)) }
 
 func (w *composite) textSymbol(v, otherwise string) {
-	if v == otherwise {
-		w.null()
-		return
+	if w.has(v != otherwise) {
+		w.mustSymbol(v)
 	}
-	w.mustSymbol(v)
 }
 
 func (w *composite) symbols(all []string) {
-	switch len(all) {
-	case 0:
-		w.null()
-	case 1:
+	if len(all) == 1 {
 		w.mustSymbol(all[0])
-	default:
+	} else if w.has(len(all) > 0) {
 		w.field(AppendSymbols(w.dst, all))
 	}
 }
 
 func (w *composite) any(v Value) {
-	if v.IsNull() {
-		w.null()
-		return
+	if w.has(!v.IsNull()) {
+		w.field(v.Append(w.dst))
 	}
-	w.field(v.Append(w.dst))
 }
 
 func (w *composite) mapping(m Map) {
-	if m == nil {
-		w.null()
-		return
+	if w.has(m != nil) {
+		w.field(AppendMap(w.dst, m))
 	}
-	w.field(AppendMap(w.dst, m))
 }
 
 func (w *composite) state(s State) {
-	if s.Code == 0 {
-		w.null()
-		return
+	if w.has(s.Code != 0) {
+		w.field(s.Append(w.dst))
 	}
-	w.field(s.Append(w.dst))
 }
 
 func (w *composite) error(e *Error) {
-	if e == nil {
-		w.null()
-		return
+	if w.has(e != nil) {
+		w.field(e.append(w.dst))
 	}
-	w.field(e.append(w.dst))
 }

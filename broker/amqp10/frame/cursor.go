@@ -90,10 +90,8 @@ func (c *cursor) constructor() (ctor []byte, described int) {
 func (c *cursor) descriptor() Value {
 	start := c.src
 	code := c.octet()
-	if k := kinds[code]; c.err == nil && k != KindUlong && k != KindSymbol {
+	if k := kinds[code]; k != KindUlong && k != KindSymbol {
 		c.fail(DecodeError, "a descriptor of encoding %#02x is neither ulong nor symbol", code)
-	}
-	if c.err != nil {
 		return Value{}
 	}
 	body := c.body(code)

@@ -1,6 +1,9 @@
 package frame
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Descriptor is the number that names the type of a described value. The domain of the specification is zero, so that its
 // descriptors are small; those of others have their domain in the upper 32 bits. 1 §1.5
@@ -94,25 +97,12 @@ var symbols = map[string]Descriptor{
 	"amqp:footer:map":                          CodeFooter,
 }
 
-var names = map[Descriptor]string{
-	CodeOpen: "open", CodeBegin: "begin", CodeAttach: "attach", CodeFlow: "flow", CodeTransfer: "transfer",
-	CodeDisposition: "disposition", CodeDetach: "detach", CodeEnd: "end", CodeClose: "close", CodeError: "error",
-	CodeReceived: "received", CodeAccepted: "accepted", CodeRejected: "rejected", CodeReleased: "released",
-	CodeModified: "modified", CodeSource: "source", CodeTarget: "target", CodeDeleteOnClose: "delete-on-close",
-	CodeDeleteOnNoLinks: "delete-on-no-links", CodeDeleteOnNoMessages: "delete-on-no-messages",
-	CodeDeleteOnNoLinksOrMessages: "delete-on-no-links-or-messages", CodeCoordinator: "coordinator", CodeDeclare: "declare",
-	CodeDischarge: "discharge", CodeDeclared: "declared", CodeTransactionalState: "transactional-state",
-	CodeSASLMechanisms: "sasl-mechanisms", CodeSASLInit: "sasl-init", CodeSASLChallenge: "sasl-challenge",
-	CodeSASLResponse: "sasl-response", CodeSASLOutcome: "sasl-outcome", CodeHeader: "header",
-	CodeDeliveryAnnotations: "delivery-annotations", CodeMessageAnnotations: "message-annotations",
-	CodeProperties: "properties", CodeApplicationProperties: "application-properties", CodeData: "data",
-	CodeSequence: "amqp-sequence", CodeValue: "amqp-value", CodeFooter: "footer",
-}
-
 // String returns the name in the specification.
 func (d Descriptor) String() string {
-	if n, ok := names[d]; ok {
-		return n
+	for symbol, code := range symbols {
+		if code == d {
+			return strings.Split(symbol, ":")[1]
+		}
 	}
 	return fmt.Sprintf("type %#x", uint64(d))
 }

@@ -85,17 +85,7 @@ const (
 	ScopeLink
 )
 
-func (s Scope) String() string {
-	switch s {
-	case ScopeConnection:
-		return "connection"
-	case ScopeSession:
-		return "session"
-	case ScopeLink:
-		return "link"
-	}
-	return fmt.Sprintf("scope %d", uint8(s))
-}
+func (s Scope) String() string { return nameOf(uint8(s), "scope %d", "connection", "session", "link") }
 
 // Fault is the error for malformed bytes, or for ones that do not fit: its scope, and the error for the peer. Scope is the
 // least that has to end; more may.

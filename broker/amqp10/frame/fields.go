@@ -35,13 +35,10 @@ func (f *fields) open(src []byte, d Descriptor, l Limits) (rest []byte) {
 
 // described reads a descriptor in any of its encodings.
 func (f *fields) described(d Descriptor) {
-	if code := f.octet(); f.err == nil && code != encDescribed {
+	if f.octet() != encDescribed {
 		f.fail(DecodeError, "%s is not described", d)
 	}
-	if f.err != nil {
-		return
-	}
-	if got := number(f.descriptor()); f.err == nil && got != d {
+	if got := number(f.descriptor()); got != d {
 		f.fail(DecodeError, "%s is described as %s", d, got)
 	}
 }
@@ -55,18 +52,11 @@ func (f *fields) list() (rest []byte) {
 		}
 	}
 	code := f.octet()
-	if f.err != nil {
-		return nil
-	}
 	if kinds[code] != KindList {
 		f.fail(DecodeError, "%s is no list", f.of)
 		return nil
 	}
-	body := f.skip(code)
-	if f.err != nil {
-		return nil
-	}
-	count, content, ok := counted(code, body)
+	count, content, ok := counted(code, f.skip(code))
 	if !ok {
 		f.short(KindList)
 		return nil
@@ -86,14 +76,10 @@ func (f *fields) end() error {
 
 // last is end for a performative that fills the body of a frame.
 func (f *fields) last(rest []byte) error {
-	if err := f.end(); err != nil {
-		return err
-	}
-	if len(rest) > 0 {
+	if f.end() == nil && len(rest) > 0 {
 		f.fail(DecodeError, "%d bytes follow %s", len(rest), f.of)
-		return f.err
 	}
-	return nil
+	return f.cursor.end()
 }
 
 // next reports whether the next field is there and not null.
@@ -110,30 +96,22 @@ func (f *fields) next() bool {
 }
 
 func (f *fields) missing(name string) {
-	if f.err == nil {
-		f.fail(InvalidField, "%s lacks %s", f.of, name)
-	}
+	f.fail(InvalidField, "%s lacks %s", f.of, name)
 }
 
 // notKind notes that a field is of another type.
 func (f *fields) notKind(name string, code byte, want Kind) {
-	if f.err == nil {
-		f.fail(DecodeError, "%s of %s is no %s, but encoded as %#02x", name, f.of, want, code)
-	}
+	f.fail(DecodeError, "%s of %s is no %s, but encoded as %#02x", name, f.of, want, code)
 }
 
 // isNot notes that a field that composite opened is of another type.
 func (g *fields) isNot(name, want string) {
-	if g.err == nil {
-		g.fail(DecodeError, "%s is no %s, but described as %s", name, want, g.of)
-	}
+	g.fail(DecodeError, "%s is no %s, but described as %s", name, want, g.of)
 }
 
 // invalid notes that a field has a value that its type has not.
 func (f *fields) invalid(name string, v any) {
-	if f.err == nil {
-		f.fail(InvalidField, "%s of %s is %v, which is not one of its values", name, f.of, v)
-	}
+	f.fail(InvalidField, "%s of %s is %v, which is not one of its values", name, f.of, v)
 }
 
 // raw reads a field of one of two encodings, which differ in the width of their length.
@@ -207,19 +185,22 @@ func (f *fields) ubyte(name string, otherwise uint8) uint8 {
 	return otherwise
 }
 
-func (f *fields) optUshort(name string) (v Optional[uint16]) {
+// fixed reads a field of a type that has one encoding; nil when absent.
+func (f *fields) fixed(name string, want byte) []byte {
 	if !f.next() {
-		return v
+		return nil
 	}
-	if code := f.octet(); code != encUshort {
-		f.notKind(name, code, KindUshort)
-		return v
+	if code := f.octet(); code != want {
+		f.notKind(name, code, kinds[want])
 	}
-	b := f.skip(encUshort)
-	if f.err != nil {
-		return v
+	return f.skip(want)
+}
+
+func (f *fields) optUshort(name string) (v Optional[uint16]) {
+	if b := f.fixed(name, encUshort); b != nil {
+		v = Some(binary.BigEndian.Uint16(b))
 	}
-	return Some(binary.BigEndian.Uint16(b))
+	return v
 }
 
 func (f *fields) optUint(name string) (v Optional[uint32]) {
@@ -279,18 +260,10 @@ func (f *fields) optUlong(name string) (v Optional[uint64]) {
 }
 
 func (f *fields) optTimestamp(name string) (v Optional[int64]) {
-	if !f.next() {
-		return v
+	if b := f.fixed(name, encTimestamp); b != nil {
+		v = Some(int64(binary.BigEndian.Uint64(b)))
 	}
-	if code := f.octet(); code != encTimestamp {
-		f.notKind(name, code, KindTimestamp)
-		return v
-	}
-	b := f.skip(encTimestamp)
-	if f.err != nil {
-		return v
-	}
-	return Some(int64(binary.BigEndian.Uint64(b)))
+	return v
 }
 
 // binary reads a binary; nil when absent.
@@ -354,21 +327,13 @@ func (f *fields) mustSymbol(name string) string {
 
 // symbols reads a field of several symbols: an array of them, or one alone. 1 §1.4
 func (f *fields) symbols(name string) (all []string) {
-	if !f.next() {
-		return nil
-	}
 	if len(f.src) > 0 && kinds[f.src[0]] != KindArray {
-		b := f.raw(name, encSymbol8)
-		if !ascii(b) {
-			f.fail(DecodeError, "%s of %s is not ASCII", name, f.of)
+		if b := f.symbol(name); b != nil {
+			all = []string{string(b)}
 		}
-		if f.err != nil {
-			return nil
-		}
-		return []string{string(b)}
+		return all
 	}
-	v := f.value()
-	for s := range v.Elements() {
+	for s := range f.any().Elements() {
 		b, _ := s.Bytes()
 		if s.Kind() != KindSymbol || s.Described() {
 			f.notKind(name, s.code(), KindSymbol)
@@ -435,14 +400,11 @@ func (f *fields) composite(name string) (d Descriptor, g fields) {
 	if !f.next() || !f.enter(2) { // the descriptor and the list
 		return 0, g
 	}
-	if code := f.octet(); code != encDescribed && f.err == nil {
+	if code := f.octet(); code != encDescribed {
 		f.fail(DecodeError, "%s of %s is not described, but encoded as %#02x", name, f.of, code)
 	}
-	if f.err != nil {
-		return 0, g
-	}
 	v := f.descriptor()
-	if d = number(v); d == 0 && f.err == nil {
+	if d = number(v); d == 0 {
 		f.fail(NotImplemented, "%s of %s is described as %s, which is unknown", name, f.of, v.spelled())
 	}
 	if f.err != nil {

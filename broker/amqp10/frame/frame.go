@@ -10,7 +10,6 @@ package frame
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 )
 
@@ -23,15 +22,7 @@ const (
 	TypeSASL Type = 1
 )
 
-func (t Type) String() string {
-	switch t {
-	case TypeAMQP:
-		return "AMQP"
-	case TypeSASL:
-		return "SASL"
-	}
-	return fmt.Sprintf("type %d", uint8(t))
-}
+func (t Type) String() string { return nameOf(uint8(t), "type %d", "AMQP", "SASL") }
 
 const (
 	headerSize = 8

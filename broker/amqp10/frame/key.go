@@ -64,7 +64,7 @@ func appendCanonical(dst []byte, v Value) []byte {
 	}
 	dst = append(dst, byte(v.Kind()))
 	if b, ok := v.Bool(); ok {
-		return append(dst, bit(b))
+		return AppendBool(dst, b)
 	}
 	if n, ok := v.Uint(); ok {
 		return binary.BigEndian.AppendUint64(dst, n)
@@ -76,11 +76,4 @@ func appendCanonical(dst []byte, v Value) []byte {
 		return append(binary.BigEndian.AppendUint32(dst, uint32(len(b))), b...)
 	}
 	return append(append(dst, v.code()), v.body...)
-}
-
-func bit(b bool) byte {
-	if b {
-		return 1
-	}
-	return 0
 }

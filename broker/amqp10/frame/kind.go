@@ -1,7 +1,5 @@
 package frame
 
-import "fmt"
-
 // Kind is a primitive type. 1 §1.6
 type Kind uint8
 
@@ -37,12 +35,7 @@ const (
 var kindNames = [...]string{"none", "null", "boolean", "ubyte", "ushort", "uint", "ulong", "byte", "short", "int", "long", "float",
 	"double", "decimal32", "decimal64", "decimal128", "char", "timestamp", "uuid", "binary", "string", "symbol", "list", "map", "array"}
 
-func (k Kind) String() string {
-	if int(k) < len(kindNames) {
-		return kindNames[k]
-	}
-	return fmt.Sprintf("kind %d", uint8(k))
-}
+func (k Kind) String() string { return nameOf(uint8(k), "kind %d", kindNames[:]...) }
 
 // The codes of the encodings. The upper four bits give the width of a value: nothing, 1, 2, 4, 8 or 16 bytes, then by turns
 // one and four bytes of length before variable ones, compounds and arrays. 1 §1.2

@@ -1,10 +1,6 @@
 package frame
 
-import (
-	"encoding/binary"
-	"iter"
-	"math"
-)
+import "iter"
 
 // Section is one section of a message with its descriptor, as it is on the wire. Nil when absent. 3 §3.2
 type Section []byte
@@ -167,7 +163,8 @@ func (c *cursor) section(d Descriptor, m *Message) {
 		m.Properties.decodeFields(&f)
 		c.closeSection(&f)
 	default:
-		c.skipDescriptor()
+		c.octet()
+		c.descriptor()
 		c.sectionValue(d)
 	}
 }
@@ -184,11 +181,6 @@ func (c *cursor) closeSection(f *fields) {
 		return
 	}
 	c.left = f.left
-}
-
-func (c *cursor) skipDescriptor() {
-	c.octet()
-	c.descriptor()
 }
 
 // sectionValue reads the value of a section that is no composite.
@@ -284,11 +276,7 @@ func AppendAnnotated(dst []byte, m Map, texts ...string) []byte {
 	for i := 0; i < len(texts); i += 2 {
 		dst = AppendString(AppendSymbol(dst, texts[i]), texts[i+1])
 	}
-	for c := (cursor{src: m}); len(c.src) > 0; {
-		k, v := c.unchecked(), c.unchecked()
-		if c.err != nil {
-			break
-		}
+	for k, v := range m.All() {
 		if !isNamed(k, texts) {
 			dst = v.Append(k.Append(dst))
 			count += 2
@@ -309,20 +297,12 @@ func isNamed(k Value, texts []string) bool {
 
 // AppendTextHeader writes a section with a value that is a string, up to its bytes, of which size must follow.
 func AppendTextHeader(dst []byte, size int) []byte {
-	dst = AppendDescriptor(dst, CodeValue)
-	if size <= math.MaxUint8 {
-		return append(dst, encString8, byte(size))
-	}
-	return binary.BigEndian.AppendUint32(append(dst, encString32), uint32(size))
+	return appendLength(AppendDescriptor(dst, CodeValue), encString8, size)
 }
 
 // AppendDataHeader writes a section of data up to its bytes, of which size must follow.
 func AppendDataHeader(dst []byte, size int) []byte {
-	dst = AppendDescriptor(dst, CodeData)
-	if size <= math.MaxUint8 {
-		return append(dst, encBinary8, byte(size))
-	}
-	return binary.BigEndian.AppendUint32(append(dst, encBinary32), uint32(size))
+	return appendLength(AppendDescriptor(dst, CodeData), encBinary8, size)
 }
 
 // AppendData writes a section of data.

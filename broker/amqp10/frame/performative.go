@@ -59,11 +59,8 @@ func (f *Frame) Performative() (Descriptor, error) {
 			return d, nil
 		}
 	}
-	if code := c.octet(); c.err == nil && code != encDescribed {
+	if c.octet() != encDescribed {
 		c.fail(DecodeError, "frame does not begin with a performative")
-	}
-	if c.err != nil {
-		return 0, c.err
 	}
 	v := c.descriptor()
 	switch d := number(v); {

@@ -1,7 +1,5 @@
 package frame
 
-import "fmt"
-
 // ProtocolID is the layer that a protocol header announces. 2 §2.2, 5 §5.2, 5 §5.3.2
 type ProtocolID uint8
 
@@ -13,15 +11,7 @@ const (
 )
 
 func (p ProtocolID) String() string {
-	switch p {
-	case ProtocolAMQP:
-		return "AMQP"
-	case ProtocolTLS:
-		return "TLS"
-	case ProtocolSASL:
-		return "SASL"
-	}
-	return fmt.Sprintf("protocol %d", uint8(p))
+	return nameOf(uint8(p), "protocol %d", "AMQP", "", "TLS", "SASL")
 }
 
 // ProtocolHeaderSize is how many bytes a protocol header has.
@@ -52,10 +42,8 @@ func (h ProtocolHeader) Supported() bool {
 // ReadProtocolHeader reads the header that src begins with, of any layer and version, and returns its length; zero when src
 // holds only a part of it. The error is a *Fault with FramingError.
 func ReadProtocolHeader(src []byte) (h ProtocolHeader, n int, err error) {
-	for i := range min(len(src), len(protocolMagic)) {
-		if src[i] != protocolMagic[i] {
-			return h, 0, framingError("protocol header does not begin with %q", protocolMagic)
-		}
+	if have := min(len(src), len(protocolMagic)); string(src[:have]) != protocolMagic[:have] {
+		return h, 0, framingError("protocol header does not begin with %q", protocolMagic)
 	}
 	if len(src) < ProtocolHeaderSize {
 		return h, 0, nil

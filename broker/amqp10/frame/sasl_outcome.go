@@ -13,7 +13,7 @@ const (
 )
 
 func (c SASLCode) String() string {
-	return nameOf(uint8(c), "ok", "auth", "sys", "sys-perm", "sys-temp")
+	return nameOf(uint8(c), "%d", "ok", "auth", "sys", "sys-perm", "sys-temp")
 }
 
 // SASLOutcome ends authentication. 5 §5.3.3.5 AdditionalData aliases the input of Decode.

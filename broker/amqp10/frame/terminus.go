@@ -13,7 +13,7 @@ const (
 )
 
 func (d Durability) String() string {
-	return nameOf(uint8(min(d, 0xff)), "none", "configuration", "unsettled-state")
+	return nameOf(uint8(min(d, 0xff)), "%d", "none", "configuration", "unsettled-state")
 }
 
 // ExpiryPolicy is the event at which the timeout of a terminus begins. 3 §3.5.6

@@ -70,10 +70,8 @@ func (t *Transfer) appendFields(dst []byte, more bool) []byte {
 	w.optUint(t.MessageFormat)
 	w.flag(t.Settled)
 	w.flag(more)
-	if t.ReceiverSettleMode.Present {
+	if w.has(t.ReceiverSettleMode.Present) {
 		w.field(AppendUbyte(w.dst, uint8(t.ReceiverSettleMode.Value)))
-	} else {
-		w.null()
 	}
 	w.state(t.State)
 	w.flag(t.Resume)

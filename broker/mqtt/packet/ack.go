@@ -33,3 +33,55 @@ func (p *acknowledgement) append(dst []byte, t Type, flags byte, v Version) []by
 	}
 	return finish(dst, at)
 }
+
+// Puback responds to PUBLISH with QoS 1. [MQTT 3.1.1 §3.4] Properties alias the input of Decode.
+type Puback acknowledgement
+
+// Decode reads the packet.
+func (p *Puback) Decode(src []byte, v Version) error {
+	return (*acknowledgement)(p).decode(src, TypePuback, v)
+}
+
+// Append writes the packet.
+func (p *Puback) Append(dst []byte, v Version) []byte {
+	return (*acknowledgement)(p).append(dst, TypePuback, 0, v)
+}
+
+// Pubrec responds to PUBLISH with QoS 2. [MQTT 3.1.1 §3.5] Properties alias the input of Decode.
+type Pubrec acknowledgement
+
+// Decode reads the packet.
+func (p *Pubrec) Decode(src []byte, v Version) error {
+	return (*acknowledgement)(p).decode(src, TypePubrec, v)
+}
+
+// Append writes the packet.
+func (p *Pubrec) Append(dst []byte, v Version) []byte {
+	return (*acknowledgement)(p).append(dst, TypePubrec, 0, v)
+}
+
+// Pubrel responds to PUBREC. [MQTT 3.1.1 §3.6] Properties alias the input of Decode.
+type Pubrel acknowledgement
+
+// Decode reads the packet.
+func (p *Pubrel) Decode(src []byte, v Version) error {
+	return (*acknowledgement)(p).decode(src, TypePubrel, v)
+}
+
+// Append writes the packet.
+func (p *Pubrel) Append(dst []byte, v Version) []byte {
+	return (*acknowledgement)(p).append(dst, TypePubrel, reservedFlags, v)
+}
+
+// Pubcomp responds to PUBREL. [MQTT 3.1.1 §3.7] Properties alias the input of Decode.
+type Pubcomp acknowledgement
+
+// Decode reads the packet.
+func (p *Pubcomp) Decode(src []byte, v Version) error {
+	return (*acknowledgement)(p).decode(src, TypePubcomp, v)
+}
+
+// Append writes the packet.
+func (p *Pubcomp) Append(dst []byte, v Version) []byte {
+	return (*acknowledgement)(p).append(dst, TypePubcomp, 0, v)
+}

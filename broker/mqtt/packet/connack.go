@@ -1,5 +1,7 @@
 package packet
 
+import "slices"
+
 // Connack responds to CONNECT. [MQTT 3.1.1 §3.2]
 type Connack struct {
 	SessionPresent bool
@@ -14,14 +16,11 @@ var returnCodes = [...]ReasonCode{Success, UnsupportedVersion, ClientIDNotValid,
 
 // returnCode returns the nearest return code of versions before 5; there is one for every reason. [MQTT-3.2.2-6]
 func returnCode(r ReasonCode) byte {
-	for code, reason := range returnCodes {
-		if reason == r {
-			return byte(code)
-		}
+	if r == Banned || r == BadAuthenticationMethod {
+		r = NotAuthorized
 	}
-	switch r {
-	case Banned, BadAuthenticationMethod:
-		return returnCode(NotAuthorized)
+	if code := slices.Index(returnCodes[:], r); code >= 0 {
+		return byte(code)
 	}
 	return returnCode(ServerUnavailable)
 }

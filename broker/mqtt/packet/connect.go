@@ -121,9 +121,6 @@ func known(name string, v Version) bool {
 }
 
 func (c *cursor) connectFlags(flags byte, v Version) {
-	if c.err != nil {
-		return
-	}
 	switch {
 	case flags&connectReserved != 0:
 		c.fail(MalformedPacket, "reserved connect flag is set") // [MQTT-3.1.2-3]

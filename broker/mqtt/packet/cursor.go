@@ -80,14 +80,12 @@ func (c *cursor) binary() []byte { return c.take(int(c.uint16())) }
 // text reads a string of valid UTF-8 without U+0000, of which nothing is taken away. [MQTT-1.5.3-1 to 3]
 func (c *cursor) text() []byte {
 	b := c.binary()
-	if !validText(b) {
+	if !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
 		c.fail(MalformedPacket, "string is not UTF-8, or contains U+0000")
 		return nil
 	}
 	return b
 }
-
-func validText(b []byte) bool { return utf8.Valid(b) && bytes.IndexByte(b, 0) < 0 }
 
 // packetID reads a packet identifier, which is never zero. [MQTT-2.3.1-1]
 func (c *cursor) packetID() uint16 {
@@ -100,7 +98,7 @@ func (c *cursor) packetID() uint16 {
 
 // end returns the first error; bytes that are left over are one.
 func (c *cursor) end() error {
-	if c.err == nil && len(c.src) > 0 {
+	if len(c.src) > 0 {
 		c.fail(MalformedPacket, "packet has bytes after its last field")
 	}
 	if c.err != nil {

@@ -59,8 +59,7 @@ const (
 // places are the packets that may carry a property, a bit for each type; a will counts as place 0.
 type places uint16
 
-func in(types ...Type) places {
-	var p places
+func in(types ...Type) (p places) {
 	for _, t := range types {
 		p |= 1 << t
 	}

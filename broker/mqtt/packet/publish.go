@@ -96,9 +96,6 @@ func (p *Publish) decodeKnown(src []byte, v Version) bool {
 
 // checkTopic fails on bytes that are not a topic name. [MQTT-3.3.2-1], [MQTT-4.7.3-1]
 func (c *cursor) checkTopic(b []byte) {
-	if c.err != nil {
-		return
-	}
 	if len(b) == 0 {
 		c.fail(TopicNameInvalid, "topic name is empty")
 		return
@@ -123,17 +120,15 @@ func (c *cursor) checkTopic(b []byte) {
 
 // Append writes the packet.
 func (p *Publish) Append(dst []byte, v Version) []byte {
-	dst = appendPublishHeader(dst, p.flags(), p.length(v))
-	dst = appendBytes(dst, p.Topic)
-	if p.QoS > 0 {
-		dst = binary.BigEndian.AppendUint16(dst, p.PacketID)
-	}
-	dst = appendProperties(dst, p.Properties, v)
-	return append(dst, p.Payload...)
+	return appendPublish(dst, v, PublishFlags{Dup: p.Dup, QoS: p.QoS, Retain: p.Retain}, p.Topic, p.PacketID, p.Properties, p.Payload)
 }
 
 // AppendPublish writes a packet like Append does, with the topic as a string: deliveries need no Publish of their own.
 func AppendPublish(dst []byte, v Version, flags PublishFlags, topic string, id uint16, properties Properties, payload []byte) []byte {
+	return appendPublish(dst, v, flags, topic, id, properties, payload)
+}
+
+func appendPublish[T string | []byte](dst []byte, v Version, flags PublishFlags, topic T, id uint16, properties Properties, payload []byte) []byte {
 	n := 2 + len(topic) + len(payload)
 	if flags.QoS > 0 {
 		n += 2
@@ -141,7 +136,10 @@ func AppendPublish(dst []byte, v Version, flags PublishFlags, topic string, id u
 	if v == V5 {
 		n += varintLen(len(properties)) + len(properties)
 	}
-	dst = appendPublishHeader(dst, flags.bits(), n)
+	if n > maxVarint {
+		panic("packet: remaining length over the protocol's maximum")
+	}
+	dst = appendVarint(append(dst, byte(TypePublish)<<4|flags.bits()), n)
 	dst = appendBytes(dst, topic)
 	if flags.QoS > 0 {
 		dst = binary.BigEndian.AppendUint16(dst, id)
@@ -166,26 +164,6 @@ func (f PublishFlags) bits() byte {
 		b |= flagDup
 	}
 	return b
-}
-
-func appendPublishHeader(dst []byte, flags byte, length int) []byte {
-	if length > maxVarint {
-		panic("packet: remaining length over the protocol's maximum")
-	}
-	return appendVarint(append(dst, byte(TypePublish)<<4|flags), length)
-}
-
-func (p *Publish) flags() byte { return PublishFlags{Dup: p.Dup, QoS: p.QoS, Retain: p.Retain}.bits() }
-
-func (p *Publish) length(v Version) int {
-	n := 2 + len(p.Topic) + len(p.Payload)
-	if p.QoS > 0 {
-		n += 2
-	}
-	if v == V5 {
-		n += varintLen(len(p.Properties)) + len(p.Properties)
-	}
-	return n
 }
 
 // Levels returns how many levels a topic name or a filter has.
