@@ -3,7 +3,6 @@ package mqtt
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -127,9 +126,11 @@ func (o *outgoing) settle() {
 		o.done = o.done[:0]
 		o.conn.replay.wake.Raise()
 	}
-	if len(o.returned) > 0 {
-		o.settleDeliveries()
+	for _, l := range o.returned {
+		l.from.consumer.Settle(queue.Accept, hub.Range{From: l.tag, To: l.tag})
 	}
+	o.conn.queues.giveFlow(len(o.returned))
+	o.returned = o.returned[:0]
 	if len(o.released) > 0 {
 		o.release()
 	}
@@ -139,27 +140,29 @@ func (o *outgoing) settle() {
 // client forgets them, and would take a second PUBLISH for another message. They come in the order of the PUBRECs.
 // [MQTT5-4.3.3-4], [MQTT5-4.3.3-6], [MQTT-4.6.0-4]
 func (o *outgoing) release() {
-	due := slices.Clone(o.released)
-	tags := make([]uint64, 0, len(due))
-	for _, r := range due {
-		if r.tag != 0 {
+	due, tags := make([]ack, len(o.released)), make([]uint64, 0, len(o.released))
+	for i, r := range o.released {
+		if due[i] = (ack{id: r.id, kind: packet.TypePubrel, reason: r.reason}); r.tag != 0 {
 			tags = append(tags, r.tag)
 		}
 	}
 	o.released = o.released[:0]
-	o.conn.session.Receive(func(err error) {
-		defer crash.ContainCallback(o.conn)
-		if err != nil {
-			o.conn.Stop(err)
-			return
+	o.conn.session.Receive(func(err error) { o.conn.sendStored(due, err) }, rangesOf(tags)...)
+}
+
+// sendStored sends the acknowledgements that have waited for the hub to store something, or ends the connection if that failed.
+func (c *connection) sendStored(due []ack, err error) {
+	defer crash.ContainCallback(c)
+	if err != nil {
+		c.Stop(err)
+		return
+	}
+	c.Out.Append(func(dst []byte) []byte {
+		for _, a := range due {
+			dst = appendAck(dst, a.kind, a.id, a.reason)
 		}
-		o.conn.Out.Append(func(dst []byte) []byte {
-			for _, r := range due {
-				dst = appendAck(dst, packet.TypePubrel, r.id, r.reason)
-			}
-			return dst
-		})
-	}, rangesOf(tags)...)
+		return dst
+	})
 }
 
 // rangesOf joins tags that follow one another.

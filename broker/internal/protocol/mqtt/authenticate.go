@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,11 +70,7 @@ func (l *login) awaitAuth() ([]byte, error) {
 		return nil, err
 	}
 	if packet.TypeOf(frame) == packet.TypeDisconnect {
-		var p packet.Disconnect
-		if err := p.Decode(frame, l.conn.version); err != nil {
-			return nil, err
-		}
-		return nil, errEnd
+		return nil, cmp.Or(new(packet.Disconnect).Decode(frame, l.conn.version), errEnd)
 	}
 	p, err := l.decodeAuth(frame)
 	if err != nil {
@@ -103,11 +101,8 @@ func (l *login) decodeAuth(frame []byte) (p packet.Auth, err error) {
 
 // authenticationData returns the authentication data of a packet; nil if it has none.
 func authenticationData(p packet.Properties) []byte {
-	v, ok := p.Get(packet.AuthData)
-	if !ok {
-		return nil
-	}
-	return append([]byte{}, v.Bytes...)
+	v, _ := p.Get(packet.AuthData)
+	return bytes.Clone(v.Bytes)
 }
 
 // appendAuthentication adds the method, as every AUTH and CONNACK of an exchange has it, and data. [MQTT5-4.12.0-5]
@@ -176,10 +171,8 @@ func (l *login) reauthenticate(data []byte) error {
 // notAuthorized gives the error of an exchange the reason code NotAuthorized, unless it has a better one:
 // BadUserNameOrPassword would not fit, since an exchange may have neither.
 func notAuthorized(err error) error {
-	var known *refusal
-	var broken *packet.Error
 	switch {
-	case err == nil, errors.As(err, &known), errors.As(err, &broken), errors.Is(err, errEnd), gone(err), errors.Is(err, auth.ErrClientID):
+	case err == nil, errors.As(err, new(*refusal)), errors.As(err, new(*packet.Error)), errors.Is(err, errEnd), gone(err), errors.Is(err, auth.ErrClientID):
 		return err
 	case errors.Is(err, auth.ErrMechanism):
 		return &refusal{packet.BadAuthenticationMethod, err} // [MQTT5-4.12.0-1]

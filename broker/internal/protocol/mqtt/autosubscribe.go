@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -28,11 +29,7 @@ func (sub subscriber) autoSubscribe() {
 		if there && was == w.Options {
 			continue
 		}
-		refused, err := sub.allowed(s)
-		if refused == nil {
-			refused = err
-		}
-		if refused != nil {
+		if refused := cmp.Or(sub.allowed(s)); refused != nil {
 			sub.conn.log(slog.LevelInfo, "subscription by a topic policy was refused", refused)
 			continue
 		}

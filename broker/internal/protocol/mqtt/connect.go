@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/base32"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -118,11 +117,10 @@ func (r *refusal) Unwrap() error { return r.err }
 // refuseMalformed responds to a CONNECT that cannot be read: one of an unknown version in the oldest form that has a code
 // for that, one of version 5 with the reason. Others are not answered. [MQTT-3.1.4-1], [MQTT5-3.1.4-1]
 func (l *login) refuseMalformed(v packet.Version, err error) error {
-	var e *packet.Error
-	if !errors.As(err, &e) {
-		return err
-	}
+	e, ok := errors.AsType[*packet.Error](err)
 	switch {
+	case !ok:
+		return err
 	case e.Code == packet.UnsupportedVersion: // [MQTT-3.1.2-2]
 		if v > packet.V5 && v < 0x80 { // bridges, which set the highest bit, are older
 			v = packet.V5
@@ -269,14 +267,8 @@ func (l *login) identify(p *packet.Connect) error {
 	case p.Version == packet.V31 || p.Version == packet.V311 && !p.CleanStart: // [MQTT-3.1.3-7], [MQTT-3.1.3-8]
 		return &refusal{packet.ClientIDNotValid, errors.New("client id is empty")} // [MQTT-3.1.3-9]
 	}
-	l.conn.clientID = "auto-" + randomID() // [MQTT-3.1.3-6], [MQTT5-3.1.3-7]
+	l.conn.clientID = "auto-" + strings.ToLower(rand.Text()[:24]) // [MQTT-3.1.3-6], [MQTT5-3.1.3-7]
 	return nil
-}
-
-func randomID() string {
-	var b [15]byte
-	rand.Read(b[:])
-	return strings.ToLower(base32.StdEncoding.EncodeToString(b[:]))
 }
 
 // changeExpiry applies the session expiry of DISCONNECT. [MQTT 5 §3.14.2.2.2]

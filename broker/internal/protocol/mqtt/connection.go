@@ -9,6 +9,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -310,12 +311,11 @@ func (c *connection) finishSession(err error) {
 
 // record counts and logs how the connection ended. Only refused logins are logged elsewhere.
 func (c *connection) record(err error) {
-	var malformed *packet.Error
 	stats := &c.endpoint.stats
 	switch {
 	case errors.Is(err, errEnd), errors.Is(err, endpoint.ErrShutdown), errors.Is(err, errMoved), errors.As(err, new(refused)):
 		c.log(slog.LevelDebug, "connection ended", nil)
-	case errors.As(err, &malformed):
+	case errors.As(err, new(*packet.Error)):
 		stats.Malformed.Add(1)
 		c.log(slog.LevelInfo, "connection ended: client broke the protocol or a limit", err)
 	case errors.Is(err, errKeepAlive):
@@ -337,11 +337,7 @@ func (c *connection) log(level slog.Level, text string, err error) {
 		attrs = append(attrs, slog.String("vhost", c.Access.VirtualHost()), slog.String("user", c.Access.User()))
 	}
 	if err != nil {
-		if text := err.Error(); len(text) > maxLoggedError {
-			attrs = append(attrs, slog.String("error", shortened(text, maxLoggedError)))
-		} else {
-			attrs = append(attrs, slog.Any("error", err))
-		}
+		attrs = append(attrs, slog.String("error", shortened(err.Error(), maxLoggedError)))
 		if why := auth.Reason(err); why != err.Error() {
 			attrs = append(attrs, slog.String("why", shortened(why, maxLoggedError)))
 		}
@@ -365,18 +361,10 @@ func shortened(text string, limit int) string {
 
 // Identity implements endpoint.Handler.
 func (c *connection) Identity() (protocol, clientID string) {
-	return protocolName(c.version), c.clientID
+	return protocolNames[c.version], c.clientID
 }
 
-func protocolName(v packet.Version) string {
-	switch v {
-	case packet.V31:
-		return "MQTT 3.1"
-	case packet.V311:
-		return "MQTT 3.1.1"
-	}
-	return "MQTT 5.0"
-}
+var protocolNames = [...]string{packet.V31: "MQTT 3.1", packet.V311: "MQTT 3.1.1", packet.V5: "MQTT 5.0"}
 
 // Displaced ends the connection because the client connected again, or its virtual host is deleted. [MQTT-3.1.4-2]
 func (c *connection) Displaced() {
@@ -429,3 +417,16 @@ func (c *connection) Withheld(n int) {
 
 // Cancelled does nothing: the queue of a session is deleted only after its connection has ended.
 func (c *connection) Cancelled(*hub.Consumer) {}
+
+// Describe implements endpoint.Inspectable.
+func (c *connection) Describe() client.Connection {
+	d := c.Conn.Describe()
+	d.Name, d.HeartbeatSeconds = c.clientID, int(c.keepAlive)
+	return d
+}
+
+// Location implements hub.Located.
+func (c *connection) Location() (origin uint64, channel uint16) { return c.Origin, 0 }
+
+// Location implements hub.Located.
+func (q *queueConsumer) Location() (origin uint64, channel uint16) { return q.connection.Location() }

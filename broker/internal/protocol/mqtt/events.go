@@ -28,7 +28,7 @@ func (c *connection) emitConnected(d events.Connected) {
 		return
 	}
 	c.presence.connected = true
-	c.emit(object.EventConnected, func(e *events.Event) { e.Connected = &d })
+	c.emit(object.EventConnected, func(e *events.Event) { e.Connected = new(d) })
 }
 
 // emitDisconnected publishes the event that the client is disconnected, the first time it is called.
@@ -42,19 +42,12 @@ func (c *connection) emitDisconnected(err error) {
 	c.emit(object.EventDisconnected, func(e *events.Event) { e.Disconnected = c.disconnected(err) })
 }
 
-func (c *connection) emitSubscribed(filter string, qos uint8) {
-	c.emitSubscription(object.EventSubscribed, events.Subscribed{Filter: filter, QoS: &qos})
-}
-
-func (c *connection) emitUnsubscribed(filter string) {
-	c.emitSubscription(object.EventUnsubscribed, events.Subscribed{Filter: filter})
-}
-
+// emitSubscription publishes the event that the client has subscribed or unsubscribed.
 func (c *connection) emitSubscription(kind object.EventKind, s events.Subscribed) {
 	c.presence.mu.Lock()
 	defer c.presence.mu.Unlock()
 	if c.presence.connected {
-		c.emit(kind, func(e *events.Event) { e.Subscribed = &s })
+		c.emit(kind, func(e *events.Event) { e.Subscribed = new(s) })
 	}
 }
 
@@ -64,7 +57,7 @@ func (c *connection) emit(kind object.EventKind, fill func(*events.Event)) {
 		return
 	}
 	e := events.Event{
-		Kind: kind, ClientID: c.clientID, User: c.Access.User(), Protocol: protocolName(c.version), Address: c.Address(),
+		Kind: kind, ClientID: c.clientID, User: c.Access.User(), Protocol: protocolNames[c.version], Address: c.Address(),
 		Connection: c.Origin,
 	}
 	fill(&e)
@@ -94,7 +87,6 @@ type disconnectReason struct {
 
 // eventReason is why a connection ended.
 func eventReason(err error) events.Reason {
-	var malformed *packet.Error
 	switch {
 	case errors.Is(err, errEnd):
 		return events.ByClient
@@ -110,7 +102,7 @@ func eventReason(err error) events.Reason {
 		return events.Revoked
 	case errcode.CodeOf(err) == errcode.Excess:
 		return events.OverRate
-	case errors.As(err, &malformed), errcode.CodeOf(err) == errcode.Refused, errcode.CodeOf(err) == errcode.Invalid:
+	case errors.As(err, new(*packet.Error)), errcode.CodeOf(err) == errcode.Refused, errcode.CodeOf(err) == errcode.Invalid:
 		return events.ProtocolError
 	case gone(err):
 		return events.ConnectionLost

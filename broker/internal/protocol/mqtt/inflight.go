@@ -1,5 +1,7 @@
 package mqtt
 
+import "maps"
+
 // maxPacketIDs is how many packet identifiers there are.
 const maxPacketIDs = 1<<16 - 1
 
@@ -52,25 +54,19 @@ func (f *inflight) add(item, tag uint64, state flightState) uint16 {
 
 func (f *inflight) slot(id uint16) *flight { return &f.table[int(id)&(len(f.table)-1)] }
 
-func (f *inflight) waits(id uint16) bool {
-	if _, ok := f.queueDeliveries[id]; ok {
-		return true
+// placed returns the delivery with an identifier if it is in the table; nil otherwise.
+func (f *inflight) placed(id uint16) *flight {
+	if len(f.table) > 0 {
+		if s := f.slot(id); s.tag != 0 && s.id == id {
+			return s
+		}
 	}
-	if len(f.table) == 0 {
-		return false
-	}
-	if s := f.slot(id); s.tag == 0 || s.id == id {
-		return s.tag != 0 || f.isApart(id)
-	}
-	return f.isApart(id)
+	return nil
 }
 
-func (f *inflight) isApart(id uint16) bool {
-	if len(f.apart) == 0 {
-		return false
-	}
-	_, ok := f.apart[id]
-	return ok
+func (f *inflight) waits(id uint16) bool {
+	_, ok := f.queueDeliveries[id]
+	return ok || f.placed(id) != nil || len(f.apart) > 0 && f.apart[id].tag != 0
 }
 
 func (f *inflight) place(w flight) {
@@ -99,10 +95,7 @@ func (f *inflight) grow() {
 
 // find returns the delivery with an identifier; its tag is zero when there is none.
 func (f *inflight) find(id uint16) flight {
-	if len(f.table) == 0 {
-		return flight{}
-	}
-	if s := f.slot(id); s.tag != 0 && s.id == id {
+	if s := f.placed(id); s != nil {
 		return *s
 	}
 	return f.apart[id]
@@ -110,10 +103,7 @@ func (f *inflight) find(id uint16) flight {
 
 // take removes the delivery with an identifier and returns its tag; zero when there is none.
 func (f *inflight) take(id uint16) (tag uint64) {
-	if len(f.table) == 0 {
-		return 0
-	}
-	if s := f.slot(id); s.tag != 0 && s.id == id {
+	if s := f.placed(id); s != nil {
 		tag, s.tag = s.tag, 0
 		return tag
 	}
@@ -124,7 +114,7 @@ func (f *inflight) take(id uint16) (tag uint64) {
 
 // received records that the client has a delivery of QoS 2, which waits for PUBCOMP from now on.
 func (f *inflight) received(id uint16) {
-	if s := f.slot(id); s.tag != 0 && s.id == id {
+	if s := f.placed(id); s != nil {
 		s.state = awaitsPubcomp
 		return
 	}
@@ -155,12 +145,8 @@ func (f *inflight) takeQueueDelivery(id uint16) (l queueDelivery, ok bool) {
 }
 
 // forget removes all deliveries of a queue, and returns how many there were.
-func (f *inflight) forget(from *queueConsumer) (n int) {
-	for id, l := range f.queueDeliveries {
-		if l.from == from {
-			delete(f.queueDeliveries, id)
-			n++
-		}
-	}
-	return n
+func (f *inflight) forget(from *queueConsumer) int {
+	before := len(f.queueDeliveries)
+	maps.DeleteFunc(f.queueDeliveries, func(_ uint16, l queueDelivery) bool { return l.from == from })
+	return before - len(f.queueDeliveries)
 }

@@ -65,7 +65,7 @@ type Stats struct {
 
 // New starts an endpoint, which the caller must shut down.
 func New(o endpoint.Options) *Endpoint {
-	e := new(Endpoint)
+	e := &Endpoint{wills: pendingWills{byClient: make(map[clientKey]map[*connection]chan struct{})}}
 	e.Endpoint = endpoint.New(o, endpoint.Wire{
 		Name: "mqtt", FrameSize: packetSize, AwaitsMemory: true, ErrSilent: errKeepAlive,
 		OnTick:  func() { e.moved = e.Hub.Configuration().MQTT.ServerMoved },

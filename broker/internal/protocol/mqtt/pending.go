@@ -81,13 +81,10 @@ func (a *pendingAcks) append(dst []byte, upTo uint64, last bool, refused func([]
 	for ; a.token < upTo; a.token++ {
 		e := a.acks[a.head]
 		a.head++
-		switch {
-		case refused == nil:
+		if refused == nil {
 			dst = appendAck(dst, e.kind, e.id, e.reason) // [MQTT-2.3.1-6], [MQTT-4.3.2-2], [MQTT5-4.3.3-8]
-		default:
-			if dst = refused(dst, e); e.kind == packet.TypePubrec {
-				a.open = max(a.open-1, 0)
-			}
+		} else if dst = refused(dst, e); e.kind == packet.TypePubrec {
+			a.open = max(a.open-1, 0)
 		}
 	}
 	if a.head == len(a.acks) {

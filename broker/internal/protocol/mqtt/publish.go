@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -251,11 +252,9 @@ func (in *incoming) answer(p *packet.Publish, routed int, err error) error {
 		case code == errcode.Excess, in.conn.version != packet.V5:
 			return err
 		}
+		in.conn.endpoint.stats.Denied.Add(1)
 	}
 	if p.QoS == 0 {
-		if err != nil {
-			in.conn.endpoint.stats.Denied.Add(1)
-		}
 		return nil
 	}
 	a := ack{id: p.PacketID, kind: packet.TypePuback}
@@ -264,10 +263,8 @@ func (in *incoming) answer(p *packet.Publish, routed int, err error) error {
 	}
 	switch {
 	case dropped:
-		in.conn.endpoint.stats.Denied.Add(1)
 		in.publisher.Confirm(in.token)
 	case err != nil:
-		in.conn.endpoint.stats.Denied.Add(1)
 		in.publisher.Refuse(in.token, err)
 	case routed == 0:
 		a.reason = in.conn.reason(packet.NoMatchingSubscribers)
@@ -345,7 +342,7 @@ func (in *incoming) handlePubrel(frame []byte) error {
 // finishReceived sends PUBCOMP for the identifiers that the client released, when that is durable: the client may then use
 // them for other messages. The outcome of the messages makes no difference. [MQTT5-4.3.3-12], [MQTT5-4.3.3-13]
 func (in *incoming) finishReceived() {
-	due := append([]ack(nil), in.completed...)
+	due := slices.Clone(in.completed)
 	ids := make([]uint16, len(due))
 	for i, a := range due {
 		ids[i] = a.id
@@ -353,16 +350,9 @@ func (in *incoming) finishReceived() {
 	in.completed = in.completed[:0]
 	in.conn.session.Complete(ids, func(err error) {
 		defer crash.ContainCallback(in.conn)
-		if err != nil {
-			in.conn.Stop(err)
-			return
+		if err == nil {
+			in.acks.completed(len(due))
 		}
-		in.acks.completed(len(due))
-		in.conn.Out.Append(func(dst []byte) []byte {
-			for _, a := range due {
-				dst = appendAck(dst, a.kind, a.id, a.reason)
-			}
-			return dst
-		})
+		in.conn.sendStored(due, err)
 	})
 }

@@ -45,32 +45,7 @@ type queueConsumers struct {
 	rejoining atomic.Bool                // rejoinLater has scheduled an attempt
 
 	mu sync.Mutex
-	by map[string]*queueConsumer // guarded by mu; changing is held for changes, too
-}
-
-// active reports whether a subscription has a consumer of a queue that exists.
-func (qs *queueConsumers) active(filter string) bool {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	c := qs.by[filter]
-	return c != nil && !c.cancelled.Load()
-}
-
-func (qs *queueConsumers) put(filter string, c *queueConsumer) {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	if qs.by == nil {
-		qs.by = make(map[string]*queueConsumer)
-	}
-	qs.by[filter] = c
-}
-
-func (qs *queueConsumers) take(filter string) *queueConsumer {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	c := qs.by[filter]
-	delete(qs.by, filter)
-	return c
+	by map[string]*queueConsumer // changed with both mu and changing held, and read with either
 }
 
 func (qs *queueConsumers) all() []*queueConsumer {
@@ -103,7 +78,12 @@ func (qs *queueConsumers) consumeLocked(filter, name string, qos uint8) error {
 	}
 	q.consumer = consumer
 	qs.leaveLocked(filter, queue.Release)
-	qs.put(filter, q)
+	qs.mu.Lock()
+	if qs.by == nil {
+		qs.by = make(map[string]*queueConsumer)
+	}
+	qs.by[filter] = q
+	qs.mu.Unlock()
 	if err := qs.conn.Access.Read(name); err != nil { // revoked before lost could see the consumer
 		qs.leaveLocked(filter, queue.Release)
 		return err
@@ -134,7 +114,7 @@ func (qs *queueConsumers) rejoin(level slog.Level) {
 	}
 	for _, s := range qs.conn.session.Subscriptions() {
 		kind, name, _ := topic.Parse(s.Filter)
-		if kind != topic.OfQueue || qs.active(s.Filter) {
+		if q := qs.by[s.Filter]; kind != topic.OfQueue || q != nil && !q.cancelled.Load() {
 			continue
 		}
 		if err := qs.consumeLocked(s.Filter, name, s.QoS); err != nil {
@@ -196,10 +176,13 @@ func (qs *queueConsumers) leave(filter string, unacked queue.Outcome) {
 }
 
 func (qs *queueConsumers) leaveLocked(filter string, unacked queue.Outcome) {
-	q := qs.take(filter)
+	q := qs.by[filter]
 	if q == nil {
 		return
 	}
+	qs.mu.Lock()
+	delete(qs.by, filter)
+	qs.mu.Unlock()
 	q.consumer.CloseWith(unacked)
 	qs.giveFlow(qs.conn.outgoing.dropQueueDeliveries(q))
 }
@@ -268,13 +251,4 @@ func (q *queueConsumer) Cancelled(*hub.Consumer) {
 	q.connection.log(slog.LevelInfo, "queue of a subscription is gone: "+q.filter, nil)
 	q.cancelled.Store(true)
 	q.connection.queues.rejoinLater()
-}
-
-// settleDeliveries ends deliveries of queues.
-func (o *outgoing) settleDeliveries() {
-	for _, l := range o.returned {
-		l.from.consumer.Settle(queue.Accept, hub.Range{From: l.tag, To: l.tag})
-	}
-	o.conn.queues.giveFlow(len(o.returned))
-	o.returned = o.returned[:0]
 }

@@ -184,7 +184,7 @@ func (r *replay) sendRetained(page []*message.Message, qos uint8) (queued int) {
 			case min(m.QoS, qos) > 0:
 				acknowledged, queued = append(acknowledged, m), queued+m.Size()
 			case order == nil || !order.superseded.Replayed(m.Topic(), 0):
-				dst = r.conn.outgoing.appendRetained(dst, m)
+				dst = r.conn.outgoing.appendMessage(dst, packet.PublishFlags{Retain: true}, 0, m, false)
 			}
 		}
 		if order != nil {
@@ -201,9 +201,4 @@ func (o *outgoing) appendLocked(fill func(dst []byte) []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.conn.Out.Append(fill)
-}
-
-// appendRetained writes a retained message of QoS 0; outgoing is locked.
-func (o *outgoing) appendRetained(dst []byte, m *message.Message) []byte {
-	return o.appendMessage(dst, packet.PublishFlags{Retain: true}, 0, m, false)
 }

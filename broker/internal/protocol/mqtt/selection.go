@@ -89,12 +89,11 @@ func (s *selection) search(whole string) (at int, ok bool) {
 
 func (s *selection) put(sub selective) {
 	clear(s.known)
-	at, ok := s.search(sub.whole)
-	if ok {
+	if at, ok := s.search(sub.whole); ok {
 		s.subscriptions[at] = sub
-		return
+	} else {
+		s.subscriptions = slices.Insert(s.subscriptions, at, sub)
 	}
-	s.subscriptions = slices.Insert(s.subscriptions, at, sub)
 }
 
 func (s *selection) find(k selectionKey) selected {

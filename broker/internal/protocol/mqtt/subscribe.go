@@ -9,11 +9,13 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // A subscriber changes the subscriptions of a connection. Only the reader uses it.
@@ -45,7 +47,6 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	ack := packet.Suback{PacketID: p.PacketID, Reasons: make([]packet.ReasonCode, len(p.Subscriptions))} // [MQTT-2.3.1-7], [MQTT-3.8.4-2], [MQTT-3.8.4-5]
 	id := p.Properties.Number(packet.SubscriptionID, 0)
 	granted := make([]grantedSubscription, 0, len(p.Subscriptions))
-	logged := false
 	for i, s := range p.Subscriptions {
 		filter, refused := sub.renamed(s.Filter)
 		if s.Filter = filter; refused == nil {
@@ -58,10 +59,9 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 		}
 		if refused != nil {
 			ack.Reasons[i], ack.Properties = sub.subackReason(refused), sub.conn.fitting(sub.conn.reasonText(refused, false), len(ack.Reasons))
-			if !logged { // a packet may have thousands of filters
+			if len(granted) == i { // only the first refusal: a packet may have thousands of filters
 				sub.conn.log(slog.LevelInfo, "subscription was refused", refused)
 			}
-			logged = true
 			continue
 		}
 		w := sub.grant(s, id)
@@ -188,7 +188,7 @@ func (sub subscriber) subscribe(granted []grantedSubscription) (replayed []hub.S
 		return nil, err
 	}
 	for i, w := range granted {
-		sub.conn.emitSubscribed(w.Filter, w.QoS)
+		sub.conn.emitSubscription(object.EventSubscribed, events.Subscribed{Filter: w.Filter, QoS: new(w.QoS)})
 		wanted := w.retainHandling == 0 || w.retainHandling == 1 && !existed[i] // [MQTT5-3.3.1-9 to 11]
 		if kind, rest, _ := topic.Parse(w.Filter); wanted && (kind == topic.Plain || kind == topic.Exclusive) {
 			w.Filter = rest
@@ -251,7 +251,7 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 	for i, f := range p.Filters {
 		sub.conn.queues.leave(f, queue.Release)
 		if existed[i] {
-			sub.conn.emitUnsubscribed(f)
+			sub.conn.emitSubscription(object.EventUnsubscribed, events.Subscribed{Filter: f})
 		}
 	}
 	ack := packet.Unsuback{PacketID: p.PacketID} // [MQTT-2.3.1-7]

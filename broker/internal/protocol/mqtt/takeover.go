@@ -31,9 +31,6 @@ func (c *connection) key() clientKey { return clientKey{c.Host, c.clientID} }
 func (p *pendingWills) add(c *connection) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.byClient == nil {
-		p.byClient = make(map[clientKey]map[*connection]chan struct{})
-	}
 	if p.byClient[c.key()] == nil {
 		p.byClient[c.key()] = make(map[*connection]chan struct{})
 	}
