@@ -11,8 +11,8 @@
 // # Ownership and locks
 //
 // The fields of connections and channels that belong to the reader need no lock. State that the hub's callbacks share with
-// the reader (delivery tags, whether the channel is closed) is guarded by channel.mu, which also makes the order of
-// delivery tags that of the frames. No goroutine holds channel.mu while it calls the hub.
+// the reader (delivery tags, whether the channel is closed) is guarded by channel.mu, which also keeps delivery tags
+// in the order of their frames. No goroutine holds channel.mu while it calls the hub.
 package amqp091
 
 import (

@@ -1,6 +1,7 @@
 package amqp091
 
 import (
+	"context"
 	"errors"
 	"sync"
 
@@ -22,7 +23,6 @@ type channel struct {
 	// transaction has the settlements that wait for tx.commit; nil before tx.select.
 	transaction *transaction
 	lastQueue   string      // declared last: an empty queue name means this one
-	prefetch    int         // of consumers to come; zero is no limit
 	shared      *queue.Flow // of all consumers; nil before it is needed
 	consumers   map[string]*consumer
 	getters     map[string]*consumer // of basic.get, by queue
@@ -100,85 +100,88 @@ func (ch *channel) handleMethod(m frame.Method) error {
 	}
 	ch.conn.flush()
 	defer ch.conn.In.Yield()
+	// The hub ends its calls when it closes; a durable catalogue needs milliseconds for a change.
+	ctx := context.Background()
 	switch m := m.(type) {
+	case *frame.ChannelOpen:
+		return errorf(frame.ChannelError, "second 'channel.open' seen")
 	case *frame.ChannelClose:
 		ch.end(&frame.ChannelCloseOk{})
 		ch.remove()
-		return nil
 	case *frame.ChannelFlow:
-		return ch.flow(m)
-	case *frame.ChannelFlowOk:
-		return nil
-	case *frame.ChannelOpen:
-		return errorf(frame.ChannelError, "second 'channel.open' seen")
+		ch.flow(m)
+	case *frame.ChannelFlowOk, *frame.BasicCancelOk: // no caller waits for them
 	case *frame.AccessRequest:
 		ch.send(&frame.AccessRequestOk{Ticket: 1}) // 0-9-1 has no tickets any more; RabbitMQ answers so too
-		return nil
-	case *frame.ConfirmSelect:
-		if ch.transaction != nil {
-			return errorf(frame.PreconditionFailed, "cannot switch from tx to confirm mode")
-		}
-		ch.in.confirming = true
-		ch.view.confirming.Store(true)
-		ch.reply(m.NoWait, &frame.ConfirmSelectOk{})
-		return nil
-	case *frame.TxSelect:
-		return ch.selectTx()
-	case *frame.TxCommit:
-		return ch.commitTx()
-	case *frame.TxRollback:
-		return ch.rollbackTx()
-	}
-	switch m.ID().Class() {
-	case frame.ExchangeDeclareID.Class():
-		return ch.handleExchange(m)
-	case frame.QueueDeclareID.Class():
-		return ch.handleQueue(m)
-	case frame.ClassBasic:
-		return ch.handleBasic(m)
-	}
-	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
-}
-
-func (ch *channel) handleBasic(m frame.Method) error {
-	switch m := m.(type) {
+	case *frame.ExchangeDeclare:
+		return ch.answer(ch.declareExchange(ctx, m), m.NoWait, &frame.ExchangeDeclareOk{})
+	case *frame.ExchangeDelete:
+		return ch.answer(ch.deleteExchange(ctx, m), m.NoWait, &frame.ExchangeDeleteOk{})
+	case *frame.ExchangeBind:
+		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
+		return ch.answer(ch.bind(ch.conn.Host.Exchanges.Bind, b, m.Arguments), m.NoWait, &frame.ExchangeBindOk{})
+	case *frame.ExchangeUnbind:
+		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
+		return ch.answer(ch.bind(ch.conn.Host.Exchanges.Unbind, b, m.Arguments), m.NoWait, &frame.ExchangeUnbindOk{})
+	case *frame.QueueDeclare:
+		return ch.declareQueue(ctx, m)
+	case *frame.QueueDelete:
+		return ch.deleteQueue(ctx, m)
+	case *frame.QueuePurge:
+		return ch.purge(m)
+	case *frame.QueueBind:
+		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
+		return ch.answer(ch.bind(ch.conn.Host.Exchanges.Bind, b, m.Arguments), m.NoWait, &frame.QueueBindOk{})
+	case *frame.QueueUnbind:
+		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
+		return ch.answer(ch.bind(ch.conn.Host.Exchanges.Unbind, b, m.Arguments), awaited, &frame.QueueUnbindOk{})
 	case *frame.BasicQos:
-		return ch.qos(m)
+		return ch.answer(ch.qos(m), awaited, &frame.BasicQosOk{})
 	case *frame.BasicConsume:
 		return ch.consume(m)
 	case *frame.BasicCancel:
-		return ch.cancel(m)
-	case *frame.BasicCancelOk:
-		return nil // no caller waits for it
+		ch.cancel(m)
 	case *frame.BasicGet:
 		return ch.get(m)
 	case *frame.BasicRecover:
-		if err := ch.recover(m.Requeue); err != nil {
-			return err
-		}
-		ch.send(&frame.BasicRecoverOk{})
-		return nil
+		return ch.answer(ch.recover(m.Requeue), awaited, &frame.BasicRecoverOk{})
 	case *frame.BasicRecoverAsync:
 		return ch.recover(m.Requeue)
+	case *frame.ConfirmSelect:
+		return ch.answer(ch.selectConfirm(), m.NoWait, &frame.ConfirmSelectOk{})
+	case *frame.TxSelect:
+		return ch.answer(ch.selectTx(), awaited, &frame.TxSelectOk{})
+	case *frame.TxCommit:
+		return ch.answer(ch.commitTx(), awaited, &frame.TxCommitOk{})
+	case *frame.TxRollback:
+		return ch.answer(ch.rollbackTx(), awaited, &frame.TxRollbackOk{})
+	default:
+		return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
 	}
-	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
+	return nil
+}
+
+func (ch *channel) selectConfirm() error {
+	if ch.transaction != nil {
+		return errorf(frame.PreconditionFailed, "cannot switch from tx to confirm mode")
+	}
+	ch.in.confirming = true
+	ch.view.confirming.Store(true)
+	return nil
 }
 
 // flow stops the deliveries to all consumers of the channel, or lets them continue. basic.get is not concerned. §1.5.2.3
-func (ch *channel) flow(m *frame.ChannelFlow) error {
-	if m.Active {
-		if ch.shared != nil {
-			ch.shared.Start()
-			ch.resumeAll()
-		}
-	} else {
+func (ch *channel) flow(m *frame.ChannelFlow) {
+	if !m.Active {
 		ch.share().Stop()
 		for _, s := range ch.consumers {
 			s.hub.SetFlow(ch.shared) // returns when nothing more is on its way
 		}
+	} else if ch.shared != nil {
+		ch.shared.Start()
+		ch.resumeAll()
 	}
 	ch.send(&frame.ChannelFlowOk{Active: m.Active})
-	return nil
 }
 
 // share returns the flow that the channel's consumers share.
@@ -213,6 +216,15 @@ func (ch *channel) reply(noWait bool, m frame.Method) {
 	}
 }
 
+// awaited stands for the no-wait bit of a method that has none.
+const awaited = false
+
+// answer replies to a method unless it has failed, and returns its error.
+func (ch *channel) answer(err error, noWait bool, m frame.Method) error {
+	ch.reply(noWait || err != nil, m)
+	return err
+}
+
 // touch notes that the channel has something to flush.
 func (ch *channel) touch() {
 	if !ch.touched {
@@ -226,11 +238,11 @@ func (ch *channel) flush() {
 	ch.touched, ch.in.batching = false, false
 	ch.in.forgetMessage()
 	ch.flushSettled()
-	if ch.transaction != nil {
-		ch.hold()
-		return
+	if ch.transaction == nil {
+		ch.in.publisher.Submit()
+	} else if err := ch.in.publisher.Hold(); err != nil { // the messages wait for the commit
+		ch.transaction.failed = err
 	}
-	ch.in.publisher.Submit()
 }
 
 // fail closes the channel for a reason. §1.5.2.5
@@ -242,10 +254,7 @@ func (ch *channel) fail(e *Error) {
 
 // handleEnding ignores everything but the end of a channel that the broker closed.
 func (ch *channel) handleEnding(f frame.Frame) error {
-	if f.Type != frame.TypeMethod {
-		return nil
-	}
-	switch id, _, _ := frame.CutID(f.Payload); id {
+	switch methodOf(f) {
 	case frame.ChannelCloseID:
 		ch.send(&frame.ChannelCloseOk{})
 		ch.remove()
@@ -299,11 +308,9 @@ func (ch *channel) end(last frame.Method) {
 		for _, s := range ch.consumers {
 			s.hub.Queue().AwaitRemoval()
 		}
+		ch.send(last)
 	}
 	clear(ch.consumers)
 	clear(ch.getters)
 	clear(ch.leaving)
-	if last != nil {
-		ch.send(last)
-	}
 }

@@ -280,10 +280,10 @@ func (c *connection) fail(e *Error) {
 
 // handleClosing ignores everything but the end of the connection.
 func (c *connection) handleClosing(f frame.Frame) error {
-	if f.Type != frame.TypeMethod || f.Channel != 0 {
+	if f.Channel != 0 {
 		return nil
 	}
-	switch id, _, _ := frame.CutID(f.Payload); id {
+	switch methodOf(f) {
 	case frame.ConnectionCloseOkID:
 		c.state = closed
 	case frame.ConnectionCloseID:

@@ -1,6 +1,7 @@
 package amqp091
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
@@ -33,14 +34,13 @@ const outcomes = int(queue.Release) + 1
 
 func (ch *channel) qos(m *frame.BasicQos) error {
 	if m.PrefetchSize != 0 {
-		return notImplemented("prefetch_size!=0 (%d)", m.PrefetchSize)
+		return errorf(frame.NotImplemented, "prefetch_size!=0 (%d)", m.PrefetchSize)
 	}
 	if m.Global { // RabbitMQ's meaning: of the channel together, beside the limit of each consumer
 		ch.share().SetLimit(int(m.PrefetchCount))
 		ch.view.globalPrefetch.Store(int32(m.PrefetchCount))
 		ch.resumeAll()
 	} else {
-		ch.prefetch = int(m.PrefetchCount)
 		ch.view.prefetch.Store(int32(m.PrefetchCount))
 		ch.view.globalPrefetch.Store(0)
 		if ch.shared != nil { // as in RabbitMQ, it ends the limit of the channel
@@ -48,7 +48,6 @@ func (ch *channel) qos(m *frame.BasicQos) error {
 			ch.resumeAll()
 		}
 	}
-	ch.send(&frame.BasicQosOk{})
 	return nil
 }
 
@@ -73,10 +72,7 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	}
 	s := &consumer{channel: ch, tag: m.ConsumerTag, noAck: m.NoAck}
 	maximum := ch.conn.Config.Limits.UnackedPerChannel
-	limit := maximum
-	if ch.prefetch > 0 {
-		limit = min(ch.prefetch, maximum)
-	}
+	limit := min(cmp.Or(int(ch.view.prefetch.Load()), maximum), maximum)
 	o := hub.ConsumerOptions{Tag: s.tag, Sink: s, NoAck: m.NoAck, Exclusive: m.Exclusive, Limit: limit, Priority: int(priority), Flow: ch.shared, Origin: ch.conn.Origin}
 	if name == replyTo {
 		err = ch.consumeReplies(s, o)
@@ -111,7 +107,11 @@ func (ch *channel) admitConsumer(m *frame.BasicConsume) error {
 		ch.drop(old)
 	}
 	if maximum := ch.conn.Config.Limits.ConsumersPerChannel; len(ch.consumers) >= maximum {
-		ch.dropGone()
+		for _, s := range ch.consumers {
+			if ch.isGone(s) {
+				ch.drop(s)
+			}
+		}
 		if len(ch.consumers) >= maximum {
 			return errorf(frame.NotAllowed, "reached the maximum of %d consumers per channel", maximum)
 		}
@@ -137,14 +137,6 @@ func (ch *channel) isGone(s *consumer) bool {
 	return s.gone
 }
 
-func (ch *channel) dropGone() {
-	for _, s := range ch.consumers {
-		if ch.isGone(s) {
-			ch.drop(s)
-		}
-	}
-}
-
 // drop forgets a consumer that gets no more deliveries. It stays with the hub until its deliveries are settled.
 func (ch *channel) drop(s *consumer) {
 	if ch.consumers[s.tag] == s {
@@ -166,14 +158,13 @@ func (ch *channel) leaveIfSettled(s *consumer) {
 	}
 }
 
-func (ch *channel) cancel(m *frame.BasicCancel) error {
+func (ch *channel) cancel(m *frame.BasicCancel) {
 	if s := ch.consumers[m.ConsumerTag]; s != nil {
 		s.hub.Stop()
 		ch.drop(s)
 		s.hub.Queue().AwaitRemoval()
 	}
 	ch.reply(m.NoWait, &frame.BasicCancelOk{ConsumerTag: m.ConsumerTag}) // also for one that does not exist, as in RabbitMQ
-	return nil
 }
 
 // Deliver encodes deliveries into the connection's outbox. The lock is held over both, the tags and the frames, so that
@@ -413,7 +404,7 @@ func (ch *channel) resumeFull() {
 // recover gives everything unacknowledged back to its queues. §1.8.3.15
 func (ch *channel) recover(requeue bool) error {
 	if !requeue {
-		return notImplemented("requeue=false")
+		return errorf(frame.NotImplemented, "requeue=false")
 	}
 	if err := ch.settle(0, true, queue.Requeue); err != nil {
 		return err

@@ -30,31 +30,6 @@ func (ch *channel) queueName(name string) (string, error) {
 	return ch.lastQueue, nil
 }
 
-func (ch *channel) handleExchange(m frame.Method) error {
-	// The hub ends these calls when it closes; a durable catalogue needs milliseconds for a change.
-	ctx := context.Background()
-	switch m := m.(type) {
-	case *frame.ExchangeDeclare:
-		return ch.declareExchange(ctx, m)
-	case *frame.ExchangeDelete:
-		if m.Exchange == "" {
-			return errorf(frame.AccessRefused, "operation not permitted on the default exchange")
-		}
-		if err := ch.conn.Host.Exchanges.Delete(ctx, ch.conn.Access, m.Exchange, m.IfUnused); err != nil {
-			return err
-		}
-		ch.reply(m.NoWait, &frame.ExchangeDeleteOk{})
-		return nil
-	case *frame.ExchangeBind:
-		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Exchanges.Bind, b, m.Arguments, m.NoWait, &frame.ExchangeBindOk{})
-	case *frame.ExchangeUnbind:
-		b := hub.Binding{Source: m.Source, Destination: m.Destination, ToExchange: true, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Exchanges.Unbind, b, m.Arguments, m.NoWait, &frame.ExchangeUnbindOk{})
-	}
-	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
-}
-
 func (ch *channel) declareExchange(ctx context.Context, m *frame.ExchangeDeclare) error {
 	if m.Exchange == "" {
 		return errorf(frame.AccessRefused, "operation not permitted on the default exchange")
@@ -70,49 +45,29 @@ func (ch *channel) declareExchange(ctx context.Context, m *frame.ExchangeDeclare
 		}
 		d.Spec = object.ExchangeSpec{Type: m.Type, Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: arguments}
 	}
-	if err := ch.conn.Host.Exchanges.Declare(ctx, ch.conn.Access, d); err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.ExchangeDeclareOk{})
-	return nil
+	return ch.conn.Host.Exchanges.Declare(ctx, ch.conn.Access, d)
 }
 
-func (ch *channel) handleQueue(m frame.Method) error {
-	ctx := context.Background() // as for exchanges
-	switch m := m.(type) {
-	case *frame.QueueDeclare:
-		return ch.declareQueue(ctx, m)
-	case *frame.QueueBind:
-		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Exchanges.Bind, b, m.Arguments, m.NoWait, &frame.QueueBindOk{})
-	case *frame.QueueUnbind:
-		b := hub.Binding{Source: m.Exchange, Destination: m.Queue, Key: m.RoutingKey}
-		return ch.bind(ch.conn.Host.Exchanges.Unbind, b, m.Arguments, false, &frame.QueueUnbindOk{})
-	case *frame.QueuePurge:
-		return ch.purge(m)
-	case *frame.QueueDelete:
-		return ch.deleteQueue(ctx, m)
+func (ch *channel) deleteExchange(ctx context.Context, m *frame.ExchangeDelete) error {
+	if m.Exchange == "" {
+		return errorf(frame.AccessRefused, "operation not permitted on the default exchange")
 	}
-	return errorf(frame.CommandInvalid, "%v on channel %d", m.ID(), ch.number)
+	return ch.conn.Host.Exchanges.Delete(ctx, ch.conn.Access, m.Exchange, m.IfUnused)
 }
 
-func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) error {
-	if done, err := ch.declareReplies(m); done {
-		return err
+func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) (err error) {
+	if m.Queue == replyTo || strings.HasPrefix(m.Queue, replyTo+".") {
+		return ch.declareReplies(m)
 	}
 	d := hub.QueueDeclaration{Name: m.Queue, Exclusive: m.Exclusive, Passive: m.Passive, Origin: ch.conn.Origin}
 	if m.Passive {
-		name, err := ch.queueName(m.Queue)
-		if err != nil {
-			return err
-		}
-		d.Name = name
+		d.Name, err = ch.queueName(m.Queue)
 	} else {
-		arguments, err := ch.arguments(m.Arguments)
-		if err != nil {
-			return err
-		}
-		d.Spec = object.QueueSpec{Durable: m.Durable, AutoDelete: m.AutoDelete, Arguments: arguments}
+		d.Spec = object.QueueSpec{Durable: m.Durable, AutoDelete: m.AutoDelete}
+		d.Spec.Arguments, err = ch.arguments(m.Arguments)
+	}
+	if err != nil {
+		return err
 	}
 	q, err := ch.conn.Host.Queues.Declare(ctx, ch.conn.Access, d)
 	if err != nil {
@@ -127,8 +82,8 @@ func (ch *channel) declareQueue(ctx context.Context, m *frame.QueueDeclare) erro
 	return nil
 }
 
-// bind binds or unbinds, and sends the answer unless the client does not wait for it.
-func (ch *channel) bind(do func(context.Context, *auth.Access, hub.Binding) error, b hub.Binding, t frame.Table, noWait bool, ok frame.Method) (err error) {
+// bind binds or unbinds.
+func (ch *channel) bind(do func(context.Context, *auth.Access, hub.Binding) error, b hub.Binding, t frame.Table) (err error) {
 	if !b.ToExchange {
 		unnamed := b.Destination == "" && b.Key == ""
 		if b.Destination, err = ch.queueName(b.Destination); err != nil {
@@ -142,10 +97,7 @@ func (ch *channel) bind(do func(context.Context, *auth.Access, hub.Binding) erro
 		return err
 	}
 	b.Origin = ch.conn.Origin
-	if err = do(context.Background(), ch.conn.Access, b); err == nil {
-		ch.reply(noWait, ok)
-	}
-	return err
+	return do(context.Background(), ch.conn.Access, b)
 }
 
 func (ch *channel) purge(m *frame.QueuePurge) error {
@@ -161,11 +113,7 @@ func (ch *channel) purge(m *frame.QueuePurge) error {
 		return err
 	}
 	n, err := q.Purge()
-	if err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.QueuePurgeOk{MessageCount: uint32(n)})
-	return nil
+	return ch.answer(err, m.NoWait, &frame.QueuePurgeOk{MessageCount: uint32(n)})
 }
 
 func (ch *channel) deleteQueue(ctx context.Context, m *frame.QueueDelete) error {
@@ -174,9 +122,5 @@ func (ch *channel) deleteQueue(ctx context.Context, m *frame.QueueDelete) error 
 		return err
 	}
 	n, err := ch.conn.Host.Queues.Delete(ctx, ch.conn.Access, name, ch.conn.Origin, m.IfUnused, m.IfEmpty)
-	if err != nil {
-		return err
-	}
-	ch.reply(m.NoWait, &frame.QueueDeleteOk{MessageCount: uint32(n)})
-	return nil
+	return ch.answer(err, m.NoWait, &frame.QueueDeleteOk{MessageCount: uint32(n)})
 }

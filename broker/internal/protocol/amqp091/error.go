@@ -1,6 +1,7 @@
 package amqp091
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -31,28 +32,22 @@ func (e *Error) replyText() string { return frame.Shorten(e.Error()) }
 // toError converts any error that a frame caused to one for the peer. Errors of this package and of the codec are so
 // already; the hub's have a code.
 func toError(err error, id frame.ID) *Error {
-	var e *Error
-	var f *frame.Error
-	var d *auth.Denied
-	var h *errcode.Error
-	switch {
-	case errors.As(err, &e):
-		e = &Error{Code: e.Code, Text: e.Text, Method: e.Method, rate: e.rate}
-	case errors.As(err, &f):
-		e = &Error{Code: f.Code, Text: f.Text}
-	case errors.As(err, &d):
-		e = &Error{Code: frame.AccessRefused, Text: deniedText(d)}
-	case errors.As(err, &h):
-		e = &Error{Code: replyCode(h.Code), Text: h.Text, rate: h.Code == errcode.Excess}
-	case errors.Is(err, errcode.ErrClosed):
-		e = &Error{Code: frame.ConnectionForced, Text: "broker is stopping"}
-	default:
-		e = &Error{Code: frame.InternalError, Text: err.Error()}
+	if e, ok := errors.AsType[*Error](err); ok {
+		return &Error{Code: e.Code, Text: e.Text, Method: cmp.Or(e.Method, id), rate: e.rate}
 	}
-	if e.Method == 0 {
-		e.Method = id
+	if e, ok := errors.AsType[*frame.Error](err); ok {
+		return &Error{Code: e.Code, Text: e.Text, Method: id}
 	}
-	return e
+	if e, ok := errors.AsType[*auth.Denied](err); ok {
+		return &Error{Code: frame.AccessRefused, Text: deniedText(e), Method: id}
+	}
+	if e, ok := errors.AsType[*errcode.Error](err); ok {
+		return &Error{Code: replyCode(e.Code), Text: e.Text, Method: id, rate: e.Code == errcode.Excess}
+	}
+	if errors.Is(err, errcode.ErrClosed) {
+		return &Error{Code: frame.ConnectionForced, Text: "broker is stopping", Method: id}
+	}
+	return &Error{Code: frame.InternalError, Text: err.Error(), Method: id}
 }
 
 func replyCode(c errcode.Code) frame.ReplyCode {
@@ -81,9 +76,4 @@ func deniedText(d *auth.Denied) string {
 		return d.Error()
 	}
 	return fmt.Sprintf("%s access to '%s' in vhost '%s' refused for user '%s'", verb, d.Resource, d.VirtualHost, d.User)
-}
-
-// notImplemented returns the error for a feature of the specification that this broker does not have.
-func notImplemented(format string, args ...any) *Error {
-	return errorf(frame.NotImplemented, format, args...)
 }

@@ -2,6 +2,7 @@ package amqp091
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,16 +140,17 @@ func (c *connection) startOk(m *frame.ConnectionStartOk) error {
 	if err := m.ClientProperties.Check(limits); err != nil {
 		return err
 	}
-	capabilities := nestedTable(m.ClientProperties, "capabilities")
-	c.notify = flag(capabilities, "consumer_cancel_notify")
-	c.blockable = flag(capabilities, "connection.blocked")
+	field, _ := m.ClientProperties.Lookup("capabilities")
+	capabilities, _ := field.Any().(map[string]any)
+	c.notify = capabilities["consumer_cancel_notify"] == true
+	c.blockable = capabilities["connection.blocked"] == true
 	credentials, err := c.credentials(m, limits)
 	if err != nil {
 		return err
 	}
 	c.user, c.mechanism, c.properties = credentials, m.Mechanism, unique.Make(string(m.ClientProperties))
 	if _, err := c.authenticate(""); err != nil {
-		return c.refused(m.Mechanism, flag(capabilities, "authentication_failure_close"), err)
+		return c.refused(m.Mechanism, capabilities["authentication_failure_close"] == true, err)
 	}
 	c.state = awaitTuneOk
 	c.send(0, &frame.ConnectionTune{ChannelMax: uint16(c.maxChannels()), FrameMax: uint32(c.Config.AMQP.FrameMaxBytes), Heartbeat: uint16(c.Config.AMQP.HeartbeatSeconds)})
@@ -157,19 +159,6 @@ func (c *connection) startOk(m *frame.ConnectionStartOk) error {
 
 func (c *connection) maxChannels() int {
 	return min(c.Config.AMQP.ChannelMax, c.Config.Limits.Channels)
-}
-
-func nestedTable(t frame.Table, name string) frame.Table {
-	if v, ok := t.Lookup(name); ok && v.Kind == frame.Nested {
-		return frame.Table(v.Raw)
-	}
-	return nil
-}
-
-func flag(t frame.Table, name string) bool {
-	v, ok := t.Lookup(name)
-	b, isBool := v.Any().(bool)
-	return ok && isBool && b
 }
 
 // refused ends a connection that failed to authenticate. A client that does not support the error for it is cut off.
@@ -208,7 +197,9 @@ func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits
 		if err := t.Check(limits); err != nil {
 			return cr, err
 		}
-		cr.User, cr.Password = text(t, "LOGIN"), text(t, "PASSWORD")
+		fields := t.Map()
+		cr.User, _ = fields["LOGIN"].(string)
+		cr.Password, _ = fields["PASSWORD"].(string)
 	case externalMechanism:
 		if cr.Certificate = c.Certificate(); cr.Certificate == nil {
 			return cr, errorf(frame.NotAllowed, "EXTERNAL needs a client certificate")
@@ -219,12 +210,6 @@ func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits
 		return cr, &Error{Code: frame.CommandInvalid, Text: "unknown authentication mechanism '" + m.Mechanism + "'; there are " + strings.Join(c.mechanisms(), ", ")}
 	}
 	return cr, nil
-}
-
-func text(t frame.Table, name string) string {
-	v, _ := t.Lookup(name)
-	s, _ := v.Any().(string)
-	return s
 }
 
 func (c *connection) authenticate(vhost string) (*auth.Access, error) {
@@ -246,14 +231,8 @@ func (c *connection) tuneOk(m *frame.ConnectionTuneOk) error {
 	case int64(m.FrameMax) > int64(c.Config.AMQP.FrameMaxBytes):
 		return errorf(frame.NotAllowed, "negotiated frame_max = %d is greater than the maximum allowed value (%d)", m.FrameMax, c.Config.AMQP.FrameMaxBytes)
 	}
-	c.channelMax, c.frameMax, c.heartbeat = limit, c.Config.AMQP.FrameMaxBytes, int32(m.Heartbeat)
-	if m.ChannelMax != 0 {
-		c.channelMax = int(m.ChannelMax)
-	}
-	if m.FrameMax != 0 {
-		c.frameMax = int(m.FrameMax)
-	}
-	c.state = awaitOpen
+	c.channelMax, c.frameMax = cmp.Or(int(m.ChannelMax), limit), cmp.Or(int(m.FrameMax), c.Config.AMQP.FrameMaxBytes)
+	c.heartbeat, c.state = int32(m.Heartbeat), awaitOpen
 	return nil
 }
 
@@ -284,11 +263,10 @@ func (c *connection) enter(vhost string) error {
 	if err == nil {
 		err = c.Enter(access, endpoint.ReaderBytes+len(c.properties.Value()))
 	}
-	var denied *auth.Denied
 	switch code := errcode.CodeOf(err); {
 	case err == nil:
 		return nil
-	case errors.As(err, &denied), code == errcode.NotFound:
+	case errors.As(err, new(*auth.Denied)), code == errcode.NotFound:
 		c.logRefused(err)
 		return errorf(frame.NotAllowed, "access to vhost '%s' refused for user '%s'", vhost, c.user.User)
 	case code == errcode.TooMany:

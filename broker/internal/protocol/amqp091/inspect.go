@@ -1,15 +1,14 @@
 package amqp091
 
 import (
-	"maps"
-	"slices"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 )
 
-// channelView has copies of the reader's settings of a channel, for other goroutines.
+// channelView has the settings of a channel that the reader writes and other goroutines read. Prefetch is the limit of consumers to
+// come; zero is none.
 type channelView struct {
 	consumers, prefetch, globalPrefetch atomic.Int32
 	confirming, transactional           atomic.Bool
@@ -27,9 +26,8 @@ func (c *connection) Describe() client.Connection {
 // ListChannels implements endpoint.Inspectable.
 func (c *connection) ListChannels() (all []client.Channel) {
 	c.channelsMu.Lock()
-	channels := slices.Collect(maps.Values(c.channels))
-	c.channelsMu.Unlock()
-	for _, ch := range channels {
+	defer c.channelsMu.Unlock()
+	for _, ch := range c.channels {
 		if d, open := ch.describe(); open {
 			all = append(all, d)
 		}

@@ -2,6 +2,7 @@ package amqp091
 
 import (
 	"bytes"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -93,7 +94,7 @@ func (in *incoming) contentHeader(payload []byte) error {
 		return errorf(frame.UnexpectedFrame, "expected content header for class 60, got one for class %d instead", h.Class)
 	}
 	if limit := in.conn.Config.Limits.MessageBytes; h.BodySize > uint64(limit) {
-		return &Error{Code: frame.PreconditionFailed, Text: "message size " + strconv.FormatUint(h.BodySize, 10) + " is larger than configured max size " + strconv.FormatInt(limit, 10), Method: frame.BasicPublishID}
+		return &Error{Code: frame.PreconditionFailed, Text: fmt.Sprintf("message size %d is larger than configured max size %d", h.BodySize, limit), Method: frame.BasicPublishID}
 	}
 	c.properties, c.size, c.step = h.Properties, h.BodySize, body
 	if c.size == 0 {

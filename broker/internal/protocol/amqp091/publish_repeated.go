@@ -24,7 +24,7 @@ func (l *lastPublish) decode(f frame.Frame) error {
 	l.frame, l.route = f.Append(l.frame[:0]), nil
 	err := l.method.Decode(f.Of(l.frame)[frame.IDSize:])
 	if err == nil && l.method.Immediate {
-		err = notImplemented("immediate=true")
+		err = errorf(frame.NotImplemented, "immediate=true")
 	}
 	if err != nil {
 		l.frame = l.frame[:0]

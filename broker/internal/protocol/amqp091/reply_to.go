@@ -1,8 +1,6 @@
 package amqp091
 
 import (
-	"strings"
-
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
@@ -39,15 +37,11 @@ func (in *incoming) withReplyQueue(p frame.Properties) (frame.Properties, error)
 	return b.Append(nil), nil
 }
 
-// declareReplies responds to the declaration of a queue for replies, by which a client checks whether it exists. It returns
-// false if the name is another queue's.
-func (ch *channel) declareReplies(m *frame.QueueDeclare) (bool, error) {
-	if m.Queue != replyTo && !strings.HasPrefix(m.Queue, replyTo+".") {
-		return false, nil
-	}
+// declareReplies responds to the declaration of a queue for replies, by which a client checks whether it exists.
+func (ch *channel) declareReplies(m *frame.QueueDeclare) error {
 	if m.Queue != replyTo && !ch.conn.Host.Queues.HasReplyQueue(m.Queue) {
-		return true, errorf(frame.NotFound, "no queue '%s' in vhost '%s'", m.Queue, ch.conn.Host.Name())
+		return errorf(frame.NotFound, "no queue '%s' in vhost '%s'", m.Queue, ch.conn.Host.Name())
 	}
 	ch.reply(m.NoWait, &frame.QueueDeclareOk{Queue: m.Queue, ConsumerCount: 1})
-	return true, nil
+	return nil
 }

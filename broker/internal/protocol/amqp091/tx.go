@@ -28,15 +28,7 @@ func (ch *channel) selectTx() error {
 		ch.transaction = &transaction{}
 	}
 	ch.view.transactional.Store(true)
-	ch.send(&frame.TxSelectOk{})
 	return nil
-}
-
-// hold keeps published messages for the commit.
-func (ch *channel) hold() {
-	if err := ch.in.publisher.Hold(); err != nil {
-		ch.transaction.failed = err
-	}
 }
 
 // isUnacked reports whether a delivery is unacknowledged.
@@ -89,7 +81,6 @@ func (ch *channel) commitTx() error {
 		return err
 	}
 	ch.settledAll()
-	ch.send(&frame.TxCommitOk{})
 	return nil
 }
 
@@ -101,7 +92,6 @@ func (ch *channel) rollbackTx() error {
 	}
 	ch.in.publisher.Rollback()
 	ch.renewTx(ch.transaction)
-	ch.send(&frame.TxRollbackOk{})
 	return nil
 }
 
