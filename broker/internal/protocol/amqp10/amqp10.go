@@ -23,8 +23,8 @@
 // # Ownership and locks
 //
 // The fields of connections, sessions and links that belong to the reader need no lock. State that the hub's callbacks
-// share with the reader (the window, delivery-ids, whether a link is attached) is guarded by session.mu, which also makes
-// the order of transfer-ids that of the frames. No goroutine holds session.mu while it calls the hub.
+// share with the reader (the window, delivery-ids, whether a link is attached) is guarded by session.mu, which also keeps
+// transfer-ids in the order of their frames. No goroutine holds session.mu while it calls the hub.
 //
 // Clauses are cited as in package frame: 2 §2.5.6 is part 2 of the standard, transport.
 package amqp10

@@ -151,8 +151,6 @@ type scratch struct {
 	scan       frame.Message            // of the message that is published
 	message    message.Message          // likewise
 	attributes mapping.AttributesAMQP10 // of scan
-
-	attachBytes int // the size of the attach at hand
 }
 
 var scratches = sync.Pool{New: func() any {

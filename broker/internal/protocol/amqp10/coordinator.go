@@ -16,13 +16,8 @@ import (
 var coordinatorCapabilities = []string{frame.LocalTransactions, frame.MultiTxnsPerSession, frame.MultiSessionsPerTxn}
 
 // attachCoordinator attaches a link that controls transactions.
-func (s *session) attachCoordinator(a *frame.Attach) error {
-	t, err := s.conn.claim(a)
-	if err != nil {
-		return err
-	}
-	t.SetNode(nil, false)
-	l := newIncoming(s, a, t)
+func (l *incoming) attachCoordinator(a *frame.Attach) error {
+	l.terminus.SetNode(nil, false)
 	l.node.Kind = address.Coordinator
 	l.rejects = a.Source == nil || len(a.Source.Outcomes) == 0 || slices.Contains(a.Source.Outcomes, "amqp:rejected:list")
 	reply := l.reply(a)

@@ -51,6 +51,34 @@ func (s *session) confirmHere(c hub.Confirmation) []outcome.Moved {
 	return moved
 }
 
+// A verdict is the state in a receiver's disposition, and what follows from it for the queue.
+type verdict struct {
+	state       frame.State
+	outcome     queue.Outcome
+	annotations frame.Map // aliases state
+}
+
+func verdictOf(state frame.State) (v verdict, err error) {
+	if v.state = state; state.Code == frame.CodeDeclared {
+		return v, fault.Session(frame.NotAllowed, "declared is only an outcome of requests to a coordinator")
+	}
+	v.outcome, v.annotations, err = outcome.Of(state)
+	return v, err
+}
+
+// outcomeFor returns the outcome of a link's deliveries: the link's default if the receiver has named none.
+func (v *verdict) outcomeFor(l *outgoing) queue.Outcome {
+	if !v.state.IsOutcome() {
+		return l.defaultOutcome
+	}
+	return v.outcome
+}
+
+// ownState returns a state that does not alias the read buffer.
+func ownState(s frame.State) frame.State {
+	return frame.State{Code: s.Code, Fields: bytes.Clone(s.Fields)}
+}
+
 // handleDisposition settles deliveries that the peer got. 2 §2.7.6
 func (s *session) handleDisposition(f *frame.Frame) error {
 	p := &s.conn.settled
@@ -71,27 +99,20 @@ func (s *session) handleDisposition(f *frame.Frame) error {
 		return nil
 	case p.State.Code == frame.CodeTransactionalState:
 		return s.retire(p, last)
-	case p.State.Code == frame.CodeDeclared:
-		return fault.Session(frame.NotAllowed, "declared is only an outcome of requests to a coordinator")
 	case !p.Settled && !p.State.IsOutcome():
 		return nil // such as received: nothing follows from it
 	}
-	s.settledOutside(p.First, last)
-	decided := p.State.IsOutcome()
-	var o queue.Outcome
-	var annotations frame.Map
-	if decided {
-		var err error
-		if o, annotations, err = outcome.Of(p.State); err != nil {
-			return err
-		}
+	v, err := verdictOf(p.State)
+	if err != nil {
+		return err
 	}
+	s.settledOutside(p.First, last)
 	if len(s.retiring) == 0 {
-		return s.settleAll(p, last, o, decided, annotations)
+		return s.settleAll(p, last, &v)
 	}
 	for _, part := range s.outside(p.First, last, p.Settled) {
 		p.First, p.Last = part.First, frame.Some(part.Last)
-		if err := s.settleAll(p, part.Last, o, decided, annotations); err != nil {
+		if err := s.settleAll(p, part.Last, &v); err != nil {
 			return err
 		}
 	}
@@ -99,8 +120,8 @@ func (s *session) handleDisposition(f *frame.Frame) error {
 }
 
 // settleAll settles the deliveries of a disposition.
-func (s *session) settleAll(p *frame.Disposition, last uint32, o queue.Outcome, decided bool, annotations frame.Map) error {
-	if !s.settle(p.First, last, o, decided, annotations) || p.Settled {
+func (s *session) settleAll(p *frame.Disposition, last uint32, v *verdict) error {
+	if !s.settle(p.First, last, v) || p.Settled {
 		return nil
 	}
 	if len(s.exact) > 0 {
@@ -113,7 +134,7 @@ func (s *session) settleAll(p *frame.Disposition, last uint32, o queue.Outcome, 
 // settleLater is settleBack when the outcomes are durable: the peer forgets the deliveries then.
 func (s *session) settleLater(p *frame.Disposition) {
 	reply := *p
-	reply.State.Fields = bytes.Clone(reply.State.Fields)
+	reply.State = ownState(p.State)
 	s.flushSettled()
 	waiting, failed := new(atomic.Int32), new(atomic.Bool)
 	waiting.Store(int32(len(s.exact)))
@@ -165,16 +186,13 @@ func (l *outgoing) drop() {
 	s.unsettled.Drop(l, l.ids)
 }
 
-// settle ends deliveries; the next flush passes them to the hub, in ranges. Without an outcome of the receiver they have
-// the link's default one. It returns false if none of them was unsettled.
-func (s *session) settle(first, last uint32, o queue.Outcome, decided bool, annotations frame.Map) bool {
-	annotations = bytes.Clone(annotations) // it aliases the read buffer
+// settle ends deliveries; the next flush passes them to the hub, in ranges. It returns false if none of them was unsettled.
+func (s *session) settle(first, last uint32, v *verdict) bool {
+	annotations := bytes.Clone(v.annotations) // it aliases the read buffer
 	s.take(first, last)
 	s.exact = s.exact[:0]
 	for _, t := range s.taken {
-		if !decided {
-			o = t.Consumer.defaultOutcome
-		}
+		o := v.outcomeFor(t.Consumer)
 		if t.Consumer.exact && !slices.Contains(s.exact, t.Consumer) {
 			s.exact = append(s.exact, t.Consumer)
 		}

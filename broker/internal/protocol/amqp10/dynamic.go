@@ -3,6 +3,7 @@ package amqp10
 import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 )
 
 // createDynamic creates a dynamic node for a link, and returns its properties, with the policy that is in force. 3 §3.5.9
@@ -27,9 +28,12 @@ func (l *link) createDynamic(asked frame.Map) (name string, properties frame.Map
 	return name, frame.Map(nil).WithLifetime(policy), err
 }
 
-// joinNode attaches the link to the dynamic node of a queue, if it is one.
-func (l *link) joinNode(queue string) error {
-	c := l.session.conn
+// joinNode finds or creates the queue of a node, and attaches the link to it if it is a dynamic node.
+func (l *link) joinNode(node address.Node) error {
+	c, queue := l.session.conn, node.Queue
+	if err := c.nodes().EnsureQueue(node); err != nil {
+		return err
+	}
 	n := c.endpoint.termini.FindNode(c.Host, queue)
 	switch {
 	case n == nil: // none, or one that has gone since the queue was found
@@ -53,14 +57,6 @@ func (l *link) leaveNode() {
 		l.joined.Leave(l.creator)
 		l.joined = nil
 	}
-}
-
-// ownership returns that of the link's queue.
-func (l *link) ownership(queue string) ownership {
-	if l.owned == queue || l.terminus.Queue == queue && l.terminus.Bound {
-		return nodeOwned
-	}
-	return nodeShared
 }
 
 // transferNode passes the link's dynamic node to its terminus.

@@ -1,7 +1,7 @@
 package amqp10
 
 import (
-	"bytes"
+	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -63,20 +63,9 @@ type delivery struct {
 	transaction   string // its id
 }
 
-// attachIncoming attaches a link to a target.
-func (s *session) attachIncoming(a *frame.Attach) error {
-	c := s.conn
-	switch {
-	case a.Coordinator != nil:
-		return s.attachCoordinator(a)
-	case a.Target == nil:
-		return fault.Link(frame.InvalidField, "attach of a sender without a target")
-	}
-	t, err := c.claim(a)
-	if err != nil {
-		return err
-	}
-	l := newIncoming(s, a, t)
+// attachTarget attaches the link to a target.
+func (l *incoming) attachTarget(a *frame.Attach) error {
+	c, t := l.session.conn, l.terminus
 	target := *a.Target
 	if err := l.resolve(&target); err != nil {
 		l.releaseNode()
@@ -84,8 +73,9 @@ func (s *session) attachIncoming(a *frame.Attach) error {
 		return err
 	}
 	c.endpoint.termini.Attached(t)
-	reattached := t.Link.session == s && a.Unsettled == nil
-	if err = l.resume(a); err == nil {
+	reattached := t.Link.session == l.session && a.Unsettled == nil // 2 §2.6.5
+	err := l.resume(a, reattached)
+	if err == nil {
 		err = l.watchQueue()
 	}
 	if err != nil {
@@ -101,10 +91,6 @@ func (s *session) attachIncoming(a *frame.Attach) error {
 	}
 	l.credit = l.maxCredit()
 	return l.attach(&reply)
-}
-
-func newIncoming(s *session, a *frame.Attach, t *linkEnd) *incoming {
-	return &incoming{link: link{session: s, handle: a.Handle, name: a.Name, terminus: t}, second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
 }
 
 // reply returns the answer to the link's attach, without a target.
@@ -157,21 +143,17 @@ func (l *incoming) resolve(t *frame.Target) (err error) {
 			return err
 		}
 	}
-	if l.node.Kind == address.Management {
+	switch {
+	case l.node.Kind == address.Management:
 		return nil
-	}
-	if l.node.Kind == address.Queue {
+	case l.node.Kind == address.Queue:
 		if err := c.Access.Write(""); err != nil { // before the result reveals whether the queue exists
 			return err
 		}
-		if err := c.nodes().EnsureQueue(l.node); err != nil {
+		if err := l.joinNode(l.node); err != nil {
 			return err
 		}
-		if err := l.joinNode(l.node.Queue); err != nil {
-			return err
-		}
-	}
-	if l.node.Kind == address.Exchange && !l.node.HasKey { // each message has its own
+	case l.node.Kind == address.Exchange && !l.node.HasKey: // each message has its own
 		return s.publishing().MayWrite(l.node.Exchange)
 	}
 	exchange, key := l.node.Route("")
@@ -239,9 +221,7 @@ func (l *incoming) leave(how terminus.Cause) {
 	if l.node.Kind == address.Coordinator {
 		c.transactions.leave(l)
 	}
-	if l.owned != "" {
-		t.Queue = l.owned
-	}
+	t.Queue = cmp.Or(l.owned, t.Queue)
 	c.leaveTerminus(t, how)
 }
 
@@ -299,7 +279,7 @@ func (l *incoming) transfer(t *frame.Transfer) error {
 	}
 	d.settled = d.settled || t.Settled
 	if d.entry != nil && t.State.IsOutcome() {
-		d.state = frame.State{Code: t.State.Code, Fields: bytes.Clone(t.State.Fields)}
+		d.state = ownState(t.State)
 	}
 	if t.Aborted {
 		if d.entry != nil {
@@ -485,18 +465,17 @@ func (l *incoming) route(with *hub.Publisher) (r *hub.Route, err error) {
 	if err := l.updateDestination(); err != nil {
 		return nil, err
 	}
-	if also, err := mapping.ExtraKeysAMQP10(s.conn.scan.Sections.MessageAnnotations.Map()); err != nil || len(also) > 0 {
-		if err != nil {
-			return nil, err
-		}
+	also, err := mapping.ExtraKeysAMQP10(s.conn.scan.Sections.MessageAnnotations.Map())
+	switch {
+	case err != nil:
+		return nil, err
+	case len(also) > 0:
 		return with.RouteKeys([]byte(l.to.exchange), []byte(l.to.key), also)
-	}
-	if with != s.publisher {
+	case with != s.publisher:
 		return with.Route([]byte(l.to.exchange), []byte(l.to.key))
-	}
-	if l.to.route == nil {
+	case l.to.route == nil:
 		l.to.route, err = s.publisher.Route([]byte(l.to.exchange), []byte(l.to.key))
-	} else {
+	default:
 		l.to.route, err = s.publisher.RouteAgain(l.to.route)
 	}
 	return l.to.route, err
@@ -514,7 +493,7 @@ func (l *incoming) updateDestination() error {
 	default:
 		by = nil
 	}
-	if d.known && d.to == string(by) && l.node.Kind != address.Anonymous || d.known && d.to == string(by) && len(by) > 0 {
+	if d.known && d.to == string(by) && (l.node.Kind != address.Anonymous || len(by) > 0) {
 		return nil
 	}
 	n := l.node

@@ -16,13 +16,9 @@ func (c *connection) Describe() client.Connection {
 
 // ListChannels returns the sessions.
 func (c *connection) ListChannels() (all []client.Channel) {
-	var sessions []*session
 	c.sessionsMu.Lock()
+	defer c.sessionsMu.Unlock()
 	for _, s := range c.sessions.All() {
-		sessions = append(sessions, s)
-	}
-	c.sessionsMu.Unlock()
-	for _, s := range sessions {
 		if d, open := s.describe(); open {
 			all = append(all, d)
 		}

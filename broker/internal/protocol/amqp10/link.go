@@ -39,25 +39,19 @@ func (s *session) handleAttach(f *frame.Frame) error {
 	switch {
 	case a.Handle >= s.maxHandles():
 		return fault.Connection(frame.FramingError, "handle %d is above the handle-max of %d", a.Handle, s.maxHandles()-1) // 2 §2.7.2
-	case s.incoming.Get(a.Handle) != nil || s.outgoing.Get(a.Handle) != nil:
+	case s.hasHandle(a.Handle):
 		return fault.Session(frame.HandleInUse, "handle %d is in use", a.Handle)
 	}
 	if err := s.conn.Account().Take(handleBytes, "a link"); err != nil {
 		return exhausted(err)
 	}
 	defer func() {
-		if s.incoming.Get(a.Handle) == nil && s.outgoing.Get(a.Handle) == nil { // the session or connection ends
+		if !s.hasHandle(a.Handle) { // the session or connection ends
 			s.conn.Account().Add(-handleBytes)
 		}
 	}()
-	s.conn.attachBytes = len(f.Body)
 	s.touch() // so that the route of a target is counted
-	var err error
-	if a.Role == frame.Sender {
-		err = s.attachIncoming(&a)
-	} else {
-		err = s.attachOutgoing(&a)
-	}
+	err := s.attach(&a, len(f.Body))
 	if err == nil {
 		return nil
 	}
@@ -65,6 +59,31 @@ func (s *session) handleAttach(f *frame.Frame) error {
 		return s.refuse(&a, e)
 	}
 	return err
+}
+
+func (s *session) hasHandle(h uint32) bool {
+	return s.incoming.Get(h) != nil || s.outgoing.Get(h) != nil
+}
+
+// attach claims the terminus for an attach of a size, and attaches a link of the right kind to it.
+func (s *session) attach(a *frame.Attach, size int) error {
+	if a.Role == frame.Sender && a.Coordinator == nil && a.Target == nil {
+		return fault.Link(frame.InvalidField, "attach of a sender without a target")
+	}
+	t, err := s.conn.claim(a, size)
+	if err != nil {
+		return err
+	}
+	l := link{session: s, handle: a.Handle, name: a.Name, terminus: t}
+	if a.Role == frame.Receiver {
+		out := &outgoing{link: l, settled: a.SenderSettleMode == frame.SenderSettled, maxMessageSize: a.MaxMessageSize}
+		return out.attachSource(a)
+	}
+	in := &incoming{link: l, second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
+	if a.Coordinator != nil {
+		return in.attachCoordinator(a)
+	}
+	return in.attachTarget(a)
 }
 
 // refuse responds to an attach with one that has no terminus of ours, and detaches the link at once. 2 §2.6.3

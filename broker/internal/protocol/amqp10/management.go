@@ -13,8 +13,7 @@ import (
 // consumeAnswers gives the link the queue for answers.
 func (l *outgoing) consumeAnswers() (err error) {
 	l.answering = true
-	o := l.options()
-	l.hub, err = l.session.conn.Host.Queues.ConsumeLocalReplies(o)
+	l.hub, err = l.session.conn.Host.Queues.ConsumeLocalReplies(l.options())
 	return err
 }
 

@@ -33,8 +33,8 @@ func exhausted(err error) *fault.Error {
 }
 
 // admitTerminus counts a terminus with what it keeps of an attach of a size.
-func (c *connection) admitTerminus(t *linkEnd, a *frame.Attach) error {
-	n := int64(terminusBytes + attachFactor*c.attachBytes)
+func (c *connection) admitTerminus(t *linkEnd, a *frame.Attach, size int) error {
+	n := int64(terminusBytes + attachFactor*size)
 	if a.Source != nil && a.Role == frame.Receiver {
 		n += int64(filterFactor * len(a.Source.Filter))
 	}

@@ -91,9 +91,8 @@ func (c *connection) enter(name string) error {
 	if err == nil {
 		err = c.Enter(access, 2*endpoint.ParkedBytes+len(c.container)+len(c.properties.Value()))
 	}
-	var denied *auth.Denied
 	switch code := errcode.CodeOf(err); {
-	case errors.As(err, &denied), code == errcode.NotFound:
+	case errors.As(err, new(*auth.Denied)), code == errcode.NotFound:
 		c.Log(slog.LevelWarn, "login refused", "user", c.Access.User(), "error", auth.Reason(err))
 		return fault.Connection(frame.UnauthorizedAccess, "access to vhost '%s' refused for user '%s'", name, c.Access.User())
 	case code == errcode.TooMany, code == errcode.TooFast:

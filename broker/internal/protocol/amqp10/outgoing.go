@@ -1,8 +1,11 @@
 package amqp10
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -87,21 +90,18 @@ func (l *outgoing) Credit(_ *hub.Consumer, a queue.Credit) {
 	defer crash.ContainCallback(s.conn)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l.gone {
-		return
-	}
-	for i := range s.waiting {
-		if s.waiting[i].link == l {
-			a.Drained += l.pendingCredit.Drained
-			l.pendingCredit, l.creditPending = a, true
-			return
-		}
-	}
-	l.appendCredit(a)
+	a.Drained += l.pendingCredit.Drained
+	l.pendingCredit, l.creditPending = a, true
+	l.sendPendingCredit()
 }
 
-// appendCredit sends a flow with an answer; session.mu is held.
-func (l *outgoing) appendCredit(a queue.Credit) {
+// sendPendingCredit sends the credit report, unless earlier deliveries of the link still wait; session.mu is held.
+func (l *outgoing) sendPendingCredit() {
+	if !l.creditPending || l.gone || slices.ContainsFunc(l.session.waiting, func(w undelivered) bool { return w.link == l }) {
+		return
+	}
+	a := l.pendingCredit
+	l.pendingCredit, l.creditPending = queue.Credit{}, false
 	l.count += a.Drained
 	p := frame.Flow{
 		Handle: frame.Some(l.handle), DeliveryCount: frame.Some(l.count), LinkCredit: frame.Some(a.Left),
@@ -133,7 +133,12 @@ func (l *outgoing) appendDeliveries(ds []queue.Delivery) bool {
 	if len(s.waiting) == 0 {
 		s.conn.Out.Append(func(dst []byte) []byte {
 			for ; sent < len(ds) && len(s.waiting) == 0 && !l.gone; sent++ {
-				dst = s.appendDelivery(dst, l, &ds[sent])
+				var w undelivered // field by field: a literal would be built on the stack and copied
+				w.link, w.delivery = l, ds[sent]
+				var done bool
+				if dst, done = s.appendTransfers(dst, &w); !done {
+					s.wait(w)
+				}
 			}
 			return dst
 		})
@@ -164,26 +169,13 @@ func (l *outgoing) hasRoom() bool {
 // wait keeps a delivery until the peer's window is wider; mu is held.
 func (s *session) wait(w undelivered) {
 	w.delivery.Message = w.delivery.Message.Clone()
-	if w.head != nil {
-		w.head = append([]byte(nil), w.head...) // it is the scratch
-	}
+	w.head = bytes.Clone(w.head) // it is the scratch
 	s.waiting = append(s.waiting, w)
 	if err := s.conn.Account().TakeUrgent(w.size(), "deliveries that wait for the incoming-window"); err != nil {
 		s.conn.Stop(err)
 		return
 	}
 	s.waitingBytes += w.size()
-}
-
-// appendDelivery writes a delivery, or as much of it as fits into the peer's window: the rest waits. The lock is held.
-func (s *session) appendDelivery(dst []byte, l *outgoing, d *queue.Delivery) []byte {
-	var w undelivered // field by field: a literal would be built on the stack and copied
-	w.link, w.delivery = l, *d
-	dst, done := s.appendTransfers(dst, &w)
-	if !done {
-		s.wait(w)
-	}
-	return dst
 }
 
 // sendWaiting sends waiting deliveries as far as the peer's window goes; mu is held.
@@ -199,7 +191,7 @@ func (s *session) sendWaiting() {
 				dst, done = s.appendTransfers(dst, w)
 			}
 			if !done {
-				w.head = append([]byte(nil), w.head...) // it may be the scratch
+				w.head = bytes.Clone(w.head) // it may be the scratch
 				break
 			}
 			counted := min(w.size(), s.waitingBytes)
@@ -216,21 +208,6 @@ func (s *session) sendWaiting() {
 	for _, l := range s.outgoing.All() {
 		l.sendPendingCredit()
 	}
-}
-
-// sendPendingCredit sends the credit report that waited for earlier deliveries; session.mu is held.
-func (l *outgoing) sendPendingCredit() {
-	if !l.creditPending || l.gone {
-		return
-	}
-	for i := range l.session.waiting {
-		if l.session.waiting[i].link == l {
-			return
-		}
-	}
-	a := l.pendingCredit
-	l.pendingCredit, l.creditPending = queue.Credit{}, false
-	l.appendCredit(a)
 }
 
 // appendTransfers writes the frames of a delivery that are not sent yet; it returns false if the peer's window is full. The
@@ -373,11 +350,7 @@ func (l *outgoing) leave(how terminus.Cause) {
 		t.Link.session = s
 	}
 	l.suspend(t, how)
-	if l.owned != "" {
-		t.Queue = l.owned
-	} else if l.durable != "" {
-		t.Queue = l.durable
-	}
+	t.Queue = cmp.Or(l.owned, l.durable, t.Queue)
 	s.conn.leaveTerminus(t, how)
 }
 

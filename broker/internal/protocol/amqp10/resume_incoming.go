@@ -27,15 +27,15 @@ func (l *incoming) deduplicates() bool {
 	return l.second && l.node.Kind != address.Management && l.node.Kind != address.Coordinator
 }
 
-// resume opens the deduplication set of the terminus for the link, and compares it with the sender's map.
-func (l *incoming) resume(a *frame.Attach) error {
+// resume opens the deduplication set of the terminus for the link, and compares it with the sender's map. A link that is
+// reattached in its session continues where it was instead.
+func (l *incoming) resume(a *frame.Attach, reattached bool) error {
 	t := l.terminus
 	if !l.deduplicates() {
 		t.CloseDedup()
 	} else if err := l.session.conn.endpoint.termini.OpenDedup(t); err != nil {
 		return err
 	}
-	reattached := t.Link.session == l.session && a.Unsettled == nil // 2 §2.6.5
 	t.Link.session = nil
 	l.dedup = t.Dedup
 	if reattached {
@@ -64,7 +64,7 @@ func (l *incoming) resume(a *frame.Attach) error {
 	return nil
 }
 
-// tagsOf returns those of the sender's map.
+// tagsOf returns the tags in the sender's map.
 func tagsOf(a *frame.Attach) (map[string]bool, error) {
 	tags := make(map[string]bool)
 	for k, v := range a.Unsettled.All() {
@@ -72,16 +72,21 @@ func tagsOf(a *frame.Attach) (map[string]bool, error) {
 		if len(tag) == 0 || len(tag) > frame.MaxDeliveryTag {
 			return nil, fault.Link(frame.InvalidField, "unsettled has a delivery-tag of %d bytes: 1 to %d are right", len(tag), frame.MaxDeliveryTag)
 		}
-		state, err := frame.StateOf(v)
-		if err == nil && state.Code == frame.CodeReceived {
-			err = new(frame.Received).Decode(state)
-		}
-		if err != nil {
+		if _, err := unsettledState(v); err != nil {
 			return nil, err
 		}
 		tags[string(tag)] = true
 	}
 	return tags, nil
+}
+
+// unsettledState reads a state in the peer's map, and checks the position in it.
+func unsettledState(v frame.Value) (frame.State, error) {
+	state, err := frame.StateOf(v)
+	if err == nil && state.Code == frame.CodeReceived {
+		err = new(frame.Received).Decode(state)
+	}
+	return state, err
 }
 
 // describe puts the broker's map into attach, as much of it as fits.
@@ -164,8 +169,7 @@ func (l *incoming) suspendPart(t *linkEnd) {
 	if !d.begun || d.duplicate || d.entry != nil || d.transactional || d.settled || len(d.body) == 0 || d.tagged == 0 {
 		return
 	}
-	carried := *d
-	t.Link.carried = &carried
+	t.Link.carried = new(*d)
 	c.endpoint.termini.KeepPart(t, terminus.Part{Tag: string(d.tag[:d.tagged]), Body: d.body}, &c.Config.Limits)
 }
 

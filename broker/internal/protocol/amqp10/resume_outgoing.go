@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -121,7 +122,7 @@ func (l *outgoing) identify(name string) {
 	h := fnv.New64a()
 	h.Write([]byte(c.endpoint.Hub.Incarnation()))
 	h.Write(binary.BigEndian.AppendUint64(nil, q.Identity()))
-	l.identity = binary.BigEndian.AppendUint64(nil, h.Sum64())
+	l.identity = h.Sum(nil)
 }
 
 // message returns the number of the message that a tag stands for.
@@ -146,8 +147,8 @@ func (l *outgoing) reconcile(a *frame.Attach) (r reconciled, err error) {
 		return r, nil
 	}
 	if old != nil {
-		t.Link.holder = old
-		t.Link.dropDeliveries()
+		old.abandon()
+		old.drop()
 	}
 	theirs, err := l.peerStates(a)
 	if err != nil {
@@ -169,42 +170,33 @@ func (l *outgoing) reconcile(a *frame.Attach) (r reconciled, err error) {
 	}
 	for _, h := range held {
 		state, known := theirs[h.ID]
-		switch {
-		case known && state.IsOutcome():
-			continue
-		case known:
-			r.restarts[h.Tag] = restart{known: true, from: position(state)}
-		case a.IncompleteUnsettled: // it may know it all the same
-			r.unsettled = append(r.unsettled, h)
+		if state.IsOutcome() {
 			continue
 		}
 		r.unsettled = append(r.unsettled, h)
-		r.again = append(r.again, h.Tag)
+		if known {
+			r.restarts[h.Tag] = restart{known: true, from: position(state)}
+		}
+		if known || !a.IncompleteUnsettled { // the receiver may know a delivery that an incomplete map lacks
+			r.again = append(r.again, h.Tag)
+		}
 	}
 	return r, nil
 }
 
 // peerStates returns the receiver's map by the numbers of the messages; tags that are not of this queue are left out.
-func (l *outgoing) peerStates(a *frame.Attach) (states map[uint64]frame.State, err error) {
+func (l *outgoing) peerStates(a *frame.Attach) (map[uint64]frame.State, error) {
+	states := make(map[uint64]frame.State)
 	for k, v := range a.Unsettled.All() {
 		tag, _ := k.Bytes()
-		state, err := frame.StateOf(v)
+		state, err := unsettledState(v)
 		if err != nil {
 			return nil, err
 		}
 		if state.Code == frame.CodeDeclared {
 			return nil, fault.Link(frame.InvalidField, "unsettled has the state declared for a delivery, which is only an outcome of requests to a coordinator")
 		}
-		if state.Code == frame.CodeReceived {
-			var r frame.Received
-			if err := r.Decode(state); err != nil {
-				return nil, err
-			}
-		}
 		if id, ok := l.message(tag); ok {
-			if states == nil {
-				states = make(map[uint64]frame.State)
-			}
 			states[id] = state
 		}
 	}
@@ -232,18 +224,11 @@ func (l *outgoing) countLost(theirs map[uint64]frame.State) {
 
 // claim takes messages that the receiver had before the broker was started, or through another node.
 func (l *outgoing) claim(theirs map[uint64]frame.State) {
-	held := make(map[uint64]bool)
+	missing := maps.Clone(theirs)
 	for _, h := range l.hub.Holdings() {
-		held[h.ID] = true
+		delete(missing, h.ID)
 	}
-	var ids []uint64
-	for id := range theirs {
-		if !held[id] {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids) // they are resumed in this order
-	l.hub.Claim(ids)
+	l.hub.Claim(slices.Sorted(maps.Keys(missing))) // they are resumed in this order
 }
 
 // applyPeerOutcomes applies the outcomes in the receiver's map, durably if the link asks for that: when the receiver sees that
@@ -304,13 +289,7 @@ func (r *reconciled) describe(a *frame.Attach, frameBytes int) {
 // resume begins deliveries: first those that the link had.
 func (l *outgoing) resume(r reconciled) {
 	if r.only { // a delivery that the receiver does not know is new to it
-		known := r.again[:0]
-		for _, tag := range r.again {
-			if r.restarts[tag].known {
-				known = append(known, tag)
-			}
-		}
-		r.again = known
+		r.again = slices.DeleteFunc(r.again, func(tag uint64) bool { return !r.restarts[tag].known })
 	}
 	if len(r.again) > 0 || r.only {
 		l.hub.Redeliver(r.again, r.only)

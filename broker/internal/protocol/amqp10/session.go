@@ -73,8 +73,6 @@ const (
 	incomingWindow = 2048
 	// outgoingWindow is the window that the broker announces: only the peer's own window limits the frames sent to it.
 	outgoingWindow = math.MaxInt32
-	// firstID is the transfer-id of the first frame that a session is sent.
-	firstID = 0
 )
 
 // handleBegin begins a session. 2 §2.5.1
@@ -95,7 +93,7 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 	s := &session{
 		conn: c, channel: f.Channel,
 		received: window{next: p.NextOutgoingID, left: incomingWindow},
-		nextID:   firstID, writable: p.IncomingWindow,
+		writable: p.IncomingWindow,
 	}
 	s.announced = s.received
 	c.sessionsMu.Lock()
@@ -104,7 +102,7 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 	c.Channels.Add(1)
 	c.endpoint.Hub.Stats().Churn.ChannelsOpened.Add(1)
 	c.send(f.Channel, &frame.Begin{
-		RemoteChannel: frame.Some(f.Channel), NextOutgoingID: firstID, IncomingWindow: incomingWindow, OutgoingWindow: outgoingWindow,
+		RemoteChannel: frame.Some(f.Channel), IncomingWindow: incomingWindow, OutgoingWindow: outgoingWindow,
 		HandleMax: s.maxHandles() - 1,
 	})
 	return nil
@@ -339,11 +337,7 @@ func (s *session) handleFlow(f *frame.Frame) error {
 	if err := p.Decode(f.Body, s.conn.limits()); err != nil {
 		return err
 	}
-	next := p.NextIncomingID.Value
-	if !p.NextIncomingID.Present { // it has not seen our begin
-		next = firstID
-	}
-	resumed, err := s.setWindow(next, p.IncomingWindow)
+	resumed, err := s.setWindow(p.NextIncomingID.Value, p.IncomingWindow) // absent before the peer has seen our begin, in which it is zero
 	if err != nil {
 		return err
 	}
@@ -376,10 +370,7 @@ func (s *session) setWindow(next, size uint32) (resumed []*outgoing, err error) 
 	if int32(onTheWay) < 0 {
 		return nil, fault.Session(frame.InvalidField, "next-incoming-id %d of a flow is that of a transfer which was not sent", next)
 	}
-	s.writable = 0
-	if size > onTheWay {
-		s.writable = size - onTheWay
-	}
+	s.writable = size - min(size, onTheWay)
 	s.sendWaiting()
 	if len(s.waiting) == 0 {
 		resumed, s.paused = s.paused, nil

@@ -1,7 +1,6 @@
 package amqp10
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 
@@ -17,14 +16,9 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// attachOutgoing attaches a link to a source.
-func (s *session) attachOutgoing(a *frame.Attach) error {
-	c := s.conn
-	t, err := c.claim(a)
-	if err != nil {
-		return err
-	}
-	l := &outgoing{link: link{session: s, handle: a.Handle, name: a.Name, terminus: t}, settled: a.SenderSettleMode == frame.SenderSettled, maxMessageSize: a.MaxMessageSize}
+// attachSource attaches the link to a source.
+func (l *outgoing) attachSource(a *frame.Attach) error {
+	s, c, t := l.session, l.session.conn, l.terminus
 	source, err := l.resolve(a)
 	if err != nil {
 		l.releaseNode()
@@ -68,10 +62,9 @@ func (s *session) attachOutgoing(a *frame.Attach) error {
 
 // paired returns the property by which RabbitMQ 4's clients mark the two links of a pair for requests, if the attach has it.
 func paired(a *frame.Attach) frame.Map {
-	if v, ok := a.Properties.Lookup("paired"); ok {
-		if yes, _ := v.Bool(); yes {
-			return frame.AppendBool(frame.AppendSymbol(nil, "paired"), true)
-		}
+	v, _ := a.Properties.Lookup("paired")
+	if yes, _ := v.Bool(); yes {
+		return frame.AppendBool(frame.AppendSymbol(nil, "paired"), true)
 	}
 	return nil
 }
@@ -82,26 +75,24 @@ var outcomesKnown = []string{"amqp:accepted:list", "amqp:rejected:list", "amqp:r
 // resolve finds or creates the node of a link's source, joins its queue, and returns the source for the answer.
 func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 	c := l.session.conn
-	if a.Source == nil {
-		return l.recover(a)
-	}
 	wanted := a.Source
-	if err := checkSource(wanted); err != nil {
-		return nil, err
+	switch {
+	case wanted == nil:
+		return l.recover(a)
+	case !slices.Contains([]frame.DistributionMode{"", frame.DistributionMove, frame.DistributionCopy}, wanted.DistributionMode):
+		return nil, fault.Link(frame.InvalidField, "distribution-mode %s is not known", wanted.DistributionMode)
+	case !wanted.Dynamic && wanted.Address == "":
+		return nil, fault.Link(frame.InvalidField, "source has no address")
 	}
-	source := &frame.Source{Address: wanted.Address, ExpiryPolicy: frame.ExpireSessionEnd, DistributionMode: wanted.DistributionMode, DefaultOutcome: wanted.DefaultOutcome,
+	source := &frame.Source{Address: wanted.Address, ExpiryPolicy: frame.ExpireSessionEnd, DistributionMode: wanted.DistributionMode, DefaultOutcome: ownState(wanted.DefaultOutcome),
 		Outcomes: outcomesKnown, Capabilities: address.KnownCapabilities(wanted.Capabilities)}
-	source.DefaultOutcome.Fields = bytes.Clone(source.DefaultOutcome.Fields) // it aliases the read buffer, and the terminus keeps it
 	var err error
 	if source.Filter, l.filters, err = filter.Compile(wanted.Filter); err != nil {
 		return nil, err
 	}
 	l.browses = wanted.DistributionMode == frame.DistributionCopy
-	l.defaultOutcome = queue.Release
-	if wanted.DefaultOutcome.Code != 0 {
-		if l.defaultOutcome, _, err = outcome.Of(wanted.DefaultOutcome); err != nil {
-			return nil, err
-		}
+	if l.defaultOutcome, _, err = outcome.Of(wanted.DefaultOutcome); err != nil { // released, if the source names none
+		return nil, err
 	}
 	if wanted.Dynamic {
 		name, properties, err := l.createDynamic(wanted.DynamicNodeProperties)
@@ -109,10 +100,7 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 			return nil, err
 		}
 		source.Address, source.Dynamic, source.DynamicNodeProperties = address.QueueAddress(name), true, properties
-		if err := l.setLifetime(wanted, source, l.ownership(name)); err != nil {
-			return nil, err
-		}
-		return source, l.consume(name, a, false)
+		return source, l.consumeQueue(name, a, source)
 	}
 	n, err := c.nodes().Resolve(wanted.Address, wanted.Capabilities)
 	if err != nil {
@@ -125,17 +113,11 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 		if err := c.Access.Read(n.Queue); err != nil { // before the result reveals whether the queue exists
 			return nil, err
 		}
-		if err := c.nodes().EnsureQueue(n); err != nil {
-			return nil, err
-		}
-		if err := l.joinNode(n.Queue); err != nil {
+		if err := l.joinNode(n); err != nil {
 			return nil, err
 		}
 		l.filters.Restrict(source, n.Kind, true, c.Origin)
-		if err := l.setLifetime(wanted, source, l.ownership(n.Queue)); err != nil {
-			return nil, err
-		}
-		return source, l.consume(n.Queue, a, false)
+		return source, l.consumeQueue(n.Queue, a, source)
 	}
 	if l.browses {
 		return nil, fault.Link(frame.NotImplemented, "a subscription has its messages for itself: distribution-mode copy is for queues")
@@ -157,15 +139,16 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 	return source, l.subscribeDurably(n, a, source)
 }
 
-// checkSource refuses a source that the broker cannot serve.
-func checkSource(s *frame.Source) error {
-	switch {
-	case s.DistributionMode != "" && s.DistributionMode != frame.DistributionMove && s.DistributionMode != frame.DistributionCopy:
-		return fault.Link(frame.InvalidField, "distribution-mode %s is not known", s.DistributionMode)
-	case !s.Dynamic && s.Address == "":
-		return fault.Link(frame.InvalidField, "source has no address")
+// consumeQueue joins the queue that is the node of the source.
+func (l *outgoing) consumeQueue(name string, a *frame.Attach, source *frame.Source) error {
+	of := nodeShared
+	if l.owned == name || l.terminus.Queue == name && l.terminus.Bound {
+		of = nodeOwned
 	}
-	return nil
+	if err := l.setLifetime(a.Source, source, of); err != nil {
+		return err
+	}
+	return l.consume(name, a, false)
 }
 
 // selects is the queue.Filter of the link. A message that cannot be examined ends the connection and stays in the queue, where a
@@ -194,9 +177,8 @@ func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err er
 		return err
 	}
 	l.hub, err = l.session.conn.Host.Queues.Consume(l.session.conn.Access, name, o)
-	l.terminus.Release() // of another source: not before, since it may be the last consumer of its queue
-	var e *errcode.Error
-	if errors.As(err, &e) && e.Code == errcode.Refused { // in exclusive use
+	l.terminus.Release()                                                              // of another source: not before, since it may be the last consumer of its queue
+	if e, ok := errors.AsType[*errcode.Error](err); ok && e.Code == errcode.Refused { // in exclusive use
 		return fault.Link(frame.ResourceLocked, "%s", e.Text)
 	}
 	return err

@@ -6,17 +6,18 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 )
 
 // claim makes the connection the owner of the terminus of a link's name. If another link has that name, it ends. 2 §2.6.1
-func (c *connection) claim(a *frame.Attach) (*linkEnd, error) {
+func (c *connection) claim(a *frame.Attach, size int) (*linkEnd, error) {
 	t, err := c.own(c.client().NameOf(c.container, a))
 	if err != nil {
 		return nil, err
 	}
-	if err = c.admitTerminus(t, a); err == nil {
+	if err = c.admitTerminus(t, a, size); err == nil {
 		err = c.endpoint.termini.Acquire(t, c.client(), a)
 	}
 	if err != nil {
@@ -67,9 +68,7 @@ func (c *connection) steal(name terminus.Name, other *connection) error {
 		<-other.readerEnded.Done() // its reader has ended, and gives up all it has
 		return nil
 	}
-	end, slow := time.NewTimer(stealGiveUpTimeout), time.NewTimer(stealTimeout)
-	defer end.Stop()
-	defer slow.Stop()
+	end, slow := time.After(stealGiveUpTimeout), time.After(stealTimeout)
 	asked, stopping := c.tasks.Ready(), c.End.Done()
 	for {
 		select {
@@ -77,11 +76,11 @@ func (c *connection) steal(name terminus.Name, other *connection) error {
 			return nil
 		case <-asked:
 			c.tasks.Run(c, false)
-		case <-slow.C:
+		case <-slow:
 			other.Stop(errStolen)
 		case <-stopping:
 			return fault.Link(frame.ResourceLocked, "link %q is attached by another connection", name.Link)
-		case <-end.C:
+		case <-end:
 			return fault.Link(frame.ResourceLocked, "link %q is attached by another connection, which did not give it up within %v", name.Link, stealGiveUpTimeout)
 		}
 	}
@@ -110,4 +109,60 @@ func (c *connection) detachStolen(t *linkEnd) bool {
 	}
 	delete(c.suspended, t)
 	return c.endpoint.termini.Owned(t.Name, c) == t
+}
+
+// A link that attaches through another node of a cluster is stolen in two steps: its connection hands the terminus over as it does for
+// another connection, and the endpoint surrenders it. See package terminus.
+
+// serveDemands surrenders the termini that other nodes want or may have, until the endpoint stops.
+func (e *Endpoint) serveDemands() {
+	var again <-chan time.Time // nil while no connection was asked
+	for {
+		select {
+		case <-e.Stopping():
+			return
+		case <-e.termini.Demanded():
+		case <-again:
+		}
+		again = nil
+		for _, d := range e.termini.Demands() {
+			if d.Owner == nil {
+				e.Go(func() { e.surrender(d.Terminus) }) // ends when the hub has answered
+				continue
+			}
+			if d.Owner.demand(d); again == nil {
+				again = time.After(stealTimeout)
+			}
+		}
+	}
+}
+
+// demand has the connection give up a terminus, or end. After the loss of a claim it always ends: a detach could not tell the peer
+// that its link is there to be resumed, and its deliveries are in doubt.
+func (c *connection) demand(d terminus.Demand[connection, detachedLink]) {
+	switch t := d.Terminus; {
+	case d.Lost:
+		c.Stop(hub.ErrClaimLost)
+	case time.Since(d.Since) >= stealTimeout:
+		c.Stop(errStolen)
+	case !d.Repeated:
+		c.runOnReader(func() {
+			if c.endpoint.termini.Owned(t.Name, c) == t {
+				c.handOver(t.Name)
+			}
+		})
+	}
+}
+
+// surrender gives up a terminus that was removed. Its dynamic node counts it until the link has had time to attach.
+func (e *Endpoint) surrender(t *linkEnd) {
+	if leaveNode := e.termini.Surrender(t); leaveNode != nil {
+		e.Go(func() { // ends when the hub has answered
+			select {
+			case <-time.After(stealGiveUpTimeout):
+			case <-e.Stopping():
+			}
+			leaveNode()
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package amqp10
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"slices"
 	"sync/atomic"
 
@@ -77,7 +78,12 @@ func (ts *transactions) expire(now uint32, limit int64) {
 
 // remove forgets a transaction that has ended.
 func (ts *transactions) remove(t *transaction) {
-	t.removeAcquisitions()
+	for _, a := range t.acquisitions {
+		s := a.link.session
+		if s.acquisitions = slices.DeleteFunc(s.acquisitions, func(o *acquisition) bool { return o == a }); len(s.acquisitions) == 0 {
+			s.acquisitions = nil
+		}
+	}
 	delete(ts.byID, t.id)
 	t.owner.session.declared--
 	t.owner.session.conn.Account().Add(-transactionBytes)
@@ -102,13 +108,26 @@ func unknownTransaction(id []byte) *fault.Error {
 	return fault.Link(frame.UnknownTransaction, "no transaction of this connection has the txn-id %x: it was never declared, or it is discharged", id)
 }
 
-// fail rolls the transaction back for a reason, which its discharge reports.
+// fail rolls the transaction back for a reason, which its discharge reports. Links that are sent settled deliveries in the
+// transaction end: the client could not distinguish further deliveries from those it owns.
 func (t *transaction) fail(e *fault.Error) {
-	if t.failed == nil {
-		t.failed = e
-		mute := t.mute()
-		t.rollback()
-		failLinks(mute, e)
+	if t.failed != nil {
+		return
+	}
+	t.failed = e
+	var muted []*outgoing
+	t.eachAcquisition(func(_ *session, a *acquisition) {
+		if l := a.link; l.settled && l.acquires == a && !l.gone {
+			l.gone, muted = true, append(muted, l)
+		}
+	})
+	t.rollback()
+	for _, l := range muted {
+		l.session.conn.flush()
+		l.leave(terminus.Failed)
+		if l.detached = true; !l.session.isClosed() {
+			l.sendDetach(e)
+		}
 	}
 }
 

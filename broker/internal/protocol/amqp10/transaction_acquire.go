@@ -9,7 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 )
 
@@ -30,13 +29,10 @@ type acquisition struct {
 	state       frame.State // of the link's transfers
 	properties  frame.Map   // of the link's flows
 
-	sent  []span      // guarded by session.mu; deliveries by their wide ids, in order, with those that were settled since
+	sent  []hub.Range // guarded by session.mu; deliveries by their wide ids, in order, with those that were settled since
 	kept  []hub.Range // guarded by session.mu; deliveries that were sent settled, by their tags of the hub
 	count int         // guarded by session.mu; how many in all
 }
-
-// span is wide delivery-ids side by side, both ends included.
-type span struct{ first, last uint64 }
 
 // maxAcquired is how many deliveries one session may have acquired in transactions.
 const maxAcquired = maxRetired
@@ -135,11 +131,7 @@ func (s *session) acquired(w *undelivered) {
 	id, tag := w.id, w.delivery.Tag
 	switch {
 	case !w.link.settled:
-		if n := len(a.sent); n > 0 && a.sent[n-1].last+1 == id {
-			a.sent[n-1].last = id
-		} else {
-			a.sent = append(a.sent, span{id, id})
-		}
+		a.sent = unacked.AppendRange(a.sent, hub.Range{From: id, To: id})
 	case tag == 0: // the hub was done with it before
 		return
 	default:
@@ -160,10 +152,10 @@ func (w *undelivered) state() (s frame.State) {
 
 // each calls fn for the deliveries of the acquisition in a range of wide ids that are not settled; session.mu is held.
 func (a *acquisition) each(from, to uint64, fn func(l *outgoing, id, tag uint64)) {
-	at, _ := slices.BinarySearchFunc(a.sent, from, func(r span, id uint64) int { return cmp.Compare(r.last, id) })
-	for ; at < len(a.sent) && a.sent[at].first <= to; at++ {
+	at, _ := slices.BinarySearchFunc(a.sent, from, func(r hub.Range, id uint64) int { return cmp.Compare(r.To, id) })
+	for ; at < len(a.sent) && a.sent[at].From <= to; at++ {
 		r := a.sent[at]
-		a.link.session.unsettled.Each(max(r.first, from), min(r.last, to), fn)
+		a.link.session.unsettled.Each(max(r.From, from), min(r.To, to), fn)
 	}
 }
 
@@ -176,15 +168,12 @@ func (s *session) acquiredOutside(t *transaction, first, last uint32) (found *ac
 	defer s.mu.Unlock()
 	from, to := s.unsettled.Widen(first), s.unsettled.Widen(last)
 	for _, a := range s.acquisitions {
-		if a.transaction != t {
+		if found == nil && a.transaction != t {
 			a.each(from, to, func(_ *outgoing, id, _ uint64) {
 				if s.retiring[id] == nil {
 					found = a
 				}
 			})
-		}
-		if found != nil {
-			break
 		}
 	}
 	return found
@@ -202,85 +191,74 @@ func (s *session) settledOutside(first, last uint32) {
 	}
 }
 
+// eachAcquisition calls fn for each acquisition of the transaction, with the session of its link locked.
+func (t *transaction) eachAcquisition(fn func(*session, *acquisition)) {
+	for _, a := range t.acquisitions {
+		func() {
+			a.link.session.mu.Lock()
+			defer a.link.session.mu.Unlock()
+			fn(a.link.session, a)
+		}()
+	}
+}
+
 // unretired returns the deliveries that the transaction has acquired and that have no outcome in it. It marks those that
 // have one.
 func (t *transaction) unretired() (list []*retirement) {
-	for _, a := range t.acquisitions {
-		a.eachUnsettled(func(l *outgoing, id, tag uint64) {
-			r := l.session.retiring[id]
+	t.eachAcquisition(func(s *session, a *acquisition) {
+		a.each(0, s.unsettled.Next(), func(l *outgoing, id, tag uint64) {
+			r := s.retiring[id]
 			if r == nil {
 				r = &retirement{transaction: t, link: l, id: id, tag: tag}
 				list = append(list, r)
 			}
 			r.acquired = true
 		})
-	}
+	})
 	return list
-}
-
-// eachUnsettled calls fn for every delivery that is unsettled, with the session locked.
-func (a *acquisition) eachUnsettled(fn func(l *outgoing, id, tag uint64)) {
-	s := a.link.session
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	a.each(0, s.unsettled.Next(), fn)
 }
 
 // kept returns the settlements of deliveries that were sent settled.
 func (t *transaction) kept(o queue.Outcome) (all []hub.Settlement) {
-	for _, a := range t.acquisitions {
-		s := a.link.session
-		s.mu.Lock()
+	t.eachAcquisition(func(_ *session, a *acquisition) {
 		if len(a.kept) > 0 {
 			all = append(all, hub.Settlement{Consumer: a.link.hub, Outcome: o, Ranges: a.kept})
 		}
-		s.mu.Unlock()
-	}
+	})
 	return all
 }
 
 // releaseAcquired forgets the transaction's acquired deliveries. One that was sent in part is sent to its end, in no
 // transaction.
 func (t *transaction) releaseAcquired() {
-	for _, a := range t.acquisitions {
-		s := a.link.session
-		s.mu.Lock()
+	t.eachAcquisition(func(s *session, a *acquisition) {
 		s.acquiredCount -= a.count
 		a.sent, a.kept, a.count = nil, nil, 0
 		if len(s.waiting) > 0 && s.waiting[0].acquired == a {
 			s.waiting[0].acquired = nil
 		}
-		s.mu.Unlock()
-	}
+	})
 }
 
 // abort ends deliveries that were sent in part: the aborting transfer is sent when the peer's window allows it. That
 // settles them. 4 §4.4.3, 2 §2.7.5
-func (t *transaction) abort(lists ...[]*retirement) {
-	for _, a := range t.acquisitions {
-		s := a.link.session
-		s.mu.Lock()
+func (t *transaction) abort(list []*retirement) {
+	t.eachAcquisition(func(s *session, a *acquisition) {
 		if len(s.waiting) > 0 && s.waiting[0].acquired == a {
 			w := &s.waiting[0]
 			w.aborts = t
-			for _, list := range lists {
-				for _, r := range list {
-					r.settled = r.settled || r.link == w.link && r.id == w.id
-				}
+			for _, r := range list {
+				r.settled = r.settled || r.link == w.link && r.id == w.id
 			}
 		}
-		s.mu.Unlock()
-	}
+	})
 }
 
 // aborting reports whether a delivery of the transaction is still to be aborted.
 func (t *transaction) aborting() (yes bool) {
-	for _, a := range t.acquisitions {
-		s := a.link.session
-		s.mu.Lock()
+	t.eachAcquisition(func(s *session, _ *acquisition) {
 		yes = yes || len(s.waiting) > 0 && s.waiting[0].aborts == t
-		s.mu.Unlock()
-	}
+	})
 	return yes
 }
 
@@ -289,43 +267,6 @@ func (t *transaction) disenroll() {
 	for _, a := range t.acquisitions {
 		if a.link.acquires == a {
 			a.link.acquire(nil)
-		}
-	}
-}
-
-// mute stops deliveries to the links that are sent settled deliveries in the transaction, and returns these links: after a
-// failure the client could not distinguish further deliveries from those it owns.
-func (t *transaction) mute() (links []*outgoing) {
-	for _, a := range t.acquisitions {
-		l := a.link
-		l.session.mu.Lock()
-		if l.settled && l.acquires == a && !l.gone {
-			l.gone = true
-			links = append(links, l)
-		}
-		l.session.mu.Unlock()
-	}
-	return links
-}
-
-// failLinks ends links that are mute, for a reason.
-func failLinks(links []*outgoing, e *fault.Error) {
-	for _, l := range links {
-		l.session.conn.flush()
-		l.leave(terminus.Failed)
-		if l.detached = true; !l.session.isClosed() {
-			l.sendDetach(e)
-		}
-	}
-}
-
-// removeAcquisitions takes the transaction's acquisitions out of their sessions.
-func (t *transaction) removeAcquisitions() {
-	for _, a := range t.acquisitions {
-		s := a.link.session
-		s.acquisitions = slices.DeleteFunc(s.acquisitions, func(o *acquisition) bool { return o == a })
-		if len(s.acquisitions) == 0 {
-			s.acquisitions = nil
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package amqp10
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -18,33 +17,14 @@ import (
 type retirement struct {
 	transaction *transaction
 	link        *outgoing
-	id          uint64          // wide, of the session
-	tag         uint64          // of the hub's consumer
-	result      *retiredOutcome // nil without an outcome
-	settled     bool            // the peer has settled it: after a rollback it does not know it any more
-	acquired    bool            // in the same transaction: a rollback takes it back. 4 §4.4.4
+	id          uint64   // wide, of the session
+	tag         uint64   // of the hub's consumer
+	result      *verdict // nil without an outcome
+	settled     bool     // the peer has settled it: after a rollback it does not know it any more
+	acquired    bool     // in the same transaction: a rollback takes it back. 4 §4.4.4
 }
 
-// retiredOutcome is the content of one disposition.
-type retiredOutcome struct {
-	outcome     queue.Outcome
-	decided     bool        // otherwise it is the link's default
-	annotations frame.Map   // owned
-	state       frame.State // owned
-}
-
-func (r *retirement) outcome() queue.Outcome {
-	if !r.result.decided {
-		return r.link.defaultOutcome
-	}
-	return r.result.outcome
-}
-
-// unretired is a delivery that is not settled.
-type unretired struct {
-	link    *outgoing
-	id, tag uint64
-}
+func (r *retirement) outcome() queue.Outcome { return r.result.outcomeFor(r.link) }
 
 // retire puts the outcomes of deliveries into a transaction. 4 §4.4.2
 func (s *session) retire(p *frame.Disposition, last uint32) error {
@@ -52,7 +32,7 @@ func (s *session) retire(p *frame.Disposition, last uint32) error {
 	if err := ts.Decode(p.State); err != nil {
 		return err
 	}
-	v, err := retiredOutcomeOf(ts.Outcome)
+	v, err := verdictOf(ownState(ts.Outcome))
 	if err != nil {
 		return err
 	}
@@ -61,7 +41,7 @@ func (s *session) retire(p *frame.Disposition, last uint32) error {
 		s.detachHolders(p.First, last, unknownTransaction(ts.TxnID))
 		return nil
 	}
-	if !v.decided && !p.Settled {
+	if !v.state.IsOutcome() && !p.Settled {
 		return nil // nothing follows from it
 	}
 	if s.acquiredOutside(t, p.First, last) != nil {
@@ -69,42 +49,29 @@ func (s *session) retire(p *frame.Disposition, last uint32) error {
 		return nil
 	}
 	list := s.unretired(p.First, last)
-	if t.failed == nil && !s.enlist(t, v, list, p.Settled) {
+	if t.failed == nil && !s.enlist(t, &v, list, p.Settled) {
 		t.owner.fail(rollbackError("a delivery has an outcome in another transaction already"))
 		return nil
 	}
 	if t.failed != nil && p.Settled { // the rollback came before it
-		s.requeueUnlisted(t, v, list)
+		requeue(slices.DeleteFunc(list, func(r *retirement) bool { return s.retiring[r.id] != nil }))
 	}
 	return nil
 }
 
-// retiredOutcomeOf reads the outcome of a transactional state.
-func retiredOutcomeOf(state frame.State) (v *retiredOutcome, err error) {
-	v = &retiredOutcome{decided: state.Code != 0}
-	if state.Code == frame.CodeDeclared {
-		return nil, fault.Session(frame.NotAllowed, "declared is only an outcome of requests to a coordinator")
-	}
-	v.state = frame.State{Code: state.Code, Fields: bytes.Clone(state.Fields)}
-	if v.decided {
-		v.outcome, v.annotations, err = outcome.Of(v.state)
-	}
-	return v, err
-}
-
 // unretired returns the deliveries of a range that are not settled, those with an outcome in a transaction included.
-func (s *session) unretired(first, last uint32) (list []unretired) {
+func (s *session) unretired(first, last uint32) (list []*retirement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsettled.Each(s.unsettled.Widen(first), s.unsettled.Widen(last), func(l *outgoing, id, tag uint64) {
-		list = append(list, unretired{link: l, id: id, tag: tag})
+		list = append(list, &retirement{link: l, id: id, tag: tag})
 	})
 	return list
 }
 
 // enlist gives deliveries their outcome in a transaction, or replaces an earlier one. It returns false if one of them has
 // its outcome in another transaction.
-func (s *session) enlist(t *transaction, v *retiredOutcome, list []unretired, settled bool) bool {
+func (s *session) enlist(t *transaction, v *verdict, list []*retirement, settled bool) bool {
 	for _, d := range list {
 		if r := s.retiring[d.id]; r != nil && r.transaction != t {
 			return false
@@ -120,30 +87,19 @@ func (s *session) enlist(t *transaction, v *retiredOutcome, list []unretired, se
 	for _, d := range list {
 		if r := s.retiring[d.id]; r != nil {
 			r.settled = r.settled || settled
-			if v.decided {
+			if v.state.IsOutcome() {
 				r.result = v
 			}
 			continue
 		}
-		r := &retirement{transaction: t, link: d.link, id: d.id, tag: d.tag, result: v, settled: settled}
-		s.retiring[d.id] = r
-		t.retired = append(t.retired, r)
+		d.transaction, d.result, d.settled = t, v, settled
+		s.retiring[d.id] = d
+		t.retired = append(t.retired, d)
 	}
 	if t.countOutcomes(int64(len(list)*unsettledBytes + len(v.state.Fields))); t.failed == nil {
 		t.grow(int64(len(v.state.Fields)))
 	}
 	return true
-}
-
-// requeueUnlisted returns deliveries to their queues that the peer has settled in a transaction which had failed.
-func (s *session) requeueUnlisted(t *transaction, v *retiredOutcome, list []unretired) {
-	var back []*retirement
-	for _, d := range list {
-		if s.retiring[d.id] == nil {
-			back = append(back, &retirement{transaction: t, link: d.link, id: d.id, tag: d.tag, result: v, settled: true})
-		}
-	}
-	requeue(back)
 }
 
 // detachHolders ends the links to which deliveries of a range came, for a reason.
@@ -160,17 +116,18 @@ func (s *session) detachHolders(first, last uint32, e *fault.Error) {
 // outside returns the parts of a range between deliveries that have an outcome in a transaction, for which no other counts
 // until it is discharged; settled means that the peer has settled those.
 func (s *session) outside(first, last uint32, settled bool) (parts []outcome.IDs) {
-	for _, d := range s.unretired(first, last) {
-		r := s.retiring[d.id]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unsettled.Each(s.unsettled.Widen(first), s.unsettled.Widen(last), func(_ *outgoing, wide, _ uint64) {
+		r, id := s.retiring[wide], uint32(wide)
 		if r == nil {
-			continue
+			return
 		}
-		r.settled = r.settled || settled
-		if id := uint32(d.id); id != first {
+		if r.settled = r.settled || settled; id != first {
 			parts = append(parts, outcome.IDs{First: first, Last: id - 1})
 		}
-		first = uint32(d.id) + 1
-	}
+		first = id + 1
+	})
 	if int32(last-first) >= 0 {
 		parts = append(parts, outcome.IDs{First: first, Last: last})
 	}

@@ -30,17 +30,14 @@ func parseQualified(name, address, queue string) (Node, error) {
 // createQualified creates a queue of an address, bound to it so that it gets all messages.
 func (r Resolver) createQualified(n Node) error {
 	exchange, err := r.Host.Exchanges.Get(r.Access, n.address)
-	switch {
-	case errcode.CodeOf(err) != errcode.NotFound:
-		if err != nil {
-			return err
+	if errcode.CodeOf(err) == errcode.NotFound {
+		if r.hasQueue(n.address) {
+			return fault.Link(frame.PreconditionFailed, "there is no queue %q, and %q is a queue, which has no further ones: attach to %q, or declare an exchange of another name", n.Queue, n.address, n.address)
 		}
-	case r.hasQueue(n.address):
-		return fault.Link(frame.PreconditionFailed, "there is no queue %q, and %q is a queue, which has no further ones: attach to %q, or declare an exchange of another name", n.Queue, n.address, n.address)
-	default:
-		if exchange, err = r.createAddress(n.address); err != nil {
-			return err
-		}
+		exchange, err = r.createAddress(n.address)
+	}
+	if err != nil {
+		return err
 	}
 	return r.createBound(n.Queue, n.address, exchange)
 }

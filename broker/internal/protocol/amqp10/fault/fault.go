@@ -5,7 +5,7 @@ package fault
 import (
 	"errors"
 	"fmt"
-	"unicode/utf8"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -31,14 +31,7 @@ const maxDescription = frame.MinMax - 160
 // Wire returns the error as a performative carries it, with as much of its text as fits into the smallest frame.
 func (e *Error) Wire() *frame.Error {
 	text := mapping.Text(e.Text)
-	if len(text) > maxDescription {
-		n := maxDescription
-		for n > 0 && !utf8.RuneStart(text[n]) {
-			n--
-		}
-		text = text[:n]
-	}
-	return &frame.Error{Condition: e.Condition, Description: text}
+	return &frame.Error{Condition: e.Condition, Description: strings.ToValidUTF8(text[:min(len(text), maxDescription)], "")}
 }
 
 func errorf(s frame.Scope, c frame.Condition, format string, args ...any) *Error {

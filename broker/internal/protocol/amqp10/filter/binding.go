@@ -8,32 +8,19 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// addBinding adds the binding of the source to its exchange.
-func (fs *Set) addBinding(code uint64, v frame.Value) error {
-	if fs.binding != nil {
+// addBinding adds the binding of the source to its exchange, which is of a kind.
+func (fs *Set) addBinding(kind string, v frame.Value) error {
+	m, isMap := v.Map()
+	key, isText := v.Bytes()
+	switch {
+	case fs.binding != nil:
 		return fault.Link(frame.InvalidField, "there are several binding filters: a source has one")
+	case kind == "headers" && !isMap:
+		return fault.Link(frame.InvalidField, "a headers-binding filter must be a map")
+	case kind != "headers" && !isText:
+		return fault.Link(frame.InvalidField, "a %s-binding filter must be a string", kind)
 	}
-	b := &bindingFilter{}
-	switch code {
-	case headersBindingCode:
-		m, ok := v.Map()
-		if !ok {
-			return fault.Link(frame.InvalidField, "a headers-binding filter must be a map")
-		}
-		b.kind, b.arguments = "headers", section.Arguments(m)
-	case topicBindingCode:
-		b.kind = "topic"
-	default:
-		b.kind = "direct"
-	}
-	if code != headersBindingCode {
-		text, ok := v.Bytes()
-		if !ok {
-			return fault.Link(frame.InvalidField, "a %s-binding filter must be a string", b.kind)
-		}
-		b.key = string(text)
-	}
-	fs.binding = b
+	fs.binding = &bindingFilter{kind: kind, key: string(key), arguments: section.Arguments(m)}
 	return nil
 }
 

@@ -90,8 +90,12 @@ func (fs *Set) add(code uint64, v frame.Value) (known bool, err error) {
 	case noLocalCode:
 		fs.noLocal = true
 		return true, nil
-	case directBindingCode, topicBindingCode, headersBindingCode:
-		return true, fs.addBinding(code, v)
+	case directBindingCode:
+		return true, fs.addBinding("direct", v)
+	case topicBindingCode:
+		return true, fs.addBinding("topic", v)
+	case headersBindingCode:
+		return true, fs.addBinding("headers", v)
 	}
 	return false, nil
 }

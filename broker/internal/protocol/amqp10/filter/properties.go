@@ -44,7 +44,7 @@ func (fs *Set) addConditions(v frame.Value, application bool) error {
 	}
 	for key, want := range m.All() {
 		name, isText := key.Bytes()
-		k := requirement{name: string(name), want: frame.Value{}}
+		k := requirement{name: string(name)}
 		switch {
 		case !isText:
 			return fault.Link(frame.InvalidField, "the keys of a property filter must be symbols or strings")
@@ -111,12 +111,6 @@ func (fs *Set) headerMeets(k *requirement) bool {
 	case k.affix == whole:
 		v := fs.Header(k.header)
 		return v != selector.Value{} && v == operand(k.want)
-	case k.header == selector.MessageID:
-		text, isText := fs.decoded().MessageID.Bytes()
-		return isText && k.fits(text)
-	case k.header == selector.CorrelationID:
-		text, isText := fs.decoded().CorrelationID.Bytes()
-		return isText && k.fits(text)
 	}
 	text := fs.text(k.header)
 	return text != nil && k.fits(text)

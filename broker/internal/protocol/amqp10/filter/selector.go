@@ -46,10 +46,7 @@ func (fs *Set) decoded() *frame.Properties {
 
 // Property implements selector.Properties.
 func (fs *Set) Property(name string) selector.Value {
-	v, ok := fs.lookUp(name)
-	if !ok {
-		return selector.Value{}
-	}
+	v, _ := fs.lookUp(name)
 	return operand(v)
 }
 
@@ -89,15 +86,23 @@ func (fs *Set) Header(h selector.Header) selector.Value {
 	case selector.GroupSequence:
 		return number(frame.Optional[int64]{Value: int64(fs.decoded().GroupSequence.Value), Present: fs.decoded().GroupSequence.Present})
 	default:
-		return textValue(fs.text(h))
+		if text := fs.text(h); text != nil {
+			return selector.Bytes(text)
+		}
 	}
 	return selector.Value{}
 }
 
-// text returns a header that is a string, a symbol or binary.
+// text returns a header that is a string, a symbol or binary; nil for any other.
 func (fs *Set) text(h selector.Header) []byte {
 	p := fs.decoded()
 	switch h {
+	case selector.MessageID:
+		text, _ := p.MessageID.Bytes()
+		return text
+	case selector.CorrelationID:
+		text, _ := p.CorrelationID.Bytes()
+		return text
 	case selector.UserID:
 		return p.UserID
 	case selector.To:
@@ -116,13 +121,6 @@ func (fs *Set) text(h selector.Header) []byte {
 		return p.ReplyToGroupID
 	}
 	return nil
-}
-
-func textValue(b []byte) selector.Value {
-	if b == nil {
-		return selector.Value{}
-	}
-	return selector.Bytes(b)
 }
 
 func number(v frame.Optional[int64]) selector.Value {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -24,43 +25,33 @@ func bindingPath(b hub.Binding) string {
 	if b.ToExchange {
 		to = "dste="
 	}
-	args := ""
-	if len(b.Arguments) > 0 {
-		args = argumentsHash(b)
-	}
-	return "src=" + escape(b.Source) + ";" + to + escape(b.Destination) + ";key=" + escape(b.Key) + ";args=" + args
+	return "src=" + escape(b.Source) + ";" + to + escape(b.Destination) + ";key=" + escape(b.Key) + ";args=" + argumentsHash(b)
 }
 
 // escape is percent-encoding of all that has a meaning in a binding's path.
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
-// argumentsHash distinguishes bindings that differ in their arguments alone.
+// argumentsHash distinguishes bindings that differ in their arguments alone. It is empty without arguments.
 func argumentsHash(b hub.Binding) string {
+	if len(b.Arguments) == 0 {
+		return ""
+	}
 	s := object.BindingSpec{Source: b.Source, DestinationType: object.DestinationQueue, Destination: b.Destination, RoutingKey: b.Key, Arguments: b.Arguments}
 	sum := sha256.Sum256([]byte(s.Name()))
 	return hex.EncodeToString(sum[:8])
 }
 
-// bindingOf reads the fields of a request.
-func (mn Node) bindingOf(fields frame.Map) (b hub.Binding, ok bool) {
-	b = hub.Binding{Source: text(fields, "source"), Key: text(fields, "binding_key"), Arguments: arguments(fields), Origin: mn.Origin}
+func (mn Node) bind(fields frame.Map) reply {
+	b := hub.Binding{Source: text(fields, "source"), Key: text(fields, "binding_key"), Arguments: arguments(fields), Origin: mn.Origin}
 	if _, toQueue := fields.Lookup("destination_queue"); toQueue {
 		b.Destination = text(fields, "destination_queue")
 	} else {
 		b.Destination, b.ToExchange = text(fields, "destination_exchange"), true
 	}
-	return b, b.Source != "" && b.Destination != ""
-}
-
-func (mn Node) bind(fields frame.Map) reply {
-	b, ok := mn.bindingOf(fields)
-	if !ok {
+	if b.Source == "" || b.Destination == "" {
 		return badRequest("a binding needs source, and destination_queue or destination_exchange")
 	}
-	if err := mn.Host.Exchanges.Bind(context.Background(), mn.Access, b); err != nil {
-		return refusal(err)
-	}
-	return reply{status: statusNoContent}
+	return done(mn.Host.Exchanges.Bind(context.Background(), mn.Access, b))
 }
 
 // parseBindingPath reads the last part of a binding's path, still encoded.
@@ -99,7 +90,7 @@ func (mn Node) unbind(last string) reply {
 		return refusal(err)
 	}
 	for _, b := range all {
-		if b.Key != wanted.Key || (len(b.Arguments) > 0) != (args != "") || args != "" && argumentsHash(b) != args {
+		if b.Key != wanted.Key || argumentsHash(b) != args {
 			continue
 		}
 		b.Origin = mn.Origin
@@ -107,7 +98,7 @@ func (mn Node) unbind(last string) reply {
 			return refusal(err)
 		}
 	}
-	return reply{status: statusNoContent}
+	return reply{status: http.StatusNoContent}
 }
 
 // bindingsBetween returns the bindings from a source to a destination. The user must be allowed to bind there, because the
@@ -150,12 +141,11 @@ func (mn Node) bindings(query string) reply {
 	}
 	var list frame.List
 	for _, b := range all {
-		if q.Has("key") && q.Get("key") != b.Key {
-			continue
+		if !q.Has("key") || q.Get("key") == b.Key {
+			list = frame.AppendMap(list, describeBinding(b))
 		}
-		list = frame.AppendMap(list, describeBinding(b))
 	}
-	return reply{statusOK, frame.AppendList(nil, list)}
+	return reply{http.StatusOK, frame.AppendList(nil, list)}
 }
 
 func describeBinding(b hub.Binding) (m frame.Map) {

@@ -1,7 +1,9 @@
 package management
 
 import (
+	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -15,29 +17,20 @@ func (mn Node) performExchange(verb, name string, fields frame.Map) reply {
 	ctx := context.Background() // the catalogue needs milliseconds for a durable change
 	switch verb {
 	case "PUT":
-		kind := text(fields, "type")
-		if kind == "" {
-			kind = "direct"
-		}
+		kind := cmp.Or(text(fields, "type"), "direct")
 		if !slices.Contains(object.ExchangeTypes, kind) {
 			return badRequest("invalid exchange type '%s'; there are %s", kind, strings.Join(object.ExchangeTypes, ", "))
 		}
 		d := hub.ExchangeDeclaration{Name: name, Spec: object.ExchangeSpec{
 			Type: kind, Durable: flag(fields, "durable", true), AutoDelete: flag(fields, "auto_delete", false), Internal: flag(fields, "internal", false), Arguments: arguments(fields),
 		}}
-		if err := mn.Host.Exchanges.Declare(ctx, mn.Access, d); err != nil {
-			return refusal(err)
-		}
+		return done(mn.Host.Exchanges.Declare(ctx, mn.Access, d))
 	case "DELETE":
-		if err := mn.Host.Exchanges.Delete(ctx, mn.Access, name, false); err != nil {
-			return refusal(err)
-		}
+		return done(mn.Host.Exchanges.Delete(ctx, mn.Access, name, false))
 	case "GET":
 		return mn.describeExchange(name)
-	default:
-		return badRequest("%s on an exchange is not supported", verb)
 	}
-	return reply{status: statusNoContent}
+	return badRequest("%s on an exchange is not supported", verb)
 }
 
 func (mn Node) describeExchange(name string) reply {
@@ -52,5 +45,5 @@ func (mn Node) describeExchange(name string) reply {
 	m = frame.AppendBool(frame.AppendString(m, "durable"), spec.Durable)
 	m = frame.AppendBool(frame.AppendString(m, "auto_delete"), spec.AutoDelete)
 	m = frame.AppendBool(frame.AppendString(m, "internal"), spec.Internal)
-	return reply{statusOK, frame.AppendMap(nil, appendArguments(m, spec.Arguments))}
+	return reply{http.StatusOK, frame.AppendMap(nil, appendArguments(m, spec.Arguments))}
 }

@@ -7,6 +7,7 @@ package management
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -44,18 +45,6 @@ func (mn Node) Answer(m *frame.Message) (*message.Message, error) {
 	return mn.perform(string(m.Properties.Subject), string(m.Properties.To), m.Sections.Body.Value()).message(m.Properties.MessageID), nil
 }
 
-// The statuses of answers.
-const (
-	statusOK         = 200
-	statusCreated    = 201
-	statusNoContent  = 204
-	statusBadRequest = 400
-	statusForbidden  = 403
-	statusNotFound   = 404
-	statusConflict   = 409
-	statusFailed     = 500
-)
-
 // reply is an answer: a status, and a value that is still encoded.
 type reply struct {
 	status int
@@ -69,32 +58,37 @@ func (r reply) message(request frame.Value) *message.Message {
 	if r.body == nil {
 		r.body = frame.AppendNull(nil)
 	}
-	v, _, err := frame.ReadValue(r.body, frame.Limits{Depth: 1 << 20, Elements: 1 << 30})
-	if err != nil {
-		panic("BUG: an answer of the broker's own: " + err.Error())
-	}
-	return &message.Message{Encoding: message.AMQP10, Priority: frame.DefaultPriority, Properties: properties, Payload: frame.AppendValue(nil, v), Owned: true}
+	body := append(frame.AppendDescriptor(nil, frame.CodeValue), r.body...)
+	return &message.Message{Encoding: message.AMQP10, Priority: frame.DefaultPriority, Properties: properties, Payload: body, Owned: true}
 }
 
 // refusal returns the answer for an error, with its text.
 func refusal(err error) reply {
 	e := fault.From(err)
-	status := statusFailed
+	status := http.StatusInternalServerError
 	switch e.Condition {
 	case frame.NotFound:
-		status = statusNotFound
+		status = http.StatusNotFound
 	case frame.UnauthorizedAccess:
-		status = statusForbidden
+		status = http.StatusForbidden
 	case frame.PreconditionFailed:
-		status = statusConflict
+		status = http.StatusConflict
 	case frame.InvalidField, frame.NotAllowed, frame.ResourceLocked, frame.NotImplemented:
-		status = statusBadRequest
+		status = http.StatusBadRequest
 	}
-	return reply{status: status, body: frame.AppendString(nil, e.Text)}
+	return reply{status: status, body: frame.AppendString(nil, mapping.Text(e.Text))}
+}
+
+// done returns the answer to a request that has no result.
+func done(err error) reply {
+	if err != nil {
+		return refusal(err)
+	}
+	return reply{status: http.StatusNoContent}
 }
 
 func badRequest(format string, args ...any) reply {
-	return reply{status: statusBadRequest, body: frame.AppendString(nil, fmt.Sprintf(format, args...))}
+	return reply{status: http.StatusBadRequest, body: frame.AppendString(nil, mapping.Text(fmt.Sprintf(format, args...)))}
 }
 
 // perform does one request.
@@ -122,16 +116,15 @@ func (mn Node) perform(verb, target string, body frame.Value) reply {
 		return mn.performExchange(verb, parts[1], fields)
 	case "auth":
 		if verb == "PUT" && len(parts) == 2 && parts[1] == "tokens" {
-			return reply{status: statusNoContent} // a user of the broker's own stays logged in: no token expires
+			return reply{status: http.StatusNoContent} // a user of the broker's own stays logged in: no token expires
 		}
 	case "bindings":
-		if verb == "POST" && len(parts) == 1 && isMap {
+		switch {
+		case verb == "POST" && len(parts) == 1 && isMap:
 			return mn.bind(fields)
-		}
-		if verb == "GET" && len(parts) == 1 {
+		case verb == "GET" && len(parts) == 1:
 			return mn.bindings(query)
-		}
-		if verb == "DELETE" && len(parts) == 2 {
+		case verb == "DELETE" && len(parts) == 2:
 			return mn.unbind(path[len("/bindings/"):])
 		}
 	}

@@ -3,6 +3,7 @@ package management
 import (
 	"context"
 	"maps"
+	"net/http"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -24,22 +25,21 @@ func (mn Node) performQueue(verb string, parts []string, fields frame.Map) reply
 		if err != nil {
 			return refusal(err)
 		}
-		return reply{statusOK, mn.describeQueue(q)}
+		return reply{http.StatusOK, mn.describeQueue(q)}
 	case "PUT":
 		return mn.declareQueue(name, fields)
 	case "DELETE":
-		n, err := mn.Host.Queues.Delete(context.Background(), mn.Access, name, mn.Origin, false, false)
-		if err != nil {
-			return refusal(err)
-		}
-		return reply{statusOK, counted(n)}
+		return counted(mn.Host.Queues.Delete(context.Background(), mn.Access, name, mn.Origin, false, false))
 	}
 	return badRequest("%s on a queue is not supported", verb)
 }
 
-// counted returns a body with the number of messages that were removed.
-func counted(n int) []byte {
-	return frame.AppendMap(nil, frame.AppendUlong(frame.AppendString(nil, "message_count"), uint64(n)))
+// counted returns the answer to a request that has removed n messages.
+func counted(n int, err error) reply {
+	if err != nil {
+		return refusal(err)
+	}
+	return reply{http.StatusOK, frame.AppendMap(nil, frame.AppendUlong(frame.AppendString(nil, "message_count"), uint64(n)))}
 }
 
 func (mn Node) purge(name string) reply {
@@ -50,11 +50,7 @@ func (mn Node) purge(name string) reply {
 	if err != nil {
 		return refusal(err)
 	}
-	n, err := q.Purge()
-	if err != nil {
-		return refusal(err)
-	}
-	return reply{statusOK, counted(n)}
+	return counted(q.Purge())
 }
 
 func (mn Node) declareQueue(name string, fields frame.Map) reply {
@@ -63,9 +59,9 @@ func (mn Node) declareQueue(name string, fields frame.Map) reply {
 	if d.Exclusive { // it goes with its connection
 		d.Spec.Durable = false
 	}
-	status := statusCreated
+	status := http.StatusCreated
 	if _, err := mn.Host.Queues.Get(name, mn.Origin); err == nil {
-		status = statusOK
+		status = http.StatusOK
 	}
 	q, err := mn.Host.Queues.Declare(context.Background(), mn.Access, d)
 	if err != nil {

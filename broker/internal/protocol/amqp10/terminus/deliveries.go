@@ -50,11 +50,6 @@ func LoadDeliveries(p *hub.Producer) *Deliveries {
 	return s
 }
 
-// SetExpiry sets that of a durable set, in seconds.
-func (s *Deliveries) SetExpiry(expiry uint32) error {
-	return s.producer.SetExpiry(context.Background(), expiry)
-}
-
 // Durable reports whether the set is in the log.
 func (s *Deliveries) Durable() bool { return s.producer != nil }
 
@@ -156,16 +151,4 @@ func (e *Delivery) Decide(state frame.State) (waiter Session, id uint32) {
 }
 
 // Settle removes the delivery from its set.
-func (e *Delivery) Settle() {
-	s := e.set
-	s.mu.Lock()
-	found := s.entries[e.tag]
-	if found != nil {
-		found.settled, found.waiter = true, nil
-		delete(s.entries, e.tag)
-	}
-	s.mu.Unlock()
-	if found != nil && s.producer != nil {
-		s.producer.Settle([]string{e.tag})
-	}
-}
+func (e *Delivery) Settle() { e.set.settle([]string{e.tag}, func(*Delivery) bool { return true }) }

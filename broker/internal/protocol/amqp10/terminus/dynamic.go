@@ -39,11 +39,10 @@ type nodeKey struct {
 
 // CreateNode creates a node that has one link: the one for which it is created.
 func (r *Registry[C, L]) CreateNode(c Client, policy frame.Descriptor) (*DynamicNode, error) {
-	user := c.Access.User()
 	r.mu.Lock()
-	err := r.checkQuotaLocked(c.Host.Name(), user, c.Limits.SuspendedLinks, c.Limits.SuspendedLinksPerUser)
+	err := r.checkQuotaLocked(c)
 	if err == nil {
-		r.addLocked(c.Host.Name(), user, 1)
+		r.addLocked(c.Host.Name(), c.Access.User(), 1)
 	}
 	r.mu.Unlock()
 	if err != nil {

@@ -29,11 +29,11 @@ func (p *Pending) Add(in Session, e *Delivery, id uint32) frame.State {
 
 // Settle removes the deliveries of a range, from their sets, too.
 func (p Pending) Settle(in Session, first, last uint32) {
-	var list []*Delivery
+	bySet := make(map[*Deliveries][]string)
 	take := func(id uint32) {
 		if e := p[id]; e != nil {
 			delete(p, id)
-			list = append(list, e)
+			bySet[e.set] = append(bySet[e.set], e.tag)
 		}
 	}
 	if n := last - first; int(n) < len(p) {
@@ -47,33 +47,26 @@ func (p Pending) Settle(in Session, first, last uint32) {
 			}
 		}
 	}
-	for len(list) > 0 {
-		s := list[0].set
-		tags := make(map[string]bool)
-		list = slices.DeleteFunc(list, func(e *Delivery) bool {
-			if e.set == s {
-				tags[e.tag] = true
-			}
-			return e.set == s
-		})
-		s.settleIn(in, tags)
+	for s, tags := range bySet {
+		s.settle(tags, func(e *Delivery) bool { return e.waiter == in }) // else its link was resumed elsewhere
 	}
 }
 
-// settleIn removes some deliveries of a session, except those whose link was resumed elsewhere.
-func (s *Deliveries) settleIn(in Session, tags map[string]bool) {
-	list := make([]string, 0, len(tags))
+// settle removes the deliveries with some tags, as far as which selects them.
+func (s *Deliveries) settle(tags []string, which func(*Delivery) bool) {
 	s.mu.Lock()
-	for tag := range tags {
-		if e := s.entries[tag]; e != nil && e.waiter == in {
-			e.settled, e.waiter = true, nil
-			delete(s.entries, tag)
-			list = append(list, tag)
+	tags = slices.DeleteFunc(tags, func(tag string) bool {
+		e := s.entries[tag]
+		if e == nil || !which(e) {
+			return true
 		}
-	}
+		e.settled, e.waiter = true, nil
+		delete(s.entries, tag)
+		return false
+	})
 	s.mu.Unlock()
-	if s.producer != nil && len(list) > 0 {
-		s.producer.Settle(list)
+	if s.producer != nil && len(tags) > 0 {
+		s.producer.Settle(tags)
 	}
 }
 

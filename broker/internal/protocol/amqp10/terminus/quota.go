@@ -17,50 +17,40 @@ func (r *Registry[C, L]) SetLifetime(t *Terminus[C, L], c Client, l Lifetime, bo
 	if (bound || t.Name.Container.Value().ID == "") && l.Lasts() {
 		l = Lifetime{Policy: frame.ExpireConnectionClose}
 	}
-	if err := r.reserve(t, l.Lasts(), c.Limits.SuspendedLinks, c.Limits.SuspendedLinksPerUser); err != nil {
-		return err
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if l.Lasts() && !t.counted {
+		if err := r.checkQuotaLocked(c); err != nil {
+			return err
+		}
 	}
+	r.countLocked(t, l.Lasts())
 	t.Lifetime, t.Bound = l, bound
 	t.host, t.access, t.origin = c.Host, c.Access, c.Origin
 	return nil
 }
 
-// reserve counts a terminus that may outlive its connection, or one that may not any more.
-func (r *Registry[C, L]) reserve(t *Terminus[C, L], lasts bool, perHost, perUser int) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if lasts && !t.counted {
-		at := t.Name.Container.Value()
-		if err := r.checkQuotaLocked(at.Host, at.User, perHost, perUser); err != nil {
-			return err
-		}
-	}
-	r.countLocked(t, lasts)
-	return nil
-}
-
 // checkQuotaLocked returns an error if there is no room for one more.
-func (r *Registry[C, L]) checkQuotaLocked(host, user string, perHost, perUser int) error {
-	if n := r.lasting[quotaKey{host: host}]; n >= perHost {
+func (r *Registry[C, L]) checkQuotaLocked(c Client) error {
+	host, user := c.Host.Name(), c.Access.User()
+	if n := r.lasting[quotaKey{host: host}]; n >= c.Limits.SuspendedLinks {
 		return fault.Link(frame.ResourceLimitExceeded, "vhost '%s' has %d links and dynamic nodes that outlive their connections, as many as limits.suspendedLinks allows", host, n)
 	}
-	if n := r.lasting[quotaKey{host, user, true}]; n >= perUser {
+	if n := r.lasting[quotaKey{host, user, true}]; n >= c.Limits.SuspendedLinksPerUser {
 		return fault.Link(frame.ResourceLimitExceeded, "user '%s' has %d links and dynamic nodes that outlive their connections, as many as limits.suspendedLinksPerUser allows", user, n)
 	}
 	return nil
 }
 
+// countLocked counts a terminus that may outlive its connection, or stops counting it.
 func (r *Registry[C, L]) countLocked(t *Terminus[C, L], lasts bool) {
-	if lasts == t.counted {
-		return
-	}
-	t.counted = lasts
-	at := t.Name.Container.Value()
-	if lasts {
+	switch at := t.Name.Container.Value(); {
+	case lasts && !t.counted:
 		r.addLocked(at.Host, at.User, 1)
-	} else {
+	case !lasts && t.counted:
 		r.addLocked(at.Host, at.User, -1)
 	}
+	t.counted = lasts
 }
 
 func (r *Registry[C, L]) addLocked(host, user string, n int) {

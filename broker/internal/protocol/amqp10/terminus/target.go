@@ -58,7 +58,7 @@ func (r *Registry[C, L]) OpenDedup(t *Terminus[C, L]) error {
 		expiry = math.MaxUint32
 	}
 	if t.Dedup != nil {
-		return t.Dedup.SetExpiry(expiry)
+		return t.Dedup.producer.SetExpiry(context.Background(), expiry)
 	}
 	producer, err := t.host.OpenProducer(context.Background(), t.access.Identity(), t.Name.producerName(), expiry, r.yieldOf(t))
 	if err == nil {
