@@ -21,13 +21,11 @@ func (s *Signal) Channel() <-chan struct{} {
 
 // Raise wakes the waiter.
 func (s *Signal) Raise() {
-	c := s.made.Load()
-	if c == nil {
-		return
-	}
-	select {
-	case *c <- struct{}{}:
-	default:
+	if c := s.made.Load(); c != nil {
+		select {
+		case *c <- struct{}{}:
+		default:
+		}
 	}
 }
 

@@ -59,7 +59,7 @@ func (e *Endpoint) tick(generation uint64) {
 	}
 }
 
-// tick ends the connection of a user who may no longer connect, or of a silent peer, and sends a heartbeat if one is due. Time in which
+// tick ends the connection if its user's access is revoked or its peer is silent, and sends a heartbeat if one is due. Time in which
 // the broker does not read is not the peer's silence.
 func (c *Conn) tick(revised bool) {
 	if revised && c.Access.Revoked() {

@@ -29,18 +29,13 @@ func (t *Tasks) Add(task func()) bool {
 
 // Ready returns a channel that is ready when there are functions to run, including those that were queued before.
 func (t *Tasks) Ready() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	c := t.wake.Channel()
-	if t.Pending() {
+	if len(t.list) > 0 {
 		t.wake.Raise()
 	}
 	return c
-}
-
-// Pending reports whether there is something to run.
-func (t *Tasks) Pending() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.list) > 0
 }
 
 // Run runs the queued functions; with last, no more are accepted.

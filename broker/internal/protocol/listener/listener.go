@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -61,13 +62,14 @@ type Set struct {
 	routes []Route
 	budget atomic.Pointer[budget.Budget] // listeners of HTTP run before there is one
 
-	limit    atomic.Int64              // see SetLimit
-	open     atomic.Int64              // connections of all listeners
-	logged   atomic.Pointer[time.Time] // when the log last had a line that the limit is reached; nil for never
-	left     func()                    // leave, bound once
-	trusted  trusted                   // load balancers
-	sniffing sniffing
-	running  crash.Group
+	limit   atomic.Int64              // see SetLimit
+	open    atomic.Int64              // connections of all listeners
+	logged  atomic.Pointer[time.Time] // when the log last had a line that the limit is reached; nil for never
+	left    func()                    // leave, bound once
+	trusted trusted                   // load balancers
+	silent  sync.Map                  // its keys are the connections whose first bytes are awaited
+	closing atomic.Bool               // CloseSilent was called
+	running crash.Group
 }
 
 // New returns a set without listeners.
@@ -212,7 +214,6 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to endpo
 	if len(p.own) == 1 {
 		return conn, p.own[0].FrontEnd
 	}
-	defer p.sniffing.hold(conn)()
 	sniffed, to, err := p.sniff(conn, timeout)
 	if err != nil {
 		p.Logger.Log(context.Background(), turnedAway(err), "cannot detect protocol of connection", "scheme", p.scheme, "peer", conn.RemoteAddr(), "error", err)

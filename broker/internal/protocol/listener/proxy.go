@@ -21,8 +21,9 @@ func newTrusted(networks []string) (t trusted) {
 	return t
 }
 
-func (t trusted) has(a net.Addr) bool {
-	p, err := netip.ParseAddrPort(a.String())
+// has reports whether an address with a port is trusted.
+func (t trusted) has(address string) bool {
+	p, err := netip.ParseAddrPort(address)
 	return err == nil && t.contains(p.Addr())
 }
 
@@ -34,7 +35,7 @@ func (t trusted) contains(a netip.Addr) bool {
 // protocol, version 1 or 2, is read with the first bytes. A connection without a header is the balancer's own, such as a health
 // check.
 func (t trusted) unwrap(conn net.Conn, timeout time.Duration) net.Conn {
-	if len(t) == 0 || !t.has(conn.RemoteAddr()) {
+	if len(t) == 0 || !t.has(conn.RemoteAddr().String()) {
 		return conn
 	}
 	return proxyproto.NewConn(conn, proxyproto.WithPolicy(proxyproto.USE), proxyproto.SetReadHeaderTimeout(timeout), proxyproto.ValidateHeader(ignoreLocal))
@@ -69,8 +70,7 @@ func (t trusted) forwarded(next http.Handler) http.Handler {
 // clientOf returns the client of a request that came through an HTTP proxy: the last address in X-Forwarded-For that is not
 // a proxy's, since clients can write the addresses before it. A loopback address has rights of its own, so no header can claim one.
 func (t trusted) clientOf(r *http.Request) (client netip.Addr, ok bool) {
-	peer, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil || !t.contains(peer.Addr()) {
+	if !t.has(r.RemoteAddr) {
 		return client, false
 	}
 	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")

@@ -35,12 +35,8 @@ func readRevocations(b []byte) (r revocations, err error) {
 }
 
 // verify refuses a peer with a revoked certificate, its own or one of an authority between. It checks every chain of the
-// peer's certificate; one without a revoked certificate is enough.
-func (r revocations) verify(s tls.ConnectionState) error {
-	if len(s.VerifiedChains) == 0 {
-		return nil // it showed no certificate
-	}
-	var err error
+// peer's certificate; one without a revoked certificate is enough. A peer without a certificate has no chain.
+func (r revocations) verify(s tls.ConnectionState) (err error) {
 	for _, chain := range s.VerifiedChains {
 		if err = r.verifyChain(chain); err == nil {
 			return nil

@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -18,6 +17,11 @@ import (
 
 // sniff waits for the first bytes of a connection, which stay to be read. It returns the connection to continue with, and its front end.
 func (p *port) sniff(conn net.Conn, timeout time.Duration) (net.Conn, endpoint.FrontEnd, error) {
+	p.silent.Store(conn, nil)
+	defer p.silent.Delete(conn)
+	if p.closing.Load() {
+		return nil, nil, net.ErrClosed
+	}
 	if err := conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, nil, err
 	}
@@ -115,39 +119,12 @@ func (c *begun) NetConn() net.Conn { return c.Conn }
 // TLS returns the state of the encryption; nil when there is none.
 func (c *begun) TLS() *tls.ConnectionState { return endpoint.TLSState(c.Conn) }
 
-// sniffing are the connections whose first bytes are awaited. They end with the server, as the connections of front ends do.
-type sniffing struct {
-	mu     sync.Mutex
-	conns  map[net.Conn]struct{} // guarded by mu
-	closed bool                  // guarded by mu
-}
-
-// hold takes a connection in until release.
-func (s *sniffing) hold(conn net.Conn) (release func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
-		conn.Close() //nolint:errcheck // the next read fails, as intended
-		return func() {}
-	}
-	if s.conns == nil {
-		s.conns = make(map[net.Conn]struct{})
-	}
-	s.conns[conn] = struct{}{}
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.conns, conn)
-	}
-}
-
-// CloseSilent closes the connections that have not yet shown their protocol, now and from now on.
+// CloseSilent closes the connections that have not yet shown their protocol, now and from now on. They end with the server, as the
+// connections of front ends do.
 func (s *Set) CloseSilent() error {
-	s.sniffing.mu.Lock()
-	defer s.sniffing.mu.Unlock()
-	s.sniffing.closed = true
-	for conn := range s.sniffing.conns {
-		conn.Close() //nolint:errcheck // nothing was received
+	s.closing.Store(true)
+	for conn := range s.silent.Range {
+		conn.(net.Conn).Close() //nolint:errcheck // nothing was received
 	}
 	return nil
 }

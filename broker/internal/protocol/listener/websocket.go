@@ -78,7 +78,12 @@ type webSocketConn struct {
 // newWebSocketConn returns the connection of a handshake, without the credentials that a browser has added for a foreign page.
 func newWebSocketConn(conn net.Conn, r *http.Request, origins []string) *webSocketConn {
 	certificate, loopback := ambientCredentials(r, origins)
-	c := &webSocketConn{Conn: conn, secure: r.TLS, peer: peerOf(r, conn), foreign: !loopback}
+	c := &webSocketConn{Conn: conn, secure: r.TLS, foreign: !loopback}
+	if a, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
+		c.peer = net.TCPAddrFromAddrPort(a)
+	} else {
+		c.peer = conn.RemoteAddr()
+	}
 	if r.TLS != nil && !certificate {
 		c.secure = new(*r.TLS)
 		c.secure.PeerCertificates, c.secure.VerifiedChains = nil, nil
@@ -91,15 +96,6 @@ func (c *webSocketConn) Foreign() bool { return c.foreign }
 
 // RemoteAddr implements net.Conn.
 func (c *webSocketConn) RemoteAddr() net.Addr { return c.peer }
-
-// peerOf returns the address of the client that made a request, or the connection's address if the request has none.
-func peerOf(r *http.Request, conn net.Conn) net.Addr {
-	a, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil {
-		return conn.RemoteAddr()
-	}
-	return net.TCPAddrFromAddrPort(a)
-}
 
 // TLS returns the state of the encryption; nil when there is none.
 func (c *webSocketConn) TLS() *tls.ConnectionState { return c.secure }

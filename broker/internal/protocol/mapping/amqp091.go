@@ -49,14 +49,19 @@ type toAMQP091 struct {
 	left    int // bytes that may be added
 }
 
-func (e *toAMQP091) read(m *message.Message) {
+// lifetime sets the delivery mode, and the milliseconds that are left until an expiry.
+func (e *toAMQP091) lifetime(persistent bool, expiry int64) {
 	e.basic.DeliveryMode = 1
-	if m.QoS > 0 {
+	if persistent {
 		e.basic.DeliveryMode = frame.Persistent
 	}
-	if m.Expiry != 0 {
-		e.basic.Expiration = strconv.AppendInt(nil, left(m.Expiry), 10)
+	if expiry != 0 {
+		e.basic.Expiration = strconv.AppendInt(nil, max(expiry-time.Now().UnixMilli(), 0), 10)
 	}
+}
+
+func (e *toAMQP091) read(m *message.Message) {
+	e.lifetime(m.QoS > 0, m.Expiry)
 	qos := int8(min(m.QoS, 2))
 	e.headers = e.headers.With(headerQoS, qos).With(headerPublishQoS, qos)
 	if m.Retain {
@@ -70,9 +75,6 @@ func (e *toAMQP091) read(m *message.Message) {
 		e.properties(packet.Properties(m.Properties))
 	}
 }
-
-// left returns how many milliseconds are left until a time in milliseconds since 1970.
-func left(expiry int64) int64 { return max(expiry-time.Now().UnixMilli(), 0) }
 
 func (e *toAMQP091) properties(all packet.Properties) {
 	users := 0

@@ -12,7 +12,6 @@ import (
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
 // A message of AMQP 1.0 is one of 0-9-1 to MQTT, and one of MQTT is one of 0-9-1 to AMQP 1.0: there are two pairs of
@@ -71,8 +70,8 @@ func Priority(m *message.Message) uint8 {
 	if m.Encoding != message.MQTT {
 		return m.Priority
 	}
-	if v, ok := (&AttributesMQTT{packet.Properties(m.Properties)}).Header(userOfAMQP + "priority"); ok {
-		if n, err := strconv.ParseUint(v.(string), 10, 8); err == nil {
+	if v, ok := userProperty(m.Properties, userOfAMQP+"priority"); ok {
+		if n, err := strconv.ParseUint(string(v), 10, 8); err == nil {
 			return uint8(n)
 		}
 	}
@@ -138,7 +137,6 @@ type toAMQP10 struct {
 	created     int64
 	text        bool // the payload is a string
 	encoded     bool // the payload is sections
-	last        map[string]basic.Value
 }
 
 func (a *toAMQP10) read(m *message.Message) {
@@ -147,18 +145,7 @@ func (a *toAMQP10) read(m *message.Message) {
 	if len(p) < 2 || b.Decode(p) != nil {
 		return
 	}
-	a.last = make(map[string]basic.Value)
-	for name, v := range b.Headers.All() { // of one that is there twice the last counts
-		a.last[string(name)] = v
-	}
-	for name := range b.Headers.All() {
-		v, ok := a.last[string(name)]
-		if !ok {
-			continue
-		}
-		delete(a.last, string(name))
-		a.header(string(name), v)
-	}
+	eachDistinct(b.Headers, a.header)
 	a.identify(&a.properties.MessageID, longer(a.long[0], b.MessageID), a.ids[0])
 	a.identify(&a.properties.CorrelationID, longer(a.long[1], b.CorrelationID), a.ids[1])
 	a.properties.UserID = nilIfEmpty(b.UserID)
@@ -453,18 +440,24 @@ func appendValue(dst []byte, v basic.Value) ([]byte, bool) {
 
 // tableMap returns a table as a map, in which a name is only once.
 func tableMap(t basic.Table) (m frame.Map) {
+	eachDistinct(t, func(name string, v basic.Value) {
+		if b, ok := appendValue(frame.AppendString(m, name), v); ok && utf8.ValidString(name) {
+			m = b
+		}
+	})
+	return m
+}
+
+// eachDistinct calls fn once for each name in a table. A name that is there twice has its first place and its last value.
+func eachDistinct(t basic.Table, fn func(name string, v basic.Value)) {
 	last := make(map[string]basic.Value)
 	for name, v := range t.All() {
 		last[string(name)] = v
 	}
 	for name := range t.All() {
-		v, ok := last[string(name)]
-		delete(last, string(name))
-		if ok && utf8.Valid(name) {
-			if b, ok := appendValue(frame.AppendString(m, name), v); ok {
-				m = b
-			}
+		if v, ok := last[string(name)]; ok {
+			delete(last, string(name))
+			fn(string(name), v)
 		}
 	}
-	return m
 }

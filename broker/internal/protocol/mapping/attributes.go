@@ -16,9 +16,16 @@ type AttributesMQTT struct{ Properties packet.Properties }
 
 // Header returns the first user property of a name.
 func (a *AttributesMQTT) Header(name string) (value any, ok bool) {
-	for id, v := range a.Properties.All() {
+	if text, ok := userProperty(a.Properties, name); ok {
+		return string(text), true
+	}
+	return nil, false
+}
+
+func userProperty(all packet.Properties, name string) (text []byte, ok bool) {
+	for id, v := range all.All() {
 		if id == packet.UserProperty && string(v.Name) == name {
-			return string(v.Text), true
+			return v.Text, true
 		}
 	}
 	return nil, false
@@ -31,13 +38,11 @@ func (a *AttributesMQTT) Property(name string) string {
 		v, _ := a.Properties.Get(packet.CorrelationData)
 		return string(v.Bytes)
 	case "message_id":
-		v, _ := a.Header(userOfAMQP + "message-id")
-		text, _ := v.(string)
-		return text
+		text, _ := userProperty(a.Properties, userOfAMQP+"message-id")
+		return string(text)
 	case "timestamp":
-		v, _ := a.Header(userOfAMQP + "timestamp")
-		text, _ := v.(string)
-		return text
+		text, _ := userProperty(a.Properties, userOfAMQP+"timestamp")
+		return string(text)
 	}
 	return ""
 }
@@ -125,13 +130,15 @@ func attributesOfAMQP10(m *message.Message) router.Attributes {
 
 // Header looks up an application property, or else an annotation.
 func (a *AttributesAMQP10) Header(name string) (value any, ok bool) {
-	v, ok := a.Message.Sections.ApplicationProperties.Map().Lookup(name)
-	if !ok {
-		if v, ok = a.Message.Sections.MessageAnnotations.Map().Lookup(name); !ok {
-			return nil, false
-		}
+	v, ok := lookUp(&a.Message.Sections, name)
+	return Plain(v), ok
+}
+
+func lookUp(s *frame.Sections, name string) (frame.Value, bool) {
+	if v, ok := s.ApplicationProperties.Map().Lookup(name); ok {
+		return v, true
 	}
-	return Plain(v), true
+	return s.MessageAnnotations.Map().Lookup(name)
 }
 
 // Property returns one of object.HashProperties.

@@ -1,6 +1,8 @@
 package mapping
 
 import (
+	"slices"
+
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
@@ -20,7 +22,7 @@ func addDeath(deaths []death, d hub.Death, also []string) []death {
 		if old.queue == d.Queue && old.reason == d.Reason {
 			old.count++
 			old.last = d.At
-			return append([]death{old}, append(deaths[:i:i], deaths[i+1:]...)...)
+			return slices.Concat([]death{old}, deaths[:i], deaths[i+1:])
 		}
 	}
 	keys := append([]string{d.RoutingKey}, also...)

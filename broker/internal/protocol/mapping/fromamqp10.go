@@ -20,7 +20,8 @@ func (e *toAMQP091) readAMQP10(m *message.Message) {
 	if s.Scan(m.Properties, unlimited) != nil {
 		return // it was checked when it was published
 	}
-	e.amqp10Header(m)
+	e.basic.Priority = m.Priority
+	e.lifetime(m.Durable, m.Expiry)
 	p := &s.Properties
 	e.short(&e.basic.ContentType, "", p.ContentType)
 	e.short(&e.basic.ContentEncoding, "", p.ContentEncoding)
@@ -55,17 +56,6 @@ func (e *toAMQP091) readAMQP10(m *message.Message) {
 		e.value(headerPayloadFormat, int8(1))
 	case bodyEncoded:
 		e.basic.Type = []byte(typeOfAMQP10)
-	}
-}
-
-// amqp10Header converts the fields of the header section.
-func (e *toAMQP091) amqp10Header(m *message.Message) {
-	e.basic.DeliveryMode, e.basic.Priority = 1, m.Priority
-	if m.Durable {
-		e.basic.DeliveryMode = basic.Persistent
-	}
-	if m.Expiry != 0 {
-		e.basic.Expiration = strconv.AppendInt(nil, left(m.Expiry), 10)
 	}
 }
 
@@ -273,10 +263,7 @@ func textValue(v frame.Value) (any, bool) {
 // Plain returns a value as plain data: nil, bool, int64, float64, string, []any or map[string]any, as exchanges compare them with
 // the arguments of bindings.
 func Plain(v frame.Value) any {
-	w, ok := tableValue(v)
-	if !ok {
-		return nil
-	}
+	w, _ := tableValue(v)
 	switch w := w.(type) {
 	case basic.Value:
 		return w.Any()
@@ -290,7 +277,6 @@ func Plain(v frame.Value) any {
 				w[i] = x.Any()
 			}
 		}
-		return w
 	}
 	return w
 }

@@ -7,7 +7,6 @@ import (
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
 // The headers of 0-9-1, and user properties of MQTT, that name the group of a message, and its place in it: in the
@@ -27,10 +26,8 @@ func groupOfAMQP10(m *message.Message) (id []byte, closes bool) {
 // groupOfHeaders reads the group in headers of 0-9-1, or in user properties of MQTT.
 func groupOfHeaders(m *message.Message) (id []byte, closes bool) {
 	for _, name := range groupHeaders {
-		if v, ok := headerOf(m, name); ok {
-			if id = textOf(v); len(id) > 0 {
-				break
-			}
+		if id = textOfHeader(m, name); len(id) > 0 {
+			break
 		}
 	}
 	if len(id) == 0 {
@@ -48,17 +45,17 @@ func groupOfHeaders(m *message.Message) (id []byte, closes bool) {
 // textOfHeader returns a header of 0-9-1, or the first user property of MQTT with the name.
 func textOfHeader(m *message.Message, name string) []byte {
 	v, _ := headerOf(m, name)
-	return textOf(v)
+	if v.Kind == basic.LongString || v.Kind == basic.Bytes {
+		return v.Raw
+	}
+	return written(v)
 }
 
 // textOfProperty returns an application property of AMQP 1.0, or else an annotation.
 func textOfProperty(m *message.Message, name string) []byte {
 	var s frame.Message
 	s.Scan(m.Properties, unlimited) //nolint:errcheck // it was checked when it was published
-	v, ok := s.Sections.ApplicationProperties.Map().Lookup(name)
-	if !ok {
-		v, _ = s.Sections.MessageAnnotations.Map().Lookup(name)
-	}
+	v, _ := lookUp(&s.Sections, name)
 	if b, isText := v.Bytes(); isText {
 		return b
 	}
@@ -69,25 +66,14 @@ func textOfProperty(m *message.Message, name string) []byte {
 // headerOf returns a header of a message of 0-9-1, or a user property of MQTT.
 func headerOf(m *message.Message, name string) (v basic.Value, ok bool) {
 	if m.Encoding == message.MQTT {
-		for id, p := range packet.Properties(m.Properties).All() {
-			if id == packet.UserProperty && string(p.Name) == name {
-				return basic.Value{Kind: basic.LongString, Raw: p.Text}, true
-			}
-		}
-		return v, false
+		text, ok := userProperty(m.Properties, name)
+		return basic.Value{Kind: basic.LongString, Raw: text}, ok
 	}
 	var b basic.Basic
 	if len(m.Properties) < 2 || b.Decode(m.Properties) != nil {
 		return v, false
 	}
 	return b.Headers.Lookup(name)
-}
-
-func textOf(v basic.Value) []byte {
-	if v.Kind == basic.LongString || v.Kind == basic.Bytes {
-		return v.Raw
-	}
-	return written(v)
 }
 
 // written returns a simple value as text; nil when it is none.

@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -127,14 +128,4 @@ func (a *toMQTT) value(name string, v frame.Value) {
 }
 
 // isText reports whether bytes are a string of MQTT. [MQTT-1.5.3-1], [MQTT-1.5.3-2]
-func isText(b []byte) bool {
-	if len(b) > maxText || !utf8.Valid(b) {
-		return false
-	}
-	for _, x := range b {
-		if x == 0 {
-			return false
-		}
-	}
-	return true
-}
+func isText(b []byte) bool { return len(b) <= maxText && utf8.Valid(b) && bytes.IndexByte(b, 0) < 0 }

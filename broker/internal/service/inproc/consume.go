@@ -3,6 +3,7 @@ package inproc
 import (
 	"cmp"
 	"context"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"iter"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -67,11 +68,7 @@ func (c *Consumer) whyEmpty() error {
 func (c *Consumer) Settle(ctx context.Context, o queue.Outcome, tags ...uint64) (err error) {
 	var ranges []hub.Range
 	for _, tag := range tags {
-		if last := len(ranges) - 1; last >= 0 && ranges[last].To+1 == tag {
-			ranges[last].To = tag
-		} else {
-			ranges = append(ranges, hub.Range{From: tag, To: tag})
-		}
+		ranges = unacked.AppendRange(ranges, hub.Range{From: tag, To: tag})
 	}
 	if len(ranges) == 0 {
 		return nil

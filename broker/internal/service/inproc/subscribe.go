@@ -189,7 +189,6 @@ func (b *buffer) Cancelled(*hub.Consumer) {
 
 // Stop ends the subscription after a panic in a callback. It implements crash.Owner.
 func (b *buffer) Stop(cause error) {
-	p := cause.(*crash.Panic)
-	b.options.Logger.Error(b.options.Name+" ends because of an internal error; please report it", "panic", p.Value, "stack", string(p.Stack))
+	crash.Log(b.options.Logger, b.options.Name+" ends because of an internal error; please report it", cause)
 	b.failed.Store(true)
 }
