@@ -123,6 +123,13 @@ func TestManagement(t *testing.T) {
 }
 
 // TestBadRequests: a request that cannot be answered ends the link: there is no link for the answer, or no reply-to.
+// A path can name a queue in bytes that no string of AMQP 1.0 holds. The refusal repeats the name.
+func TestManagementOfNameThatIsNotText(t *testing.T) {
+	b := start(t, defaults())
+	_, s := b.client()
+	b.manage(s).ask("404", "GET", "/queues/%ff", nil)
+}
+
 func TestBadRequests(t *testing.T) {
 	b := start(t, defaults())
 	for name, x := range map[string]struct {
