@@ -164,6 +164,7 @@ func (e *Endpoint) Connections() []client.ConnectionState {
 
 // AppendLive appends the live connections, in any order.
 func (e *Endpoint) AppendLive(dst []Inspectable) []Inspectable {
+	dst = slices.Grow(dst, e.Count())
 	e.eachLive(func(c *Conn) { dst = append(dst, c.handler) })
 	return dst
 }

@@ -37,6 +37,9 @@ func ipOf(a net.Addr) netip.Addr {
 	if a == nil {
 		return netip.Addr{}
 	}
+	if tcp, ok := a.(*net.TCPAddr); ok { // without the allocations of its text
+		return tcp.AddrPort().Addr().Unmap()
+	}
 	if a.Network() == "unix" {
 		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}

@@ -62,8 +62,8 @@ func (w *poller) Add(fd uintptr, s waker) error {
 	w.parked[fd] = s
 	w.mu.Unlock()
 	var failed error
-	event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLONESHOT, Fd: int32(fd)}
 	err := w.raw.Control(func(epoll uintptr) {
+		event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLONESHOT, Fd: int32(fd)}
 		failed = unix.EpollCtl(int(epoll), unix.EPOLL_CTL_MOD, int(fd), &event)
 		if failed == unix.ENOENT { // a socket is forgotten when it is closed
 			failed = unix.EpollCtl(int(epoll), unix.EPOLL_CTL_ADD, int(fd), &event)

@@ -15,6 +15,13 @@ import (
 // hub at once by settle. An unexpected acknowledgement is of a session that ended, or comes twice: version 3.1.1 has no
 // answer to it, version 5 has one for PUBREC alone.
 
+// acked has the acknowledgements since the last flush.
+type acked struct {
+	done     []uint64        // tags of the session's deliveries
+	returned []queueDelivery // deliveries of queues
+	released []release       // PUBRECs
+}
+
 // plainAckBytes is the size of an acknowledgement without reason code and properties.
 const plainAckBytes = 4
 
@@ -61,6 +68,9 @@ func (o *outgoing) handleAck(frame []byte) (err error) {
 }
 
 func (o *outgoing) acknowledgedLocked(a ack) error {
+	if o.acked == nil {
+		o.acked = new(acked)
+	}
 	switch a.kind {
 	case packet.TypePuback:
 		return o.completeLocked(a.id, awaitsPuback)
@@ -75,14 +85,14 @@ func (o *outgoing) completeLocked(id uint16, last flightState) error {
 	f := o.inflight.find(id)
 	if f.tag == 0 {
 		if l, ok := o.inflight.takeQueueDelivery(id); ok {
-			o.returned = append(o.returned, l)
+			o.acked.returned = append(o.acked.returned, l)
 		}
 		return nil
 	}
 	if f.state != last {
 		return protocolError(fmt.Sprintf("acknowledgement of packet identifier %d is not the one that it waits for", id))
 	}
-	o.done = append(o.done, o.inflight.take(id)) // with any reason [MQTT5-4.4.0-2], [MQTT5-4.8.2-6]
+	o.acked.done = append(o.acked.done, o.inflight.take(id)) // with any reason [MQTT5-4.4.0-2], [MQTT5-4.8.2-6]
 	return nil
 }
 
@@ -91,14 +101,14 @@ func (o *outgoing) receivedLocked(id uint16, reason packet.ReasonCode) error {
 	f := o.inflight.find(id)
 	switch {
 	case f.tag == 0:
-		o.released = append(o.released, release{id: id, reason: o.conn.reason(packet.PacketIDNotFound)})
+		o.acked.released = append(o.acked.released, release{id: id, reason: o.conn.reason(packet.PacketIDNotFound)})
 	case f.state == awaitsPuback:
 		return protocolError(fmt.Sprintf("PUBREC for packet identifier %d, which has QoS 1", id))
 	case reason >= packet.Failure: // the client does not want it [MQTT5-4.4.0-2], [MQTT5-4.8.2-6]
-		o.done = append(o.done, o.inflight.take(id))
+		o.acked.done = append(o.acked.done, o.inflight.take(id))
 	default:
 		o.inflight.received(id)
-		o.released = append(o.released, release{id: id, tag: f.tag})
+		o.acked.released = append(o.acked.released, release{id: id, tag: f.tag})
 	}
 	return nil
 }
@@ -120,18 +130,21 @@ type release struct {
 
 // settle passes the client's acknowledgements since the last flush to the hub.
 func (o *outgoing) settle() {
-	if len(o.done) > 0 {
-		o.conn.session.Settle(queue.Accept, rangesOf(o.done)...)
-		o.conn.queues.giveFlow(len(o.done))
-		o.done = o.done[:0]
+	if o.acked == nil {
+		return
+	}
+	if len(o.acked.done) > 0 {
+		o.conn.session.Settle(queue.Accept, rangesOf(o.acked.done)...)
+		o.conn.queues.giveFlow(len(o.acked.done))
+		o.acked.done = o.acked.done[:0]
 		o.conn.replay.wake.Raise()
 	}
-	for _, l := range o.returned {
+	for _, l := range o.acked.returned {
 		l.from.consumer.Settle(queue.Accept, hub.Range{From: l.tag, To: l.tag})
 	}
-	o.conn.queues.giveFlow(len(o.returned))
-	o.returned = o.returned[:0]
-	if len(o.released) > 0 {
+	o.conn.queues.giveFlow(len(o.acked.returned))
+	o.acked.returned = o.acked.returned[:0]
+	if len(o.acked.released) > 0 {
 		o.release()
 	}
 }
@@ -140,13 +153,13 @@ func (o *outgoing) settle() {
 // client forgets them, and would take a second PUBLISH for another message. They come in the order of the PUBRECs.
 // [MQTT5-4.3.3-4], [MQTT5-4.3.3-6], [MQTT-4.6.0-4]
 func (o *outgoing) release() {
-	due, tags := make([]ack, len(o.released)), make([]uint64, 0, len(o.released))
-	for i, r := range o.released {
+	due, tags := make([]ack, len(o.acked.released)), make([]uint64, 0, len(o.acked.released))
+	for i, r := range o.acked.released {
 		if due[i] = (ack{id: r.id, kind: packet.TypePubrel, reason: r.reason}); r.tag != 0 {
 			tags = append(tags, r.tag)
 		}
 	}
-	o.released = o.released[:0]
+	o.acked.released = o.acked.released[:0]
 	o.conn.session.Receive(func(err error) { o.conn.sendStored(due, err) }, rangesOf(tags)...)
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
-// A login takes a client from CONNECT to CONNACK. The connection keeps it if the client has named an authentication method, and so may
-// authenticate again. The reader owns it.
+// A login takes a client from CONNECT to CONNACK. The connection keeps a login if the client has named an authentication method, and so
+// may authenticate again. The reader owns it.
 type login struct {
 	conn     *connection
 	method   string // of CONNECT; empty when it named none
@@ -25,15 +25,16 @@ type login struct {
 
 // authenticate authenticates the client, in an exchange if it names a method, and completes the answer.
 func (l *login) authenticate(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
-	if l.method == "" {
+	named := l.conn.login
+	if named == nil {
 		l.conn.Access, err = l.conn.endpoint.Hub.Authority().Authenticate(ctx, l.credentials(p))
 		return err
 	}
-	out, err := l.identifyInSteps(ctx, p)
+	out, err := named.identifyInSteps(ctx, p)
 	if err != nil {
 		return notAuthorized(err)
 	}
-	ack.Properties = l.appendAuthentication(ack.Properties, out)
+	ack.Properties = named.appendAuthentication(ack.Properties, out)
 	return nil
 }
 
@@ -120,7 +121,7 @@ func (l *login) challenge(reason packet.ReasonCode, data []byte) error {
 	if p == nil {
 		return &refusal{packet.PacketTooLarge, errors.New("AUTH would be larger than the client takes")}
 	}
-	l.conn.send(&packet.Auth{Reason: reason, Properties: p})
+	l.conn.send((&packet.Auth{Reason: reason, Properties: p}).Append)
 	return nil
 }
 
@@ -185,10 +186,10 @@ func notAuthorized(err error) error {
 // naming returns how a name in an exchange is read: user or vhost:user, as in the user name of CONNECT. When CONNECT has a
 // user name too, the two must not contradict one another.
 func (l *login) naming(p *packet.Connect) auth.Naming {
-	said := string(p.Username)
+	said, hasName := string(p.Username), p.Username != nil
 	return func(name string) (auth.Credentials, error) {
 		vhost, user, placed := splitUser(name)
-		if p.Username != nil {
+		if hasName {
 			v, u, also := splitUser(said)
 			if u != user || also && placed && v != vhost {
 				return auth.Credentials{}, &auth.Failure{Err: auth.ErrCredentials, Why: "the user name of CONNECT is another than that of the exchange"}

@@ -20,8 +20,8 @@ import (
 
 // accept reads CONNECT and responds to it. When it returns nil, the connection is live.
 func (l *login) accept() error {
-	p, err := l.readConnect()
-	if err != nil {
+	p := new(packet.Connect)
+	if err := l.readConnect(p); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), l.conn.Since().Add(l.conn.Config.Limits.ConnectTimeout()))
@@ -38,7 +38,7 @@ func (l *login) accept() error {
 		CleanStart: p.CleanStart, SessionPresent: ack.SessionPresent, SessionExpirySeconds: l.conn.expiry, KeepAliveSeconds: p.KeepAlive,
 	})
 	l.conn.Out.Cork()
-	l.conn.send(&ack) // [MQTT-3.1.4-4], [MQTT-3.2.2-1 to 3], [MQTT5-3.2.0-2]
+	l.conn.send(ack.Append) // [MQTT-3.1.4-4], [MQTT-3.2.2-1 to 3], [MQTT5-3.2.0-2]
 	l.conn.Open(silenceOf(l.conn.keepAlive), 0)
 	if l.conn.Access.Revoked() || l.conn.queues.lost() { // while the connection was not live, and the tick skipped it
 		l.conn.Out.Uncork()
@@ -52,7 +52,7 @@ func (l *login) accept() error {
 }
 
 // readConnect waits for the first packet, which is CONNECT. [MQTT-3.1.0-1]
-func (l *login) readConnect() (*packet.Connect, error) {
+func (l *login) readConnect(p *packet.Connect) error {
 	frame, err := l.await(l.conn.Config.Limits.PacketBytes, func(first []byte) error {
 		if other := endpoint.Foreign(first); other != "" {
 			return protocolError("client speaks " + other + ", and this listener plain MQTT")
@@ -63,16 +63,15 @@ func (l *login) readConnect() (*packet.Connect, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, l.refuseUnread(err)
+		return l.refuseUnread(err)
 	}
-	p := new(packet.Connect)
 	if err := p.Decode(frame, 0); err != nil {
-		return nil, l.refuseMalformed(p.Version, err)
+		return l.refuseMalformed(p.Version, err)
 	}
 	if _, ok := p.Properties.Get(packet.AuthMethod); ok { // more is read before CONNECT is done with
-		return p, p.Decode(bytes.Clone(frame), 0)
+		return p.Decode(bytes.Clone(frame), 0)
 	}
-	return p, nil
+	return nil
 }
 
 // refuseUnread responds to a CONNECT that is larger than the broker takes, if the received part includes its version.
@@ -156,7 +155,7 @@ func (l *login) refuse(v packet.Version, err error) error {
 	if ack.Reason == packet.UnsupportedVersion { // such a client may not understand properties
 		ack.Properties = nil
 	}
-	l.conn.send(&ack)
+	l.conn.send(ack.Append)
 	return fmt.Errorf("refuse CONNECT: %w", err)
 }
 
@@ -196,13 +195,16 @@ func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Conn
 	if l.conn.incoming != nil { // for its will
 		l.conn.incoming.publisher.SetClaim(l.conn.session.Claim())
 	}
+	l.conn.awaitPreviousWills(ctx)
+	l.conn.keepWill(loggedWill)
+	l.conn.shrinkWill()
+	if !ack.SessionPresent { // it has no subscriptions
+		return nil
+	}
 	if denied := l.conn.session.Suspended(); len(denied) > 0 { // version 5 has a field for it
 		why := fmt.Errorf("subscriptions are suspended, since the user may not have them: %s", strings.Join(denied, ", "))
 		ack.Properties = append(ack.Properties, l.conn.fitting(l.conn.reasonText(why, true), len(ack.Properties))...)
 	}
-	l.conn.awaitPreviousWills(ctx)
-	l.conn.keepWill(loggedWill)
-	l.conn.shrinkWill()
 	if l.conn.version == packet.V5 {
 		l.conn.outgoing.follow(l.conn.session.Subscriptions())
 	}
@@ -226,7 +228,7 @@ func (l *login) negotiate(p *packet.Connect, ack *packet.Connack) error {
 		return nil
 	}
 	if method, ok := p.Properties.Get(packet.AuthMethod); ok {
-		l.method, l.conn.login = string(method.Bytes), l
+		l.conn.login = &login{conn: l.conn, method: string(method.Bytes)}
 	}
 	wanted := p.Properties.Number(packet.SessionExpiry, 0)
 	l.conn.expiry = min(wanted, longest)
@@ -248,7 +250,7 @@ func (l *login) negotiate(p *packet.Connect, ack *packet.Connack) error {
 		a = a.AppendNumber(packet.ServerKeepAlive, uint32(limit)) // [MQTT5-3.2.2-22]
 	}
 	ack.Properties = a
-	if !l.conn.outgoing.fits(len(ack.Append(nil, l.conn.version))) {
+	if l.conn.outgoing.maxPacket > 0 && !l.conn.outgoing.fits(len(ack.Append(nil, l.conn.version))) {
 		return &refusal{packet.PacketTooLarge, errors.New("maximum packet size is less than CONNACK has")}
 	}
 	return nil

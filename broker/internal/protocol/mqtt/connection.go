@@ -216,7 +216,7 @@ func (c *connection) handlePingreq(frame []byte) error {
 	if err := p.Decode(frame, c.version); err != nil {
 		return err
 	}
-	c.send(new(packet.Pingresp)) // [MQTT-3.12.4-1]
+	c.send(new(packet.Pingresp).Append) // [MQTT-3.12.4-1]
 	return nil
 }
 
@@ -243,16 +243,19 @@ func (c *connection) handleDisconnect(frame []byte) error {
 	return errEnd
 }
 
+// An encoder is the method Append of a packet. Unlike a packet.Packet, it lets the packet stay on the stack.
+type encoder func(dst []byte, v packet.Version) []byte
+
 // send appends a packet to the outbox, unless it is larger than the client takes: that counts as sent. [MQTT5-3.1.2-24],
 // [MQTT5-3.1.2-25]
-func (c *connection) send(p packet.Packet) {
-	c.Out.Append(func(dst []byte) []byte { return c.appendPacket(dst, p) })
+func (c *connection) send(encode encoder) {
+	c.Out.Append(func(dst []byte) []byte { return c.appendPacket(dst, encode) })
 }
 
-func (c *connection) appendPacket(dst []byte, p packet.Packet) []byte {
+func (c *connection) appendPacket(dst []byte, encode encoder) []byte {
 	c.endpoint.stats.PacketsOut.Add(1)
 	at := len(dst)
-	if dst = p.Append(dst, c.version); !c.outgoing.fits(len(dst) - at) {
+	if dst = encode(dst, c.version); !c.outgoing.fits(len(dst) - at) {
 		return dst[:at]
 	}
 	return dst

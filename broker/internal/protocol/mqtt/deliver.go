@@ -18,10 +18,7 @@ type outgoing struct {
 	conn      *connection
 	maxPacket int // bytes of the largest packet that the client takes; zero is any. Set by CONNECT
 
-	// Owned by the reader: the acknowledgements since the last flush.
-	done     []uint64        // tags of the session's deliveries
-	returned []queueDelivery // deliveries of queues
-	released []release       // PUBRECs
+	acked *acked // owned by the reader; nil while the client has acknowledged nothing
 
 	mu        sync.Mutex
 	inflight  inflight   // guarded by mu

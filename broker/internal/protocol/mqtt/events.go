@@ -42,13 +42,18 @@ func (c *connection) emitDisconnected(err error) {
 	c.emit(object.EventDisconnected, func(e *events.Event) { e.Disconnected = c.disconnected(err) })
 }
 
-// emitSubscription publishes the event that the client has subscribed or unsubscribed.
-func (c *connection) emitSubscription(kind object.EventKind, s events.Subscribed) {
+// emitSubscription publishes the event that the client has subscribed with a QoS, or unsubscribed.
+func (c *connection) emitSubscription(kind object.EventKind, filter string, qos uint8) {
 	c.presence.mu.Lock()
 	defer c.presence.mu.Unlock()
-	if c.presence.connected {
-		c.emit(kind, func(e *events.Event) { e.Subscribed = new(s) })
+	if !c.presence.connected {
+		return
 	}
+	c.emit(kind, func(e *events.Event) {
+		if e.Subscribed = (&events.Subscribed{Filter: filter}); kind == object.EventSubscribed {
+			e.Subscribed.QoS = new(qos)
+		}
+	})
 }
 
 // emit publishes an event if the virtual host has that kind enabled; presence is locked.

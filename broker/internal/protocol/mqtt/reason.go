@@ -95,7 +95,7 @@ func (c *connection) disconnect(err error) {
 	}
 	p := packet.Disconnect{} // [MQTT5-3.14.2-2], [MQTT5-3.14.2-3]
 	p.Reason, p.Properties = c.closingReason(packet.TypeDisconnect, err)
-	c.Out.AppendLast(func(dst []byte) []byte { return c.appendPacket(dst, &p) })
+	c.Out.AppendLast(func(dst []byte) []byte { return c.appendPacket(dst, p.Append) })
 	c.Out.CloseWrite()
 }
 

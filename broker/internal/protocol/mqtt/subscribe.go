@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -84,8 +83,8 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	if replayed, err = sub.conn.replay.prepare(replayed); err != nil {
 		return err
 	}
-	sub.conn.Out.Cork() // the client may publish when it reads SUBACK, and such messages must not be replayed
-	sub.conn.send(&ack) // [MQTT-3.8.4-1], [MQTT-3.8.4-4]
+	sub.conn.Out.Cork()       // the client may publish when it reads SUBACK, and such messages must not be replayed
+	sub.conn.send(ack.Append) // [MQTT-3.8.4-1], [MQTT-3.8.4-4]
 	sub.conn.queues.resume()
 	sub.conn.replay.start(replayed)
 	return nil
@@ -188,7 +187,7 @@ func (sub subscriber) subscribe(granted []grantedSubscription) (replayed []hub.S
 		return nil, err
 	}
 	for i, w := range granted {
-		sub.conn.emitSubscription(object.EventSubscribed, events.Subscribed{Filter: w.Filter, QoS: new(w.QoS)})
+		sub.conn.emitSubscription(object.EventSubscribed, w.Filter, w.QoS)
 		wanted := w.retainHandling == 0 || w.retainHandling == 1 && !existed[i] // [MQTT5-3.3.1-9 to 11]
 		if kind, rest, _ := topic.Parse(w.Filter); wanted && (kind == topic.Plain || kind == topic.Exclusive) {
 			w.Filter = rest
@@ -251,7 +250,7 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 	for i, f := range p.Filters {
 		sub.conn.queues.leave(f, queue.Release)
 		if existed[i] {
-			sub.conn.emitSubscription(object.EventUnsubscribed, events.Subscribed{Filter: f})
+			sub.conn.emitSubscription(object.EventUnsubscribed, f, 0)
 		}
 	}
 	ack := packet.Unsuback{PacketID: p.PacketID} // [MQTT-2.3.1-7]
@@ -266,6 +265,6 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 		}
 	}
 	sub.conn.Out.Cork()
-	sub.conn.send(&ack) // [MQTT-3.10.4-4], [MQTT-3.10.4-5], [MQTT-3.10.4-6]
+	sub.conn.send(ack.Append) // [MQTT-3.10.4-4], [MQTT-3.10.4-5], [MQTT-3.10.4-6]
 	return nil
 }

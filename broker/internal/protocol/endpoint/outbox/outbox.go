@@ -23,7 +23,8 @@ import (
 // ErrClosed is the error of a box that was closed by its owner.
 var ErrClosed = errors.New("connection is closed")
 
-// Outbox collects frames for one connection. Its methods are safe for concurrent use.
+// Outbox collects frames for one connection. Its methods are safe for concurrent use. Each idle connection has an outbox, so the fields
+// are ordered to fit into 256 bytes.
 type Outbox struct {
 	conn    net.Conn
 	limit   int           // bytes waiting from which the box counts as full
@@ -35,12 +36,12 @@ type Outbox struct {
 	raw     syscall.RawConn              // nil when the socket cannot be written to without blocking
 	attempt func(fd uintptr) (done bool) // writes moving into the socket as far as it goes, bound once
 	moving  []byte                       // of attempt: owned by the writer, or by the holder of mu while there is none
-	moved   int                          // by the last attempt
+	moved   int32                        // by the last attempt
 
-	waiting atomic.Int64 // bytes appended and not yet written
 	wasFull atomic.Bool
-	short   atomic.Bool // the share of memory is used up, so the box is full with its first byte
-	refused atomic.Bool // frames were dropped for lack of memory, so only the last one may follow
+	short   atomic.Bool  // the share of memory is used up, so the box is full with its first byte
+	refused atomic.Bool  // frames were dropped for lack of memory, so only the last one may follow
+	waiting atomic.Int64 // bytes appended and not yet written
 	written atomic.Uint64
 
 	mu      sync.Mutex
@@ -48,9 +49,9 @@ type Outbox struct {
 	spare   []byte // the writer's last buffer, for reuse
 	memory  memory
 	writing bool
-	held    bool      // appended frames wait for Uncork
-	ended   bool      // CloseWrite was called
-	last    time.Time // when the last write ended
+	held    bool          // appended frames wait for Uncork
+	ended   bool          // CloseWrite was called
+	last    time.Duration // when the last write ended, after epoch
 	err     error
 	idle    *sync.Cond // signalled when the writer ends; nil until Close waits for that
 }
@@ -203,13 +204,15 @@ const (
 	maxDirect = 64 << 10
 )
 
+var epoch = time.Now()
+
 // direct writes the waiting frames if the socket was quiet and takes all of them at once. The caller holds mu.
 func (b *Outbox) direct() bool {
 	if b.raw == nil || len(b.buf) > maxDirect || b.wasFull.Load() {
 		return false
 	}
-	now := time.Now()
-	if now.Sub(b.last) < quiet {
+	now := time.Since(epoch)
+	if now-b.last < quiet {
 		return false
 	}
 	b.last = now
@@ -236,13 +239,13 @@ func (b *Outbox) try(out []byte) int {
 	if err != nil {
 		return 0
 	}
-	return b.moved
+	return int(b.moved)
 }
 
 // writeSocket is attempt.
 func (b *Outbox) writeSocket(fd uintptr) bool {
 	if n, err := socket.Write(fd, b.moving); err == nil {
-		b.moved = n
+		b.moved = int32(n)
 	}
 	return true // also after an error: no goroutine waits here
 }
@@ -293,7 +296,7 @@ func (b *Outbox) writeLoop() {
 	for {
 		b.mu.Lock()
 		if len(b.buf) == 0 || b.err != nil {
-			b.writing, b.last = false, time.Now()
+			b.writing, b.last = false, time.Since(epoch)
 			b.releaseBuffer() // an idle connection holds no buffer
 			if b.idle != nil {
 				b.idle.Broadcast()
