@@ -90,7 +90,9 @@ type Conn struct {
 	closing  bool // AwaitClose was called
 	polled   bool // the connection has been parked
 
-	traffic heartbeat // owned by the endpoint's tick
+	// Owned by the endpoint's tick.
+	wasReading bool // at the last tick
+	traffic    heartbeat
 
 	// Shared with other goroutines.
 	Channels   atomic.Int32 // that are open

@@ -66,8 +66,11 @@ func (c *Conn) tick(revised bool) {
 		c.Stop(ErrRevoked)
 	}
 	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read
+	reading := c.reading.Load()
+	listened := reading && c.wasReading // the second in which reads resume may be almost over
+	c.wasReading = reading
 	switch {
-	case c.silenceTimeout > 0 && (heard || c.reading.Load()) && c.traffic.silence(heard) >= c.silenceTimeout:
+	case c.silenceTimeout > 0 && (heard || listened) && c.traffic.silence(heard) >= c.silenceTimeout:
 		c.Stop(c.endpoint.wire.ErrSilent)
 	case c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
 		c.Out.Write(c.endpoint.wire.Heartbeat)
