@@ -23,7 +23,9 @@
 //	engine/shard/queue.go               effects           gives the message to a consumer
 //	engine/shard/service/sink.go        Deliver           sends it to the consumer's node
 //	engine/shard/shardrpc/delivery.go   deliver           receives it there
-//	protocol/amqp091/consume.go         Deliver           writes the frames
+//	protocol/amqp091/consume.go         Deliver           encodes the frames, which the connection's outbox writes
+//
+// The comment of each function says how the message reaches the next one.
 package main
 
 import "github.com/turnstone-mq/turnstone/broker/cli"

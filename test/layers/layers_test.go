@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -252,6 +253,21 @@ func TestEveryPackageHasAComment(t *testing.T) {
 		}
 		if doc := f.parse(t, parser.PackageClauseOnly|parser.ParseComments).Doc; doc == nil || len(doc.Text()) < 40 {
 			t.Errorf("%s lacks a package comment: its purpose, its limits and its callers", f.path)
+		}
+	}
+}
+
+// The map in broker/main.go names files and functions in a comment, which no compiler checks.
+func TestMapOfTheCodeIsCurrent(t *testing.T) {
+	doc := file{path: "broker/main.go"}.parse(t, parser.PackageClauseOnly|parser.ParseComments).Doc.Text()
+	steps := regexp.MustCompile(`(?m)^\t(\S+\.go) +(?:\w+\.)?(\w+) `).FindAllStringSubmatch(doc, -1)
+	if len(steps) == 0 {
+		t.Fatal("the map has no steps")
+	}
+	for _, step := range steps {
+		declarations := file{path: internal + step[1]}.parse(t, parser.SkipObjectResolution).Decls
+		if !slices.ContainsFunc(declarations, func(d ast.Decl) bool { f, ok := d.(*ast.FuncDecl); return ok && f.Name.Name == step[2] }) {
+			t.Errorf("%s has no function %s", step[1], step[2])
 		}
 	}
 }

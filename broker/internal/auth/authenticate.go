@@ -24,7 +24,7 @@ type Credentials struct {
 }
 
 // An Authenticator is a login source: it identifies a peer. The Authority asks its sources in order, and then decides about
-// client ids, virtual hosts and permissions in the same way for all of them.
+// client ids, virtual hosts and permissions in the same way for all of them. A new source joins LoginSources in server/server.go.
 type Authenticator interface {
 	// Authenticate returns the principal that the credentials prove, or ErrNextSource to let the next source decide. Any other error
 	// refuses the login, and the peer sees its text. It is called concurrently, and may block until ctx ends.

@@ -198,7 +198,8 @@ type enqueueAction struct {
 	delayed  []state.ProposedDelay
 }
 
-// Commit runs when the entry is applied. The replica passes each item to queueOwner.Enqueue; then the batch is confirmed.
+// Commit runs when a majority has stored the entry. The replica adds each item to its queue and calls Queue.Touch, so that Queue.effects
+// delivers it at the end of the shard's round. Then the batch is confirmed.
 func (a *enqueueAction) Commit(s *Shard, now int64, index uint64) {
 	a.commitDedup(s, now, index)
 	s.Replica.Queues.Enqueue(now, index, a.items)

@@ -127,6 +127,7 @@ func (q *Queue) FinishStep() {
 	}
 }
 
+// deliver passes deliveries to the sink of their consumer. In a cluster that is a consumer of package service, which sends them on.
 func (q *Queue) deliver(c *queue.Consumer, ds []queue.Delivery) {
 	if q.shard != nil {
 		ds = q.readable(c, ds)

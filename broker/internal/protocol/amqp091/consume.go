@@ -167,8 +167,8 @@ func (ch *channel) cancel(m *frame.BasicCancel) {
 	ch.reply(m.NoWait, &frame.BasicCancelOk{ConsumerTag: m.ConsumerTag}) // also for one that does not exist, as in RabbitMQ
 }
 
-// Deliver encodes deliveries into the connection's outbox. The lock is held over both, the tags and the frames, so that
-// tags rise on the wire.
+// Deliver encodes deliveries into the connection's outbox, which writes them to the socket. The lock is held over both, the tags and
+// the frames, so that tags rise on the wire.
 func (s *consumer) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(s.channel.conn)
 	return s.appendDeliveries(ds) && s.channel.conn.backpressure.Writable(s.hub, s.channel.conn.Out)

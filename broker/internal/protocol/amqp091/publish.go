@@ -146,7 +146,8 @@ func (in *incoming) complete(payload []byte, owned bool) error {
 	return nil
 }
 
-// publishMessage publishes a message with the channel's last method.
+// publishMessage publishes a message with the channel's last method. It joins the publisher's batch, which channel.flush submits when
+// all frames of a read are handled.
 func (in *incoming) publishMessage(p frame.Properties, payload []byte, owned bool) error {
 	s := &in.attributes.Summary
 	if err := p.Scan(in.conn.tableLimits(), s); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
-// A Protocol describes a front end to the server and its listeners.
+// A Protocol describes a front end to the server and its listeners. A new protocol needs a row in server/protocols.go.
 type Protocol struct {
 	// Name is the value of the label "protocol" in metrics.
 	Name string

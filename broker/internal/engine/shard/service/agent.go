@@ -15,7 +15,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
-// carryOut carries out an admitted request. Its refusals are known when it returns, unless the log has no room.
+// carryOut carries out a request of any node, on the shard's goroutine, after agent.admit has found it to be the node's next. Its
+// refusals are known when it returns, unless the log has no room.
 func (a *agent) carryOut(now int64, e *shardrpc.Envelope) {
 	if l, ok := e.Request.(*shardrpc.Leased); ok && a.fenced(l.Lease) {
 		a.refuse(shardrpc.WholeRequest, shardrpc.ReasonFenced)

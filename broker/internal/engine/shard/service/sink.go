@@ -59,6 +59,8 @@ func (k *consumer) send(e *shardrpc.Event) {
 	}
 }
 
+// Deliver sends deliveries to the consumer's node, as an event that leaves at the end of the shard's round. That node's shardrpc.Client
+// passes the event to Consumer.handle, which calls Consumer.deliver.
 func (k *consumer) Deliver(ds []queue.Delivery) bool {
 	for i := range ds {
 		k.sent += shardrpc.Weight(&ds[i])

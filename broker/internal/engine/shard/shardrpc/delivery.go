@@ -30,6 +30,8 @@ func (k *Consumer) active() bool { return !k.options.Passive && !k.stopped }
 // deliver passes deliveries to the sink, as far as its memory and the flow have room. The others go back to the queue. A flow is the
 // prefetch limit that several consumers share. Their node enforces it, because lending credit to leaders would cost each message a
 // round trip, and would favour the consumers near a leader.
+//
+// The sink is a client.linkSink, which counts the deliveries and calls the Deliver method of the front end's consumer.
 func (k *Consumer) deliver(ds []queue.Delivery) {
 	var u Update
 	fitting, promised := k.fitting(ds)

@@ -272,7 +272,9 @@ func (b *Batch) begin() bool {
 	return b.hadMessages || b.upTo != 0
 }
 
-// Submit hands the batch over. It blocks while a shard's inbox is full or messages on their way to the log fill their memory, and briefly while a member that gets messages of QoS 0 is busy.
+// Submit hands the batch over: to transient queues itself, and to each shard by client.Shard.Enqueue, which in a cluster is
+// forwarded.enqueue. It blocks while a shard's inbox is full or messages on their way to the log fill their memory, and briefly while a
+// member that gets messages of QoS 0 is busy.
 func (b *Batch) Submit() {
 	if !b.begin() {
 		return
