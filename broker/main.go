@@ -5,7 +5,7 @@
 //	service    clients inside the process
 //	protocol   sockets and frames; a new protocol begins at endpoint/protocol.go
 //	hub        names, permissions and routes
-//	engine     replicated state, by id; a new stored record begins at record/record.go and shard/state/state.go
+//	engine     replicated state, by id; a new stored record begins at record/feature.go and shard/state/state.go
 //	cluster    nodes and peers
 //	storage    the journal, and Raft groups on it
 //	auth       login and permissions; a new login source begins at authenticate.go
@@ -20,7 +20,7 @@
 //	engine/shard/client/forwarded.go    enqueue           sends them to the shard's leader
 //	engine/shard/service/agent.go       carryOut          takes the request there
 //	engine/shard/enqueue.go             EnqueueOp.Run     writes an entry; enqueueAction.Commit then fills the queue
-//	engine/shard/queue.go               effects           gives the message to a consumer
+//	engine/shard/queue.go               effects           passes it to the consumer that model/queue has chosen
 //	engine/shard/service/sink.go        Deliver           sends it to the consumer's node
 //	engine/shard/shardrpc/delivery.go   deliver           receives it there
 //	protocol/amqp091/consume.go         Deliver           encodes the frames, which the connection's outbox writes

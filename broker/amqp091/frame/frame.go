@@ -58,13 +58,15 @@ type Frame struct {
 // Read reads the frame that src begins with, of at most maxSize bytes with its overhead, and returns its length; zero when src
 // holds only a part of it. The error is a *Error of the code FrameError.
 func Read(src []byte, maxSize int) (f Frame, n int, err error) {
+	if len(src) >= headerSize {
+		f.Type, f.Channel = Type(src[0]), binary.BigEndian.Uint16(src[1:])
+	}
 	if len(src) > 0 && !known(Type(src[0])) {
 		return f, 0, errorf(FrameError, "unknown frame %s", Type(src[0]))
 	}
 	if len(src) < headerSize {
 		return f, 0, nil
 	}
-	f.Type, f.Channel = Type(src[0]), binary.BigEndian.Uint16(src[1:])
 	size := binary.BigEndian.Uint32(src[3:])
 	if uint64(size)+Overhead > uint64(maxSize) {
 		return f, 0, errorf(FrameError, "frame of %d bytes is larger than the maximum of %d", uint64(size)+Overhead, maxSize)

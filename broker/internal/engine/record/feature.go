@@ -9,6 +9,7 @@ import (
 
 // kinds describes each kind of record. A released level gets no further kinds. The kinds above feature.Base are written by
 // Append alone, whose caller compares LevelOf with the level of its log.
+// A new record needs a type, a number in record.go, a line here, and a case in a file of package shard/state.
 var kinds = [math.MaxUint8 + 1]*struct {
 	level feature.Level // that introduced the kind
 	// empty returns an empty record at an offset of its entry. It is nil for a kind that has a case in Reader.read.

@@ -59,7 +59,8 @@ type verdict struct {
 }
 
 func verdictOf(state frame.State) (v verdict, err error) {
-	if v.state = state; state.Code == frame.CodeDeclared {
+	v.state = state
+	if state.Code == frame.CodeDeclared {
 		return v, fault.Session(frame.NotAllowed, "declared is only an outcome of requests to a coordinator")
 	}
 	v.outcome, v.annotations, err = outcome.Of(state)

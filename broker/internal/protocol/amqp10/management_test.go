@@ -122,7 +122,6 @@ func TestManagement(t *testing.T) {
 	m.ask("400", "DELETE", "/bindings/nonsense", nil)
 }
 
-// TestBadRequests: a request that cannot be answered ends the link: there is no link for the answer, or no reply-to.
 // A path can name a queue in bytes that no string of AMQP 1.0 holds. The refusal repeats the name.
 func TestManagementOfNameThatIsNotText(t *testing.T) {
 	b := start(t, defaults())
@@ -130,6 +129,7 @@ func TestManagementOfNameThatIsNotText(t *testing.T) {
 	b.manage(s).ask("404", "GET", "/queues/%ff", nil)
 }
 
+// TestBadRequests: a request that cannot be answered ends the link: there is no link for the answer, or no reply-to.
 func TestBadRequests(t *testing.T) {
 	b := start(t, defaults())
 	for name, x := range map[string]struct {

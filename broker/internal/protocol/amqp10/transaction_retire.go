@@ -54,24 +54,30 @@ func (s *session) retire(p *frame.Disposition, last uint32) error {
 		return nil
 	}
 	if t.failed != nil && p.Settled { // the rollback came before it
-		requeue(slices.DeleteFunc(list, func(r *retirement) bool { return s.retiring[r.id] != nil }))
+		var back []*retirement
+		for i := range list {
+			if s.retiring[list[i].id] == nil {
+				back = append(back, &list[i])
+			}
+		}
+		requeue(back)
 	}
 	return nil
 }
 
 // unretired returns the deliveries of a range that are not settled, those with an outcome in a transaction included.
-func (s *session) unretired(first, last uint32) (list []*retirement) {
+func (s *session) unretired(first, last uint32) (list []retirement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsettled.Each(s.unsettled.Widen(first), s.unsettled.Widen(last), func(l *outgoing, id, tag uint64) {
-		list = append(list, &retirement{link: l, id: id, tag: tag})
+		list = append(list, retirement{link: l, id: id, tag: tag})
 	})
 	return list
 }
 
 // enlist gives deliveries their outcome in a transaction, or replaces an earlier one. It returns false if one of them has
 // its outcome in another transaction.
-func (s *session) enlist(t *transaction, v *verdict, list []*retirement, settled bool) bool {
+func (s *session) enlist(t *transaction, v *verdict, list []retirement, settled bool) bool {
 	for _, d := range list {
 		if r := s.retiring[d.id]; r != nil && r.transaction != t {
 			return false
@@ -92,9 +98,9 @@ func (s *session) enlist(t *transaction, v *verdict, list []*retirement, settled
 			}
 			continue
 		}
-		d.transaction, d.result, d.settled = t, v, settled
-		s.retiring[d.id] = d
-		t.retired = append(t.retired, d)
+		r := &retirement{transaction: t, link: d.link, id: d.id, tag: d.tag, result: v, settled: settled}
+		s.retiring[d.id] = r
+		t.retired = append(t.retired, r)
 	}
 	if t.countOutcomes(int64(len(list)*unsettledBytes + len(v.state.Fields))); t.failed == nil {
 		t.grow(int64(len(v.state.Fields)))

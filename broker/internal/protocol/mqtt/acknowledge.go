@@ -155,7 +155,8 @@ func (o *outgoing) settle() {
 func (o *outgoing) release() {
 	due, tags := make([]ack, len(o.acked.released)), make([]uint64, 0, len(o.acked.released))
 	for i, r := range o.acked.released {
-		if due[i] = (ack{id: r.id, kind: packet.TypePubrel, reason: r.reason}); r.tag != 0 {
+		due[i] = ack{id: r.id, kind: packet.TypePubrel, reason: r.reason}
+		if r.tag != 0 {
 			tags = append(tags, r.tag)
 		}
 	}

@@ -26,7 +26,7 @@ type login struct {
 // authenticate authenticates the client, in an exchange if it names a method, and completes the answer.
 func (l *login) authenticate(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
 	named := l.conn.login
-	if named == nil {
+	if named == nil || named.method == "" {
 		l.conn.Access, err = l.conn.endpoint.Hub.Authority().Authenticate(ctx, l.credentials(p))
 		return err
 	}

@@ -50,7 +50,8 @@ func (c *connection) emitSubscription(kind object.EventKind, filter string, qos 
 		return
 	}
 	c.emit(kind, func(e *events.Event) {
-		if e.Subscribed = (&events.Subscribed{Filter: filter}); kind == object.EventSubscribed {
+		e.Subscribed = &events.Subscribed{Filter: filter}
+		if kind == object.EventSubscribed {
 			e.Subscribed.QoS = new(qos)
 		}
 	})

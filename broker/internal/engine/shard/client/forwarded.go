@@ -21,8 +21,9 @@ import (
 // forwarded is the transport of a cluster. It sends requests through the shardrpc.Client of their shard.
 type forwarded struct{}
 
-// enqueue sends the items in requests that each fit into an entry. The shardrpc.Client numbers a request, and repeats it until it has
-// an outcome. The leader's service admits it once, and calls agent.carryOut with it. The callback gets the outcome after the commit.
+// enqueue sends the items in requests that each fit into an entry. The shardrpc.Client numbers a request, and sends it to the member
+// that has last announced itself as the leader, until it has an outcome.
+// The leader's service admits it once, and calls agent.carryOut with it. The callback gets the outcome after the commit.
 func (forwarded) enqueue(s *Shard, c *Claim, items []shard.Enqueue, reply shard.Reply) {
 	if len(items) == 0 {
 		local{}.enqueue(s, c, items, reply)

@@ -11,6 +11,7 @@ import (
 )
 
 // A consumer stands for a shardrpc.Consumer at the leader. It is its own sink, and sends the deliveries to the client's node.
+// agent.addConsumer makes it when that node calls Join, or registers with a new leader.
 type consumer struct {
 	shard.Consumer
 	agent        *agent

@@ -5,7 +5,7 @@
 // The package has no goroutine, clock or file. Package shard owns each Replica: it feeds in the entries, and learns of changes
 // through Owner and QueueOwner.
 //
-// Each kind of state has a file, and implements kind:
+// Each kind of state has a file, implements kind, and is listed in newReplica:
 //
 //	members.go        the feature level, and the requests, fences and claims of the nodes
 //	clients.go        MQTT sessions and producers
