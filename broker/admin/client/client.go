@@ -156,7 +156,7 @@ var ErrGone = errors.New("revision is too old")
 // Client talks to one broker. It is safe for concurrent use.
 type Client struct {
 	base    *url.URL
-	options Options
+	options *Options
 	http    *http.Client
 }
 
@@ -210,7 +210,7 @@ func New(o Options) (*Client, error) {
 	}
 	// The API never redirects: a server that does is another one, and must not get the password.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &Client{base: base, options: o, http: &http.Client{Transport: t, CheckRedirect: stay}}, nil
+	return &Client{base: base, options: &o, http: &http.Client{Transport: t, CheckRedirect: stay}}, nil
 }
 
 // Close ends idle connections.

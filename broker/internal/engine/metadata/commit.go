@@ -54,12 +54,12 @@ func (s writer) propose(g *raftgroup.Group, p *proposal) {
 	s.awaited = p
 	switch {
 	case p.tenure != s.tenure.Load():
-		machine{s.Store}.answer(errNotLeading)
+		machine(s).answer(errNotLeading)
 	case syncs.Closed(s.stop) && g.HasPeers():
-		machine{s.Store}.answer(errcode.ErrClosed)
+		machine(s).answer(errcode.ErrClosed)
 	default:
 		if err := g.Propose(raftgroup.Proposal{Data: p.entry, Essential: true, Tag: p}); err != nil {
-			machine{s.Store}.answer(p.refusal(err))
+			machine(s).answer(p.refusal(err))
 		}
 	}
 }
