@@ -326,14 +326,21 @@ func (f *fields) mustSymbol(name string) string {
 }
 
 // symbols reads a field of several symbols: an array of them, or one alone. 1 §1.4
-func (f *fields) symbols(name string) (all []string) {
+func (f *fields) symbols(name string) []string {
 	if len(f.src) > 0 && kinds[f.src[0]] != KindArray {
 		if b := f.symbol(name); b != nil {
-			all = []string{string(b)}
+			return []string{string(b)}
 		}
-		return all
+		return nil
 	}
-	for s := range f.any().Elements() {
+	if v := f.any(); v.Kind() == KindArray {
+		return f.symbolsIn(name, v) // its loop allocates, and most such fields are absent
+	}
+	return nil
+}
+
+func (f *fields) symbolsIn(name string, array Value) (all []string) {
+	for s := range array.Elements() {
 		b, _ := s.Bytes()
 		if s.Kind() != KindSymbol || s.Described() {
 			f.notKind(name, s.code(), KindSymbol)

@@ -3,6 +3,7 @@ package hub
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
@@ -28,6 +29,9 @@ type deletionLocks struct {
 
 // lockForDeletion checks the conditions of an application's deletions.
 func (h editor) lockForDeletion(changes []object.Change, dryRun bool) *deletionLocks {
+	if !slices.ContainsFunc(changes, func(c object.Change) bool { return c.Delete != "" }) {
+		return &deletionLocks{hub: h.Hub, kept: changes}
+	}
 	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: dryRun, hub: h.Hub}
 	for _, c := range changes {
 		if earlier := f.premises; c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(c) {
@@ -207,7 +211,10 @@ func (l *deletionLocks) unlockExcept(gone map[object.Key]bool) {
 
 // Answer returns the results of planned and refused changes in the order of the request, each with its toll.
 func (l *deletionLocks) Answer(changes []object.Change, planned []object.Result) []object.Result {
-	out := make([]object.Result, 0, len(changes))
+	out := planned[:0]
+	if len(l.refused) > 0 { // otherwise each result keeps its place
+		out = make([]object.Result, 0, len(changes))
+	}
 	for _, c := range changes {
 		if r, ok := l.refused[c.Key]; ok && c.Delete != "" {
 			out = append(out, r)

@@ -49,7 +49,7 @@ func (q *Queue) Call(c shardrpc.Call) (Result, error) { return (&call{Call: c}).
 type call struct {
 	shardrpc.Call
 	consumer *Consumer
-	options  ConsumerOptions
+	options  *ConsumerOptions
 
 	result Result
 	term   uint64 // of the shard
@@ -82,7 +82,7 @@ func (c *call) send(q *Queue) (Result, error) {
 
 func (c *call) handle(q *Queue, now int64) {
 	if q.Answer(now, &c.Call, &c.result.Result); c.consumer != nil && !c.result.Busy {
-		c.err = q.AddConsumer(c.consumer, c.options)
+		c.err = q.AddConsumer(c.consumer, *c.options)
 	}
 	if c.result.Busy {
 		c.result.Unlocked = q.deleting

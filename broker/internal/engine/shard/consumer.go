@@ -35,7 +35,7 @@ func SinkOf(c *queue.Consumer) shardrpc.Sink { return c.Owner.(*room).sink }
 
 // Join sends a request that adds c to the queue, paused. It returns false if the queue is gone.
 func (q *Queue) Join(c *Consumer, o ConsumerOptions) (there bool, err error) {
-	r, err := (&call{Call: shardrpc.Call{Operation: shardrpc.Join}, consumer: c, options: o}).send(q)
+	r, err := (&call{Call: shardrpc.Call{Operation: shardrpc.Join}, consumer: c, options: &o}).send(q)
 	return !r.Gone, err
 }
 
