@@ -141,7 +141,7 @@ func (s *sampler) takeElsewhere(ctx context.Context) (top.Sample, error) {
 	return top.Take(ctx, a.Client, s.vhost)
 }
 
-// connectionsOf lists those of a member, which has the name of its pod.
+// connectionsOf lists the connections of a member, which has the name of its pod.
 func (s *sampler) connectionsOf(ctx context.Context, name string) ([]admin.ConnectionState, error) {
 	const timeout = 5 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)

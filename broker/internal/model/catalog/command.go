@@ -92,7 +92,7 @@ func (s *State) Execute(c *Command) []Change {
 	return changes
 }
 
-// ChangesTo returns the changes that lead to a later state: deletions, each before those of the objects that it refers to, and
+// ChangesTo returns the changes that lead to a later state: deletions, each before the deletions of the objects that it refers to, and
 // then creations and updates in dependency order. An object that was deleted and created again has both. All have the
 // revision of the later state.
 func (s *State) ChangesTo(later *State) []Change {

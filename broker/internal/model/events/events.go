@@ -79,7 +79,7 @@ func Mask(kinds ...object.EventKind) (m uint32) {
 	return m
 }
 
-// Prefix is that of every topic of an event.
+// Prefix begins the topic of every event.
 const Prefix = "$events/"
 
 // Topic is $events/clients/CLIENT/KIND.

@@ -57,7 +57,7 @@ func Arguments(m frame.Map) (a object.Arguments) {
 	return a
 }
 
-// The annotations by which a sender asks for delivery at a later time: those of Artemis and JMS, and that of Service Bus.
+// The annotations by which a sender asks for delivery at a later time, in Artemis, JMS and Service Bus.
 const (
 	annotationTime    = "x-opt-delivery-time"          // milliseconds since 1970
 	annotationDelay   = "x-opt-delivery-delay"         // milliseconds
