@@ -31,7 +31,7 @@ func connectedOptions(t *testing.T, certificates, name string, join bool) (hub.O
 	}, transport
 }
 
-// TestThreeNodesOverTLS grows a cluster over real connections, and ends those of its first node.
+// TestThreeNodesOverTLS grows a cluster over real connections, and ends the connections of its first node.
 func TestThreeNodesOverTLS(t *testing.T) {
 	certificates := t.TempDir()
 	check(t, transport.CreateCertificates(certificates))

@@ -143,7 +143,7 @@ type counters struct {
 }
 
 // Counters returns the broker's events since its start. It reads no queue and no connection, and is for metrics: the
-// caller decides who may see them.
+// caller checks the permission to read them.
 func (s *Service) Counters() client.Counters { return s.sampler.readCounters() }
 
 func (s *sampler) readCounters() client.Counters {

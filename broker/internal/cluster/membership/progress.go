@@ -185,7 +185,7 @@ func (v *View) Needs(member uint64) bool {
 }
 
 // MajorityResponds reports whether most voters of every group respond. Members that still copy the data do not count.
-func (v *View) MajorityResponds() bool { return v.mostVoters(func(*Report) bool { return true }) }
+func (v *View) MajorityResponds() bool { return v.hasMajorities(func(*Report) bool { return true }) }
 
 // CanHandOver reports whether a member leads a group that another voter could take over.
 func (v *View) CanHandOver(member uint64) bool {

@@ -121,11 +121,11 @@ func (v *View) HasQuorum() bool {
 // Shortage reports whether full disks leave a group without a majority that has room.
 func (v *View) Shortage() bool {
 	full := func(r *Report) bool { return r.Full }
-	return slices.ContainsFunc(v.Reports, full) && !v.mostVoters(func(r *Report) bool { return !r.Full })
+	return slices.ContainsFunc(v.Reports, full) && !v.hasMajorities(func(r *Report) bool { return !r.Full })
 }
 
-// mostVoters reports whether most voters of every group respond with a report that counts.
-func (v *View) mostVoters(counts func(*Report) bool) bool {
+// hasMajorities reports whether a majority of the voters of every group responds with a report that counts.
+func (v *View) hasMajorities(counts func(*Report) bool) bool {
 	responds := func(m uint64) bool { r := v.report(m); return r != nil && counts(r) }
 	for g := range v.Groups {
 		if m := v.newestMembers(g); !majority(m.Voters, responds) || !majority(m.Outgoing, responds) {

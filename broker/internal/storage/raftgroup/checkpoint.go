@@ -28,12 +28,12 @@ type Checkpoint struct {
 	CRC         uint32 // CRC-32C of the file
 }
 
-// savedCheckpoint is a Checkpoint record, whose term and index are those of the checkpoint. Its data are:
+// savedCheckpoint is a Checkpoint record, with the term and index of the checkpoint. Its data are:
 //
 //	0      8     12
 //	| size | crc | members: raftpb.ConfState … | truncated ranges, if there are any |
 //
-// The truncated ranges are one more protobuf field, so that records without them are those of older versions.
+// The truncated ranges are one more protobuf field, so that a record without them has the format of older versions.
 type savedCheckpoint struct {
 	Checkpoint
 	conf      *raftpb.ConfState

@@ -8,11 +8,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
-// A truncatedRange is a part of the journal, both ends included, in which all whole entries of a group were overwritten by those of a later
+// A truncatedRange is a part of the journal, both ends included, in which all whole entries of a group were overwritten by a later
 // leader, or replaced by a snapshot.
 //
-// A start finds overwritten entries by the ones that replace them. But the journal releases segments in any order, so those may be
-// gone once a checkpoint has them. Each Checkpoint record therefore lists the truncated ranges. Releasing segments in order instead would let
+// A start recognizes overwritten entries by their replacements. But the journal releases segments in any order, so the replacements may be
+// gone once a checkpoint covers them. Each Checkpoint record therefore lists the truncated ranges. Releasing segments in order instead would let
 // one long-lived message hold back every later segment in which a log was cut.
 type truncatedRange struct{ first, last place }
 
