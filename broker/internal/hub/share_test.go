@@ -1,13 +1,16 @@
 package hub_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -136,4 +139,87 @@ func TestStrandedMessageStaysIfItsNewMemberLeaves(t *testing.T) {
 		b.connects("ann", "absent", got)
 		got.expect(t, "stranded")
 	})
+}
+
+// TestMessagesOnTheirWayToLeavingMembersAreForwarded: the first member ends and forwards a message to the second, which ends while that
+// message waits for the disk. Meanwhile a publisher submits a message that it has routed to the first member.
+func TestMessagesOnTheirWayToLeavingMembersAreForwarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slow atomic.Bool
+		disk, proceed := vfstest.NewCrash(), make(chan struct{})
+		disk.Before = func(op vfstest.Op, _ string) {
+			if op == vfstest.OpSync && slow.Load() {
+				<-proceed
+			}
+		}
+		b := open(t, disk, small())
+		first, _ := b.session("first", true, newSink())
+		b.subscribes(first, "$share/g/t", 1)
+		p := b.publisher(message.MQTT)
+		p.send("amq.topic", "t", durable("forwarded"))
+		p.settle()
+		p.send("amq.topic", "t", durable("late"))
+		second, _ := b.session("second", false, newSink())
+		b.subscribes(second, "$share/g/t", 1)
+		check(t, second.SetExpiry(t.Context(), 0))
+		absent, _ := b.session("absent", false, newSink())
+		b.subscribes(absent, "$share/g/t", 1)
+		check(t, absent.Close(t.Context()))
+
+		slow.Store(true)
+		left := make(chan error, 2)
+		for _, s := range []*hub.Session{first, second} {
+			go func() { left <- s.Close(t.Context()) }() // ends when the disk goes on
+			synctest.Wait()
+		}
+		p.Flush()
+		close(proceed)
+		check(t, errors.Join(<-left, <-left))
+		if refused := p.await(); len(refused) > 0 {
+			t.Errorf("refused: %v", refused)
+		}
+
+		got := newSink()
+		b.session("absent", false, got)
+		synctest.Wait()
+		if slices.Sort(got.bodies); !slices.Equal(got.bodies, []string{"forwarded", "late"}) {
+			t.Errorf("the last member got %q", got.bodies)
+		}
+	})
+}
+
+// TestMembersThatLeaveTogetherLoseNothing: each forwards its messages to members that are leaving too.
+func TestMembersThatLeaveTogetherLoseNothing(t *testing.T) {
+	const leaving, messages = 8, 400
+	for _, clean := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := open(t, vfs.NewMemory(), small())
+			var closed sync.WaitGroup
+			leave := make(chan struct{})
+			for i := range leaving {
+				s, _ := b.session(fmt.Sprint("member", i), clean, newSink())
+				b.subscribes(s, "$share/g/t", 1)
+				check(t, s.SetExpiry(t.Context(), 0))
+				closed.Go(func() {
+					<-leave
+					if err := s.Close(t.Context()); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			absent, _ := b.session("absent", false, newSink())
+			b.subscribes(absent, "$share/g/t", 1)
+			check(t, absent.Close(t.Context()))
+			p := b.publisher(message.MQTT)
+			for i := range messages {
+				p.send("amq.topic", "t", durable(fmt.Sprint(i)))
+			}
+			p.settle()
+			close(leave)
+			closed.Wait()
+			if synctest.Wait(); absent.Backlog() != messages {
+				t.Errorf("clean sessions %v: the last member has %d of %d messages", clean, absent.Backlog(), messages)
+			}
+		})
+	}
 }

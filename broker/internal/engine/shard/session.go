@@ -40,19 +40,13 @@ func (q SessionQueue) RecheckAndWait() { q.send(localStep(markForRecheck), wait)
 
 func markForRecheck(q *Queue, _ int64) { q.recheckBelow.Store(max(q.log.LastID+1, q.Items().NextID())) }
 
-// isTransferable reports whether an item came by a shared subscription, and can go to another client. An item of QoS 2 that was
-// delivered cannot.
-func isTransferable(it *queue.Item) bool {
-	return it.Has(queue.Shared) && (it.QoS < 2 || !it.Returned && !it.Received)
-}
-
 // ListShared returns the messages from an ID on that came by shared subscriptions and can go to another client, and the ID of the
 // next message.
 func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint64) {
 	q.send(localStep(func(q *Queue, _ int64) {
 		next = q.Items().NextID()
 		q.Items().Each(func(it *queue.Item) {
-			if it.ID >= from && isTransferable(it) {
+			if it.ID >= from && it.IsTransferable() {
 				left = append(left, queue.Delivery{Item: *it})
 			}
 		})
@@ -64,6 +58,13 @@ func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint6
 		}
 	}), wait)
 	return left, max(next, 1)
+}
+
+// Seal makes the queue of an ending session take no more messages. It reports whether messages that it has taken are still on their way:
+// it waits for the log, but not for the outcome of a transaction.
+func (q SessionQueue) Seal() (arriving bool) {
+	seal := localStep(func(q *Queue, _ int64) { q.log.Ending, arriving = true, q.inFlight > 0 })
+	return q.send(seal, wait) && arriving && q.send(seal, waitInOrder) && arriving
 }
 
 // SettleForwarded settles those messages of ListShared that still wait, if this node leads the queue.
@@ -80,7 +81,7 @@ func (q SessionQueue) SettleForwarded(listed []queue.Delivery) {
 func (q SessionQueue) End(forwarded uint64) bool {
 	left := forwarded != 0 && q.inFlight > 0
 	if forwarded != 0 {
-		q.Items().Each(func(it *queue.Item) { left = left || it.ID >= forwarded && isTransferable(it) })
+		q.Items().Each(func(it *queue.Item) { left = left || it.ID >= forwarded && it.IsTransferable() })
 	}
 	q.log.Ending = !left
 	return !left

@@ -252,7 +252,7 @@ func (o *PartOp) eachMessage(s *Shard, fn func([]Enqueue)) {
 }
 
 // accepts reports whether the queue takes messages; a deleted queue counts as one that never existed.
-func accepts(it Enqueue) bool { return !it.Queue.log.Closed && !it.Queue.log.Ending }
+func accepts(it Enqueue) bool { return it.Queue.log.TakesMessages() }
 
 func (o *PartOp) writeEnqueues(s *Shard, now int64, p *state.Part) {
 	for _, it := range o.Part.Items {

@@ -10,10 +10,10 @@ import (
 // A LockedQueue is a transient queue whose lock a publisher holds, to put messages into it on its own goroutine.
 type LockedQueue struct{ queue *Queue }
 
-// LockTransient locks a transient queue until Unlock. It returns false if the queue is gone.
+// LockTransient locks a transient queue until Unlock. It returns false if the queue is gone, or its session ends.
 func (q *Queue) LockTransient() (LockedQueue, bool) {
 	q.mu.Lock()
-	if q.log.Closed {
+	if !q.log.TakesMessages() {
 		q.mu.Unlock()
 		return LockedQueue{}, false
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A Client is the state of one MQTT client that outlives its connections: its subscriptions and its queue. The queue
@@ -297,7 +298,9 @@ func (c *Client) end(ctx context.Context) error {
 	}
 	switch again := c.close(); {
 	case !again:
-		c.handOver()
+		if err := c.handOver(); err != nil && c.Durable() {
+			return err // the broker stops, and its next start finds the session with its messages
+		}
 	case c.host.session(c.ClientID()) != c:
 		return nil
 	}
@@ -322,19 +325,27 @@ func (c *Client) close() (again bool) {
 	return again
 }
 
-// handOver publishes the session's will, and gives its messages of shared subscriptions to other members.
-func (c *Client) handOver() {
+// handOver publishes the session's will, and gives its messages of shared subscriptions to other members. It fails only when the
+// broker stops.
+func (c *Client) handOver() error {
 	if err := c.PublishWill(); err != nil {
 		c.host.o.Logger.Warn("cannot publish the will of a session", "vhost", c.host.o.Host.Name(), "client", c.ClientID(), "error", err)
 	}
 	c.Dedup().CompleteAll() //nolint:errcheck // a session without a record has no entries at the next start
 	shares, forgets := c.leave(), c.Durable() && c.host.hasGroups()
 	if len(shares) == 0 && !forgets {
-		return
+		return nil
 	}
-	if left, _ := c.listShared(0); c.forward(shares, left) == nil && forgets {
-		c.forwardForgotten(shares, left) //nolint:errcheck // the broker stops
+	for c.Seal() { // publishers and other ending members may have chosen this member before it left
+		if !syncs.Sleep(retryForwarding, c.host.o.Done) {
+			return errcode.ErrClosed
+		}
 	}
+	left, _ := c.listShared(0)
+	if err := c.forward(shares, left); err != nil || !forgets {
+		return err
+	}
+	return c.forwardForgotten(shares, left)
 }
 
 // session returns the session of a client id; nil if there is none.

@@ -60,6 +60,12 @@ func (it *Item) SetFlag(f Flags, has bool) {
 	}
 }
 
+// IsTransferable reports whether the item came by a shared subscription, and can go to another client. An item of QoS 2 that was
+// delivered cannot.
+func (it *Item) IsTransferable() bool {
+	return it.Has(Shared) && (it.QoS < 2 || !it.Returned && !it.Received)
+}
+
 // BodySize returns how many bytes the item counts in Queue.Bytes and against Options.MaxBytes.
 func (it *Item) BodySize() uint32 { return it.Size - uint32(it.Head) }
 

@@ -255,6 +255,9 @@ func (s Session) ListShared(from uint64) (left []queue.Delivery, next uint64) {
 	return s.Queue().Unwrap().SessionQueue().ListShared(from)
 }
 
+// Seal is shard.SessionQueue.Seal.
+func (s Session) Seal() (arriving bool) { return s.Queue().Unwrap().SessionQueue().Seal() }
+
 // SettleForwarded is shard.SessionQueue.SettleForwarded.
 func (s Session) SettleForwarded(listed []queue.Delivery) {
 	s.Queue().Unwrap().SessionQueue().SettleForwarded(listed)

@@ -28,7 +28,7 @@ type Queue struct {
 	Declared bool // immutable; the queue is an object of the catalogue
 	Used     bool // an auto-delete queue has had a consumer; see record.InUse
 	Deleted  bool // the catalogue has deleted the queue while its shard followed
-	Ending   bool // the end of its session is on its way to the log
+	Ending   bool // its session ends, and it takes no more messages
 	Closed   bool // the queue is gone
 }
 
@@ -80,6 +80,20 @@ func (q *Queue) capture(c *checkpoint.State) {
 		c.Annotations = append(c.Annotations, checkpoint.Annotations{Queue: q.ID, Item: item, Text: text})
 	})
 }
+
+// TakesMessages reports whether the queue is neither gone nor the queue of an ending session.
+func (q *Queue) TakesMessages() bool { return !q.Closed && !q.Ending }
+
+// BytesOf estimates the size of n of the items that this replica has as ready. It is exact for none and for all.
+func (q *Queue) BytesOf(n int) int64 {
+	if ready := q.Items.Ready(); n < ready {
+		return q.Items.Bytes() / int64(ready) * int64(n)
+	}
+	return q.Items.Bytes()
+}
+
+// IsBlank reports whether the queue is declared, and no record of the log has changed it.
+func (q *Queue) IsBlank() bool { return q.Declared && q.LastID == 0 && !q.Used }
 
 // inherit gives a new queue the contents of the orphan with its id. Their live bytes stay as they are.
 func (q *Queue) inherit(orphan *Queue) {
