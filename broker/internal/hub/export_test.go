@@ -92,3 +92,15 @@ func (h *Hub) DedupEntries() (n int) {
 	}
 	return n
 }
+
+// ReplicaQueues returns how many queues the node's shards have.
+func (h *Hub) ReplicaQueues() (n int) {
+	for _, s := range h.store.Shards() {
+		s.Ask(func(s *shard.Shard) {
+			for range s.Queues {
+				n++
+			}
+		})
+	}
+	return n
+}

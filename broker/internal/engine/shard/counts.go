@@ -58,13 +58,5 @@ func (q *Queue) shownStats() QueueStats {
 	return stats
 }
 
-// bytesOf estimates the size of n of the items that this replica has as ready. It is exact for none and for all.
-func (q *Queue) bytesOf(n int) int64 {
-	if ready := q.Items().Ready(); n < ready {
-		return q.Items().Bytes() / int64(ready) * int64(n)
-	}
-	return q.Items().Bytes()
-}
-
 // Reported returns the counts that the last leader has reported. The shard's goroutine calls it, before it takes over.
 func (s *Shard) Reported() map[uint64]shardrpc.Counts { return maps.Clone(s.reported) }

@@ -23,7 +23,7 @@ func (q limits) overflows() bool {
 	if q.Items().OnHold {
 		if v := q.service(); v != nil {
 			delivered := v.Unregistered(q.Queue)
-			n, bytes = n-delivered, bytes-q.bytesOf(delivered)
+			n, bytes = n-delivered, bytes-q.log.BytesOf(delivered)
 		}
 	}
 	return q.Items().Full(int(q.inFlight)+n, q.flightSize+bytes)

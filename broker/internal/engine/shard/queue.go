@@ -147,7 +147,7 @@ func (q *Queue) publishState() {
 	stats := q.shownStats()
 	q.live.ready.Store(int64(stats.Ready))
 	q.live.unacked.Store(int64(stats.Unacked))
-	q.live.bytes.Store(q.bytesOf(stats.Ready))
+	q.live.bytes.Store(q.log.BytesOf(stats.Ready))
 	waiting, _ := q.log.Dead.Waiting()
 	q.live.dead.Store(int64(waiting))
 	q.host.store.bodies.Add(-q.Items().Effects.TakeFreedBytes())

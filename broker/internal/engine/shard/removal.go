@@ -183,12 +183,15 @@ func (q Removal) removeUnused() {
 	}
 }
 
-// End sends the request that ends a queue which was removed from its virtual host. A follower ends it when the log says so.
+// End sends the request that ends a queue which was removed from its virtual host. A follower ends it when the log says so, or at
+// once if the log has nothing of it: a shard that is ahead of the catalogue has applied the deletion before it got the queue.
 func (q Removal) End() {
 	q.ended.Store(true)
 	q.send(&leaderStep{func(*Queue, int64) { q.Close() }, func(error) {
 		q.log.Deleted = true
-		q.Unlock()
+		if q.Unlock(); q.log.IsBlank() {
+			q.shard.Replica.Queues.Drop(&q.log)
+		}
 	}}, wait)
 }
 

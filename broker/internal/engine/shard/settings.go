@@ -127,7 +127,7 @@ func (q *Queue) adopt() {
 	}
 	q.send(localStep(func(q *Queue, now int64) {
 		if orphan := q.shard.Replica.Queues.Add(&q.log); orphan != nil {
-			q.held = QueueOf(orphan).held
+			QueueOf(orphan).limits().setMemory(0, 0)
 			q.takeOver(now)
 		}
 	}), noWait)
