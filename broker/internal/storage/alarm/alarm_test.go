@@ -1,6 +1,8 @@
 package alarm
 
 import (
+	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -86,6 +88,27 @@ func TestMemory(t *testing.T) {
 			t.Errorf("low is %v with %d of 100 bytes", m.Low(), m.Used())
 		}
 	})
+}
+
+func TestShortageOfMemoryIsLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	m := &Monitor{Memory: newMemory(1<<30, 100), logger: slog.New(slog.NewTextHandler(&log, nil)), space: func() error { return nil }}
+	h := m.Memory.NewHost("/")
+	for range 3 {
+		for _, change := range []int64{200, -200} {
+			h.AddTransient(change)
+			m.updateAlarms()
+		}
+	}
+	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "messages fill the memory") {
+		t.Errorf("while the alarm comes and goes, the log has %q", log.String())
+	}
+	for range 2 * calmChecks {
+		m.updateAlarms()
+	}
+	if strings.Count(log.String(), "\n") != 2 || !strings.Contains(log.String(), "has room again") {
+		t.Errorf("after the shortage, the log has %q", log.String())
+	}
 }
 
 func TestBacklogBeyondItsShare(t *testing.T) {

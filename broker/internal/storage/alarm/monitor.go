@@ -20,6 +20,8 @@ type Monitor struct {
 	journal *journal.Journal
 	logger  *slog.Logger
 	space   func() error
+
+	memoryWarning int // for how many more checks without an alarm the last warning about memory holds; Run owns it
 }
 
 // NewMonitor returns a monitor for the disk of a journal and for a limit of memory in bytes, which may change. Space returns
@@ -49,6 +51,25 @@ func (m *Monitor) updateAlarms() {
 		}
 	}
 	m.Memory.UpdateAlarm()
+	m.logMemory()
+}
+
+// calmChecks is after how many checks without an alarm a shortage of memory is over. Publishers that are faster than their consumers
+// are blocked again and again.
+const calmChecks = 10
+
+func (m *Monitor) logMemory() {
+	switch {
+	case m.Memory.Low():
+		if m.memoryWarning == 0 {
+			m.logger.Warn("messages fill the memory: publishers are blocked until consumers make room", "transientBytes", m.Memory.Used())
+		}
+		m.memoryWarning = calmChecks
+	case m.memoryWarning > 0:
+		if m.memoryWarning--; m.memoryWarning == 0 {
+			m.logger.Info("the memory has room again: publishers are no longer blocked")
+		}
+	}
 }
 
 // Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
