@@ -77,5 +77,8 @@ func TestPauseInPlace(t *testing.T) {
 				t.Error("a busy goroutine has gone on during the halt")
 			}
 		})
+		if synctest.Wait(); !done.Load() {
+			t.Error("the busy goroutine has not gone on")
+		}
 	})
 }
