@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
 // mosquitto is a Mosquitto that clients reach through a socket in its directory.
@@ -65,7 +68,8 @@ func (m *mosquitto) connect(t *testing.T, id string) *client {
 	t.Helper()
 	end := time.Now().Add(waitTimeout)
 	for {
-		if _, err := os.Stat(m.socket); err == nil {
+		if probe, err := net.Dial("unix", m.socket); err == nil { // the file is there before the socket listens
+			process.Check(t, probe.Close())
 			break
 		}
 		if time.Now().After(end) {

@@ -160,7 +160,11 @@ func TestImportedOptions(t *testing.T) {
 			if _, exited := err.(*exec.ExitError); err != nil && !exited {
 				t.Fatal(err)
 			}
-			b := start(t, "--config", filepath.Join(filepath.Dir(file), "turnstone.yaml"))
+			args := []string{"--config", filepath.Join(filepath.Dir(file), "turnstone.yaml")}
+			if e.hasUsers() { // guest is gone then, and forming a cluster needs an administrator
+				args = append(args, "--user", "admin:administrator")
+			}
+			b := start(t, args...)
 			if strings.Contains(e.options, "max_connections") {
 				b.OnOneNode("the limit is for each node")
 			}
@@ -171,6 +175,11 @@ func TestImportedOptions(t *testing.T) {
 			}
 		})
 	}
+}
+
+// hasUsers reports whether the import makes users for the options.
+func (e effect) hasUsers() bool {
+	return slices.ContainsFunc([]string{"password_file", "acl_file", "clientid_prefixes"}, func(o string) bool { return strings.Contains(e.options, o) })
 }
 
 // write writes Mosquitto's files. The only user is ann, with the password secret.
