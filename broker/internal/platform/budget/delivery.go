@@ -30,7 +30,10 @@ func (a *Account) MayDeliver(n int64) bool {
 		return true
 	}
 	limit := a.owner.budget.limit()
-	n += n/4 + limit/spareFraction // a buffer grows by a quarter
+	n += n / 4                                          // a buffer grows by a quarter
+	if a.owner.used.Load()+n > limit/(2*tinyFraction) { // a tiny owner has the other half of its exemption to spare
+		n += limit / spareFraction
+	}
 	return a.fits(n, urgent) || !a.allows(n, n, limit-n, urgent) || isClosed(a.used.Load())
 }
 

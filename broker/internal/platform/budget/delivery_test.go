@@ -78,3 +78,20 @@ func TestPromisedDeliveryIsNotRefused(t *testing.T) {
 		t.Errorf("without one: %v, and %d bytes are used", err, a.Used())
 	}
 }
+
+// The room that deliveries leave to logins must not make a tiny owner count as a large one.
+func TestTinyOwnerGetsDeliveriesWhenTheReserveIsUsedUp(t *testing.T) {
+	b := newBudget()
+	b.Open(Objects, "greedy").Add(b.Limit() - b.Limit()/50)
+	a := b.Open(Connections, "bystander")
+	const size = 100 << 10
+	if !a.MayDeliver(size) {
+		t.Fatal("the delivery must wait")
+	}
+	for a.MayDeliver(size) {
+		a.Promise(size)
+	}
+	if err := b.Open(Connections, "bystander").Take(16<<10, "a connection"); err != nil {
+		t.Errorf("a login beside the deliveries: %v", err)
+	}
+}
