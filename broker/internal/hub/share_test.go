@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -220,6 +221,30 @@ func TestMembersThatLeaveTogetherLoseNothing(t *testing.T) {
 			if synctest.Wait(); absent.Backlog() != messages {
 				t.Errorf("clean sessions %v: the last member has %d of %d messages", clean, absent.Backlog(), messages)
 			}
+		})
+	}
+}
+
+// TestTransactionFailsIfItsMemberHasLeft: the commit must not succeed without the message, which another member could get.
+func TestTransactionFailsIfItsMemberHasLeft(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			b, got := open(t, vfs.NewMemory(), small()), newSink()
+			leaving, _ := b.session("leaving", clean, newSink())
+			b.subscribes(leaving, "$share/g/t", 1)
+			check(t, leaving.SetExpiry(t.Context(), 0))
+			p := b.publisher(message.AMQP091)
+			p.send("amq.topic", "t", durable("kept"))
+			check(t, p.Hold())
+			staying, _ := b.session("staying", false, got)
+			b.subscribes(staying, "$share/g/t", 1)
+			check(t, leaving.Close(t.Context()))
+			if err := p.Commit(nil); errcode.CodeOf(err) != errcode.Unavailable {
+				t.Fatalf("clean session %v: the commit returned %v", clean, err)
+			}
+			p.send("amq.topic", "t", durable("kept"))
+			check(t, errors.Join(p.Hold(), p.Commit(nil)))
+			got.expect(t, "kept")
 		})
 	}
 }

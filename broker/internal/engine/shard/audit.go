@@ -6,8 +6,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // Audit compares the store's counters with the contents of the store and its queues, of which it knows only durable
@@ -35,7 +33,7 @@ func (st *Store) Audit(queues []*Queue) error {
 	}
 	for _, q := range queues {
 		q.send(localStep(func(q *Queue, _ int64) {
-			inMemory, inCache := bodyBytes(q)
+			inMemory, inCache := q.log.BodyBytes()
 			if inMemory != q.held {
 				errs = append(errs, fmt.Errorf("queue %q counts %d bytes in memory and has %d", q.name, q.held, inMemory))
 			}
@@ -49,23 +47,4 @@ func (st *Store) Audit(queues []*Queue) error {
 		errs = append(errs, fmt.Errorf("%d bytes of durable messages are counted in memory, there are %d", n, bodies))
 	}
 	return errors.Join(errs...)
-}
-
-// bodyBytes returns the size of the messages that are in memory only, with their annotations, and of the durable
-// ones that are in memory as well.
-func bodyBytes(q *Queue) (inMemory, inCache int64) {
-	add := func(it *queue.Item) {
-		switch {
-		case !it.Durable:
-			inMemory += int64(it.Size) + message.Overhead
-		case it.Message != nil:
-			inCache += int64(it.Size)
-		}
-	}
-	q.Items().Each(add)
-	q.Items().Annotations.Each(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
-	if q.log.Dead.Pending() != nil {
-		q.log.Dead.Pending().Each(add)
-	}
-	return inMemory, inCache
 }

@@ -145,6 +145,9 @@ func (o *PartOp) Admit(s *Shard) error {
 	if o.Part.IsMove {
 		return o.admitMove()
 	}
+	if slices.ContainsFunc(o.Part.Items, func(it Enqueue) bool { return needsMember(it) && !accepts(it) }) {
+		return ErrMemberLeft
+	}
 	room := 0 // how many items fit
 	for ; room < len(o.Part.Items); room++ {
 		it := o.Part.Items[room]
@@ -253,6 +256,11 @@ func (o *PartOp) eachMessage(s *Shard, fn func([]Enqueue)) {
 
 // accepts reports whether the queue takes messages; a deleted queue counts as one that never existed.
 func accepts(it Enqueue) bool { return it.Queue.log.TakesMessages() }
+
+// needsMember reports whether a message comes by a shared subscription with QoS 1 or 2, so that it must not end with its session.
+func needsMember(it Enqueue) bool {
+	return it.QoS&record.FlagShared != 0 && it.QoS != record.FlagShared
+}
 
 func (o *PartOp) writeEnqueues(s *Shard, now int64, p *state.Part) {
 	for _, it := range o.Part.Items {

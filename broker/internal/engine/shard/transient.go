@@ -67,12 +67,13 @@ func (l LockedQueue) Unlock() {
 type Reservation []state.ProposedItem
 
 // Reserve takes room in transient queues for the messages that a transaction publishes to them. It fails if one is
-// full; no room is taken then. Queues that are gone take nothing.
+// full, or with ErrMemberLeft; no room is taken then. Other queues that are gone take nothing.
 func Reserve(items []Enqueue) (r Reservation, err error) {
 	for _, it := range items {
+		gone := true
 		it.Queue.do(func(q *Queue, now int64) {
-			switch {
-			case !accepts(it):
+			switch gone = !accepts(it); {
+			case gone:
 			case q.limits().full(it.Message):
 				err = ErrTransactionFull(q, q.sealed)
 			default:
@@ -80,6 +81,9 @@ func Reserve(items []Enqueue) (r Reservation, err error) {
 				r[len(r)-1].Item.ID = 0 // it gets its place behind messages published meanwhile
 			}
 		})
+		if gone && needsMember(it) {
+			err = ErrMemberLeft
+		}
 		if err != nil {
 			r.Release()
 			return nil, err

@@ -303,6 +303,8 @@ func (c *Client) end(ctx context.Context) error {
 		}
 	case c.host.session(c.ClientID()) != c:
 		return nil
+	case c.Durable() && syncs.Closed(c.host.o.Done): // the stop may have interrupted handOver
+		return errcode.ErrClosed
 	}
 	if err := c.WriteEnd(ctx); err != nil {
 		if !errors.Is(err, errcode.ErrClosed) {

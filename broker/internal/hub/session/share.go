@@ -84,11 +84,12 @@ func (g *Group) pickMember(m *message.Message) *member {
 		return nil
 	}
 	best, at := none, -1
-	g.each(ms, m, func(i int) bool {
-		if s := ms[i].session.standing(min(m.QoS, ms[i].options.QoS)); s > best {
+	g.each(ms, m, func(i int) standing {
+		s := ms[i].session.standing(min(m.QoS, ms[i].options.QoS))
+		if s > best {
 			best, at = s, i
 		}
-		return best < hasRoom
+		return s
 	})
 	if at < 0 {
 		return nil
@@ -101,8 +102,8 @@ func (g *Group) pickMember(m *message.Message) *member {
 
 func (g *Group) strategy() string { return g.host.o.Config().MQTT.SharedSubscriptions }
 
-// each calls try for members in the order of preference, until it returns false.
-func (g *Group) each(ms []member, m *message.Message, try func(i int) bool) {
+// each calls try for members in the order of preference, until one has room.
+func (g *Group) each(ms []member, m *message.Message, try func(i int) standing) {
 	var first int
 	switch g.strategy() {
 	case config.ShareSticky:
@@ -117,7 +118,7 @@ func (g *Group) each(ms []member, m *message.Message, try func(i int) bool) {
 		first = int(g.turn.Add(1) % uint32(len(ms)))
 	}
 	for i := range ms {
-		if !try((first + i) % len(ms)) {
+		if try((first+i)%len(ms)) == hasRoom {
 			return
 		}
 	}
@@ -125,19 +126,18 @@ func (g *Group) each(ms []member, m *message.Message, try func(i int) bool) {
 
 // eachByHash begins with the member to which the key belongs, which changes for few keys when members come and go;
 // if that one cannot take the message, the next one replaces it.
-func eachByHash(ms []member, key string, try func(i int) bool) {
+func eachByHash(ms []member, key string, try func(i int) standing) {
 	owner, highest := 0, uint64(0)
 	for i := range ms {
 		if h := slot.Hash(key, ms[i].session.ClientID()); h >= highest {
 			owner, highest = i, h
 		}
 	}
-	if ms[owner].session.IsConnected() {
-		try(owner) // whether it has room or not: its keys keep their order
+	if try(owner) >= connected { // whether it has room or not: its keys keep their order
 		return
 	}
-	for i := range ms {
-		if !try((owner + i) % len(ms)) {
+	for i := 1; i < len(ms); i++ {
+		if try((owner+i)%len(ms)) == hasRoom {
 			return
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
@@ -103,4 +104,23 @@ func (q *Queue) inherit(orphan *Queue) {
 	q.Items.MaybeDelivered = orphan.Items.MaybeDelivered
 	q.LastID, q.Dead, q.Used = orphan.LastID, orphan.Dead, orphan.Used
 	orphan.Closed = true
+}
+
+// BodyBytes returns the size of the messages that are in memory only, with their annotations, and of the durable
+// ones that are in memory as well.
+func (q *Queue) BodyBytes() (inMemory, inCache int64) {
+	add := func(it *queue.Item) {
+		switch {
+		case !it.Durable:
+			inMemory += int64(it.Size) + message.Overhead
+		case it.Message != nil:
+			inCache += int64(it.Size)
+		}
+	}
+	q.Items.Each(add)
+	q.Items.Annotations.Each(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
+	if q.Dead.Pending() != nil {
+		q.Dead.Pending().Each(add)
+	}
+	return inMemory, inCache
 }
