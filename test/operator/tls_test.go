@@ -20,6 +20,7 @@ import (
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
@@ -96,9 +97,11 @@ func note(b *v1alpha1.MessageBroker, kind string) metav1.Condition {
 
 func change(ctx context.Context, b *v1alpha1.MessageBroker, edit func(*v1alpha1.MessageBrokerSpec)) {
 	GinkgoHelper()
-	reread(ctx, b)
-	edit(&b.Spec)
-	Expect(api.Update(ctx, b)).To(Succeed())
+	Expect(retry.RetryOnConflict(retry.DefaultRetry, func() error { // a running operator may write the status meanwhile
+		reread(ctx, b)
+		edit(&b.Spec)
+		return api.Update(ctx, b)
+	})).To(Succeed())
 }
 
 func bindingCA(ctx context.Context, namespace string) []byte {
