@@ -27,9 +27,8 @@ const (
 
 // A Loss is what the fence of a lease has taken from the clients of its holder.
 type Loss struct {
-	Clients         int // MQTT connections and links of AMQP 1.0 that held claims
-	Wills           int
-	ExclusiveQueues int
+	Clients int // MQTT connections and links of AMQP 1.0 that held claims
+	Wills   int
 }
 
 // Leases are the part of the replicated state of group 0 that lists the leases, at most one for each member, by number. They are in

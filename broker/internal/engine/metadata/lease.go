@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -45,12 +46,39 @@ func (s *Store) ConfirmTerm(term uint64, onConfirmed func()) {
 
 func (m machine) applyLease(index uint64, data []byte) error {
 	record, err := visibility.DecodeLease(data)
-	if err == nil {
-		leases := slices.Clone(m.Leases())
-		leases.Apply(index, record)
-		m.leases.Store(&leases)
+	if err != nil {
+		return err
 	}
-	return err
+	leases := slices.Clone(m.Leases())
+	leases.Apply(index, record)
+	if m.recovered && record.State == visibility.Ended && slices.Contains(leases, record) {
+		m.countExclusiveQueues(record)
+	}
+	m.leases.Store(&leases)
+	return nil
+}
+
+// An endedLease is the number of a lease, and how many exclusive queues it had at its end.
+type endedLease struct {
+	number          uint64
+	exclusiveQueues int
+}
+
+// countExclusiveQueues counts at the entry that ends a lease, which precedes the deletion of the queues on every node.
+// The lease's fence is in other logs, and a node that catches up may apply it after the deletion.
+func (m machine) countExclusiveQueues(l visibility.Lease) {
+	queues := m.state.Ended(func(life *catalog.Lifetime) bool { return life.Origin != 0 && life.Lease == l.Number })
+	m.endedLeases.Store(l.Member, endedLease{l.Number, len(queues)})
+}
+
+// ExclusiveQueuesOf returns how many exclusive queues a member's newest ended lease had. It returns zero for an older lease, and if a
+// snapshot has skipped the end. Like Leases, it does not wait for work on the catalogue.
+func (s *Store) ExclusiveQueuesOf(l visibility.Lease) int {
+	found, _ := s.endedLeases.Load(l.Member)
+	if ended, ok := found.(endedLease); ok && ended.number == l.Number {
+		return ended.exclusiveQueues
+	}
+	return 0
 }
 
 // ReadLeases has the owner of the group call done when Leases has all that was committed before the call; see raftgroup.Group.CatchUp.

@@ -55,11 +55,6 @@ func (c *cluster) Fenced(s *shard.Shard, fence sequence.Fence, freed []record.Cl
 			here.Wills++
 		}
 	}
-	for q := range s.Queues {
-		if q.Exclusive() && q.ExclusiveTo()>>memberShift == fence.Member%maxOriginMembers {
-			here.ExclusiveQueues++
-		}
-	}
 	f := &c.losses
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -68,16 +63,14 @@ func (c *cluster) Fenced(s *shard.Shard, fence sequence.Fence, freed []record.Cl
 		sum = loss{lease: fence.Lease}
 	}
 	if sum.lease == fence.Lease {
-		sum.Clients, sum.Wills, sum.ExclusiveQueues = sum.Clients+here.Clients, sum.Wills+here.Wills, sum.ExclusiveQueues+here.ExclusiveQueues
+		sum.Clients, sum.Wills = sum.Clients+here.Clients, sum.Wills+here.Wills
 		f.byMember[fence.Member] = sum
 	}
 }
-
-const memberShift, maxOriginMembers = 41, 1 << 12
 
 // FirstOrigin returns the number after which a process of a member numbers its connections. JavaScript has 53 bits for it:
 //
 //	member, 12 bits | start, 7 bits | connection, 34 bits
 func FirstOrigin(member, start uint64) uint64 {
-	return member%maxOriginMembers<<memberShift | start%(1<<7)<<34
+	return member%(1<<12)<<41 | start%(1<<7)<<34
 }
