@@ -240,7 +240,7 @@ func (s *sink) expect(t *testing.T, bodies ...string) {
 	}
 }
 
-func (b *bench) consume(name string, s *sink, o hub.ConsumerOptions) *hub.Consumer {
+func (b *bench) consume(name string, s hub.Sink, o hub.ConsumerOptions) *hub.Consumer {
 	b.Helper()
 	o.Sink, o.Origin = s, 1
 	c, err := b.host.Queues.Consume(b.access, name, o)

@@ -210,6 +210,9 @@ func (a *agent) update(now int64, u *shardrpc.Update) {
 	}
 	if c != nil && u.Round != 0 {
 		undone := c.State().Rewind(u.NextTag)
+		if u.Progress != nil {
+			c.State().Continue(*u.Progress)
+		}
 		if c.beginRound(u.Round, u.Marks); undone {
 			q.Items().KeepOrder(marksOf)
 		}

@@ -109,12 +109,16 @@ func (k *Consumer) registration() Registration {
 	if k.open {
 		k.window = window
 	}
-	p := k.progress
-	p.Again, p.Marks = slices.Clone(p.Again), slices.Clone(p.Marks)
 	return Registration{
-		Settlement: k.settlement(k.held.runs(everything)), Options: k.leaderOptions(), Progress: p,
+		Settlement: k.settlement(k.held.runs(everything)), Options: k.leaderOptions(), Progress: k.copyProgress(),
 		Order: k.order, Round: k.round, NextTag: k.nextTag, Window: k.window, Asks: k.asks, Stopped: k.stopped, Suspended: k.suspended,
 	}
+}
+
+func (k *Consumer) copyProgress() queue.Progress {
+	p := k.progress
+	p.Again, p.Marks = slices.Clone(p.Again), slices.Clone(p.Marks)
+	return p
 }
 
 func (k *Consumer) settlement(runs []queue.Run) Settlement {
@@ -143,6 +147,9 @@ func (k *Consumer) send(u *Update) {
 func (k *Consumer) rewind(u *Update) {
 	k.round, k.received, k.window, k.open = k.round+1, 0, 0, false
 	u.Round, u.NextTag, u.Marks = k.round, k.nextTag, slices.Clone(k.progress.Marks)
+	if k.options.Credited || k.options.Browse || len(k.progress.Again) > 0 {
+		u.Progress = new(k.copyProgress())
+	}
 }
 
 // widen moves the window on, if the sink has room and a part of it is used.

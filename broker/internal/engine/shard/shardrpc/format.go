@@ -250,6 +250,15 @@ func (r *Update) code(c *coder) {
 	c.Bytes(&r.Annotations)
 	codeChange(c, &r.Change)
 	c.Flags(&r.Waits, &r.Uses, &r.Receives)
+	if c.Reads() && c.In.More() { // it ends its envelope, and earlier versions ignore what follows
+		r.Progress = new(queue.Progress)
+	}
+	if p := r.Progress; p != nil {
+		numbers(c, &p.Given, &p.UpTo)
+		c.Flags(&p.Drain, &p.Ask, &p.OnlyAgain)
+		list(c, &p.Again, number[uint64])
+		codeMarks(c, &p.Marks)
+	}
 }
 
 func codeOutcome(c *coder, o *queue.Outcome) {

@@ -171,20 +171,24 @@ func decodeEvent(data []byte, ahead int64) (*Event, error) {
 	return e, c.Err()
 }
 
-// endsWithOption reports whether a request without its last byte is a request of an earlier version.
-func endsWithOption(r Request) bool {
-	if leased, ok := r.(*Leased); ok {
-		r = leased.Request
+// earlierLength returns the length of an envelope without the optional end of its request, as an earlier version sends it.
+func earlierLength(e Envelope, shard int) int {
+	switch r := e.Request.(type) {
+	case *Retain:
+		earlier := *r
+		earlier.Reports, e.Request = false, &earlier
+	case *Update:
+		earlier := *r
+		earlier.Progress, e.Request = nil, &earlier
 	}
-	retain, ok := r.(*Retain)
-	return ok && retain.Reports
+	return len(e.Encode(shard))
 }
 
 func TestEnvelopesSurviveTheWire(t *testing.T) {
 	eachEnvelope(func(e *Envelope) {
-		data := e.Encode(300)
+		data, earlier := e.Encode(300), earlierLength(*e, 300)
 		for n := range data {
-			if whole := new(Envelope).Decode(data[:n], 0) == nil; whole != (n == len(data)-1 && endsWithOption(e.Request)) {
+			if whole := new(Envelope).Decode(data[:n], 0) == nil; whole != (n == earlier) {
 				t.Fatalf("%T: %d of %d bytes are taken for all: %v", e.Request, n, len(data), whole)
 			}
 		}

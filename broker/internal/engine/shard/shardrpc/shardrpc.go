@@ -160,6 +160,9 @@ type Update struct {
 	// Round is above zero if the deliveries from NextTag on must be undone. The consumer then has no window.
 	Round, NextTag uint64
 	Marks          queue.Marks // of the deliveries before NextTag
+	// Progress goes with a Round if the undone deliveries may have used credit, moved a browser on, or been repetitions. Earlier
+	// versions omit it.
+	Progress *queue.Progress
 
 	Settlement
 	Outcome     queue.Outcome
