@@ -1,10 +1,13 @@
 package hub_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // TestSlowClusterKeepsLeadersAndLeases: one node waits for its processor, and then no message arrives for three seconds.
@@ -32,5 +35,33 @@ func TestSlowClusterKeepsLeadersAndLeases(t *testing.T) {
 		if _, lost := f.nodes[0].hub.Node().LostLeases(); lost > 0 || terms() != before || f.nodes[0].hub.Node().Slowdown() != replication.MaxSlowdown {
 			f.Errorf("%d lost leases and %d elections with a slowdown of %d", lost, terms()-before, f.nodes[0].hub.Node().Slowdown())
 		}
+	})
+}
+
+// TestSlowNodeDoesNotBlameItsDisk: a process that waits for a processor also notices the end of an fsync late.
+func TestSlowNodeDoesNotBlameItsDisk(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		n := f.nodes[2]
+		n.queue("q", object.QueueSpec{Durable: true})
+		for range 3 {
+			n.hub.NoteDelay(time.Second)
+		}
+		n.hang(20 * time.Second)
+		p := f.nodes[0].publisher(message.AMQP091)
+		p.send("", "q", durable("m"))
+		p.settle()
+		f.isolate(2)
+		blamesDisk := func(after time.Duration) bool {
+			time.Sleep(after)
+			_, err := n.hub.Node().Outage()
+			if err == nil {
+				f.Fatal("the node has a lease, although it is cut off")
+			}
+			return strings.Contains(err.Error(), "disk")
+		}
+		if early, late := blamesDisk(3*time.Second), blamesDisk(7*time.Second); early || !late {
+			f.Errorf("the node blames its disk after 3 s: %t, and after 10 s: %t", early, late)
+		}
+		time.Sleep(10 * time.Second)
 	})
 }

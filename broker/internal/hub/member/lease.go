@@ -75,13 +75,14 @@ func (n *Node) Outage() (time.Duration, error) {
 	if stall, number := n.store.Stall(); stall > lasts {
 		lasts, err = stall, errcode.Errorf(errcode.Unavailable, "shard %d does not respond: %s", number, n.whySilent(number))
 	}
-	if err != nil && n.store.Journal().SyncPending() >= time.Second {
+	if err != nil && n.store.Journal().SyncPending() >= n.store.Replication().Stretch(time.Second) {
 		err = errSlowDisk
 	}
 	return lasts, err
 }
 
-// errSlowDisk is the cause of an outage during an fsync that has taken a second or more.
+// errSlowDisk is the cause of an outage during an fsync that has taken a second or more. A slowed node allows longer: it
+// notices the end of an fsync late.
 var errSlowDisk = errcode.Errorf(errcode.Unavailable, "this node's disk does not answer an fsync: check the volume")
 
 // whySilent returns what the heartbeats of the members show about a shard that does not respond.
