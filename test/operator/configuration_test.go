@@ -422,10 +422,14 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		p := b.pods.start(ctx, o)
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		Expect(slices.Sorted(maps.Keys(p.listen))).To(Equal([]string{"amqps", "https", "mqtts"}))
-		for _, name := range []string{"broker", "broker-nodes"} {
-			s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: name}}
-			Expect(reread(ctx, s).Spec.Ports).To(HaveExactElements(HaveField("Name", "mqtts"), HaveField("Name", "amqps"), HaveField("Name", "https")))
+		portsOf := func(service string) (names []string) {
+			for _, port := range reread(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: service}}).Spec.Ports {
+				names = append(names, port.Name)
+			}
+			return names
 		}
+		Expect(portsOf("broker")).To(HaveExactElements("mqtts", "amqps", "https"))
+		Expect(portsOf("broker-nodes")).To(HaveExactElements("mqtts", "amqps", "https", "peer"))
 		policy := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker"}}
 		Expect(reread(ctx, policy).Spec.Ingress[0].Ports).To(HaveLen(3))
 		Expect(o.Status.Endpoints.MQTT).To(BeEmpty())
@@ -445,10 +449,8 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		By("closing those of a broker that had all")
 		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Listeners = []string{"mqtts"} })
 		b.settle(ctx, o)
-		for _, name := range []string{"broker", "broker-nodes"} {
-			s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: name}}
-			Expect(reread(ctx, s).Spec.Ports).To(HaveExactElements(HaveField("Name", "mqtts"), HaveField("Name", "https")))
-		}
+		Expect(portsOf("broker")).To(HaveExactElements("mqtts", "https"))
+		Expect(portsOf("broker-nodes")).To(HaveExactElements("mqtts", "https", "peer"))
 		Expect(reread(ctx, policy).Spec.Ingress[0].Ports).To(HaveLen(2))
 		Expect(brokerOf(template(ctx, o).Spec).Ports).To(HaveLen(3), "mqtts, https and peer")
 		Expect(secretOf(ctx, o, "broker-default-user").Data).NotTo(Or(HaveKey("mqtt_url"), HaveKey("amqps_url")))

@@ -109,6 +109,7 @@ func ready(ctx context.Context, set *appsv1.StatefulSet) {
 	template := set.Spec.Template.DeepCopy()
 	p.Labels, p.Annotations = template.Labels, template.Annotations
 	p.Labels[appsv1.ControllerRevisionHashLabelKey] = observed(ctx, set, 1)
+	p.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
 	p.Spec = corev1.PodSpec{Containers: []corev1.Container{{Name: "broker", Image: resource.ImageOf(set)}}, TerminationGracePeriodSeconds: template.Spec.TerminationGracePeriodSeconds}
 	Expect(api.Create(ctx, p)).To(Succeed())
 	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
