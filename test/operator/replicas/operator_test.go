@@ -3,6 +3,7 @@ package replicas_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
@@ -111,7 +112,7 @@ func (c *cluster) callKubernetes(next http.RoundTripper, r *http.Request) (*http
 		case deletes && kind == "pods/":
 			return c.endPod(next, r, name)
 		case deletes && kind == "persistentvolumeclaims/":
-			c.checkRemoved(strings.TrimPrefix(name, "data-"))
+			return c.deleteClaim(next, r, strings.TrimPrefix(name, "data-"))
 		}
 		return next.RoundTrip(r)
 	})
@@ -152,13 +153,28 @@ func (c *cluster) endPod(next http.RoundTripper, r *http.Request, name string) (
 	return response, nil
 }
 
-// checkRemoved fails the test if a pod whose claim the operator deletes is a member, other than one that has no data yet. A claim of
-// another storage class may go while no other claim does.
-func (c *cluster) checkRemoved(pod string) {
-	c.logf("the operator deletes the claim of pod %s", pod)
+// deleteClaim fails the test if the operator deletes a claim that must stay. A call from a stale cache names an earlier claim in its
+// preconditions: the API server refuses it, and the present claim stays.
+func (c *cluster) deleteClaim(next http.RoundTripper, r *http.Request, pod string) (*http.Response, error) {
+	objection := c.whyClaimStays(pod)
+	response, err := next.RoundTrip(r)
+	switch {
+	case err == nil && response.StatusCode == http.StatusConflict:
+		c.logf("the deletion of the claim of pod %s has failed: %s", pod, response.Status)
+	case objection != "":
+		c.t.Errorf("the operator deletes the claim of pod %s, and %s", pod, objection)
+	default:
+		c.logf("the operator deletes the claim of pod %s", pod)
+	}
+	return response, err
+}
+
+// whyClaimStays returns why the claim of a pod must not be deleted; empty if it may. The claim of a member stays, unless it has no data
+// yet. A claim of another storage class may go while no other claim does.
+func (c *cluster) whyClaimStays(pod string) string {
 	b, claim := &v1alpha1.MessageBroker{}, named(c, &corev1.PersistentVolumeClaim{}, "data-"+pod)
 	if errors.Join(api.Get(c.t.Context(), c.key, b), api.Get(c.t.Context(), client.ObjectKeyFromObject(claim), claim)) != nil {
-		return
+		return ""
 	}
 	if _, moves := claim.Annotations["messaging.turnstone.dev/move-to"]; moves || claim.Status.Phase == corev1.ClaimPending {
 		var claims corev1.PersistentVolumeClaimList
@@ -166,17 +182,18 @@ func (c *cluster) checkRemoved(pod string) {
 			slices.ContainsFunc(claims.Items, func(o corev1.PersistentVolumeClaim) bool {
 				return o.Name != claim.Name && isDeleted(&o) && ordinalOf(&o) < b.WantedReplicas()
 			}) {
-			c.t.Errorf("the operator deletes the claim of pod %s beside another claim", pod)
+			return "another claim is being deleted"
 		}
-		return
+		return ""
 	}
 	for i := range v1alpha1.MaxReplicas {
 		view, err := c.viewOf(i)
 		current := slices.ContainsFunc(view.Members, func(m adminapi.Member) bool { return m.Name == view.Node && m.Lease })
 		if err == nil && current && slices.ContainsFunc(view.Members, func(m adminapi.Member) bool { return m.Name == pod && m.Number != 0 }) {
-			c.t.Errorf("the operator deletes the claim of pod %s, and the members are %+v", pod, view)
+			return fmt.Sprintf("the members are %+v", view)
 		}
 	}
+	return ""
 }
 
 var errInjected = errors.New("injected error")
