@@ -41,7 +41,8 @@ spec:
 				return socket, err
 			}})
 			Expect(err).NotTo(HaveOccurred())
-			blocked := conn.NotifyBlocked(make(chan amqp.Blocking, 1))
+			// The alarm may come and go. The library panics if the socket closes while a notice waits for room in the channel.
+			blocked := conn.NotifyBlocked(make(chan amqp.Blocking, 1024))
 			ch, err := conn.Channel()
 			Expect(err).NotTo(HaveOccurred())
 			q, err := ch.QueueDeclare("", false, false, true, false, nil)
