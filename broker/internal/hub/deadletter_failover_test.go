@@ -209,6 +209,7 @@ func TestLoggedDeathsFollowTheStrategy(t *testing.T) {
 			}
 			b.close()
 			b = open(t, fs, small())
+			synctest.Wait() // if the queue came during the first attempt, it would get only the later dead letter
 			b.queue("out", object.QueueSpec{Durable: true})
 			time.Sleep(2 * deadletter.RetryInterval)
 			if got := b.bodies("out"); !slices.Equal(got, bodies[:pending]) || b.ready("in")+b.waiting("in") != 0 {
