@@ -83,8 +83,12 @@ func (p *plant) applyManifests(ctx SpecContext) {
 func (p *plant) restart(ctx SpecContext) {
 	GinkgoHelper()
 	compareDigests := p.followDigests(ctx, p.pod())
-	for _, args := range [][]string{{"restart"}, {"status", "--timeout=90s"}} {
-		_, err := p.kubectl(ctx, append([]string{"rollout", args[0], "statefulset/" + p.broker}, args[1:]...)...)
+	for _, args := range [][]string{ // as in the manual
+		{"rollout", "restart", "statefulset/" + p.broker},
+		{"wait", p.object(), "--for=condition=Ready=false"},
+		{"wait", p.object(), "--for=condition=Ready", "--timeout=90s"},
+	} {
+		_, err := p.kubectl(ctx, args...)
 		Expect(err).NotTo(HaveOccurred())
 	}
 	p.becomesReady(ctx)
