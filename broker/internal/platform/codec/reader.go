@@ -109,8 +109,17 @@ func (r *Reader) Take(n int) (b []byte) {
 	return b
 }
 
-// Bytes reads a length, and so many bytes.
-func (r *Reader) Bytes() []byte { return r.Take(r.Count(1)) }
+// Bytes reads a length, and so many bytes. It avoids the calls and the division of Count, because each message has five such fields.
+func (r *Reader) Bytes() (b []byte) {
+	n, width := binary.Uvarint(r.rest)
+	if width <= 0 || n > uint64(len(r.rest)-width) {
+		r.Fail(r.malformed)
+		return nil
+	}
+	end := width + int(n)
+	b, r.rest = r.rest[width:end:end], r.rest[end:]
+	return b
+}
 
 // Text is Bytes for a string.
 func (r *Reader) Text() string { return string(r.Bytes()) }
