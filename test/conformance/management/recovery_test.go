@@ -58,6 +58,7 @@ func buildClientTests(t *testing.T) string {
 	replace(t, filepath.Join(utils, "http.go"), "&http.Transport{", "&http.Transport{Dial: dialBroker, ")
 	process.Check(t, os.WriteFile(filepath.Join(utils, "dial.go"), []byte(dialBroker), 0o600))
 	closeCallRace(t, filepath.Join(dir, "channel.go"))
+	closeReopenRace(t, filepath.Join(dir, "channel.go"))
 	program := filepath.Join(dir, "client.test")
 	output(t, exec.Command("go", "test", "-C", dir, "-c", "-vet=off", "-tags", "integration", "-o", program))
 	return program
@@ -74,6 +75,18 @@ func closeCallRace(t *testing.T, file string) {
 	replace(t, file, lookUp, "")
 	replace(t, file, begin, begin+"var errors chan *Error\nvar rpc chan message\n"+
 		"if req.wait() { ch.m.Lock(); errors, rpc = ch.errors, ch.rpc; ch.m.Unlock() }\n")
+}
+
+// closeReopenRace removes another race from the client, as of v1.16. A channel announces that it reconnects before it has decided to
+// open again. TestConnectionRecoveryCancelInterrupt closes the channel on that announcement, and fails with any broker if it comes first.
+func closeReopenRace(t *testing.T, file string) {
+	const (
+		announce = "\tch.lifeCycle.SetState(StateReconnecting, nil)\n\n"
+		register = "\tcancelCh := ch.NotifyRecoveryCancel("
+		reopen   = "\t// 1. Reset client-side state\n"
+	)
+	replace(t, file, announce+register, register)
+	replace(t, file, reopen, announce+reopen)
 }
 
 // replace changes the first occurrence of a text in a file of the client.
