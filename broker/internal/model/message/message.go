@@ -187,14 +187,7 @@ func (m *Message) Append(dst []byte) []byte {
 var errShort = errors.New("message is cut short")
 
 // Decode reads a message that Append wrote and returns the bytes after it. Properties and Payload alias src; the strings do
-// not.
-func Decode(src []byte) (m Message, rest []byte, err error) {
-	rest, err = m.Decode(src)
-	return m, rest, err
-}
-
-// Decode is the function Decode for reuse of m. Strings that equal those in m stay, so that messages with the same ones
-// allocate them once.
+// not. A string that m has already is kept, so that a run of messages with the same exchange, key or publisher allocates it once.
 func (m *Message) Decode(src []byte) (rest []byte, err error) {
 	exchange, key, publisher := m.Exchange, m.Key, m.Publisher
 	*m = Message{}

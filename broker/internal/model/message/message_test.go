@@ -19,12 +19,12 @@ func TestAppendDecode(t *testing.T) {
 		}
 		m.Owned, m.Origin, m.Mapping = false, 0, m.Mapping&topic.KeepDots
 		m.Dead = m.Dead && m.Encoding != MQTT
-		got, rest, err := Decode(m.Append(nil)[:len(m.Append(nil)):len(m.Append(nil))])
+		got, rest, err := decoded(m.Append(nil)[:len(m.Append(nil)):len(m.Append(nil))])
 		if err != nil || len(rest) != 0 {
 			t.Logf("decode: %v, %d bytes left", err, len(rest))
 			return false
 		}
-		_, rest, err = Decode(append(m.Append(nil), after...))
+		_, rest, err = decoded(append(m.Append(nil), after...))
 		if err != nil || !bytes.Equal(rest, after) {
 			t.Logf("the data after the message is lost: %v", err)
 			return false
@@ -45,7 +45,7 @@ func TestDecodeRefusesEveryCut(t *testing.T) {
 	m := Message{Exchange: "x", Key: "a/b", Encoding: MQTT, QoS: 1, Durable: true, Priority: 4, Expiry: 1 << 40, Properties: []byte("p"), Payload: []byte("hello")}
 	whole := m.Append(nil)
 	for n := range whole {
-		if _, _, err := Decode(whole[:n]); err == nil {
+		if _, _, err := decoded(whole[:n]); err == nil {
 			t.Errorf("%d of %d bytes are taken for a message", n, len(whole))
 		}
 	}
@@ -78,11 +78,11 @@ func FuzzDecode(f *testing.F) {
 	f.Add((&Message{Encoding: MQTT, Key: "a/b", QoS: 1, Durable: true, Payload: []byte("x")}).Append(nil))
 	f.Add((&Message{Encoding: AMQP091, Exchange: "amq.topic", Key: "a.b", Priority: 9, Expiry: 77, Properties: []byte{0x10, 0, 2}}).Append(nil))
 	f.Fuzz(func(t *testing.T, src []byte) {
-		m, rest, err := Decode(src)
+		m, rest, err := decoded(src)
 		if err != nil {
 			return
 		}
-		again, _, err := Decode(m.Append(nil))
+		again, _, err := decoded(m.Append(nil))
 		if err != nil || !reflect.DeepEqual(m, again) {
 			t.Errorf("%+v comes back as %+v: %v", m, again, err)
 		}
@@ -90,4 +90,10 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("%d bytes are left of %d", len(rest), len(src))
 		}
 	})
+}
+
+// decoded is Decode into a new message.
+func decoded(src []byte) (m Message, rest []byte, err error) {
+	rest, err = m.Decode(src)
+	return m, rest, err
 }

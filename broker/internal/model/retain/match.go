@@ -44,7 +44,11 @@ func (s *Store) Match(filter string, after Cursor, limit int) (page []*message.M
 		}
 		switch f.compare(it.topic) {
 		case matches:
-			if m, omitted := it.record.message(it.topic), it.record.omitted(); len(m.Payload)+omitted > 0 {
+			m := new(message.Message)
+			if len(page) > 0 { // neighbouring topics often have the same publisher
+				m.Publisher = page[len(page)-1].Publisher
+			}
+			if omitted := it.record.decode(m, it.topic); len(m.Payload)+omitted > 0 {
 				page, size = append(page, m), size+m.Size()+omitted
 			}
 			w.pass(it.topic)

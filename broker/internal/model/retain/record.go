@@ -62,14 +62,20 @@ func (r record) omitted() int {
 
 // message returns the record as the message of a topic. Its properties and payload are the record's.
 func (r record) message(name string) *message.Message {
-	origin, _, encoded := r.body()
-	m, _, err := message.Decode(encoded)
-	if err != nil {
+	m := new(message.Message)
+	r.decode(m, name)
+	return m
+}
+
+// decode is message into m, and returns the omitted bytes. It keeps the strings of m that are right already.
+func (r record) decode(m *message.Message, name string) (omitted int) {
+	origin, omitted, encoded := r.body()
+	if _, err := m.Decode(encoded); err != nil {
 		panic(fmt.Sprintf("BUG: record of a retained message: %v", err))
 	}
 	m.Origin, m.Owned = origin, true
 	if m.Key = name; m.Encoding != message.MQTT {
 		m.Key = m.Mapping.Key(name)
 	}
-	return &m
+	return omitted
 }

@@ -92,7 +92,7 @@ func (r *Reader) AtMost(limit uint64) uint64 {
 // Count reads how many elements follow. It refuses more than the input can hold if each element takes minBytes at least.
 func (r *Reader) Count(minBytes int) int {
 	n := r.Uvarint()
-	if n > uint64(len(r.rest)/minBytes) {
+	if left := uint64(len(r.rest)); n > left || n*uint64(minBytes) > left { // the first test keeps the product from overflowing
 		r.Fail(r.malformed)
 		return 0
 	}
@@ -109,7 +109,7 @@ func (r *Reader) Take(n int) (b []byte) {
 	return b
 }
 
-// Bytes reads a length, and so many bytes. It avoids the calls and the division of Count, because each message has five such fields.
+// Bytes reads a length, and so many bytes. It avoids the calls of Count and Take, because each message has five such fields.
 func (r *Reader) Bytes() (b []byte) {
 	n, width := binary.Uvarint(r.rest)
 	if width <= 0 || n > uint64(len(r.rest)-width) {

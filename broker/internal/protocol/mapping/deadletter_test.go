@@ -9,8 +9,8 @@ import (
 
 func TestOnlyDeathsSinceThePublishMakeACycle(t *testing.T) {
 	die := func(m *message.Message, queue string) hub.Dead {
-		stored, _, err := message.Decode(m.Append(nil))
-		if err != nil {
+		var stored message.Message
+		if _, err := stored.Decode(m.Append(nil)); err != nil {
 			t.Fatal(err)
 		}
 		return deadLetterAMQP10(&stored, hub.Death{Queue: queue, Reason: "expired"})
