@@ -102,6 +102,10 @@ simulate: ## Simulate clusters under faults, for SIMTIME (10m) with new seeds
 bench: ## Throughput and CPU per message, beside mosquitto and rabbitmq-server
 	hack/bench
 
+.PHONY: bench-manual
+bench-manual: ## One run of the benchmark, which writes its tables in docs/reference/benchmarks.md
+	hack/bench -json .build/bench.json -manual docs/reference/benchmarks.md
+
 .PHONY: bench-compare
 bench-compare: ## Report every figure that is more than 5 % worse than at the commit BASE
 	hack/bench-compare $(BASE)

@@ -43,6 +43,7 @@ type options struct {
 	baseline, floor                 string
 	tolerance                       float64
 	markdown, json, profile         string
+	manual, from                    string
 	rounds, nodes                   int
 	scale                           scale
 	length, warmUp                  time.Duration
@@ -60,6 +61,8 @@ func main() {
 	flag.StringVar(&o.floor, "serve-floor", "", "be the peer floor at this address, and measure nothing")
 	flag.StringVar(&o.markdown, "markdown", "", "file to write the table to")
 	flag.StringVar(&o.json, "json", "", "file to write every figure of every round to")
+	flag.StringVar(&o.manual, "manual", "", "page of the manual whose tables to replace; only the peers that they show are measured")
+	flag.StringVar(&o.from, "from", "", "with -manual: take the figures from this file of -json, and measure nothing")
 	flag.StringVar(&o.profile, "profile", "", "directory to write CPU profiles of Turnstone to, one for each work (needs perf), or for each node of a cluster (for go tool pprof)")
 	flag.IntVar(&o.rounds, "rounds", 3, "rounds")
 	flag.IntVar(&o.scale.backlog, "backlog", 1_000_000, "messages of the backlog")
@@ -97,7 +100,12 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
-	if o.growth {
+	switch {
+	case o.manual != "" && (o.growth || o.only != "" || o.address != ""):
+		return errors.New("-manual needs all works of one run: leave out -growth, -only and -address")
+	case o.from != "":
+		return writeManualFrom(o.from, o.manual)
+	case o.growth:
 		return runGrowth(ctx, o, only)
 	}
 	if o.scale.trials < 1 {
@@ -133,7 +141,22 @@ func run(ctx context.Context, o options) error {
 		clusters = append(clusters, peer.TurnstoneCluster(baseline, o.baseline))
 	}
 	b.singles, b.clusters = peers, clusters
-	return b.beside(chosen)
+	err = b.beside(chosen)
+	if o.manual != "" && ctx.Err() == nil {
+		err = errors.Join(err, b.results.writeManual(o.manual))
+	}
+	return err
+}
+
+func writeManualFrom(jsonFile, page string) error {
+	if page == "" {
+		return errors.New("-from needs -manual")
+	}
+	r, err := readResults(jsonFile)
+	if err != nil {
+		return err
+	}
+	return r.writeManual(page)
 }
 
 // bench is one run of the program.
@@ -180,7 +203,7 @@ func (b *bench) beside(works []work) error {
 			if w.once && round > 0 {
 				continue
 			}
-			peers := b.contenders(w)
+			peers := slices.DeleteFunc(b.contenders(w), func(p contender) bool { return b.manual != "" && !inManual(w.name, p.name) })
 			if round%2 == 1 {
 				slices.Reverse(peers)
 			}

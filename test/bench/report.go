@@ -183,9 +183,26 @@ func (r *results) write(markdown, jsonFile string) error {
 	if jsonFile == "" {
 		return nil
 	}
+	return r.writeJSON(jsonFile)
+}
+
+func (r *results) writeJSON(file string) error {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(jsonFile, append(b, '\n'), 0o644)
+	return os.WriteFile(file, append(b, '\n'), 0o644)
+}
+
+// readResults reads a file of writeJSON, for writing tables.
+func readResults(file string) (*results, error) {
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	r := new(results)
+	if err := json.Unmarshal(b, r); err != nil {
+		return nil, fmt.Errorf("%s is not a file of -json: %w", file, err)
+	}
+	return r, nil
 }

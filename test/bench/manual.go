@@ -1,0 +1,206 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A manualTable is a table of the manual's page of benchmarks. It stands between the lines that sectionMarks returns.
+type manualTable struct {
+	name    string
+	works   string   // a regular expression
+	peers   []string // that it compares Turnstone with
+	figures []figure
+	wide    bool // a row for each work, in place of a row for each figure of a work
+}
+
+var manualTables = []manualTable{
+	{name: "amqp-rates", works: `^amqp-(transient|durable|quorum|50|topic|1000)`, peers: []string{"rabbitmq"}, wide: true,
+		figures: []figure{rate, cpu, p50, p99, peak}},
+	{name: "amqp-objects", works: `^amqp-(declare|backlog)`, peers: []string{"rabbitmq"},
+		figures: []figure{declared, filled, drained, cpu, fillCPU, drainCPU, perQueue, peak, restarted}},
+	{name: "mqtt-rates", works: `^mqtt-(qos|fan|filters|share|2000)`, peers: []string{"mosquitto", "nats", floorPeer}, wide: true,
+		figures: []figure{rate, cpu}},
+	{name: "mqtt-latencies", works: `^mqtt-(qos|fan|filters|share|2000)`, peers: []string{"mosquitto"}, wide: true,
+		figures: []figure{p50, p99, clientCPU}},
+	{name: "mqtt-offline", works: `^mqtt-offline`, peers: []string{"mosquitto", "nats"}, figures: []figure{filled, drained}},
+	{name: "amqp10", works: `^amqp10-`, peers: []string{"rabbitmq"},
+		figures: []figure{rate, examined, connected, cpu, examinedCPU, clientCPU, p50, p99, perConnection}},
+	{name: "cluster-rates", works: `^cluster-(1|mqtt)`, peers: []string{"rabbitmq", "nats"}, wide: true, figures: []figure{rate, cpu, p99}},
+	{name: "cluster-leader", works: `^cluster-(at-leader|leader)`, figures: []figure{followerCPU, medianPause, longestPause}},
+	{name: "cluster-memory", works: `^cluster-memory`, peers: []string{"single"},
+		figures: []figure{filled, drained, leaderPeak, firstFollowerPeak, secondFollowerPeak}},
+	{name: "scale", works: `^mqtt-(idle|subscriptions|retained)`,
+		figures: []figure{connections, connected, subscribes, unsubscribes, stored, replayed, p50, p99, perConnection, perSubscription, perRetained}},
+}
+
+// peerTitles are the names of the peers in the manual.
+var peerTitles = map[string]string{"rabbitmq": "RabbitMQ", "mosquitto": "Mosquitto", "nats": "NATS", floorPeer: "floor", "single": "one node"}
+
+func (t manualTable) has(work string) bool { return regexp.MustCompile(t.works).MatchString(work) }
+
+// inManual reports whether a table of the manual shows a peer's figures for a work.
+func inManual(work, peer string) bool {
+	return slices.ContainsFunc(manualTables, func(t manualTable) bool {
+		return t.has(work) && (peer == ours || slices.Contains(t.peers, peer))
+	})
+}
+
+// writeManual replaces the tables in a page, and the sentence that says when and where they were measured.
+// It changes nothing unless the results have all works, so that the page never mixes two runs.
+func (r *results) writeManual(file string) error {
+	if err := r.complete(); err != nil {
+		return err
+	}
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	page, err := replaceSection(string(content), "run", r.description())
+	for _, t := range manualTables {
+		if err == nil {
+			page, err = replaceSection(page, t.name, t.render(r))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	return os.WriteFile(file, []byte(page), 0o644)
+}
+
+// complete returns an error for each work of the manual that was left out, and for each peer that failed in all its rounds.
+func (r *results) complete() error {
+	var errs []error
+	for _, w := range works(scale{}) {
+		i := slices.IndexFunc(r.Works, func(measured *workResults) bool { return measured.Work == w.name })
+		if i < 0 {
+			errs = append(errs, fmt.Errorf("the manual needs all works of one run, and %s was not measured", w.name))
+			continue
+		}
+		for peer, rounds := range r.Works[i].Peers {
+			if inManual(w.name, peer) && !slices.ContainsFunc(rounds, func(f figures) bool { return f != nil }) {
+				errs = append(errs, fmt.Errorf("the manual needs all works of one run, and %s failed with %s", w.name, peer))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (r *results) description() string {
+	rounds := 0
+	for _, w := range r.Works {
+		rounds = max(rounds, len(w.Peers[ours]))
+	}
+	return fmt.Sprintf("Measured on %s in %d rounds, on %s.\n", r.Date, rounds, r.Machine)
+}
+
+func sectionMarks(name string) (begins, ends string) {
+	return "<!-- bench " + name + " begins -->\n", "<!-- bench " + name + " ends -->\n"
+}
+
+func replaceSection(page, name, text string) (string, error) {
+	begins, ends := sectionMarks(name)
+	before, rest, hasBeginning := strings.Cut(page, begins)
+	_, after, hasEnd := strings.Cut(rest, ends)
+	if !hasBeginning || !hasEnd {
+		return "", fmt.Errorf("no place for %s: add the lines %q and %q", name, begins, ends)
+	}
+	return before + begins + text + ends + after, nil
+}
+
+func (t manualTable) render(r *results) string {
+	works := slices.DeleteFunc(slices.Clone(r.Works), func(w *workResults) bool { return !t.has(w.Work) })
+	if t.wide {
+		return markdownTable(1, t.rowsByWork(works))
+	}
+	return markdownTable(2, t.rowsByFigure(works))
+}
+
+// rowsByWork gives each figure a column, and then a column for its ratio to each peer. Only the first figure has ranges.
+func (t manualTable) rowsByWork(works []*workResults) [][]string {
+	heading := []string{"workload"}
+	for _, f := range t.figures {
+		heading = append(heading, string(f))
+		for _, peer := range t.peers {
+			heading = append(heading, "× "+peerTitles[peer])
+		}
+	}
+	rows := [][]string{heading}
+	for _, w := range works {
+		row := []string{w.Work}
+		for i, f := range t.figures {
+			row = append(row, readableMedian(w.Peers[ours], f))
+			for _, peer := range t.peers {
+				row = append(row, readableRatio(ratios(w.Peers[ours], w.Peers[peer], f), i == 0))
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func (t manualTable) rowsByFigure(works []*workResults) [][]string {
+	heading := []string{"workload", "figure", "Turnstone"}
+	for _, peer := range t.peers {
+		heading = append(heading, peerTitles[peer], "ratio")
+	}
+	rows := [][]string{heading}
+	for _, w := range works {
+		for _, f := range t.figures {
+			row := []string{w.Work, string(f), readableMedian(w.Peers[ours], f)}
+			if row[2] == "" {
+				continue
+			}
+			for _, peer := range t.peers {
+				row = append(row, readableMedian(w.Peers[peer], f), readableRatio(ratios(w.Peers[ours], w.Peers[peer], f), true))
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// markdownTable aligns the given number of columns to the left, and the others to the right. The first row is the heading.
+func markdownTable(left int, rows [][]string) string {
+	var text strings.Builder
+	for i, row := range rows {
+		fmt.Fprintf(&text, "| %s |\n", strings.Join(row, " | "))
+		if i == 0 {
+			fmt.Fprintf(&text, "|%s%s\n", strings.Repeat("---|", left), strings.Repeat("---:|", len(row)-left))
+		}
+	}
+	return text.String()
+}
+
+func readableMedian(rounds []figures, f figure) string {
+	v := slices.Sorted(slices.Values(values(rounds, f)))
+	if len(v) == 0 {
+		return ""
+	}
+	if m := v[len(v)/2]; m >= 1000 {
+		return withCommas(int(math.Round(m)))
+	}
+	return show(v[len(v)/2])
+}
+
+// readableRatio writes the median of sorted ratios. A ratio below a half becomes a fraction, such as 1/13.4.
+func readableRatio(v []float64, withRange bool) string {
+	if len(v) == 0 {
+		return ""
+	}
+	one := func(ratio float64) string {
+		if ratio > 0 && ratio < 0.5 {
+			return "1/" + show(1/ratio)
+		}
+		return show(ratio)
+	}
+	if !withRange || len(v) == 1 {
+		return one(v[len(v)/2])
+	}
+	return fmt.Sprintf("%s (%s to %s)", one(v[len(v)/2]), one(v[0]), one(v[len(v)-1]))
+}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// copyOfManual returns the path and the text of a copy of the page of benchmarks.
+func copyOfManual(t *testing.T) (file, text string) {
+	t.Helper()
+	content, err := os.ReadFile("../../docs/reference/benchmarks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file = filepath.Join(t.TempDir(), "benchmarks.md")
+	if err := os.WriteFile(file, content, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return file, string(content)
+}
+
+func resultsOfAllWorks() *results {
+	r := newResults()
+	r.Machine, r.Date = "two cores", "2027-01-02"
+	for _, w := range works(scale{}) {
+		for _, messages := range []float64{30_000, 10_000, 20_000} {
+			r.add(w, ours, figures{rate: messages, cpu: 2})
+			r.add(w, "rabbitmq", figures{rate: 5000, cpu: 50})
+		}
+	}
+	return r
+}
+
+func TestManualGetsTheTablesOfARun(t *testing.T) {
+	file, _ := copyOfManual(t)
+	stored := filepath.Join(t.TempDir(), "run.json")
+	if err := resultsOfAllWorks().writeJSON(stored); err != nil {
+		t.Fatal(err)
+	}
+	if err := run(t.Context(), options{from: stored, manual: file}); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"\nMeasured on 2027-01-02 in 3 rounds, on two cores.\n",
+		"\n| amqp-durable-256B | 20,000 | 4.00 (2.00 to 6.00) | 2.00 | 1/25.0 |",
+		"\n| amqp10-durable-64B | CPU s per million | 2.00 | 50.0 | 1/25.0 (1/25.0 to 1/25.0) |\n",
+		"\n## Reproducing the figures\n",
+	} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
+
+func TestManualRefusesAnIncompleteRun(t *testing.T) {
+	for want, damage := range map[string]func(*results){
+		"mqtt-qos0-64B was not measured":      func(r *results) { r.Works = r.Works[1:] },
+		"mqtt-qos0-64B failed with mosquitto": func(r *results) { r.Works[0].Peers["mosquitto"] = []figures{nil, nil} },
+	} {
+		file, before := copyOfManual(t)
+		r := resultsOfAllWorks()
+		damage(r)
+		if err := r.writeManual(file); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		if after, err := os.ReadFile(file); err != nil || string(after) != before {
+			t.Errorf("%s: the page changed: %v", want, err)
+		}
+	}
+}
+
+func TestManualShowsEveryWork(t *testing.T) {
+	for _, w := range works(scale{}) {
+		if !inManual(w.name, ours) {
+			t.Errorf("no table has %s", w.name)
+		}
+	}
+}
