@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -34,6 +35,46 @@ func TestSlowClusterKeepsLeadersAndLeases(t *testing.T) {
 		f.awaitLeases()
 		if _, lost := f.nodes[0].hub.Node().LostLeases(); lost > 0 || terms() != before || f.nodes[0].hub.Node().Slowdown() != replication.MaxSlowdown {
 			f.Errorf("%d lost leases and %d elections with a slowdown of %d", lost, terms()-before, f.nodes[0].hub.Node().Slowdown())
+		}
+	})
+}
+
+// servesWithoutMessages slows a cluster down, and reports whether its nodes still serve after five seconds without any message.
+func (f *failover) servesWithoutMessages() bool {
+	for range 3 {
+		f.nodes[2].hub.NoteDelay(time.Second)
+	}
+	time.Sleep(3 * time.Second)
+	f.loses.Store(new(func(replication.Message) bool { return true }))
+	defer f.loses.Store(nil)
+	time.Sleep(5 * time.Second)
+	return f.nodes[0].serves() && f.nodes[1].serves() && f.nodes[2].serves()
+}
+
+func TestSlowClusterExtendsItsLeases(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		if !f.servesWithoutMessages() {
+			f.Error("a lease has run out while the cluster is slowed down")
+		}
+		time.Sleep(2 * time.Minute) // the slowdown ends
+		f.isolate(2)
+		time.Sleep(2 * time.Second)
+		if f.nodes[2].serves() {
+			f.Error("a lease is still extended after the slowdown")
+		}
+		time.Sleep(5 * time.Second)
+		if _, lost := f.nodes[0].hub.Node().LostLeases(); lost != 1 {
+			f.Errorf("%d leases count as lost, want 1", lost)
+		}
+	})
+}
+
+func TestLeasesAreNotExtendedForAnOlderVersion(t *testing.T) {
+	defer func() { feature.Readable = feature.Supported }()
+	feature.Readable = feature.Claims
+	withMembers(t, 3, func(f *failover) {
+		if f.servesWithoutMessages() {
+			f.Error("the leases are extended below their feature level")
 		}
 	})
 }

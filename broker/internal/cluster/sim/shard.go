@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
@@ -158,11 +159,24 @@ func (s *shard) tick() {
 			s.propose(f.Append([]byte{kindFence}))
 		}
 	}
-	if s.grantor != nil {
-		for _, l := range s.grantor.Tick(s.leases, s.router.now(), s.router.fenced) {
-			s.propose(l.Append([]byte{kindLease}))
-		}
+	if s.grantor == nil {
+		return
 	}
+	for _, l := range s.leases {
+		s.grantor.Extend(l.Process, s.extensionFor(l), s.leases, s.router.now())
+	}
+	for _, l := range s.grantor.Tick(s.leases, s.router.now(), s.router.fenced) {
+		s.propose(l.Append([]byte{kindLease}))
+	}
+}
+
+// extensionFor extends each lease during every fourth period, which differs between leaders. Most faults still outlast a lease.
+func (s *shard) extensionFor(l visibility.Lease) visibility.Extension {
+	const period = 3 * time.Second
+	if (uint64(s.router.now()/period)+l.Member+s.group().Term())%4 == 0 {
+		return 1
+	}
+	return 0
 }
 
 func (s *shard) Apply(e raftgroup.Entry, tag any) {

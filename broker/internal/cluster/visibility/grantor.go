@@ -16,8 +16,9 @@ type Request struct {
 // A Grant answers a request.
 type Grant struct {
 	Process
-	Sent   time.Duration // of the request
-	Number uint64
+	Sent      time.Duration // of the request
+	Number    uint64
+	Extension Extension
 }
 
 // A Grantor begins, renews and ends leases for one term of a leader of group 0. The leader makes it when it has applied all entries of
@@ -28,9 +29,22 @@ type Grantor struct {
 }
 
 type timer struct {
-	Lease // with the newest state that was proposed; without a number until it is listed
-	ends  time.Duration
-	extra time.Duration // see Stretch
+	Lease                  // with the newest state and extension that were proposed; without a number until it is listed
+	ends     time.Duration // when all grants have run out at the holder
+	renewed  time.Duration // when the last grant was made
+	patience time.Duration // for how long after that the lease stays listed; see Stretch
+	wanted   Extension     // see Extend
+}
+
+// respect keeps the lease for as long as a grant with an extension lasts, if it is made now.
+func (t *timer) respect(e Extension, now time.Duration) {
+	t.ends = max(t.ends, now+e.lengthen(leaseTimeout))
+}
+
+// changesExtension reports whether the wanted extension can be proposed. Only one change is under way at a time, so every
+// later leader finds either the listed or the proposed extension. A shorter extension must cover the rest of all grants.
+func (t *timer) changesExtension(listed Lease, now time.Duration) bool {
+	return t.wanted != t.Extension && listed.Extension == t.Extension && t.ends <= now+t.wanted.lengthen(leaseTimeout)
 }
 
 // Grant handles a request for a lease, after a ReadIndex of group 0 that began when the request had arrived. That proves that any later leader
@@ -43,18 +57,29 @@ func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, boo
 	case t == nil:
 		g.timers = append(g.timers, timer{Lease: Lease{Process: r.Process}})
 	case t.Process == r.Process && t.Number != 0 && t.State == Held:
-		t.ends = now + leaseTimeout
-		return Grant{r.Process, r.Sent, t.Number}, true
+		listed, _ := leases.Of(t.Process)
+		extension := min(t.wanted, t.Extension, listed.Extension)
+		t.renewed = now
+		t.respect(extension, now)
+		return Grant{r.Process, r.Sent, t.Number, extension}, true
 	}
 	return Grant{}, false
 }
 
-// Stretch sets how many times longer than necessary the grantor respects the lease of a process. Its holder does not use the lease for any
+// Stretch sets how many times longer than usual the grantor waits for the renewal of a lease. Its holder does not use the lease for any
 // longer, but can renew it after it has run out.
 func (g *Grantor) Stretch(p Process, times int, leases Leases, now time.Duration) {
 	g.follow(leases, now)
 	if t := g.find(p.Member); t != nil && t.Process == p {
-		t.extra = leaseTimeout * time.Duration(times-1)
+		t.patience = leaseTimeout * time.Duration(times)
+	}
+}
+
+// Extend sets the extension that the grants of a process should have. Tick proposes it, and a longer one takes effect when it is listed.
+func (g *Grantor) Extend(p Process, e Extension, leases Leases, now time.Duration) {
+	g.follow(leases, now)
+	if t := g.find(p.Member); t != nil && t.Process == p {
+		t.wanted = e
 	}
 }
 
@@ -62,7 +87,7 @@ func (g *Grantor) Stretch(p Process, times int, leases Leases, now time.Duration
 func (g *Grantor) Release(p Process, leases Leases, now time.Duration) {
 	g.follow(leases, now)
 	if t := g.find(p.Member); t != nil && t.Process == p {
-		t.ends, t.extra = now, 0
+		t.ends, t.patience = now, 0
 	}
 }
 
@@ -72,14 +97,16 @@ func (g *Grantor) Tick(leases Leases, now time.Duration, fenced func(Lease) bool
 	g.follow(leases, now)
 	for i := range g.timers {
 		t := &g.timers[i]
-		switch {
-		case t.State == 0:
-		case t.State == Held && t.Number != 0 && now >= t.ends+t.extra:
-		case t.State == Ended && fenced(t.Lease):
+		listed, _ := leases.Of(t.Process)
+		switch held := t.State == Held && t.Number != 0; {
+		case t.State == 0, held && now >= max(t.ends, t.renewed+t.patience), t.State == Ended && fenced(t.Lease):
+			t.State++
+		case held && t.changesExtension(listed, now):
+			t.Extension = t.wanted
+			t.respect(t.Extension, now) // a predecessor that sees the record may take it for its own, and grant the extension
 		default:
 			continue
 		}
-		t.State++
 		records = append(records, t.Lease)
 	}
 	return records
@@ -93,7 +120,7 @@ func (g *Grantor) follow(leases Leases, now time.Duration) {
 	})
 	for _, l := range leases {
 		if g.find(l.Member) == nil {
-			g.timers = append(g.timers, timer{Lease: l, ends: now + leaseTimeout})
+			g.timers = append(g.timers, timer{Lease: l, ends: now + l.Extension.lengthen(leaseTimeout), renewed: now})
 		}
 	}
 }

@@ -67,7 +67,7 @@ func (h *Holder) Receive(g Grant) {
 	if g.Number > h.granted.number {
 		h.granted, h.usable = Validity{number: g.Number}, false
 	}
-	h.granted.until = max(h.granted.until, g.Sent+leaseTime)
+	h.granted.until = max(h.granted.until, g.Sent+g.Extension.lengthen(leaseTime))
 	h.next = max(h.next, g.Sent+renewInterval)
 }
 

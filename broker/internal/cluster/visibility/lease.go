@@ -6,13 +6,15 @@ import (
 	"slices"
 )
 
-// A Lease is the right of a process to use its routes. It is also the record that gives a lease its next state:
+// A Lease is the right of a process to use its routes. It is also the record that gives a lease its next state, or another extension:
 //
-//	state u8 | member u64 | process u64 | number u64, little-endian
+//	state + 16 × extension u8 | member u64 | process u64 | number u64, little-endian
 type Lease struct {
 	Process
 	Number uint64 // the index of the entry that began it; zero in that entry
 	State  State
+	// Extension is the longest that a grant may have. It is zero below feature.Parameters.
+	Extension Extension
 }
 
 // State is the state of a lease. The values are written to disk.
@@ -42,11 +44,14 @@ func (ls *Leases) Apply(index uint64, record Lease) {
 	case i < 0 && record.State == Held:
 		record.Number = index
 		*ls = append(*ls, record)
-	case i < 0 || (*ls)[i].Number != record.Number || (*ls)[i].State+1 != record.State:
+	case i < 0 || (*ls)[i].Number != record.Number:
+	case (*ls)[i].State == Held && record.State == Held:
+		(*ls)[i].Extension = record.Extension
+	case (*ls)[i].State+1 != record.State:
 	case record.State == Fenced:
 		*ls = slices.Delete(*ls, i, i+1)
 	default:
-		(*ls)[i].State = record.State
+		(*ls)[i].State, (*ls)[i].Extension = record.State, record.Extension
 	}
 }
 
@@ -68,7 +73,7 @@ var errMalformed = errors.New("a lease is malformed")
 
 // Append appends the record.
 func (l Lease) Append(dst []byte) []byte {
-	dst = append(dst, byte(l.State))
+	dst = append(dst, byte(l.State)|byte(l.Extension)<<4)
 	for _, n := range [...]uint64{l.Member, l.ID, l.Number} {
 		dst = binary.LittleEndian.AppendUint64(dst, n)
 	}
@@ -77,11 +82,15 @@ func (l Lease) Append(dst []byte) []byte {
 
 // DecodeLease is the reverse of Lease.Append.
 func DecodeLease(src []byte) (Lease, error) {
-	if len(src) != leaseBytes || State(src[0]) < Held || State(src[0]) > Fenced {
+	if len(src) != leaseBytes {
+		return Lease{}, errMalformed
+	}
+	state, extension := State(src[0]&0xf), Extension(src[0]>>4)
+	if state < Held || state > Fenced {
 		return Lease{}, errMalformed
 	}
 	u64 := binary.LittleEndian.Uint64
-	return Lease{State: State(src[0]), Process: Process{u64(src[1:]), u64(src[9:])}, Number: u64(src[17:])}, nil
+	return Lease{State: state, Extension: extension, Process: Process{u64(src[1:]), u64(src[9:])}, Number: u64(src[17:])}, nil
 }
 
 // Append appends the list for a checkpoint: one record for each lease.

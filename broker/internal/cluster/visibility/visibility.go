@@ -14,6 +14,9 @@
 //
 // So a node whose lease is valid has every change that has passed a barrier. Only 3 depends on clocks: their rates may differ by a tenth.
 //
+// A renewal takes long on nodes that lack processor time, so the grantor can extend a lease. The log lists the extension before any grant
+// has it, because a new leader must know for how long to respect the grants of its predecessor.
+//
 // The alternative to the read in 2 is that all holders agree to each new lease. That saves a barrier one round trip, but needs a protocol of
 // its own that survives changes of the leader, and makes the barrier depend on the clock of its own node.
 package visibility
@@ -30,6 +33,16 @@ const (
 	// retryInterval is the time between requests when the last one has no grant.
 	retryInterval = 100 * time.Millisecond
 )
+
+// An Extension is how many times the usual length of a lease is added to it.
+type Extension uint8
+
+// ExtensionFor returns the extension for a cluster whose timeouts are so many times longer than usual. The lease grows half as much
+// as the timeouts, so that it has run out when the other nodes notice a crash of its holder.
+func ExtensionFor(slowdown int) Extension { return Extension((slowdown - 1) / 2) }
+
+// lengthen returns leaseTime or leaseTimeout with the extension.
+func (e Extension) lengthen(usual time.Duration) time.Duration { return usual * time.Duration(1+e) }
 
 // A Process is one life of a member.
 type Process struct {

@@ -142,7 +142,8 @@ func (l *loop) receive(m message) {
 		}
 		l.noteLeader(m.from.Member, m)
 	case m.kind == grant:
-		l.holder.Receive(visibility.Grant{Process: visibility.Process{Member: l.self.Member, ID: m.process}, Sent: m.sent, Number: m.number})
+		holder := visibility.Process{Member: l.self.Member, ID: m.process}
+		l.holder.Receive(visibility.Grant{Process: holder, Sent: m.sent, Number: m.number, Extension: m.extension})
 	case m.kind == release:
 		if p := l.peers[m.from.Member]; p != nil {
 			p.released = m.from.ID

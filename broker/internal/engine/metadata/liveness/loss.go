@@ -15,7 +15,9 @@ func (k *Keeper) LostLeases() (own, others uint64) { return k.lostOwn.Load(), k.
 // noteEnds remembers the leases that have ended between two lists. A process that has had no lease yet is reading the log of the past.
 func (l *loop) noteEnds(before, now visibility.Leases) {
 	for _, lease := range before {
-		if lease.State == visibility.Held && !slices.Contains(now, lease) && l.validAt.Load() != 0 {
+		listed, _ := now.Of(lease.Process)
+		held := listed.Number == lease.Number && listed.State == visibility.Held
+		if lease.State == visibility.Held && !held && l.validAt.Load() != 0 {
 			l.ended = append(l.ended, lease)
 		}
 	}

@@ -11,16 +11,17 @@ import (
 // A message is the data of a peer message: its kind, and then all fields in unsigned LEB128, the silent members up to the end. Those that
 // a kind does not use are zero.
 //
-//	kind u8 | installed | applied | term | process | sent | number | silent...
+//	kind u8 | installed, or extension in a grant | applied | term | process | sent | number | silent...
 type message struct {
 	kind kind
 
-	installed, applied uint64        // report: revisions of the catalogue
-	term               uint64        // report: in which the sender leads the metadata; zero if it does not
-	process            uint64        // grant: the holder
-	sent               time.Duration // request and grant
-	number             uint64        // grant and surrender; in a request the lease to renew; in a report the slowdown that the sender needs, or zero
-	silent             []uint64      // request
+	installed, applied uint64               // report: revisions of the catalogue
+	term               uint64               // report: in which the sender leads the metadata; zero if it does not
+	process            uint64               // grant: the holder
+	extension          visibility.Extension // grant
+	sent               time.Duration        // request and grant
+	number             uint64               // grant and surrender; in a request the lease to renew; in a report the slowdown that the sender needs, or zero
+	silent             []uint64             // request
 
 	from visibility.Process // not encoded
 }
@@ -44,7 +45,12 @@ var errMalformed = errors.New("a message about leases is malformed")
 func (m *message) code(c *codec.Codec) {
 	codec.Byte(c, &m.kind)
 	c.Require(m.kind >= report && m.kind <= surrender)
-	codec.Numbers(c, &m.installed, &m.applied, &m.term, &m.process)
+	if m.kind == grant {
+		codec.Number(c, &m.extension)
+	} else {
+		codec.Number(c, &m.installed)
+	}
+	codec.Numbers(c, &m.applied, &m.term, &m.process)
 	codec.Number(c, &m.sent)
 	codec.Number(c, &m.number)
 	codec.Tail(c, &m.silent, maxSilent, func(member *uint64) { codec.Number(c, member) })

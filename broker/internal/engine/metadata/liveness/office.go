@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -17,7 +18,7 @@ type office struct {
 	grantor visibility.Grantor
 
 	confirmed   chan visibility.Request // after their ReadIndex; when it is full, a request is dropped
-	refused     chan visibility.Lease   // records that the group has refused; it has room for one of each member
+	refused     chan visibility.Lease   // records that the group has refused; it has room for two of each member
 	waiting     map[uint64]waiting      // by member: confirmed requests without a grant
 	released    map[uint64]uint64       // by member: the process that has released its lease
 	surrendered map[uint64]uint64       // by member: the number of the lease that it has surrendered
@@ -74,7 +75,7 @@ func (o *office) offer(r visibility.Request) bool {
 	g, ok := o.grantor.Grant(r, o.loop.leases, o.loop.now())
 	if ok {
 		delete(o.waiting, r.Member)
-		o.loop.send(r.Member, message{kind: grant, process: g.ID, sent: g.Sent, number: g.Number})
+		o.loop.send(r.Member, message{kind: grant, process: g.ID, sent: g.Sent, number: g.Number, extension: g.Extension})
 	}
 	return ok
 }
@@ -91,7 +92,7 @@ func (o *office) step(leasesChanged bool) {
 		}
 	}
 	for _, lease := range l.leases {
-		o.grantor.Stretch(lease.Process, o.slowdownFor(lease.Process), l.leases, l.now())
+		o.followSlowdown(lease.Process)
 		earlier := lease.Member == l.self.Member && lease.Process != l.self // its process had the data directory that this one has
 		if earlier || o.released[lease.Member] == lease.ID || o.surrendered[lease.Member] == lease.Number {
 			o.grantor.Release(lease.Process, l.leases, l.now())
@@ -107,13 +108,17 @@ func (o *office) step(leasesChanged bool) {
 	}
 }
 
-// slowdownFor returns how many times longer than usual a process may take to renew its lease.
-func (o *office) slowdownFor(p visibility.Process) int {
-	peers := o.loop.o.Peers
-	if times := peers.Slowdown(); times > 1 && !peers.Ended(replication.Process(p)) {
-		return times
+// followSlowdown gives a process more time to renew its lease, and a longer lease, while the cluster is slowed down.
+func (o *office) followSlowdown(p visibility.Process) {
+	l := o.loop
+	times := l.o.Peers.Slowdown()
+	if times > 1 && l.o.Peers.Ended(replication.Process(p)) {
+		times = 1
 	}
-	return 1
+	o.grantor.Stretch(p, times, l.leases, l.now())
+	if l.o.Metadata.FeatureLevel() >= feature.Parameters {
+		o.grantor.Extend(p, visibility.ExtensionFor(times), l.leases, l.now())
+	}
 }
 
 // tick proposes the refused records again: the grantor returns each only once.
