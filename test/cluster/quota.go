@@ -17,8 +17,13 @@ const (
 	settledTime = 20 * time.Second
 )
 
-// cpuQuota throttles all nodes, and restarts one in order. The cluster must settle while the quota lasts.
+// cpuQuota puts the cluster under a quota, and then gives the churn its usual time: the quota leaves it too little.
 func (r *round) cpuQuota() error {
+	return steps(r.settleUnderQuota, r.recover, func() error { return r.sleep(churnTime) })
+}
+
+// settleUnderQuota throttles all nodes, and restarts one in order. The cluster must settle while the quota lasts.
+func (r *round) settleUnderQuota() error {
 	members, n := r.cluster.Members(), r.one()
 	r.note("cpu-quota", "%v have %.0f %% of a processor each", members, 100*cpuShare)
 	r.cluster.Fail(members...)
