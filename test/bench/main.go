@@ -38,6 +38,8 @@ import (
 	"github.com/turnstone-mq/turnstone/test/bench/peer"
 )
 
+const allPeers = "turnstone,single,floor,mosquitto,nats,mochi,rabbitmq"
+
 type options struct {
 	only, peers, turnstone, address string
 	baseline, floor                 string
@@ -53,7 +55,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.only, "only", "", "works, as a regular expression; all when empty")
-	flag.StringVar(&o.peers, "peers", "turnstone,single,floor,mosquitto,nats,mochi,rabbitmq", "brokers, with commas between them; single is one node of Turnstone beside its cluster")
+	flag.StringVar(&o.peers, "peers", allPeers, "brokers, with commas between them; single is one node of Turnstone beside its cluster")
 	flag.StringVar(&o.address, "address", "", "load a broker that runs instead: amqp://USER:PASSWORD@HOST:PORT/VHOST, amqp10://… or mqtt://…")
 	flag.StringVar(&o.turnstone, "turnstone", "", "binary of the broker; built when empty")
 	flag.StringVar(&o.baseline, "baseline", "", "binary of another build of the broker, measured as one more peer")
@@ -101,8 +103,8 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("-only: %w", err)
 	}
 	switch {
-	case o.manual != "" && (o.growth || o.only != "" || o.address != ""):
-		return errors.New("-manual needs all works of one run: leave out -growth, -only and -address")
+	case o.manual != "" && (o.growth || o.only != "" || o.address != "" || o.peers != allPeers):
+		return errors.New("-manual needs all works and peers of one run: leave out -growth, -only, -address and -peers")
 	case o.from != "":
 		return writeManualFrom(o.from, o.manual)
 	case o.growth:

@@ -134,7 +134,7 @@ func (t manualTable) rowsByWork(works []*workResults) [][]string {
 	for _, w := range works {
 		row := []string{w.Work}
 		for i, f := range t.figures {
-			row = append(row, readableMedian(w.Peers[ours], f))
+			row = append(row, median(w.Peers[ours], f, readable))
 			for _, peer := range t.peers {
 				row = append(row, readableRatio(ratios(w.Peers[ours], w.Peers[peer], f), i == 0))
 			}
@@ -152,12 +152,12 @@ func (t manualTable) rowsByFigure(works []*workResults) [][]string {
 	rows := [][]string{heading}
 	for _, w := range works {
 		for _, f := range t.figures {
-			row := []string{w.Work, string(f), readableMedian(w.Peers[ours], f)}
+			row := []string{w.Work, string(f), median(w.Peers[ours], f, readable)}
 			if row[2] == "" {
 				continue
 			}
 			for _, peer := range t.peers {
-				row = append(row, readableMedian(w.Peers[peer], f), readableRatio(ratios(w.Peers[ours], w.Peers[peer], f), true))
+				row = append(row, median(w.Peers[peer], f, readable), readableRatio(ratios(w.Peers[ours], w.Peers[peer], f), true))
 			}
 			rows = append(rows, row)
 		}
@@ -177,15 +177,12 @@ func markdownTable(left int, rows [][]string) string {
 	return text.String()
 }
 
-func readableMedian(rounds []figures, f figure) string {
-	v := slices.Sorted(slices.Values(values(rounds, f)))
-	if len(v) == 0 {
-		return ""
+// readable is show with commas between thousands.
+func readable(v float64) string {
+	if v >= 1000 {
+		return withCommas(int(math.Round(v)))
 	}
-	if m := v[len(v)/2]; m >= 1000 {
-		return withCommas(int(math.Round(m)))
-	}
-	return show(v[len(v)/2])
+	return show(v)
 }
 
 // readableRatio writes the median of sorted ratios. A ratio below a half becomes a fraction, such as 1/13.4.

@@ -39,7 +39,7 @@ func TestManualGetsTheTablesOfARun(t *testing.T) {
 	if err := resultsOfAllWorks().writeJSON(stored); err != nil {
 		t.Fatal(err)
 	}
-	if err := run(t.Context(), options{from: stored, manual: file}); err != nil {
+	if err := run(t.Context(), options{peers: allPeers, from: stored, manual: file}); err != nil {
 		t.Fatal(err)
 	}
 	page, err := os.ReadFile(file)
@@ -80,5 +80,11 @@ func TestManualShowsEveryWork(t *testing.T) {
 		if !inManual(w.name, ours) {
 			t.Errorf("no table has %s", w.name)
 		}
+	}
+}
+
+func TestManualRefusesARunWithoutSomePeers(t *testing.T) {
+	if err := run(t.Context(), options{peers: ours, manual: "page.md"}); err == nil || !strings.Contains(err.Error(), "-peers") {
+		t.Errorf("the error is %v, want one that names -peers", err)
 	}
 }

@@ -85,7 +85,7 @@ func (r *results) table() string {
 }
 
 func (w *workResults) row(t *tabwriter.Writer, f figure, floor []figures) {
-	mine, floors := median(w.Peers[ours], f), ""
+	mine, floors := median(w.Peers[ours], f, show), ""
 	if f == cpu {
 		floors = showRatios(ratios(w.Peers[ours], floor, f))
 	}
@@ -100,7 +100,7 @@ func (w *workResults) row(t *tabwriter.Writer, f figure, floor []figures) {
 		peers = []string{""}
 	}
 	for _, name := range peers {
-		theirs := median(w.Peers[name], f)
+		theirs := median(w.Peers[name], f, show)
 		if mine == "" && theirs == "" {
 			continue
 		}
@@ -108,14 +108,14 @@ func (w *workResults) row(t *tabwriter.Writer, f figure, floor []figures) {
 	}
 }
 
-// median is that of the rounds that have the figure; empty when none has.
-func median(rounds []figures, f figure) string {
+// median formats the median of the rounds that have the figure; empty when none has.
+func median(rounds []figures, f figure, format func(float64) string) string {
 	v := values(rounds, f)
 	if len(v) == 0 {
 		return ""
 	}
 	slices.Sort(v)
-	return show(v[len(v)/2])
+	return format(v[len(v)/2])
 }
 
 func values(rounds []figures, f figure) (v []float64) {
