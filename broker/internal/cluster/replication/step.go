@@ -63,7 +63,7 @@ func (g *group) replica(steadyTicks int) (r membership.Replica) {
 }
 
 // unleasedTicks is for how long a node may be without a lease and still lead: all leases may lapse briefly during an election.
-// In a cluster that has slowed down they lapse often, so there are more of the longer ticks.
+// In a cluster that has slowed down they lapse for longer, so there are more of the longer ticks.
 const unleasedTicks = 5
 
 // report returns the state of this node.

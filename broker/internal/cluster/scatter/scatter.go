@@ -25,7 +25,7 @@ const (
 const headerBytes = 1 + 8
 
 const (
-	timeout       = 5 * time.Second        // of Ask; longer than the lease of a lost node
+	timeout       = 5 * time.Second        // of Ask; longer than the lease of a lost node, unless the cluster has slowed down
 	checkInterval = 100 * time.Millisecond // of the peers that Ask waits for
 	inboxSize     = 64                     // of requests that wait for Serve, and of responses that wait for one Ask; more are dropped
 )

@@ -84,10 +84,17 @@ func TestExtensionShrinksWhenItCoversTheRestOfAllGrants(t *testing.T) {
 	e.expectRecords(covered, Lease{one, 1, Held, 3})
 }
 
+func TestShorterExtensionDoesNotProlongALease(t *testing.T) {
+	e := newExtendedLease(t, 3)
+	e.want(0, 0)
+	e.expectRecords(4*leaseTimeout-1, Lease{one, 1, Held, 0})
+	e.expectRecords(4*leaseTimeout, Lease{one, 1, Ended, 0})
+}
+
 func TestOnlyAHeldLeaseIsExtended(t *testing.T) {
 	listed := Leases{{one, 3, Held, 0}, {two, 4, Ended, 0}}
 	leases := slices.Clone(listed)
-	for _, l := range []Lease{{one, 2, Held, 1}, {two, 4, Held, 1}} {
+	for _, l := range []Lease{{one, 2, Held, 1}, {two, 4, Held, 1}, {Process{3, 33}, 1, Held, 1}} {
 		if leases.Apply(9, l); !slices.Equal(leases, listed) {
 			t.Fatalf("%v leaves %v", l, leases)
 		}

@@ -32,7 +32,7 @@ type timer struct {
 	Lease                  // with the newest state and extension that were proposed; without a number until it is listed
 	ends     time.Duration // when all grants have run out at the holder
 	renewed  time.Duration // when the last grant was made
-	patience time.Duration // for how long after that the lease stays listed; see Stretch
+	patience time.Duration // for how long after that the lease stays listed; see SetPatience
 	wanted   Extension     // see Extend
 }
 
@@ -41,9 +41,9 @@ func (t *timer) respect(e Extension, now time.Duration) {
 	t.ends = max(t.ends, now+e.lengthen(leaseTimeout))
 }
 
-// changesExtension reports whether the wanted extension can be proposed. Only one change is under way at a time, so every
+// mayProposeExtension reports whether the wanted extension can be proposed. Only one change is under way at a time, so every
 // later leader finds either the listed or the proposed extension. A shorter extension must cover the rest of all grants.
-func (t *timer) changesExtension(listed Lease, now time.Duration) bool {
+func (t *timer) mayProposeExtension(listed Lease, now time.Duration) bool {
 	return t.wanted != t.Extension && listed.Extension == t.Extension && t.ends <= now+t.wanted.lengthen(leaseTimeout)
 }
 
@@ -66,9 +66,9 @@ func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, boo
 	return Grant{}, false
 }
 
-// Stretch sets how many times longer than usual the grantor waits for the renewal of a lease. Its holder does not use the lease for any
-// longer, but can renew it after it has run out.
-func (g *Grantor) Stretch(p Process, times int, leases Leases, now time.Duration) {
+// SetPatience sets how many times longer than usual the grantor waits for the renewal of a lease. That does not lengthen the grants, but
+// the holder can renew its lease after a grant has run out.
+func (g *Grantor) SetPatience(p Process, times int, leases Leases, now time.Duration) {
 	g.follow(leases, now)
 	if t := g.find(p.Member); t != nil && t.Process == p {
 		t.patience = leaseTimeout * time.Duration(times)
@@ -101,9 +101,11 @@ func (g *Grantor) Tick(leases Leases, now time.Duration, fenced func(Lease) bool
 		switch held := t.State == Held && t.Number != 0; {
 		case t.State == 0, held && now >= max(t.ends, t.renewed+t.patience), t.State == Ended && fenced(t.Lease):
 			t.State++
-		case held && t.changesExtension(listed, now):
+		case held && t.mayProposeExtension(listed, now):
+			if t.wanted > t.Extension { // a deposed leader that has proposed the same extension may see it listed, and grant it
+				t.respect(t.wanted, now)
+			}
 			t.Extension = t.wanted
-			t.respect(t.Extension, now) // a predecessor that sees the record may take it for its own, and grant the extension
 		default:
 			continue
 		}

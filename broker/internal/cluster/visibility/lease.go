@@ -13,7 +13,7 @@ type Lease struct {
 	Process
 	Number uint64 // the index of the entry that began it; zero in that entry
 	State  State
-	// Extension is the longest that a grant may have. It is zero below feature.Parameters.
+	// Extension is the longest that a new grant may have. It is zero below feature.Parameters.
 	Extension Extension
 }
 
@@ -41,7 +41,7 @@ type Leases []Lease
 func (ls *Leases) Apply(index uint64, record Lease) {
 	i := ls.find(record.Member)
 	switch {
-	case i < 0 && record.State == Held:
+	case i < 0 && record.State == Held && record.Number == 0:
 		record.Number = index
 		*ls = append(*ls, record)
 	case i < 0 || (*ls)[i].Number != record.Number:

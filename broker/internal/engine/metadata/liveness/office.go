@@ -18,7 +18,7 @@ type office struct {
 	grantor visibility.Grantor
 
 	confirmed   chan visibility.Request // after their ReadIndex; when it is full, a request is dropped
-	refused     chan visibility.Lease   // records that the group has refused; it has room for two of each member
+	refused     chan visibility.Lease   // records that the group has refused; it has room for an extension and a new state of each lease
 	waiting     map[uint64]waiting      // by member: confirmed requests without a grant
 	released    map[uint64]uint64       // by member: the process that has released its lease
 	surrendered map[uint64]uint64       // by member: the number of the lease that it has surrendered
@@ -92,7 +92,7 @@ func (o *office) step(leasesChanged bool) {
 		}
 	}
 	for _, lease := range l.leases {
-		o.followSlowdown(lease.Process)
+		o.allowForSlowdown(lease.Process)
 		earlier := lease.Member == l.self.Member && lease.Process != l.self // its process had the data directory that this one has
 		if earlier || o.released[lease.Member] == lease.ID || o.surrendered[lease.Member] == lease.Number {
 			o.grantor.Release(lease.Process, l.leases, l.now())
@@ -108,14 +108,14 @@ func (o *office) step(leasesChanged bool) {
 	}
 }
 
-// followSlowdown gives a process more time to renew its lease, and a longer lease, while the cluster is slowed down.
-func (o *office) followSlowdown(p visibility.Process) {
+// allowForSlowdown gives a process more time to renew its lease, and a longer lease, while the cluster is slowed down.
+func (o *office) allowForSlowdown(p visibility.Process) {
 	l := o.loop
 	times := l.o.Peers.Slowdown()
 	if times > 1 && l.o.Peers.Ended(replication.Process(p)) {
 		times = 1
 	}
-	o.grantor.Stretch(p, times, l.leases, l.now())
+	o.grantor.SetPatience(p, times, l.leases, l.now())
 	if l.o.Metadata.FeatureLevel() >= feature.Parameters {
 		o.grantor.Extend(p, visibility.ExtensionFor(times), l.leases, l.now())
 	}
