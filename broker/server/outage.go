@@ -79,6 +79,18 @@ func (s *Server) reportOutage() (lasted time.Duration, why error) {
 	return lasted, why
 }
 
+// acceptPauseStep is the pause between two connections for each step of a node's slowdown.
+const acceptPauseStep = 25 * time.Millisecond
+
+// acceptPause slows the refusals of a member down while it lacks processor time. Clients that keep reconnecting would otherwise take the
+// time that the member needs to end its outage.
+func (s *Server) acceptPause() time.Duration {
+	if why := s.outage.Load(); why == nil || *why == nil {
+		return 0
+	}
+	return acceptPauseStep * time.Duration(s.hub.Node().OwnSlowdown()-1)
+}
+
 // errLeaving sends the clients of a member elsewhere as soon as its removal begins. They would otherwise wait for its lease to end.
 var errLeaving = errors.New("it is being removed from its cluster: connect to another member")
 

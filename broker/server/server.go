@@ -175,7 +175,7 @@ func newServer(o Options) *Server {
 	s.settings, s.passwords.server, s.provisioner.server = &settings{server: s}, s, s
 	s.sockets = listener.New(listener.Options{
 		Config: o.Config, Logger: s.logger, MaxFiles: func() int64 { return shareFiles().connections },
-		HeaderTimeout: httpapi.HeaderTimeout, HeaderBytes: httpapi.HeaderBytes,
+		AcceptPause: s.acceptPause, HeaderTimeout: httpapi.HeaderTimeout, HeaderBytes: httpapi.HeaderBytes,
 	})
 	s.api.Set(httpapi.Starting(o.Version))
 	s.metricsOnly.Set(httpapi.Starting(o.Version))

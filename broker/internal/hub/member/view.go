@@ -59,6 +59,9 @@ func (n *Node) IsOwn(life *catalog.Lifetime) bool {
 // Slowdown is replication.Node.Slowdown. It is for members.
 func (n *Node) Slowdown() int { return n.store.Replication().Slowdown() }
 
+// OwnSlowdown returns the Slowdown that this node needs. It is for members.
+func (n *Node) OwnSlowdown() int { return n.store.Replication().OwnSlowdown() }
+
 // DiskFull reports whether this node's own disk is full. The disk alarm is also on while too few members have room.
 func (n *Node) DiskFull() bool { return n.store.Journal().CheckSpace() != nil }
 

@@ -36,6 +36,8 @@ type Options struct {
 	Logger *slog.Logger
 	// MaxFiles returns how many of the process's files connections may take.
 	MaxFiles func() int64
+	// AcceptPause, if set, returns how long a listener for clients waits before it accepts the next connection.
+	AcceptPause func() time.Duration
 	// HeaderTimeout and HeaderBytes limit the header of an HTTP request.
 	HeaderTimeout time.Duration
 	HeaderBytes   int
@@ -112,6 +114,9 @@ func removeStale(ctx context.Context, path string) {
 
 // ServeClients accepts connections for the front ends. Ctx ends the connections that are in their TLS handshake.
 func (s *Set) ServeClients(ctx context.Context, scheme string, l net.Listener) (stop func() error) {
+	if s.AcceptPause != nil {
+		l = pausingListener{l, s.AcceptPause}
+	}
 	if scheme == "ws" || scheme == "wss" {
 		return s.ServeRequests(scheme, l, s.webSocket(scheme), "http/1.1")
 	}
@@ -121,6 +126,17 @@ func (s *Set) ServeClients(ctx context.Context, scheme string, l net.Listener) (
 		}
 	})
 	return l.Close
+}
+
+// A pausingListener leaves connections in the kernel's backlog during a pause, where they cost no processor time.
+type pausingListener struct {
+	net.Listener
+	pause func() time.Duration
+}
+
+func (l pausingListener) Accept() (net.Conn, error) {
+	time.Sleep(l.pause())
+	return l.Listener.Accept()
 }
 
 // A port is a listener for clients without WebSocket.

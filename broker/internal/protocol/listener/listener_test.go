@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -97,6 +98,25 @@ func pings(conn io.ReadWriter) error {
 	}
 	_, err := io.ReadFull(conn, make([]byte, 4))
 	return err
+}
+
+// closedListener has no connections.
+type closedListener struct{ net.Listener }
+
+func (closedListener) Accept() (net.Conn, error) { return nil, net.ErrClosed }
+
+func TestListenerPausesBeforeItAccepts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Options{
+			Config: config.Default(), Logger: slog.New(slog.DiscardHandler), MaxFiles: func() int64 { return 100 },
+			AcceptPause: func() time.Duration { return time.Second },
+		})
+		start := time.Now()
+		s.ServeClients(t.Context(), "mqtt", closedListener{})
+		if s.Wait(); time.Since(start) != time.Second {
+			t.Errorf("the listener has paused for %v, want 1s", time.Since(start))
+		}
+	})
 }
 
 // TestConnectionsAreLimited: one more is closed at once, and one that ends makes room.
