@@ -41,6 +41,28 @@ func (v *View) Balance() (Transfer, bool) {
 	return Transfer{}, false
 }
 
+// minSurplus is how many leaderships above an even share make a member worth relieving in a cluster that has slowed down.
+const minSurplus = 4
+
+// Relief returns the transfers that leave a member with an even share of the leaderships, if it has many more.
+func (v *View) Relief(member uint64) (all []Transfer) {
+	led, share := v.leaderships(), (v.Groups+len(v.Reports)-1)/len(v.Reports)
+	if led[member] < share+minSurplus {
+		return nil
+	}
+	for g := range v.Groups {
+		if id, leader := v.Leader(g); id != member || !leader.Stable || led[member] <= share {
+			continue
+		}
+		if to := v.successor(g, led); to != 0 && led[to] < share {
+			all = append(all, Transfer{g, member, to})
+			led[member]--
+			led[to]++
+		}
+	}
+	return all
+}
+
 // leaderships returns how many groups each member leads.
 func (v *View) leaderships() map[uint64]int {
 	led := make(map[uint64]int, len(v.Reports))

@@ -33,6 +33,32 @@ func TestHandovers(t *testing.T) {
 	}
 }
 
+func TestRelief(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		groups int // that member 1 leads; the others lead none
+		unfit  bool
+		want   []uint64 // the successors, by group
+	}{
+		{"a small surplus stays", 5, false, nil},
+		{"a large surplus is spread", 6, false, []uint64{2, 3, 2, 3}},
+		{"no successor gets more than its share", 9, true, []uint64{3, 3, 3}},
+	} {
+		v := newView(3, voters(1, 2, 3), 1, 2, 3)
+		v.Groups, v.of(2).Unfit = c.groups, c.unfit
+		for _, r := range v.Reports {
+			r.Replicas = slices.Repeat(r.Replicas[:1], c.groups)
+		}
+		var want []membership.Transfer
+		for g, to := range c.want {
+			want = append(want, membership.Transfer{Group: g, From: 1, To: to})
+		}
+		if got := v.Relief(1); !slices.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", c.name, got, want)
+		}
+	}
+}
+
 func TestBalanceSpreadsLeaderships(t *testing.T) {
 	for _, n := range []int{1, 3, 5} {
 		for count := 1; count <= 17; count++ {

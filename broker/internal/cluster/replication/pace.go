@@ -13,6 +13,7 @@ import (
 // long it waits for a processor, and the cluster slows its ticks down to match its slowest node. All timeouts that count ticks grow with them.
 //
 // The rejected alternative is that a slow node hands its leaderships over. Nodes mostly have equal quotas, so the next leader is as slow.
+// Only a node that leads far more than its share gives up the surplus.
 
 // MaxSlowdown is how many times longer than usual a tick lasts at most.
 const MaxSlowdown = 8

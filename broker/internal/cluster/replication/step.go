@@ -126,9 +126,22 @@ func (n *Node) act(v *membership.View, own *membership.Report) {
 	for _, t := range v.Handovers(own.Member) {
 		n.transfer(t.Group, t.To)
 	}
-	if n.ticks >= n.balanced+balanceTicks && n.Slowdown() == 1 { // a transfer costs much processor time
+	if n.ticks >= n.balanced+balanceTicks {
 		n.balanced = n.ticks
-		if t, ok := v.Balance(); ok && t.From == own.Member {
+		n.balance(v, own.Member)
+	}
+}
+
+// balance makes this node's transfers for balance. A transfer costs much processor time, so a cluster that has slowed down makes them only
+// for a slow member that leads far more than its share, and then all at once.
+func (n *Node) balance(v *membership.View, self uint64) {
+	switch {
+	case n.OwnSlowdown() > 1:
+		for _, t := range v.Relief(self) {
+			n.transfer(t.Group, t.To)
+		}
+	case n.Slowdown() == 1:
+		if t, ok := v.Balance(); ok && t.From == self {
 			n.transfer(t.Group, t.To)
 		}
 	}
