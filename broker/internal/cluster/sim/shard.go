@@ -170,10 +170,11 @@ func (s *shard) tick() {
 	}
 }
 
-// extensionFor extends each lease during every fourth period, which differs between leaders. Most faults still outlast a lease.
+// extensionFor extends each lease during every fourth period, which differs between leaders. It does so only for every third seed,
+// because fewer faults outlast a longer lease, and the fences need those faults.
 func (s *shard) extensionFor(l visibility.Lease) visibility.Extension {
 	const period = 3 * time.Second
-	if (uint64(s.router.now()/period)+l.Member+s.group().Term())%4 == 0 {
+	if s.router.w.o.Seed%3 == 0 && (uint64(s.router.now()/period)+l.Member+s.group().Term())%4 == 0 {
 		return 1
 	}
 	return 0
