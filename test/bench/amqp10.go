@@ -23,12 +23,14 @@ func (l *load) connectAMQP10(s *site) error {
 		return err
 	}
 	for n := range l.work.consumers {
-		if err := l.receiver10(s, n, amqp10.Receive{Credit: prefetch, Settled: !l.work.persistent}); err != nil {
+		_, at := l.sites(s, n)
+		if err := l.receiver10(at, n, amqp10.Receive{Credit: prefetch, Settled: !l.work.persistent}); err != nil {
 			return err
 		}
 	}
 	for n := range l.work.publishers {
-		if err := l.sender10(s, n); err != nil {
+		at, _ := l.sites(s, n)
+		if err := l.sender10(at, n); err != nil {
 			return err
 		}
 	}
@@ -111,7 +113,7 @@ func (l *load) selecting(s *site) (f figures, err error) {
 		return nil, err
 	}
 	f[examined], f[peak] = looking[rate], max(f[peak], looking[peak])
-	if s.broker != nil {
+	if s.meter != nil {
 		f[examinedCPU] = looking[cpu]
 	}
 	return f, nil
@@ -149,7 +151,7 @@ func quiet(s *site, w work) (f figures, err error) {
 	delete(f, rate)
 	delete(f, written)
 	s.pause(settling)
-	if s.broker != nil {
+	if s.meter != nil {
 		to, err := s.usage()
 		if err != nil {
 			return nil, err

@@ -32,11 +32,8 @@ func (s *site) at(node int) *site {
 	return &at
 }
 
-// mqttSites returns the sites of publisher n and subscriber n.
-func (l *load) mqttSites(s *site, n int) (publisher, subscriber *site) {
-	if s.cluster == nil {
-		return s, s
-	}
+// clusterSites is sites for MQTT clients in a work that has its own cluster.
+func (l *load) clusterSites(s *site, n int) (publisher, subscriber *site) {
 	at := func(node int) *site {
 		at := *s
 		at.address = s.cluster.Nodes[node%len(s.cluster.Nodes)].Address("mqtt")

@@ -1,25 +1,50 @@
 package main
 
 import (
-	"errors"
+	"maps"
+	"math"
 	"strings"
 	"testing"
 )
 
-func TestRegressions(t *testing.T) {
+func TestIntervalIsWilcoxons(t *testing.T) {
+	// With ten rounds the test's critical value is 8, so the bounds are the ninth of the 55 means from either end.
+	var v []float64
+	for exponent := range 10 {
+		v = append(v, math.Pow(4, float64(exponent)))
+	}
+	if got, want := estimateRatio(v), (interval{estimate: 1 << 9, low: 1 << 4, high: 1 << 14}); got != want {
+		t.Errorf("got %#v, want %#v", got, want)
+	}
+	if got := estimateRatio(v[:minRounds-1]); got.low != 0 || !math.IsInf(got.high, 1) {
+		t.Errorf("five rounds give the bounds %#v", got)
+	}
+}
+
+func TestComparisonResolvesFivePercentDespiteOutliers(t *testing.T) {
 	r, w := newResults(), work{name: "pairs"}
-	for _, round := range []figures{
-		{rate: 90, cpu: 0.5, peak: 104, filled: 50, p50: 900},
-		{rate: 94, cpu: 0.5, peak: 130, filled: 99, p50: 900},
-		{rate: 120, cpu: 0.5, peak: 110, filled: 101, p50: 900},
-	} {
-		r.add(w, ours, round)
-		r.add(w, baseline, figures{rate: 100, cpu: 1, peak: 100, filled: 100, p50: 1})
+	for round := range 20 {
+		noise := 1 + float64(round%5-2)/100
+		if round == 7 {
+			noise = 2
+		}
+		r.add(w, oneMember.of(ours), figures{rate: 93 * noise, cpu: noise, peak: 100 + float64(round%2*60-26), p50: 900})
+		r.add(w, oneMember.of(baseline), figures{rate: 100, cpu: 1, peak: 100, p50: 1})
 	}
 	r.add(work{name: "new"}, ours, figures{rate: 1})
-	const want = "regression: pairs, messages/s: -6 %, ratio 0.94 (0.9 to 1.2)\nregression: pairs, peak MB: +10 %, ratio 1.1 (1.04 to 1.3)"
-	if err := errors.Join(r.regressions(5)...); err == nil || err.Error() != want {
-		t.Errorf("got %v, want %s", err, want)
+	verdicts := make(map[figure]verdict)
+	for _, c := range r.byName[w.name].compare(5) {
+		verdicts[c.figure] = c.verdict
+	}
+	if want := (map[figure]verdict{rate: worse, cpu: notWorse, peak: unresolved}); !maps.Equal(verdicts, want) {
+		t.Errorf("got %v, want %v", verdicts, want)
+	}
+	const want = "regression: pairs-1, messages/s: -7.0 % (-7.5 to -6.1)"
+	if _, regressions := r.comparisons(5); len(regressions) != 1 || regressions[0].Error() != want {
+		t.Errorf("got %v, want %s", regressions, want)
+	}
+	if r.cleared(w.name, 5) || r.cleared("new", 5) || !r.cleared(w.name, 40) {
+		t.Error("a work must be cleared when it has comparisons, and none can be worse")
 	}
 }
 

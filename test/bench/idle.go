@@ -46,7 +46,7 @@ func idle(s *site, w work) (f figures, err error) {
 	delete(f, rate)
 	delete(f, written)
 	s.pause(settling)
-	if s.broker != nil {
+	if s.meter != nil {
 		to, err := s.usage()
 		if err != nil {
 			return nil, err

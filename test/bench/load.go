@@ -125,7 +125,7 @@ func (l *load) connectMQTT(s *site) error {
 	}
 	sensors := l.work.sensors()
 	for n := range l.work.publishers {
-		at, _ := l.mqttSites(s, n)
+		at, _ := l.sites(s, n)
 		c, err := at.mqtt(l.name(n)+"-pub", true)
 		if err != nil {
 			return err
@@ -151,7 +151,7 @@ func (l *load) subscribe(s *site, n int) error { return l.attach(s, n, false) }
 
 func (l *load) attach(s *site, n int, again bool) error {
 	id := l.name(n) + "-sub"
-	_, s = l.mqttSites(s, n)
+	_, s = l.sites(s, n)
 	c, err := s.mqtt(id, !l.work.persistent)
 	if err != nil {
 		return err
@@ -184,12 +184,14 @@ func (l *load) connectAMQP(s *site) error {
 		return err
 	}
 	for n := range l.work.consumers {
-		if err := l.consume(s, n); err != nil {
+		_, at := l.sites(s, n)
+		if err := l.consume(at, n); err != nil {
 			return err
 		}
 	}
 	for n := range l.work.publishers {
-		if err := l.connectPublisher(s, n); err != nil {
+		at, _ := l.sites(s, n)
+		if err := l.connectPublisher(at, n); err != nil {
 			return err
 		}
 	}
@@ -209,6 +211,11 @@ func (l *load) declare(s *site) error {
 			return err
 		}
 		l.undo = append(l.undo, func() error { return c.Delete(name) })
+		leader, err := s.leaderOf(name)
+		if err != nil {
+			return err
+		}
+		l.leaders = append(l.leaders, leader)
 	}
 	if l.work.bindings == 0 {
 		return nil

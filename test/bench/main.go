@@ -2,6 +2,7 @@
 //
 //	hack/bench -list
 //	hack/bench -only amqp-durable -rounds 5
+//	hack/bench -only mqtt-qos1 -peers turnstone -modes standalone,three
 //	hack/bench -only ^cluster
 //	hack/bench -peers turnstone -baseline /tmp/turnstone-before
 //	hack/bench -address amqp://guest:guest@broker:5672 -only transient
@@ -42,7 +43,7 @@ const allPeers = "turnstone,single,floor,mosquitto,nats,mochi,rabbitmq"
 
 type options struct {
 	only, peers, turnstone, address string
-	baseline, floor                 string
+	baseline, floor, modes          string
 	tolerance                       float64
 	markdown, json, profile         string
 	manual, from                    string
@@ -56,10 +57,11 @@ func main() {
 	var o options
 	flag.StringVar(&o.only, "only", "", "works, as a regular expression; all when empty")
 	flag.StringVar(&o.peers, "peers", allPeers, "brokers, with commas between them; single is one node of Turnstone beside its cluster")
+	flag.StringVar(&o.modes, "modes", allModes, "how Turnstone runs: standalone, as a cluster of one (turnstone-1), and on three nodes (turnstone-3)")
 	flag.StringVar(&o.address, "address", "", "load a broker that runs instead: amqp://USER:PASSWORD@HOST:PORT/VHOST, amqp10://… or mqtt://…")
 	flag.StringVar(&o.turnstone, "turnstone", "", "binary of the broker; built when empty")
 	flag.StringVar(&o.baseline, "baseline", "", "binary of another build of the broker, measured as one more peer")
-	flag.Float64Var(&o.tolerance, "tolerance", 0, "with -baseline: fail if a figure is worse by more than this percentage; 0 does not compare")
+	flag.Float64Var(&o.tolerance, "tolerance", 0, "with -baseline: fail if a figure is worse by more than this percentage, and end a work's rounds once none can be; 0 does not compare")
 	flag.StringVar(&o.floor, "serve-floor", "", "be the peer floor at this address, and measure nothing")
 	flag.StringVar(&o.markdown, "markdown", "", "file to write the table to")
 	flag.StringVar(&o.json, "json", "", "file to write every figure of every round to")
@@ -103,8 +105,8 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("-only: %w", err)
 	}
 	switch {
-	case o.manual != "" && (o.growth || o.only != "" || o.address != "" || o.peers != allPeers):
-		return errors.New("-manual needs all works and peers of one run: leave out -growth, -only, -address and -peers")
+	case o.manual != "" && (o.growth || o.only != "" || o.address != "" || o.peers != allPeers || o.modes != allModes):
+		return errors.New("-manual needs all works and peers of one run: leave out -growth, -only, -address, -peers and -modes")
 	case o.from != "":
 		return writeManualFrom(o.from, o.manual)
 	case o.growth:
@@ -127,6 +129,9 @@ func run(ctx context.Context, o options) error {
 	if o.address != "" {
 		return b.elsewhere(chosen)
 	}
+	if b.chosenModes, err = parseModes(o.modes); err != nil {
+		return err
+	}
 	binary, clean, err := turnstone(o.turnstone)
 	if err != nil {
 		return err
@@ -136,10 +141,13 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	peers := slices.DeleteFunc(peer.Peers(binary, tools), func(p peer.Peer) bool { return !slices.Contains(strings.Split(o.peers, ","), p.Name) })
+	peers := slices.DeleteFunc(peer.Peers(tools), func(p peer.Peer) bool { return !slices.Contains(strings.Split(o.peers, ","), p.Name) })
 	clusters := slices.DeleteFunc(peer.ClusterPeers(binary, tools), func(p peer.ClusterPeer) bool { return !slices.Contains(strings.Split(o.peers, ","), p.Name) })
+	if slices.Contains(strings.Split(o.peers, ","), ours) {
+		b.builds = append(b.builds, build{ours, binary})
+	}
 	if o.baseline != "" {
-		peers = append(peers, peer.Turnstone(baseline, o.baseline))
+		b.builds = append(b.builds, build{baseline, o.baseline})
 		clusters = append(clusters, peer.TurnstoneCluster(baseline, o.baseline))
 	}
 	b.singles, b.clusters = peers, clusters
@@ -164,12 +172,14 @@ func writeManualFrom(jsonFile, page string) error {
 // bench is one run of the program.
 type bench struct {
 	options
-	ctx      context.Context
-	singles  []peer.Peer
-	clusters []peer.ClusterPeer
-	results  *results
-	runs     uint32
-	failed   []error
+	ctx         context.Context
+	builds      []build
+	chosenModes []mode
+	singles     []peer.Peer // other brokers
+	clusters    []peer.ClusterPeer
+	results     *results
+	runs        uint32
+	failed      []error
 }
 
 // baseline is the name of the peer that -baseline adds.
@@ -190,6 +200,7 @@ func (b *bench) contenders(w work) (all []contender) {
 		}
 		return all
 	}
+	all = b.inModes(w)
 	for _, p := range b.singles {
 		if p.Speaks(w.protocol) && p.Does(w.name) {
 			all = append(all, contender{p.Name, func(s *site) (figures, error) { return b.measure(s, w, p) }})
@@ -202,7 +213,7 @@ func (b *bench) contenders(w work) (all []contender) {
 func (b *bench) beside(works []work) error {
 	for round := range b.rounds {
 		for _, w := range works {
-			if w.once && round > 0 {
+			if w.once && round > 0 || b.tolerance > 0 && b.results.cleared(w.name, b.tolerance) {
 				continue
 			}
 			peers := slices.DeleteFunc(b.contenders(w), func(p contender) bool { return b.manual != "" && !inManual(w.name, p.name) })
@@ -217,15 +228,18 @@ func (b *bench) beside(works []work) error {
 			}
 		}
 	}
+	b.failed = append(b.failed, b.results.write(b.markdown, b.json))
 	if b.tolerance > 0 {
-		b.failed = append(b.failed, b.results.regressions(b.tolerance)...)
+		table, regressions := b.results.comparisons(b.tolerance)
+		fmt.Printf("\n%s\n", table)
+		b.failed = append(b.failed, regressions...)
 	}
-	return errors.Join(append(b.failed, b.results.write(b.markdown, b.json))...)
+	return errors.Join(b.failed...)
 }
 
 // one measures one peer once, and reports a failure prominently.
 func (b *bench) one(round int, w work, p contender) {
-	at := fmt.Sprintf("round %d  %-26s %-10s", round+1, w.name, p.name)
+	at := fmt.Sprintf("round %d  %-26s %-11s", round+1, w.name, p.name)
 	s := b.site(at)
 	s.user, s.password, s.vhost = "guest", "guest", "/"
 	f, err := p.measure(s)
@@ -246,10 +260,10 @@ func (b *bench) measure(s *site, w work, p peer.Peer) (f figures, err error) {
 	}
 	defer func() { err = errors.Join(err, broker.Stop()) }()
 	s.broker, s.meter, s.address = broker, broker, broker.Address(w.protocol)
-	if b.profile != "" && p.Name == ours {
-		stop, err := broker.Profile(filepath.Join(b.profile, w.name+".perf"))
-		if err != nil {
-			return nil, err
+	if mode, is := strings.CutPrefix(p.Name, ours); is && b.profile != "" {
+		stop, failed := broker.Profile(filepath.Join(b.profile, w.name+mode+".perf"))
+		if failed != nil {
+			return nil, failed
 		}
 		defer func() { err = errors.Join(err, stop()) }()
 	}

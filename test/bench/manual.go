@@ -17,6 +17,7 @@ type manualTable struct {
 	peers   []string // that it compares Turnstone with
 	figures []figure
 	wide    bool // a row for each work, in place of a row for each figure of a work
+	inverse bool // the ratios of a table that is not wide are the peer's figure divided by Turnstone's
 }
 
 var manualTables = []manualTable{
@@ -31,6 +32,8 @@ var manualTables = []manualTable{
 	{name: "mqtt-offline", works: `^mqtt-offline`, peers: []string{"mosquitto", "nats"}, figures: []figure{filled, drained}},
 	{name: "amqp10", works: `^amqp10-`, peers: []string{"rabbitmq"},
 		figures: []figure{rate, examined, connected, cpu, examinedCPU, clientCPU, p50, p99, perConnection}},
+	{name: "modes", works: `^(mqtt-qos[12]-64B|mqtt-qos1-2000|amqp-transient-64B|amqp-durable-256B|.*-churn)`, inverse: true,
+		peers: []string{oneMember.of(ours), threeNodes.of(ours)}, figures: []figure{rate, cycles, p50, peak}},
 	{name: "cluster-rates", works: `^cluster-(1|mqtt)`, peers: []string{"rabbitmq", "nats"}, wide: true, figures: []figure{rate, cpu, p99}},
 	{name: "cluster-leader", works: `^cluster-(at-leader|leader)`, figures: []figure{followerCPU, medianPause, longestPause}},
 	{name: "cluster-memory", works: `^cluster-memory`, peers: []string{"single"},
@@ -40,7 +43,10 @@ var manualTables = []manualTable{
 }
 
 // peerTitles are the names of the peers in the manual.
-var peerTitles = map[string]string{"rabbitmq": "RabbitMQ", "mosquitto": "Mosquitto", "nats": "NATS", floorPeer: "floor", "single": "one node"}
+var peerTitles = map[string]string{
+	"rabbitmq": "RabbitMQ", "mosquitto": "Mosquitto", "nats": "NATS", floorPeer: "floor", "single": "one node",
+	oneMember.of(ours): "cluster of one", threeNodes.of(ours): "three nodes",
+}
 
 func (t manualTable) has(work string) bool { return regexp.MustCompile(t.works).MatchString(work) }
 
@@ -157,7 +163,11 @@ func (t manualTable) rowsByFigure(works []*workResults) [][]string {
 				continue
 			}
 			for _, peer := range t.peers {
-				row = append(row, median(w.Peers[peer], f, readable), readableRatio(ratios(w.Peers[ours], w.Peers[peer], f), true))
+				dividend, divisor := w.Peers[ours], w.Peers[peer]
+				if t.inverse {
+					dividend, divisor = divisor, dividend
+				}
+				row = append(row, median(w.Peers[peer], f, readable), readableRatio(ratios(dividend, divisor, f), true))
 			}
 			rows = append(rows, row)
 		}

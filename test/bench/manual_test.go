@@ -28,6 +28,7 @@ func resultsOfAllWorks() *results {
 		for _, messages := range []float64{30_000, 10_000, 20_000} {
 			r.add(w, ours, figures{rate: messages, cpu: 2})
 			r.add(w, "rabbitmq", figures{rate: 5000, cpu: 50})
+			r.add(w, threeNodes.of(ours), figures{rate: messages / 2})
 		}
 	}
 	return r
@@ -39,7 +40,7 @@ func TestManualGetsTheTablesOfARun(t *testing.T) {
 	if err := resultsOfAllWorks().writeJSON(stored); err != nil {
 		t.Fatal(err)
 	}
-	if err := run(t.Context(), options{peers: allPeers, from: stored, manual: file}); err != nil {
+	if err := run(t.Context(), options{peers: allPeers, modes: allModes, from: stored, manual: file}); err != nil {
 		t.Fatal(err)
 	}
 	page, err := os.ReadFile(file)
@@ -50,6 +51,7 @@ func TestManualGetsTheTablesOfARun(t *testing.T) {
 		"\nMeasured on 2027-01-02 in 3 rounds, on two cores.\n",
 		"\n| amqp-durable-256B | 20,000 | 4.00 (2.00 to 6.00) | 2.00 | 1/25.0 |",
 		"\n| amqp10-durable-64B | CPU s per million | 2.00 | 50.0 | 1/25.0 (1/25.0 to 1/25.0) |\n",
+		"\n| mqtt-qos1-64B | messages/s | 20,000 |  |  | 10,000 | 0.50 (0.50 to 0.50) |\n",
 		"\n## Reproducing the figures\n",
 	} {
 		if !strings.Contains(string(page), want) {

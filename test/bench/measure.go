@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/bench/check"
 	"github.com/turnstone-mq/turnstone/test/bench/mqtt"
 	"github.com/turnstone-mq/turnstone/test/bench/peer"
+	"github.com/turnstone-mq/turnstone/test/loopback"
 )
 
 // figure is one number of a result, with its unit.
@@ -19,6 +20,7 @@ type figure string
 // The figures.
 const (
 	rate      figure = "messages/s"
+	cycles    figure = "cycles/s"
 	cpu       figure = "CPU s per million"
 	clientCPU figure = "client CPU s per million"
 	p50       figure = "p50 ms"
@@ -57,18 +59,20 @@ const (
 )
 
 // order is that of the table.
-var order = []figure{rate, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perConnection, perSubscription, perRetained, written, restarted, medianPause, longestPause, clientCPU}
+var order = []figure{rate, cycles, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perConnection, perSubscription, perRetained, written, restarted, medianPause, longestPause, clientCPU}
 
 type figures map[figure]float64
 
 // site is a broker to load: one that was started here, or one at an address.
 type site struct {
 	ctx                   context.Context
-	broker                *peer.Broker  // nil unless it is a single node that was started here
-	cluster               *peer.Cluster // nil unless it is a cluster
-	meter                 meter         // the broker or the cluster; nil when it was not started here
-	profiles              string        // directory for the CPU profiles of a cluster's nodes; empty for none
-	address               string        // of the work's protocol
+	broker                *peer.Broker      // nil unless it is a single node that was started here
+	cluster               *peer.Cluster     // nil unless the work has its own cluster
+	members               *loopback.Cluster // nil unless a work runs in the mode threeNodes
+	nodes                 []string          // the addresses of those members
+	meter                 meter             // the broker or the cluster; nil when it was not started here
+	profiles              string            // directory for the CPU profiles of a cluster's nodes; empty for none
+	address               string            // of the work's protocol
 	user, password, vhost string
 	length, warmUp        time.Duration
 	progress              func(format string, args ...any)
@@ -94,7 +98,7 @@ func (s *site) mqtt(clientID string, clean bool) (*mqtt.Client, error) {
 
 // mqttUser is empty for brokers that were started here: they accept anonymous clients, and mosquitto has no users.
 func (s *site) mqttUser() string {
-	if s.broker != nil {
+	if s.broker != nil || s.members != nil {
 		return ""
 	}
 	return s.user
@@ -239,7 +243,7 @@ func declare(s *site, w work) (figures, error) {
 	}
 	f[declared] = f[rate]
 	delete(f, rate)
-	if s.broker != nil {
+	if s.meter != nil {
 		to, err := s.usage()
 		if err != nil {
 			return nil, err

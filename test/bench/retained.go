@@ -30,7 +30,7 @@ func retained(s *site, w work) (f figures, err error) {
 	f[stored] = f[rate]
 	delete(f, rate)
 	s.pause(settling)
-	if s.broker != nil {
+	if s.meter != nil {
 		to, err := s.usage()
 		if err != nil {
 			return nil, err
@@ -47,7 +47,7 @@ func retained(s *site, w work) (f figures, err error) {
 		return nil, err
 	}
 	f[p50], f[p99], f[p999] = beside[p50], beside[p99], beside[p999]
-	if s.broker == nil { // an external broker is left as it was
+	if s.meter == nil { // an external broker is left as it was
 		_, err = retainAll(client, w.many, nil)
 	}
 	return f, err

@@ -68,7 +68,7 @@ func subscribed(s *site, w work) (f figures, err error) {
 	}
 	f[p50], f[p99], f[p999] = beside[p50], beside[p99], beside[p999]
 	s.pause(settling)
-	if s.broker != nil {
+	if s.meter != nil {
 		after, err := s.usage()
 		if err != nil {
 			return nil, err

@@ -21,7 +21,7 @@ type work struct {
 	perSecond             int    // messages a second, of a schedule; zero is a closed loop
 	count                 int    // messages of a backlog, or queues to declare
 	many                  int    // connections, subscriptions or retained messages
-	clients               int    // that share the subscriptions
+	clients               int    // that share the subscriptions, or repeat a cycle
 	qos                   byte   // MQTT
 	inFlight              int    // MQTT: publishes that wait for their acknowledgement; zero is unconfirmed
 	fan                   bool   // every consumer gets every message
@@ -86,6 +86,8 @@ func works(of scale) []work {
 		mqtt("mqtt-qos1-sessions-256B", "QoS 1, 4 publishers to 4 persistent sessions", 256, 4, 4, 4, work{qos: 1, persistent: true}),
 		mqtt("mqtt-share-64B", "QoS 1, 2 publishers to 4 subscribers that share", 64, 2, 4, 1, work{qos: 1, shared: true}),
 		{name: "mqtt-2000-per-s", what: "QoS 0, 2,000 a second", protocol: "mqtt", size: 64, publishers: 1, consumers: 1, queues: 1, perSecond: 2000, measure: throughput},
+		{name: "mqtt-qos1-2000-per-s", what: "QoS 1, 2,000 a second", protocol: "mqtt", size: 64, publishers: 1, consumers: 1, queues: 1, qos: 1, perSecond: 2000, measure: throughput},
+		{name: "mqtt-churn", what: "48 clients that connect with a clean session, subscribe and leave", protocol: "mqtt", clients: 48, measure: churn(visitor)},
 		{name: "mqtt-offline", what: "QoS 1, 50,000 messages to a session that is away, then drained", protocol: "mqtt", size: 256,
 			publishers: 1, consumers: 1, queues: 1, qos: 1, persistent: true, count: 50_000, measure: backlogged},
 		{name: "mqtt-idle", what: fmt.Sprintf("%d connections with clean sessions that say nothing", of.connections), protocol: "mqtt", many: of.connections, measure: idle},
@@ -97,12 +99,14 @@ func works(of scale) []work {
 		amqp("amqp-transient-64B", "transient, auto-ack, 1 publisher 1 consumer", 64, work{}),
 		amqp("amqp-transient-1KB", "the same, 1 KB", 1024, work{}),
 		amqp("amqp-durable-256B", "persistent, confirms, manual ack, 1 publisher 1 consumer", 256, work{persistent: true}),
-		amqp("amqp-quorum-256B", "the same with a queue of type quorum", 256, work{persistent: true, kind: "quorum"}),
+		amqp("amqp-durable-64KB", "the same, 64 KB", 64<<10, work{persistent: true}),
+		amqp("amqp-quorum-256B", "the same with 256 B and a queue of type quorum", 256, work{persistent: true, kind: "quorum"}),
 		amqp("amqp-durable-4x4-256B", "persistent, confirms, 4 publishers 4 consumers on one queue", 256, work{persistent: true, publishers: 4, consumers: 4}),
 		amqp("amqp-50-queues-64B", "50 queues, a publisher and a consumer each, transient", 64, work{publishers: 50, consumers: 50, queues: 50}),
 		amqp("amqp-topic-1000-64B", "topic exchange with 1,000 bindings, of which each message matches one", 64, work{bindings: 1000}),
 		timed(amqp("amqp-1000-per-s-durable", "1,000 a second, persistent with confirms", 256, work{persistent: true})),
 		timed(amqp("amqp-1000-per-s-transient", "1,000 a second, transient", 64, work{})),
+		{name: "amqp-churn", what: "48 clients that declare, bind, consume from and delete exclusive queues", protocol: "amqp", clients: 48, measure: churn(listener)},
 		{name: "amqp-declare-10000", what: "10,000 durable queues declared by 10 clients", protocol: "amqp", count: 10_000, publishers: 10, measure: declare},
 		{name: "amqp-backlog", what: fmt.Sprintf("%d persistent messages without a consumer, then drained", of.backlog), protocol: "amqp", size: 256,
 			publishers: 1, consumers: 1, queues: 1, persistent: true, count: of.backlog, measure: backlogged},

@@ -127,6 +127,13 @@ func (c *Client) Declare(queue string, durable bool, kind string) error {
 	if durable {
 		flags = 2
 	}
+	return c.declare(queue, flags, kind)
+}
+
+// DeclareExclusive declares a queue that belongs to the connection.
+func (c *Client) DeclareExclusive(queue string) error { return c.declare(queue, 4, "") }
+
+func (c *Client) declare(queue string, flags byte, kind string) error {
 	var arguments []byte
 	if kind != "" {
 		arguments = long(append(short(nil, "x-queue-type"), 'S'), kind)

@@ -3,6 +3,7 @@ package mqtt
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -219,6 +220,11 @@ func (c *Client) Continue() error { return c.conn.SetReadDeadline(time.Time{}) }
 
 // Close ends the connection.
 func (c *Client) Close() error { return c.conn.Close() }
+
+// Abort closes the connection with a reset, which frees its port at once. Clients that come and go would otherwise use up the ports.
+func (c *Client) Abort() error {
+	return errors.Join(c.conn.(*net.TCPConn).SetLinger(0), c.conn.Close())
+}
 
 func text(dst []byte, s string) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(s)))

@@ -40,7 +40,7 @@ type Cluster struct {
 	cleanups  []func() error
 }
 
-// ClusterPeers returns those that are known, with the arguments of Peers. The peer "single" is one node of Turnstone without
+// ClusterPeers returns those that are known, for a binary of Turnstone and the tools of Peers. The peer "single" is one node of Turnstone without
 // replication.
 func ClusterPeers(turnstone string, tools map[string]string) []ClusterPeer {
 	return []ClusterPeer{
@@ -145,14 +145,16 @@ func (c *Cluster) Usages() ([]Usage, error) {
 	return usages, nil
 }
 
-// Usage returns the resource usage of all nodes together.
+// Usage returns the resource usage of all nodes together. Its peak is the highest peak of a node.
 func (c *Cluster) Usage() (sum Usage, err error) {
 	usages, err := c.Usages()
 	if err != nil {
 		return sum, err
 	}
 	for _, u := range usages {
+		peak := max(sum.Peak, u.Peak)
 		sum.add(u)
+		sum.Peak = peak
 	}
 	sum.Written, err = writtenTo(os.TempDir())
 	return sum, err
@@ -164,6 +166,15 @@ func (c *Cluster) ResetPeak() (err error) {
 		err = errors.Join(err, resetPeak(n.PID()))
 	}
 	return err
+}
+
+// Profile is Broker.Profile for all nodes together.
+func (c *Cluster) Profile(file string) (stop func() error, err error) {
+	var pids []string
+	for _, n := range c.Nodes {
+		pids = append(pids, strconv.Itoa(n.PID()))
+	}
+	return profile(file, pids...)
 }
 
 // Stop kills the nodes and removes their directories.

@@ -45,12 +45,10 @@ type Broker struct {
 	aside *exec.Cmd // the process that before started; not counted, and ended with the broker
 }
 
-// Peers returns those that are known; turnstone is the path of its binary, tools has the paths of those that hack/ installs,
-// by name.
-func Peers(turnstone string, tools map[string]string) []Peer {
+// Peers returns the brokers beside Turnstone; tools has the paths of those that hack/ installs, by name.
+func Peers(tools map[string]string) []Peer {
 	rabbit := rabbitMQ(tools["rabbitmq"])
 	return []Peer{
-		Turnstone("turnstone", turnstone),
 		{Name: "floor", Protocols: []string{"mqtt"}, only: []string{"mqtt-qos0", "mqtt-fan"}, command: func(_ string, ports map[string]int) *exec.Cmd {
 			return exec.Command(tools["bench"], "-serve-floor", fmt.Sprintf("127.0.0.1:%d", ports["mqtt"]))
 		}},
@@ -85,6 +83,24 @@ func Turnstone(name, program string) Peer {
 		return exec.Command(program, "serve", "--data", filepath.Join(dir, "data"),
 			"--listen", fmt.Sprintf("mqtt://127.0.0.1:%d", ports["mqtt"]), "--listen", fmt.Sprintf("amqp://127.0.0.1:%d", ports["amqp"]))
 	}}
+}
+
+// TurnstoneMember is Turnstone as the only member of a cluster.
+func TurnstoneMember(name, program string) Peer {
+	p := Turnstone(name, program)
+	serve := p.command
+	p.command = func(dir string, ports map[string]int) *exec.Cmd {
+		certificates := filepath.Join(dir, "certificates")
+		if _, err := os.Stat(certificates); err != nil {
+			if create := []string{"peer-certs", certificates}; exec.Command(program, create...).Run() != nil {
+				return exec.Command(program, create...) // its output shows why it fails
+			}
+		}
+		cmd := serve(dir, ports)
+		cmd.Args = append(cmd.Args, "--peer-certs", certificates, "--listen", fmt.Sprintf("peer://127.0.0.1:%d", ports["dist"]))
+		return cmd
+	}
+	return p
 }
 
 // Speaks reports whether the peer knows a protocol.
@@ -371,10 +387,14 @@ func OwnCPU() time.Duration {
 
 // Profile records where the broker spends its time into a file of perf, until the returned function is called.
 func (b *Broker) Profile(file string) (stop func() error, err error) {
+	return profile(file, strconv.Itoa(b.PID()))
+}
+
+func profile(file string, pids ...string) (stop func() error, err error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return nil, err
 	}
-	perf := exec.Command("perf", "record", "-F", "499", "-g", "-p", strconv.Itoa(b.cmd.Process.Pid), "-o", file)
+	perf := exec.Command("perf", "record", "-F", "499", "-g", "-p", strings.Join(pids, ","), "-o", file)
 	if err := perf.Start(); err != nil {
 		return nil, fmt.Errorf("profile: %w", err)
 	}
