@@ -2,9 +2,12 @@ package transport
 
 import (
 	"bufio"
+	"io"
 	"net"
 	"sync"
 	"time"
+
+	raw "github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 )
 
 const readBufferBytes = 256 << 10
@@ -13,6 +16,7 @@ const readBufferBytes = 256 << 10
 // counts, and gives each call of the connection a deadline.
 type socket struct {
 	net.Conn
+	frames   io.ReadWriter // the connection after the handshake
 	counters *counters     // nil during the handshake
 	in       *bufio.Reader // likewise
 
@@ -23,6 +27,7 @@ type socket struct {
 // beginFrames ends the handshake. No other goroutine may read or write meanwhile.
 func (s *socket) beginFrames(c *counters) {
 	s.counters, s.in = c, bufio.NewReaderSize(readerFunc(s.fill), readBufferBytes)
+	s.frames = raw.Wrap(s.Conn)
 	limitUnsent(s.Conn)
 }
 
@@ -41,7 +46,7 @@ func (s *socket) fill(b []byte) (int, error) {
 	if err := s.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 		return 0, err
 	}
-	n, err := s.Conn.Read(b)
+	n, err := s.frames.Read(b)
 	s.counters.received.Add(uint64(n))
 	return n, err
 }
@@ -65,7 +70,7 @@ func (s *socket) flush() error {
 	if err := s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
-	n, err := s.Conn.Write(s.out)
+	n, err := s.frames.Write(s.out)
 	s.out = s.out[:0]
 	s.counters.writes.Add(1)
 	s.counters.sent.Add(uint64(n))

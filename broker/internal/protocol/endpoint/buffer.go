@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/socket"
 )
 
 // bufferSize is the most that one read returns: some hundred small messages.

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/socket"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/socket"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/socket"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 )
 
 // ends are both ends of a connection over loopback, as descriptors to call with.
