@@ -17,6 +17,9 @@ import (
 // pool keeps spare segment files: full length, their space reserved. It holds one more than the reserve; from when
 // that one is used and cannot be replaced, lean returns an error. Released segments fill it; missing files are made
 // by a goroutine of its own, which tries again every second while the disk has no room.
+//
+// A released file is better than a new one, which must be written once before it is fast (see prepare). Segments are released several
+// at a time and taken one by one, so the pool keeps a surplus of released files while the journal uses them up.
 type pool struct {
 	fs      vfs.FS
 	dir     string
@@ -36,6 +39,7 @@ type pool struct {
 	failed error      // why the last try to make one failed; guarded by mu
 	closed bool       // guarded by mu
 	lent   bool       // the space of a file is lent by FreeSpare, and no file is made; guarded by mu
+	unused int        // seconds since a file was taken or released; guarded by mu
 	wake   chan struct{}
 	stop   chan struct{}
 	ended  chan struct{}
@@ -44,6 +48,10 @@ type pool struct {
 const (
 	spareSuffix = ".spare"
 	retryEvery  = time.Second
+	// maxSurplus is how many released files are kept beyond the reserve and the next file, and surplusSeconds how long they wait
+	// for a use. The journal had their space until their release.
+	maxSurplus     = 4
+	surplusSeconds = 10
 )
 
 // nudge has the goroutine look at the pool.
@@ -59,6 +67,7 @@ func (p *pool) fill() {
 			return
 		case <-p.wake:
 		case <-retry.C:
+			p.trim()
 		}
 		p.refill()
 		p.prepare()
@@ -218,22 +227,65 @@ func (j *Journal) FreeSpare() (done func(), ok bool) {
 	}, true
 }
 
-// recycle takes a released segment's file. Surplus files and those of another size are removed.
+// recycle takes a released segment's file, unless that has another size.
 func (p *pool) recycle(s *segment) {
 	p.mu.Lock()
-	keep := !p.closed && len(p.files) <= p.reserve && s.size == p.size
+	keep := !p.closed && s.size == p.size
+	p.unused = 0
 	p.mu.Unlock()
 	if keep {
 		name := p.name()
 		err := p.fs.Rename(s.name, name)
 		if err == nil {
 			p.put(&segment{file: s.file, name: name, size: s.size, written: true})
+			p.shrink(p.surplus())
 			return
 		}
 		p.logger.Warn("cannot keep released segment as a spare", "file", s.name, "error", err)
 	}
+	p.remove(s)
+}
+
+// surplus returns how many released files the pool may keep beyond the reserve and the next file. No goroutine would trim those of a
+// manual pool.
+func (p *pool) surplus() int {
+	if p.manual {
+		return 0
+	}
+	return maxSurplus
+}
+
+// trim removes the surplus if the journal has not needed it for a while. It is called every second.
+func (p *pool) trim() {
+	p.mu.Lock()
+	p.unused++
+	idle := p.unused >= surplusSeconds
+	p.mu.Unlock()
+	if idle {
+		p.shrink(0)
+	}
+}
+
+// shrink removes the files that the pool has too many: first new ones, and then released ones beyond a surplus.
+func (p *pool) shrink(surplus int) {
+	for {
+		p.mu.Lock()
+		i, extra := slices.IndexFunc(p.files, func(s *segment) bool { return !s.written }), len(p.files)-p.reserve-1
+		if p.closed || extra <= 0 || i < 0 && extra <= surplus {
+			p.mu.Unlock()
+			return
+		}
+		i = max(i, 0)
+		s := p.files[i]
+		p.files = slices.Delete(p.files, i, i+1)
+		p.mu.Unlock()
+		p.remove(s)
+	}
+}
+
+func (p *pool) remove(s *segment) {
 	if err := errors.Join(s.file.Close(), p.fs.Remove(s.name)); err != nil {
-		p.logger.Warn("cannot remove released segment", "file", s.name, "error", err)
+		p.logger.Warn("cannot remove spare segment", "file", s.name, "error", err)
 	}
 	p.nudge()
 }
@@ -257,7 +309,7 @@ func (p *pool) take() (*segment, error) {
 	i := max(slices.IndexFunc(p.files, func(s *segment) bool { return s.written }), 0)
 	s := p.files[i]
 	p.files = slices.Delete(p.files, i, i+1)
-	p.wanted = false
+	p.wanted, p.unused = false, 0
 	return s, nil
 }
 
@@ -275,8 +327,9 @@ func (p *pool) lean() error {
 	return nil
 }
 
-// close ends the goroutine. The spare files stay for the next Open.
+// close ends the goroutine. The spare files stay for the next Open, without the surplus.
 func (p *pool) close() error {
+	p.shrink(0)
 	p.mu.Lock()
 	p.closed = true
 	p.change.Broadcast()

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -48,5 +49,32 @@ func TestPreparingASegmentCountsAsProgress(t *testing.T) {
 	j.pool.prepare()
 	if got := j.Steps(); got != writes {
 		t.Errorf("%d steps, want %d", got, writes)
+	}
+}
+
+// A busy journal releases several segments at a time. It must then need no new file, which it would fill with zeros first.
+func TestReleasedFilesReplaceNewOnes(t *testing.T) {
+	p := &pool{fs: vfs.NewMemory(), dir: "journal", size: 64, reserve: defaultSpares, logger: slog.New(slog.DiscardHandler)}
+	p.change.L = &p.mu
+	for round := range 5 {
+		var used []*segment
+		for range maxSurplus {
+			p.refill()
+			s, err := p.take()
+			if err != nil || round > 0 && !s.written {
+				t.Fatalf("round %d: took %+v: %v", round, s, err)
+			}
+			used = append(used, s)
+		}
+		for _, s := range used {
+			p.recycle(s)
+		}
+	}
+	for range surplusSeconds {
+		p.trim()
+	}
+	files, err := p.fs.List("journal")
+	if err != nil || len(files) != p.reserve+1 || slices.ContainsFunc(p.files, func(s *segment) bool { return !s.written }) {
+		t.Errorf("an idle journal keeps %q: %v", files, err)
 	}
 }

@@ -16,8 +16,9 @@ type writer struct {
 	releasing uint64 // segments before this one are released
 	gaps      freed  // later segments that are released too
 	carried   carried
-	wanted    bool // the pool knows that the next segment will be needed soon
-	dirty     bool // the last commit is not followed by a Batch record that marks it as durable
+	wanted    bool  // the pool knows that the next segment will be needed soon
+	syncs     int64 // commits with an fsync in the current segment
+	dirty     bool  // the last commit is not followed by a Batch record that marks it as durable
 	unsynced  unsynced
 	buf       []byte
 	at        []Position
@@ -196,10 +197,7 @@ func (w *writer) flush(d Durability) error {
 	if d == Always {
 		w.markDurable()
 	}
-	if !w.wanted && w.end > w.current.size/2 {
-		w.wanted = true
-		w.j.pool.want()
-	}
+	w.announceRoll(d)
 	w.j.counters.synced(time.Since(w.j.opened) - start)
 	w.j.counters.commits.Add(1)
 	w.j.counters.records.Add(uint64(len(w.at)))
@@ -208,6 +206,21 @@ func (w *writer) flush(d Durability) error {
 		w.buf = nil
 	}
 	return nil
+}
+
+// smallCommit is the mean size of commits below which a new file is filled with zeros before its use. Larger commits pay less for the
+// change of the file's extents than for writing each byte twice.
+const smallCommit = 256 << 10
+
+// announceRoll follows a commit. In the middle of a segment it tells the pool that the next one should be prepared, if that pays.
+func (w *writer) announceRoll(d Durability) {
+	if d == Always {
+		w.syncs++
+	}
+	if !w.wanted && w.end > w.current.size/2 && w.end < w.syncs*smallCommit {
+		w.wanted = true
+		w.j.pool.want()
+	}
 }
 
 // measure updates the number of bytes left in the current segment.
