@@ -1,0 +1,165 @@
+// Package stream carries records between the holders of two leases: each once, and in order. Peer messages keep their order but can be
+// lost with their connection, so a stream keeps a record until its peer has applied it. Package ephemeral opens the streams, and
+// closes them when either lease ends. docs/development/formats/stream.md describes the format.
+//
+// An acknowledgement travels in line with the records of the other direction. So when a record is acknowledged, two things hold:
+//
+//   - The peer has applied the record.
+//   - This side has applied all records that the peer had sent by then.
+//
+// Of two nodes that each send a record and wait for its acknowledgement, at least one therefore knows of the other's record.
+package stream
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+)
+
+// window is how many bytes may be unacknowledged before SendWhenRoom waits.
+const window = 2 << 20
+
+// ErrPeerEnded is the reason for closing a stream whose peer has lost its lease.
+var ErrPeerEnded = errors.New("the lease of the peer has ended")
+
+// A Stream is one end of a stream. Its methods are safe for concurrent use.
+type Stream struct {
+	leases Leases
+	send   func(packet []byte)
+	room   *semaphore.Weighted
+	open   context.Context // ends with Close, whose reason is its cause
+	close  context.CancelCauseFunc
+	ready  chan struct{} // has a value after a packet that Run has not seen
+
+	apply    Applier    // guarded by applying; nil unless Run runs
+	applying sync.Mutex // held while packets are handled
+	inbox    struct {
+		sync.Mutex
+		packets [][]byte
+	}
+
+	mu       sync.Mutex // held while a packet is passed on, so that records leave in their order
+	unacked  []sent     // the last one has the number next-1
+	waiters  []waiter   // by number
+	next     uint64     // the number of the next record; they count from 1
+	applied  uint64     // the peer's last record that this side has applied
+	told     uint64     // the value of applied that was sent last
+	attempt  uint64     // counts the repetitions of unacked
+	oldest   uint64     // the first unacknowledged record at the last tick
+	finished bool       // Run has ended
+}
+
+// A sent is a record that the peer has not acknowledged.
+type sent struct {
+	packet []byte
+	room   int64 // that it has taken
+}
+
+// A waiter waits for the acknowledgement of a record.
+type waiter struct {
+	number uint64
+	done   Done
+}
+
+// Done gets the outcome of a record: the peer's reply, which may be nil, or why the stream was closed. It must not block.
+type Done func(reply []byte, err error)
+
+// New returns a stream, which the caller must Run and Close. Send passes a packet to the peer's Push; it must not block, and may lose it.
+func New(leases Leases, send func(packet []byte)) *Stream {
+	s := &Stream{leases: leases, send: send, room: semaphore.NewWeighted(window), ready: make(chan struct{}, 1), next: 1}
+	s.open, s.close = context.WithCancelCause(context.Background())
+	return s
+}
+
+// NewRecord returns an empty record with room for so many bytes, which the caller appends.
+func NewRecord(size int) []byte { return make([]byte, headerBytes, headerBytes+size) }
+
+// Send sends a record that NewRecord has begun, and keeps it. It does not block. Done may be nil.
+func (s *Stream) Send(record []byte, done Done) { s.sendRecord(sent{packet: record}, done) }
+
+// SendWhenRoom is Send that first waits while much is unacknowledged. Callers get room in their order.
+func (s *Stream) SendWhenRoom(record []byte, done Done) {
+	r := sent{packet: record, room: min(int64(len(record))+recordOverhead, window)}
+	if s.room.Acquire(s.open, r.room) != nil { // the stream is closed, and gives done its reason
+		r.room = 0
+	}
+	s.sendRecord(r, done)
+}
+
+// recordOverhead is about how much memory a record takes on its way, beside its bytes.
+const recordOverhead = 256
+
+func (s *Stream) sendRecord(r sent, done Done) {
+	s.mu.Lock()
+	finished := s.finished
+	if !finished {
+		s.appendLocked(kindRecord, r)
+		if done != nil {
+			s.waiters = append(s.waiters, waiter{s.next - 1, done})
+		}
+	}
+	s.mu.Unlock()
+	if finished && done != nil {
+		done(nil, context.Cause(s.open))
+	}
+}
+
+func (s *Stream) appendLocked(k kind, r sent) {
+	header{kind: k, Leases: s.leases, number: s.next, ack: s.applied}.put(r.packet)
+	s.unacked, s.next, s.told = append(s.unacked, r), s.next+1, s.applied
+	s.send(r.packet)
+}
+
+// Drain calls done when all records so far are acknowledged, perhaps before it returns.
+func (s *Stream) Drain(done func(error)) {
+	s.mu.Lock()
+	waits := len(s.unacked) > 0
+	if waits {
+		s.waiters = append(s.waiters, waiter{s.next - 1, func(_ []byte, err error) { done(err) }})
+	}
+	s.mu.Unlock()
+	if !waits {
+		done(context.Cause(s.open))
+	}
+}
+
+// Tick asks the peer what it lacks, if it has acknowledged nothing since the last tick. It is called about ten times a second.
+func (s *Stream) Tick() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	oldest := s.next - uint64(len(s.unacked))
+	switch {
+	case len(s.unacked) == 0:
+		oldest = 0
+	case oldest == s.oldest:
+		s.signalLocked(kindProbe, s.attempt)
+	}
+	s.oldest = oldest
+}
+
+// signalLocked sends a packet without a record.
+func (s *Stream) signalLocked(k kind, ack uint64) {
+	s.send(header{kind: k, Leases: s.leases, number: s.next, ack: ack}.put(NewRecord(0)))
+}
+
+// Push takes a packet from the peer, and keeps it. It does not block. While the stream is idle, Push itself handles acknowledgements and
+// the records that isQuick accepts: waking the goroutine of Run would cost more than they do. IsQuick may be nil.
+func (s *Stream) Push(packet []byte, isQuick func(record []byte) bool) {
+	if h, ok := decodeHeader(packet); ok && (h.kind != kindRecord || isQuick != nil && isQuick(packet[headerBytes:])) && s.tryReceive(packet) {
+		return
+	}
+	s.inbox.Lock()
+	s.inbox.packets = append(s.inbox.packets, packet)
+	s.inbox.Unlock()
+	syncs.Offer(s.ready, struct{}{})
+}
+
+// Close has Run return. The records without an acknowledgement fail with the reason.
+func (s *Stream) Close(why error) { s.close(why) }
+
+// Closed returns a channel that Close closes.
+func (s *Stream) Closed() <-chan struct{} { return s.open.Done() }
