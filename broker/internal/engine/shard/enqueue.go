@@ -137,7 +137,9 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 			a.refuse(it)
 			continue
 		}
-		d = min(d, q.durability)
+		if m.Durable { // a transient message is logged only for the sake of other nodes
+			d = min(d, q.durability)
+		}
 		a.items = beginEnqueue(a.items, now, &it)
 	}
 	if s.store.Logs(m.Durable) && len(a.items) > first {

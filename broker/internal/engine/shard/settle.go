@@ -6,13 +6,17 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
 // writeSettled records that durable items are settled, died of them as dead letters. They are in hand until the log
 // has that: a checkpoint before it holds them.
 func (q *Queue) writeSettled(gone []queue.Item, died int) {
-	s := q.shard
-	entry, _ := s.Write(s.store.Now(), q.durability)
+	s, d := q.shard, q.durability
+	if s.store.Logs(false) && !slices.ContainsFunc(gone, func(it queue.Item) bool { return it.QoS > 0 }) { // transient messages in the same entry must not wait
+		d = journal.None
+	}
+	entry, _ := s.Write(s.store.Now(), d)
 	*entry = record.AppendSettle(*entry, q.log.ID, gone)
 	for i := range gone {
 		if gone[i].Message != nil {
