@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -20,16 +21,20 @@ import (
 // A subscriber changes the subscriptions of a connection. Only the reader uses it.
 type subscriber struct{ conn *connection }
 
+// quickChange is the longest time that a change of subscriptions may take for its response to wait for the next one's.
+const quickChange = time.Millisecond
+
 // change calls the handler of SUBSCRIBE or UNSUBSCRIBE, which corks the outbox before it responds. The responses to a run
-// of such packets share their writes.
+// of such packets share their writes, unless each waits for a disk or for other nodes.
 func (sub subscriber) change(frame []byte, handle func(subscriber, []byte) error) error {
 	if !sub.conn.inRun {
 		sub.conn.flush() // earlier packets take effect first
 	}
+	begin := time.Now()
 	err := handle(sub, frame)
 	next := sub.conn.In.Unread()
 	sub.conn.inRun = len(next) > 0 && (packet.TypeOf(next) == packet.TypeSubscribe || packet.TypeOf(next) == packet.TypeUnsubscribe)
-	if sub.conn.inRun {
+	if sub.conn.inRun && time.Since(begin) < quickChange {
 		sub.conn.Out.UncorkLazily() // HandleInput uncorks at the latest
 	} else {
 		sub.conn.Out.Uncork()

@@ -160,6 +160,28 @@ func TestSubscriberEndsWithTheNewestRetainedMessage(t *testing.T) {
 	})
 }
 
+// TestSlowRunOfSubscriptions: a response does not wait for later requests that each take round trips.
+func TestSlowRunOfSubscriptions(t *testing.T) {
+	withTrio(t, func(c *trio) {
+		const count = 20
+		var run []byte
+		for id := range uint16(count) {
+			s := packet.Subscribe{PacketID: id + 1, Subscriptions: []packet.Subscription{{Filter: fmt.Sprint("t/", id)}}}
+			run = s.Append(run, packet.V311)
+		}
+		p, begin := c.client(0, "p"), time.Now()
+		p.write(run)
+		p.expect("suback 1 00")
+		first := time.Since(begin)
+		for id := 2; id <= count; id++ {
+			p.expect(fmt.Sprintf("suback %d 00", id))
+		}
+		if all := time.Since(begin); first > all/4 {
+			t.Errorf("the first response took %v, and all took %v", first, all)
+		}
+	})
+}
+
 func TestLongReplayDoesNotOverflowTheSession(t *testing.T) {
 	const topics = 4000
 	withTrio(t, func(c *trio) {
