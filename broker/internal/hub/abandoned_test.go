@@ -33,7 +33,7 @@ func TestCleanSessionsEndWithTheLease(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for i := range 24 {
-			f.nodes[i%3].visit(fmt.Sprint("c", i), 0, nil)
+			f.nodes[i%3].visit(fmt.Sprint("c", i), 0, lastWords("gone", 0)) // the log has a session with a will
 		}
 		held := func() (n int) {
 			for i := range 24 {

@@ -25,6 +25,7 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 	if err != nil {
 		return err
 	}
+	revision := xs.hub.metadata.Installed()
 	if b.ToExchange {
 		if err := xs.mayBindExchange(access, b); err != nil {
 			return err
@@ -57,6 +58,9 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 			xs.host.router.RemoveTarget(q) // its other bindings were removed before
 			return xs.host.notFound("queue", q.Name())
 		}
+		if err == nil && q.Ephemeral() != nil {
+			return xs.bindEphemeral(ctx, q, b, revision)
+		}
 	}
 	return routerError(err)
 }
@@ -86,7 +90,9 @@ func (xs *Exchanges) Unbind(ctx context.Context, access *auth.Access, b Binding)
 	} else {
 		xs.host.router.Unbind(b.Source, q, b.Key, b.Arguments)
 	}
-	xs.unbound()
+	if xs.unbound(); q != nil && q.Ephemeral() != nil {
+		return unbindEphemeral(ctx, q, b)
+	}
 	return nil
 }
 
@@ -148,6 +154,9 @@ func (xs *Exchanges) deleteUnbound() error {
 			xs.host.router.ReturnAutoDeleted(names)
 			return err
 		}
+	}
+	if others := xs.hub.store.Ephemerals(); others != nil && !others.Complete() {
+		return nil // their exclusive queues may be bound to an exchange that seems abandoned
 	}
 	var tried []string
 	for names := xs.host.router.Abandoned(); len(names) > 0 && !slices.Equal(names, tried); names = xs.host.router.Abandoned() {

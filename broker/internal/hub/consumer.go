@@ -3,8 +3,8 @@ package hub
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -31,9 +31,9 @@ func refusesGet(a object.Arguments) bool {
 }
 
 // CountQueue returns the counts of a queue; zeros for a user without any permission on it.
-func CountQueue(access *auth.Access, q *Queue) shard.QueueStats {
+func CountQueue(access *auth.Access, q *Queue) tally.QueueStats {
 	if access.See(q.Name()) != nil {
-		return shard.QueueStats{}
+		return tally.QueueStats{}
 	}
 	return q.Count()
 }

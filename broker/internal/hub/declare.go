@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -118,18 +119,33 @@ func (qs *Queues) make(ctx context.Context, d QueueDeclaration) (*Queue, error) 
 	if durable {
 		d.Spec.Arguments = catalog.WithDefaultType(d.Spec, qs.hub.hostSpec(qs.host.Name()).DefaultQueueType)
 	}
+	if node := qs.hub.store.Ephemerals(); node != nil && d.Exclusive {
+		return qs.makeEphemeral(ctx, node, d)
+	}
 	if qs.hub.node.Catalogues(durable) {
 		return qs.makeInCatalogue(ctx, d)
 	}
-	return qs.makeInMemory(d)
+	return qs.makeUnannounced(d)
 }
 
-// makeInMemory is make for a queue that only this process knows.
-func (qs *Queues) makeInMemory(d QueueDeclaration) (*Queue, error) {
+// makeUnannounced is make for a queue that only this process knows.
+func (qs *Queues) makeUnannounced(d QueueDeclaration) (*Queue, error) {
+	q, err := qs.makeInMemory(d, nil)
+	if q != nil {
+		q.Unwrap().Removal().BeginExpiry()
+	}
+	return q, err
+}
+
+// makeInMemory makes a queue that no log has, unless there is one of its name. NewRef is nil unless the queue is ephemeral.
+func (qs *Queues) makeInMemory(d QueueDeclaration, newRef func() *ephemeral.Ref) (*Queue, error) {
 	if err := catalog.CheckQueue(d.Spec, qs.hub.strictness()); err != nil {
 		return nil, precondition(err)
 	}
-	identity := shard.Identity{OnRemoved: d.Gone}
+	var identity shard.Identity
+	if newRef == nil { // otherwise the declaration may yet fail
+		identity.OnRemoved = d.Gone
+	}
 	if d.Exclusive {
 		identity.Exclusive = d.Origin
 	}
@@ -137,9 +153,14 @@ func (qs *Queues) makeInMemory(d QueueDeclaration) (*Queue, error) {
 	q := qs.newQueue(d.Name, d.Spec, identity)
 	faster := false // another connection has declared it meanwhile
 	qs.claimName(object.KindQueue, d.Name, func() {
-		if faster = qs.byName[d.Name] != nil; !faster {
-			qs.addLocked(q)
+		if faster = qs.byName[d.Name] != nil; faster {
+			return
 		}
+		if newRef != nil {
+			q.SetEphemeral(newRef())
+		}
+		qs.addLocked(q)
+		qs.host.router.Post(func(r *routerTable) { r.AddQueue(d.Name, q) })
 	})
 	if faster {
 		return nil, nil
@@ -147,8 +168,6 @@ func (qs *Queues) makeInMemory(d QueueDeclaration) (*Queue, error) {
 	if qs.host.policyChanges.Load() != seen { // followPolicies may have missed the queue
 		q.Unwrap().Reconfigure()
 	}
-	qs.host.router.AddQueue(d.Name, q)
-	q.Unwrap().Removal().BeginExpiry()
 	return q, nil
 }
 
@@ -180,14 +199,8 @@ func (qs *Queues) makeInCatalogue(ctx context.Context, d QueueDeclaration) (*Que
 // created returns the queue with an id, which a declaration has made. If another client has deleted it already, it returns one
 // that has ended: making it again would let one declaration take effect twice.
 func (qs *Queues) created(d QueueDeclaration, id uint64) *Queue {
-	qs.mu.Lock()
-	q := qs.byName[d.Name]
-	exists := q != nil && q.Identity() == id
-	if exists && d.Gone != nil {
-		qs.watchLocked(q, d.Gone)
-	}
-	qs.mu.Unlock()
-	if !exists {
+	q := qs.Lookup(d.Name)
+	if q == nil || q.Identity() != id || !qs.confirm(q, d.Gone) {
 		q = qs.host.state.NewQueue(d.Name, d.Spec, shard.Identity{OnRemoved: d.Gone})
 		q.End()
 	}

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -51,6 +52,10 @@ func (l *deletionLocks) mayDelete(c object.Change) bool {
 		return l.queue(c)
 	case object.KindVirtualHost:
 		return l.host(c)
+	case object.KindExchange: // the catalogue checks its own bindings
+		v, err := h.VirtualHost(c.VirtualHost)
+		return err != nil || c.Delete != object.DeleteIfUnused || !v.Exchanges.feedsEphemeral(c.Name) ||
+			l.refuse(c, object.ReasonInUse, object.Toll{}, "exchange '%s' in vhost '%s' in use: an exclusive queue is bound to it", c.Name, c.VirtualHost)
 	case object.KindUser:
 		n := h.authority.Connections(c.Name) + int(h.node.Usage().Elsewhere(accountKey(c.Name)))
 		l.losses[c.Key] = object.Toll{Connections: n}
@@ -150,6 +155,9 @@ func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bo
 	if n := v.state.Delayed(); n > 0 {
 		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: %d messages wait for the time at which they are to be delivered", v.Name(), n)
 	}
+	if others := l.hub.store.Ephemerals(); others != nil && l.silence == nil {
+		l.silence = others.CatchUp(context.Background()) // for the counts of the proxies
+	}
 	const check, lock = false, true
 	return l.emptyQueues(v, c, t, check) && (l.dryRun || l.emptyQueues(v, c, t, lock))
 }
@@ -159,12 +167,15 @@ func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.To
 	empty := shard.Condition{Without: shard.AllMessages}
 	for _, q := range v.Queues.All() {
 		var messages int
-		asked, err := l.ask(q, empty, lock, &messages)
-		if err != nil {
+		asked, err := l.ask(q, empty, lock && !q.IsProxy(), &messages)
+		if m := q.Metrics(); err == nil && q.Ephemeral() != nil { // its messages are on another node, or in its companion
+			messages = m.Ready + m.Unacked + m.DeadLetters
+		}
+		if err != nil || messages > 0 && q.Ephemeral() != nil {
 			t.Messages = max(t.Messages, messages)
 			return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: its queues hold %d messages, %d of them queue '%s'", v.Name(), t.Messages, messages, q.Name())
 		}
-		if lock {
+		if lock && !q.IsProxy() {
 			l.add(q, empty, asked)
 		}
 	}

@@ -22,6 +22,7 @@ type VirtualHost struct {
 	Exchanges Exchanges
 	Queues    Queues
 
+	created    uint64 // the revision of the catalogue that created it
 	state      *client.Host
 	hub        *Hub
 	sessions   *session.Registry // MQTT
@@ -38,10 +39,14 @@ type VirtualHost struct {
 	announcer     *Announcer    // of events; only publishEvents uses it
 }
 
-type routerTable = router.Table[*Queue]
+type (
+	routerTable   = router.Table[*Queue]
+	routerBinding = router.Binding[*Queue]
+)
 
-func (h *Hub) newHost(name string) *VirtualHost {
+func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v := &VirtualHost{
+		created: created,
 		hub:     h,
 		router:  router.New[*Queue](),
 		objects: h.Budget().Open(budget.Objects, name),
@@ -61,7 +66,7 @@ func (h *Hub) newHost(name string) *VirtualHost {
 	v.sessions = session.New(session.Options{
 		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger,
 		Running: h.running, Done: h.store.Done(), Unbound: v.Exchanges.unbound, Forward: v.publishers.Forward,
-		OnLost: v.publishLost, ReportsLost: func() bool { return v.EventEnabled(object.EventDisconnected) },
+		Created: created, AwaitLease: h.node.AwaitLease, OnLost: v.publishLost, ReportsLost: func() bool { return v.EventEnabled(object.EventDisconnected) },
 	})
 	v.state.Declare(v.sessions, v.producers)
 	return v

@@ -223,7 +223,7 @@ func newHub(o Options) (*Hub, error) {
 		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
 		CatchUp:       func() bool { return h.metadata.CatchUpUntil(nil) },
-		AwaitRevision: func(revision uint64) bool { return h.metadata.AwaitRevision(nil, revision) },
+		AwaitRevision: h.metadata.AwaitRevision,
 		Settings: func(q *shard.Queue) shard.Settings {
 			return hostOf(client.QueueOf(q)).Queues.settings(client.QueueOf(q))
 		},

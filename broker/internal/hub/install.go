@@ -82,7 +82,7 @@ func (r runtime) installHost(c catalog.Change) error {
 	defer r.mu.Unlock()
 	v := r.hosts[c.After.Name]
 	if v == nil {
-		v = r.newHost(c.After.Name)
+		v = r.newHost(c.After.Name, c.After.ID)
 		r.hosts[c.After.Name] = v
 	}
 	v.enabledEvents.Store(events.Mask(spec.Events...))
@@ -150,6 +150,9 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 		return err
 	}
 	q := qs.Lookup(o.Name)
+	if q != nil && q.Ephemeral() != nil && c.After != nil {
+		q = nil // addDeclared takes its name
+	}
 	switch {
 	case c.After == nil && q != nil && q.Identity() == c.Before.ID:
 		qs.remove(q)
@@ -176,6 +179,7 @@ func (qs *Queues) addDeclared(o *object.Object, spec object.QueueSpec, life *cat
 	}
 	q := qs.newQueue(o.Name, spec, identity)
 	qs.mu.Lock()
+	qs.outrankLocked(qs.byName[o.Name]) // an ephemeral queue that the leader of the metadata did not know
 	qs.addLocked(q)
 	qs.mu.Unlock()
 	qs.host.router.Post(func(r *routerTable) { r.AddQueue(o.Name, q) })

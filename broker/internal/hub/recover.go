@@ -20,6 +20,7 @@ func (h *Hub) recover() (err error) {
 	}
 	revision := h.metadata.Revision()
 	h.store.MakeShards(h.metadata.Slots(), revision == 0)
+	h.store.ObserveEphemerals(observer{h})
 	runtime{h}.install(h.metadata.All(""))
 	h.metadata.BeginWatches()
 	messages, err := h.store.Recover(h.metadata.Group(), h.adoptClients)

@@ -63,12 +63,14 @@ func (qs *Queues) deleteLocked(ctx context.Context, q *Queue, c shard.Condition)
 			return err
 		}
 	}
+	qs.withdraw(q)
 	qs.remove(q)
 	return nil
 }
 
 // removeTransient deletes transient queues. In a cluster without a quorum it returns before they are gone.
 func (qs *Queues) removeTransient(queues ...*Queue) {
+	qs.withdraw(queues...)
 	var shared []*Queue
 	for _, q := range queues {
 		if q.Declared() {
@@ -85,10 +87,13 @@ func (qs *Queues) removeTransient(queues ...*Queue) {
 // remove removes a queue from the virtual host: first its bindings, then its consumers, which are notified.
 func (qs *Queues) remove(q *Queue) {
 	qs.mu.Lock()
-	qs.removeLocked(q)
+	if qs.removeLocked(q); len(qs.outranked) > 0 {
+		qs.succeedLocked(q)
+	}
 	watchers := qs.watchers[q]
 	delete(qs.watchers, q)
 	qs.mu.Unlock()
+	q.Ephemeral().End()
 	qs.host.router.Post(func(r *routerTable) {
 		r.RemoveTarget(q)
 		qs.host.Exchanges.unboundIn(r)

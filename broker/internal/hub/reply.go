@@ -20,7 +20,7 @@ func (qs *Queues) ConsumeReplies(o client.ConsumerOptions) (*client.Consumer, er
 
 // ConsumeLocalReplies is ConsumeReplies for replies that only this node publishes.
 func (qs *Queues) ConsumeLocalReplies(o client.ConsumerOptions) (*client.Consumer, error) {
-	return qs.consumeReplies(o, qs.makeInMemory)
+	return qs.consumeReplies(o, qs.makeUnannounced)
 }
 
 func (qs *Queues) consumeReplies(o client.ConsumerOptions, create func(QueueDeclaration) (*Queue, error)) (*client.Consumer, error) {

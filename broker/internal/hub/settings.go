@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -24,6 +25,9 @@ func (qs *Queues) newQueue(name string, spec object.QueueSpec, i shard.Identity)
 func (qs *Queues) settings(q *Queue) shard.Settings {
 	a := qs.PoliciesOf(q).Arguments
 	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, qs.hub.Configuration()), Timeout: -1}
+	if !q.Spec().Durable { // a cluster logs it, and a cluster of one ends it with the process
+		s.Durability = journal.None
+	}
 	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, a)
 	if ms, ok, _ := a.Int("x-consumer-timeout"); ok {
 		s.Timeout = min(ms, object.MaxMillis) // clients write the largest number for "never", which timers cannot hold

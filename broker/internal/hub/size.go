@@ -124,7 +124,7 @@ func (xs *Exchanges) admitBinding(b Binding, q *Queue) error {
 		return precondition(err)
 	}
 	size := newSize(object.KindBinding, b.Key, b.Arguments)
-	if xs.host.objects.Fits(size) || xs.host.router.Has(router.Binding[*Queue]{Source: b.Source, Target: q, ToExchange: b.ToExchange, Exchange: b.Destination, Key: b.Key, Arguments: b.Arguments}) {
+	if xs.host.objects.Fits(size) || xs.host.router.Has(routerBinding{Source: b.Source, Target: q, ToExchange: b.ToExchange, Exchange: b.Destination, Key: b.Key, Arguments: b.Arguments}) {
 		return nil
 	}
 	return xs.hub.checkRoom(xs.host.objects, size)

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -83,7 +82,7 @@ func (t *traffic) publishTo(n *failoverNode, name string) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		for _, r := range c.Refused {
-			if t.fate(copyOf{name, body(r.Token)}).refused = true; !errors.As(r.Err, new(shard.FullError)) && !(t.lacksRoom && errors.Is(r.Err, journal.ErrFull)) {
+			if t.fate(copyOf{name, body(r.Token)}).refused = true; !errors.As(r.Err, new(queue.FullError)) && !(t.lacksRoom && errors.Is(r.Err, journal.ErrFull)) {
 				t.violate("a publisher to %s on node %d got an error: %v", name, n.number, r.Err)
 			}
 		}

@@ -3,9 +3,9 @@ package hub
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/member"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
@@ -13,18 +13,19 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session/producer"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 )
 
 // Types of queues and consumers for endpoints, which import only this package.
 type (
 	Queue           = client.Queue
-	QueueStats      = shard.QueueStats
+	QueueStats      = tally.QueueStats
 	Consumer        = client.Consumer
 	ConsumerOptions = client.ConsumerOptions
 	ConsumerInfo    = client.ConsumerInfo
 	Located         = client.Located
-	QueueMetrics    = shard.QueueMetrics
+	QueueMetrics    = tally.QueueMetrics
 	Sink            = client.Sink
 	CreditSink      = client.CreditSink
 	Range           = client.Range
@@ -54,12 +55,13 @@ type (
 type (
 	Session        = session.Session
 	SessionClient  = session.Client
+	FlowSink       = session.FlowSink
 	SessionOptions = session.OpenOptions
 	SessionSink    = session.Sink
 )
 
 // FullError is the error of a queue that has no room.
-type FullError = shard.FullError
+type FullError = queue.FullError
 
 // NeverExpires is the expiry of a session or a producer that does not expire.
 const NeverExpires = session.Never

@@ -22,9 +22,11 @@ const (
 	Direct                        // to the node that serves a session: messages of QoS 0
 	Usage                         // between all nodes: their counts of clients and messages
 	Management                    // between all nodes: actions of administrators, and their results
+	Changes                       // between all nodes: a stream with the changes of clean sessions and exclusive queues
+	Parcels                       // between all nodes: a stream with the messages for those
 
 	// MaxService is the highest service.
-	MaxService = Management
+	MaxService = Parcels
 )
 
 // Urgent reports whether the peer messages of the service are small, and go before the log and other data.

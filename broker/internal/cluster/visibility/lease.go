@@ -31,6 +31,7 @@ const (
 type Loss struct {
 	Clients int // MQTT connections and links of AMQP 1.0 that held claims
 	Wills   int
+	Queues  int // exclusive ones that the catalogue does not have
 }
 
 // Leases are the part of the replicated state of group 0 that lists the leases, at most one for each member, by number. They are in

@@ -124,9 +124,7 @@ func (st *Store) Start(leads <-chan struct{}, connect func() error) error {
 func (st *Store) Close(before func()) error {
 	st.PublishDue()
 	err := st.Shutdown(func() {
-		if c := st.Carrier(); c != nil {
-			c.Close()
-		}
+		st.Disconnect()
 		for _, s := range st.Shards() {
 			s.Close()
 		}

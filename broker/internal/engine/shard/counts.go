@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 )
 
 // A follower's replica has all unsettled items as ready, and no consumers. The leader tells the other nodes the rest now and then, so that
@@ -46,8 +47,8 @@ func (s *Shard) forgetCounts() {
 }
 
 // shownStats returns the counts of a queue as its leader has them; its owner calls it.
-func (q *Queue) shownStats() QueueStats {
-	stats := QueueStats{Ready: q.Items().Ready(), Unacked: q.Items().Unacked(), Consumers: q.Items().Consumers.Active()}
+func (q *Queue) shownStats() tally.QueueStats {
+	stats := tally.QueueStats{Ready: q.Items().Ready(), Unacked: q.Items().Unacked(), Consumers: q.Items().Consumers.Active()}
 	if s := q.shard; s != nil && s.service != nil {
 		s.service.NoteCounts(q)
 	} else if s != nil && len(s.reported) > 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -27,6 +28,12 @@ type DueMessage struct {
 
 	entry state.DelayedEntry // without a reference if the message waited in memory
 	host  *state.Host
+}
+
+// Key returns a name of a message that waited in a shard, which is the same for every leader of the shard.
+func (d *DueMessage) Key(shard int) record.DedupKey {
+	ref := d.entry.Value.Ref
+	return record.DedupKey{MessageID: record.MessageID{Tag: string(codec.AppendNumbers(nil, uint64(shard), ref.Index, uint64(ref.At)))}}
 }
 
 // Delay has the time and the further keys of a message that waits in a shard. AdmitDelayed has counted it.

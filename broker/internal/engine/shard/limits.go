@@ -49,22 +49,16 @@ func (q limits) refuse(m *message.Message, delivery uint8) error {
 	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.deadLetter != nil {
 		q.deadLetter.Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m, delivery), Reason: queue.MaxLen}}})
 	}
-	return ErrNoRoom(q.Queue, q.sealed)
+	return queue.ErrNoRoom(q.name, q.sealed)
 }
 
-// ErrNoRoom returns the error for a publisher to a full queue, or to one that is sealed.
-func ErrNoRoom(q *Queue, sealed bool) error {
-	if sealed {
-		return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", q.name)}
-	}
-	return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is full", q.name)}
+// MayRefuse reports whether a transient queue has a limit at which it refuses messages. It is safe for concurrent use.
+func (q *Queue) MayRefuse() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	o := q.Items().Options()
+	return o.Overflow != queue.DropHead && (o.HasMaxLength || o.HasMaxBytes)
 }
-
-// FullError is the error of a queue that has no room.
-type FullError struct{ err *errcode.Error }
-
-func (e FullError) Error() string { return e.err.Text }
-func (e FullError) Unwrap() error { return e.err }
 
 // addInFlight counts a message that is on its way, so that the check of the next message includes it.
 func (q limits) addInFlight(key uint64, size uint32) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -144,26 +145,26 @@ func (q *Queue) deliver(c *queue.Consumer, ds []queue.Delivery) {
 func reportCredit(c *queue.Consumer, s queue.Credit) { SinkOf(c).Credit(s) }
 
 func (q *Queue) publishState() {
+	if q.ephemeral.IsProxy() {
+		return
+	}
 	stats := q.shownStats()
-	q.live.ready.Store(int64(stats.Ready))
-	q.live.unacked.Store(int64(stats.Unacked))
-	q.live.bytes.Store(q.log.BytesOf(stats.Ready))
-	waiting, _ := q.log.Dead.Waiting()
-	q.live.dead.Store(int64(waiting))
 	q.host.store.bodies.Add(-q.Items().Effects.TakeFreedBytes())
 	if n := q.Items().Effects.TakeDroppedCount(); n > 0 {
 		q.host.store.Stats().Overflowed.Add(uint64(n))
 	}
 	q.host.store.Stats().Messages.Acknowledged.AddAny(uint64(q.Items().Effects.TakeAcceptedCount()))
-	q.live.consumers.Store(int32(stats.Consumers))
 	if q.log.Dead.Pending() != nil {
 		q.host.store.bodies.Add(-q.log.Dead.Pending().Effects.TakeFreedBytes())
 	}
 	q.limits().countMemory()
 	totals := &q.Items().Totals
-	q.live.published.Store(totals.Published)
-	q.live.delivered.Store(totals.Delivered)
-	q.live.settled.Store(totals.Settled)
+	dead, _ := q.log.Dead.Waiting()
+	q.live.Set(tally.QueueMetrics{
+		QueueStats: stats, DeadLetters: dead, Bytes: q.log.BytesOf(stats.Ready),
+		Published: totals.Published, Delivered: totals.Delivered, Settled: totals.Settled,
+	})
+	q.ephemeral.NoteCounts()
 }
 
 // arm sets the timer for the next item that expires.

@@ -100,6 +100,9 @@ func (h *Host) newBareQueue(s *state.Session) *Queue {
 		o.MaxLength, o.HasMaxLength = int64(limits.SessionQueueMessages), true
 		o.MaxBytes, o.HasMaxBytes = limits.SessionQueueBytes, true
 		q.log.Session, q.name, q.durability = s, "mqtt-subscription-"+s.ClientID(), h.store.Durability()
+		if s.Expiry() == 0 { // it ends with this node
+			q.durability = journal.None
+		}
 	}
 	q.log.Items = queue.New(o)
 	return q
@@ -109,7 +112,7 @@ func (h *Host) newBareQueue(s *state.Session) *Queue {
 // exchanges, and holds nothing.
 func (h *Host) NewPlaceholder(name string, shared any) *Queue {
 	q := h.newBareQueue(nil)
-	q.name, q.shared = name, shared
+	q.name, q.shared = name, &shared
 	return q
 }
 

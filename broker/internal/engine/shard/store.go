@@ -50,8 +50,9 @@ type Options struct {
 	Annotate func(old, added []byte) []byte
 	// CatchUp waits until the catalogue of the node is current and in force. It returns false if the broker stops.
 	CatchUp func() bool
-	// AwaitRevision waits until the catalogue of a revision is in force on the node. It returns false if the broker stops.
-	AwaitRevision func(revision uint64) bool
+	// AwaitRevision waits until the catalogue of a revision is in force on the node. It returns false if ended is closed before, or the
+	// broker stops.
+	AwaitRevision func(ended <-chan struct{}, revision uint64) bool
 	// Revision returns the revision of the node's catalogue.
 	Revision func() uint64
 	// Leases returns the leases as the metadata has applied them.

@@ -70,7 +70,7 @@ func (t *unusedTimer) overdue() *Queue {
 	if t.timer == nil {
 		return nil
 	}
-	if t.queue.live.consumers.Load() > 0 {
+	if t.queue.Stats().Consumers > 0 {
 		t.Renew()
 	}
 	if left := t.after - (time.Since(processStart) - time.Duration(t.used.Load())); left > 0 {

@@ -3,7 +3,9 @@ package shard
 import (
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -14,9 +16,10 @@ type view struct {
 	log       state.Queue // the owner's, except for its immutable fields
 	host      *Host
 	name      string
-	exclusive uint64 // origin of the only connection that may use it; zero for all connections
-	shard     *Shard // nil for a transient queue
-	shared    any    // see Shared
+	exclusive uint64         // origin of the only connection that may use it; zero for all connections
+	shard     *Shard         // nil for a transient queue
+	shared    *any           // see Shared
+	ephemeral *ephemeral.Ref // see Ephemeral
 
 	slot         atomic.Uint32 // see Slot
 	ended        atomic.Bool   // see Ended
@@ -27,43 +30,23 @@ type view struct {
 
 // liveState is the state of a queue that other goroutines may read at any time; its owner stores it after each step.
 type liveState struct {
-	spec                          atomic.Pointer[object.QueueSpec] // nil for queues that were not declared
-	ready, unacked                atomic.Int64
-	consumers                     atomic.Int32
-	ignored                       atomic.Uint32 // an ignored.Set
-	dead                          atomic.Int64  // pending dead letters
-	bytes                         atomic.Int64
-	published, delivered, settled atomic.Uint64
-	timeout                       atomic.Int64 // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+	tally.Board
+	spec    atomic.Pointer[object.QueueSpec] // nil for queues that were not declared
+	timeout atomic.Int64                     // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+	ignored atomic.Uint32                    // an ignored.Set
 }
-
-// QueueStats are the counts of a queue at one moment.
-type QueueStats struct{ Ready, Unacked, Consumers int }
 
 // Stats reads the queue's counts without waiting for its owner.
-func (q *view) Stats() QueueStats {
-	return QueueStats{int(q.live.ready.Load()), int(q.live.unacked.Load()), int(q.live.consumers.Load())}
-}
+func (q *view) Stats() tally.QueueStats { return q.live.Stats() }
+
+// Metrics is Stats with all counts.
+func (q *view) Metrics() tally.QueueMetrics { return q.live.Metrics() }
+
+// SetMetrics gives a proxy the counts of its home.
+func (q *view) SetMetrics(m tally.QueueMetrics) { q.live.Set(m) }
 
 // Origin returns the connection that the queue's subscription belongs to; zero for none.
 func (q *view) Origin() uint64 { return q.origin.Load() }
-
-// QueueMetrics are the counts of a queue.
-type QueueMetrics struct {
-	QueueStats
-	DeadLetters                   int // pending ones, since no queue takes them
-	Bytes                         int64
-	Published, Delivered, Settled uint64
-}
-
-// Metrics reads the queue's counts without waiting for its owner.
-func (q *view) Metrics() QueueMetrics {
-	l := &q.live
-	return QueueMetrics{
-		QueueStats: q.Stats(), DeadLetters: int(l.dead.Load()), Bytes: l.bytes.Load(),
-		Published: l.published.Load(), Delivered: l.delivered.Load(), Settled: l.settled.Load(),
-	}
-}
 
 // MayUse reports whether a connection may use the queue: an exclusive queue is only for its own connection.
 func (q *view) MayUse(origin uint64) bool { return q.exclusive == 0 || q.exclusive == origin }
@@ -133,7 +116,18 @@ func (q *view) MarkIgnored(names ignored.Set) (fresh ignored.Set) {
 func (q *view) Ignored() ignored.Set { return ignored.Set(q.live.ignored.Load()) }
 
 // Shared returns the shared subscription that the queue represents; nil for other queues.
-func (q *view) Shared() any { return q.shared }
+func (q *view) Shared() any {
+	if q.shared == nil {
+		return nil
+	}
+	return *q.shared
+}
+
+// Ephemeral returns the identity of a clean session's queue or an exclusive queue in a cluster, or of its proxy; nil for other queues.
+func (q *view) Ephemeral() *ephemeral.Ref { return q.ephemeral }
+
+// SetEphemeral sets the result of Ephemeral, before another goroutine has the queue.
+func (q *view) SetEphemeral(r *ephemeral.Ref) { q.ephemeral = r }
 
 // Rechecks reports whether a delivery needs a check of the permission; see SessionQueue.Recheck.
 func (q *view) Rechecks(d *queue.Delivery) bool { return d.ID < q.recheckBelow.Load() }

@@ -6,7 +6,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // HasLease reports whether the node is a member with a valid lease.
@@ -63,6 +65,14 @@ func (n *Node) AwaitWhileLeased(done <-chan struct{}) {
 		case <-timeout.C:
 			return
 		}
+	}
+}
+
+// AwaitWithdrawal is AwaitWhileLeased for the changes of ephemeral objects so far.
+func (n *Node) AwaitWithdrawal(objects *ephemeral.Node) {
+	done := make(chan struct{})
+	if objects.Drain(func() { close(done) }); !syncs.Closed(done) {
+		n.AwaitWhileLeased(done)
 	}
 }
 

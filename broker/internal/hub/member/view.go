@@ -77,16 +77,25 @@ func (n *Node) IsMetadataLeader() bool {
 	return leader == n.Member()
 }
 
-// Leads reports whether the node leads the shard of a queue, as a standalone node does.
-func (n *Node) Leads(q *client.Queue) bool { return q.Shard() == nil || q.Shard().IsLeader() }
+// Leads reports whether the node leads the shard of a queue, or has the queue in its memory.
+func (n *Node) Leads(q *client.Queue) bool {
+	if q.Shard() == nil {
+		return !q.IsProxy()
+	}
+	return q.Shard().IsLeader()
+}
 
-// LeaderOf returns the name of the member that leads a queue's shard; it is empty on a standalone node, and during an election.
+// LeaderOf returns the name of the member that Leads a queue; it is empty on a standalone node, and during an election.
 func (n *Node) LeaderOf(q *client.Queue) string {
-	if n.Member() == 0 || q.Shard() == nil {
+	if n.Member() == 0 {
 		return ""
 	}
-	v := n.Members()
-	number, _ := v.Leader(q.Shard().Number() + 1)
+	v, number := n.Members(), n.Member()
+	if q.Shard() != nil {
+		number, _ = v.Leader(q.Shard().Number() + 1)
+	} else if q.IsProxy() {
+		number = q.Ephemeral().Home().Member()
+	}
 	m, _ := v.Roster.Member(number)
 	return m.Name
 }

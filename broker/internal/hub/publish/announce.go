@@ -59,7 +59,7 @@ func (h *Host) serves(q *client.Queue) bool {
 	case q.Shared() != nil:
 		return store.ShardFor(h.Name(), q.Name()).CheckLeader() == nil
 	case q.Shard() == nil:
-		return true
+		return !q.IsProxy()
 	case q.IsSession():
 		return q.RemoteHolder() == 0
 	}

@@ -249,8 +249,8 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 	}
 }
 
-// move publishes and settles dead letters in one transaction. It returns false if that is refused for their size or for a full queue:
-// only submit can tell which queues take which letters then.
+// move publishes and settles dead letters in one transaction. It returns false if that is refused for their size, for a full queue
+// or for an ephemeral one: only submit can tell which queues take which letters then.
 func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
 	p, taken := d.routeAll(letters, dead, e, nil), false
 	err := p.batch.MoveDead(d.queue.Shard(), !d.atLeastOnce, func(id record.TransactionID, deadline time.Time) (err error) {
@@ -325,7 +325,7 @@ func (d *deadLetter) refused(a *deadletter.Letter, r batch.Refusal) {
 	} else {
 		a.Has = slices.DeleteFunc(a.Has, func(name string) bool { return name == r.Queue.Name() })
 	}
-	if d.atLeastOnce || !errors.As(r.Err, new(shard.FullError)) {
+	if d.atLeastOnce || !errors.As(r.Err, new(queue.FullError)) {
 		a.Err = r.Err
 	}
 }

@@ -117,6 +117,9 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
 	p := h.NewPublisher(Options{Access: internal, Encoding: encoding})
 	p.byClient = true
 	for i := range run {
+		if from != nil {
+			p.batch.BeginMove(from, &run[i])
+		}
 		p.publishDue(&run[i])
 	}
 	return p.commitDue(from, run)

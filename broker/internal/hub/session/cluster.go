@@ -3,13 +3,49 @@ package session
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 
-// In a cluster every session is in the log of a shard, so every node has it, with its subscriptions in the router. A connection holds the
-// claim of its client id from Open until Release. A takeover asks it to end, on whichever node it is, and waits for that.
+// In a cluster a persistent session is in the log of a shard, so every node has it, with its subscriptions in the router. So is a clean
+// session while the cluster has members that know no ephemeral objects. A connection holds the claim of its client id from Open until
+// Release. A takeover asks it to end, on whichever node it is, and waits for that.
+
+// inCluster is the part of a Session that only a member of a cluster needs.
+type inCluster struct {
+	filterClaims map[string]*client.Claim // see lockFilter; the connection's reader owns it
+	companion    atomic.Pointer[Session]  // see companion.go
+	sharing      atomic.Bool              // see isSharing
+	limit        int32                    // OpenOptions.Limit
+}
+
+func (r *Registry) openInCluster(ctx context.Context, o OpenOptions, held *client.Claim) (s *Session, present bool, err error) {
+	if r.isEphemeral(o) && o.Will == nil {
+		if s, err := r.openUncontested(ctx, o, held); s != nil || err != nil {
+			return s, false, err
+		}
+	}
+	const try = false
+	if err := r.o.Host.LogClaim(ctx, held, o.ClientID, try); err != nil {
+		return nil, false, err
+	}
+	if err := r.evict(ctx, o.ClientID); err != nil {
+		return nil, false, err
+	}
+	logged, present, err := r.open(ctx, o, held)
+	if err != nil {
+		return nil, false, err
+	}
+	if _, accompanies := logged.sink.(companionSink); !accompanies {
+		return logged, present, nil
+	}
+	if s, err = r.openEphemeral(ctx, o, held, logged); err != nil {
+		err = errors.Join(err, logged.Unaccepted(), logged.Close(context.WithoutCancel(ctx)))
+	}
+	return s, false, err
+}
 
 // Claim returns the claim under which the connection publishes; nil on a standalone node.
 func (s *Session) Claim() *client.Claim { return s.state.Claim() }
@@ -19,6 +55,9 @@ func (s *Session) Release() {
 	if !s.displaced.Load() {
 		s.displace()
 		s.unlockFilters()
+		if ref := s.state.ref(); ref != nil { // no request of this connection takes effect after the next one has begun
+			s.state.host.o.Host.Store().AfterRequests(s.Claim(), ref.End)
+		}
 		s.Claim().Release()
 	}
 }
@@ -77,7 +116,7 @@ const exclusiveClaim = "exclusive\x00"
 // lockFilter keeps other nodes from giving an exclusive subscription until unlockFilters, and has this node know those that they have given.
 func (s *Session) lockFilter(filter string) error {
 	host := s.state.host.o.Host
-	if s.filterClaims[filter] != nil || s.Subscribes(topic.ExclusivePrefix+filter) {
+	if s.cluster == nil || s.cluster.filterClaims[filter] != nil || s.Subscribes(topic.ExclusivePrefix+filter) {
 		return nil
 	}
 	held, err := host.Claim(context.Background(), exclusiveClaim+filter, client.ClaimOptions{Try: true})
@@ -86,21 +125,31 @@ func (s *Session) lockFilter(filter string) error {
 		return errExclusive(filter)
 	case err != nil:
 		return err
-	case s.filterClaims == nil:
-		s.filterClaims = make(map[string]*client.Claim)
+	case s.cluster.filterClaims == nil:
+		s.cluster.filterClaims = make(map[string]*client.Claim)
 	}
-	s.filterClaims[filter] = held
+	s.cluster.filterClaims[filter] = held
 	s.state.Protect(held)
+	if others := host.Store().Ephemerals(); others != nil {
+		if err := others.CatchUp(context.Background()); err != nil {
+			return err
+		}
+	}
 	return host.Store().CatchUpAll(context.Background())
 }
 
 func (s *Session) unlockFilter(filter string) {
-	s.filterClaims[filter].Release()
-	delete(s.filterClaims, filter)
+	if s.cluster != nil {
+		s.cluster.filterClaims[filter].Release()
+		delete(s.cluster.filterClaims, filter)
+	}
 }
 
 func (s *Session) unlockFilters() {
-	for filter := range s.filterClaims {
+	if s.cluster == nil {
+		return
+	}
+	for filter := range s.cluster.filterClaims {
 		s.unlockFilter(filter)
 	}
 }

@@ -65,6 +65,9 @@ func (s *Session) Receive(done func(error), ranges ...client.Range) {
 		done(nil)
 		return
 	}
+	if s.isSharing() {
+		ranges, _ = splitTags(ranges) // as above
+	}
 	if err := s.IfCurrent(func() { s.consumer.Receive(done, ranges) }); err != nil {
 		done(err)
 	}

@@ -2,18 +2,36 @@ package session
 
 import (
 	"context"
-	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// Clients returns the sessions of clients, in any order.
-func (r *Registry) Clients() []*Client { return slices.DeleteFunc(r.list(), (*Client).isTap) }
+// Clients returns the result of Lookup for all client ids, in any order.
+func (r *Registry) Clients() []*Client {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	all := make([]*Client, 0, r.clients)
+	for id, c := range r.sessions {
+		if r.ephemerals[id] == nil && !isTap(id) {
+			all = append(all, c)
+		}
+	}
+	for id, c := range r.ephemerals {
+		if !isTap(id) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
 
 // Lookup returns the session of a client id; nil if there is none.
 func (r *Registry) Lookup(clientID string) *Client {
 	if isTap(clientID) {
 		return nil
+	}
+	if c := r.ephemeral(clientID); c != nil {
+		return c
 	}
 	return r.session(clientID)
 }
@@ -21,16 +39,36 @@ func (r *Registry) Lookup(clientID string) *Client {
 // End ends a session as a clean start of its client does. It fails if the client id has another session by now.
 func (r *Registry) End(ctx context.Context, c *Client) error {
 	ctx = context.WithoutCancel(ctx) // the state of the session in the log must be known
+	if c.ref() != nil {
+		return r.endEphemeral(ctx, c)
+	}
 	return c.withClaim(ctx, false, func() error {
-		switch r.session(c.ClientID()) {
+		switch r.Lookup(c.ClientID()) {
 		case nil:
 			return nil // it ended with its connection
 		case c:
 			c.displace()
 			return c.end(ctx)
 		}
-		return errcode.Errorf(errcode.Precondition, "cannot end session of client '%s': the client has begun a new one", c.ClientID())
+		return errBegunAnew(c)
 	})
+}
+
+func errBegunAnew(c *Client) error {
+	return errcode.Errorf(errcode.Precondition, "cannot end session of client '%s': the client has begun a new one", c.ClientID())
+}
+
+// endEphemeral is End for an ephemeral session, which ends with its connection.
+func (r *Registry) endEphemeral(ctx context.Context, c *Client) error {
+	if now := r.Lookup(c.ClientID()); now != nil && now != c && now.ref() != nil {
+		return errBegunAnew(c)
+	}
+	held, err := r.o.Host.Claim(ctx, c.ClientID(), client.ClaimOptions{})
+	if err != nil {
+		return err
+	}
+	defer held.Release()
+	return r.evict(ctx, c.ClientID())
 }
 
 // IsPersistent reports whether the session can outlive its connection.

@@ -27,9 +27,12 @@ const Never = record.NeverExpires
 type Registry struct {
 	o Options
 
-	mu       sync.RWMutex
-	sessions map[string]*Client // guarded by mu; by client id
-	taps     int                // guarded by mu; how many of them are taps
+	mu         sync.RWMutex
+	sessions   map[string]*Client        // guarded by mu; by client id
+	ephemerals map[string]*Client        // guarded by mu; likewise the newest ephemeral session or proxy, which sessions leaves out
+	older      map[*Client]*Client       // guarded by mu; for one of those, the previous one of its client id, if that has not ended
+	evictions  map[*Client]chan struct{} // guarded by mu; see watchProxy
+	clients    int                       // guarded by mu; how many client ids have either, without taps
 
 	suspended atomic.Int64 // how many subscriptions are suspended, see subscription.go
 
@@ -49,6 +52,7 @@ type Registry struct {
 // Options of New.
 type Options struct {
 	Host      *client.Host
+	Created   uint64 // the revision of the catalogue that created the virtual host
 	Router    *router.Table[*client.Queue]
 	Authority *auth.Authority
 	Config    func() *config.Config
@@ -56,6 +60,8 @@ type Options struct {
 	Logger    *slog.Logger
 	Running   *crash.Group    // the broker's goroutines, for which its stop waits
 	Done      <-chan struct{} // closed when the broker stops
+	// AwaitLease returns when the node may serve clients; at once on a standalone node.
+	AwaitLease func(context.Context) error
 	// Unbound is called when subscriptions have ended.
 	Unbound func()
 	// OnLost reports a client that was lost with its node, if ReportsLost says so. One node calls it, while it holds the claim of the
@@ -70,6 +76,7 @@ type Options struct {
 // New returns an empty registry for a virtual host.
 func New(o Options) *Registry {
 	r := &Registry{o: o, sessions: make(map[string]*Client), groups: make(map[string]*Group), exclusive: make(map[string][]*Client)}
+	r.ephemerals, r.older, r.evictions = make(map[string]*Client), make(map[*Client]*Client), make(map[*Client]chan struct{})
 	r.sweeper.registry, r.memberSweeper.registry = r, r
 	return r
 }
@@ -78,7 +85,7 @@ func New(o Options) *Registry {
 func (r *Registry) list() []*Client {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return slices.AppendSeq(make([]*Client, 0, len(r.sessions)), maps.Values(r.sessions))
+	return r.appendEphemeralsLocked(slices.AppendSeq(make([]*Client, 0, len(r.sessions)), maps.Values(r.sessions)))
 }
 
 // Queues returns the queues of the sessions, in any order.
@@ -95,7 +102,7 @@ func (r *Registry) Queues() []*client.Queue {
 func (r *Registry) Count() int {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return len(r.sessions) - r.taps
+	return r.clients
 }
 
 // SubscriptionCount returns how many subscriptions the sessions have, and how many of them are shared, or suspended
@@ -152,8 +159,8 @@ func (r *Registry) Review() {
 // EndAll ends the sessions of a deleted virtual host.
 func (r *Registry) EndAll() {
 	for _, s := range r.list() {
-		if s.Replicated() {
-			continue // the record that drops the virtual host ends it
+		if s.Replicated() || s.ref() != nil {
+			continue // the record that drops the virtual host ends it, or the end of its connection
 		}
 		r.o.Host.Lock(s.ClientID())
 		s.displace()
@@ -164,7 +171,7 @@ func (r *Registry) EndAll() {
 
 // Displaces reports whether a new connection ends an existing one of the same client and user.
 func (r *Registry) Displaces(a *auth.Access) bool {
-	s := r.session(a.ClientID())
+	s := r.Lookup(a.ClientID())
 	if s == nil {
 		return false
 	}

@@ -9,6 +9,9 @@ import (
 
 // CatchUpRetained waits until Retained has the messages of some filters that are committed, in a cluster.
 func (s *Session) CatchUpRetained(ctx context.Context, filters []string) error {
+	if s.state.ref() != nil {
+		return s.state.host.o.Host.AwaitRetained(ctx, filters...)
+	}
 	return s.state.host.o.Host.CatchUpRetained(ctx, filters...)
 }
 

@@ -24,8 +24,8 @@ import (
 )
 
 // A Client is the state of one MQTT client that outlives its connections: its subscriptions and its queue. The queue
-// and record of a persistent session belong to a shard and its log, and of a clean session to its connection,
-// except in a cluster (cluster.go).
+// and record of a persistent session belong to a shard and its log, and of a clean session to its connection. For a cluster see
+// cluster.go and ephemeral.go.
 type Client struct {
 	client.Session
 	host     *Registry
@@ -51,15 +51,15 @@ type Client struct {
 
 // A Session is one connection's hold on a Client. It is void once another connection took over the session.
 type Session struct {
-	state        *Client
-	sink         Sink
-	access       *auth.Access
-	consumer     *client.Consumer
-	will         *state.Will              // this connection's will in the log; nil for none
-	replaced     bool                     // the will replaced a scheduled one, or the will of a connection that this one displaced
-	followsWill  bool                     // see FollowsWill
-	resumable    bool                     // see Resumable
-	filterClaims map[string]*client.Claim // see lockFilter; the connection's reader owns it
+	state       *Client
+	sink        Sink
+	access      *auth.Access
+	consumer    *client.Consumer
+	will        *state.Will // this connection's will in the log; nil for none
+	replaced    bool        // the will replaced a scheduled one, or the will of a connection that this one displaced
+	followsWill bool        // see FollowsWill
+	resumable   bool        // see Resumable
+	cluster     *inCluster  // nil on a standalone node
 
 	exchanging sync.Mutex  // see IfCurrent
 	displaced  atomic.Bool // another connection has the session; set while exchanging is held
@@ -102,16 +102,28 @@ type OpenOptions struct {
 // reports whether a session was continued; one of another user is not. Deliveries begin with Resume. [MQTT-3.1.2-4],
 // [MQTT5-3.1.2-5], [MQTT5-3.1.2-6], [MQTT-3.1.3-2], [MQTT-3.1.4-3]
 func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present bool, err error) {
-	held, err := r.o.Host.Claim(ctx, o.ClientID, client.ClaimOptions{Yield: o.Yield, Serves: true, Origin: o.Origin})
-	if err != nil {
+	if err := r.o.AwaitLease(ctx); err != nil {
 		return nil, false, err
 	}
-	if s, present, err = r.open(ctx, o, held); err != nil {
+	held, err := r.o.Host.EnterClaim(ctx, o.ClientID, client.ClaimOptions{Yield: o.Yield, Serves: true, Origin: o.Origin})
+	switch {
+	case err != nil:
+		return nil, false, err
+	case held == nil:
+		return r.open(ctx, o, nil)
+	}
+	if s, present, err = r.openInCluster(ctx, o, held); err != nil {
 		held.Release()
 	}
 	return s, present, err
 }
 
+// isEphemeral reports whether a new session with some options is ephemeral.
+func (r *Registry) isEphemeral(o OpenOptions) bool {
+	return o.Expiry == 0 && r.o.Host.Store().Ephemerals() != nil
+}
+
+// open opens a session that is not ephemeral, or the companion of one. In a cluster the log has given the caller its claim.
 func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) (s *Session, present bool, err error) {
 	ctx = context.WithoutCancel(ctx) // the state of the session in the log must be known: a slow disk delays this, a hung one ends the process
 	r.o.Host.Lock(o.ClientID)
@@ -140,6 +152,9 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 		if st, err = r.newSession(ctx, o, held); err != nil {
 			return nil, false, err
 		}
+		if r.isEphemeral(o) {
+			o.Sink = companionSink{o.Sink}
+		}
 	} else if err := errors.Join(st.SetOwner(ctx, o.Access.Identity()), st.SetExpiry(ctx, o.Expiry)); err != nil {
 		return nil, false, err
 	}
@@ -166,6 +181,9 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 
 func (c *Client) attach(o OpenOptions) (*Session, error) {
 	held := &Session{state: c, sink: o.Sink, access: o.Access}
+	if c.Claim() != nil {
+		held.cluster = &inCluster{limit: int32(o.Limit)}
+	}
 	var err error
 	held.consumer, err = c.Attach(client.ConsumerOptions{Tag: o.ClientID, Sink: o.Sink, Attachment: held, Origin: o.Origin, Limit: o.Limit}, func() bool {
 		return c.host.mayWithhold(o.Access)
@@ -216,8 +234,8 @@ func (c *Client) DeliverNow(ds []queue.Delivery) {
 // State returns the shard's state of the session.
 func (s *Session) State() client.Session { return s.state.Session }
 
-// Replicated is client.Session.Replicated.
-func (s *Session) Replicated() bool { return s.state.Replicated() }
+// InCluster reports whether the session's node is a member of a cluster.
+func (s *Session) InCluster() bool { return s.cluster != nil }
 
 // Resumable reports whether the connection's exchanges of QoS 2 may belong to another connection: the log must then have them.
 func (s *Session) Resumable() bool { return s.resumable }
@@ -225,14 +243,24 @@ func (s *Session) Resumable() bool { return s.resumable }
 // Resume begins deliveries, and continues them when the connection's outbox has room again.
 func (s *Session) Resume() {
 	s.state.full.Store(false)
-	s.consumer.Resume()
+	if s.consumer.Resume(); s.isSharing() {
+		s.companion().Resume()
+	}
 }
 
 // SetFlow adds the session's consumer to a flow.
 func (s *Session) SetFlow(f *queue.Flow) { s.consumer.SetFlow(f) }
 
 // Settle ends deliveries by their tags.
-func (s *Session) Settle(o queue.Outcome, ranges ...client.Range) { s.consumer.Settle(o, ranges...) }
+func (s *Session) Settle(o queue.Outcome, ranges ...client.Range) {
+	if s.isSharing() {
+		var shared []client.Range
+		if ranges, shared = splitTags(ranges); len(shared) > 0 {
+			s.companion().Settle(o, shared...)
+		}
+	}
+	s.consumer.Settle(o, ranges...)
+}
 
 // Retained returns a page of the retained messages that match a filter; none when the user may no longer have them.
 func (s *Session) Retained(filter string, after retain.Cursor, limit int) (page []*message.Message, next retain.Cursor, more bool) {
@@ -252,7 +280,11 @@ func (s *Session) Close(ctx context.Context) error {
 	r, id := s.state.host, s.state.ClientID()
 	r.o.Host.Lock(id) // whether the session ends with this connection is decided before the next one gets it
 	defer r.o.Host.Unlock(id)
-	return s.closeLocked(ctx)
+	err := s.closeLocked(ctx)
+	if companion := s.companion(); companion != nil {
+		err = errors.Join(err, companion.closeLocked(ctx))
+	}
+	return err
 }
 
 // closeLocked is Close for a caller that has locked the client id.
@@ -350,7 +382,14 @@ func (c *Client) handOver() error {
 	return c.forwardForgotten(shares, left)
 }
 
-// session returns the session of a client id; nil if there is none.
+// noteSessionLocked counts a client id that gains or loses its session, unless an ephemeral one counts for it.
+func (r *Registry) noteSessionLocked(clientID string, n int) {
+	if r.ephemerals[clientID] == nil && !isTap(clientID) {
+		r.clients += n
+	}
+}
+
+// session returns the session of a client id that is not ephemeral; nil if there is none.
 func (r *Registry) session(clientID string) *Client {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -374,8 +413,8 @@ func (r *Registry) clientOf(saved *state.Session) *Client {
 		s.SetSubscriber(s)
 	}
 	if listed := r.sessions[s.ClientID()]; !s.Ended() && (listed == nil || !s.IsMisplaced()) {
-		if s.isTap() && listed == nil {
-			r.taps++
+		if listed == nil {
+			r.noteSessionLocked(s.ClientID(), 1)
 		}
 		r.sessions[s.ClientID()] = s
 	}
@@ -404,11 +443,11 @@ func (r *Registry) newSession(ctx context.Context, o OpenOptions, held *client.C
 // remove removes an ended session from the virtual host.
 func (r *Registry) remove(s *Client) {
 	r.mu.Lock()
-	if r.sessions[s.ClientID()] == s {
+	if s.ref() != nil {
+		r.removeEphemeralLocked(s)
+	} else if r.sessions[s.ClientID()] == s {
 		delete(r.sessions, s.ClientID())
-		if s.isTap() {
-			r.taps--
-		}
+		r.noteSessionLocked(s.ClientID(), -1)
 	}
 	r.mu.Unlock()
 	s.countMemory()

@@ -48,6 +48,9 @@ func (s *Session) Subscribe(ctx context.Context, subs []state.Subscription) (exi
 	if err := st.admitSubscriptions(subs, existed); err != nil {
 		return nil, err
 	}
+	if err := s.subscribeShared(ctx, subs); err != nil {
+		return nil, err
+	}
 	if err := st.Alter(ctx, subs, nil); err != nil {
 		return nil, err
 	}
@@ -74,11 +77,16 @@ func (s *Session) Unsubscribe(ctx context.Context, filters []string) (existed []
 	for i, f := range filters {
 		_, existed[i] = st.Subscription(f)
 	}
+	if s.isSharing() {
+		if err := s.unsubscribeShared(ctx, filters); err != nil {
+			return nil, err
+		}
+	}
 	if err := st.Alter(ctx, nil, filters); err != nil {
 		return nil, err
 	}
 	for i, f := range filters {
-		if existed[i] && isShared(f) {
+		if existed[i] && isShared(f) && !st.delegates(f) {
 			st.rememberShare(f)
 		}
 	}
@@ -209,10 +217,16 @@ func (c *Client) suspend(filter string) {
 		e.suspended = make(map[string]struct{})
 	}
 	e.suspended[filter] = struct{}{}
-	c.host.suspended.Add(1)
+	c.countSuspended(filter, 1)
 	c.unbind(filter)
 	if isShared(filter) {
 		c.strands.Store(true)
+	}
+}
+
+func (c *Client) countSuspended(filter string, n int64) {
+	if !c.delegates(filter) {
+		c.host.suspended.Add(n)
 	}
 }
 
@@ -222,7 +236,7 @@ func (c *Client) resume(filter string) {
 	if _, ok := e.suspended[filter]; !ok {
 		return
 	}
-	c.host.suspended.Add(-1)
+	c.countSuspended(filter, -1)
 	if delete(e.suspended, filter); len(e.suspended) == 0 {
 		e.suspended = nil
 	}
@@ -251,7 +265,7 @@ func (s *Session) Suspended() []string {
 // reserve reserves the filter of an exclusive subscription for as long as the session has the subscription, in force or suspended.
 func (c *Client) reserve(filter string) error {
 	if kind, rest, _ := topic.Parse(filter); kind == topic.Exclusive {
-		return c.host.reserve(rest, c, c.Replicated())
+		return c.host.reserve(rest, c, c.Replicated() || c.ref().IsProxy())
 	}
 	return nil
 }
@@ -261,6 +275,9 @@ func (c *Client) bind(filter string, o router.Options) error {
 	exchange := c.host.o.Config().MQTT.Exchange
 	switch kind, rest, _ := topic.Parse(filter); kind {
 	case topic.Shared:
+		if c.delegates(filter) {
+			return nil
+		}
 		return c.host.share(exchange, filter, c, o)
 	case topic.OfQueue:
 		return nil
@@ -329,7 +346,7 @@ func (s *Session) Subscribes(filter string) bool {
 	return ok
 }
 
-// reserve fails if another session has a filter, unless the log of a cluster has given it to this one.
+// reserve fails if another session has a filter, unless the log of a cluster or another node has given it to this one.
 func (r *Registry) reserve(filter string, s *Client, given bool) error {
 	r.sharing.Lock()
 	defer r.sharing.Unlock()
@@ -387,7 +404,9 @@ func (c *Client) leave() (shares []string) {
 	e := &c.enforcement
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	c.host.suspended.Add(int64(-len(e.suspended)))
+	for f := range e.suspended {
+		c.countSuspended(f, -1)
+	}
 	e.suspended = nil
 	for _, f := range c.Filters() {
 		switch kind, rest, _ := topic.Parse(f); kind {

@@ -116,6 +116,9 @@ func (w *sweeper) next() *Client {
 }
 
 func (c *Client) sweep() error {
+	if c.ref().IsProxy() {
+		return c.sweepProxy()
+	}
 	if needs, _ := c.needsSweep(); !needs {
 		return nil
 	}

@@ -27,6 +27,12 @@ type Options struct {
 	SubscriptionID uint32
 }
 
+// A Subscription is an MQTT filter with its options.
+type Subscription struct {
+	Filter string
+	Options
+}
+
 // IsShared reports whether an MQTT filter is that of a shared subscription, whose members take turns.
 func IsShared(filter string) bool {
 	kind, _, _ := topic.Parse(filter)

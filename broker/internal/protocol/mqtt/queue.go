@@ -104,6 +104,15 @@ func (qs *queueConsumers) shareFlow() *queue.Flow {
 	return f
 }
 
+var _ hub.FlowSink = (*connection)(nil)
+
+// Flow implements hub.FlowSink.
+func (c *connection) Flow() *queue.Flow {
+	c.queues.changing.Lock()
+	defer c.queues.changing.Unlock()
+	return c.queues.shareFlow()
+}
+
 // rejoin consumes from the queues that the session subscribes to and has no consumer of. Failures are logged at a
 // level, and tried again later.
 func (qs *queueConsumers) rejoin(level slog.Level) {

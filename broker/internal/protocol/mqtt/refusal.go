@@ -100,7 +100,7 @@ func (in *incoming) interruption(refused []hub.Refusal) error {
 		case errors.Is(r.Err, hub.ErrClaimLost):
 			return errClaimLost
 		case errcode.CodeOf(r.Err) != errcode.Unavailable || errors.As(r.Err, new(hub.FullError)):
-		case in.conn.Host.IsOutage(r.Err), in.acks.of(r.Token).kind == packet.TypePubrec && in.conn.session.Replicated() && in.conn.session.Resumable():
+		case in.conn.Host.IsOutage(r.Err), in.acks.of(r.Token).kind == packet.TypePubrec && in.conn.session.InCluster() && in.conn.session.Resumable():
 			return fmt.Errorf("%w: %w", endpoint.ErrUnavailable, r.Err)
 		}
 	}

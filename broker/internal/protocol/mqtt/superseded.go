@@ -18,9 +18,9 @@ type replayOrder struct {
 }
 
 // prepare waits until this node has the retained messages of new subscriptions, which are in force on all nodes, and returns those
-// that have some. Only the reader calls it, and start follows. A session that is not replicated sees them at once.
+// that have some. Only the reader calls it, and start follows. On a standalone node a session sees them at once.
 func (r *replay) prepare(subs []hub.Subscription) ([]hub.Subscription, error) {
-	if len(subs) == 0 || !r.conn.session.Replicated() {
+	if len(subs) == 0 || !r.conn.session.InCluster() {
 		return subs, nil
 	}
 	err := r.conn.session.CatchUpRetained(context.Background(), filtersOf(subs))

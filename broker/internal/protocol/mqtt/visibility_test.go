@@ -261,7 +261,7 @@ func TestSubscriptionIdentifierBeforeSuback(t *testing.T) {
 	withTrio(t, func(c *trio) {
 		publisher, s := c.client(0, "p"), c.clientV5(0, "s")
 		c.loses.Store(new(func(_ string, m replication.Message) bool {
-			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Barriers
+			return m.PeerMessage != nil && (m.PeerMessage.Service == replication.Barriers || m.PeerMessage.Service == replication.Changes)
 		}))
 		id := packet.Properties(nil).AppendNumber(packet.SubscriptionID, 7)
 		s.send(&packet.Subscribe{PacketID: 1, Properties: id, Subscriptions: []packet.Subscription{{Filter: "t"}}})
@@ -280,7 +280,7 @@ func TestSubscriptionWithoutAnOutcome(t *testing.T) {
 	withTrio(t, func(c *trio) {
 		s := c.clientV5(0, "s")
 		c.loses.Store(new(func(_ string, m replication.Message) bool {
-			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Barriers
+			return m.PeerMessage != nil && (m.PeerMessage.Service == replication.Barriers || m.PeerMessage.Service == replication.Changes)
 		}))
 		s.send(&packet.Subscribe{PacketID: 1, Subscriptions: []packet.Subscription{{Filter: "t"}}})
 		q, err := s.read()

@@ -24,7 +24,7 @@ const (
 	Control      Class = iota // small messages that never wait behind data
 	Log                       // entries, snapshots and repairs
 	PeerMessages              // all but the urgent ones and those of Direct
-	Direct                    // peer messages with messages of QoS 0, which the others never wait behind
+	Direct                    // peer messages with messages that bypass the log, which the others never wait behind
 
 	// Classes is the number of classes.
 	Classes = 4
@@ -36,7 +36,7 @@ const (
 // limits how much of the applied log the follower keeps.
 func ClassOf(m *replication.Message) Class {
 	switch g := &m.Group; {
-	case m.PeerMessage != nil && m.PeerMessage.Service == replication.Direct:
+	case m.PeerMessage != nil && (m.PeerMessage.Service == replication.Direct || m.PeerMessage.Service == replication.Parcels):
 		return Direct
 	case m.PeerMessage != nil && !m.PeerMessage.Service.Urgent():
 		return PeerMessages

@@ -9,7 +9,7 @@ import (
 
 // A process catches up with all shards twice for a new lease. It asks for one only after a catch-up that took little time: barriers
 // wait for it from then on. It uses the lease only after a catch-up that began when the lease was listed: earlier barriers have
-// not waited for it.
+// not waited for it. The second catch-up also waits for the clean sessions and exclusive queues of the other nodes.
 
 const (
 	// promptCatchUp is the longest catch-up after which a process asks for a lease, and for how long it then does.
@@ -60,7 +60,9 @@ func (l *loop) beginCatchUp() {
 	cs.running = true
 	c, ended := catchUp{lease: l.heldLease(), began: l.now()}, cs.ended
 	l.o.Running.Go(func() { // ends with the catch-up, which has a timeout and ends with the store
-		c.err = l.o.Shards.CatchUpAll(context.Background())
+		if c.err = l.o.Shards.CatchUpAll(context.Background()); c.err == nil && c.lease != 0 {
+			c.err = l.o.Shards.AwaitEphemerals(context.Background())
+		}
 		ended <- c
 	})
 }

@@ -38,13 +38,14 @@ const releaseTimeout = time.Second
 // inboxSize is how many messages wait for the keeper. Further ones are dropped: their senders repeat them.
 const inboxSize = 1024
 
-// Shards are the node's replicas of the shards; see shard.Store. Only CatchUpAll blocks.
+// Shards are the node's replicas of the shards; see shard.Store. Only CatchUpAll and AwaitEphemerals block.
 type Shards interface {
 	SetLease(number uint64)
 	FollowLeases(visibility.Leases)
 	Fenced(visibility.Lease) bool
 	LossOf(visibility.Lease) visibility.Loss
 	CatchUpAll(context.Context) error
+	AwaitEphemerals(context.Context) error
 	Owed() visibility.Positions
 	AppliedIndex(shard int) uint64
 }
@@ -222,7 +223,7 @@ const (
 	lowLevel      obstacle = "some members run an older version; upgrade them"
 	unfenced      obstacle = "its last lease is not fenced in every shard yet; each shard needs a leader"
 	behind        obstacle = "its copy of the catalogue is behind; wait, or see its log"
-	shardBehind   obstacle = "its copy of a shard is behind, or the shard has no leader; wait, or see its log"
+	shardBehind   obstacle = "its copy of a shard is behind, the shard has no leader, or a member has not sent its clients yet; wait, or see its log"
 	notGranted    obstacle = "the leader of the metadata grants none; it is overloaded, or some members do not hear each other"
 	stopping      obstacle = "it is stopping"
 	leavesCluster obstacle = "it is being removed from its cluster; use another member"

@@ -10,6 +10,9 @@
 //   - A release is written when all requests of the holder have their outcomes. So none takes effect after the next holder has begun.
 //   - A process has at most one Claim of a name at a time, even if it has lost it.
 //
+// The claim of a clean session may stay out of the log: it then excludes only the other callers in its process, and package ephemeral
+// excludes the other nodes.
+//
 // So requests need no epoch of their own, and a new leader knows every holder without asking. A node that loses its lease ends the
 // connections that hold claims, because another node may have continued their sessions.
 package claim
@@ -26,6 +29,9 @@ var ErrLost = errcode.Errorf(errcode.Unavailable, "this node has lost contact wi
 
 // ErrHeld is the error of an attempt with Options.Try.
 var ErrHeld = errcode.Errorf(errcode.Locked, "another client is using the name")
+
+// ErrUnyielding is the error of a wait for a holder that has timed out.
+var ErrUnyielding = errcode.Errorf(errcode.Unavailable, "the earlier connection of the client has not ended in time: check the members of the cluster")
 
 // Options of Keeper.Acquire.
 type Options struct {
@@ -47,6 +53,9 @@ type Claim struct {
 	yield  func(lost bool)
 
 	used     atomic.Uint64 // see Use
+	logged   atomic.Bool   // the log may have it
+	asked    atomic.Bool   // to yield
+	parcels  atomic.Bool   // see UseParcels
 	released atomic.Bool
 	gone     chan struct{} // guarded by keeper.mu; closed by Release; nil while no caller waits for that
 }
@@ -72,17 +81,30 @@ func (c *Claim) Use(shard int) {
 // Uses reports whether Use may have been called for a shard.
 func (c *Claim) Uses(shard int) bool { return c.used.Load()&(1<<(shard%64)) != 0 }
 
+// UseParcels records that the holder sends messages to the ephemeral objects of other nodes. The receiver may be nil.
+func (c *Claim) UseParcels() {
+	if c != nil && !c.UsesParcels() {
+		c.parcels.Store(true)
+	}
+}
+
+// UsesParcels reports whether UseParcels was called.
+func (c *Claim) UsesParcels() bool { return c.parcels.Load() }
+
 // Release gives the claim up; the holder sends no request under it afterwards. It does not block, and is idempotent.
 func (c *Claim) Release() {
 	if c == nil || c.released.Swap(true) {
 		return
 	}
-	c.log.Release(c, &record.Release{Claim: c.record})
+	if c.logged.Load() {
+		c.log.Release(c, &record.Release{Claim: c.record})
+	}
 	c.keeper.leave(c)
 }
 
-func (c *Claim) askToYield(lost bool) {
-	if c.yield != nil {
+// AskToYield calls Options.Yield.
+func (c *Claim) AskToYield(lost bool) {
+	if c.asked.Store(true); c.yield != nil {
 		c.yield(lost)
 	}
 }

@@ -2,6 +2,7 @@ package claim
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -10,10 +11,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // askInterval is how often a holder is asked to yield: the question may be lost.
 const askInterval = 200 * time.Millisecond
+
+// maxWait is how long Enter waits.
+const maxWait = 10 * time.Second
 
 // A Log is the shard that has a claim.
 type Log interface {
@@ -53,28 +58,53 @@ func (k *Keeper) SetLease(number uint64) {
 	lost := slices.Collect(maps.Values(k.claims))
 	k.mu.Unlock()
 	for _, c := range lost {
-		c.askToYield(true)
+		c.AskToYield(true)
 	}
 }
 
 // Acquire returns a claim when its holder, if it has one, has released or lost it. It fails with errcode.Unavailable when ctx ends.
 func (k *Keeper) Acquire(ctx context.Context, log Log, name record.ClaimName, o Options) (*Claim, error) {
+	c, err := k.Enter(ctx, log, name, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := k.Contend(ctx, c, o.Try); err != nil {
+		c.Release() // the record may still be written
+		return nil, err
+	}
+	return c, nil
+}
+
+// Enter is the first half of Acquire. The claim excludes other callers in this process, and is in no log. The wait for the process's
+// earlier holder lasts maxWait at most.
+func (k *Keeper) Enter(ctx context.Context, log Log, name record.ClaimName, o Options) (*Claim, error) {
+	var timeout <-chan time.Time
 	holder := record.Holder{Member: k.member, Origin: o.Origin, Serves: o.Serves}
 	c := &Claim{keeper: k, log: log, yield: o.Yield, record: record.Claim{ClaimName: name, Holder: holder}}
 	for other, gone := k.enter(c); other != nil; other, gone = k.enter(c) {
 		if o.Try {
 			return nil, ErrHeld
 		}
-		other.askToYield(false)
-		if err := k.await(ctx, gone, nil); err != nil {
+		other.AskToYield(false)
+		if timeout == nil {
+			timeout = time.After(maxWait)
+		}
+		if err := k.await(ctx, gone, timeout); err != nil {
 			return nil, err
 		}
-	}
-	if err := k.contend(ctx, c, o.Try); err != nil {
-		c.Release() // the record may still be written
-		return nil, err
+		if !syncs.Closed(gone) {
+			return nil, ErrUnyielding
+		}
 	}
 	return c, nil
+}
+
+// IsLogged reports whether this process has a claim of a name in the log, or contends for one.
+func (k *Keeper) IsLogged(name record.ClaimName) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	c := k.claims[name]
+	return c != nil && c.logged.Load()
 }
 
 // enter makes a claim the process's one of its name. If there is another, it returns that, and a channel that is closed when it is released.
@@ -103,9 +133,24 @@ func (k *Keeper) leave(c *Claim) {
 	}
 }
 
-// contend returns when the log has given a claim to this process. The first attempt also brings the replica up to date.
-func (k *Keeper) contend(ctx context.Context, c *Claim, try bool) error {
+// Upgrade is Contend for a claim whose holder serves a client already. It asks no other holder to yield, since that is a newer
+// connection or a short task. It fails with ErrHeld once the claim itself is asked to.
+func (k *Keeper) Upgrade(ctx context.Context, c *Claim) error {
+	for {
+		if err := k.Contend(ctx, c, true); !errors.Is(err, ErrHeld) || c.asked.Load() {
+			return err
+		}
+		if err := k.await(ctx, nil, time.After(askInterval)); err != nil {
+			return err
+		}
+	}
+}
+
+// Contend is the second half of Acquire. It returns when the log has given a claim to this process. The first attempt also brings the
+// replica up to date. Release must follow, also after an error.
+func (k *Keeper) Contend(ctx context.Context, c *Claim, try bool) error {
 	name := c.record.ClaimName
+	c.logged.Store(true)
 	err := c.log.Claim(ctx, c, &c.record)
 	for err == nil {
 		switch holder := c.log.Table().Holder(name); {
@@ -132,7 +177,7 @@ func (k *Keeper) await(ctx context.Context, changed <-chan struct{}, again <-cha
 	case <-k.done:
 		return errcode.ErrClosed
 	case <-ctx.Done():
-		return errcode.Errorf(errcode.Unavailable, "the earlier connection of the client has not ended in time: check the members of the cluster")
+		return ErrUnyielding
 	}
 	return nil
 }
@@ -148,6 +193,6 @@ func (k *Keeper) Receive(data []byte) {
 	c := k.claims[wanted.ClaimName]
 	k.mu.Unlock()
 	if c != nil && c.record.Holder == wanted.Holder {
-		c.askToYield(false)
+		c.AskToYield(false)
 	}
 }

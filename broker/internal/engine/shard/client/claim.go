@@ -28,8 +28,9 @@ type (
 
 // Errors of package claim for the layers above.
 var (
-	ErrClaimLost = claim.ErrLost
-	ErrClaimed   = claim.ErrHeld
+	ErrClaimLost  = claim.ErrLost
+	ErrClaimed    = claim.ErrHeld
+	ErrUnyielding = claim.ErrUnyielding
 )
 
 var errNoClaims = errcode.Errorf(errcode.Unavailable, "the cluster serves such clients only when all members run this version: finish the upgrade")
@@ -44,29 +45,61 @@ func (st *Store) HasClaims() bool { return st.cluster != nil && st.FeatureLevel(
 
 // Claim acquires the claim of a name, such as an MQTT client id, within shardrpc.Timeout. On a standalone node it returns nil.
 func (h *Host) Claim(ctx context.Context, name string, o ClaimOptions) (*Claim, error) {
-	st := h.store
-	if st.cluster == nil {
-		return nil, nil
-	}
-	if !st.HasClaims() {
-		return nil, errNoClaims
-	}
-	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
-	defer cancel()
-	s := h.claimShard(name)
-	c, err := st.cluster.claims.Acquire(ctx, claimLog{s}, record.ClaimName{VirtualHost: h.Name(), Name: name}, o)
-	if err != nil {
+	c, err := h.EnterClaim(ctx, name, o)
+	if c == nil {
 		return nil, err
 	}
-	err = s.awaitFences(ctx)
-	if all := slices.Collect(st.ShardsEverFor(h.Name(), subjectOf(name))); err == nil && len(all) > 1 { // an older one may have the session
-		err = st.CatchUp(ctx, all...)
-	}
-	if err != nil {
+	if err := h.LogClaim(ctx, c, name, o.Try); err != nil {
 		c.Release()
 		return nil, err
 	}
 	return c, nil
+}
+
+// EnterClaim is the first half of Claim; see claim.Keeper.Enter.
+func (h *Host) EnterClaim(ctx context.Context, name string, o ClaimOptions) (*Claim, error) {
+	switch st := h.store; {
+	case st.cluster == nil:
+		return nil, nil
+	case !st.HasClaims():
+		return nil, errNoClaims
+	}
+	return h.store.cluster.claims.Enter(ctx, claimLog{h.claimShard(name)}, h.claimName(name), o)
+}
+
+// LogClaim is the second half of Claim. Release must follow, also after an error.
+func (h *Host) LogClaim(ctx context.Context, c *Claim, name string, try bool) error {
+	return h.logClaim(ctx, name, func(ctx context.Context) error { return h.store.cluster.claims.Contend(ctx, c, try) })
+}
+
+// UpgradeClaim is LogClaim by claim.Keeper.Upgrade.
+func (h *Host) UpgradeClaim(ctx context.Context, c *Claim, name string) error {
+	return h.logClaim(ctx, name, func(ctx context.Context) error { return h.store.cluster.claims.Upgrade(ctx, c) })
+}
+
+func (h *Host) logClaim(ctx context.Context, name string, contend func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
+	defer cancel()
+	if err := contend(ctx); err != nil {
+		return err
+	}
+	err := h.claimShard(name).awaitFences(ctx)
+	if all := slices.Collect(h.store.ShardsEverFor(h.Name(), subjectOf(name))); err == nil && len(all) > 1 { // an older one may have the session
+		err = h.store.CatchUp(ctx, all...)
+	}
+	return err
+}
+
+// IsClaimLogged reports whether this process contends for the claim of a name in the log, or this node's replica shows a holder.
+func (h *Host) IsClaimLogged(name string) bool {
+	return h.store.cluster.claims.IsLogged(h.claimName(name)) || h.claimShard(name).Holder(h.claimName(name)) != record.Holder{}
+}
+
+// LeadsClaim reports whether this node leads the shard of a claim.
+func (h *Host) LeadsClaim(name string) bool { return h.claimShard(name).IsLeader() }
+
+func (h *Host) claimName(name string) record.ClaimName {
+	return record.ClaimName{VirtualHost: h.Name(), Name: name}
 }
 
 // subjectOf returns the name by which a claim has its shard: the name of its session or its producer.
@@ -80,7 +113,7 @@ func (h *Host) claimShard(name string) *Shard { return h.store.ShardFor(h.Name()
 func (h *Host) Holder(name string) uint64 { return h.server(name).Member }
 
 func (h *Host) server(name string) record.Holder {
-	if holder := h.claimShard(name).Holder(record.ClaimName{VirtualHost: h.Name(), Name: name}); holder.Serves {
+	if holder := h.claimShard(name).Holder(h.claimName(name)); holder.Serves {
 		return holder
 	}
 	return record.Holder{}
@@ -118,18 +151,29 @@ func (l claimLog) Claim(ctx context.Context, c *Claim, rec *record.Claim) error 
 // Release waits for the other shards only: its own takes the requests in their order.
 func (l claimLog) Release(c *Claim, rec *record.Release) {
 	rec.EventVersion = l.store.Options.Events.Version()
+	l.store.afterRequests(c, l.Shard, func() { l.rpc.Send(l.under(c, shardrpc.NewChange(shardrpc.Host{}, rec)), nil) })
+}
+
+// AfterRequests calls done when all requests under a claim have their outcomes. Done must not block.
+func (st *Store) AfterRequests(c *Claim, done func()) { st.afterRequests(c, nil, done) }
+
+func (st *Store) afterRequests(c *Claim, except *Shard, done func()) {
 	var left atomic.Int32
 	drained := func() {
 		if left.Add(-1) == 0 {
-			l.rpc.Send(l.under(c, shardrpc.NewChange(shardrpc.Host{}, rec)), nil)
+			done()
 		}
 	}
 	left.Add(1)
-	for _, s := range l.store.shards {
-		if s != l.Shard && c.Uses(s.Number()) && !s.rpc.Idle() {
+	for _, s := range st.shards {
+		if s != except && c.Uses(s.Number()) && !s.rpc.Idle() {
 			left.Add(1)
 			s.rpc.Drain(drained)
 		}
+	}
+	if c.UsesParcels() {
+		left.Add(1)
+		st.cluster.ephemerals.DrainParcels(drained)
 	}
 	drained()
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
@@ -11,19 +12,24 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/service"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // cluster is the state of a store whose node is a member of a cluster. It implements shard.Member.
 type cluster struct {
 	*service.Server
-	node        *replication.Node
-	barrier     *barrier.Barrier
-	claims      *claim.Keeper
-	subscribers subscribers
-	losses      losses
-	probes      chan struct{} // see Store.ProbeForwarding
+	node          *replication.Node
+	barrier       *barrier.Barrier
+	claims        *claim.Keeper
+	ephemerals    *ephemeral.Node
+	hasEphemerals atomic.Bool // the feature level has them
+	retained      retainedWrites
+	subscribers   subscribers
+	losses        losses
+	probes        chan struct{} // see Store.ProbeForwarding
 }
 
 // connect makes the node a member.
@@ -32,7 +38,9 @@ func (st *Store) connect() {
 	c := &cluster{node: n, barrier: st.newBarrier(n), losses: losses{byMember: make(map[uint64]loss)}, probes: make(chan struct{})}
 	c.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendPeerMessage(member, replication.Claims, data) }, st.Done())
 	n.Handle(replication.Claims, func(_ replication.Process, data []byte) { c.claims.Receive(data) })
-	c.subscribers.connect(n, &st.Stats().Dropped)
+	c.retained.newest.Store(new(make([]uint64, len(st.shards))))
+	c.ephemerals = st.newEphemerals(n)
+	c.subscribers.connect(n, c.ephemerals, &st.Stats().Dropped)
 	epoch := time.Now().Add(-time.Second) // the zero of the clients' clock
 	for _, s := range st.shards {
 		s.rpc = shardrpc.NewClient(shardrpc.ClientOptions{
@@ -94,6 +102,7 @@ func (st *Store) receiveEvents(from replication.Process, data []byte) {
 func (st *Store) FollowLeases(leases visibility.Leases) {
 	st.cluster.barrier.FollowLeases()
 	st.cluster.FollowLeases(leases)
+	st.followEphemerals()
 }
 
 func (st *Store) tick() {
@@ -111,6 +120,7 @@ func (st *Store) tick() {
 		}
 		c.Tick(ticks)
 		c.barrier.Tick(time.Now())
+		st.tickEphemerals(ticks)
 		for _, s := range st.shards {
 			s.rpc.SetSlowdown(c.node.Slowdown())
 			s.rpc.Tick()
@@ -170,4 +180,7 @@ func (st *Store) EndForwarding() {
 		}
 		s.rpc.Close()
 	}
+	drained := make(chan struct{})
+	st.cluster.ephemerals.DrainParcels(func() { st.cluster.ephemerals.Drain(func() { close(drained) }) })
+	syncs.Sleep(time.Until(deadline), drained) // after the deadline the peers take the last clients for lost
 }

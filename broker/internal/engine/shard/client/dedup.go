@@ -1,8 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
@@ -30,9 +32,26 @@ func (p Producer) Dedup() Dedup { return Dedup{&p.Unfinished, p.ID(), p.shard(),
 // ShardOf returns the handle for a replica in the set.
 func (d Dedup) ShardOf(r *state.Replica) *Shard { return d.Shard.store.shards[r.Number()] }
 
-// Complete removes deduplication entries from the logs of all shards that have them, and then calls done.
+// Complete removes deduplication entries from the logs of all shards that have them, and from the homes of ephemeral objects. Then it
+// calls done.
 func (d Dedup) Complete(ids []record.MessageID, done func(error)) {
+	if d.Shard != nil && len(ids) > 0 {
+		if homes := d.Shard.store.Ephemerals(); homes != nil {
+			done = afterBoth(done)
+			homes.Forget(d.Producer, ids, done)
+		}
+	}
 	d.Set.Complete(ids, d.remove, done)
+}
+
+// afterBoth returns a function whose second call calls done, with the errors of both.
+func afterBoth(done func(error)) func(error) {
+	var first atomic.Pointer[error]
+	return func(err error) {
+		if other := first.Swap(&err); other != nil {
+			done(cmp.Or(*other, err))
+		}
+	}
 }
 
 // CompleteAll is Complete for all entries, as their publisher ends. In a cluster it waits, since no start removes those that are left.

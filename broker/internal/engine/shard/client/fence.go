@@ -33,13 +33,16 @@ type loss struct {
 
 // LossOf returns the consequences of a lease's end, once it is Fenced. They lack those in shards that have skipped the fence by a snapshot.
 func (st *Store) LossOf(l visibility.Lease) visibility.Loss {
+	st.followEphemerals()
+	objects := st.cluster.ephemerals.LossOf(l)
+	all := visibility.Loss{Clients: objects.Sessions, Queues: objects.Queues}
 	f := &st.cluster.losses
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if sum := f.byMember[l.Member]; sum.lease == l.Number {
-		return sum.Loss
+		all.Clients, all.Wills = all.Clients+sum.Clients, sum.Wills
 	}
-	return visibility.Loss{}
+	return all
 }
 
 // Fenced adds up the consequences of a fence in a shard.

@@ -117,7 +117,7 @@ func (s *Shard) errorOf(q *shard.Queue, r shardrpc.Reason) error {
 	case r == shardrpc.ReasonUnforwarded:
 		return ErrUnforwarded
 	case q != nil && (r == shardrpc.ReasonFull || r == shardrpc.ReasonSealed):
-		return shard.ErrNoRoom(q, r == shardrpc.ReasonSealed)
+		return queue.ErrNoRoom(q.Name(), r == shardrpc.ReasonSealed)
 	}
 	return errcode.Errorf(errcode.Unavailable, "the leader of shard %d has refused the request", s.Number())
 }
@@ -136,6 +136,7 @@ func (st *Store) reference(h *state.Host) shardrpc.Host {
 }
 
 func (forwarded) stage(h *Host, _ *message.Message) Staging {
+	h.store.cluster.retained.staged.Add(1)
 	return Staging{write: h.store.cluster.barrier.BeginWrite()}
 }
 
@@ -149,7 +150,8 @@ func (forwarded) retain(h *Host, c *Claim, m *message.Message, staging Staging, 
 		if err != nil {
 			reply.Refuse(nil, token, err)
 		}
-		s.store.cluster.barrier.EndWrite(staging.write)
+		s.store.cluster.retained.note(s.Number(), s.rpc.Applied())
+		s.store.cluster.endWrite(staging.write)
 		reply.Done()
 	})
 }

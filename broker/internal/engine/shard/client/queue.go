@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 )
 
 // A Queue is the hub's handle of a queue. It is the shard's queue itself under another type, which has the requests of clients as its
@@ -36,9 +37,9 @@ func (q *Queue) call(c shardrpc.Call) (shard.Result, error) {
 
 // Count returns the queue's counts after everything that the caller published and settled before: unlike Stats, it
 // waits for the queue's owner. AMQP's declare-ok carries it.
-func (q *Queue) Count() shard.QueueStats {
+func (q *Queue) Count() tally.QueueStats {
 	if r, err := q.call(shardrpc.Call{Operation: shardrpc.Count}); err == nil && !r.Gone {
-		return shard.QueueStats{Ready: r.Ready, Unacked: r.Unacked, Consumers: r.Consumers}
+		return tally.QueueStats{Ready: r.Ready, Unacked: r.Unacked, Consumers: r.Consumers}
 	}
 	return q.Stats()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
@@ -39,7 +40,7 @@ func (h *Host) Stage(m *message.Message, reports bool) (s Staging) {
 // Unstage is the reverse of Stage.
 func (h *Host) Unstage(m *message.Message, staging Staging) {
 	if staging.write != 0 {
-		h.store.cluster.barrier.EndWrite(staging.write)
+		h.store.cluster.endWrite(staging.write)
 	} else if staging.refusal == nil {
 		h.Retained().Unstage(m.Topic(), staging.version)
 	}
@@ -61,18 +62,53 @@ func (h *Host) Retain(c *Claim, m *message.Message, staging Staging, token uint6
 	t.retain(h, c, m, staging, token, reply)
 }
 
-// CatchUpRetained waits until Retained has the committed messages that match some filters; see Store.CatchUp.
-func (h *Host) CatchUpRetained(ctx context.Context, filters ...string) error {
-	var shards []*Shard
-	for _, f := range filters {
-		if strings.ContainsAny(f, "+#") {
-			return h.store.CatchUpAll(ctx)
+// retainedWrites follows the retained messages that this node writes in a cluster, for ephemeral.Progress. It is safe for concurrent use.
+type retainedWrites struct {
+	staged atomic.Int64             // those without an outcome
+	newest atomic.Pointer[[]uint64] // by shard: an entry that includes those with an outcome; immutable
+}
+
+func (w *retainedWrites) note(shard int, index uint64) {
+	for old := w.newest.Load(); (*old)[shard] < index; old = w.newest.Load() {
+		next := slices.Clone(*old)
+		next[shard] = index
+		w.newest.CompareAndSwap(old, &next)
+	}
+}
+
+func (c *cluster) endWrite(w barrier.Write) {
+	c.retained.staged.Add(-1)
+	c.barrier.EndWrite(w)
+}
+
+// AwaitRetained is AwaitStaged for a clean session whose subscriptions have just become visible. It needs no round between the nodes
+// unless one of them was writing retained messages.
+func (h *Host) AwaitRetained(ctx context.Context, filters ...string) error {
+	shards := h.store.shards
+	for p := range h.store.cluster.ephemerals.Progress {
+		if p.Staging {
+			return h.AwaitStaged(ctx, filters...)
 		}
-		if s := h.store.ShardFor(h.Name(), f); !slices.Contains(shards, s) {
-			shards = append(shards, s)
+		for i, index := range p.Retained[:min(len(p.Retained), len(shards))] {
+			if shards[i].AppliedIndex() >= index || !h.mayRetain(shards[i], filters) {
+				continue
+			}
+			if err := shards[i].AwaitApplied(ctx, index); err != nil {
+				return err
+			}
 		}
 	}
-	return h.store.CatchUp(ctx, shards...)
+	return nil
+}
+
+// mayRetain reports whether a shard may have retained messages that match some filters.
+func (h *Host) mayRetain(s *Shard, filters []string) bool {
+	return slices.ContainsFunc(filters, func(f string) bool { return strings.ContainsAny(f, "+#") || h.store.ShardFor(h.Name(), f) == s })
+}
+
+// CatchUpRetained waits until Retained has the committed messages that match some filters; see Store.CatchUp.
+func (h *Host) CatchUpRetained(ctx context.Context, filters ...string) error {
+	return h.store.CatchUp(ctx, slices.DeleteFunc(slices.Clone(h.store.shards), func(s *Shard) bool { return !h.mayRetain(s, filters) })...)
 }
 
 // AwaitStaged is CatchUpRetained that also waits for the messages that are staged on any node with a lease.

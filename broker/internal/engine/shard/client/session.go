@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -22,7 +23,7 @@ type SessionOptions struct {
 	ClientID string
 	Owner    auth.Identity
 	Expiry   uint32
-	// Durable has the session in the log. In a cluster all sessions are.
+	// Durable has the session in the log. In a cluster all sessions of BeginSession are.
 	Durable bool
 }
 
@@ -47,6 +48,17 @@ func (h *Host) BeginSession(ctx context.Context, c *Claim, o SessionOptions) (Se
 	return s, nil
 }
 
+// NewEphemeralSession makes a clean session that no log has, or its proxy. The claim is nil for a proxy.
+func (h *Host) NewEphemeralSession(ref *ephemeral.Ref, c *Claim, clientID string, owner auth.Identity) Session {
+	s := Session{h.NewTransientSession(clientID, owner, 0)}
+	s.Queue().Unwrap().SetEphemeral(ref)
+	s.Session.Claim.Store(c)
+	if s.Server.Store(h.store.cluster.node.Member()); ref.IsProxy() {
+		s.Server.Store(ref.Home().Member())
+	}
+	return s
+}
+
 // Queue returns the session's queue.
 func (s Session) Queue() *Queue { return QueueOf(shard.QueueOf(s.Session.Queue())) }
 
@@ -55,13 +67,13 @@ func (s Session) host() *Host { return s.Queue().Host() }
 // Claim returns the last claim by which this node has held the session; nil on a standalone node.
 func (s Session) Claim() *Claim { return s.Session.Claim.Load() }
 
-// Replicated reports whether every node has the session. Then only the holder of its claim changes it, and the observers of all
+// Replicated reports whether the log of a cluster has the session. Then only the holder of its claim changes it, and the observers of all
 // nodes learn of its changes and of its end from the log.
 func (s Session) Replicated() bool { return s.Durable() && s.host().store.cluster != nil }
 
 // Protect holds the release of a claim back until the requests of the session have their outcomes. The claim may be nil.
 func (s Session) Protect(c *Claim) {
-	if c != nil {
+	if c != nil && s.Durable() {
 		c.Use(s.Queue().Shard().Number())
 	}
 }
@@ -123,7 +135,7 @@ func (s Session) HasBacklog() bool {
 // AwaitVisible waits until every node that serves clients routes by the session's subscriptions, and to its holder.
 func (s Session) AwaitVisible(ctx context.Context) error {
 	if !s.Durable() {
-		return nil
+		return s.Queue().Ephemeral().AwaitVisible(ctx)
 	}
 	own := s.Queue().Shard()
 	if other := s.host().claimShard(s.ClientID()); other != own {
@@ -176,6 +188,9 @@ func (s Session) alter(ctx context.Context, expiry uint32, added []state.Subscri
 	}
 	if !s.Durable() {
 		s.Remember(options, removed)
+		if ref := s.Queue().Ephemeral(); ref != nil {
+			ref.Announce(&ephemeral.Subscriptions{Added: added, Removed: removed})
+		}
 		return nil
 	}
 	changed := record.SessionState{ClientID: s.ClientID(), QueueID: s.Queue().Identity(), Expiry: expiry, Subscriptions: options}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/direct"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
@@ -12,15 +13,16 @@ import (
 
 // subscribers has the sessions of a cluster by the ids of their queues, for the deliveries of QoS 0 from other nodes.
 type subscribers struct {
-	carrier *direct.Carrier
+	carrier    *direct.Carrier
+	ephemerals *ephemeral.Node // has the clean sessions, whose ids differ from those in the logs
 
 	mu      sync.RWMutex
 	byQueue map[uint64]state.Subscriber // guarded by mu
 }
 
 // connect begins to exchange deliveries of QoS 0 with the other members.
-func (t *subscribers) connect(n *replication.Node, dropped *counters.Counter) {
-	t.byQueue = make(map[uint64]state.Subscriber)
+func (t *subscribers) connect(n *replication.Node, ephemerals *ephemeral.Node, dropped *counters.Counter) {
+	t.ephemerals, t.byQueue = ephemerals, make(map[uint64]state.Subscriber)
 	t.carrier = direct.New(direct.Options{Peers: n, Deliver: t.deliver, Dropped: dropped})
 	n.Handle(replication.Direct, t.carrier.Receive)
 }
@@ -40,6 +42,9 @@ func (t *subscribers) deliver(queueID uint64, ds []queue.Delivery) bool {
 	t.mu.RLock()
 	s := t.byQueue[queueID]
 	t.mu.RUnlock()
+	if s == nil {
+		s, _ = t.ephemerals.Object(queueID).(state.Subscriber)
+	}
 	if s != nil {
 		s.DeliverNow(ds)
 	}
@@ -56,8 +61,19 @@ func (st *Store) Carrier() *direct.Carrier {
 
 // RemoteHolder returns the member that serves the client of a session's queue, if that is another node; zero otherwise.
 func (q *Queue) RemoteHolder() uint64 {
-	if member := q.Session().Server.Load(); member != 0 && member != q.Shard().store.cluster.node.Member() {
+	if home := q.Ephemeral().Home(); home != nil {
+		return home.Member()
+	}
+	if member := q.Session().Server.Load(); q.Durable() && member != 0 && member != q.Shard().store.cluster.node.Member() {
 		return member
 	}
 	return 0
+}
+
+// Address returns the number by which a session's holder finds the session.
+func (q *Queue) Address() uint64 {
+	if ref := q.Ephemeral(); ref != nil {
+		return ref.ID
+	}
+	return q.Identity()
 }

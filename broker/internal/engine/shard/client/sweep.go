@@ -22,14 +22,16 @@ func (st *Store) sweepDedup() {
 			for _, s := range st.shards {
 				s.removeDedupOf(ended)
 			}
+			st.cluster.ephemerals.Taken().RemoveOf(ended)
 		}
 	}
 }
 
-// endedPublishers returns the ids of ended sessions and producers with entries in the shards that this node leads. A publisher was
-// committed before its entries, so replicas that catch up after an entry was seen have it, unless it has ended.
+// endedPublishers returns the ids of ended sessions and producers with entries in the shards that this node leads, or in its
+// ephemeral.Taken. A publisher was committed before its entries, so replicas that catch up after an entry was seen have it, unless it has ended.
 func (st *Store) endedPublishers() map[uint64]bool {
 	ids := make(map[uint64]bool)
+	st.cluster.ephemerals.Taken().Publishers(ids)
 	for _, s := range st.shards {
 		s.eachLedDedup(func(k record.DedupKey) { ids[k.Producer] = true })
 	}

@@ -233,7 +233,7 @@ func (v *service) awaitRevision(revision uint64) {
 	v.awaits = true
 	s := v.shard
 	s.Store().Running().Go(func() { // ends when the catalogue has the revision, or stops
-		if !s.Store().Options.AwaitRevision(revision) {
+		if !s.Store().Options.AwaitRevision(nil, revision) {
 			return
 		}
 		s.Later(func(*shard.Shard, int64) { // behind the adoption of its queues

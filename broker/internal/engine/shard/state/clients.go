@@ -140,7 +140,7 @@ func (cs *Clients) putSession(e entry, rec *record.Session) {
 	cs.begin(e, clientName{host: h, name: rec.State.ClientID}, id)
 	s := cs.Session(id)
 	if s == nil {
-		s = &Session{clientID: rec.State.ClientID}
+		s = &Session{Client: Client{expiry: rec.State.Expiry}, clientID: rec.State.ClientID} // the queue's durability depends on the expiry
 		s.queue = r.Queues.make(id, h, s, nil)
 	}
 	cs.sessions[s] = rec.State.Expiry

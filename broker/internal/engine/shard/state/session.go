@@ -95,10 +95,7 @@ func (s *Session) setWill(w *Will) {
 }
 
 // A Subscription is a topic filter with the highest QoS that the client wants.
-type Subscription struct {
-	Filter string
-	router.Options
-}
+type Subscription = router.Subscription
 
 // List returns the subscriptions in the order of their filters.
 func (s *Session) List() []Subscription {

@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -49,6 +49,8 @@ type Batch struct {
 	parts  []*shardEntries // by shard number, made when first needed
 	local  []*localEntries // those that have entries
 	shard  []*shardEntries // likewise
+	homes  []*shardEntries // likewise, for the proxies of other nodes' objects
+	remote *remote         // nil until a target is such a proxy
 	room   int             // capacity of the entries of all targets
 	load   int             // see TakeLoad; in parts of which an entry has entryLoad
 
@@ -82,9 +84,10 @@ type localEntries struct {
 	items []entry
 }
 
-// shardEntries are the batch's messages for the queues of one shard, in order.
+// shardEntries are the batch's messages for the queues of one shard, or for the ephemeral objects of one peer, in order.
 type shardEntries struct {
 	shard *client.Shard
+	home  *ephemeral.Peer
 	items []entry
 }
 
@@ -95,8 +98,8 @@ type entry struct {
 	queue   *client.Queue // nil: the entry only records the message for deduplication
 	share   *client.Queue // queue of the shared subscription by which the message comes; nil for none
 	qos     uint8
-	more    uint16         // following messages of the batch that go the same way; only of QoS 0 for a session
-	dedup   *dedup.Message // nil: the message needs no deduplication
+	more    uint16   // following messages of the batch that go the same way; only of QoS 0 for a session
+	dedup   *onceTag // nil: the message needs no deduplication
 	token   uint64
 
 	delay *shard.Delay // the message waits in the shard; nil when it goes to the queue at once
@@ -117,7 +120,7 @@ func (e *entry) messages() (first, end int32) { return e.message, e.message + 1 
 type Target struct {
 	Queue *client.Queue
 	local *localEntries // the queue is transient, or the session takes QoS 0 directly
-	shard *shardEntries // the queue is durable
+	shard *shardEntries // the queue is durable, or a proxy
 }
 
 // Target returns the part of the batch for a queue.
@@ -125,8 +128,10 @@ func (b *Batch) Target(q *client.Queue) Target {
 	t := Target{Queue: q}
 	if q.Shard() != nil {
 		t.shard = b.shardEntries(q.Shard())
+	} else if home := q.Ephemeral().Home(); home != nil {
+		t.shard = b.homeEntries(home)
 	}
-	if q.Shard() == nil || q.IsSession() {
+	if t.shard == nil || q.IsSession() {
 		if t.local = b.locals[q]; t.local == nil {
 			if b.locals == nil {
 				b.locals = make(map[*client.Queue]*localEntries)
@@ -191,9 +196,14 @@ func (b *Batch) Enqueue(i int32, t Target, share *client.Queue, qos uint8, token
 		id = shareID(share)
 	}
 	var it *entry
+	tag := b.once.tag
 	switch {
 	case t.local == nil || t.shard != nil && qos > 0:
-		it = b.addTo(t.shard)
+		if it = b.addTo(t.shard); t.shard.home != nil {
+			tag = b.once.ephemeralTag()
+		}
+	case b.once.any() && (qos > 0 || !t.Queue.IsSession()) && b.host.Store().Ephemerals() != nil:
+		it, tag = b.addLocal(t.local), b.once.offer()
 	case id != 0: // the member has no log, so the publisher's shard records the delivery
 		*b.addTo(b.shardEntries(b.once.by.Shard)) = entry{message: i, shareID: id, dedup: b.once.tag, token: token}
 		it = b.addLocal(t.local)
@@ -205,7 +215,7 @@ func (b *Batch) Enqueue(i int32, t Target, share *client.Queue, qos uint8, token
 	default:
 		it = b.addLocal(t.local)
 	}
-	it.message, it.shareID, it.queue, it.share, it.qos, it.dedup, it.token = i, id, t.Queue, share, qos, b.once.tag, token
+	it.message, it.shareID, it.queue, it.share, it.qos, it.dedup, it.token = i, id, t.Queue, share, qos, tag, token
 }
 
 // extend adds message i of QoS 0 to the last entry, if that ends just before it. A wide fan-out then needs no memory for each delivery.
@@ -231,7 +241,9 @@ func (b *Batch) addLocal(l *localEntries) *entry {
 }
 
 func (b *Batch) addTo(s *shardEntries) *entry {
-	if len(s.items) == 0 {
+	if len(s.items) == 0 && s.home != nil {
+		b.homes = append(b.homes, s)
+	} else if len(s.items) == 0 {
 		b.shard = append(b.shard, s)
 	}
 	s.items = b.grow(s.items)
@@ -260,7 +272,7 @@ func (b *Batch) clone(i int32) *message.Message {
 func (b *Batch) keep(entries []entry) []shard.Enqueue {
 	out := make([]shard.Enqueue, len(entries))
 	for i, it := range entries {
-		out[i] = shard.Enqueue{Message: b.clone(it.message), Queue: it.queue.Unwrap(), QoS: it.delivery(), Share: it.shareID, Dedup: it.dedup, Token: it.token, Delay: it.delay}
+		out[i] = shard.Enqueue{Message: b.clone(it.message), Queue: it.queue.Unwrap(), QoS: it.delivery(), Share: it.shareID, Dedup: it.dedup.forShard(), Token: it.token, Delay: it.delay}
 	}
 	return out
 }
@@ -268,13 +280,16 @@ func (b *Batch) keep(entries []entry) []shard.Enqueue {
 // begin records whether the batch has messages, before it is handed over. It returns false if the batch has neither
 // messages nor tokens.
 func (b *Batch) begin() bool {
+	if b.remote != nil {
+		b.remote.sentTo = b.remote.sentTo[:0]
+	}
 	b.hadMessages, b.hadDurable = len(b.messages) > 0 || len(b.transientDelays) > 0, false
 	return b.hadMessages || b.upTo != 0
 }
 
 // Submit hands the batch over: to transient queues itself, and to each shard by client.Shard.Enqueue, which in a cluster is
 // forwarded.enqueue. It blocks while a shard's inbox is full or messages on their way to the log fill their memory, and briefly while a
-// member that gets messages of QoS 0 is busy.
+// member that gets messages past the log is busy.
 func (b *Batch) Submit() {
 	if !b.begin() {
 		return
@@ -290,6 +305,7 @@ func (b *Batch) Submit() {
 		b.refused, f.tokens = nil, b.tokens
 		b.order.totals.ToConfirm.AddAny(uint64(b.tokens))
 	}
+	b.submitRemote(f, ephemeral.Offer)
 	for _, s := range b.shard {
 		p := b.newPart(f, s.items) // before the messages are copied
 		s.shard.Enqueue(b.Claim, b.keep(s.items), p)
@@ -307,6 +323,7 @@ func (b *Batch) Submit() {
 func (b *Batch) submitLocal(now int64) {
 	if carrier := b.host.Store().Carrier(); carrier != nil {
 		b.submitDirect(carrier)
+		b.markTaken()
 	}
 	for i := 0; i < len(b.local); i++ { // OnLate may add entries
 		l := b.local[i]
@@ -334,8 +351,12 @@ func (b *Batch) enqueueTransient(now int64, to *client.Queue, items []entry) (la
 	for i := range items {
 		it := &items[i]
 		m := &b.messages[it.message]
+		if it.dedup != nil && it.dedup.known {
+			continue
+		}
 		if q.Full(m) {
 			b.Refuse(it.token, to, q.Refuse(b.clone(it.message), it.delivery()))
+			b.withdrawOffer(it.dedup)
 			continue
 		}
 		if passing = passing && !m.Owned && q.PassOn(now, m, it.delivery()); passing {
@@ -390,11 +411,11 @@ func (b *Batch) reset() {
 	clear(b.transientDelays)
 	b.messages, b.clones, b.transientDelays = b.messages[:0], b.clones[:0], b.transientDelays[:0]
 	b.local, b.shard, b.retain, b.upTo = b.local[:0], b.shard[:0], b.retain[:0], 0
-	b.retainsOnce, b.once.spare, b.tokens = false, nil, 0
+	b.homes, b.retainsOnce, b.once.spare, b.once.offered, b.tokens = b.homes[:0], false, nil, nil, 0
 }
 
-// Wait blocks while the disk is full, or while the messages of the virtual host fill their share of memory, unless the last Submit
-// or Hold had no messages: consumers make room. It returns when Ended is closed, and whether there were messages.
+// Wait blocks while the disk is full, or while the messages of the virtual host fill their share of memory here or on the node
+// of a subscriber, unless the last Submit or Hold had no messages: consumers make room. It returns when Ended is closed, and whether there were messages.
 func (b *Batch) Wait() bool {
 	if !b.hadMessages {
 		return false
@@ -407,6 +428,9 @@ func (b *Batch) Wait() bool {
 	}
 	if b.host.Memory().Full() {
 		b.awaitMemory()
+	}
+	if b.remote != nil {
+		b.awaitHomes()
 	}
 	return true
 }

@@ -8,8 +8,8 @@ import (
 // In a cluster the queue of a session is in a shard that another node may lead, and its client may be on a third. Messages of
 // QoS 0 bypass the queue, and go straight to the node of the client.
 
-// bypass reports whether the entries are for a session in a shard. Then all have QoS 0.
-func (l *localEntries) bypass() bool { return l.queue.Shard() != nil }
+// bypass reports whether the entries are for a session in a shard or on another node. Then all have QoS 0.
+func (l *localEntries) bypass() bool { return l.queue.Shard() != nil || l.queue.IsProxy() }
 
 // submitDirect takes the entries of sessions whose clients other members serve, and sends them there.
 func (b *Batch) submitDirect(carrier *direct.Carrier) {
@@ -25,7 +25,7 @@ func (b *Batch) submitDirect(carrier *direct.Carrier) {
 		if out == nil {
 			out = carrier.NewBatch()
 		}
-		out.Begin(member, l.queue.Identity())
+		out.Begin(member, l.queue.Address())
 		for i := range l.items {
 			for m, end := l.items[i].messages(); m < end; m++ {
 				out.Add(m, l.items[i].share != nil)

@@ -64,10 +64,15 @@ func (b *Batch) Admit() error {
 			return nil
 		}
 	}
-	if memory.Excess() > b.host.Store().Budget().Limit()/excessFraction {
+	if b.farExceedsShare() {
 		return errcode.Wrapf(errcode.TooMany, budget.ErrExhausted, "the messages in vhost '%s' exceed its share of limits.memoryBudgetBytes", b.host.Name())
 	}
 	return nil
+}
+
+func (b *Batch) farExceedsShare() bool {
+	excess := b.host.Memory().Excess()
+	return excess > 0 && excess > b.host.Store().Budget().Limit()/excessFraction
 }
 
 // MustWait reports whether Admit would wait.
@@ -106,5 +111,6 @@ func (b *Batch) KeptBytes() int {
 // Forget invalidates the Targets that Target has returned, and frees the memory that KeptBytes counts. The batch must be empty.
 func (b *Batch) Forget() {
 	clear(b.parts)
+	b.homes, b.remote = nil, nil
 	b.locals, b.local, b.shard, b.messages, b.clones, b.room = nil, nil, nil, nil, nil, 0
 }

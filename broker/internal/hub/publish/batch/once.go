@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
@@ -12,22 +13,77 @@ import (
 
 // onceMessage is the state of a message that is published once, while it is added to a batch: see package dedup.
 type onceMessage struct {
-	tag *dedup.Message // nil for messages without deduplication
-	by  client.Dedup   // its Shard has the deduplication entry of a message that no other shard takes
+	tag *onceTag     // nil for messages without deduplication
+	by  client.Dedup // its Shard has the deduplication entry of a message that no other shard takes
 
-	spare []dedup.Message // for the next messages, allocated together
+	move *onceTag // nil unless it is a due message; only ephemeral objects deduplicate it
+
+	offered []*onceTag // of the batch's messages for ephemeral objects on this node
+	spare   []onceTag  // for the next messages, allocated together
+}
+
+// A onceTag is the deduplication entry of a message, with its state for the ephemeral objects on this node.
+type onceTag struct {
+	dedup.Message
+	known  bool  // they have taken it before
+	offers int32 // how many of them get it, and have not refused it
+}
+
+// forShard returns the entry; nil for nil.
+func (t *onceTag) forShard() *dedup.Message {
+	if t == nil {
+		return nil
+	}
+	return &t.Message
+}
+
+func (o *onceMessage) newTag(m dedup.Message) *onceTag {
+	if len(o.spare) == 0 {
+		o.spare = make([]onceTag, 16)
+	}
+	tag := &o.spare[0]
+	*tag, o.spare = onceTag{Message: m}, o.spare[1:]
+	return tag
+}
+
+// any reports whether the message has an ephemeralTag.
+func (o *onceMessage) any() bool { return o.tag != nil || o.move != nil }
+
+// ephemeralTag returns the entry by which ephemeral objects deduplicate the message; nil for none.
+func (o *onceMessage) ephemeralTag() *onceTag { return cmp.Or(o.tag, o.move) }
+
+// offer counts an ephemeral object on this node that gets the message, and returns its ephemeralTag.
+func (o *onceMessage) offer() *onceTag {
+	tag := o.ephemeralTag()
+	if tag.offers++; tag.offers == 1 {
+		o.offered = append(o.offered, tag)
+	}
+	return tag
+}
+
+// markTaken finds out which messages this node's ephemeral objects have had, and records that they get the others. In a cluster the
+// publisher cannot know: it may have sent the first copy through another node, which may have ended before or after passing it on.
+func (b *Batch) markTaken() {
+	for _, tag := range b.once.offered {
+		tag.known = !b.host.Store().Ephemerals().Taken().Add(tag.DedupKey)
+	}
+	b.once.offered = nil
+}
+
+// withdrawOffer follows a refusal by a queue on this node. A message that all have refused may come again.
+func (b *Batch) withdrawOffer(tag *onceTag) {
+	if tag != nil && tag.offers > 0 {
+		if tag.offers--; tag.offers == 0 {
+			b.host.Store().Ephemerals().Taken().Remove(tag.DedupKey)
+		}
+	}
 }
 
 // BeginOnce makes the next message one that is published once: by a durable session with a packet identifier, or by a
 // producer with a tag.
 func (b *Batch) BeginOnce(by client.Dedup, id record.MessageID) {
-	o := &b.once
-	if len(o.spare) == 0 {
-		o.spare = make([]dedup.Message, 16)
-	}
-	o.tag, o.by = &o.spare[0], by
-	o.spare = o.spare[1:]
-	*o.tag = dedup.Message{DedupKey: record.DedupKey{Producer: by.Producer, MessageID: id}, Repeated: by.Has(id)}
+	b.once.by = by
+	b.once.tag = b.once.newTag(dedup.Message{DedupKey: record.DedupKey{Producer: by.Producer, MessageID: id}, Repeated: by.Has(id)})
 }
 
 // EndOnce ends BeginOnce, when the message is in the batch or was refused.
@@ -46,10 +102,13 @@ func (b *Batch) EndOnce(routed int, err error, token uint64) {
 	if tag.Repeated { // earlier attempts may have reached other shards
 		tag.Shards = uint16(len(set.Shards(tag.MessageID)))
 	}
+	if slices.ContainsFunc(b.homes, func(h *shardEntries) bool { return h.items[len(h.items)-1].dedup == tag }) {
+		tag.Shards++ // no log shows whether those nodes have it, so a producer that resumes sends it again
+	}
 }
 
 // stored records which shards take the message that was just added; it returns false if none does.
-func (b *Batch) stored(tag *dedup.Message, set *dedup.Set[*state.Replica]) bool {
+func (b *Batch) stored(tag *onceTag, set *dedup.Set[*state.Replica]) bool {
 	newest := len(b.messages) - 1
 	for _, to := range b.shard {
 		if n := len(to.items); n > 0 && int(to.items[n-1].message) == newest {
@@ -85,7 +144,7 @@ func (b *Batch) DropOnce() {
 	for _, to := range b.local { // a repetition reaches a shared subscription, and no other transient queue
 		to.items = slices.DeleteFunc(to.items, func(it entry) bool { return it.shareID != 0 })
 	}
-	for _, to := range b.shard {
+	for _, to := range slices.Concat(b.shard, b.homes) {
 		to.items = slices.DeleteFunc(to.items, func(it entry) bool {
 			if it.dedup != nil && it.delay != nil {
 				b.host.CancelDelayed(1)
@@ -93,4 +152,5 @@ func (b *Batch) DropOnce() {
 			return it.dedup != nil
 		})
 	}
+	b.homes = slices.DeleteFunc(b.homes, func(h *shardEntries) bool { return len(h.items) == 0 })
 }

@@ -1,16 +1,22 @@
 package batch
 
 import (
+	"errors"
+	"slices"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // heldMessages holds the messages of a batch for its next Commit.
 type heldMessages struct {
 	local           []shard.Enqueue
+	remote          []shard.Enqueue // for proxies
 	direct          heldDirect
 	parts           transaction.Transaction
 	transientDelays []shard.TransientDelay
@@ -26,13 +32,10 @@ func (b *Batch) Hold() error {
 	if b.host.Store().Carrier() != nil {
 		b.holdDirect()
 	}
-	for _, l := range b.local {
-		for _, it := range l.items {
-			for m, end := it.messages(); m < end; m++ {
-				h.local = append(h.local, shard.Enqueue{Message: b.clone(m), Queue: l.queue.Unwrap(), QoS: it.delivery()})
-			}
-		}
-		l.items = l.items[:0]
+	h.local = append(h.local, b.takeLocal()...)
+	for _, home := range b.homes {
+		h.remote = append(h.remote, b.keep(home.items)...)
+		home.items = home.items[:0]
 	}
 	for _, s := range b.shard {
 		part := h.parts.Part(s.shard)
@@ -63,6 +66,50 @@ func (b *Batch) Hold() error {
 	return nil
 }
 
+// takeLocal takes the entries for transient queues out of the batch. It drops repetitions, which were delivered the first time.
+func (b *Batch) takeLocal() (all []shard.Enqueue) {
+	for _, l := range b.local {
+		for _, it := range l.items {
+			for m, end := it.messages(); m < end && (it.dedup == nil || !it.dedup.Repeated || it.shareID != 0); m++ {
+				all = append(all, shard.Enqueue{Message: b.clone(m), Queue: l.queue.Unwrap(), QoS: it.delivery()})
+			}
+		}
+		l.items = l.items[:0]
+	}
+	return all
+}
+
+// sendHeld sends messages that Hold has kept for proxies, and returns the refusals. The batch must be empty.
+func (b *Batch) sendHeld(items []shard.Enqueue, mode ephemeral.Mode) []Refusal {
+	for i, it := range items {
+		if i == 0 || it.Message != items[i-1].Message {
+			b.Add(it.Message)
+		}
+		q := client.QueueOf(it.Queue)
+		*b.addTo(b.homeEntries(q.Ephemeral().Home())) = entry{message: int32(len(b.messages) - 1), queue: q, qos: it.QoS, token: 1}
+	}
+	defer b.reset()
+	return b.sendRemote(mode)
+}
+
+// checkHomes fails if a queue on another node would refuse messages of a transaction. It reserves nothing there, so transactions that
+// commit at the same time can take such a queue beyond its limit.
+func (b *Batch) checkHomes(items []shard.Enqueue) error {
+	items = slices.DeleteFunc(slices.Clone(items), func(it shard.Enqueue) bool { return !it.Queue.MayRefuse() })
+	if len(items) == 0 {
+		return nil
+	}
+	refused := b.sendHeld(items, ephemeral.Check)
+	if len(refused) == 0 {
+		return nil
+	}
+	first := refused[0]
+	if first.Queue == nil {
+		return first.Err
+	}
+	return shard.ErrTransactionFull(first.Queue.Unwrap(), errors.Is(first.Err, queue.ErrSealed))
+}
+
 // heldCost returns the memory that the batch needs until it is committed.
 func (b *Batch) heldCost() (n int64) {
 	for i := range b.messages {
@@ -73,7 +120,7 @@ func (b *Batch) heldCost() (n int64) {
 			n += (1 + int64(l.items[i].more)) * itemBytes
 		}
 	}
-	for _, s := range b.shard {
+	for _, s := range slices.Concat(b.shard, b.homes) {
 		n += b.cost(s.items) * (copies - 1) / copies // the messages themselves are counted above
 	}
 	for _, f := range b.transientDelays {
@@ -103,6 +150,9 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 		part := h.parts.Part(s.Consumer.Queue().Shard())
 		part.Settle = append(part.Settle, s)
 	}
+	if err := b.checkHomes(h.remote); err != nil {
+		return err
+	}
 	local, err := shard.Reserve(h.local)
 	if err != nil {
 		return err
@@ -117,6 +167,9 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 		return err
 	}
 	local.Commit()
+	if len(h.remote) > 0 {
+		b.sendHeld(h.remote, ephemeral.Insist) // only the loss of this node's lease fails it, and the rest is committed
+	}
 	b.commitDirect(&h.direct)
 	b.host.DelayTransient(h.transientDelays)
 	for _, s := range after {

@@ -1,0 +1,104 @@
+package client
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+)
+
+// newEphemerals returns the member's side of package ephemeral.
+func (st *Store) newEphemerals(n *replication.Node) *ephemeral.Node {
+	node := ephemeral.New(ephemeral.Options{
+		Peers: n, AwaitRevision: st.Options.AwaitRevision, Progress: st.progress, RaiseEventVersion: st.Options.Events.RaiseVersion,
+		Malformed: func(member uint64, err error) {
+			st.Logger().Error("cannot read a record of a peer", "member", member, "error", err)
+		},
+	})
+	n.Handle(replication.Changes, node.ReceiveChanges)
+	n.Handle(replication.Parcels, node.ReceiveParcels)
+	return node
+}
+
+// progress is ephemeral.Options.Progress. A write notes its entry before it ends, so they are read in the other order.
+func (st *Store) progress() ephemeral.Progress {
+	w := &st.cluster.retained
+	p := ephemeral.Progress{EventVersion: st.Options.Events.Version(), Staging: w.staged.Load() > 0}
+	p.Retained = *w.newest.Load()
+	return p
+}
+
+// ObserveEphemerals sets the observer of a member of a cluster, before the shards start.
+func (st *Store) ObserveEphemerals(o ephemeral.Observer) {
+	if st.cluster != nil {
+		st.cluster.ephemerals.Observe(o)
+	}
+}
+
+// Ephemerals returns the node's side of the cluster's ephemeral objects. It returns nil on a standalone node, and in a cluster with older
+// members, which logs its clean sessions and exclusive queues.
+func (st *Store) Ephemerals() *ephemeral.Node {
+	if st.cluster == nil || !st.cluster.hasEphemerals.Load() {
+		return nil
+	}
+	return st.cluster.ephemerals
+}
+
+// followEphemerals opens and closes the streams to other nodes. It does not block.
+func (st *Store) followEphemerals() {
+	if c := st.cluster; st.FeatureLevel() >= feature.Parameters {
+		c.ephemerals.Follow(st.Options.Leases, st.Fenced)
+		c.hasEphemerals.Store(true)
+	}
+}
+
+// countTicks is after how many ticks the proxies get the counts that have changed.
+const countTicks = 5
+
+func (st *Store) tickEphemerals(ticks int) {
+	st.followEphemerals()
+	if st.cluster.ephemerals.Tick(); ticks%countTicks == 0 {
+		st.cluster.ephemerals.SendCounts()
+	}
+}
+
+// AwaitEphemerals waits until a member with a new lease has the ephemeral objects of all others.
+func (st *Store) AwaitEphemerals(ctx context.Context) error {
+	st.followEphemerals()
+	return st.cluster.ephemerals.AwaitSnapshots(ctx, st.Done())
+}
+
+// Disconnect ends the exchange of messages that bypass the logs, as the node stops.
+func (st *Store) Disconnect() {
+	if st.cluster != nil {
+		st.cluster.subscribers.carrier.Close()
+		st.cluster.ephemerals.Close()
+	}
+}
+
+// IsProxy reports whether the queue stands for an ephemeral object of another node.
+func (q *Queue) IsProxy() bool { return q.Ephemeral().IsProxy() }
+
+// Counts returns the counts of an ephemeral object's queue for its proxies, without those of a companion.
+func (q *Queue) Counts() ephemeral.Counts { return ephemeral.Counts(q.Unwrap().Metrics()) }
+
+// SetCounts gives a proxy the counts of its home.
+func (q *Queue) SetCounts(c *ephemeral.Counts) { q.SetMetrics(tally.QueueMetrics(*c)) }
+
+// An accompanied is the Subscriber of a clean session that may have a second queue in a shard, for its shared subscriptions.
+type accompanied interface{ CompanionQueue() *Queue }
+
+// Metrics reads the queue's counts without waiting for its owner. A clean session's include the messages of its shared subscriptions.
+func (q *Queue) Metrics() tally.QueueMetrics {
+	m := q.Unwrap().Metrics()
+	if s, ok := q.Subscriber().(accompanied); ok && q.Ephemeral() != nil {
+		if second := s.CompanionQueue(); second != nil {
+			o := second.Unwrap().Metrics()
+			m.Ready, m.Unacked, m.Bytes = m.Ready+o.Ready, m.Unacked+o.Unacked, m.Bytes+o.Bytes
+			m.Published, m.Delivered, m.Settled = m.Published+o.Published, m.Delivered+o.Delivered, m.Settled+o.Settled
+		}
+	}
+	return m
+}

@@ -1,0 +1,209 @@
+// Package ephemeral shows the members of a cluster each other's ephemeral objects: clean MQTT sessions and exclusive queues. Such an
+// object ends with its connection, so no log has it. It lives in the memory of its connection's node, its home, as on a standalone node.
+// Every other node has a proxy of it, with its subscriptions or bindings, and sends its messages to the home. Packages hub, session and
+// batch make the objects and the proxies; package client owns the Node. docs/development/formats/ephemeral.md describes the formats.
+//
+// The holders of any two leases have two streams: one for the changes of objects (record.go), and one for messages (parcel.go).
+// The invariants:
+//
+//   - An object belongs to a lease of its home. Its proxies end when that lease is fenced.
+//   - A node uses a new lease only when it has the objects of all other holders (Node.AwaitSnapshots).
+//   - A client gets the answer to a change when the holders of all leases have applied it (Ref.AwaitVisible).
+//   - By then the home has all changes that those holders had made before. Two nodes that take the same name at once therefore
+//     notice it, and no log has to decide between them.
+//
+// The rejected alternative is to log such objects like durable ones. That needs no second protocol, but costs a commit for each connect,
+// subscription and message.
+package ephemeral
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// ErrLeaseLost is the error of objects and messages whose node has lost its lease.
+var ErrLeaseLost = errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members: try again")
+
+// Peers are the connections to the other members; see replication.Node.
+type Peers interface {
+	Self() replication.Process
+	SendPeerMessage(member uint64, s replication.Service, data []byte) bool
+	ClockAhead(member uint64) int64
+}
+
+// Options of New.
+type Options struct {
+	Peers Peers
+	// AwaitRevision waits until a revision of the catalogue is in force. It returns false if ended is closed before.
+	AwaitRevision func(ended <-chan struct{}, revision uint64) bool
+	// Progress returns what this node has done that a new client of another node must not miss.
+	Progress func() Progress
+	// RaiseEventVersion takes Progress.EventVersion of another node.
+	RaiseEventVersion func(least uint64)
+	// Malformed reports a record that cannot be read.
+	Malformed func(member uint64, err error)
+}
+
+// An Observer makes the proxies, and takes the messages for this node's objects. The goroutines of the streams call it.
+type Observer interface {
+	// Begin makes the proxy for a *Session or a *Queue, or returns nil if its virtual host is gone. With objects, the home must give
+	// the name up: a log has it, or may get it.
+	Begin(ref *Ref, r Record) (p Proxy, objects bool)
+	// NewInbox returns the inbox for the messages from a peer.
+	NewInbox(from *Peer) Inbox
+	// Completed is called when the node has got the objects of all peers.
+	Completed()
+}
+
+// A Node is one process's side of the protocol. Its methods are safe for concurrent use.
+type Node struct {
+	o        Options
+	self     visibility.Process
+	observer Observer
+	running  crash.Group
+	clock    atomic.Uint64 // the highest id that the node has seen; see Ref.ID
+	taken    Taken
+	changed  syncs.Signal // of view, and of the peers' snapshots
+
+	following sync.Mutex // held while view is replaced
+	view      atomic.Pointer[view]
+	closed    bool                    // guarded by following
+	last      map[uint64]*Peer        // guarded by following; the newest peer of each member, which may have ended
+	losses    map[uint64]countedLease // guarded by following; by member
+
+	mu      sync.RWMutex
+	objects map[uint64]*Ref // guarded by mu; this node's, by id
+	counted []*Ref          // guarded by mu; those whose counts the peers lack
+}
+
+// A view has the leases between which the node has streams. It is immutable.
+type view struct {
+	lease uint64 // the node's own; zero for none, and then it has no peers
+	peers []*Peer
+}
+
+// New returns a node without a lease. The caller passes peer messages to ReceiveChanges and ReceiveParcels, and calls Observe,
+// Follow, Tick and Close.
+func New(o Options) *Node {
+	n := &Node{
+		o: o, self: visibility.Process(o.Peers.Self()),
+		last: make(map[uint64]*Peer), losses: make(map[uint64]countedLease), objects: make(map[uint64]*Ref),
+	}
+	n.view.Store(new(view))
+	return n
+}
+
+// Observe sets the observer, before the first call of Follow.
+func (n *Node) Observe(o Observer) { n.observer = o }
+
+// Lease returns the number of the lease to which new objects belong; zero for none.
+func (n *Node) Lease() uint64 { return n.view.Load().lease }
+
+// Taken returns the messages that this node's objects must not get again.
+func (n *Node) Taken() *Taken { return &n.taken }
+
+// ReceiveChanges is the replication.Handler of replication.Changes.
+func (n *Node) ReceiveChanges(from replication.Process, data []byte) {
+	if p := n.peerOf(from); p != nil && p.changes.Takes(data) {
+		p.changes.Push(data, nil)
+	}
+}
+
+// ReceiveParcels is the replication.Handler of replication.Parcels.
+func (n *Node) ReceiveParcels(from replication.Process, data []byte) {
+	if p := n.peerOf(from); p != nil && p.parcels.Takes(data) {
+		p.parcels.Push(data, isQuick)
+	}
+}
+
+func (n *Node) peerOf(from replication.Process) *Peer {
+	for _, p := range n.view.Load().peers {
+		if p.lease.Process == visibility.Process(from) {
+			return p
+		}
+	}
+	return nil
+}
+
+// Tick repeats what may have been lost. It is called about ten times a second.
+func (n *Node) Tick() {
+	for _, p := range n.view.Load().peers {
+		p.changes.Tick()
+		p.parcels.Tick()
+	}
+}
+
+// afterAll has each peer call a function, and calls done after the last, with the error of any. A peer whose lease has ended is no error:
+// it needs no changes, and its objects need no messages.
+func (v *view) afterAll(begin func(p *Peer, done func(error)), done func(error)) {
+	if len(v.peers) == 0 {
+		done(nil)
+		return
+	}
+	var all struct {
+		waiting atomic.Int32
+		err     atomic.Pointer[error]
+	}
+	all.waiting.Store(int32(len(v.peers)))
+	peerDone := func(err error) {
+		if err != nil && !errors.Is(err, stream.ErrPeerEnded) {
+			all.err.Store(new(err))
+		}
+		if all.waiting.Add(-1) > 0 {
+			return
+		}
+		if failed := all.err.Load(); failed != nil {
+			done(*failed)
+		} else {
+			done(nil)
+		}
+	}
+	for _, p := range v.peers {
+		begin(p, peerDone)
+	}
+}
+
+// await waits until the peers have applied all changes so far.
+func (v *view) await(ctx context.Context) error {
+	if len(v.peers) == 0 {
+		return nil
+	}
+	outcome := make(chan error, 1)
+	v.afterAll(func(p *Peer, done func(error)) { p.changes.Drain(done) }, func(err error) { outcome <- err })
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	select {
+	case err := <-outcome:
+		return err
+	case <-ctx.Done():
+		return errcode.Errorf(errcode.Unavailable, "a change has not reached all members: check the members and their links")
+	}
+}
+
+// CatchUp waits until the proxies have all changes that their homes made before the call, and their counts.
+func (n *Node) CatchUp(ctx context.Context) error {
+	v := n.view.Load()
+	v.broadcast(0, &question{})
+	return v.await(ctx)
+}
+
+// Drain calls done when the peers have applied all changes so far, or their streams have ended. Done must not block.
+func (n *Node) Drain(done func()) {
+	n.view.Load().afterAll(func(p *Peer, done func(error)) { p.changes.Drain(done) }, func(error) { done() })
+}
+
+// broadcast sends a record about an object to all peers.
+func (v *view) broadcast(id uint64, r Record) {
+	for _, p := range v.peers {
+		p.send(id, r)
+	}
+}

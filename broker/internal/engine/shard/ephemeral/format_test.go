@@ -1,0 +1,132 @@
+package ephemeral
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+)
+
+// body returns a record without the room for the stream's header.
+func body(packet []byte) []byte { return packet[len(stream.NewRecord(0)):] }
+
+// examples have their encodings with the id 4097, which must never change.
+var examples = []struct {
+	Record
+	encoded string
+}{
+	{&Session{Place{"/", 3, 9}, "c", "u", true}, "01 8120 012f 03 09 0163 0175 01"},
+	{&Subscriptions{[]router.Subscription{{Filter: "t", Options: router.Options{QoS: 1, NoLocal: true, SubscriptionID: 7}}}, []string{"u"}}, "02 8120 01 0174 01 01 07 01 0175"},
+	{&Queue{Place{"/", 3, 9}, "q", false, true, []byte("{}")}, "03 8120 012f 03 09 0171 02 027b7d"},
+	{&Binding{"x", 5, "k", nil, true}, "04 8120 0178 05 016b 00 01"},
+	{&Counts{tally.QueueStats{Ready: 1, Unacked: 2, Consumers: 3}, 4, 5, 6, 7, 8}, "05 8120 01 02 03 04 05 06 07 08"},
+	{&end{}, "06 8120"},
+	{&snapshotEnd{}, "07 8120"},
+	{&Progress{5, true, []uint64{1, 300}}, "08 8120 05 01 02 01 ac02"},
+	{&objection{}, "09 8120"},
+	{&yield{}, "0a 8120"},
+	{&question{}, "0b 8120"},
+}
+
+func TestRecordsKeepTheirFormat(t *testing.T) {
+	for _, e := range examples {
+		data := body(encode(4097, e.Record))
+		if want := string(bytes.ReplaceAll([]byte(e.encoded), []byte(" "), nil)); fmt.Sprintf("%x", data) != want {
+			t.Errorf("%T is %x, want %s", e.Record, data, want)
+		}
+		if id, got, err := decode(data); err != nil || id != 4097 || !reflect.DeepEqual(got, e.Record) {
+			t.Errorf("%+v is read as %d, %+v: %v", e.Record, id, got, err)
+		}
+	}
+}
+
+func FuzzRecord(f *testing.F) {
+	for _, e := range examples {
+		f.Add(body(encode(4097, e.Record)))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		id, r, err := decode(data)
+		if err != nil {
+			return
+		}
+		if againID, again, err := decode(body(encode(id, r))); err != nil || againID != id || !reflect.DeepEqual(again, r) {
+			t.Errorf("%d, %+v is read again as %d, %+v: %v", id, r, againID, again, err)
+		}
+	})
+}
+
+// A listing is an Inbox that describes what it gets, and refuses the last message.
+type listing struct {
+	to    []Destination
+	lines []string
+}
+
+func (l *listing) Route(to []Destination) { l.to = slices.Clone(to) }
+
+func (l *listing) Add(m *message.Message, key *record.DedupKey) {
+	l.lines = append(l.lines, fmt.Sprintf("%s from %d until %d, %v, to %v", m.Payload, m.Origin, m.Expiry, key, l.to))
+}
+
+func (l *listing) Submit(mode Mode) []Refusal {
+	return []Refusal{{Message: len(l.lines) - 1, ID: uint64(mode), Reason: Sealed}}
+}
+
+// clockAhead is Peers whose clocks are ahead by so many milliseconds.
+type clockAhead int64
+
+func (clockAhead) Self() replication.Process                                { return replication.Process{Member: 1} }
+func (clockAhead) SendPeerMessage(uint64, replication.Service, []byte) bool { return true }
+func (c clockAhead) ClockAhead(uint64) int64                                { return int64(c) }
+
+func readerInto(l *listing) *parcelReader {
+	n := New(Options{Peers: clockAhead(100), Malformed: func(uint64, error) {}})
+	return &parcelReader{peer: n.newPeer(1, visibility.Lease{}), inbox: l}
+}
+
+func exampleParcel(destinations int) []byte {
+	var p Parcel
+	p.Begin(Insist, 0)
+	to := make([]Destination, destinations)
+	to[0] = Destination{ID: 4097, QoS: 2}
+	p.Add(&message.Message{Encoding: message.MQTT, Payload: []byte("a"), Origin: 5, Expiry: 1000}, nil, to)
+	p.Add(&message.Message{Encoding: message.MQTT, Payload: []byte("b")}, &record.DedupKey{Producer: 6, MessageID: record.MessageID{Packet: 7}}, to)
+	p.Add(&message.Message{Encoding: message.AMQP091, Payload: []byte("c")}, nil, []Destination{{ID: 1}})
+	return body(p.data)
+}
+
+func TestParcelIsReadAsItWasWritten(t *testing.T) {
+	var got listing
+	reply := readerInto(&got).apply(exampleParcel(1))
+	want := []string{"a from 5 until 900, <nil>, to [{4097 2}]", "b from 0 until 0, &{6 {7 }}, to [{4097 2}]", "c from 0 until 0, <nil>, to [{1 0}]"}
+	if !slices.Equal(got.lines, want) {
+		t.Errorf("got %q, want %q", got.lines, want)
+	}
+	if refusals := decodeRefusals(body(reply)); !slices.Equal(refusals, []Refusal{{Message: 2, ID: uint64(Insist), Reason: Sealed}}) {
+		t.Errorf("refusals %v", refusals)
+	}
+	if !isQuick(exampleParcel(maxQuickDestinations-1)) || isQuick(exampleParcel(maxQuickDestinations)) {
+		t.Error("a parcel is quick up to maxQuickDestinations")
+	}
+}
+
+func FuzzParcel(f *testing.F) {
+	f.Add(exampleParcel(2))
+	f.Add([]byte{kindCompletion, 6, 7, 0})
+	f.Add([]byte{kindAlarm, 1, 1, '/'})
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var got listing
+		readerInto(&got).apply(data)
+		if len(got.lines)+len(got.to)+len(decodeRefusals(data)) > 2*len(data) {
+			t.Errorf("%d bytes have %d messages and %d destinations", len(data), len(got.lines), len(got.to))
+		}
+	})
+}

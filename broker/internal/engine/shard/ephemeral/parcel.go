@@ -1,0 +1,258 @@
+package ephemeral
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+)
+
+// The stream of messages has these records, with numbers in unsigned LEB128:
+//
+//	parcel     = 1 | wide u8 | mode u8 | (message as in the journal | origin | flags u8 | [key] | [count | (id | QoS u8)…])…
+//	reply      = (index of the message | id | reason u8)…
+//	completion = 2 | key…
+//	alarm      = 3 | on u8 | virtual host
+//	key        = producer | packet identifier | tag
+//
+// A message without a list of destinations has the destinations of the message before it.
+const (
+	kindParcel = 1 + iota
+	kindCompletion
+	kindAlarm
+)
+
+const (
+	flagKey = 1 << iota
+	flagDestinations
+)
+
+// A Mode says what the home does with the messages of a parcel.
+type Mode uint8
+
+// The modes are on the wire.
+const (
+	Offer  Mode = iota // a queue takes a message if it has room
+	Check              // no queue takes any, and the first that lacks room for them refuses
+	Insist             // the queues take them whatever their limits
+)
+
+// A Destination is an object that a message goes to.
+type Destination struct {
+	ID  uint64
+	QoS uint8
+}
+
+// A Refusal is a message of a parcel that a queue has not taken.
+type Refusal struct {
+	Message int    // index in the parcel
+	ID      uint64 // of the object
+	Reason  Reason
+}
+
+// A Reason is why a queue has not taken a message.
+type Reason uint8
+
+// The reasons are on the wire.
+const (
+	Full     Reason = iota
+	Sealed          // it is being deleted
+	NoMemory        // the messages of its virtual host far exceed their share
+)
+
+// MaxParcelBytes is the size from which a parcel gets no further message.
+const MaxParcelBytes = 512 << 10
+
+// A Parcel gathers messages for the objects of one peer, which are all in one virtual host.
+type Parcel struct {
+	data   []byte
+	start  int // of the record in data
+	last   []Destination
+	listed int // destinations in its lists
+}
+
+// A parcel is applied on the goroutine that reads its connection unless it is large, or wide: each destination can mean a write to a
+// socket, and the log and the leases must not wait for thousands of those.
+const (
+	maxQuickBytes        = 32 << 10
+	maxQuickDestinations = 16
+	wideAt               = 1 // the offset of the field
+)
+
+func isQuick(record []byte) bool {
+	return len(record) > wideAt && len(record) <= maxQuickBytes && (record[0] != kindParcel || record[wideAt] == 0)
+}
+
+// Bounds of the encoded fields, in bytes.
+const (
+	messageFieldsBytes = 64
+	destinationBytes   = binary.MaxVarintLen64 + 1
+)
+
+// MessageBytes returns how many bytes a message without a key and destinations takes in a parcel, at most.
+func MessageBytes(m *message.Message) int {
+	return m.Size() + len(m.Exchange) + len(m.Publisher) + messageFieldsBytes
+}
+
+// Begin begins a parcel that will have about so many bytes.
+func (p *Parcel) Begin(mode Mode, size int) {
+	p.data = stream.NewRecord(3 + size + destinationBytes)
+	p.start, p.last, p.listed = len(p.data), p.last[:0], 0
+	p.data = append(p.data, kindParcel, 0, byte(mode))
+}
+
+// Len returns the bytes of the parcel.
+func (p *Parcel) Len() int { return len(p.data) }
+
+// Add adds a message for some destinations. With a key, the home takes it only once; see Taken.
+func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination) {
+	data, flags := binary.AppendUvarint(m.Append(p.data), m.Origin), byte(0)
+	at := len(data)
+	data = append(data, 0)
+	if key != nil {
+		data, flags = appendKey(data, *key), flags|flagKey
+	}
+	if !slices.Equal(to, p.last) {
+		data, flags = binary.AppendUvarint(data, uint64(len(to))), flags|flagDestinations
+		for _, d := range to {
+			data = append(binary.AppendUvarint(data, d.ID), d.QoS)
+		}
+		if p.last, p.listed = append(p.last[:0], to...), p.listed+len(to); p.listed > maxQuickDestinations {
+			data[p.start+wideAt] = 1
+		}
+	}
+	data[at] = flags
+	p.data = data
+}
+
+func appendKey(dst []byte, k record.DedupKey) []byte {
+	return codec.AppendText(codec.AppendNumbers(dst, k.Producer, uint64(k.Packet)), k.Tag)
+}
+
+func readKey(in *codec.Reader) record.DedupKey {
+	return record.DedupKey{Producer: in.Uvarint(), MessageID: record.MessageID{Packet: uint16(in.AtMost(1<<16 - 1)), Tag: in.Text()}}
+}
+
+// Send sends a parcel, and waits while the peer has much to apply. Done gets the outcome, and must not block; it may be nil. Objects that
+// have ended take their messages as a deleted queue does, so the only errors are ErrLeaseLost and errcode.ErrClosed.
+func (p *Peer) Send(parcel *Parcel, done func([]Refusal, error)) {
+	var finish stream.Done
+	if done != nil {
+		finish = func(reply []byte, err error) {
+			if errors.Is(err, stream.ErrPeerEnded) {
+				err = nil
+			}
+			done(decodeRefusals(reply), err)
+		}
+	}
+	p.parcels.SendWhenRoom(parcel.data, finish)
+	parcel.data = nil
+}
+
+func encodeRefusals(all []Refusal) []byte {
+	if len(all) == 0 {
+		return nil
+	}
+	reply := stream.NewRecord(len(all) * destinationBytes)
+	for _, r := range all {
+		reply = append(codec.AppendNumbers(reply, uint64(r.Message), r.ID), byte(r.Reason))
+	}
+	return reply
+}
+
+func decodeRefusals(reply []byte) (all []Refusal) {
+	for in := codec.NewReader(reply, errMalformed); in.More(); {
+		if r := (Refusal{Message: int(in.AtMost(MaxParcelBytes)), ID: in.Uvarint(), Reason: Reason(in.Byte())}); in.Err() == nil {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// DrainParcels calls done when the peers have applied all messages so far, or their streams have ended. Done must not block.
+func (n *Node) DrainParcels(done func()) {
+	n.view.Load().afterAll(func(p *Peer, done func(error)) { p.parcels.Drain(done) }, func(error) { done() })
+}
+
+// An Inbox takes the messages from one peer. One goroutine calls it at a time, and it must not wait for another node or the disk.
+type Inbox interface {
+	// Route sets the destinations of the next messages. The slice is valid during the call.
+	Route(to []Destination)
+	// Add adds a message of the parcel, whose bytes are valid until Submit returns. The key may be nil.
+	Add(m *message.Message, key *record.DedupKey)
+	// Submit gives the messages to their queues. The result is valid until the next call.
+	Submit(mode Mode) []Refusal
+}
+
+// A parcelReader passes the records of a stream of messages on.
+type parcelReader struct {
+	peer    *Peer
+	inbox   Inbox
+	message message.Message // the next message may share its strings
+	key     record.DedupKey
+	to      []Destination
+}
+
+func (p *Peer) serveParcels() {
+	r := parcelReader{peer: p, inbox: p.node.observer.NewInbox(p)}
+	p.parcels.Run(r.apply)
+}
+
+func (r *parcelReader) apply(data []byte) (reply []byte) {
+	in := codec.NewReader(data, errMalformed)
+	switch in.Byte() {
+	case kindParcel:
+		reply = r.readParcel(&in)
+	case kindCompletion:
+		for in.More() {
+			r.peer.node.taken.Remove(readKey(&in))
+		}
+	case kindAlarm:
+		on := in.Byte() != 0
+		r.peer.alarms.set(in.Text(), on)
+	default:
+		in.Require(false)
+	}
+	if err := in.Err(); err != nil {
+		r.peer.node.o.Malformed(r.peer.lease.Member, err)
+	}
+	return reply
+}
+
+// readParcel submits the messages up to the first that is malformed.
+func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
+	in.Byte() // wide
+	mode, m, ahead := Mode(in.Byte()), &r.message, r.peer.node.o.Peers.ClockAhead(r.peer.lease.Member)
+	in.Require(mode <= Insist)
+	for first := true; in.More(); first = false {
+		in.Resume(m.Decode(in.Rest()))
+		m.Origin = in.Uvarint()
+		if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
+			m.Expiry = expiry
+		}
+		flags, key := in.Byte(), (*record.DedupKey)(nil)
+		if flags&flagKey != 0 {
+			r.key, key = readKey(in), &r.key
+		}
+		if in.Require(flags&flagDestinations != 0 || !first); flags&flagDestinations != 0 {
+			r.readDestinations(in)
+		}
+		if in.Err() == nil {
+			r.inbox.Add(m, key)
+		}
+	}
+	m.Properties, m.Payload = nil, nil // nothing keeps the parcel
+	return encodeRefusals(r.inbox.Submit(mode))
+}
+
+func (r *parcelReader) readDestinations(in *codec.Reader) {
+	r.to = r.to[:0]
+	for range in.Count(2) {
+		r.to = append(r.to, Destination{ID: in.Uvarint(), QoS: uint8(in.AtMost(2))})
+	}
+	r.inbox.Route(r.to)
+}

@@ -1,0 +1,235 @@
+package ephemeral
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// A Peer is the holder of another lease, for as long as that lease and this node's lease last. Its methods are safe for concurrent use.
+type Peer struct {
+	node             *Node
+	own              uint64 // this node's lease
+	lease            visibility.Lease
+	changes, parcels *stream.Stream
+	complete         atomic.Bool   // its snapshot has been applied
+	ended            chan struct{} // closed when its proxies have ended
+	alarms           alarms
+
+	proxies map[uint64]proxy // owned by the goroutine that applies changes
+
+	mu       sync.Mutex
+	loss     Loss     // guarded by mu; counts the proxies
+	progress Progress // guarded by mu; the last that the peer has sent
+	told     Progress // guarded by mu; the last that was sent to the peer
+	why      error    // guarded by mu; of its end
+}
+
+type proxy struct {
+	Proxy
+	ref *Ref
+}
+
+func (n *Node) newPeer(own uint64, l visibility.Lease) *Peer {
+	open := func(s replication.Service) *stream.Stream {
+		return stream.New(stream.Leases{Own: own, Peer: l.Number}, func(packet []byte) { n.o.Peers.SendPeerMessage(l.Member, s, packet) })
+	}
+	return &Peer{
+		node: n, own: own, lease: l, changes: open(replication.Changes), parcels: open(replication.Parcels),
+		ended: make(chan struct{}), proxies: make(map[uint64]proxy),
+	}
+}
+
+// Member returns the peer's member number.
+func (p *Peer) Member() uint64 { return p.lease.Member }
+
+// Node returns the node whose peer it is.
+func (p *Peer) Node() *Node { return p.node }
+
+// Closed returns a channel that is closed when either lease has ended.
+func (p *Peer) Closed() <-chan struct{} { return p.parcels.Closed() }
+
+// Loss returns how many proxies there are of the peer's objects.
+func (p *Peer) Loss() Loss {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.loss
+}
+
+func (p *Peer) close(why error) {
+	p.mu.Lock()
+	p.why = why
+	p.mu.Unlock()
+	p.changes.Close(why)
+	p.parcels.Close(why)
+}
+
+// run serves both streams until they are closed, and then ends the proxies. An earlier peer of the same member may have proxies of the
+// same objects, so those end first.
+func (p *Peer) run(previous *Peer) {
+	defer close(p.ended)
+	if previous != nil {
+		<-previous.ended
+	}
+	var running crash.Group
+	running.Go(p.sendSnapshot) // ends with the last object, or with the stream
+	running.Go(p.serveParcels) // ends with its stream
+	p.changes.Run(p.apply)
+	running.Wait()
+	p.mu.Lock()
+	lost := errors.Is(p.why, stream.ErrPeerEnded)
+	p.mu.Unlock()
+	for _, proxy := range p.proxies {
+		proxy.End(lost)
+	}
+	p.proxies = nil
+}
+
+// snapshotStep is after how many records a snapshot waits for the peer. The changes of clients wait behind no more than that.
+const snapshotStep = 1024
+
+// sendSnapshot describes this node's objects.
+func (p *Peer) sendSnapshot() {
+	pending := 0
+	for _, r := range p.node.listObjects() {
+		if pending += r.describeTo(p); pending < snapshotStep {
+			continue
+		}
+		drained := make(chan error, 1)
+		if p.changes.Drain(func(err error) { drained <- err }); <-drained != nil {
+			return
+		}
+		pending = 0
+	}
+	p.send(p.node.clock.Load(), &snapshotEnd{})
+}
+
+// send sends a record about an object.
+func (p *Peer) send(id uint64, r Record) { p.changes.Send(encode(id, r), nil) }
+
+// apply applies a change of the peer.
+func (p *Peer) apply(data []byte) (reply []byte) {
+	id, record, err := decode(data)
+	if err != nil {
+		p.node.o.Malformed(p.lease.Member, err)
+		return nil
+	}
+	if r, ok := record.(dependent); ok && !p.node.o.AwaitRevision(p.changes.Closed(), r.needs()) {
+		return nil
+	}
+	switch r := record.(type) {
+	case *snapshotEnd:
+		p.node.observeID(id)
+		p.complete.Store(true)
+		p.node.noteCompletion()
+	case *Progress:
+		p.followProgress(*r)
+	case *question:
+		p.node.SendCounts()
+	case *objection:
+		if own := p.node.ref(id); own != nil {
+			own.objected.Store(true)
+		}
+	case *yield:
+		if own := p.node.Object(id); own != nil {
+			own.Yield(false)
+		}
+	default:
+		p.change(id, record)
+	}
+	return nil
+}
+
+// change applies a record about an object of the peer. One about an unknown object precedes its description, which includes it.
+func (p *Peer) change(id uint64, record Record) {
+	known, ok := p.proxies[id]
+	switch r := record.(type) {
+	case *Session:
+		if ok {
+			p.count(known.ref, -1)
+			known.ref.logged.Store(r.Logged)
+			p.count(known.ref, 1)
+		} else {
+			ref := &Ref{ID: id, isSession: true}
+			ref.logged.Store(r.Logged)
+			p.begin(ref, r)
+		}
+		p.sendProgress()
+	case *Queue:
+		if !ok {
+			p.begin(&Ref{ID: id}, r)
+		}
+	case *end:
+		if ok {
+			delete(p.proxies, id)
+			p.count(known.ref, -1)
+			known.End(false)
+		}
+	default:
+		if ok {
+			known.Apply(record)
+		}
+		if _, subscribes := record.(*Subscriptions); subscribes {
+			p.sendProgress()
+		}
+	}
+}
+
+func (p *Peer) begin(ref *Ref, first Record) {
+	ref.node, ref.home, ref.lease = p.node, p, p.lease.Number
+	p.node.observeID(ref.ID)
+	made, objects := p.node.observer.Begin(ref, first)
+	if made != nil {
+		p.proxies[ref.ID] = proxy{made, ref}
+		p.count(ref, 1)
+	}
+	if objects {
+		p.send(ref.ID, &objection{})
+	}
+}
+
+func (p *Peer) count(r *Ref, n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.loss.add(r, n)
+}
+
+// sendProgress sends this node's progress, unless the peer has it. It precedes the acknowledgement of the change that was just applied.
+func (p *Peer) sendProgress() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := p.node.o.Progress()
+	if now.EventVersion != p.told.EventVersion || now.Staging != p.told.Staging || !slices.Equal(now.Retained, p.told.Retained) {
+		p.told = now
+		p.send(0, &now)
+	}
+}
+
+func (p *Peer) followProgress(next Progress) {
+	p.node.o.RaiseEventVersion(next.EventVersion)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.progress = next
+}
+
+// Progress yields the progress of this node and of all peers. After Ref.AwaitVisible for a session it covers all that they did before
+// they had the session's change.
+func (n *Node) Progress(yield func(Progress) bool) {
+	if !yield(n.o.Progress()) {
+		return
+	}
+	for _, p := range n.view.Load().peers {
+		p.mu.Lock()
+		progress := p.progress
+		p.mu.Unlock()
+		if !yield(progress) {
+			return
+		}
+	}
+}

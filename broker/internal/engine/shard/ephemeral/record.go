@@ -1,0 +1,211 @@
+package ephemeral
+
+import (
+	"errors"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+)
+
+// A Record is a record in the stream of changes:
+//
+//	kind u8 | id of the object, or zero | fields
+type Record interface {
+	kind() kind
+	code(c *codec.Codec)
+}
+
+// A dependent record is applied when a revision of the catalogue is in force.
+type dependent interface{ needs() uint64 }
+
+type kind uint8
+
+// The kinds are on the wire.
+const (
+	kindSession kind = 1 + iota
+	kindSubscriptions
+	kindQueue
+	kindBinding
+	kindCounts
+	kindEnd
+	kindSnapshotEnd
+	kindProgress
+	kindObjection
+	kindYield
+	kindQuestion
+)
+
+var newRecord = [...]func() Record{
+	kindSession:       func() Record { return new(Session) },
+	kindSubscriptions: func() Record { return new(Subscriptions) },
+	kindQueue:         func() Record { return new(Queue) },
+	kindBinding:       func() Record { return new(Binding) },
+	kindCounts:        func() Record { return new(Counts) },
+	kindEnd:           func() Record { return new(end) },
+	kindSnapshotEnd:   func() Record { return new(snapshotEnd) },
+	kindProgress:      func() Record { return new(Progress) },
+	kindObjection:     func() Record { return new(objection) },
+	kindYield:         func() Record { return new(yield) },
+	kindQuestion:      func() Record { return new(question) },
+}
+
+var errMalformed = errors.New("a record about clean sessions or exclusive queues is malformed")
+
+// usualRecordBytes is a size that most records do not exceed.
+const usualRecordBytes = 120
+
+func encode(id uint64, r Record) []byte {
+	c := codec.Codec{Out: codec.AppendNumbers(append(stream.NewRecord(usualRecordBytes), byte(r.kind())), id)}
+	r.code(&c)
+	return c.Out
+}
+
+func decode(data []byte) (id uint64, r Record, err error) {
+	c := codec.Reading(data, errMalformed)
+	k, id := c.In.Byte(), c.In.Uvarint()
+	if int(k) >= len(newRecord) || newRecord[k] == nil {
+		return 0, nil, errMalformed
+	}
+	r = newRecord[k]()
+	r.code(&c)
+	return id, r, c.Err()
+}
+
+// A Place is where an object is: in the virtual host that had a name at a revision, and with a connection.
+type Place struct {
+	VirtualHost string
+	Revision    uint64
+	Origin      uint64
+}
+
+func (p *Place) code(c *codec.Codec) {
+	c.Text(&p.VirtualHost)
+	codec.Numbers(c, &p.Revision, &p.Origin)
+}
+
+func (p *Place) needs() uint64 { return p.Revision }
+
+// A Session begins a clean session.
+type Session struct {
+	Place
+	ClientID string
+	Owner    auth.Identity
+	// Logged means that the connection also has a claim and a session in the log, for its will or its shared subscriptions.
+	Logged bool
+}
+
+func (*Session) kind() kind { return kindSession }
+
+func (s *Session) code(c *codec.Codec) {
+	s.Place.code(c)
+	c.Text(&s.ClientID)
+	c.Text((*string)(&s.Owner))
+	c.Bool(&s.Logged)
+}
+
+// Subscriptions changes the subscriptions of a session.
+type Subscriptions struct {
+	Added   []router.Subscription
+	Removed []string
+}
+
+func (*Subscriptions) kind() kind { return kindSubscriptions }
+
+func (s *Subscriptions) code(c *codec.Codec) {
+	codec.List(c, &s.Added, codec.Unlimited, func(sub *router.Subscription) {
+		c.Text(&sub.Filter)
+		codec.Byte(c, &sub.QoS)
+		c.Require(sub.QoS <= router.MaxQoS)
+		c.Flags(&sub.NoLocal, &sub.RetainAsPublished)
+		codec.Number(c, &sub.SubscriptionID)
+	})
+	codec.List(c, &s.Removed, codec.Unlimited, c.Text)
+}
+
+// A Queue begins an exclusive queue.
+type Queue struct {
+	Place
+	Name                string
+	Durable, AutoDelete bool   // as declared
+	Arguments           []byte // in JSON; empty for none
+}
+
+func (*Queue) kind() kind { return kindQueue }
+
+func (q *Queue) code(c *codec.Codec) {
+	q.Place.code(c)
+	c.Text(&q.Name)
+	c.Flags(&q.Durable, &q.AutoDelete)
+	c.Bytes(&q.Arguments)
+}
+
+// A Binding binds a queue to the exchange that had a name at a revision, or unbinds it.
+type Binding struct {
+	Source    string
+	Revision  uint64
+	Key       string
+	Arguments []byte // in JSON; empty for none
+	Removed   bool
+}
+
+func (*Binding) kind() kind      { return kindBinding }
+func (b *Binding) needs() uint64 { return b.Revision }
+
+func (b *Binding) code(c *codec.Codec) {
+	c.Text(&b.Source)
+	codec.Number(c, &b.Revision)
+	c.Text(&b.Key)
+	c.Bytes(&b.Arguments)
+	c.Bool(&b.Removed)
+}
+
+// Counts are the counts of an object's queue, for lists and metrics.
+type Counts tally.QueueMetrics
+
+func (*Counts) kind() kind { return kindCounts }
+
+func (n *Counts) code(c *codec.Codec) {
+	codec.Numbers(c, &n.Ready, &n.Unacked, &n.Consumers, &n.DeadLetters)
+	codec.Number(c, &n.Bytes)
+	codec.Numbers(c, &n.Published, &n.Delivered, &n.Settled)
+}
+
+// Progress is what a node has done that a new client of another node must not miss.
+type Progress struct {
+	// EventVersion is the version of the node's last client event.
+	EventVersion uint64
+	// Staging means that the node has routed retained messages that no log has yet.
+	Staging bool
+	// Retained has an entry of each shard that includes the retained messages which the node has stored there. It is immutable.
+	Retained []uint64
+}
+
+func (*Progress) kind() kind { return kindProgress }
+
+func (p *Progress) code(c *codec.Codec) {
+	codec.Number(c, &p.EventVersion)
+	c.Bool(&p.Staging)
+	codec.List(c, &p.Retained, codec.Unlimited, func(index *uint64) { codec.Number(c, index) })
+}
+
+// The records without fields.
+type (
+	end         struct{ noFields } // of an object
+	snapshotEnd struct{ noFields } // its id is the highest that the sender has seen
+	objection   struct{ noFields } // to the name of an object of the receiver; see Observer.Begin
+	yield       struct{ noFields } // asks the receiver to end an object
+	question    struct{ noFields } // asks for the counts that have changed
+)
+
+type noFields struct{}
+
+func (noFields) code(*codec.Codec) {}
+
+func (*end) kind() kind         { return kindEnd }
+func (*snapshotEnd) kind() kind { return kindSnapshotEnd }
+func (*objection) kind() kind   { return kindObjection }
+func (*yield) kind() kind       { return kindYield }
+func (*question) kind() kind    { return kindQuestion }

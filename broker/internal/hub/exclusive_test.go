@@ -1,0 +1,169 @@
+package hub_test
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+var durableSpec, transientSpec = object.QueueSpec{Durable: true}, object.QueueSpec{}
+
+// exclusiveQueue declares an exclusive queue for connection 1, and binds it to amq.topic.
+func (n *failoverNode) exclusiveQueue(name string, a object.Arguments, key string) *hub.Queue {
+	n.Helper()
+	q, err := n.host.Queues.Declare(n.Context(), n.access, hub.QueueDeclaration{Name: name, Spec: object.QueueSpec{Arguments: a}, Exclusive: true, Origin: 1})
+	check(n.T, err)
+	n.bind("amq.topic", name, key)
+	return q
+}
+
+// listener is exclusiveQueue with a consumer.
+func (n *failoverNode) listener(name string, a object.Arguments, key string) (*hub.Queue, *sink) {
+	n.Helper()
+	q, s := n.exclusiveQueue(name, a, key), newSink()
+	n.consume(name, s, hub.ConsumerOptions{NoAck: true})
+	return q, s
+}
+
+// Nodes declare one name at once, as an exclusive queue or as a durable one. One of them gets it, and all route to that queue.
+func TestOneQueueGetsAContestedName(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		f.network.SetLatency(time.Millisecond)
+		for round := range 30 {
+			name, made := fmt.Sprint("q", round), make([]*hub.Queue, len(f.nodes))
+			var declaring sync.WaitGroup
+			for i, n := range f.nodes {
+				d, late := hub.QueueDeclaration{Name: name, Exclusive: i != round%5, Origin: n.hub.NewOrigin()}, f.rng.IntN(4)
+				d.Spec.Durable = !d.Exclusive
+				declaring.Go(func() {
+					time.Sleep(time.Duration(late) * time.Millisecond)
+					made[i], _ = n.host.Queues.Declare(f.Context(), n.access, d) // the losers are told that the name is taken
+				})
+			}
+			declaring.Wait()
+			var winners []*hub.Queue
+			for i, n := range f.nodes {
+				if made[i] != nil {
+					winners = append(winners, made[i])
+				}
+				p := n.publisher(message.AMQP091)
+				p.send("", name, text("m"))
+				p.settle()
+			}
+			if len(winners) != 1 || winners[0].Count().Ready != len(f.nodes) {
+				f.Fatalf("round %d: %d declarations have succeeded", round, len(winners))
+			}
+		}
+	})
+}
+
+// A third node gets the new queue of a name before the end of the old one.
+func TestNewerExclusiveQueueHasTheName(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		old, next, third := f.nodes[2], f.nodes[1], f.nodes[0]
+		old.exclusiveQueue("q", nil, "t")
+		f.network.Cut(address(old.number), address(third.number))
+		go old.host.Queues.RemoveExclusive(1)
+		time.Sleep(10 * time.Millisecond)
+		_, s := next.listener("q", nil, "t")
+		p := third.publisher(message.AMQP091)
+		for _, body := range []string{"before", "after"} {
+			p.send("", "q", text(body))
+			p.settle()
+			f.heal()
+			time.Sleep(time.Second)
+		}
+		s.expect(f.T, "before", "after")
+	})
+}
+
+func TestFullExclusiveQueueRefusesOtherNodes(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		q := f.nodes[2].exclusiveQueue("mine", object.Arguments{"x-max-length": int64(2), "x-overflow": "reject-publish"}, "t")
+		f.nodes[1].bound("other", "t", nil)
+		p := f.nodes[1].publisher(message.AMQP091)
+		commit := func(n int) error {
+			for range n {
+				p.send("amq.topic", "t", durable("m"))
+			}
+			return p.Commit(nil)
+		}
+		if err := commit(3); errcode.CodeOf(err) != errcode.Precondition || q.Stats().Ready != 0 || len(f.nodes[1].bodies("other")) != 0 {
+			f.Errorf("a transaction that exceeds the limit has left %d messages: %v", q.Stats().Ready, err)
+		}
+		if err := commit(1); err != nil || q.Stats().Ready != 1 {
+			f.Errorf("a transaction that fits has left %d messages: %v", q.Stats().Ready, err)
+		}
+		p.send("amq.topic", "t", durable("fits"))
+		p.send("amq.topic", "t", durable("refused"))
+		refused := p.settle()
+		if len(refused) != 1 || refused[0].Token != p.token || refused[0].Queue.Name() != "mine" || !errors.As(refused[0].Err, new(hub.FullError)) {
+			f.Errorf("refused: %+v", refused)
+		}
+	})
+}
+
+func TestDeadLettersReachAnExclusiveQueue(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		_, s := f.nodes[2].listener("mine", nil, "dead")
+		n := f.nodes[1]
+		n.queue("source", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": "dead"}})
+		p := n.publisher(message.AMQP091)
+		p.send("", "source", durable("m"))
+		p.settle()
+		taken := newSink()
+		c := n.consume("source", taken, hub.ConsumerOptions{})
+		taken.expect(f.T, "m")
+		f.loseOf(replication.Parcels, 100)
+		c.Settle(queue.Reject, hub.Range{From: 1, To: 1})
+		time.Sleep(time.Second)
+		f.kill(f.nodes[0]) // the leader of the source, which must not have given the message up
+		f.loses.Store(nil)
+		if time.Sleep(10 * time.Second); len(s.all())+len(taken.all()) != 2 {
+			f.Errorf("the exclusive queue has %q, and the source's consumer %q", s.all(), taken.all())
+		}
+	})
+}
+
+func TestExclusiveQueueKeepsAnAutoDeleteExchange(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		home := f.nodes[2]
+		spec := object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true, AutoDelete: true}
+		check(f.T, home.host.Exchanges.Declare(f.Context(), home.access, hub.ExchangeDeclaration{Name: "x", Spec: spec}))
+		home.exclusiveQueue("mine", nil, "t")
+		home.bind("x", "mine", "")
+		key := object.Key{Kind: object.KindExchange, VirtualHost: "/", Name: "x"}
+		if r, err := f.nodes[1].change(object.Change{Object: object.Object{Key: key, Spec: []byte("{}")}, Delete: object.DeleteIfUnused}); r.Reason != object.ReasonInUse {
+			f.Errorf("the deletion of an exchange in use: %+v, %v", r, err)
+		}
+		f.silence(f.nodes[0], func() {}) // it drops its proxies, and may lead the metadata again before it has new ones
+		f.lead(f.nodes[0])
+		if time.Sleep(time.Second); !f.nodes[1].hasExchange("x") {
+			f.Fatal("the exchange has ended before its binding")
+		}
+		f.kill(home)
+		eventually(f.T, "the exchange ends with its last binding", func() bool { return !f.nodes[1].hasExchange("x") })
+	})
+}
+
+func TestVirtualHostWithMessagesOnAnotherNodeIsNotEmpty(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		f.nodes[2].exclusiveQueue("mine", nil, "t")
+		p := f.nodes[2].publisher(message.AMQP091)
+		p.send("", "mine", text("m"))
+		p.settle()
+		root := object.Object{Key: object.Key{Kind: object.KindVirtualHost, Name: "/"}, Spec: []byte("{}")}
+		if r, err := f.nodes[1].change(object.Change{Object: root, Delete: object.DeleteIfEmpty}); r.Reason != object.ReasonNotEmpty {
+			f.Errorf("%+v, %v", r, err)
+		}
+	})
+}

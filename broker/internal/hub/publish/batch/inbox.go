@@ -1,0 +1,143 @@
+package batch
+
+import (
+	"errors"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// An Inbox gives the messages of a peer's parcels to this node's ephemeral objects, as a local publisher's batch does. It implements
+// ephemeral.Inbox.
+type Inbox struct {
+	peer     *ephemeral.Peer
+	batch    Batch // of the virtual host of the last parcel; the token of a message is its index plus one
+	route    []arrival
+	refusals []ephemeral.Refusal
+}
+
+// An arrival is a destination of the next messages.
+type arrival struct {
+	Target
+	qos uint8
+}
+
+// errHomeFull refuses a message for which the node of its subscriber has no memory.
+var errHomeFull = errcode.Wrapf(errcode.TooMany, budget.ErrExhausted, "the messages of the vhost exceed its share of limits.memoryBudgetBytes on the node of a subscriber")
+
+// NewInbox returns the inbox for the parcels of a peer.
+func NewInbox(from *ephemeral.Peer) *Inbox { return &Inbox{peer: from} }
+
+// Route implements ephemeral.Inbox. It leaves out the objects that have ended.
+func (in *Inbox) Route(to []ephemeral.Destination) {
+	b := &in.batch
+	in.route = in.route[:0]
+	for _, d := range to {
+		o, ok := in.peer.Node().Object(d.ID).(interface{ Queue() *client.Queue })
+		if !ok {
+			continue
+		}
+		if host := o.Queue().Host(); host != b.host {
+			messages := b.messages // those that had no destination
+			*b = New(host, nil)
+			b.messages = messages
+		}
+		in.route = append(in.route, arrival{b.Target(o.Queue()), d.QoS})
+	}
+}
+
+// Add implements ephemeral.Inbox.
+func (in *Inbox) Add(m *message.Message, key *record.DedupKey) {
+	b := &in.batch
+	i := b.Add(m)
+	if key != nil {
+		b.once.tag = b.once.newTag(dedup.Message{DedupKey: *key})
+	}
+	for _, to := range in.route {
+		b.Enqueue(i, to.Target, nil, to.qos, uint64(i)+1)
+	}
+	b.once.tag = nil
+}
+
+// An inbox keeps so much memory for the next parcel, and so many targets beyond those of this parcel. Their queues may have ended.
+const (
+	maxKeptBytes   = 1 << 20
+	maxKeptTargets = 256
+)
+
+// Submit implements ephemeral.Inbox.
+func (in *Inbox) Submit(mode ephemeral.Mode) []ephemeral.Refusal {
+	b := &in.batch
+	if in.refusals = in.refusals[:0]; len(b.local) > 0 {
+		in.submit(mode)
+		if memory := b.host.Memory(); memory.Full() {
+			in.peer.Block(b.host.Name(), func(ended <-chan struct{}) { memory.Wait(nil, ended) })
+		}
+	}
+	idle := b.Targets() - len(b.local)
+	clear(in.route)
+	b.reset()
+	if b.load = 0; b.KeptBytes() > maxKeptBytes || idle > maxKeptTargets {
+		b.Forget()
+	}
+	return in.refusals
+}
+
+func (in *Inbox) submit(mode ephemeral.Mode) {
+	b := &in.batch
+	switch {
+	case mode == ephemeral.Check:
+		in.check()
+	case mode == ephemeral.Insist:
+		for _, it := range b.takeLocal() {
+			if q, ok := it.Queue.LockTransient(); ok {
+				q.Enqueue(b.host.Store().Now(), it.Message, it.QoS)
+				q.Unlock()
+			}
+		}
+	case b.farExceedsShare():
+		in.refuseAll()
+	default:
+		b.submitLocal(b.host.Store().Now())
+		for _, r := range b.refused {
+			in.refuse(int(r.Token-1), r.Queue.Unwrap(), r.Err)
+		}
+		b.refused = nil
+	}
+}
+
+// check refuses the first message if a queue lacks room for the parcel's messages.
+func (in *Inbox) check() {
+	room, err := shard.Reserve(in.batch.takeLocal())
+	room.Release()
+	if full, ok := errors.AsType[*shard.TransactionFullError](err); ok {
+		in.refuse(0, full.Queue, err)
+	}
+}
+
+func (in *Inbox) refuse(message int, q *shard.Queue, err error) {
+	r := ephemeral.Refusal{Message: message, ID: q.Ephemeral().ID, Reason: ephemeral.Full}
+	if errors.Is(err, queue.ErrSealed) {
+		r.Reason = ephemeral.Sealed
+	}
+	in.refusals = append(in.refusals, r)
+}
+
+// refuseAll refuses the messages of publishers that have not waited for memory: a peer's new connections each send a batch first.
+func (in *Inbox) refuseAll() {
+	b := &in.batch
+	for _, l := range b.local {
+		for i := range l.items {
+			in.refusals = append(in.refusals, ephemeral.Refusal{Message: int(l.items[i].message), ID: l.queue.Ephemeral().ID, Reason: ephemeral.NoMemory})
+		}
+		l.items = l.items[:0]
+	}
+	b.host.Store().Stats().Refused.Add(uint64(len(in.refusals)))
+}

@@ -1,0 +1,163 @@
+package batch
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+)
+
+// The messages for the clean sessions and exclusive queues of other nodes go there in parcels, and count as taken when that node has
+// put them into its queues (inbox.go).
+
+// remote is the state of a batch that has had proxies among its targets.
+type remote struct {
+	homes  []*shardEntries   // one for each peer
+	sentTo []*ephemeral.Peer // by the last Submit
+	parcel ephemeral.Parcel
+	to     []ephemeral.Destination // scratch
+}
+
+// homeEntries returns the part of the batch for the objects of a peer.
+func (b *Batch) homeEntries(p *ephemeral.Peer) *shardEntries {
+	if b.remote == nil {
+		b.remote = new(remote)
+	}
+	r := b.remote
+	if i := slices.IndexFunc(r.homes, func(h *shardEntries) bool { return h.home == p }); i >= 0 {
+		return r.homes[i]
+	}
+	r.homes = slices.DeleteFunc(r.homes, func(h *shardEntries) bool { return syncs.Closed(h.home.Closed()) })
+	r.homes = append(r.homes, &shardEntries{home: p})
+	return r.homes[len(r.homes)-1]
+}
+
+// submitRemote sends the batch's messages for proxies. The confirmation of f waits for them, unless f is nil.
+func (b *Batch) submitRemote(f *submission, mode ephemeral.Mode) {
+	for _, h := range b.homes {
+		b.Claim.UseParcels()
+		for items := h.items; len(items) > 0; {
+			n := b.pack(mode, items)
+			h.home.Send(&b.remote.parcel, b.outcomeOf(f, items[:n]))
+			items = items[n:]
+		}
+		if !slices.Contains(b.remote.sentTo, h.home) {
+			b.remote.sentTo = append(b.remote.sentTo, h.home)
+		}
+		h.items = h.items[:0]
+	}
+	b.homes = b.homes[:0]
+}
+
+// pack fills the parcel with the first messages of some entries, and returns how many entries it has taken.
+func (b *Batch) pack(mode ephemeral.Mode, items []entry) (n int) {
+	r, size := b.remote, 0
+	for i := 0; i < len(items) && size < ephemeral.MaxParcelBytes; i++ {
+		if i == 0 || items[i].message != items[i-1].message {
+			size += ephemeral.MessageBytes(&b.messages[items[i].message])
+		}
+	}
+	for r.parcel.Begin(mode, size); n < len(items) && r.parcel.Len() < ephemeral.MaxParcelBytes; {
+		first := &items[n]
+		for r.to = r.to[:0]; n < len(items) && items[n].message == first.message; n++ {
+			r.to = append(r.to, ephemeral.Destination{ID: items[n].queue.Ephemeral().ID, QoS: items[n].qos})
+		}
+		var key *record.DedupKey
+		if first.dedup != nil {
+			key = &first.dedup.DedupKey
+		}
+		r.parcel.Add(&b.messages[first.message], key, r.to)
+	}
+	return n
+}
+
+// A receipt has what the confirmation of a parcel needs.
+type receipt struct {
+	submission *submission
+	tokens     []uint64        // by the index of a message in the parcel
+	queues     []*client.Queue // its destinations that can refuse a message
+	claimed    bool            // it was sent under a claim
+}
+
+// outcomeOf returns the function that takes the outcome of a parcel with some entries; nil if no publisher waits for it.
+func (b *Batch) outcomeOf(f *submission, items []entry) func([]ephemeral.Refusal, error) {
+	if f == nil || f.upTo == 0 {
+		return nil
+	}
+	f.waiting.Add(1)
+	last := items[len(items)-1].message
+	r := &receipt{submission: f, tokens: make([]uint64, 0, last-items[0].message+1), claimed: b.Claim != nil}
+	for i := range items {
+		it := &items[i]
+		if i == 0 || it.message != items[i-1].message {
+			r.tokens = append(r.tokens, it.token)
+		}
+		if !it.queue.IsSession() && (len(r.queues) == 0 || r.queues[len(r.queues)-1] != it.queue) {
+			r.queues = append(r.queues, it.queue)
+		}
+	}
+	return r.finish
+}
+
+func (r *receipt) finish(refusals []ephemeral.Refusal, err error) {
+	defer r.submission.Done()
+	if err != nil {
+		if r.claimed {
+			err = client.ErrClaimLost
+		}
+		for _, token := range r.tokens {
+			r.submission.Refuse(nil, token, err)
+		}
+		return
+	}
+	if len(refusals) > 0 {
+		slices.SortFunc(r.queues, func(a, b *client.Queue) int { return cmp.Compare(a.Ephemeral().ID, b.Ephemeral().ID) })
+	}
+	for _, refusal := range refusals {
+		if refusal.Message < len(r.tokens) {
+			q, why := r.reason(refusal)
+			r.submission.Refuse(q, r.tokens[refusal.Message], why)
+		}
+	}
+}
+
+// reason returns the proxy of a refusal, or nil, and the error for the publisher.
+func (r *receipt) reason(refusal ephemeral.Refusal) (*shard.Queue, error) {
+	i, found := slices.BinarySearchFunc(r.queues, refusal.ID, func(q *client.Queue, id uint64) int { return cmp.Compare(q.Ephemeral().ID, id) })
+	if !found || refusal.Reason == ephemeral.NoMemory {
+		return nil, errHomeFull
+	}
+	q := r.queues[i].Unwrap()
+	return q, queue.ErrNoRoom(q.Name(), refusal.Reason == ephemeral.Sealed)
+}
+
+// sendRemote is submitRemote that waits for the outcome, and returns the refusals. All entries must have tokens.
+func (b *Batch) sendRemote(mode ephemeral.Mode) []Refusal {
+	refused := make(chan []Refusal, 1)
+	order := &confirmOrder{confirmed: func(c Confirmation) { refused <- c.Refused }}
+	f := order.begin(1, 1, nil)
+	b.submitRemote(f, mode)
+	f.Done()
+	return <-refused // is signalled also when the store stops
+}
+
+// awaitHomes blocks while the messages of the virtual host fill the memory of a node to which the last Submit has sent some.
+func (b *Batch) awaitHomes() {
+	for _, p := range b.remote.sentTo {
+		if over := p.Full(b.host.Name()); over != nil {
+			b.Blockage.Set(counters.MemoryLimit)
+			select {
+			case <-over:
+			case <-p.Closed():
+			case <-b.Ended:
+			}
+			b.Blockage.Set(counters.NoLimit)
+		}
+	}
+}
