@@ -131,10 +131,13 @@ func (c *connMQTT) readUntil(deadline time.Time, handle func(packet.Packet) erro
 	}
 }
 
-// handleMessage handles a packet that must be a message.
+// handleMessage handles a packet that must be a message, or its PUBREL.
 func (c *connMQTT) handleMessage(p packet.Packet) error {
-	if m, ok := p.(*packet.Publish); ok {
-		return c.onPublish(m)
+	switch p := p.(type) {
+	case *packet.Publish:
+		return c.onPublish(p)
+	case *packet.Pubrel:
+		return c.write(&packet.Pubcomp{PacketID: p.PacketID})
 	}
 	return unexpected(p)
 }
@@ -210,6 +213,9 @@ func (c *connMQTT) arrive(subscriber string, p *packet.Publish) {
 func (c *connMQTT) accept(subscriber string, p *packet.Publish) error {
 	if c.arrive(subscriber, p); p.QoS == 0 {
 		return nil
+	}
+	if p.QoS == 2 {
+		return c.write(&packet.Pubrec{PacketID: p.PacketID})
 	}
 	return c.write(&packet.Puback{PacketID: p.PacketID})
 }

@@ -63,6 +63,26 @@ func (w *Workload) listenOnce(ctx context.Context, c *connMQTT, subscriber strin
 	return c.receiveFor(ctx, c.upTo(maxUnsubscribed))
 }
 
+// witness is the role of a clean session that subscribes with QoS 2 to the messages of the roaming devices. They repeat their messages
+// through other nodes, and it must get each once all the same.
+func witness(ctx context.Context, s *session) error {
+	subscriber := s.uniqueID()
+	c, err := dialMQTT(s, s.cleanStart(subscriber))
+	if err != nil {
+		return err
+	}
+	c.onPublish = func(p *packet.Publish) error { return c.accept(subscriber, p) }
+	record := c.history.Subscribe(history.Subscription{Connection: c.Connection, Subscriber: subscriber, Topic: exactlyOnce})
+	if err := c.subscribe(exactlyOnce, 2); err != nil {
+		return err
+	}
+	record.Return = c.history.Now()
+	if err := c.receiveFor(ctx, maxLifetime); err != nil {
+		return err
+	}
+	return c.close()
+}
+
 // receiveFor handles messages for a period, or until ctx ends.
 func (c *connMQTT) receiveFor(ctx context.Context, period time.Duration) (err error) {
 	for end := time.Now().Add(period); err == nil && ctx.Err() == nil && time.Now().Before(end); {

@@ -50,6 +50,7 @@ func (w *Workload) topicClients(home int) []client {
 		amqpClient("0-9-1 publisher to news", publish(open091, prompt(route{exchange: "amq.topic", key: news, topic: news, qos: 1}))),
 		mqttClient("MQTT publisher to jobs", publish(openMQTT, onTopic(jobs, 1))),
 		mqttClient("MQTT listener", w.listen(fmt.Sprint("listener-", home))),
+		mqttClient("MQTT witness", witness),
 		mqttClient("MQTT worker", share),
 		mqttClient("MQTT client with a will", bequeath(fmt.Sprint("testator-", home))),
 		mqttClient("MQTT retainer", w.retain),
