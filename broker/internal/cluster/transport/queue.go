@@ -17,7 +17,7 @@ var errOverflow = errors.New("the peer takes messages more slowly than this node
 // A queue has the messages that wait for the writer of a connection.
 //
 // When wire.Log is full, its new messages are dropped: many groups that catch up at once can fill it on a sound connection, and raft repeats
-// them. So are those of wire.Direct, which may be lost or are repeated. When another class is full, the queue drops everything and the connection ends.
+// them. A full wire.Direct drops too: QoS 0 may be lost, and streams repeat. When another class is full, the queue drops everything and the connection ends.
 type queue struct {
 	ready chan struct{} // has a value after the first message that the writer has not seen
 

@@ -246,8 +246,8 @@ func (p *pool) recycle(s *segment) {
 	p.remove(s)
 }
 
-// surplus returns how many released files the pool may keep beyond the reserve and the next file. No goroutine would trim those of a
-// manual pool.
+// surplus returns how many released files the pool may keep beyond the reserve and the next file. A manual pool keeps none,
+// because it has no goroutine to trim them.
 func (p *pool) surplus() int {
 	if p.manual {
 		return 0

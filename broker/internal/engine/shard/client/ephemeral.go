@@ -81,7 +81,7 @@ func (st *Store) Disconnect() {
 // IsProxy reports whether the queue stands for an ephemeral object of another node.
 func (q *Queue) IsProxy() bool { return q.Ephemeral().IsProxy() }
 
-// Counts returns the counts of an ephemeral object's queue for its proxies, without those of a companion.
+// Counts returns the counts of an ephemeral object's queue for its proxies. It leaves out a companion's messages.
 func (q *Queue) Counts() ephemeral.Counts { return ephemeral.Counts(q.Unwrap().Metrics()) }
 
 // SetCounts gives a proxy the counts of its home.

@@ -12,7 +12,7 @@ import (
 // A home never makes its stream wait for memory, since the stream serves all virtual hosts. It tells the peer instead, and the peer's
 // publishers wait as they do for their own node's memory.
 
-// alarms has the virtual hosts whose messages fill their memory on a peer, and those of which the peer was told so about this node.
+// alarms has the virtual hosts that are out of memory: full has the peer's, and given has the ones that this node has reported to the peer.
 type alarms struct {
 	any atomic.Bool // full has entries
 

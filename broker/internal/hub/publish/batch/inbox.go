@@ -66,7 +66,7 @@ func (in *Inbox) Add(m *message.Message, key *record.DedupKey) {
 	b.once.tag = nil
 }
 
-// An inbox keeps so much memory for the next parcel, and so many targets beyond those of this parcel. Their queues may have ended.
+// These bound the memory that an inbox keeps for the next parcel, and the unused targets that it keeps, whose queues may have ended.
 const (
 	maxKeptBytes   = 1 << 20
 	maxKeptTargets = 256
