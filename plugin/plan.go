@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
@@ -174,18 +176,12 @@ func (p *planner) admit(ctx context.Context, r *planned) error {
 	if p.local || p.forbidden {
 		return nil
 	}
-	live := r.source.DeepCopyObject().(client.Object)
-	err := p.cluster.Client.Get(ctx, client.ObjectKeyFromObject(r.source), live)
-	tried := r.source.DeepCopyObject().(v1alpha1.Topology)
-	switch {
-	case apierrors.IsNotFound(err):
-		err = p.cluster.Client.Create(ctx, tried, client.DryRunAll)
-	case err == nil:
-		tried.SetResourceVersion(live.GetResourceVersion())
-		tried.SetFinalizers(live.GetFinalizers())
-		tried.SetOwnerReferences(live.GetOwnerReferences())
-		err = p.cluster.Client.Update(ctx, tried, client.DryRunAll)
-	}
+	var tried v1alpha1.Topology
+	overtaken := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
+	err := retry.OnError(retry.DefaultBackoff, overtaken, func() error {
+		tried = r.source.DeepCopyObject().(v1alpha1.Topology)
+		return p.dryRun(ctx, tried)
+	})
 	switch {
 	case err == nil:
 		tried.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(r.Kind))
@@ -200,6 +196,24 @@ func (p *planner) admit(ctx context.Context, r *planned) error {
 		return cluster.Explain(err)
 	}
 	return nil
+}
+
+// dryRun updates or creates an object in a dry run. It fails if the operator or a user writes the object meanwhile.
+func (p *planner) dryRun(ctx context.Context, o v1alpha1.Topology) error {
+	live := o.DeepCopyObject().(client.Object)
+	err := p.cluster.Client.Get(ctx, client.ObjectKeyFromObject(o), live)
+	if apierrors.IsNotFound(err) {
+		return p.cluster.Client.Create(ctx, o, client.DryRunAll)
+	} else if err != nil {
+		return err
+	}
+	o.SetResourceVersion(live.GetResourceVersion())
+	o.SetFinalizers(live.GetFinalizers())
+	o.SetOwnerReferences(live.GetOwnerReferences())
+	if err = p.cluster.Client.Update(ctx, o, client.DryRunAll); apierrors.IsNotFound(err) { // it was deleted, and its namespace may well exist
+		return apierrors.NewConflict(schema.GroupResource{}, o.GetName(), err)
+	}
+	return err
 }
 
 // immutable is part of the message of every rule for immutable fields.
