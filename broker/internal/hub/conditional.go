@@ -15,10 +15,27 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// A premise is a queue whose condition must hold until the catalogue has decided about its deletion.
+// A premise is a queue whose condition must hold until the catalogue has decided about its deletion. Without a queue it stands for the
+// clean sessions and exclusive queues of a virtual host, which must stay empty.
 type premise struct {
 	queue     *Queue
 	condition shard.Condition
+	host      *VirtualHost
+}
+
+// A hold makes a premise last. It has one of the fields, or none if its queue needs no claim.
+type hold struct {
+	claim *client.DeletionClaim
+	seal  *seal
+}
+
+func (p premise) hold(ctx context.Context, lease uint64) (h hold, err error) {
+	if p.queue == nil {
+		h.seal, err = p.host.seal(ctx, lease)
+	} else {
+		h.claim, err = p.queue.ClaimDeletion(ctx, p.condition)
+	}
+	return h, err
 }
 
 const (
@@ -28,53 +45,64 @@ const (
 	releaseTimeout = time.Second
 )
 
-// submitIf is member.Node.Submit for deletions whose queues are locked. It holds their claims, if they need any, until the outcome is known.
+// submitIf is member.Node.Submit for deletions whose queues are locked. It holds their premises until the outcome is known.
 func (h editor) submitIf(ctx context.Context, r metadata.Request, premises []premise) ([]object.Result, error) {
 	if r.DryRun || len(premises) == 0 {
 		return h.node.Submit(ctx, r)
 	}
 	var err error
-	if r.Lease, err = h.node.Lease(ctx); err != nil { // the claims end with it
+	if r.Lease, err = h.node.Lease(ctx); err != nil { // the holds end with it
 		return nil, err
 	}
-	claims, err := claimDeletions(ctx, premises)
+	holds, err := holdAll(ctx, r.Lease, premises)
 	if err != nil {
-		release(claims)
+		h.release(holds)
 		return nil, err
 	}
 	results, err := h.node.Submit(ctx, r)
-	if errcode.CodeOf(err) == errcode.Unavailable && len(claims) > 0 {
-		h.releaseAfterOutcome(claims)
+	if errcode.CodeOf(err) == errcode.Unavailable && len(holds) > 0 {
+		h.releaseAfterOutcome(holds)
 	} else if !h.stopping() { // otherwise the outcome is unknown, too, and the end of the lease frees them
-		release(claims)
+		h.release(holds)
 	}
 	return results, err
 }
 
-func claimDeletions(ctx context.Context, premises []premise) ([]*client.DeletionClaim, error) {
-	claims := make([]*client.DeletionClaim, len(premises))
+func holdAll(ctx context.Context, lease uint64, premises []premise) ([]hold, error) {
+	holds := make([]hold, len(premises))
 	errs := make([]error, min(len(premises), maxClaiming))
 	var claiming crash.Group
 	for first := range errs {
 		claiming.Go(func() { // ends with its first error; each claim has a timeout
 			for i := first; i < len(premises) && errs[first] == nil; i += maxClaiming {
-				claims[i], errs[first] = premises[i].queue.ClaimDeletion(ctx, premises[i].condition)
+				holds[i], errs[first] = premises[i].hold(ctx, lease)
 			}
 		})
 	}
 	claiming.Wait()
-	return slices.DeleteFunc(claims, func(c *client.DeletionClaim) bool { return c == nil }), cmp.Or(errs...)
+	return slices.DeleteFunc(holds, func(h hold) bool { return h == hold{} }), cmp.Or(errs...)
 }
 
-func release(claims []*client.DeletionClaim) {
+func (h editor) release(holds []hold) {
+	var claims []*client.DeletionClaim
+	for _, held := range holds {
+		if held.seal != nil {
+			held.seal.End(false)
+		} else {
+			claims = append(claims, held.claim)
+		}
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	client.ReleaseDeletions(ctx, claims...)
+	if len(claims) < len(holds) {
+		h.store.Ephemerals().CatchUp(ctx) //nolint:errcheck // the other nodes end their seals when they respond again
+	}
 }
 
-// releaseAfterOutcome releases the claims of a request that may still take effect, in the background. It has, or never will, once a
+// releaseAfterOutcome releases the holds of a request that may still take effect, in the background. It has, or never will, once a
 // later request has had its turn.
-func (h editor) releaseAfterOutcome(claims []*client.DeletionClaim) {
+func (h editor) releaseAfterOutcome(holds []hold) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if h.closed.Load() {
@@ -83,7 +111,7 @@ func (h editor) releaseAfterOutcome(claims []*client.DeletionClaim) {
 	h.running.Go(func() { // ends when the leader of the metadata answers, or the broker stops
 		for {
 			if _, err := h.node.Submit(context.Background(), metadata.Request{}); err == nil {
-				release(claims)
+				h.release(holds)
 				return
 			}
 			if !syncs.Sleep(discardInterval, h.closing) {

@@ -124,7 +124,7 @@ func (l *deletionLocks) ask(q *Queue, c shard.Condition, lock bool, messages *in
 
 // add records a queue that is locked on a condition. A queue that another caller has locked is that caller's to unlock.
 func (l *deletionLocks) add(q *Queue, c shard.Condition, asked client.LockResult) {
-	l.premises = append(l.premises, premise{q, c})
+	l.premises = append(l.premises, premise{queue: q, condition: c})
 	if asked.Mine {
 		l.locked = append(l.locked, q)
 	}
@@ -159,23 +159,37 @@ func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bo
 		l.silence = others.CatchUp(context.Background()) // for the counts of the proxies
 	}
 	const check, lock = false, true
-	return l.emptyQueues(v, c, t, check) && (l.dryRun || l.emptyQueues(v, c, t, lock))
+	if !l.emptyQueues(v, c, t, check) || !l.dryRun && !l.emptyQueues(v, c, t, lock) {
+		return false
+	}
+	if l.hub.store.Ephemerals() != nil {
+		l.premises = append(l.premises, premise{host: v})
+	}
+	return true
 }
 
 // emptyQueues reports whether no queue of a virtual host has messages; otherwise it refuses the change.
 func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.Toll, lock bool) bool {
+	refuse := func(q *Queue, messages int) bool {
+		t.Messages = max(t.Messages, messages)
+		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: its queues hold %d messages, %d of them queue '%s'", v.Name(), t.Messages, messages, q.Name())
+	}
 	empty := shard.Condition{Without: shard.AllMessages}
 	for _, q := range v.Queues.All() {
+		if q.Ephemeral() != nil { // a seal locks it
+			if m := q.Unwrap().Metrics(); m.Ready+m.Unacked+m.DeadLetters > 0 {
+				return refuse(q, m.Ready+m.Unacked+m.DeadLetters)
+			}
+			if q = q.Companion(); q == nil {
+				continue
+			}
+		}
 		var messages int
-		asked, err := l.ask(q, empty, lock && !q.IsProxy(), &messages)
-		if m := q.Metrics(); err == nil && q.Ephemeral() != nil { // its messages are on another node, or in its companion
-			messages = m.Ready + m.Unacked + m.DeadLetters
+		asked, err := l.ask(q, empty, lock, &messages)
+		if err != nil {
+			return refuse(q, messages)
 		}
-		if err != nil || messages > 0 && q.Ephemeral() != nil {
-			t.Messages = max(t.Messages, messages)
-			return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: its queues hold %d messages, %d of them queue '%s'", v.Name(), t.Messages, messages, q.Name())
-		}
-		if lock && !q.IsProxy() {
+		if lock {
 			l.add(q, empty, asked)
 		}
 	}

@@ -112,26 +112,65 @@ func TestFullExclusiveQueueRefusesOtherNodes(t *testing.T) {
 	})
 }
 
-func TestDeadLettersReachAnExclusiveQueue(t *testing.T) {
+// Each transaction fits when it begins to commit, and both together do not.
+func TestTransactionsOfOtherNodesKeepToTheLimitOfAnExclusiveQueue(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
-		_, s := f.nodes[2].listener("mine", nil, "dead")
-		n := f.nodes[1]
-		n.queue("source", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": "dead"}})
-		p := n.publisher(message.AMQP091)
-		p.send("", "source", durable("m"))
-		p.settle()
-		taken := newSink()
-		c := n.consume("source", taken, hub.ConsumerOptions{})
-		taken.expect(f.T, "m")
-		f.loseOf(replication.Parcels, 100)
-		c.Settle(queue.Reject, hub.Range{From: 1, To: 1})
+		q := f.nodes[2].exclusiveQueue("mine", object.Arguments{"x-max-length": int64(1), "x-overflow": "reject-publish"}, "t")
+		f.nodes[1].bound("other", "t", nil)
+		f.network.SetLatency(time.Millisecond)
+		commit := func(n *failoverNode) error {
+			p := n.publisher(message.AMQP091)
+			p.send("amq.topic", "t", durable("m"))
+			return p.Commit(nil)
+		}
+		outcomes := make(chan error)
+		for _, n := range f.nodes[:2] {
+			go func() { outcomes <- commit(n) }()
+		}
+		if a, b := <-outcomes, <-outcomes; (a == nil) == (b == nil) || q.Stats().Ready != 1 {
+			f.Errorf("the transactions have left %d messages: %v, %v", q.Stats().Ready, a, b)
+		}
+
+		_, err := q.Purge()
+		check(f.T, err)
+		f.loseOf(replication.Requests, 100)
+		go func() { outcomes <- commit(f.nodes[1]) }()
 		time.Sleep(time.Second)
-		f.kill(f.nodes[0]) // the leader of the source, which must not have given the message up
+		f.kill(f.nodes[1])
+		<-outcomes
 		f.loses.Store(nil)
-		if time.Sleep(10 * time.Second); len(s.all())+len(taken.all()) != 2 {
-			f.Errorf("the exclusive queue has %q, and the source's consumer %q", s.all(), taken.all())
+		if time.Sleep(10 * time.Second); commit(f.nodes[0]) != nil || q.Stats().Ready != 1 {
+			f.Errorf("after the transaction of a lost node the queue has %d messages", q.Stats().Ready)
 		}
 	})
+}
+
+// The leader of the source is lost before the queue has the dead letter, or before it has learnt that.
+func TestDeadLetterReachesAnExclusiveQueueOnce(t *testing.T) {
+	for _, losesFrom := range []int{0, 2} {
+		withMembers(t, 3, func(f *failover) {
+			_, s := f.nodes[2].listener("mine", nil, "dead")
+			n := f.nodes[1]
+			n.queue("source", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": "dead"}})
+			p := n.publisher(message.AMQP091)
+			p.send("", "source", durable("m"))
+			p.settle()
+			taken := newSink()
+			c := n.consume("source", taken, hub.ConsumerOptions{})
+			taken.expect(f.T, "m")
+			silent := f.nodes[losesFrom].hub.Node().Member()
+			f.loses.Store(new(func(m replication.Message) bool {
+				return m.PeerMessage != nil && m.PeerMessage.Service == replication.Parcels && m.PeerMessage.From == silent
+			}))
+			c.Settle(queue.Reject, hub.Range{From: 1, To: 1})
+			time.Sleep(time.Second)
+			f.kill(f.nodes[0])
+			f.loses.Store(nil)
+			if time.Sleep(10 * time.Second); len(s.all()) != 1 || len(taken.all()) != 1 {
+				f.Errorf("the exclusive queue has %q, and the source's consumer %q", s.all(), taken.all())
+			}
+		})
+	}
 }
 
 func TestExclusiveQueueKeepsAnAutoDeleteExchange(t *testing.T) {
@@ -164,6 +203,40 @@ func TestVirtualHostWithMessagesOnAnotherNodeIsNotEmpty(t *testing.T) {
 		root := object.Object{Key: object.Key{Kind: object.KindVirtualHost, Name: "/"}, Spec: []byte("{}")}
 		if r, err := f.nodes[1].change(object.Change{Object: root, Delete: object.DeleteIfEmpty}); r.Reason != object.ReasonNotEmpty {
 			f.Errorf("%+v, %v", r, err)
+		}
+	})
+}
+
+func TestDeletionOfAnEmptyVirtualHostSealsTheQueuesOfAllNodes(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		deleter, home := f.nodes[1], f.nodes[2]
+		home.exclusiveQueue("mine", nil, "exclusive")
+		home.subscriber("clean", "clean", 1)
+		home.subscriber("member", "$share/g/shared", 1)
+		refusals := func() int {
+			p := home.publisher(message.MQTT)
+			for _, key := range []string{"exclusive", "clean", "shared"} {
+				p.send("amq.topic", key, durable("m"))
+			}
+			return len(p.settle())
+		}
+		f.loseCalls(func(uint64) bool { return true })
+		var deletion sync.WaitGroup
+		deletion.Go(func() {
+			c := wish(object.KindVirtualHost, "", "/", "{}")
+			c.Delete = object.DeleteIfEmpty
+			if r, err := deleter.change(c); err == nil {
+				f.Errorf("a deletion whose node was lost: %+v", r)
+			}
+		})
+		time.Sleep(time.Second)
+		if n := refusals(); n != 3 {
+			f.Errorf("%d of 3 messages are refused that the deletion would take", n)
+		}
+		f.kill(deleter)
+		deletion.Wait()
+		if time.Sleep(10 * time.Second); refusals() != 0 {
+			f.Error("the seal has outlasted its node")
 		}
 	})
 }

@@ -245,7 +245,7 @@ func (h editor) undeclareQueue(ctx context.Context, q *Queue, c shard.Condition)
 	if c == (shard.Condition{}) {
 		return h.applyOne(ctx, deletionOfQueue(q))
 	}
-	return outcome(h.submitIf(ctx, h.clientRequest(deletionOfQueue(q)), []premise{{q, c}}))
+	return outcome(h.submitIf(ctx, h.clientRequest(deletionOfQueue(q)), []premise{{queue: q, condition: c}}))
 }
 
 func deletionOfQueue(q *Queue) object.Change {

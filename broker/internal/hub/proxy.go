@@ -16,7 +16,7 @@ type observer struct{ *Hub }
 
 var _ ephemeral.Observer = observer{}
 
-// Begin makes the proxy of another node's session or queue.
+// Begin makes the proxy of another node's session, queue or seal.
 func (h observer) Begin(ref *ephemeral.Ref, first ephemeral.Record) (p ephemeral.Proxy, objects bool) {
 	switch r := first.(type) {
 	case *ephemeral.Session:
@@ -26,6 +26,11 @@ func (h observer) Begin(ref *ephemeral.Ref, first ephemeral.Record) (p ephemeral
 	case *ephemeral.Queue:
 		if v := h.hostAt(r.Place); v != nil {
 			return v.Queues.beginProxy(ref, r)
+		}
+	case *ephemeral.Seal:
+		if v := h.hostAt(r.Place); v != nil {
+			s, empty := v.sealHere()
+			return s, !empty
 		}
 	}
 	return nil, false

@@ -52,14 +52,6 @@ func (q limits) refuse(m *message.Message, delivery uint8) error {
 	return queue.ErrNoRoom(q.name, q.sealed)
 }
 
-// MayRefuse reports whether a transient queue has a limit at which it refuses messages. It is safe for concurrent use.
-func (q *Queue) MayRefuse() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	o := q.Items().Options()
-	return o.Overflow != queue.DropHead && (o.HasMaxLength || o.HasMaxBytes)
-}
-
 // addInFlight counts a message that is on its way, so that the check of the next message includes it.
 func (q limits) addInFlight(key uint64, size uint32) {
 	q.inFlight++
@@ -88,13 +80,14 @@ func ErrTransactionFull(q *Queue, sealed bool) error {
 	if sealed {
 		state = "being deleted"
 	}
-	return &TransactionFullError{q, errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' is %s", q.name, q.host.Name(), state)}
+	return &TransactionFullError{q, sealed, errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' is %s", q.name, q.host.Name(), state)}
 }
 
 // A TransactionFullError is the error of ErrTransactionFull.
 type TransactionFullError struct {
-	Queue *Queue
-	err   *errcode.Error
+	Queue  *Queue
+	Sealed bool
+	err    *errcode.Error
 }
 
 func (e *TransactionFullError) Error() string { return e.err.Text }

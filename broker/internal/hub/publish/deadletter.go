@@ -226,6 +226,9 @@ func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e messag
 		if confirmed == nil {
 			token = 0
 		}
+		if letters[i].Durable {
+			p.batch.BeginMove(letters[i].MoveKey(d.queue.Identity()))
+		}
 		letters[i].Err = d.route(p, &letters[i], dead[i], token)
 	}
 	return p
@@ -243,14 +246,15 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 		postpone(letters, s.CheckLeader()) // the next leader has them
 		return
 	}
+	defer p.batch.ForgetMoved()()
 	p.Submit()
 	for _, r := range <-refused { // is signalled also when the broker stops
 		d.refused(&letters[r.Token-1], r)
 	}
 }
 
-// move publishes and settles dead letters in one transaction. It returns false if that is refused for their size, for a full queue
-// or for an ephemeral one: only submit can tell which queues take which letters then.
+// move publishes and settles dead letters in one transaction. It returns false if that is refused for their size or for a full
+// queue: only submit can tell which queues take which letters then.
 func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
 	p, taken := d.routeAll(letters, dead, e, nil), false
 	err := p.batch.MoveDead(d.queue.Shard(), !d.atLeastOnce, func(id record.TransactionID, deadline time.Time) (err error) {

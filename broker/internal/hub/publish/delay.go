@@ -118,7 +118,7 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
 	p.byClient = true
 	for i := range run {
 		if from != nil {
-			p.batch.BeginMove(from, &run[i])
+			p.batch.BeginMove(run[i].Key(from.Number()))
 		}
 		p.publishDue(&run[i])
 	}

@@ -90,15 +90,21 @@ func (q *Queue) SetCounts(c *ephemeral.Counts) { q.SetMetrics(tally.QueueMetrics
 // An accompanied is the Subscriber of a clean session that may have a second queue in a shard, for its shared subscriptions.
 type accompanied interface{ CompanionQueue() *Queue }
 
+// Companion returns the queue for the shared subscriptions of a clean session; nil if there is none.
+func (q *Queue) Companion() *Queue {
+	if s, ok := q.Subscriber().(accompanied); ok && q.Ephemeral() != nil {
+		return s.CompanionQueue()
+	}
+	return nil
+}
+
 // Metrics reads the queue's counts without waiting for its owner. A clean session's include the messages of its shared subscriptions.
 func (q *Queue) Metrics() tally.QueueMetrics {
 	m := q.Unwrap().Metrics()
-	if s, ok := q.Subscriber().(accompanied); ok && q.Ephemeral() != nil {
-		if second := s.CompanionQueue(); second != nil {
-			o := second.Unwrap().Metrics()
-			m.Ready, m.Unacked, m.Bytes = m.Ready+o.Ready, m.Unacked+o.Unacked, m.Bytes+o.Bytes
-			m.Published, m.Delivered, m.Settled = m.Published+o.Published, m.Delivered+o.Delivered, m.Settled+o.Settled
-		}
+	if second := q.Companion(); second != nil {
+		o := second.Unwrap().Metrics()
+		m.Ready, m.Unacked, m.Bytes = m.Ready+o.Ready, m.Unacked+o.Unacked, m.Bytes+o.Bytes
+		m.Published, m.Delivered, m.Settled = m.Published+o.Published, m.Delivered+o.Delivered, m.Settled+o.Settled
 	}
 	return m
 }

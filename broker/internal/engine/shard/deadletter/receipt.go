@@ -12,6 +12,11 @@ import (
 //	item uvarint | name of the queue that has it
 type Receipt = record.MessageID
 
+// MoveKey returns the key by which clean sessions and exclusive queues take a durable dead letter of a queue only once.
+func (l *Letter) MoveKey(queue uint64) record.DedupKey {
+	return record.DedupKey{Producer: queue, MessageID: record.MessageID{Tag: string(binary.AppendUvarint(nil, l.ID))}}
+}
+
 func appendReceipts(to []Receipt, item uint64, queues []string) []Receipt {
 	for _, name := range queues {
 		to = append(to, Receipt{Tag: string(binary.AppendUvarint(nil, item)) + name})

@@ -55,8 +55,8 @@ type Options struct {
 
 // An Observer makes the proxies, and takes the messages for this node's objects. The goroutines of the streams call it.
 type Observer interface {
-	// Begin makes the proxy for a *Session or a *Queue, or returns nil if its virtual host is gone. With objects, the home must give
-	// the name up: a log has it, or may get it.
+	// Begin makes the proxy for the first record of an object, or returns nil if its virtual host is gone. With objects, the home must
+	// give the object up: a log has its name or may get it, or a seal comes too late.
 	Begin(ref *Ref, r Record) (p Proxy, objects bool)
 	// NewInbox returns the inbox for the messages from a peer.
 	NewInbox(from *Peer) Inbox
@@ -71,6 +71,7 @@ type Node struct {
 	observer Observer
 	running  crash.Group
 	clock    atomic.Uint64 // the highest id that the node has seen; see Ref.ID
+	tickets  atomic.Uint64 // the last Ticket
 	taken    Taken
 	changed  syncs.Signal // of view, and of the peers' snapshots
 

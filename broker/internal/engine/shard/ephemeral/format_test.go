@@ -35,6 +35,7 @@ var examples = []struct {
 	{&objection{}, "09 8120"},
 	{&yield{}, "0a 8120"},
 	{&question{}, "0b 8120"},
+	{&Seal{Place{"/", 3, 0}}, "0c 8120 012f 03 00"},
 }
 
 func TestRecordsKeepTheirFormat(t *testing.T) {
@@ -76,9 +77,12 @@ func (l *listing) Add(m *message.Message, key *record.DedupKey) {
 	l.lines = append(l.lines, fmt.Sprintf("%s from %d until %d, %v, to %v", m.Payload, m.Origin, m.Expiry, key, l.to))
 }
 
-func (l *listing) Submit(mode Mode) []Refusal {
-	return []Refusal{{Message: len(l.lines) - 1, ID: uint64(mode), Reason: Sealed}}
+func (l *listing) Submit(t Ticket) []Refusal {
+	return []Refusal{{Message: len(l.lines) - 1, ID: uint64(t), Reason: Sealed}}
 }
+
+func (*listing) Resolve(Ticket, bool) {}
+func (*listing) Close()               {}
 
 // clockAhead is Peers whose clocks are ahead by so many milliseconds.
 type clockAhead int64
@@ -94,7 +98,7 @@ func readerInto(l *listing) *parcelReader {
 
 func exampleParcel(destinations int) []byte {
 	var p Parcel
-	p.Begin(Insist, 0)
+	p.Begin(300, 0)
 	to := make([]Destination, destinations)
 	to[0] = Destination{ID: 4097, QoS: 2}
 	p.Add(&message.Message{Encoding: message.MQTT, Payload: []byte("a"), Origin: 5, Expiry: 1000}, nil, to)
@@ -110,7 +114,7 @@ func TestParcelIsReadAsItWasWritten(t *testing.T) {
 	if !slices.Equal(got.lines, want) {
 		t.Errorf("got %q, want %q", got.lines, want)
 	}
-	if refusals := decodeRefusals(body(reply)); !slices.Equal(refusals, []Refusal{{Message: 2, ID: uint64(Insist), Reason: Sealed}}) {
+	if refusals := decodeRefusals(body(reply)); !slices.Equal(refusals, []Refusal{{Message: 2, ID: 300, Reason: Sealed}}) {
 		t.Errorf("refusals %v", refusals)
 	}
 	if !isQuick(exampleParcel(maxQuickDestinations-1)) || isQuick(exampleParcel(maxQuickDestinations)) {
@@ -122,6 +126,7 @@ func FuzzParcel(f *testing.F) {
 	f.Add(exampleParcel(2))
 	f.Add([]byte{kindCompletion, 6, 7, 0})
 	f.Add([]byte{kindAlarm, 1, 1, '/'})
+	f.Add([]byte{kindOutcome, 1, 1})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var got listing
 		readerInto(&got).apply(data)

@@ -112,9 +112,9 @@ type Loss struct{ Sessions, Queues int }
 
 func (l *Loss) add(r *Ref, n int) {
 	switch {
-	case !r.isSession:
+	case r.kind == kindQueue:
 		l.Queues += n
-	case !r.logged.Load():
+	case r.kind == kindSession && !r.logged.Load():
 		l.Sessions += n
 	}
 }

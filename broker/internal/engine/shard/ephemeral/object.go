@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 )
 
-// An Object is a session or a queue on its home.
+// An Object is a session, a queue or a seal on its home.
 type Object interface {
-	// Describe sends the records from which a peer makes a proxy in the present state: a *Session or a *Queue, and its changes.
+	// Describe sends the records from which a peer makes a proxy in the present state: its first record, and its changes.
 	Describe(send func(Record))
 	// Counts returns the present counts of the object's queue. It must not wait.
 	Counts() Counts
@@ -18,7 +18,7 @@ type Object interface {
 	Yield(lost bool)
 }
 
-// A Proxy is a session or a queue on another node than its home. One goroutine calls it.
+// A Proxy is an Object on another node than its home. One goroutine calls it.
 type Proxy interface {
 	// Apply applies a change, which may be a repetition.
 	Apply(r Record)
@@ -31,14 +31,14 @@ type Ref struct {
 	// ID is unique in the cluster, and above the ids of all objects that the home knew of when this one began.
 	ID uint64
 
-	node      *Node
-	lease     uint64
-	home      *Peer  // nil on the home
-	object    Object // nil in a proxy
-	isSession bool
-	logged    atomic.Bool // see Session.Logged
-	objected  atomic.Bool
-	counted   atomic.Bool // the object is in Node.counted
+	node     *Node
+	lease    uint64
+	home     *Peer       // nil on the home
+	object   Object      // nil in a proxy
+	kind     kind        // of its first record
+	logged   atomic.Bool // see Session.Logged
+	objected atomic.Bool
+	counted  atomic.Bool // the object is in Node.counted
 
 	mu        sync.Mutex // held while a record about the object is sent
 	announced bool       // guarded by mu; between Begin and End
@@ -65,10 +65,9 @@ func (n *Node) observeID(id uint64) {
 	}
 }
 
-// Begin announces an object by its first record, a *Session or a *Queue. End must follow.
+// Begin announces an object by its first record: a *Session, a *Queue or a *Seal. End must follow.
 func (r *Ref) Begin(o Object, first Record) {
-	_, r.isSession = first.(*Session)
-	r.object = o
+	r.kind, r.object = first.kind(), o
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.announced = true
@@ -100,7 +99,7 @@ func (r *Ref) End() {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.isSession {
+	if r.kind == kindSession {
 		for _, p := range r.node.view.Load().peers {
 			p.sendProgress() // the client's next connection may be there
 		}

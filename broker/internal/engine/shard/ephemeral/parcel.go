@@ -13,10 +13,11 @@ import (
 
 // The stream of messages has these records, with numbers in unsigned LEB128:
 //
-//	parcel     = 1 | wide u8 | mode u8 | (message as in the journal | origin | flags u8 | [key] | [count | (id | QoS u8)…])…
+//	parcel     = 1 | wide u8 | ticket | (message as in the journal | origin | flags u8 | [key] | [count | (id | QoS u8)…])…
 //	reply      = (index of the message | id | reason u8)…
 //	completion = 2 | key…
 //	alarm      = 3 | on u8 | virtual host
+//	outcome    = 4 | ticket | commits u8
 //	key        = producer | packet identifier | tag
 //
 // A message without a list of destinations has the destinations of the message before it.
@@ -24,6 +25,7 @@ const (
 	kindParcel = 1 + iota
 	kindCompletion
 	kindAlarm
+	kindOutcome
 )
 
 const (
@@ -31,15 +33,14 @@ const (
 	flagDestinations
 )
 
-// A Mode says what the home does with the messages of a parcel.
-type Mode uint8
+// A Ticket names a transaction. The home reserves room for the messages of a parcel with a ticket, and keeps them until Peer.Resolve.
+type Ticket uint64
 
-// The modes are on the wire.
-const (
-	Offer  Mode = iota // a queue takes a message if it has room
-	Check              // no queue takes any, and the first that lacks room for them refuses
-	Insist             // the queues take them whatever their limits
-)
+// AtOnce is the Ticket of messages outside a transaction, which the queues take at once if they have room.
+const AtOnce Ticket = 0
+
+// NewTicket returns the ticket for a transaction.
+func (n *Node) NewTicket() Ticket { return Ticket(n.tickets.Add(1)) }
 
 // A Destination is an object that a message goes to.
 type Destination struct {
@@ -84,7 +85,10 @@ const (
 )
 
 func isQuick(record []byte) bool {
-	return len(record) > wideAt && len(record) <= maxQuickBytes && (record[0] != kindParcel || record[wideAt] == 0)
+	if len(record) <= wideAt || len(record) > maxQuickBytes {
+		return false
+	}
+	return record[0] != kindOutcome && (record[0] != kindParcel || record[wideAt] == 0)
 }
 
 // Bounds of the encoded fields, in bytes.
@@ -99,10 +103,10 @@ func MessageBytes(m *message.Message) int {
 }
 
 // Begin begins a parcel that will have about so many bytes.
-func (p *Parcel) Begin(mode Mode, size int) {
+func (p *Parcel) Begin(t Ticket, size int) {
 	p.data = stream.NewRecord(3 + size + destinationBytes)
 	p.start, p.last, p.listed = len(p.data), p.last[:0], 0
-	p.data = append(p.data, kindParcel, 0, byte(mode))
+	p.data = binary.AppendUvarint(append(p.data, kindParcel, 0), uint64(t))
 }
 
 // Len returns the bytes of the parcel.
@@ -153,6 +157,14 @@ func (p *Peer) Send(parcel *Parcel, done func([]Refusal, error)) {
 	parcel.data = nil
 }
 
+// Resolve has the home put the messages of a ticket into their queues, or drop them. It calls done, which must not block, when that has
+// happened or the stream has ended.
+func (p *Peer) Resolve(t Ticket, commits bool, done func()) {
+	c := codec.Codec{Out: binary.AppendUvarint(append(stream.NewRecord(2+binary.MaxVarintLen64), kindOutcome), uint64(t))}
+	c.Bool(&commits)
+	p.parcels.Send(c.Out, func([]byte, error) { done() })
+}
+
 func encodeRefusals(all []Refusal) []byte {
 	if len(all) == 0 {
 		return nil
@@ -185,7 +197,11 @@ type Inbox interface {
 	// Add adds a message of the parcel, whose bytes are valid until Submit returns. The key may be nil.
 	Add(m *message.Message, key *record.DedupKey)
 	// Submit gives the messages to their queues. The result is valid until the next call.
-	Submit(mode Mode) []Refusal
+	Submit(t Ticket) []Refusal
+	// Resolve ends the reservations of a ticket.
+	Resolve(t Ticket, commits bool)
+	// Close drops the remaining reservations, when the stream has ended.
+	Close()
 }
 
 // A parcelReader passes the records of a stream of messages on.
@@ -200,6 +216,7 @@ type parcelReader struct {
 func (p *Peer) serveParcels() {
 	r := parcelReader{peer: p, inbox: p.node.observer.NewInbox(p)}
 	p.parcels.Run(r.apply)
+	r.inbox.Close()
 }
 
 func (r *parcelReader) apply(data []byte) (reply []byte) {
@@ -214,6 +231,10 @@ func (r *parcelReader) apply(data []byte) (reply []byte) {
 	case kindAlarm:
 		on := in.Byte() != 0
 		r.peer.alarms.set(in.Text(), on)
+	case kindOutcome:
+		if t, commits := Ticket(in.Uvarint()), in.Byte() != 0; in.Err() == nil {
+			r.inbox.Resolve(t, commits)
+		}
 	default:
 		in.Require(false)
 	}
@@ -226,8 +247,7 @@ func (r *parcelReader) apply(data []byte) (reply []byte) {
 // readParcel submits the messages up to the first that is malformed.
 func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
 	in.Byte() // wide
-	mode, m, ahead := Mode(in.Byte()), &r.message, r.peer.node.o.Peers.ClockAhead(r.peer.lease.Member)
-	in.Require(mode <= Insist)
+	ticket, m, ahead := Ticket(in.Uvarint()), &r.message, r.peer.node.o.Peers.ClockAhead(r.peer.lease.Member)
 	for first := true; in.More(); first = false {
 		in.Resume(m.Decode(in.Rest()))
 		m.Origin = in.Uvarint()
@@ -246,7 +266,7 @@ func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
 		}
 	}
 	m.Properties, m.Payload = nil, nil // nothing keeps the parcel
-	return encodeRefusals(r.inbox.Submit(mode))
+	return encodeRefusals(r.inbox.Submit(ticket))
 }
 
 func (r *parcelReader) readDestinations(in *codec.Reader) {

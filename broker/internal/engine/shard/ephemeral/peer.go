@@ -156,12 +156,12 @@ func (p *Peer) change(id uint64, record Record) {
 			known.ref.logged.Store(r.Logged)
 			p.count(known.ref, 1)
 		} else {
-			ref := &Ref{ID: id, isSession: true}
+			ref := &Ref{ID: id}
 			ref.logged.Store(r.Logged)
 			p.begin(ref, r)
 		}
 		p.sendProgress()
-	case *Queue:
+	case *Queue, *Seal:
 		if !ok {
 			p.begin(&Ref{ID: id}, r)
 		}
@@ -182,7 +182,7 @@ func (p *Peer) change(id uint64, record Record) {
 }
 
 func (p *Peer) begin(ref *Ref, first Record) {
-	ref.node, ref.home, ref.lease = p.node, p, p.lease.Number
+	ref.node, ref.home, ref.lease, ref.kind = p.node, p, p.lease.Number, first.kind()
 	p.node.observeID(ref.ID)
 	made, objects := p.node.observer.Begin(ref, first)
 	if made != nil {

@@ -36,6 +36,7 @@ const (
 	kindObjection
 	kindYield
 	kindQuestion
+	kindSeal
 )
 
 var newRecord = [...]func() Record{
@@ -50,6 +51,7 @@ var newRecord = [...]func() Record{
 	kindObjection:     func() Record { return new(objection) },
 	kindYield:         func() Record { return new(yield) },
 	kindQuestion:      func() Record { return new(question) },
+	kindSeal:          func() Record { return new(Seal) },
 }
 
 var errMalformed = errors.New("a record about clean sessions or exclusive queues is malformed")
@@ -141,6 +143,12 @@ func (q *Queue) code(c *codec.Codec) {
 	c.Flags(&q.Durable, &q.AutoDelete)
 	c.Bytes(&q.Arguments)
 }
+
+// A Seal begins an object that has the ephemeral queues and sessions of a virtual host stay empty, on all nodes. A node objects if one of
+// its own has messages.
+type Seal struct{ Place }
+
+func (*Seal) kind() kind { return kindSeal }
 
 // A Binding binds a queue to the exchange that had a name at a revision, or unbinds it.
 type Binding struct {

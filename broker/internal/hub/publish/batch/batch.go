@@ -305,7 +305,7 @@ func (b *Batch) Submit() {
 		b.refused, f.tokens = nil, b.tokens
 		b.order.totals.ToConfirm.AddAny(uint64(b.tokens))
 	}
-	b.submitRemote(f, ephemeral.Offer)
+	b.submitRemote(f, ephemeral.AtOnce)
 	for _, s := range b.shard {
 		p := b.newPart(f, s.items) // before the messages are copied
 		s.shard.Enqueue(b.Claim, b.keep(s.items), p)

@@ -21,6 +21,14 @@ type Inbox struct {
 	batch    Batch // of the virtual host of the last parcel; the token of a message is its index plus one
 	route    []arrival
 	refusals []ephemeral.Refusal
+	reserved map[ephemeral.Ticket][]reservation
+}
+
+// A reservation has the messages of a parcel whose transaction has no outcome yet.
+type reservation struct {
+	shard.Reservation
+	host  *client.Host
+	bytes int64 // that are counted in its memory
 }
 
 // An arrival is a destination of the next messages.
@@ -73,10 +81,10 @@ const (
 )
 
 // Submit implements ephemeral.Inbox.
-func (in *Inbox) Submit(mode ephemeral.Mode) []ephemeral.Refusal {
+func (in *Inbox) Submit(t ephemeral.Ticket) []ephemeral.Refusal {
 	b := &in.batch
 	if in.refusals = in.refusals[:0]; len(b.local) > 0 {
-		in.submit(mode)
+		in.submit(t)
 		if memory := b.host.Memory(); memory.Full() {
 			in.peer.Block(b.host.Name(), func(ended <-chan struct{}) { memory.Wait(nil, ended) })
 		}
@@ -90,41 +98,60 @@ func (in *Inbox) Submit(mode ephemeral.Mode) []ephemeral.Refusal {
 	return in.refusals
 }
 
-func (in *Inbox) submit(mode ephemeral.Mode) {
+func (in *Inbox) submit(t ephemeral.Ticket) {
 	b := &in.batch
 	switch {
-	case mode == ephemeral.Check:
-		in.check()
-	case mode == ephemeral.Insist:
-		for _, it := range b.takeLocal() {
-			if q, ok := it.Queue.LockTransient(); ok {
-				q.Enqueue(b.host.Store().Now(), it.Message, it.QoS)
-				q.Unlock()
-			}
-		}
 	case b.farExceedsShare():
 		in.refuseAll()
+	case t != ephemeral.AtOnce:
+		in.reserve(t)
 	default:
 		b.submitLocal(b.host.Store().Now())
 		for _, r := range b.refused {
-			in.refuse(int(r.Token-1), r.Queue.Unwrap(), r.Err)
+			in.refuse(int(r.Token-1), r.Queue.Unwrap(), errors.Is(r.Err, queue.ErrSealed))
 		}
 		b.refused = nil
 	}
 }
 
-// check refuses the first message if a queue lacks room for the parcel's messages.
-func (in *Inbox) check() {
-	room, err := shard.Reserve(in.batch.takeLocal())
-	room.Release()
+// reserve keeps the parcel's messages with room in their queues. It refuses the first message if a queue lacks room for them.
+func (in *Inbox) reserve(t ephemeral.Ticket) {
+	b := &in.batch
+	bytes := b.heldCost()
+	room, err := shard.Reserve(b.takeLocal())
 	if full, ok := errors.AsType[*shard.TransactionFullError](err); ok {
-		in.refuse(0, full.Queue, err)
+		in.refuse(0, full.Queue, full.Sealed)
+		return
+	}
+	if in.reserved == nil {
+		in.reserved = make(map[ephemeral.Ticket][]reservation)
+	}
+	b.host.Memory().AddTransient(bytes)
+	in.reserved[t] = append(in.reserved[t], reservation{room, b.host, bytes})
+}
+
+// Resolve implements ephemeral.Inbox.
+func (in *Inbox) Resolve(t ephemeral.Ticket, commits bool) {
+	for _, r := range in.reserved[t] {
+		if r.host.Memory().AddTransient(-r.bytes); commits {
+			r.Commit()
+		} else {
+			r.Release()
+		}
+	}
+	delete(in.reserved, t)
+}
+
+// Close implements ephemeral.Inbox.
+func (in *Inbox) Close() {
+	for t := range in.reserved {
+		in.Resolve(t, false)
 	}
 }
 
-func (in *Inbox) refuse(message int, q *shard.Queue, err error) {
+func (in *Inbox) refuse(message int, q *shard.Queue, sealed bool) {
 	r := ephemeral.Refusal{Message: message, ID: q.Ephemeral().ID, Reason: ephemeral.Full}
-	if errors.Is(err, queue.ErrSealed) {
+	if sealed {
 		r.Reason = ephemeral.Sealed
 	}
 	in.refusals = append(in.refusals, r)

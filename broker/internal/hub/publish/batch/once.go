@@ -16,7 +16,7 @@ type onceMessage struct {
 	tag *onceTag     // nil for messages without deduplication
 	by  client.Dedup // its Shard has the deduplication entry of a message that no other shard takes
 
-	move *onceTag // nil unless it is a due message; only ephemeral objects deduplicate it
+	move *onceTag // nil unless it is a due message or a dead letter; only ephemeral objects deduplicate it
 
 	offered []*onceTag // of the batch's messages for ephemeral objects on this node
 	spare   []onceTag  // for the next messages, allocated together

@@ -3,11 +3,13 @@ package batch
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -39,11 +41,11 @@ func (b *Batch) homeEntries(p *ephemeral.Peer) *shardEntries {
 }
 
 // submitRemote sends the batch's messages for proxies. The confirmation of f waits for them, unless f is nil.
-func (b *Batch) submitRemote(f *submission, mode ephemeral.Mode) {
+func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 	for _, h := range b.homes {
 		b.Claim.UseParcels()
 		for items := h.items; len(items) > 0; {
-			n := b.pack(mode, items)
+			n := b.pack(t, items)
 			h.home.Send(&b.remote.parcel, b.outcomeOf(f, items[:n]))
 			items = items[n:]
 		}
@@ -56,14 +58,14 @@ func (b *Batch) submitRemote(f *submission, mode ephemeral.Mode) {
 }
 
 // pack fills the parcel with the first messages of some entries, and returns how many entries it has taken.
-func (b *Batch) pack(mode ephemeral.Mode, items []entry) (n int) {
+func (b *Batch) pack(t ephemeral.Ticket, items []entry) (n int) {
 	r, size := b.remote, 0
 	for i := 0; i < len(items) && size < ephemeral.MaxParcelBytes; i++ {
 		if i == 0 || items[i].message != items[i-1].message {
 			size += ephemeral.MessageBytes(&b.messages[items[i].message])
 		}
 	}
-	for r.parcel.Begin(mode, size); n < len(items) && r.parcel.Len() < ephemeral.MaxParcelBytes; {
+	for r.parcel.Begin(t, size); n < len(items) && r.parcel.Len() < ephemeral.MaxParcelBytes; {
 		first := &items[n]
 		for r.to = r.to[:0]; n < len(items) && items[n].message == first.message; n++ {
 			r.to = append(r.to, ephemeral.Destination{ID: items[n].queue.Ephemeral().ID, QoS: items[n].qos})
@@ -138,13 +140,18 @@ func (r *receipt) reason(refusal ephemeral.Refusal) (*shard.Queue, error) {
 }
 
 // sendRemote is submitRemote that waits for the outcome, and returns the refusals. All entries must have tokens.
-func (b *Batch) sendRemote(mode ephemeral.Mode) []Refusal {
+func (b *Batch) sendRemote(t ephemeral.Ticket) []Refusal {
 	refused := make(chan []Refusal, 1)
 	order := &confirmOrder{confirmed: func(c Confirmation) { refused <- c.Refused }}
 	f := order.begin(1, 1, nil)
-	b.submitRemote(f, mode)
+	b.submitRemote(f, t)
 	f.Done()
-	return <-refused // is signalled also when the store stops
+	select {
+	case all := <-refused: // is signalled also when the store stops
+		return all
+	case <-time.After(shardrpc.Timeout): // a node that is cut off does not learn that its lease has ended
+		return []Refusal{{Token: 1, Err: ephemeral.ErrLeaseLost}}
+	}
 }
 
 // awaitHomes blocks while the messages of the virtual host fill the memory of a node to which the last Submit has sent some.

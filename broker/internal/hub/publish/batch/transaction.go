@@ -3,10 +3,12 @@ package batch
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -79,8 +81,19 @@ func (b *Batch) takeLocal() (all []shard.Enqueue) {
 	return all
 }
 
-// sendHeld sends messages that Hold has kept for proxies, and returns the refusals. The batch must be empty.
-func (b *Batch) sendHeld(items []shard.Enqueue, mode ephemeral.Mode) []Refusal {
+// A remoteReservation is room in the queues of other nodes, which have the messages for it.
+type remoteReservation struct {
+	ticket ephemeral.Ticket
+	homes  []*ephemeral.Peer
+}
+
+// reserveRemote sends the messages that Hold has kept for proxies. It fails if a queue has no room for them, and then none is taken.
+// The batch must be empty.
+func (b *Batch) reserveRemote(items []shard.Enqueue) (r remoteReservation, err error) {
+	if len(items) == 0 {
+		return r, nil
+	}
+	defer b.reset()
 	for i, it := range items {
 		if i == 0 || it.Message != items[i-1].Message {
 			b.Add(it.Message)
@@ -88,26 +101,37 @@ func (b *Batch) sendHeld(items []shard.Enqueue, mode ephemeral.Mode) []Refusal {
 		q := client.QueueOf(it.Queue)
 		*b.addTo(b.homeEntries(q.Ephemeral().Home())) = entry{message: int32(len(b.messages) - 1), queue: q, qos: it.QoS, token: 1}
 	}
-	defer b.reset()
-	return b.sendRemote(mode)
+	r.ticket = b.host.Store().Ephemerals().NewTicket()
+	for _, h := range b.homes {
+		r.homes = append(r.homes, h.home)
+	}
+	refused := b.sendRemote(r.ticket)
+	if len(refused) == 0 {
+		return r, nil
+	}
+	r.resolve(false)
+	if q := refused[0].Queue; q != nil {
+		return r, shard.ErrTransactionFull(q.Unwrap(), errors.Is(refused[0].Err, queue.ErrSealed))
+	}
+	return r, refused[0].Err
 }
 
-// checkHomes fails if a queue on another node would refuse messages of a transaction. It reserves nothing there, so transactions that
-// commit at the same time can take such a queue beyond its limit.
-func (b *Batch) checkHomes(items []shard.Enqueue) error {
-	items = slices.DeleteFunc(slices.Clone(items), func(it shard.Enqueue) bool { return !it.Queue.MayRefuse() })
-	if len(items) == 0 {
-		return nil
+// resolve returns when the messages are in their queues, or their room is free. Only a node that has lost its lease waits in vain.
+func (r remoteReservation) resolve(commits bool) {
+	if len(r.homes) == 0 {
+		return
 	}
-	refused := b.sendHeld(items, ephemeral.Check)
-	if len(refused) == 0 {
-		return nil
+	resolved, timeout := make(chan struct{}, len(r.homes)), time.After(shardrpc.Timeout)
+	for _, home := range r.homes {
+		home.Resolve(r.ticket, commits, func() { resolved <- struct{}{} })
 	}
-	first := refused[0]
-	if first.Queue == nil {
-		return first.Err
+	for range r.homes {
+		select {
+		case <-resolved:
+		case <-timeout:
+			return
+		}
 	}
-	return shard.ErrTransactionFull(first.Queue.Unwrap(), errors.Is(first.Err, queue.ErrSealed))
 }
 
 // heldCost returns the memory that the batch needs until it is committed.
@@ -150,9 +174,24 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 		part := h.parts.Part(s.Consumer.Queue().Shard())
 		part.Settle = append(part.Settle, s)
 	}
-	if err := b.checkHomes(h.remote); err != nil {
+	remote, err := b.reserveRemote(h.remote)
+	if err != nil {
 		return err
 	}
+	err = b.commitHere(&h)
+	if remote.resolve(err == nil); err != nil {
+		return err
+	}
+	b.commitDirect(&h.direct)
+	b.host.DelayTransient(h.transientDelays)
+	for _, s := range after {
+		s.Consumer.Settle(s.Outcome, s.Ranges...)
+	}
+	return nil
+}
+
+// commitHere commits the parts of a transaction in the shards, and in this node's transient queues.
+func (b *Batch) commitHere(h *heldMessages) error {
 	local, err := shard.Reserve(h.local)
 	if err != nil {
 		return err
@@ -167,13 +206,5 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 		return err
 	}
 	local.Commit()
-	if len(h.remote) > 0 {
-		b.sendHeld(h.remote, ephemeral.Insist) // only the loss of this node's lease fails it, and the rest is committed
-	}
-	b.commitDirect(&h.direct)
-	b.host.DelayTransient(h.transientDelays)
-	for _, s := range after {
-		s.Consumer.Settle(s.Outcome, s.Ranges...)
-	}
 	return nil
 }

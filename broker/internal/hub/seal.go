@@ -1,0 +1,73 @@
+package hub
+
+import (
+	"context"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// A seal is to the clean sessions and exclusive queues of a virtual host what claims are to its other queues: they refuse messages
+// until the catalogue has decided about its deletion. It is an ephemeral object, so it reaches all nodes and ends with its lease.
+// On the other nodes it is its own proxy.
+type seal struct {
+	host   *VirtualHost
+	ref    *ephemeral.Ref // nil in a proxy
+	locked []*Queue
+	ending sync.Once
+}
+
+// sealHere locks this node's ephemeral queues, and reports whether all of them are empty.
+func (v *VirtualHost) sealHere() (s *seal, empty bool) {
+	s = &seal{host: v}
+	for _, q := range append(v.Queues.Append(nil), v.sessions.Queues()...) {
+		if q.Ephemeral() == nil || q.IsProxy() {
+			continue
+		}
+		asked, err := q.LockForDeletion(shard.Condition{Without: shard.AllMessages}, true, new(int))
+		if err != nil {
+			return s, false
+		}
+		if asked.Mine {
+			s.locked = append(s.locked, q)
+		}
+	}
+	return s, true
+}
+
+// seal seals the virtual host on all nodes, under a lease. The caller ends the result, also after an error.
+func (v *VirtualHost) seal(ctx context.Context, lease uint64) (*seal, error) {
+	s, empty := v.sealHere()
+	if empty {
+		s.ref = v.hub.store.Ephemerals().NewRef(lease)
+		s.ref.Begin(s, s.record())
+		if err := s.ref.AwaitVisible(ctx); err != nil {
+			return s, err
+		}
+	}
+	if !empty || s.ref.Objected() {
+		return s, errcode.Errorf(errcode.Precondition, "vhost '%s' not empty", v.Name())
+	}
+	return s, nil
+}
+
+func (s *seal) record() *ephemeral.Seal {
+	return &ephemeral.Seal{Place: ephemeral.Place{VirtualHost: s.host.Name(), Revision: s.host.created}}
+}
+
+func (s *seal) Describe(send func(ephemeral.Record)) { send(s.record()) }
+func (*seal) Counts() ephemeral.Counts               { return ephemeral.Counts{} }
+func (*seal) Apply(ephemeral.Record)                 {}
+func (s *seal) Yield(lost bool)                      { s.End(lost) }
+
+// End unlocks the queues. It is idempotent.
+func (s *seal) End(bool) {
+	s.ending.Do(func() {
+		s.ref.End()
+		for _, q := range s.locked {
+			q.UnlockDeletion()
+		}
+	})
+}
