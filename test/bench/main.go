@@ -39,7 +39,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/bench/peer"
 )
 
-const allPeers = "turnstone,single,floor,mosquitto,nats,mochi,rabbitmq"
+const allPeers = "turnstone,single,floor,disk,mosquitto,nats,mochi,rabbitmq"
 
 type options struct {
 	only, peers, turnstone, address string
@@ -96,7 +96,7 @@ func serveFloor(address string) error {
 	if err != nil {
 		return err
 	}
-	return floor.Serve(l)
+	return floor.Serve(l, floor.Options{Dir: flag.Arg(0), Link: flag.Arg(1), Next: flag.Arg(2)})
 }
 
 func run(ctx context.Context, o options) error {
@@ -150,7 +150,7 @@ func run(ctx context.Context, o options) error {
 		b.builds = append(b.builds, build{baseline, o.baseline})
 		clusters = append(clusters, peer.TurnstoneCluster(baseline, o.baseline))
 	}
-	b.singles, b.clusters = peers, clusters
+	b.singles, b.clusters, b.program = peers, clusters, tools["bench"]
 	err = b.beside(chosen)
 	if o.manual != "" && ctx.Err() == nil {
 		err = errors.Join(err, b.results.writeManual(o.manual))
@@ -173,6 +173,7 @@ func writeManualFrom(jsonFile, page string) error {
 type bench struct {
 	options
 	ctx         context.Context
+	program     string // the benchmark's own, which serves the floor
 	builds      []build
 	chosenModes []mode
 	singles     []peer.Peer // other brokers
@@ -200,7 +201,7 @@ func (b *bench) contenders(w work) (all []contender) {
 		}
 		return all
 	}
-	all = b.inModes(w)
+	all = append(b.inModes(w), b.limits(w)...)
 	for _, p := range b.singles {
 		if p.Speaks(w.protocol) && p.Does(w.name) {
 			all = append(all, contender{p.Name, func(s *site) (figures, error) { return b.measure(s, w, p) }})

@@ -34,6 +34,8 @@ var manualTables = []manualTable{
 		figures: []figure{rate, examined, connected, cpu, examinedCPU, clientCPU, p50, p99, perConnection}},
 	{name: "modes", works: `^(mqtt-qos[12]-64B|mqtt-qos1-2000|amqp-transient-64B|amqp-durable-256B|.*-churn)`, inverse: true,
 		peers: []string{oneMember.of(ours), threeNodes.of(ours)}, figures: []figure{rate, cycles, p50, peak}},
+	{name: "limits", works: `^(mqtt-qos1-(64B|sessions)|amqp-durable-64KB)`, inverse: true,
+		peers: []string{floorPeer, threeNodes.of(floorPeer), diskPeer}, figures: []figure{rate, cpu}},
 	{name: "cluster-rates", works: `^cluster-(1|mqtt)`, peers: []string{"rabbitmq", "nats"}, wide: true, figures: []figure{rate, cpu, p99}},
 	{name: "cluster-leader", works: `^cluster-(at-leader|leader)`, figures: []figure{followerCPU, medianPause, longestPause}},
 	{name: "cluster-memory", works: `^cluster-memory`, peers: []string{"single"},
@@ -46,6 +48,7 @@ var manualTables = []manualTable{
 var peerTitles = map[string]string{
 	"rabbitmq": "RabbitMQ", "mosquitto": "Mosquitto", "nats": "NATS", floorPeer: "floor", "single": "one node",
 	oneMember.of(ours): "cluster of one", threeNodes.of(ours): "three nodes",
+	threeNodes.of(floorPeer): "three floors", diskPeer: "disk",
 }
 
 func (t manualTable) has(work string) bool { return regexp.MustCompile(t.works).MatchString(work) }

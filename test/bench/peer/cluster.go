@@ -108,13 +108,9 @@ func (c *Cluster) add(ctx context.Context, p Peer) (*Broker, error) {
 
 // startNATS starts servers whose names are their indexes, and which acknowledge after an fsync.
 func (c *Cluster) startNATS(ctx context.Context, program string) error {
-	var routes []string
-	for range ClusterSize {
-		port, err := freePort()
-		if err != nil {
-			return err
-		}
-		routes = append(routes, "127.0.0.1:"+strconv.Itoa(port))
+	routes, err := freeAddresses(ClusterSize)
+	if err != nil {
+		return err
 	}
 	for i, route := range routes {
 		command := func(dir string, ports map[string]int) *exec.Cmd {
@@ -183,4 +179,16 @@ func (c *Cluster) Stop() (err error) {
 		err = errors.Join(err, cleanup())
 	}
 	return err
+}
+
+// freeAddresses returns addresses on loopback at which nothing listens.
+func freeAddresses(n int) (all []string, err error) {
+	for range n {
+		port, err := freePort()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, "127.0.0.1:"+strconv.Itoa(port))
+	}
+	return all, nil
 }

@@ -49,9 +49,7 @@ type Broker struct {
 func Peers(tools map[string]string) []Peer {
 	rabbit := rabbitMQ(tools["rabbitmq"])
 	return []Peer{
-		{Name: "floor", Protocols: []string{"mqtt"}, only: []string{"mqtt-qos0", "mqtt-fan"}, command: func(_ string, ports map[string]int) *exec.Cmd {
-			return exec.Command(tools["bench"], "-serve-floor", fmt.Sprintf("127.0.0.1:%d", ports["mqtt"]))
-		}},
+		floor(tools["bench"], "", ""),
 		{Name: "mosquitto", Protocols: []string{"mqtt"}, lacks: []string{"mqtt-fan-out-1000"}, command: func(dir string, ports map[string]int) *exec.Cmd {
 			file := filepath.Join(dir, "mosquitto.conf")
 			// Its default drops messages beyond 1,000 for an offline session.
