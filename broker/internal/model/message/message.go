@@ -5,6 +5,7 @@
 package message
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -114,16 +115,20 @@ func (k *Keeper) Clone(m *Message, more int) *Message {
 		return c
 	}
 	n := len(m.Properties) + len(m.Payload)
-	buf := k.take(n, more)
-	at := copy(buf, m.Properties)
-	copy(buf[at:], m.Payload)
+	buf, at := k.take(n, more), len(m.Properties)
+	if buf == nil {
+		buf = bytes.Join([][]byte{m.Properties, m.Payload}, nil) // it does not clear the memory first
+	} else {
+		copy(buf[copy(buf, m.Properties):], m.Payload)
+	}
 	c.Properties, c.Payload, c.Owned = buf[:at:at], buf[at:n:n], true
 	return c
 }
 
+// take returns bytes of a chunk; nil if they are too many for that.
 func (k *Keeper) take(n, more int) []byte {
 	if n > keptBytes/4 {
-		return make([]byte, n)
+		return nil
 	}
 	if len(k.bytes) < n {
 		k.bytes = make([]byte, min(n*more, keptBytes))

@@ -3,6 +3,7 @@ package amqp091
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -183,6 +184,9 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 		return false // unsettled deliveries return to the queue when the consumer is closed
 	}
 	ch.conn.Out.Append(func(dst []byte) []byte {
+		if len(ds) > 1 && ds[0].Size >= largeDelivery {
+			dst = slices.Grow(dst, bodyBytes(ds)) // append would copy the earlier bodies again for each one
+		}
 		for i := range ds {
 			dst = ch.appendDelivery(dst, s, &ds[i])
 		}
@@ -193,6 +197,16 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 		return false
 	}
 	return true
+}
+
+// largeDelivery is the size from which deliveries may outgrow the buffers that an outbox keeps.
+const largeDelivery = 16 << 10
+
+func bodyBytes(ds []queue.Delivery) (n int) {
+	for i := range ds {
+		n += int(ds[i].Size)
+	}
+	return n
 }
 
 func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery) []byte {

@@ -15,11 +15,15 @@ import (
 // bufferSize is the most that one read returns: some hundred small messages.
 const bufferSize = 64 << 10
 
+// largeBuffer is the size of a buffer for frames that just exceed bufferSize. One read then brings several, and none needs memory of its own.
+const largeBuffer = 4 * bufferSize
+
 // smallBuffer is the size of a buffer that is part of its connection, and not counted apart.
 const smallBuffer = 1 << 10
 
 var (
 	buffers      = sync.Pool{New: func() any { return new([bufferSize]byte) }}
+	largeBuffers = sync.Pool{New: func() any { return new([largeBuffer]byte) }}
 	smallBuffers = sync.Pool{New: func() any { return new([smallBuffer]byte) }}
 )
 
@@ -87,6 +91,11 @@ func (b *Buffer) Trim() {
 // announced size. The budget is asked for all of it at once, twice for the copy that a queue keeps: readers that each had a part
 // would wait for each other. End is nil for a reader that must not wait.
 func (b *Buffer) grow(size int, end *Ending) (err error) {
+	if len(b.buf) == bufferSize && 2*size <= largeBuffer && b.account.TryTake(int64(largeBuffer-b.counted)) {
+		b.counted = largeBuffer
+		b.moveTo(largeBuffers.Get().(*[largeBuffer]byte)[:])
+		return nil
+	}
 	if more := 2*size - b.counted; more > 0 {
 		const what = "a packet or frame"
 		if end == nil {
@@ -134,6 +143,8 @@ func (b *Buffer) free() {
 	switch len(b.buf) {
 	case bufferSize:
 		buffers.Put((*[bufferSize]byte)(b.buf))
+	case largeBuffer:
+		largeBuffers.Put((*[largeBuffer]byte)(b.buf))
 	case smallBuffer:
 		smallBuffers.Put((*[smallBuffer]byte)(b.buf))
 	}

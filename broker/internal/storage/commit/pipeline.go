@@ -25,7 +25,6 @@ type Pipeline[S State] struct {
 	group     *raftgroup.Group
 	open      *proposal[S]   // the proposal that is being built; nil when nothing was written since the last one
 	flight    []*proposal[S] // proposals whose actions have not run, oldest first
-	entries   [][]byte       // buffers for the next proposals
 	timer     *time.Timer    // runs while open waits for more records; nil when it does not
 	questions []*question[S] // of the current operations
 	lost      error          // the loss of leadership that a proposal has met, until the group reports it
@@ -35,10 +34,11 @@ type Pipeline[S State] struct {
 
 // A proposal is an entry with the actions that follow it.
 type proposal[S State] struct {
-	entry       []byte // empty when it has no durable records
-	hasMessages bool   // the entry holds messages
-	enqueues    bool   // its actions enqueue messages, durable or not
-	urgent      bool   // a caller waits for it; see lazyInterval
+	entry       []byte  // empty when it has no durable records
+	buffer      *[]byte // of entry, from the pool
+	hasMessages bool    // the entry holds messages
+	enqueues    bool    // its actions enqueue messages, durable or not
+	urgent      bool    // a caller waits for it; see lazyInterval
 	actions     []Action[S]
 	done        bool // it was applied, or never will be
 	index       uint64
@@ -197,7 +197,8 @@ func (p *Pipeline[S]) Write(now int64, d journal.Durability) (entry *[]byte, at 
 	o := p.building()
 	o.durability = min(o.durability, d)
 	if len(o.entry) == 0 {
-		o.entry = binary.AppendVarint(p.buffer(), now)
+		o.buffer = entries.Get().(*[]byte)
+		o.entry = binary.AppendVarint(*o.buffer, now)
 	}
 	return &o.entry, uint32(len(o.entry))
 }
@@ -280,26 +281,21 @@ func (p *Pipeline[S]) Propose(now int64) {
 	p.advance(now)
 }
 
-// buffer returns an empty buffer for an entry.
-func (p *Pipeline[S]) buffer() []byte {
-	n := len(p.entries)
-	if n == 0 {
-		return make([]byte, 0, 4096)
-	}
-	b := p.entries[n-1]
-	p.entries = p.entries[:n-1]
-	return b[:0]
-}
+// entries pools the buffers of entries that were proposed: the group has a copy. The last record of an entry may begin just below MaxEntry.
+var entries = sync.Pool{New: func() any { return new([]byte) }}
 
-// reuse takes back the buffer of an entry that was proposed: the group has a copy.
+const maxPooledEntry = 4 * MaxEntry
+
+// reuse takes back the buffer of an entry that was proposed.
 func (p *Pipeline[S]) reuse(o *proposal[S]) {
 	if p.keeps {
 		return
 	}
-	if cap(o.entry) <= MaxEntry && len(p.entries) < 2 {
-		p.entries = append(p.entries, o.entry)
+	if cap(o.entry) <= maxPooledEntry {
+		*o.buffer = o.entry[:0]
+		entries.Put(o.buffer)
 	}
-	o.entry = nil
+	o.entry, o.buffer = nil, nil
 }
 
 // KeepEntries makes proposals keep their entries until their actions have run, for EachUnapplied.
