@@ -28,6 +28,8 @@ func (m *monitor) ofCluster() metrics.Group {
 			{Name: "turnstone_cluster_leases_lost_total", Help: "Leases that this node has lost, and with them its MQTT connections and exclusive queues.", Counts: true},
 			{Name: "turnstone_cluster_peer_leases_lost_total", Help: "Leases that other members have lost, also by a crash.", Counts: true},
 			{Name: "turnstone_cluster_slowdown", Help: "How many times longer than usual the timeouts between members are, because a member lacks processor time."},
+			{Name: "turnstone_cluster_shortcut_messages_total", Help: "Transient messages that this node has sent past the log to the only consumer of a queue.", Counts: true},
+			{Name: "turnstone_cluster_parcel_messages_total", Help: "Messages that this node has sent to the clean sessions and exclusive queues of others, once for each node.", Counts: true},
 		},
 		Read: func(emit metrics.Emit) {
 			v := m.hub.Node().Members()
@@ -36,7 +38,7 @@ func (m *monitor) ofCluster() metrics.Group {
 			emit(nil,
 				float64(c.Members), float64(c.Responding), metrics.OneIf(m.hub.Node().HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
 				float64(v.Groups-own.CaughtUp), float64(own.LagBytes), float64(m.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
-				float64(m.hub.Node().Slowdown()),
+				float64(m.hub.Node().Slowdown()), float64(m.hub.Stats().ByShortcut.Load()), float64(m.hub.Stats().Parcelled.Load()),
 			)
 		},
 	}

@@ -17,7 +17,7 @@ type Service interface {
 	Refused(err error)
 	Flush()
 
-	// NoteCounts is called before the counts of a queue change.
+	// NoteCounts is called after each step of a queue, before its counts change.
 	NoteCounts(q *Queue)
 	// AwaitsRegistrations reports whether the leader still waits for the nodes to register their consumers. Its queues are on hold meanwhile.
 	AwaitsRegistrations() bool

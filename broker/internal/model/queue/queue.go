@@ -106,6 +106,19 @@ func (q *Queue) PassOn(it *Item) bool {
 	return true
 }
 
+// SoleTaker returns the queue's only consumer if it takes every message, and the queue has nothing to decide about a message that does
+// not wait. Otherwise it returns nil.
+func (q *Queue) SoleTaker() *Consumer {
+	c, o := q.Consumers.only(), &q.options
+	if c == nil || q.OnHold || o.SingleActive || o.HasTTL || o.keyed() || q.Full(0, 0) {
+		return nil
+	}
+	if !c.Active() || c.selects() || c.limit != 0 || c.credit.counted {
+		return nil
+	}
+	return c
+}
+
 // NextID returns the ID that the next item gets.
 func (q *Queue) NextID() uint64 { return q.next }
 

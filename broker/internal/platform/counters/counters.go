@@ -11,6 +11,8 @@ type Totals struct {
 	Dropped       Counter // messages of QoS 0 that found no room or no connection
 	Overflowed    Counter // messages that were dropped because a queue was full
 	DeadLettered  Counter // messages sent to a dead-letter exchange
+	ByShortcut    Counter // messages that were sent by a shortcut to the consumer of their queue
+	Parcelled     Counter // messages that were sent to another node for its clean sessions and exclusive queues
 	RetainRefused Counter // retained messages over the limit
 	Expired       Counter // MQTT sessions that expired
 	Withheld      Counter // messages in sessions' queues that their users are no longer permitted to get

@@ -173,14 +173,14 @@ func (st *Store) EndForwarding() {
 	if st.cluster == nil {
 		return
 	}
-	deadline := time.Now().Add(flushTimeout)
+	deadline, drained := time.Now().Add(flushTimeout), make(chan struct{})
+	st.cluster.ephemerals.DrainParcels(func() { st.cluster.ephemerals.Drain(func() { close(drained) }) })
+	syncs.Sleep(flushTimeout/2, drained) // the messages that a shortcut refuses become requests
 	for _, s := range st.shards {
 		for !s.rpc.Idle() && s.rpc.Stall() < flushTimeout && time.Now().Before(deadline) {
 			time.Sleep(flushInterval)
 		}
 		s.rpc.Close()
 	}
-	drained := make(chan struct{})
-	st.cluster.ephemerals.DrainParcels(func() { st.cluster.ephemerals.Drain(func() { close(drained) }) })
 	syncs.Sleep(time.Until(deadline), drained) // after the deadline the peers take the last clients for lost
 }

@@ -12,6 +12,8 @@
 //   - By then the home has all changes that those holders had made before. Two nodes that take the same name at once therefore
 //     notice it, and no log has to decide between them.
 //
+// A consumer without acknowledgements ends with its connection too, so the stream of messages also carries shortcuts (passage.go).
+//
 // The rejected alternative is to log such objects like durable ones. That needs no second protocol, but costs a commit for each connect,
 // subscription and message.
 package ephemeral
@@ -25,6 +27,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -49,6 +53,8 @@ type Options struct {
 	Progress func() Progress
 	// RaiseEventVersion takes Progress.EventVersion of another node.
 	RaiseEventVersion func(least uint64)
+	// Pass gives the messages of a shortcut to a consumer of a shard, and reports whether it has taken them. It must not block.
+	Pass func(shard int, to shardrpc.Shortcut, messages []*message.Message) bool
 	// Malformed reports a record that cannot be read.
 	Malformed func(member uint64, err error)
 }
@@ -129,6 +135,16 @@ func (n *Node) ReceiveParcels(from replication.Process, data []byte) {
 func (n *Node) peerOf(from replication.Process) *Peer {
 	for _, p := range n.view.Load().peers {
 		if p.lease.Process == visibility.Process(from) {
+			return p
+		}
+	}
+	return nil
+}
+
+// Peer returns the peer that a member is; nil if either node lacks a lease.
+func (n *Node) Peer(member uint64) *Peer {
+	for _, p := range n.view.Load().peers {
+		if p.lease.Member == member {
 			return p
 		}
 	}

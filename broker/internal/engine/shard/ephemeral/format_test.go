@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -84,6 +85,14 @@ func (l *listing) Submit(t Ticket) []Refusal {
 func (*listing) Resolve(Ticket, bool) {}
 func (*listing) Close()               {}
 
+// pass describes the messages of a passage, and refuses the second permit.
+func (l *listing) pass(shard int, to shardrpc.Shortcut, messages []*message.Message) bool {
+	for _, m := range messages {
+		l.lines = append(l.lines, fmt.Sprintf("%s from %d until %d, to %v in shard %d", m.Payload, m.Origin, m.Expiry, to, shard))
+	}
+	return to.Permit != 2
+}
+
 // clockAhead is Peers whose clocks are ahead by so many milliseconds.
 type clockAhead int64
 
@@ -92,7 +101,7 @@ func (clockAhead) SendPeerMessage(uint64, replication.Service, []byte) bool { re
 func (c clockAhead) ClockAhead(uint64) int64                                { return int64(c) }
 
 func readerInto(l *listing) *parcelReader {
-	n := New(Options{Peers: clockAhead(100), Malformed: func(uint64, error) {}})
+	n := New(Options{Peers: clockAhead(100), Malformed: func(uint64, error) {}, Pass: l.pass})
 	return &parcelReader{peer: n.newPeer(1, visibility.Lease{}), inbox: l}
 }
 
@@ -122,10 +131,27 @@ func TestParcelIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
+func examplePassage(permit byte) []byte {
+	return appendMessage([]byte{kindPassage, 3, 4, permit}, &message.Message{Encoding: message.AMQP091, Payload: []byte("a"), Origin: 5, Expiry: 1000})
+}
+
+func TestPassageIsRefusedByAReply(t *testing.T) {
+	var got listing
+	r := readerInto(&got)
+	if taken, refused := r.apply(examplePassage(1)), r.apply(examplePassage(2)); taken != nil || refused == nil {
+		t.Errorf("the replies are %v and %v", taken, refused)
+	}
+	want := []string{"a from 5 until 900, to {0 4 1} in shard 3", "a from 5 until 900, to {0 4 2} in shard 3"}
+	if !slices.Equal(got.lines, want) {
+		t.Errorf("got %q, want %q", got.lines, want)
+	}
+}
+
 func FuzzParcel(f *testing.F) {
 	f.Add(exampleParcel(2))
 	f.Add([]byte{kindCompletion, 6, 7, 0})
 	f.Add([]byte{kindAlarm, 1, 1, '/'})
+	f.Add(examplePassage(1))
 	f.Add([]byte{kindOutcome, 1, 1})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var got listing

@@ -18,6 +18,7 @@ import (
 //	completion = 2 | key…
 //	alarm      = 3 | on u8 | virtual host
 //	outcome    = 4 | ticket | commits u8
+//	passage    = 5 | shard | consumer | permit | (message as in the journal | origin)…
 //	key        = producer | packet identifier | tag
 //
 // A message without a list of destinations has the destinations of the message before it.
@@ -26,6 +27,7 @@ const (
 	kindCompletion
 	kindAlarm
 	kindOutcome
+	kindPassage
 )
 
 const (
@@ -114,7 +116,7 @@ func (p *Parcel) Len() int { return len(p.data) }
 
 // Add adds a message for some destinations. With a key, the home takes it only once; see Taken.
 func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination) {
-	data, flags := binary.AppendUvarint(m.Append(p.data), m.Origin), byte(0)
+	data, flags := appendMessage(p.data, m), byte(0)
 	at := len(data)
 	data = append(data, 0)
 	if key != nil {
@@ -131,6 +133,19 @@ func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination)
 	}
 	data[at] = flags
 	p.data = data
+}
+
+func appendMessage(dst []byte, m *message.Message) []byte {
+	return binary.AppendUvarint(m.Append(dst), m.Origin)
+}
+
+// readMessage reads a message, which aliases the input. Ahead is by how many milliseconds the writer's clock is ahead.
+func readMessage(in *codec.Reader, m *message.Message, ahead int64) {
+	in.Resume(m.Decode(in.Rest()))
+	m.Origin = in.Uvarint()
+	if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
+		m.Expiry = expiry
+	}
 }
 
 func appendKey(dst []byte, k record.DedupKey) []byte {
@@ -211,6 +226,7 @@ type parcelReader struct {
 	message message.Message // the next message may share its strings
 	key     record.DedupKey
 	to      []Destination
+	passing passage
 }
 
 func (p *Peer) serveParcels() {
@@ -235,6 +251,8 @@ func (r *parcelReader) apply(data []byte) (reply []byte) {
 		if t, commits := Ticket(in.Uvarint()), in.Byte() != 0; in.Err() == nil {
 			r.inbox.Resolve(t, commits)
 		}
+	case kindPassage:
+		reply = r.readPassage(&in)
 	default:
 		in.Require(false)
 	}
@@ -249,11 +267,7 @@ func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
 	in.Byte() // wide
 	ticket, m, ahead := Ticket(in.Uvarint()), &r.message, r.peer.node.o.Peers.ClockAhead(r.peer.lease.Member)
 	for first := true; in.More(); first = false {
-		in.Resume(m.Decode(in.Rest()))
-		m.Origin = in.Uvarint()
-		if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
-			m.Expiry = expiry
-		}
+		readMessage(in, m, ahead)
 		flags, key := in.Byte(), (*record.DedupKey)(nil)
 		if flags&flagKey != 0 {
 			r.key, key = readKey(in), &r.key

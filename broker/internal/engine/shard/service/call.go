@@ -52,6 +52,10 @@ func (c *remoteCall) Commit(s *shard.Shard, now int64, _ uint64) {
 		c.answer()
 		return
 	}
+	if c.Operation == shardrpc.OpenShortcut {
+		c.awaitShortcut(q)
+		return
+	}
 	c.make(q, now)
 	if c.made = c.result.Removed+c.result.Unreadable > 0; !c.made {
 		c.answer() // before the deliveries that follow from it
@@ -100,6 +104,8 @@ func (c *remoteCall) make(q *shard.Queue, now int64) {
 		c.changeConsumer(q, now)
 	case shardrpc.Standby:
 		c.listStandby(q)
+	case shardrpc.CountPassed:
+		q.Items().Totals.Add(c.Before, c.Before, c.Before)
 	case shardrpc.Unlock:
 		v.unlock(q, v.locks[q])
 	default:
@@ -111,6 +117,7 @@ func (c *remoteCall) make(q *shard.Queue, now int64) {
 		r.Order = v.term<<32 + v.joins
 		_, err := c.agent.addConsumer(q, c.Consumer, r.Order, c.Options, false)
 		r.Fail(err)
+		v.reviewShortcuts(q) // before the new consumer has its answer
 	case c.Operation == shardrpc.Lock && r.OK:
 		v.keepLock(q)
 	}

@@ -14,8 +14,9 @@ func totalsOf(q *shard.Queue) totals {
 	return totals{m.Published, m.Delivered, m.Settled}
 }
 
-// NoteCounts is called before the counts of a queue change.
+// NoteCounts is called after each step of a queue, before its counts change.
 func (v *service) NoteCounts(q *shard.Queue) {
+	v.reviewShortcuts(q)
 	if _, noted := v.changed[q]; !noted {
 		v.changed[q] = totalsOf(q)
 		v.mailbox.hasCounts.Store(true)

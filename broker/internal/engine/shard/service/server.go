@@ -48,6 +48,7 @@ func (srv *Server) NewService(s *shard.Shard) shard.Service {
 	return &service{
 		server: srv, mailbox: &srv.shards[s.Number()], shard: s, term: term, admission: sequence.NewAdmission(term, &s.Replica.Members.Watermarks),
 		changed: make(map[*shard.Queue]totals), locks: make(map[*shard.Queue]<-chan struct{}),
+		shortcuts: make(map[*shard.Queue]*shortcuts),
 	}
 }
 

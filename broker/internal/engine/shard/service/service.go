@@ -7,6 +7,7 @@
 //	call.go            answers calls
 //	change.go          writes the changes of sessions and producers
 //	sink.go            sends deliveries to the nodes of their consumers
+//	shortcut.go        lets publishers send messages straight to a consumer
 //	reregistration.go  has a new leader wait for the consumers of all nodes
 //	absence.go         keeps the queues of a node that is silent for a while
 //	counts.go          shows the leader's counts on the other nodes
@@ -53,6 +54,9 @@ type service struct {
 	absences       []*absence
 	changed        map[*shard.Queue]totals          // the queues whose counts were not reported yet, with the totals that were
 	locks          map[*shard.Queue]<-chan struct{} // the locks for deletion that calls have taken
+
+	shortcuts map[*shard.Queue]*shortcuts
+	permits   uint64 // counts the permits for shortcuts
 }
 
 // An agent acts for the client of one process.

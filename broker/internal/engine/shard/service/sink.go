@@ -76,6 +76,9 @@ func (k *consumer) Credit(s queue.Credit) {
 	k.send(&shardrpc.Event{Kind: shardrpc.Credited, Credit: s, Asks: k.asks})
 }
 
-func (k *consumer) Cancelled() { k.send(&shardrpc.Event{Kind: shardrpc.Cancelled}) }
+func (k *consumer) Cancelled() {
+	k.send(&shardrpc.Event{Kind: shardrpc.Cancelled})
+	k.agent.service.reviewShortcuts(k.Queue())
+}
 
 func (*consumer) Account() *budget.Account { return nil }

@@ -18,24 +18,30 @@ type call struct {
 func (c *Client) Call(r Call) (Result, error) { return c.call(r, nil) }
 
 func (c *Client) call(r Call, apply func(*Result)) (Result, error) {
+	k := c.beginCall(r, apply)
+	<-k.done
+	return k.result, k.err
+}
+
+// beginCall sends a call, and does not wait for it.
+func (c *Client) beginCall(r Call, apply func(*Result)) *call {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	if r.Operation == DiscardWhenEmpty {
 		if delete(c.discards, r.Queue); r.On {
 			c.discards[r.Queue] = true
 		}
 	}
-	if err := c.failure; err != nil {
-		c.mu.Unlock()
-		return Result{}, err
-	}
 	c.lastID++
 	r.ID = c.lastID
-	k := &call{request: r, since: c.o.Now(), apply: apply, done: make(chan struct{})}
+	k := &call{request: r, since: c.o.Now(), apply: apply, err: c.failure, done: make(chan struct{})}
+	if k.err != nil {
+		close(k.done)
+		return k
+	}
 	c.calls[r.ID] = k
 	c.addCall(r)
-	c.mu.Unlock()
-	<-k.done
-	return k.result, k.err
+	return k
 }
 
 // addCall queues a call for the present epoch; mu is held. Before the first epoch, beginEpoch will.

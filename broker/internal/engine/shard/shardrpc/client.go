@@ -63,7 +63,8 @@ type Client struct {
 	consumers map[uint64]*Consumer
 	byQueue   map[uint64][]*Consumer // the same consumers
 	calls     map[uint64]*call
-	discards  map[uint64]bool // queues with DiscardWhenEmpty, which is the leader's state
+	discards  map[uint64]bool   // queues with DiscardWhenEmpty, which is the leader's state
+	passed    map[uint64]uint64 // by queue: messages of shortcuts that the leader has not counted
 	scratch   scratch
 }
 
@@ -80,6 +81,7 @@ func NewClient(o ClientOptions) *Client {
 	c := &Client{
 		o: o, sender: sequence.NewSender[*pending](o.Origin),
 		consumers: make(map[uint64]*Consumer), byQueue: make(map[uint64][]*Consumer), calls: make(map[uint64]*call), discards: make(map[uint64]bool),
+		passed: make(map[uint64]uint64),
 	}
 	c.room.L = &c.mu
 	return c
@@ -101,6 +103,9 @@ func (c *Client) Publish(r Request, done func([]sequence.Refusal, error)) {
 		done(nil, err)
 	}
 }
+
+// PublishNow is Publish that does not wait for room in the window, and has no outcome. The caller bounds such requests.
+func (c *Client) PublishNow(r Request) { c.send(&pending{request: r}) }
 
 // Send sends a request without blocking. Done, which may be nil, gets the outcome, or after Timeout an error that is
 // raftgroup.ErrUnknownOutcome.
@@ -233,6 +238,7 @@ func (c *Client) SetSlowdown(times int) {
 // Tick must be called with every tick of the node.
 func (c *Client) Tick() {
 	c.mu.Lock()
+	c.reportPassed()
 	now := c.o.Now()
 	switch {
 	case c.closed:

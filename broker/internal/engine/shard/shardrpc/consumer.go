@@ -46,6 +46,7 @@ type Consumer struct {
 	received uint64 // bytes, in this round
 	window   uint64 // see Update
 	open     bool   // the sink has room
+	permits  permits
 
 	stopped, suspended bool
 	gone               bool  // the leader has cancelled it
@@ -106,6 +107,7 @@ func (k *Consumer) leaderOptions() Options {
 func (k *Consumer) registration() Registration {
 	left := max(k.window, k.received) - k.received // for the deliveries that were on their way
 	k.round, k.received, k.window = k.round+1, 0, left
+	k.permits.revoke() // the next leader does not know them
 	if k.open {
 		k.window = window
 	}
@@ -146,6 +148,7 @@ func (k *Consumer) send(u *Update) {
 // rewind pauses the consumer, and has the leader take back the deliveries that have not reached the sink.
 func (k *Consumer) rewind(u *Update) {
 	k.round, k.received, k.window, k.open = k.round+1, 0, 0, false
+	k.permits.revoke()
 	u.Round, u.NextTag, u.Marks = k.round, k.nextTag, slices.Clone(k.progress.Marks)
 	if k.options.Credited || k.options.Browse || len(k.progress.Again) > 0 {
 		u.Progress = new(k.copyProgress())

@@ -14,7 +14,11 @@ func (k *Consumer) handle(e *Event) {
 		if k.gone = true; k.active() {
 			k.sink.Cancelled()
 		}
+	case e.Kind == Permitted && e.Permit == 0:
+		k.permits.revoke()
 	case e.Round != k.round:
+	case e.Kind == Permitted:
+		k.permits.add(e.Permit)
 	case e.Kind == Delivered && !k.options.Passive:
 		k.deliver(e.Deliveries)
 	case e.Kind == Credited && k.options.Credited:

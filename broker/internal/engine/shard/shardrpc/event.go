@@ -22,10 +22,11 @@ type Event struct {
 	Watermark sequence.Watermark // Done, Applied
 	Index     uint64             // Applied: of the leader's newest applied entry
 
-	Consumer, Round uint64           // Delivered, Credited; Cancelled has no round
+	Consumer, Round uint64           // Delivered, Credited, Permitted; Cancelled has no round
 	Deliveries      []queue.Delivery // Delivered; valid during the call
 	Credit          queue.Credit     // Credited
 	Asks            uint64           // Credited: how many grants it answers
+	Permit          uint64           // Permitted; zero revokes all
 
 	Call   uint64  // Answered
 	Result *Result // Answered
@@ -55,6 +56,7 @@ const (
 	Answered                       // a call
 	Counted                        // queues have changed
 	Applied                        // Done with an index, from feature.Claims on
+	Permitted                      // a shortcut to a consumer
 )
 
 // A Result answers a Call.
@@ -73,6 +75,7 @@ type Result struct {
 	Runs                      []queue.Run // Claim, CountLost: all that the consumer holds
 	NextTag                   uint64      // likewise
 	Standby                   []uint64    // the caller's consumers that wait behind a single active one
+	Shortcut                  Shortcut    // OpenShortcut; zero for none
 }
 
 // Fail sets the error of a result; nil leaves it as it is.

@@ -394,6 +394,8 @@ func (c *coder) event(e *Event, messages *[]message.Message) {
 		c.Flags(&e.Credit.Drain)
 	case Cancelled:
 		number(c, &e.Consumer)
+	case Permitted:
+		numbers(c, &e.Consumer, &e.Round, &e.Permit)
 	case Counted:
 		backlogs := slices.ContainsFunc(e.Counts, func(n Counts) bool { return n.Backlog })
 		c.Flags(&e.All, &backlogs)
@@ -443,13 +445,16 @@ func codeDelivery(c *coder, d *queue.Delivery) {
 func (r *Result) code(c *coder) {
 	number(c, &r.Code)
 	c.Text(&r.Text)
-	delivers := r.Delivery.Message != nil
-	c.Flags(&r.Gone, &r.Busy, &r.OK, &delivers)
+	delivers, permits := r.Delivery.Message != nil, r.Shortcut != Shortcut{}
+	c.Flags(&r.Gone, &r.Busy, &r.OK, &delivers, &permits)
 	numbers(c, &r.Ready, &r.Unacked, &r.Consumers, &r.Removed, &r.Unreadable)
 	numbers(c, &r.Before, &r.Order, &r.NextTag)
 	c.Require(r.NextTag <= math.MaxInt64)
 	list(c, &r.Runs, codeRun)
 	list(c, &r.Standby, number[uint64])
+	if s := &r.Shortcut; permits {
+		numbers(c, &s.Member, &s.Consumer, &s.Permit)
+	}
 	if !delivers {
 		return
 	}

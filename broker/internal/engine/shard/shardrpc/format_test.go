@@ -139,6 +139,7 @@ func eachEnvelope(fn func(*Envelope)) {
 var eventFields = map[EventKind][]string{
 	Done: {"Watermark"}, Resend: {}, Delivered: {"Consumer", "Round", "Deliveries"}, Credited: {"Consumer", "Round", "Credit", "Asks"},
 	Cancelled: {"Consumer"}, Answered: {"Call", "Result"}, Counted: {"Counts", "All"}, Applied: {"Watermark", "Index"},
+	Permitted: {"Consumer", "Round", "Permit"},
 }
 
 func eachEvent(fn func(*Event)) {

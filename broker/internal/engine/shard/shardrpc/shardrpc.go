@@ -9,6 +9,7 @@
 //	Client ◄── Events: outcomes, deliveries ──── Outlet    in order, or the client notices a gap
 //
 // receive.go takes the events, delivery.go passes deliveries to their Sink, and consumer.go sends the updates of consumers.
+// shortcut.go has the messages that reach a consumer without its queue.
 //
 // The log of the shard knows which requests have taken effect. The consumers are known only to their node and to the leader's memory.
 // So a client has one remedy for a new leader, a gap, and a leader that has given it up: it begins an epoch, with a Register
@@ -214,7 +215,7 @@ type Call struct {
 
 	Options          // Join; Reattach has Exclusive
 	Numbers []uint64 // Claim: item IDs; CountLost: tags
-	Before  uint64   // Purge
+	Before  uint64   // Purge; CountPassed: how many messages
 	Unused  bool     // Lock
 	Without uint8    // Lock
 	On      bool     // Lock: not only check; DiscardWhenEmpty
@@ -240,6 +241,8 @@ const (
 	Unlock
 	DiscardWhenEmpty
 	AwaitWills
+	OpenShortcut // from feature.Parameters on, like the next; see shortcut.go
+	CountPassed
 
 	operations
 )
@@ -308,7 +311,9 @@ func Stores(r Request) bool {
 }
 
 // IsOrdered reports whether a call must follow the messages that were published before it.
-func (o Operation) IsOrdered() bool { return o == Get || o == Count || o == Purge || o == Lock }
+func (o Operation) IsOrdered() bool {
+	return o == Get || o == Count || o == Purge || o == Lock || o == OpenShortcut
+}
 
 // AwaitsDeletion reports whether a call is repeated until a deletion of its queue has an outcome.
 func (o Operation) AwaitsDeletion() bool { return o == Join || o == Exists || o == Redeclare }

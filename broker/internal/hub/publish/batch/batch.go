@@ -45,14 +45,15 @@ type Batch struct {
 	refused  []Refusal
 	upTo     uint64 // the newest token of the batch; zero when no message has one
 
-	locals map[*client.Queue]*localEntries
-	parts  []*shardEntries // by shard number, made when first needed
-	local  []*localEntries // those that have entries
-	shard  []*shardEntries // likewise
-	homes  []*shardEntries // likewise, for the proxies of other nodes' objects
-	remote *remote         // nil until a target is such a proxy
-	room   int             // capacity of the entries of all targets
-	load   int             // see TakeLoad; in parts of which an entry has entryLoad
+	locals    map[*client.Queue]*localEntries
+	parts     []*shardEntries    // by shard number, made when first needed
+	local     []*localEntries    // those that have entries
+	shard     []*shardEntries    // likewise
+	homes     []*shardEntries    // likewise, for the proxies of other nodes' objects
+	shortcuts []*shortcutEntries // in a cluster; see shortcut.go
+	remote    *remote            // nil until a target is such a proxy
+	room      int                // capacity of the entries of all targets
+	load      int                // see TakeLoad; in parts of which an entry has entryLoad
 
 	retain          []retaining
 	retainsOnce     bool                   // one of them is published only once
@@ -299,6 +300,7 @@ func (b *Batch) Submit() {
 	}
 	b.host.DelayTransient(b.transientDelays)
 	b.submitLocal(b.host.Store().Now())
+	b.submitShortcuts()
 	var f *submission
 	if b.upTo != 0 || len(b.shard) > 0 {
 		f = b.order.begin(b.upTo, 1+len(b.shard)+len(b.retain), b.refused)
@@ -311,6 +313,7 @@ func (b *Batch) Submit() {
 		s.shard.Enqueue(b.Claim, b.keep(s.items), p)
 		s.items = s.items[:0]
 	}
+	b.countLogged()
 	b.submitRetained(f)
 	if f != nil {
 		f.Done()

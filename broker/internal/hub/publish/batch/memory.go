@@ -105,11 +105,18 @@ func (b *Batch) TakeLoad() (pairs int) {
 
 // KeptBytes estimates the memory that an empty batch keeps for the next one.
 func (b *Batch) KeptBytes() int {
-	return b.room*int(unsafe.Sizeof(entry{})) + len(b.locals)*targetBytes + cap(b.messages)*int(unsafe.Sizeof(message.Message{}))
+	shortcuts := 0
+	for _, l := range b.shortcuts {
+		shortcuts += targetBytes + cap(l.messages)*int(unsafe.Sizeof(l))
+	}
+	return shortcuts + b.room*int(unsafe.Sizeof(entry{})) + len(b.locals)*targetBytes + cap(b.messages)*int(unsafe.Sizeof(message.Message{}))
 }
 
 // Forget invalidates the Targets that Target has returned, and frees the memory that KeptBytes counts. The batch must be empty.
 func (b *Batch) Forget() {
+	for _, l := range b.shortcuts {
+		l.messages = nil
+	}
 	clear(b.parts)
 	b.homes, b.remote = nil, nil
 	b.locals, b.local, b.shard, b.messages, b.clones, b.room = nil, nil, nil, nil, nil, 0

@@ -59,7 +59,7 @@ func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 
 // pack fills the parcel with the first messages of some entries, and returns how many entries it has taken.
 func (b *Batch) pack(t ephemeral.Ticket, items []entry) (n int) {
-	r, size := b.remote, 0
+	r, size, count := b.remote, 0, uint64(0)
 	for i := 0; i < len(items) && size < ephemeral.MaxParcelBytes; i++ {
 		if i == 0 || items[i].message != items[i-1].message {
 			size += ephemeral.MessageBytes(&b.messages[items[i].message])
@@ -75,7 +75,9 @@ func (b *Batch) pack(t ephemeral.Ticket, items []entry) (n int) {
 			key = &first.dedup.DedupKey
 		}
 		r.parcel.Add(&b.messages[first.message], key, r.to)
+		count++
 	}
+	b.host.Store().Stats().Parcelled.Add(count)
 	return n
 }
 

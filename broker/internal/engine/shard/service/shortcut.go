@@ -1,0 +1,90 @@
+package service
+
+import (
+	"slices"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// shortcuts has the shortcuts past one queue; see package shardrpc.
+type shortcuts struct {
+	permitted *consumer     // has permits that are not revoked; nil for none
+	waiting   []*remoteCall // until the queue is empty
+}
+
+// A publisher waits for its shortcut while the queue has so few messages, for so long.
+const (
+	maxShortcutBacklog = 4096
+	shortcutTimeout    = 20 * time.Millisecond
+)
+
+// awaitShortcut has a call of OpenShortcut wait until the queue is empty, or will not be soon.
+func (c *remoteCall) awaitShortcut(q *shard.Queue) {
+	v := c.agent.service
+	if v.shortcuts[q] == nil {
+		v.shortcuts[q] = new(shortcuts)
+	}
+	s := v.shortcuts[q]
+	s.waiting = append(s.waiting, c)
+	if q.FinishStep(); !slices.Contains(s.waiting, c) {
+		return
+	}
+	crash.AfterFunc(shortcutTimeout, func() {
+		v.shard.Later(func(*shard.Shard, int64) {
+			if slices.Contains(s.waiting, c) {
+				v.answerShortcuts(s, nil)
+				v.reviewShortcuts(q)
+			}
+		})
+	})
+}
+
+// reviewShortcuts revokes or gives permits after a step of a queue, whose deliveries are sent.
+func (v *service) reviewShortcuts(q *shard.Queue) {
+	s := v.shortcuts[q]
+	if s == nil {
+		return
+	}
+	taker, ready := soleTaker(q), q.Items().Ready()
+	if s.permitted != nil && (s.permitted != taker || ready > 0) {
+		s.permitted.send(&shardrpc.Event{Kind: shardrpc.Permitted})
+		s.permitted = nil
+	}
+	if taker == nil || ready > maxShortcutBacklog {
+		v.answerShortcuts(s, nil)
+	} else if ready == 0 {
+		v.answerShortcuts(s, taker)
+	}
+	if s.permitted == nil && len(s.waiting) == 0 {
+		delete(v.shortcuts, q)
+	}
+}
+
+// soleTaker returns the consumer to which a shortcut may lead; nil if there is none.
+func soleTaker(q *shard.Queue) *consumer {
+	c := q.Items().SoleTaker()
+	if c == nil || q.Closed() || q.Sealed() {
+		return nil
+	}
+	k, _ := shard.SinkOf(c).(*consumer)
+	return k
+}
+
+// answerShortcuts answers the calls that wait: with permits for a consumer, or with none if that is nil.
+func (v *service) answerShortcuts(s *shortcuts, to *consumer) {
+	for _, c := range s.waiting {
+		if c.void() {
+			continue
+		}
+		if to != nil {
+			v.permits++
+			s.permitted, c.result.Shortcut = to, shardrpc.Shortcut{Member: to.agent.watermark.Member, Consumer: to.id, Permit: v.term<<32 + v.permits}
+			to.send(&shardrpc.Event{Kind: shardrpc.Permitted, Permit: c.result.Shortcut.Permit})
+		}
+		c.answer()
+	}
+	s.waiting = nil
+}
