@@ -31,7 +31,7 @@ const roundTime = 45 * time.Second
 var (
 	duration     = flag.Duration("time", 3*time.Minute, "how long to run rounds, or to try a control")
 	firstSeed    = flag.Uint64("seed", 0, "seed of the first round, which decides its faults; the following rounds count up from it (default: random)")
-	size         = flag.Int("nodes", 0, "members at the start of a round, 3 or 5 (default: the seed decides)")
+	size         = flag.Int("nodes", 0, "members at the start of a round: 3, 5, or 1 that grows to 3 under load (default: the seed decides)")
 	faultNames   = flag.String("faults", "", "kinds of faults, separated by commas (default: all of "+names(faults)+")")
 	scenarioName = flag.String("scenario", "", "run one scenario instead of random faults: "+names(scenarios))
 	bugName      = flag.String("control", "", "break a promise of the broker, and succeed only if the checker notices: "+names(injectedBugs))
@@ -84,8 +84,8 @@ func planOfFlags() (plan, error) {
 	switch {
 	case flag.NArg() > 0:
 		return p, fmt.Errorf("unexpected argument %q", flag.Arg(0))
-	case p.size != 0 && p.size != 3 && p.size != 5:
-		return p, fmt.Errorf("-nodes is %d: want 3 or 5", p.size)
+	case !slices.Contains([]int{0, 1, 3, 5}, p.size):
+		return p, fmt.Errorf("-nodes is %d: want 1, 3 or 5", p.size)
 	}
 	return p, nil
 }

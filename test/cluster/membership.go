@@ -50,6 +50,17 @@ func (r *round) resize() error {
 	return r.change("resize", r.grown(5))
 }
 
+// leaveOne has a cluster of one member work for a while, and then grow to three.
+func (r *round) leaveOne() error {
+	if len(r.cluster.Members()) > 1 {
+		return nil
+	}
+	return steps(
+		func() error { return r.sleep(r.between(2*time.Second, 5*time.Second)) },
+		func() error { return r.change("grow", r.grown(3)) },
+	)
+}
+
 func (r *round) shrinkToOne() error {
 	return steps(
 		func() error { return r.change("shrink", r.some(1)) },

@@ -56,7 +56,7 @@ func (p plan) run(ctx context.Context) (*result, error) {
 	playing, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &round{plan: p, ctx: playing, cancel: cancel, dir: dir, random: rand.New(rand.NewPCG(p.seed, 0)), history: history.New(), counts: map[string]int{}}
-	r.size = cmp.Or(p.size, pick(r, 3, 3, 5))
+	r.size = cmp.Or(p.size, pick(r, 1, 3, 3, 5))
 	shards := pick(r, 2, 4, 4, 16)
 	fmt.Fprintf(p.output, "seed %d: %d nodes, %d shards\n", p.seed, r.size, shards)
 	r.cluster, err = brokers.New(ctx, brokers.Options{Binary: p.binary, Dir: dir, Shards: shards, InjectedBug: p.injectedBug, History: r.history, OnCrash: cancel})
@@ -118,7 +118,7 @@ func (r *round) begin() error {
 	found := func() error { return r.cluster.Found(r.ctx, r.size) }
 	start := func() error { return r.clients.Start(r.ctx) }
 	if r.old == nil {
-		return steps(found, start, r.startMQTT)
+		return steps(found, start, r.startMQTT, r.leaveOne)
 	}
 	for _, n := range r.cluster.Nodes {
 		n.Install(*r.old)

@@ -128,7 +128,7 @@ func (w *Workload) declare(ctx context.Context) error {
 				return err
 			}
 		}
-		return nil
+		return declareCasts(c)
 	})))
 }
 

@@ -121,7 +121,9 @@ func (w *Workload) Start(ctx context.Context) error {
 	if err := w.declare(ctx); err != nil {
 		return err
 	}
-	w.startOnEachMember(w.untilStop(ctx), w.clients)
+	ctx = w.untilStop(ctx)
+	w.startOnEachMember(ctx, w.clients)
+	w.startOnEachMember(ctx, w.castClients)
 	return nil
 }
 
