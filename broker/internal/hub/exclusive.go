@@ -149,8 +149,8 @@ func (xs *Exchanges) existedAt(name string, revision uint64) bool {
 	if catalog.BuiltIn(name) {
 		return true
 	}
-	o, ok := xs.hub.metadata.Get(object.Key{Kind: object.KindExchange, VirtualHost: xs.host.Name(), Name: name})
-	return ok && o.ID <= revision
+	id := xs.hub.metadata.IDOf(object.Key{Kind: object.KindExchange, VirtualHost: xs.host.Name(), Name: name})
+	return id != 0 && id <= revision
 }
 
 // feedsEphemeral reports whether an exclusive queue of a cluster is bound to an exchange.

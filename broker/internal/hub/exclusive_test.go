@@ -3,6 +3,7 @@ package hub_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -169,6 +170,49 @@ func TestDeadLetterReachesAnExclusiveQueueOnce(t *testing.T) {
 			if time.Sleep(10 * time.Second); len(s.all()) != 1 || len(taken.all()) != 1 {
 				f.Errorf("the exclusive queue has %q, and the source's consumer %q", s.all(), taken.all())
 			}
+		})
+	}
+}
+
+func TestDeadLetterStaysPendingForAFullExclusiveQueue(t *testing.T) {
+	for _, number := range []int{0, 2} {
+		withMembers(t, 3, func(f *failover) {
+			home, n := f.nodes[number], f.nodes[1]
+			roomy := home.exclusiveQueue("roomy", nil, "dead")
+			home.exclusiveQueue("full", object.Arguments{"x-max-length": int64(1), "x-overflow": "reject-publish"}, "dead")
+			n.queue("source", object.QueueSpec{Durable: true, Arguments: object.Arguments{
+				"x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": "dead", "x-message-ttl": int64(1),
+				"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish",
+			}})
+			p := n.publisher(message.AMQP091)
+			p.send("", "full", durable("filler"))
+			p.send("", "source", durable("m"))
+			p.settle()
+			time.Sleep(5 * time.Second)
+			s := newSink()
+			home.consume("full", s, hub.ConsumerOptions{NoAck: true})
+			if time.Sleep(20 * time.Second); !slices.Equal(s.all(), []string{"filler", "m"}) || roomy.Stats().Ready != 1 {
+				f.Errorf("on node %d the full queue has had %q, and the other has %d messages", number, s.all(), roomy.Stats().Ready)
+			}
+		})
+	}
+}
+
+// This is the third tutorial of RabbitMQ, with the defaults of its clients.
+func TestExclusiveQueueBindsToATransientExchange(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		withMembers(t, size, func(f *failover) {
+			home := f.nodes[size-1]
+			spec := object.ExchangeSpec{Type: object.ExchangeFanout, AutoDelete: true}
+			check(f.T, home.host.Exchanges.Declare(f.Context(), home.access, hub.ExchangeDeclaration{Name: "x", Spec: spec}))
+			_, s := home.listener("mine", nil, "t")
+			home.bind("x", "mine", "")
+			p := f.nodes[0].publisher(message.AMQP091)
+			p.send("x", "", text("m"))
+			p.settle()
+			s.expect(f.T, "m")
+			home.host.Queues.RemoveExclusive(1)
+			eventually(f.T, "the exchange ends with its last binding", func() bool { return !f.nodes[0].hasExchange("x") })
 		})
 	}
 }

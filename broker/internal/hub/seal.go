@@ -19,7 +19,7 @@ type seal struct {
 	ending sync.Once
 }
 
-// sealHere locks this node's ephemeral queues, and reports whether all of them are empty.
+// sealHere locks this node's ephemeral queues, and reports whether all of them are empty and stay so.
 func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 	s = &seal{host: v}
 	for _, q := range append(v.Queues.Append(nil), v.sessions.Queues()...) {
@@ -27,7 +27,7 @@ func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 			continue
 		}
 		asked, err := q.LockForDeletion(shard.Condition{Without: shard.AllMessages}, true, new(int))
-		if err != nil {
+		if err != nil || asked.Others != nil { // the other deletion may fail, and unlock it
 			return s, false
 		}
 		if asked.Mine {

@@ -193,6 +193,13 @@ func (s *Store) Get(k object.Key) (object.Object, bool) {
 	return s.state.Get(k)
 }
 
+// IDOf returns the id of an object, which may be transient; zero if there is none.
+func (s *Store) IDOf(k object.Key) uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.state.IDOf(k)
+}
+
 // Revision returns the revision of the objects. It takes no lock.
 func (s *Store) Revision() uint64 { return s.revision.Load() }
 

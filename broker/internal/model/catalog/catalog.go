@@ -75,6 +75,14 @@ func (s *State) Get(k object.Key) (object.Object, bool) {
 	return *o, true
 }
 
+// IDOf returns the id of an object, which may be transient; zero if there is none.
+func (s *State) IDOf(k object.Key) uint64 {
+	if o := s.objects[k]; o != nil {
+		return o.ID
+	}
+	return 0
+}
+
 func (s *State) put(o object.Object, life *Lifetime) Change {
 	s.revision++
 	before := s.objects[o.Key]

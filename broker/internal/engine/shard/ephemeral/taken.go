@@ -1,7 +1,6 @@
 package ephemeral
 
 import (
-	"maps"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
@@ -14,20 +13,37 @@ import (
 type Taken struct {
 	mu   sync.Mutex
 	keys map[record.DedupKey]bool // guarded by mu; true after a call of Publishers
+	// lacking has the objects that have refused a message which others have taken; guarded by mu.
+	lacking map[record.DedupKey][]uint64
 }
 
-// Add adds a key, and reports whether it is new.
-func (t *Taken) Add(k record.DedupKey) bool {
+// Add adds a key, and reports whether it is new. Otherwise the caller offers the message only to the objects that lack it.
+func (t *Taken) Add(k record.DedupKey) (isNew bool, lacking []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, known := t.keys[k]; known {
-		return false
+		lacking = t.lacking[k]
+		delete(t.lacking, k)
+		return false, lacking
 	}
 	if t.keys == nil {
 		t.keys = make(map[record.DedupKey]bool)
 	}
 	t.keys[k] = false
-	return true
+	return true, nil
+}
+
+// Refused records that an object has refused the message of a key.
+func (t *Taken) Refused(k record.DedupKey, object uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, known := t.keys[k]; !known {
+		return
+	}
+	if t.lacking == nil {
+		t.lacking = make(map[record.DedupKey][]uint64)
+	}
+	t.lacking[k] = append(t.lacking[k], object)
 }
 
 // Remove is the reverse of Add.
@@ -35,12 +51,13 @@ func (t *Taken) Remove(k record.DedupKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.keys, k)
+	delete(t.lacking, k)
 }
 
 func (t *Taken) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys = nil
+	t.keys, t.lacking = nil, nil
 }
 
 // Publishers adds to a set the publishers of the keys that were there at the last call already.
@@ -53,7 +70,7 @@ func (t *Taken) Publishers(set map[uint64]bool) {
 		}
 	}
 	if len(t.keys) == 0 {
-		t.keys = nil // a map keeps the memory of its largest size
+		t.keys, t.lacking = nil, nil // a map keeps the memory of its largest size
 	}
 }
 
@@ -61,7 +78,12 @@ func (t *Taken) Publishers(set map[uint64]bool) {
 func (t *Taken) RemoveOf(publishers map[uint64]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.keys, func(k record.DedupKey, old bool) bool { return old && publishers[k.Producer] })
+	for k, old := range t.keys {
+		if old && publishers[k.Producer] {
+			delete(t.keys, k)
+			delete(t.lacking, k)
+		}
+	}
 }
 
 // Forget removes the keys of a publisher's messages on all nodes, and then calls done, which must not block. A node that has continued

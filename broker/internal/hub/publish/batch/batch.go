@@ -354,12 +354,12 @@ func (b *Batch) enqueueTransient(now int64, to *client.Queue, items []entry) (la
 	for i := range items {
 		it := &items[i]
 		m := &b.messages[it.message]
-		if it.dedup != nil && it.dedup.known {
+		if it.dedup.isIn(to) {
 			continue
 		}
 		if q.Full(m) {
 			b.Refuse(it.token, to, q.Refuse(b.clone(it.message), it.delivery()))
-			b.withdrawOffer(it.dedup)
+			b.withdrawOffer(it.dedup, to)
 			continue
 		}
 		if passing = passing && !m.Owned && q.PassOn(now, m, it.delivery()); passing {

@@ -25,8 +25,9 @@ type onceMessage struct {
 // A onceTag is the deduplication entry of a message, with its state for the ephemeral objects on this node.
 type onceTag struct {
 	dedup.Message
-	known  bool  // they have taken it before
-	offers int32 // how many of them get it, and have not refused it
+	known   bool     // they have taken it before
+	lacking []uint64 // except for these, which have refused it
+	offers  int32    // how many of them get it, and have not refused it
 }
 
 // forShard returns the entry; nil for nil.
@@ -65,17 +66,28 @@ func (o *onceMessage) offer() *onceTag {
 // publisher cannot know: it may have sent the first copy through another node, which may have ended before or after passing it on.
 func (b *Batch) markTaken() {
 	for _, tag := range b.once.offered {
-		tag.known = !b.host.Store().Ephemerals().Taken().Add(tag.DedupKey)
+		isNew, lacking := b.host.Store().Ephemerals().Taken().Add(tag.DedupKey)
+		tag.known, tag.lacking = !isNew, lacking
 	}
 	b.once.offered = nil
 }
 
-// withdrawOffer follows a refusal by a queue on this node. A message that all have refused may come again.
-func (b *Batch) withdrawOffer(tag *onceTag) {
-	if tag != nil && tag.offers > 0 {
-		if tag.offers--; tag.offers == 0 {
-			b.host.Store().Ephemerals().Taken().Remove(tag.DedupKey)
-		}
+// isIn reports whether a queue on this node has taken the message before. The receiver may be nil.
+func (t *onceTag) isIn(q *client.Queue) bool {
+	return t != nil && t.known && (q.Ephemeral() == nil || !slices.Contains(t.lacking, q.Ephemeral().ID))
+}
+
+// withdrawOffer follows a refusal by a queue on this node, which may get the message when it comes again. The key of a message that all
+// have refused is free for another.
+func (b *Batch) withdrawOffer(tag *onceTag, by *client.Queue) {
+	if tag == nil || tag.offers == 0 {
+		return
+	}
+	taken := b.host.Store().Ephemerals().Taken()
+	if tag.offers--; tag.offers == 0 && !tag.known {
+		taken.Remove(tag.DedupKey)
+	} else if by.Ephemeral() != nil {
+		taken.Refused(tag.DedupKey, by.Ephemeral().ID)
 	}
 }
 
