@@ -1,9 +1,11 @@
 package hub_test
 
 import (
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -21,7 +23,10 @@ func TestDeletedQueueReleasesItsMemory(t *testing.T) {
 			for range 500 {
 				p.send("", "q", message.Message{Payload: make([]byte, 100)})
 			}
+			last := new([1000]byte)
+			p.send("", "q", message.Message{Payload: last[:], Owned: true})
 			p.settle()
+			body := weak.Make(last)
 			if _, err := b.host.Queues.Delete(t.Context(), b.access, "q", 1, false, false); err != nil {
 				t.Fatal(err)
 			}
@@ -29,6 +34,10 @@ func TestDeletedQueueReleasesItsMemory(t *testing.T) {
 			if n := b.hub.Storage().MemoryBytes() + kinds[budget.Transient].Bytes + kinds[budget.Backlog].Bytes; n != 0 {
 				t.Errorf("%d bytes are still counted", n)
 			}
+			if runtime.GC(); body.Value() != nil {
+				t.Error("the route of an idle publisher keeps the messages")
+			}
+			runtime.KeepAlive(p)
 		})
 	}
 }

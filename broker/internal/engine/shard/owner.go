@@ -98,6 +98,8 @@ func (q queueOwner) Dropped() {
 	if q.shard != nil {
 		q.forgetBodies()
 	}
+	q.log.Items = q.Items().Abandon() // routes keep the queue until their publisher's next message
+	q.hadConsumer, q.expired, q.discardWhenEmpty = false, false, false
 	if q.onRemoved != nil {
 		q.onRemoved()
 	}

@@ -65,6 +65,12 @@ func (q *Queue) Emptied() *Queue {
 	return empty
 }
 
+// Abandon is Emptied for a queue that has ended. It also drops the waiting items, since consumers may still refer to the queue.
+func (q *Queue) Abandon() *Queue {
+	q.levels, q.ready, q.bytes, q.OnHold = nil, 0, 0, true
+	return q.Emptied()
+}
+
 // Ready returns how many items wait, Unacked how many are with consumers, Bytes the size of those that wait.
 func (q *Queue) Ready() int   { return q.ready }
 func (q *Queue) Unacked() int { return q.unacked }
@@ -189,7 +195,7 @@ func (q *Queue) Restore(it Item) {
 }
 
 // EndRestore marks the present items as restored. It is unknown which of them were delivered before: they count as returned.
-func (q *Queue) EndRestore() { q.MaybeDelivered = q.next }
+func (q *Queue) EndRestore() { q.MaybeDelivered = max(q.MaybeDelivered, q.next) }
 
 // admit records an item's ID, and its size if it is in memory only.
 func (q *Queue) admit(it *Item) {
