@@ -12,6 +12,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -40,28 +42,28 @@ func (c *caster) cast(count int, as func(body string) message.Message) {
 	c.Flush()
 }
 
-func (c *caster) bypassed() uint64 { return c.node.hub.Stats().ByShortcut.Load() }
+func (c *caster) passed() uint64 { return c.node.hub.Stats().ByShortcut.Load() }
 
-// openShortcut publishes until a message takes the shortcut.
+// openShortcut publishes until a message takes the shortcut. It ends after a tenth of a second without a use.
 func (c *caster) openShortcut() {
 	c.Helper()
 	time.Sleep(time.Second) // for the count of the consumers
 	c.cast(200, text)
-	before := c.bypassed()
-	if c.cast(1, text); c.bypassed() == before {
+	before := c.passed()
+	if c.cast(1, text); c.passed() == before {
 		c.Fatal("the publisher has no shortcut")
 	}
-	time.Sleep(time.Second)
+	time.Sleep(10 * time.Millisecond)
 }
 
 // withShortcut runs a test with a shortcut from node 1 to a consumer on node 2. Node 0 leads.
-func withShortcut(t *testing.T, test func(*failover, *caster, *sink)) {
+func withShortcut(t *testing.T, test func(*failover, *caster, *sink, *hub.Consumer)) {
 	withMembers(t, 3, func(f *failover) {
 		f.nodes[2].queue("q", durableSpec)
 		s, p := newSink(), f.nodes[1].caster()
-		f.nodes[2].consume("q", s, hub.ConsumerOptions{NoAck: true})
+		c := f.nodes[2].consume("q", s, hub.ConsumerOptions{NoAck: true})
 		p.openShortcut()
-		test(f, p, s)
+		test(f, p, s, c)
 	})
 }
 
@@ -71,12 +73,15 @@ func TestShortcutNeedsNoDiskAndIsCounted(t *testing.T) {
 			q, s, p := f.nodes[0].queue("q", transientSpec), newSink(), f.nodes[size/2].caster()
 			f.nodes[size-1].consume("q", s, hub.ConsumerOptions{NoAck: true})
 			p.openShortcut()
-			release := f.holdSyncs()
+			hang := make(chan struct{})
+			for _, n := range f.nodes {
+				n.faults.Inject(vfstest.Fault{Op: vfstest.OpSync, Times: 1, Hang: hang})
+			}
 			f.takes(10*time.Millisecond, "the delivery", func() {
 				p.cast(50, text)
 				s.expect(f.T, p.sent...)
 			})
-			release()
+			close(hang)
 			time.Sleep(time.Second)
 			if m, n := q.Metrics(), uint64(len(p.sent)); m.Published != n || m.Delivered != n || m.Settled != n {
 				f.Errorf("after %d messages the queue counts %+v", n, m)
@@ -102,15 +107,15 @@ func TestNoShortcutWhereTheQueueDecides(t *testing.T) {
 			for range 10 {
 				p.cast(100, text)
 			}
-			if s.expect(f.T, p.sent...); p.bypassed() > 0 {
-				f.Errorf("%d messages have bypassed a queue with %s", p.bypassed(), name)
+			if s.expect(f.T, p.sent...); p.passed() > 0 {
+				f.Errorf("%d messages have taken a shortcut past a queue with %s", p.passed(), name)
 			}
 		})
 	}
 }
 
 func TestSecondConsumerEndsTheShortcut(t *testing.T) {
-	withShortcut(t, func(f *failover, p *caster, _ *sink) {
+	withShortcut(t, func(f *failover, p *caster, _ *sink, _ *hub.Consumer) {
 		second := newSink()
 		f.nodes[0].consume("q", second, hub.ConsumerOptions{NoAck: true})
 		time.Sleep(time.Millisecond)
@@ -121,17 +126,85 @@ func TestSecondConsumerEndsTheShortcut(t *testing.T) {
 	})
 }
 
-func TestShortcutToALostNodeLosesOnlyWhatIsOnItsWay(t *testing.T) {
-	withShortcut(t, func(f *failover, p *caster, _ *sink) {
+// Two messages are on their way when either node loses its lease. They may have arrived, so they come again with the flag.
+func TestShortcutLosesNothingWithALease(t *testing.T) {
+	for _, silent := range []int{1, 2} {
+		withShortcut(t, func(f *failover, p *caster, s *sink, _ *hub.Consumer) {
+			first := len(p.sent)
+			f.loseOf(replication.Parcels, 100)
+			p.cast(2, text)
+			f.silence(f.nodes[silent], func() {})
+			f.loses.Store(nil)
+			p.cast(2, text)
+			time.Sleep(time.Second)
+			var got []string
+			for _, d := range s.got {
+				if body := string(d.Message.Payload); body >= p.sent[first] {
+					got = append(got, fmt.Sprint(body, " ", d.Returned))
+				}
+			}
+			if want := []string{"000201 true", "000202 true", "000203 false", "000204 false"}; !slices.Equal(got, want) {
+				f.Errorf("after the silence of node %d the consumer has %q, want %q", silent, got, want)
+			}
+		})
+	}
+}
+
+func TestIdleShortcutEnds(t *testing.T) {
+	withShortcut(t, func(f *failover, p *caster, _ *sink, c *hub.Consumer) {
+		c.Close()
+		next, first := newSink(), len(p.sent)
+		f.nodes[0].consume("q", next, hub.ConsumerOptions{})
 		f.isolate(f.nodes[2].number)
-		p.cast(1, text)
 		time.Sleep(200 * time.Millisecond)
-		first := len(p.sent)
 		p.cast(10, text)
-		time.Sleep(5 * time.Second)
-		next := newSink()
-		f.nodes[0].consume("q", next, hub.ConsumerOptions{NoAck: true})
 		next.expect(f.T, p.sent[first:]...)
+	})
+}
+
+// The consumer has just left, and its node refuses ten messages. Nothing that the publisher's node does next may overtake them.
+func TestRequestsFollowRefusedMessages(t *testing.T) {
+	for name, follows := range map[string]func(n *failoverNode, q *hub.Queue) bool{
+		"a count": func(_ *failoverNode, q *hub.Queue) bool { return q.Count().Ready == 10 },
+		"a purge": func(_ *failoverNode, q *hub.Queue) bool {
+			purged, _ := q.Purge()
+			return purged == 10
+		},
+		"a deletion": func(n *failoverNode, _ *hub.Queue) bool {
+			_, err := n.host.Queues.Delete(n.Context(), n.access, "q", 1, false, true)
+			return errcode.CodeOf(err) == errcode.Precondition
+		},
+		"another publisher": func(n *failoverNode, _ *hub.Queue) bool {
+			return n.confirmsTo("q") && slices.Index(n.bodies("q"), "m") == 10
+		},
+		"a transaction": func(n *failoverNode, _ *hub.Queue) bool {
+			p := n.publisher(message.AMQP091)
+			p.send("", "q", durable("m"))
+			return p.Commit(nil) == nil && slices.Index(n.bodies("q"), "m") == 10
+		},
+	} {
+		withShortcut(t, func(f *failover, p *caster, _ *sink, c *hub.Consumer) {
+			c.Close()
+			f.network.SetLatency(time.Millisecond)
+			before := p.passed()
+			if p.cast(10, text); p.passed() != before+10 || !follows(p.node, p.node.host.Queues.Lookup("q")) {
+				f.Errorf("%s has overtaken the messages, of which %d have tried the shortcut", name, p.passed()-before)
+			}
+		})
+	}
+}
+
+func TestNoMessageOvertakesAStalledShortcut(t *testing.T) {
+	withShortcut(t, func(f *failover, p *caster, s *sink, _ *hub.Consumer) {
+		f.loseOf(replication.Parcels, 100)
+		p.cast(2, text)
+		time.Sleep(200 * time.Millisecond)
+		p.cast(2, text)
+		time.Sleep(time.Second)
+		f.loses.Store(nil)
+		if time.Sleep(5 * time.Second); !slices.IsSorted(s.all()) {
+			f.Errorf("the last deliveries are %q", s.all()[200:])
+		}
 	})
 }
 
@@ -186,8 +259,8 @@ func TestShortcutsKeepOrderAndLoseNothing(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			mine, others := s.all(), other.all()
 			all := slices.Sorted(slices.Values(slices.Concat(mine, others)))
-			if !slices.IsSorted(mine) || !slices.Equal(all, p.sent) || p.bypassed() < 100 {
-				f.Errorf("seed %d: %d of %d messages have arrived, %d by a shortcut; in order: %v", seed, len(all), len(p.sent), p.bypassed(), slices.IsSorted(mine))
+			if !slices.IsSorted(mine) || !slices.Equal(all, p.sent) || p.passed() < 100 {
+				f.Errorf("seed %d: %d of %d messages have arrived, %d by a shortcut; in order: %v", seed, len(all), len(p.sent), p.passed(), slices.IsSorted(mine))
 			}
 		})
 	}

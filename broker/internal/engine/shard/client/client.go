@@ -38,6 +38,7 @@ type Shard struct {
 	hasDedup atomic.Bool   // the replica has deduplication entries; set before applied
 	hurried  atomic.Uint64 // the last entry for which the leader was asked to announce its commit index
 	reads    sharedReads
+	permits  permits
 }
 
 // NewStore returns a store without shards.

@@ -124,6 +124,7 @@ func (st *Store) tick() {
 		for _, s := range st.shards {
 			s.rpc.SetSlowdown(c.node.Slowdown())
 			s.rpc.Tick()
+			s.permits.sweep(st.Now())
 		}
 		ticks++
 	}

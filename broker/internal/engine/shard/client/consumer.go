@@ -204,6 +204,9 @@ func (c *Consumer) Keep(keep bool, between func()) bool { return c.link().Keep(k
 
 // Get takes the next message, for basic.get. The body is owned by the delivery.
 func (c *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
+	if c.remote != nil {
+		_ = c.queue.Shard().awaitPassages(c.queue, keepPermits) // otherwise those messages are still on their way to a consumer
+	}
 	d, remaining, ok = c.link().Get()
 	totals := &c.queue.totals().Messages
 	switch {

@@ -29,6 +29,11 @@ func (forwarded) enqueue(s *Shard, c *Claim, items []shard.Enqueue, reply shard.
 		local{}.enqueue(s, c, items, reply)
 		return
 	}
+	if err := s.awaitPassagesOf(items, keepPermits); err != nil {
+		s.finishEnqueue(items, reply, nil, err)
+		reply.Done()
+		return
+	}
 	left := new(atomic.Int64) // items without an outcome
 	left.Store(int64(len(items)))
 	for len(items) > 0 {
@@ -158,6 +163,11 @@ func (forwarded) retain(h *Host, c *Claim, m *message.Message, staging Staging, 
 
 func (forwarded) writePart(p *Part, prepare *state.Part, done chan<- error) {
 	s, items := p.Shard, append(p.Items[:len(p.Items):len(p.Items)], p.Delays...)
+	if err := s.awaitPassagesOf(items, endPermits); err != nil {
+		shard.UncountDelays(items)
+		done <- err
+		return
+	}
 	r := &shardrpc.Part{Enqueue: s.store.requestOf(items), IsMove: p.IsMove, IgnoreLimits: p.IgnoreLimits}
 	if prepare != nil {
 		r.Prepares, r.ID, r.Coordinator = true, prepare.ID, prepare.Coordinator
@@ -203,6 +213,11 @@ func (forwarded) write(s *Shard, c *Claim, rec record.Record, done func(error)) 
 }
 
 func (forwarded) call(q *Queue, c shardrpc.Call) (r shard.Result, err error) {
+	if c.Operation.IsOrdered() {
+		if err := q.Shard().awaitPassages(q, keepPermits); err != nil {
+			return r, err
+		}
+	}
 	c.Queue = q.Identity()
 	call := func() (shardrpc.Result, error) { return q.Shard().rpc.Call(c) }
 	if c.Operation.AwaitsDeletion() {

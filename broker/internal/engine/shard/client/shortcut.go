@@ -1,18 +1,10 @@
 package client
 
 import (
-	"context"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
@@ -21,159 +13,76 @@ import (
 // and need no confirmation.
 type Shortcut struct {
 	queue   *Queue
-	logged  int // messages since the last request
-	needed  int // before the next request
-	request *shardrpc.ShortcutRequest
-	current bool // no message has followed the request
-	open    *openShortcut
-}
-
-// An openShortcut has a permit.
-type openShortcut struct {
-	shardrpc.Shortcut
-	home   *ephemeral.Peer // nil if the consumer is on this node
-	passed int
-
-	// Shared with the stream's goroutine.
-	flying  atomic.Int32 // passages without an outcome
-	heard   atomic.Int64 // when the last one had its outcome, or the first of them was sent
-	ended   atomic.Bool  // one was refused, or the stream has ended
-	outcome syncs.Signal
+	request *shardrpc.ShortcutRequest // the last one
+	permit  *permit                   // of that request; nil once a message has gone to the queue
+	logged  int                       // messages since the request
+	passed  int                       // likewise
+	asked   int64                     // when the request was made
+	pause   int64                     // before the next one
 }
 
 const (
-	// A request makes the publisher wait for a commit. So it follows minLogged messages, and twice as many after each attempt that has not
-	// paid, up to maxLogged.
-	minLogged, maxLogged = 1 << 7, 1 << 16
+	// A request makes the publisher wait for a commit. So it follows minLogged messages, and a pause that doubles after each attempt
+	// that has not paid. The pauses are in milliseconds.
+	minLogged          = 128
+	minPause, maxPause = 16, 4096
 	// requestTimeout is how long a publisher waits for the answer.
 	requestTimeout = 250 * time.Millisecond
-	// maxSilence is for how many milliseconds messages go to a node that does not respond. They are lost if that node is.
-	maxSilence = 100
 )
 
 // MayHaveShortcut reports whether a Shortcut past the queue is worth its memory.
 func (q *Queue) MayHaveShortcut() bool { return !q.IsSession() && q.Stats().Consumers == 1 }
 
 // NewShortcut returns a closed shortcut past a queue in a shard, in a cluster that has Store.Ephemerals.
-func (q *Queue) NewShortcut() Shortcut { return Shortcut{queue: q, needed: minLogged} }
+func (q *Queue) NewShortcut() Shortcut { return Shortcut{queue: q} }
 
 // Queue returns the queue.
 func (s *Shortcut) Queue() *Queue { return s.queue }
 
 // Take sends messages by the shortcut, and reports whether it has. Otherwise the caller enqueues them, and then calls Logged.
 func (s *Shortcut) Take(messages []*message.Message) bool {
-	if s.current {
-		s.awaitAnswer()
-	}
-	if s.open == nil {
+	if s.permit == nil {
 		return false
 	}
-	if !s.open.send(s.queue, messages) {
+	if s.passed == 0 && !s.awaitAnswer() || !s.permit.send(messages) {
 		s.Close()
 		return false
 	}
-	s.open.passed += len(messages)
+	s.passed += len(messages)
 	s.queue.totals().ByShortcut.Add(uint64(len(messages)))
 	return true
 }
 
-// Logged counts messages that the caller has enqueued, and asks for a shortcut when it is time.
-func (s *Shortcut) Logged(n int) {
-	if s.logged += n; s.logged < s.needed || s.request != nil && !syncs.Closed(s.request.Done()) {
-		return
+// awaitAnswer reports whether the leader has permitted the shortcut.
+func (s *Shortcut) awaitAnswer() bool {
+	st, p := s.queue.Shard().store, s.permit
+	if !syncs.Closed(s.request.Done()) {
+		if syncs.Sleep(requestTimeout, s.request.Done()) {
+			return false
+		}
+		p.hear(st.Now())
 	}
-	if s.logged = 0; s.queue.MayHaveShortcut() {
-		s.request, s.current, s.needed = s.queue.Shard().rpc.RequestShortcut(s.queue.Identity()), true, min(2*s.needed, maxLogged)
-	}
+	p.to = s.request.Shortcut()
+	p.home = st.cluster.ephemerals.Peer(p.to.Member)
+	return p.home != nil || p.to.Member == st.cluster.node.Member()
 }
 
-func (s *Shortcut) awaitAnswer() {
-	s.current = false
-	if !syncs.Closed(s.request.Done()) && syncs.Sleep(requestTimeout, s.request.Done()) {
-		return
-	}
-	c, to := s.queue.Shard().store.cluster, s.request.Shortcut()
-	if home := c.ephemerals.Peer(to.Member); home != nil || to.Member == c.node.Member() {
-		s.open = &openShortcut{Shortcut: to, home: home}
-	}
-}
-
-// Close returns when all messages so far are with the consumer or on their way to the queue, so that others can follow through the log.
+// Close precedes messages that go to the queue without a call of Take.
 func (s *Shortcut) Close() {
-	open := s.open
-	if s.open, s.current, s.logged = nil, false, 0; open == nil {
+	if s.passed >= minLogged {
+		s.pause = 0
+	}
+	s.permit, s.logged, s.passed = nil, 0, 0
+}
+
+// Logged counts messages that the caller has enqueued, and asks for a permit when it is time.
+func (s *Shortcut) Logged(n int) {
+	if s.logged += n; s.logged < minLogged || s.request != nil && !syncs.Closed(s.request.Done()) {
 		return
 	}
-	if open.passed >= s.needed {
-		s.needed = minLogged
+	in := s.queue.Shard()
+	if now := in.store.Now(); max(now-s.asked, s.asked-now) >= s.pause && s.queue.MayHaveShortcut() {
+		s.logged, s.asked, s.pause = 0, now, min(max(2*s.pause, minPause), maxPause)
+		s.permit, s.request = in.newPermit(s.queue), in.rpc.RequestShortcut(s.queue.Identity())
 	}
-	if open.flying.Load() > 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), shardrpc.Timeout) // a node that is cut off does not learn that its lease has ended
-		defer cancel()
-		open.outcome.Await(func() bool { return open.flying.Load() == 0 }, ctx.Done(), nil)
-	}
-}
-
-// send sends all messages, or none.
-func (s *openShortcut) send(q *Queue, messages []*message.Message) bool {
-	in := q.Shard()
-	if s.home == nil {
-		return in.store.pass(in.Number(), s.Shortcut, messages)
-	}
-	now := in.store.Now()
-	if s.flying.Load() == 0 {
-		s.heard.Store(now)
-	}
-	if s.ended.Load() || now-s.heard.Load() > maxSilence || syncs.Closed(s.home.Closed()) {
-		return false
-	}
-	finish := func(refused []*message.Message, err error) {
-		if len(refused) > 0 || err != nil {
-			s.ended.Store(true)
-			q.enqueueRefused(refused)
-		}
-		s.heard.Store(in.store.Now())
-		if s.flying.Add(-1) == 0 {
-			s.outcome.Broadcast()
-		}
-	}
-	for len(messages) > 0 {
-		s.flying.Add(1)
-		messages = messages[s.home.Pass(in.Number(), s.Shortcut, messages, finish):]
-	}
-	return true
-}
-
-// enqueueRefused sends messages to the queue, without blocking. The window of the stream has bounded them, and the publisher waits.
-func (q *Queue) enqueueRefused(messages []*message.Message) {
-	items := make([]shard.Enqueue, len(messages))
-	var keeper message.Keeper
-	for i, m := range messages {
-		items[i] = shard.Enqueue{Message: keeper.Clone(m, len(messages)-i), Queue: q.Unwrap()}
-	}
-	for s := q.Shard(); len(items) > 0; {
-		n := entryLength(items)
-		s.rpc.PublishNow(new(s.store.requestOf(items[:n])))
-		items = items[n:]
-	}
-}
-
-// deliveries pools the slices of pass; each is used for one call.
-var deliveries = sync.Pool{New: func() any { return new([]queue.Delivery) }}
-
-// pass is ephemeral.Options.Pass.
-func (st *Store) pass(number int, to shardrpc.Shortcut, messages []*message.Message) bool {
-	if number >= len(st.shards) {
-		return false
-	}
-	pooled := deliveries.Get().(*[]queue.Delivery)
-	ds := slices.Grow(*pooled, len(messages))[:len(messages)]
-	for i, m := range messages {
-		record.InitItem(&ds[i].Item, m, 0)
-	}
-	taken := st.shards[number].rpc.Pass(to, ds)
-	clear(ds)
-	*pooled = ds[:0]
-	deliveries.Put(pooled)
-	return taken
 }

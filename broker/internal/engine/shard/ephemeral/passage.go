@@ -20,27 +20,36 @@ type passage struct {
 // maxKeptMessages is for how many messages a reader keeps the memory of a passage.
 const maxKeptMessages = 4096
 
-// Pass sends the first messages to a consumer of the peer, and returns how many it has sent. It waits while the peer has much to apply.
-// Done must not block. It gets the messages if they are refused, which it may keep. After an error they may have arrived or not.
-func (p *Peer) Pass(shard int, to shardrpc.Shortcut, messages []*message.Message, done func(refused []*message.Message, err error)) (n int) {
-	size := 0
-	for ; n < len(messages) && size < MaxParcelBytes; n++ {
-		size += MessageBytes(messages[n])
-	}
-	data := stream.NewRecord(size + 3*destinationBytes)
-	start := len(data)
-	data = codec.AppendNumbers(append(data, kindPassage), uint64(shard), to.Consumer, to.Permit)
-	for _, m := range messages[:n] {
-		data = appendMessage(data, m)
-	}
-	p.parcels.SendWhenRoom(data, func(reply []byte, err error) {
-		var refused passage
-		if reply != nil {
-			refused.read(new(codec.NewReader(data[start+1:], errMalformed)), 0)
+// A PassageOutcome is the outcome of some of the messages of Peer.Pass.
+type PassageOutcome struct {
+	Refused []*message.Message // all of them, or none
+	InDoubt bool               // they count as refused because the stream has ended, and may have arrived
+	Last    bool               // the others have had their outcomes
+}
+
+// Pass sends messages to a consumer of the peer. It waits while the peer has much to apply. Done gets the outcomes in their order,
+// and must not block.
+func (p *Peer) Pass(shard int, to shardrpc.Shortcut, messages []*message.Message, done func(PassageOutcome)) {
+	for len(messages) > 0 {
+		n, size := 0, 0
+		for ; n < len(messages) && size < MaxParcelBytes; n++ {
+			size += MessageBytes(messages[n])
 		}
-		done(refused.messages, err)
-	})
-	return n
+		data := append(stream.NewRecord(size+3*destinationBytes), kindPassage)
+		fields, last := len(data), n == len(messages)
+		data = codec.AppendNumbers(data, uint64(shard), to.Consumer, to.Permit)
+		for _, m := range messages[:n] {
+			data = appendMessage(data, m)
+		}
+		p.parcels.SendWhenRoom(data, func(reply []byte, err error) {
+			var refused passage
+			if reply != nil || err != nil {
+				refused.read(new(codec.NewReader(data[fields:], errMalformed)), 0)
+			}
+			done(PassageOutcome{Refused: refused.messages, InDoubt: err != nil, Last: last})
+		})
+		messages = messages[n:]
+	}
 }
 
 // read reads the fields behind the kind. The messages alias the input.

@@ -29,6 +29,7 @@ func (a *agent) carryOut(now int64, e *shardrpc.Envelope) {
 		reply := &agentReply{a}
 		(&shard.EnqueueOp{Reply: reply, Items: a.itemsOf(r), Whole: true}).Run(a.service.shard, now)
 		reply.agent = nil
+		a.markAgain(now, r)
 	case *shardrpc.Retain:
 		a.retain(now, r)
 	case *shardrpc.Part:

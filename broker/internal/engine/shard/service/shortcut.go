@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -63,14 +65,29 @@ func (v *service) reviewShortcuts(q *shard.Queue) {
 	}
 }
 
+// markAgain has the messages of a request count as redelivered if they may have reached a consumer. They are all for one queue, and in the
+// entry that is being built. The followers mark all waiting messages, for the case that they take over.
+func (a *agent) markAgain(now int64, r *shardrpc.Enqueue) {
+	if len(r.Items) == 0 || !r.Items[0].Again {
+		return
+	}
+	s := a.service.shard
+	if q := s.Replica.Queues.Get(r.Items[0].Queue); q != nil {
+		q.Items.MaybeDelivered = q.LastID + 1
+		s.WriteRecord(now, journal.Always, &record.MaybeDelivered{})
+	}
+}
+
 // soleTaker returns the consumer to which a shortcut may lead; nil if there is none.
 func soleTaker(q *shard.Queue) *consumer {
 	c := q.Items().SoleTaker()
 	if c == nil || q.Closed() || q.Sealed() {
 		return nil
 	}
-	k, _ := shard.SinkOf(c).(*consumer)
-	return k
+	if k := consumerOf(c); k.window > 0 { // its node has had the answer to its Join, and so remembers a refusal
+		return k
+	}
+	return nil
 }
 
 // answerShortcuts answers the calls that wait: with permits for a consumer, or with none if that is nil.

@@ -143,7 +143,7 @@ func (r *Enqueue) code(c *coder) {
 		number(c, &it.Queue)
 		number(c, &it.QoS)
 		same, once, delayed := it.Message == last, it.Dedup != nil, it.Delay != nil
-		c.Flags(&same, &once, &delayed)
+		c.Flags(&same, &once, &delayed, &it.Again)
 		c.Require(last != nil || !same)
 		if !same {
 			c.message(it.Message)

@@ -64,6 +64,8 @@ type Item struct {
 	Share   uint32
 	Dedup   *dedup.Message
 	Delay   *Delay
+	// Again means that the message may have reached a consumer by a shortcut; from feature.Parameters on.
+	Again bool
 }
 
 // A Delay has a message wait in the shard.

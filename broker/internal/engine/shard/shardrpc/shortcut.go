@@ -14,6 +14,7 @@ import "github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 //
 // The consumer refuses when its sink is full, after it has undone deliveries, and in a new epoch. The leader revokes the permits when
 // messages wait, or the consumer is no longer alone. The loss of the leader neither loses nor repeats a message, since none passes it.
+// When the publisher's node or the consumer's node loses its lease, the messages on their way go to the queue as redelivered ones.
 //
 // The rejected alternative is a leader that delivers before it logs. Its successor would have to learn which messages of each repeated
 // request the consumers have had.
@@ -68,7 +69,7 @@ func (c *Client) Pass(to Shortcut, ds []queue.Delivery) (taken bool) {
 }
 
 func (k *Consumer) pass(ds []queue.Delivery) bool {
-	if !k.noAck || !k.open || k.gone || !k.flow.Open(true) {
+	if !k.noAck || !k.open || k.gone || k.client.unleased || !k.flow.Open(true) {
 		return false
 	}
 	n, promised := k.fitting(ds)

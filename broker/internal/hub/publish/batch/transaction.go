@@ -174,9 +174,6 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 		part := h.parts.Part(s.Consumer.Queue().Shard())
 		part.Settle = append(part.Settle, s)
 	}
-	for _, l := range b.shortcuts { // the transaction follows their messages
-		l.Close()
-	}
 	remote, err := b.reserveRemote(h.remote)
 	if err != nil {
 		return err
