@@ -3,11 +3,11 @@ package floor
 import (
 	"cmp"
 	"errors"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"syscall"
 )
 
 // logBytes is the size of the log's file, which is written in a circle.
@@ -40,7 +40,7 @@ func (l *log) open() error {
 	if l.isOpen() {
 		return nil
 	}
-	f, err := vfs.OS.Create(filepath.Join(l.dir, "log"))
+	f, err := os.Create(filepath.Join(l.dir, "log"))
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (l *log) open() error {
 
 func (l *log) append(deliveries []pending, acks pending) { l.batches <- batch{deliveries, acks} }
 
-func (l *log) run(f vfs.File) {
+func (l *log) run(f *os.File) {
 	defer f.Close() //nolint:errcheck // nothing reads it
 	var group []batch
 	var data []byte
@@ -75,7 +75,7 @@ func (l *log) run(f vfs.File) {
 			at = 0
 		}
 		_, err := f.WriteAt(data, int64(at))
-		if at += len(data); cmp.Or(err, f.Sync()) != nil {
+		if at += len(data); cmp.Or(err, syscall.Fdatasync(int(f.Fd()))) != nil {
 			continue // the publishers get no acknowledgement, and the measurement fails
 		}
 		for _, b := range group {

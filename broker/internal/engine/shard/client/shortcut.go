@@ -15,8 +15,8 @@ type Shortcut struct {
 	queue   *Queue
 	request *shardrpc.ShortcutRequest // the last one
 	permit  *permit                   // of that request; nil once a message has gone to the queue
-	logged  int                       // messages since the request
-	passed  int                       // likewise
+	logged  int                       // messages that have gone to the queue since the request
+	passed  int                       // messages that have taken the shortcut
 	asked   int64                     // when the request was made
 	pause   int64                     // before the next one
 }
