@@ -225,11 +225,12 @@ func ifNil(wrong bool, f func() error) error {
 
 var _ = Describe("The ways to a MessageBroker", func() {
 	It("are the Services that the spec asks for, of both IP families where there are", func(ctx SpecContext) {
+		const nodePort = 30082 // the API server leaves the ports up to 30085 out when it chooses ports for the Services of other tests
 		b := newBench(api)
 		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
 			s.Service = v1alpha1.Service{
 				Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new("example.com/lb"), LoadBalancerSourceRanges: []string{"10.0.0.0/8"},
-				ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, NodePorts: &v1alpha1.NodePorts{MQTT: 31883}, IPFamilyPolicy: new(corev1.IPFamilyPolicyPreferDualStack),
+				ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, NodePorts: &v1alpha1.NodePorts{MQTT: nodePort}, IPFamilyPolicy: new(corev1.IPFamilyPolicyPreferDualStack),
 			}
 		})
 		b.settle(ctx, o)
@@ -242,7 +243,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(s.Spec.LoadBalancerClass).To(HaveValue(Equal("example.com/lb")))
 		Expect(s.Spec.LoadBalancerSourceRanges).To(Equal([]string{"10.0.0.0/8"}))
 		Expect(s.Spec.ExternalTrafficPolicy).To(Equal(corev1.ServiceExternalTrafficPolicyLocal))
-		Expect(s.Spec.Ports[0].NodePort).To(BeEquivalentTo(31883))
+		Expect(s.Spec.Ports[0].NodePort).To(BeEquivalentTo(nodePort))
 		Expect(s.Spec.IPFamilyPolicy).To(HaveValue(Equal(corev1.IPFamilyPolicyPreferDualStack)))
 		Expect(o.Status.Endpoints.External).To(BeEmpty())
 		was := s.DeepCopy()
