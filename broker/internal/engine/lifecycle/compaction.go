@@ -19,6 +19,7 @@ func (st *Store) compactLoop() {
 		case <-st.Done():
 			return
 		case <-tick.C:
+		case <-st.Journal().Rolled():
 		}
 		tick.Reset(st.checkpointInterval())
 		st.expireRetained()

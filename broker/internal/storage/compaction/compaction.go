@@ -86,16 +86,27 @@ func (c *Compactor) CheckpointAll() {
 // Always is the condition of a checkpoint that is wanted in any case.
 func Always(*raftgroup.Group) bool { return true }
 
-// checkpointStale makes checkpoints of groups whose recovery begins too far back: four segments, or twice the size
-// of the checkpoint itself. A group may also ask for one.
+// checkpointStale makes checkpoints of groups whose recovery begins too far back. A group may also ask for one.
 func (c *Compactor) checkpointStale() {
 	newest, segment := c.o.Journal.Newest(), c.o.SegmentBytes()
 	for _, own := range c.o.Groups {
 		c.CheckpointIf(own, func(g *raftgroup.Group) bool {
-			oldest, allowed := g.Entries.Oldest(), max(spareSegments, uint64(2*g.Checkpoints.Newest().Size/segment))
-			return oldest != 0 && oldest+allowed <= newest || g.Checkpoints.Needed()
+			oldest := g.Entries.Oldest()
+			return oldest != 0 && oldest+checkpointSpan(g.Checkpoints.Newest().Size, segment) <= newest || g.Checkpoints.Needed()
 		})
 	}
+}
+
+// checkpointOverhead is about how many bytes of the log cost as much as the fsyncs of a checkpoint.
+const checkpointOverhead = 128 << 10
+
+// checkpointSpan returns after how many segments a group makes its next checkpoint: four, or twice the size of the last one. A checkpoint
+// that costs next to nothing follows each segment. The journal then reuses its files from the third on, while they are in the page cache.
+func checkpointSpan(size, segment int64) uint64 {
+	if (size+checkpointOverhead)*256 <= segment {
+		return 1
+	}
+	return max(spareSegments, uint64(2*size/segment))
 }
 
 // CheckpointIf makes a checkpoint of a group if one is wanted and possible.

@@ -89,6 +89,7 @@ type Journal struct {
 	counters counters
 	pool     pool
 	done     chan struct{} // closed when the goroutine has ended
+	rolled   chan struct{} // see Rolled
 	left     atomic.Int64  // bytes left in the current segment
 	backlog  atomic.Int64  // bytes of appends that are not done
 	durable  atomic.Uint64 // see End: segment << 32 | offset
@@ -182,6 +183,10 @@ func (j *Journal) await(r request) error {
 
 // SegmentBytes returns the size of new segments.
 func (j *Journal) SegmentBytes() int64 { return j.pool.size }
+
+// Rolled returns a channel that gets a value when a segment has been sealed. If the caller releases it within half a segment, its file
+// is the next one, and no new file has to be filled with zeros.
+func (j *Journal) Rolled() <-chan struct{} { return j.rolled }
 
 // MaxAppend is about how many bytes of records, RecordOverhead included, one Append should have if the records can be split.
 func (j *Journal) MaxAppend() int { return int(j.pool.size / 4) }

@@ -66,7 +66,7 @@ func Open(o Options) (*Journal, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	j := &Journal{
 		fs: o.FS, dir: o.Dir, logger: o.Logger, onFatal: o.OnFatal, manual: o.Manual, opened: time.Now(), syncEvery: o.SyncEvery,
-		segments: make(map[uint64]*segment), done: make(chan struct{}),
+		segments: make(map[uint64]*segment), done: make(chan struct{}), rolled: make(chan struct{}, 1),
 		pool: pool{
 			fs: o.FS, dir: o.Dir, size: o.SegmentBytes, reserve: o.Spares, logger: o.Logger, manual: o.Manual,
 			wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A writer writes commits at the end of the journal, and begins new segments. Only the journal's goroutine uses it.
@@ -86,6 +88,7 @@ func (w *writer) admit(r *request) error {
 		w.j.counters.refused.Add(1)
 		return err
 	}
+	syncs.Offer(w.j.rolled, struct{}{})
 	return w.fail(err)
 }
 
