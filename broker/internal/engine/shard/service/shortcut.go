@@ -90,7 +90,7 @@ func soleTaker(q *shard.Queue) *consumer {
 	return nil
 }
 
-// answerShortcuts answers the calls that wait: with permits for a consumer, or with none if that is nil.
+// answerShortcuts gives each waiting call a permit for a consumer. If the consumer is nil, it refuses the calls.
 func (v *service) answerShortcuts(s *shortcuts, to *consumer) {
 	for _, c := range s.waiting {
 		if c.void() {
