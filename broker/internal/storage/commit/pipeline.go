@@ -34,11 +34,12 @@ type Pipeline[S State] struct {
 
 // A proposal is an entry with the actions that follow it.
 type proposal[S State] struct {
-	entry       []byte  // empty when it has no durable records
-	buffer      *[]byte // of entry, from the pool
-	hasMessages bool    // the entry holds messages
-	enqueues    bool    // its actions enqueue messages, durable or not
-	urgent      bool    // a caller waits for it; see lazyInterval
+	entry       []byte    // empty when it has no durable records
+	buffer      *[]byte   // of entry, from the pool
+	hasMessages bool      // the entry holds messages
+	enqueues    bool      // its actions enqueue messages, durable or not
+	urgent      bool      // a caller waits for it; see lazyInterval
+	due         time.Time // when it becomes urgent; zero until finish has left it waiting
 	actions     []Action[S]
 	done        bool // it was applied, or never will be
 	index       uint64
@@ -170,14 +171,21 @@ func (p *Pipeline[S]) finish(now int64) {
 			p.Propose(now) // may run actions, which leave effects again
 		}
 	}
-	if p.open != nil && p.timer == nil {
-		p.timer = crash.AfterFunc(lazyInterval, func() { p.PostToGroup(p.endLazyWait) })
+	if p.open == nil {
+		return
+	}
+	if p.open.due.IsZero() {
+		p.open.due = time.Now().Add(lazyInterval)
+	}
+	if p.timer == nil {
+		p.timer = crash.AfterFunc(time.Until(p.open.due), func() { p.PostToGroup(p.endLazyWait) })
 	}
 }
 
-// endLazyWait ends the wait of an entry for more records.
+// endLazyWait ends the wait of an entry for more records. In a busy pipeline the timer was started for an earlier entry, and
+// finish starts it again.
 func (p *Pipeline[S]) endLazyWait(*raftgroup.Group) {
-	if p.timer = nil; p.open != nil {
+	if p.timer = nil; p.open != nil && !p.open.due.IsZero() && !time.Now().Before(p.open.due) {
 		p.open.urgent = true
 	}
 }

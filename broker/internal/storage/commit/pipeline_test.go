@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -148,6 +149,26 @@ func TestLazyActionsWaitForCompany(t *testing.T) {
 		s.Post(write{name: "urgent"})
 		synctest.Wait()
 		s.expect(t, "lazy is durable", "urgent is durable")
+	})
+}
+
+// TestLazyActionsWaitTheirOwnInterval: the timer of an entry that has found company does not hurry a later one.
+func TestLazyActionsWaitTheirOwnInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, stop := start(t, vfs.NewMemory())
+		defer stop()
+		after := func(d time.Duration, want ...string) {
+			time.Sleep(d)
+			synctest.Wait()
+			s.Ask(func(s *text) { s.expect(t, want...) })
+		}
+		s.Post(write{name: "early", lazy: true})
+		after(4 * time.Millisecond)
+		s.Post(write{name: "urgent"})
+		after(0, "early is durable", "urgent is durable")
+		s.Post(write{name: "late", lazy: true})
+		after(4 * time.Millisecond)
+		after(time.Millisecond, "late is durable")
 	})
 }
 
