@@ -128,6 +128,9 @@ func (w *writer) roll(next *segment) error {
 		return fmt.Errorf("sync directory of segment %d: %w", h.sequence, err)
 	}
 	if w.current != nil {
+		if err := w.j.direct.endSegment(); err != nil {
+			return fmt.Errorf("close segment %d: %w", w.current.sequence, err)
+		}
 		if err := w.current.seal(w.index, w.end); err != nil {
 			return err
 		}
@@ -150,6 +153,7 @@ func (w *writer) begin(next *segment, h header) {
 		w.j.oldest = h.sequence
 	}
 	w.current, w.end, w.releasing = next, headerSize, h.oldest
+	w.blocks.resume(h.append(nil))
 	w.carried.due, w.wanted, w.syncs = true, false, 0
 	w.index.reset()
 	w.measure()

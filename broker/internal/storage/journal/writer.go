@@ -22,7 +22,7 @@ type writer struct {
 	syncs     int64 // commits with an fsync in the current segment
 	dirty     bool  // the last commit is not followed by a Batch record that marks it as durable
 	unsynced  unsynced
-	buf       []byte
+	blocks    blocks // has the bytes from the start of its block up to end, and during a commit the new ones too
 	at        []Position
 	fatal     error
 }
@@ -151,14 +151,14 @@ func (w *writer) encode(requests []request) {
 		w.carried.due = false
 	}
 	w.at, w.dirty = w.at[:0], true
-	w.buf = w.appendBatch(w.buf[:0], bytes)
+	w.beginBatch(bytes)
 	for i := range carried {
 		w.put(&carried[i])
 	}
 	for i := range requests {
 		for k := range requests[i].records {
 			r := &requests[i].records[k]
-			w.at = append(w.at, Position{Segment: w.current.sequence, Offset: uint32(w.end) + uint32(len(w.buf))})
+			w.at = append(w.at, Position{Segment: w.current.sequence, Offset: uint32(w.blocks.end())})
 			w.carried.keep(r)
 			w.put(r)
 		}
@@ -166,18 +166,20 @@ func (w *writer) encode(requests []request) {
 }
 
 func (w *writer) put(r *Record) {
-	w.index.add(r, uint32(w.end)+uint32(len(w.buf)))
-	w.buf = r.append(w.buf, w.current.sequence)
+	w.index.add(r, uint32(w.blocks.end()))
+	w.blocks.data = r.append(w.blocks.data, w.current.sequence)
 }
 
-func (w *writer) appendBatch(dst []byte, bytes int) []byte {
+// beginBatch begins a commit whose records have so many bytes.
+func (w *writer) beginBatch(bytes int) {
 	var data [batchData]byte
 	b := batch{durable: uint32(w.end), bytes: uint32(bytes), oldest: w.releasing}
 	r := Record{Type: Batch, Data: b.append(data[:0])}
 	if w.unsynced.bytes > 0 {
 		r.Type = LooseBatch // the data before it were written, and may not be durable
 	}
-	return r.append(dst, w.current.sequence)
+	w.blocks.reserve(batchRecord + bytes)
+	w.blocks.data = r.append(w.blocks.data, w.current.sequence)
 }
 
 // flush writes the buffer at the end of the segment and makes it durable if the durability asks for it.
@@ -185,17 +187,15 @@ func (w *writer) flush(d Durability) error {
 	start := time.Since(w.j.opened)
 	w.j.counters.syncSince.Store(int64(start) + 1)
 	defer w.j.counters.syncSince.Store(0)
-	if _, err := w.current.file.WriteAt(w.buf, w.end); err != nil {
-		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
+	if err := w.write(d); err != nil {
+		return err
 	}
-	if d == Always {
-		if err := w.sync(); err != nil {
-			return err
-		}
-	} else {
-		w.later(d)
+	bytes := w.blocks.end() - w.end
+	if d != Always {
+		w.later(d, bytes)
 	}
-	w.end += int64(len(w.buf))
+	w.end += bytes
+	w.blocks.advance()
 	w.measure()
 	if d == Always {
 		w.markDurable()
@@ -204,9 +204,26 @@ func (w *writer) flush(d Durability) error {
 	w.j.counters.synced(time.Since(w.j.opened) - start)
 	w.j.counters.commits.Add(1)
 	w.j.counters.records.Add(uint64(len(w.at)))
-	w.j.counters.bytes.Add(uint64(len(w.buf)))
-	if cap(w.buf) > 2*maxBatch { // one large append must not hold memory for ever
-		w.buf = nil
+	w.j.counters.bytes.Add(uint64(bytes))
+	return nil
+}
+
+// write writes the buffer: directly if it can, and otherwise through the page cache.
+func (w *writer) write(d Durability) (err error) {
+	padded, direct := w.blocks.padded(w.current.size), false
+	if d == Always {
+		direct, err = w.writeDirect(padded)
+	}
+	if !direct {
+		_, err = w.current.file.WriteAt(padded, w.blocks.offset)
+	}
+	switch {
+	case err != nil:
+		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
+	case direct:
+		w.j.counters.direct.Add(1)
+	case d == Always:
+		return w.sync()
 	}
 	return nil
 }
@@ -249,7 +266,7 @@ func (w *writer) markClean() {
 		return
 	}
 	w.at = w.at[:0]
-	w.buf = w.appendBatch(w.buf[:0], 0)
+	w.beginBatch(0)
 	if err := w.flush(Always); err != nil {
 		w.j.logger.Error("cannot close the journal cleanly", "error", err)
 	}
