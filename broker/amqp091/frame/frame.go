@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // ProtocolHeader is the first thing that a client sends, and a server's answer to any other first bytes. §4.2.2
@@ -153,14 +154,7 @@ func AppendPublish(dst []byte, channel uint16, m *BasicPublish) []byte {
 // AppendContent writes the header frame and the body frames of a message; a body of no bytes has no frame. maxSize is the
 // negotiated frame-max. §4.2.6
 func AppendContent(dst []byte, channel uint16, p Properties, body []byte, maxSize int) []byte {
-	if len(p) == 0 {
-		p = NoProperties
-	}
-	dst = appendHeader(dst, TypeHeader, channel, contentHeaderSize+len(p))
-	dst = append(dst, byte(ClassBasic>>8), byte(ClassBasic), 0, 0)
-	dst = binary.BigEndian.AppendUint64(dst, uint64(len(body)))
-	dst = append(dst, p...)
-	dst = append(dst, end)
+	dst = appendContentHeader(dst, channel, p, len(body))
 	for len(body) > 0 {
 		n := min(len(body), maxSize-Overhead)
 		dst = appendHeader(dst, TypeBody, channel, n)
@@ -169,4 +163,23 @@ func AppendContent(dst []byte, channel uint16, p Properties, body []byte, maxSiz
 		body = body[n:]
 	}
 	return dst
+}
+
+// AppendContentFunc is AppendContent for a writer that need not copy the body: it calls appendPart for the payload of each body frame.
+func AppendContentFunc(dst []byte, channel uint16, p Properties, body []byte, maxSize int, appendPart func(dst, part []byte) []byte) []byte {
+	dst = appendContentHeader(dst, channel, p, len(body))
+	for part := range slices.Chunk(body, maxSize-Overhead) {
+		dst = append(appendPart(appendHeader(dst, TypeBody, channel, len(part)), part), end)
+	}
+	return dst
+}
+
+func appendContentHeader(dst []byte, channel uint16, p Properties, bodySize int) []byte {
+	if len(p) == 0 {
+		p = NoProperties
+	}
+	dst = appendHeader(dst, TypeHeader, channel, contentHeaderSize+len(p))
+	dst = append(dst, byte(ClassBasic>>8), byte(ClassBasic), 0, 0)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(bodySize))
+	return append(append(dst, p...), end)
 }

@@ -120,16 +120,22 @@ func (c *cursor) checkTopic(b []byte) {
 
 // Append writes the packet.
 func (p *Publish) Append(dst []byte, v Version) []byte {
-	return appendPublish(dst, v, PublishFlags{Dup: p.Dup, QoS: p.QoS, Retain: p.Retain}, p.Topic, p.PacketID, p.Properties, p.Payload)
+	flags := PublishFlags{Dup: p.Dup, QoS: p.QoS, Retain: p.Retain}
+	return append(appendPublishHead(dst, v, flags, p.Topic, p.PacketID, p.Properties, len(p.Payload)), p.Payload...)
 }
 
 // AppendPublish writes a packet like Append does, with the topic as a string: deliveries need no Publish of their own.
 func AppendPublish(dst []byte, v Version, flags PublishFlags, topic string, id uint16, properties Properties, payload []byte) []byte {
-	return appendPublish(dst, v, flags, topic, id, properties, payload)
+	return append(appendPublishHead(dst, v, flags, topic, id, properties, len(payload)), payload...)
 }
 
-func appendPublish[T string | []byte](dst []byte, v Version, flags PublishFlags, topic T, id uint16, properties Properties, payload []byte) []byte {
-	n := 2 + len(topic) + len(payload)
+// AppendPublishHead is AppendPublish up to the payload, which the caller adds.
+func AppendPublishHead(dst []byte, v Version, flags PublishFlags, topic string, id uint16, properties Properties, payloadSize int) []byte {
+	return appendPublishHead(dst, v, flags, topic, id, properties, payloadSize)
+}
+
+func appendPublishHead[T string | []byte](dst []byte, v Version, flags PublishFlags, topic T, id uint16, properties Properties, payloadSize int) []byte {
+	n := 2 + len(topic) + payloadSize
 	if flags.QoS > 0 {
 		n += 2
 	}
@@ -144,8 +150,7 @@ func appendPublish[T string | []byte](dst []byte, v Version, flags PublishFlags,
 	if flags.QoS > 0 {
 		dst = binary.BigEndian.AppendUint16(dst, id)
 	}
-	dst = appendProperties(dst, properties, v)
-	return append(dst, payload...)
+	return appendProperties(dst, properties, v)
 }
 
 // PublishFlags are the flags of a PUBLISH.

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -184,7 +185,7 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 		return false // unsettled deliveries return to the queue when the consumer is closed
 	}
 	ch.conn.Out.Append(func(dst []byte) []byte {
-		if len(ds) > 1 && ds[0].Size >= largeDelivery {
+		if len(ds) > 1 && ds[0].Size >= outbox.MinBody && !(ds[0].Message.Owned && ch.conn.Out.Gathers()) {
 			dst = slices.Grow(dst, bodyBytes(ds)) // append would copy the earlier bodies again for each one
 		}
 		for i := range ds {
@@ -198,9 +199,6 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 	}
 	return true
 }
-
-// largeDelivery is the size from which deliveries may outgrow the buffers that an outbox keeps.
-const largeDelivery = 16 << 10
 
 func bodyBytes(ds []queue.Delivery) (n int) {
 	for i := range ds {
@@ -216,7 +214,11 @@ func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery) []
 	deliver.ConsumerTag, deliver.DeliveryTag, deliver.Redelivered = s.tag, ch.nextTag(s, d), d.Returned
 	deliver.Exchange, deliver.RoutingKey = m.Exchange, key
 	dst = frame.AppendDeliver(dst, ch.number, &deliver)
-	return frame.AppendContent(dst, ch.number, p, mapping.Payload(m), ch.conn.frameMax)
+	body := mapping.Payload(m)
+	if len(body) >= outbox.MinBody && m.Owned {
+		return frame.AppendContentFunc(dst, ch.number, p, body, ch.conn.frameMax, ch.conn.Out.AppendBody)
+	}
+	return frame.AppendContent(dst, ch.number, p, body, ch.conn.frameMax)
 }
 
 // envelope returns the routing key and the properties of a delivery, valid until the next one; ch.mu is held.

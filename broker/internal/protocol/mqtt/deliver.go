@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -120,27 +121,32 @@ func (o *outgoing) appendDelivery(dst []byte, d *queue.Delivery) []byte {
 // key of a message of another protocol is a topic name [MQTT-3.3.2-2]: the router passes over others for the filters of
 // MQTT. Shared means that it comes by a shared subscription.
 func (o *outgoing) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
+	payload := mapping.Payload(m)
 	if o.conn.version != packet.V5 {
 		f.Retain = f.Retain || o.conn.bridge && m.Retain
-		return packet.AppendPublish(dst, o.conn.version, f, m.Topic(), id, nil, mapping.Payload(m))
+		dst = packet.AppendPublishHead(dst, o.conn.version, f, m.Topic(), id, nil, len(payload))
+	} else {
+		at, given := len(dst), len(o.aliases.given)
+		if dst = o.appendExtendedHead(dst, f, id, m, shared, len(payload)); !o.fits(len(dst) - at + len(payload)) {
+			o.conn.endpoint.stats.TooLarge.Add(1) // [MQTT5-3.1.2-24], [MQTT5-3.1.2-25]
+			if len(o.aliases.given) > given {
+				delete(o.aliases.given, m.Topic()) // the client did not get it
+			}
+			return dst[:at]
+		}
 	}
-	at, given := len(dst), len(o.aliases.given)
-	if dst = o.appendExtended(dst, f, id, m, shared); o.fits(len(dst) - at) {
-		return dst
+	if len(payload) >= outbox.MinBody && m.Owned {
+		return o.conn.Out.AppendBody(dst, payload)
 	}
-	o.conn.endpoint.stats.TooLarge.Add(1) // [MQTT5-3.1.2-24], [MQTT5-3.1.2-25]
-	if len(o.aliases.given) > given {
-		delete(o.aliases.given, m.Topic()) // the client did not get it
-	}
-	return dst[:at]
+	return append(dst, payload...)
 }
 
-// appendExtended writes a PUBLISH of version 5 of any size; outgoing is locked.
-func (o *outgoing) appendExtended(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
+// appendExtendedHead writes a PUBLISH of version 5 and of any size, up to its payload; outgoing is locked.
+func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool, payloadSize int) []byte {
 	topic := m.Topic()
 	alias, known := o.aliases.of(topic)
 	if alias == 0 && o.selection == nil && m.Encoding == message.MQTT && m.Expiry == 0 {
-		return packet.AppendPublish(dst, o.conn.version, f, topic, id, packet.Properties(m.Properties), m.Payload) // [MQTT5-3.3.2-17], [MQTT5-3.3.2-18]
+		return packet.AppendPublishHead(dst, o.conn.version, f, topic, id, packet.Properties(m.Properties), payloadSize) // [MQTT5-3.3.2-17], [MQTT5-3.3.2-18]
 	}
 	p := o.scratch[:0]
 	if alias != 0 {
@@ -160,7 +166,7 @@ func (o *outgoing) appendExtended(dst []byte, f packet.PublishFlags, id uint16, 
 	if cap(p) <= keptBytes {
 		o.scratch = p
 	}
-	return packet.AppendPublish(dst, o.conn.version, f, topic, id, p, mapping.Payload(m))
+	return packet.AppendPublishHead(dst, o.conn.version, f, topic, id, p, payloadSize)
 }
 
 // secondsLeft returns the seconds until a time in milliseconds since 1970, rounded up: a message that is still delivered

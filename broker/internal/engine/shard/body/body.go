@@ -122,7 +122,7 @@ func (r *Reader) ReadInto(m *message.Message, ref queue.Ref) error {
 		*m = *one.Message
 	}
 	from.count(m)
-	m.Owned = true
+	m.Owned = from.isMostly(m)
 	return nil
 }
 
@@ -154,6 +154,11 @@ func (e *cachedEntry) count(m *message.Message) {
 	}
 }
 
+// isMostly reports whether a message that aliases the entry may be kept without a copy, because it holds little else. The receiver may be nil.
+func (e *cachedEntry) isMostly(m *message.Message) bool {
+	return e != nil && e.body.Size() <= 2*m.Size()
+}
+
 // Stored is a message that a record of the log has.
 type Stored struct {
 	Message      *message.Message
@@ -173,7 +178,7 @@ func (r *Reader) ReadStored(ref queue.Ref) (Stored, error) {
 		return one, err
 	}
 	from.count(one.Message)
-	one.Message.Owned = from != nil && from.body.Size() <= 2*one.Message.Size()
+	one.Message.Owned = from.isMostly(one.Message)
 	one.Message = one.Message.Clone()
 	return one, nil
 }

@@ -17,7 +17,7 @@ const alwaysFits = 16 << 10
 type memory struct {
 	account  *budget.Account
 	counted  int
-	flushing int // capacity of the buffer that the writer has
+	flushing int // of the buffer and the bodies that the writer has
 }
 
 // SetAccount has the box count its buffers in an account from now on.
@@ -41,7 +41,7 @@ func (b *Outbox) fullAt() int64 {
 
 // uncounted returns by how many bytes the buffers exceed their count.
 func (b *Outbox) uncounted() int {
-	return cap(b.buf) + cap(b.spare) + b.memory.flushing - b.memory.counted
+	return cap(b.buf) + b.bodies.size() + cap(b.spare) + b.memory.flushing - b.memory.counted
 }
 
 // tryCount counts the buffers if they fit, and otherwise cuts them down to the frames that wait.
@@ -70,9 +70,9 @@ func (b *Outbox) countBuffers() {
 	}
 }
 
-// admit counts the buffers after frames were appended behind so many bytes, or drops these frames.
-func (b *Outbox) admit(before int) error {
-	if len(b.buf) <= alwaysFits {
+// admit counts the buffers after frames were appended behind so many bytes in the buffer and in bodies, or drops these frames.
+func (b *Outbox) admit(frames, bodies int) error {
+	if b.size() <= alwaysFits {
 		b.countBuffers()
 		return nil
 	}
@@ -81,7 +81,8 @@ func (b *Outbox) admit(before int) error {
 	}
 	more := b.uncounted()
 	if err := b.memory.account.TakeUnsent(int64(more)); err != nil {
-		b.buf = bytes.Clone(b.buf[:before])
+		b.buf = bytes.Clone(b.buf[:frames])
+		b.bodies.truncate(bodies)
 		b.refused.Store(true)
 		return err
 	}

@@ -10,6 +10,7 @@ package outbox
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,6 @@ var ErrClosed = errors.New("connection is closed")
 // are ordered to fit into 256 bytes.
 type Outbox struct {
 	conn    net.Conn
-	limit   int           // bytes waiting from which the box counts as full
 	timeout time.Duration // one write may take this long
 	drained func()        // called by the writer when a box that was full is half empty
 	wrote   func(n int)   // called with the number of bytes that the socket took
@@ -45,15 +45,18 @@ type Outbox struct {
 	written atomic.Uint64
 
 	mu      sync.Mutex
-	buf     []byte // frames appended since the writer last took them
-	spare   []byte // the writer's last buffer, for reuse
+	buf     []byte  // frames appended since the writer last took them
+	bodies  *bodies // that belong between those frames
+	spare   []byte  // the writer's last buffer, for reuse
 	memory  memory
-	writing bool
-	held    bool          // appended frames wait for Uncork
-	ended   bool          // CloseWrite was called
 	last    time.Duration // when the last write ended, after epoch
 	err     error
 	idle    *sync.Cond // signalled when the writer ends; nil until Close waits for that
+	writing bool
+	held    bool // appended frames wait for Uncork
+	ended   bool // CloseWrite was called
+
+	limit int32 // bytes waiting from which the box counts as full; constant
 }
 
 // Options of New. OnWritable and OnError may be nil; they are called without any lock of the box and must not block.
@@ -67,7 +70,7 @@ type Options struct {
 
 // New returns a box for conn. It starts no goroutine.
 func New(conn net.Conn, o Options) *Outbox {
-	b := &Outbox{conn: conn, limit: o.Limit, timeout: o.WriteTimeout, drained: o.OnWritable, failed: o.OnError, wrote: o.OnWrite}
+	b := &Outbox{conn: conn, limit: int32(min(o.Limit, math.MaxInt32)), timeout: o.WriteTimeout, drained: o.OnWritable, failed: o.OnError, wrote: o.OnWrite}
 	if s, ok := conn.(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
 			b.raw, b.attempt = raw, b.writeSocket
@@ -99,14 +102,17 @@ func (b *Outbox) appendFrames(fill func(dst []byte) []byte, last bool) (ok bool,
 		return false, nil
 	}
 	b.borrow()
-	before := len(b.buf)
+	frames, bodies := len(b.buf), b.bodies.size()
 	b.buf = fill(b.buf)
-	if (b.writing || len(b.buf) > maxDirect) && !last {
-		refusal = b.admit(before)
+	if (b.writing || b.size() > maxDirect) && !last {
+		refusal = b.admit(frames, bodies)
 	}
-	b.added(len(b.buf) - before)
+	b.added(b.size() - frames - bodies)
 	return refusal == nil, refusal
 }
+
+// size returns how many bytes were appended since the writer last took them. The caller holds mu.
+func (b *Outbox) size() int { return len(b.buf) + b.bodies.size() }
 
 // Write appends one whole frame that is encoded already. It returns false when the connection is gone.
 func (b *Outbox) Write(frame []byte) bool {
@@ -138,7 +144,7 @@ func (b *Outbox) releaseBuffer() {
 			buffers.Put(new(buf)) // &buf would allocate for buffers that are not kept, too
 		}
 	}
-	b.buf, b.spare = nil, nil
+	b.buf, b.spare, b.bodies = nil, nil, nil
 	b.uncount()
 }
 
@@ -190,7 +196,7 @@ func (b *Outbox) UncorkLazily() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.held = false
-	if (len(b.buf) > maxLazy || b.wasFull.Load()) && len(b.buf) > 0 && b.err == nil {
+	if (b.size() > maxLazy || b.wasFull.Load()) && len(b.buf) > 0 && b.err == nil {
 		b.begin()
 	}
 }
@@ -208,7 +214,7 @@ var epoch = time.Now()
 
 // direct writes the waiting frames if the socket was quiet and takes all of them at once. The caller holds mu.
 func (b *Outbox) direct() bool {
-	if b.raw == nil || len(b.buf) > maxDirect || b.wasFull.Load() {
+	if b.raw == nil || b.bodies != nil || len(b.buf) > maxDirect || b.wasFull.Load() {
 		return false
 	}
 	now := time.Since(epoch)
@@ -304,18 +310,17 @@ func (b *Outbox) writeLoop() {
 			b.mu.Unlock()
 			return
 		}
-		out := b.buf
-		b.buf, b.spare, b.memory.flushing = b.spare[:0], nil, cap(out)
+		out, bodies := b.buf, b.bodies
+		b.buf, b.spare, b.bodies, b.memory.flushing = b.spare[:0], nil, nil, cap(out)+bodies.size()
 		b.mu.Unlock()
 
-		err := b.flush(out)
+		err := b.flush(out, bodies)
 
 		b.mu.Lock()
 		if b.memory.flushing = 0; cap(out) <= biggestKept && !b.short.Load() {
 			b.spare = out[:0]
-		} else {
-			b.uncount()
 		}
+		b.uncount()
 		if err != nil && b.err == nil {
 			b.err = err
 		} else {
@@ -328,22 +333,30 @@ func (b *Outbox) writeLoop() {
 	}
 }
 
-func (b *Outbox) flush(out []byte) error {
-	const maxChunk = 256 << 10 // one write, so that OnWritable comes while a big box empties
+// maxChunk is the size of one write, so that OnWritable comes while a big box empties.
+const maxChunk = 256 << 10
+
+func (b *Outbox) flush(out []byte, bodies *bodies) error {
+	if bodies != nil {
+		return b.flushParts(bodies.around(out))
+	}
 	for len(out) > 0 {
-		chunk := out[:min(len(out), maxChunk)]
-		n, err := b.put(chunk)
-		b.count(n)
-		left := b.waiting.Add(-int64(n))
-		if left <= b.fullAt()/2 && b.wasFull.CompareAndSwap(true, false) && b.drained != nil {
-			b.drained()
-		}
-		if err != nil {
+		n, err := b.put(out[:min(len(out), maxChunk)])
+		if b.flushed(n); err != nil {
 			return err
 		}
 		out = out[n:]
 	}
 	return nil
+}
+
+// flushed follows a write of the writer.
+func (b *Outbox) flushed(n int) {
+	b.count(n)
+	left := b.waiting.Add(-int64(n))
+	if left <= b.fullAt()/2 && b.wasFull.CompareAndSwap(true, false) && b.drained != nil {
+		b.drained()
+	}
 }
 
 // put writes a chunk: as much as the socket takes at once, and then, within the timeout, the rest.
@@ -353,16 +366,23 @@ func (b *Outbox) put(chunk []byte) (n int, err error) {
 			return n, nil
 		}
 	}
-	if b.timeout > 0 {
-		if err := b.conn.SetWriteDeadline(time.Now().Add(b.timeout)); err != nil {
-			return n, err
-		}
-	}
-	more, err := b.conn.Write(chunk[n:])
+	more, err := b.withinTimeout(func() (int, error) { return b.conn.Write(chunk[n:]) })
 	if n += more; err == nil && n < len(chunk) {
 		err = io.ErrShortWrite
 	}
-	if b.raw != nil && b.timeout > 0 && err == nil {
+	return n, err
+}
+
+// withinTimeout makes a write that may block.
+func (b *Outbox) withinTimeout(write func() (int, error)) (int, error) {
+	if b.timeout <= 0 {
+		return write()
+	}
+	if err := b.conn.SetWriteDeadline(time.Now().Add(b.timeout)); err != nil {
+		return 0, err
+	}
+	n, err := write()
+	if b.raw != nil && err == nil {
 		err = b.conn.SetWriteDeadline(time.Time{}) // try must not meet it
 	}
 	return n, err
