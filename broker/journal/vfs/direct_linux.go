@@ -44,7 +44,7 @@ func (f *directFile) WriteAt(p []byte, at int64) (int, error) {
 		return 0, os.ErrClosed
 	}
 	n, err := f.writer.WriteAt(f.fd, p, at)
-	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EAGAIN) { // the disk has larger blocks, or the kernel has no room for the request
+	if errors.Is(err, unix.EINVAL) { // the disk has larger blocks
 		err = errors.Join(errors.ErrUnsupported, err)
 	}
 	if err != nil || n < len(p) {

@@ -90,6 +90,9 @@ func (m *Message) Clone() *Message {
 	return &c
 }
 
+// CanLend reports whether a part of the payload may be kept by itself without a copy: it never changes, and holds little other memory.
+func (m *Message) CanLend(part []byte) bool { return m.Owned && 2*len(part) >= m.Size() }
+
 // Keeper makes clones that share memory: it takes little more time than copying their bytes. A chunk lives as long as one
 // of its messages, so chunks are small. The zero Keeper is ready for use; it is not safe for concurrent use.
 type Keeper struct {

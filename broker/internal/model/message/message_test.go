@@ -97,3 +97,22 @@ func decoded(src []byte) (m Message, rest []byte, err error) {
 	rest, err = m.Decode(src)
 	return m, rest, err
 }
+
+func TestOnlyMostOfAnOwnedMessageIsLent(t *testing.T) {
+	data := make([]byte, 100)
+	for _, c := range []struct {
+		name    string
+		message Message
+		part    int
+		want    bool
+	}{
+		{"the payload", Message{Owned: true, Properties: data[:10], Payload: data[10:]}, 90, true},
+		{"in a read buffer", Message{Payload: data}, 100, false},
+		{"beside large properties", Message{Owned: true, Properties: data[:90], Payload: data[90:]}, 10, false},
+		{"beside a large footer", Message{Owned: true, Payload: data}, 10, false},
+	} {
+		if got := c.message.CanLend(c.message.Payload[:c.part]); got != c.want {
+			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+}

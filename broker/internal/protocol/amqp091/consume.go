@@ -215,7 +215,7 @@ func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery) []
 	deliver.Exchange, deliver.RoutingKey = m.Exchange, key
 	dst = frame.AppendDeliver(dst, ch.number, &deliver)
 	body := mapping.Payload(m)
-	if len(body) >= outbox.MinBody && m.Owned {
+	if len(body) >= outbox.MinBody && m.CanLend(body) {
 		return frame.AppendContentFunc(dst, ch.number, p, body, ch.conn.frameMax, ch.conn.Out.AppendBody)
 	}
 	return frame.AppendContent(dst, ch.number, p, body, ch.conn.frameMax)

@@ -443,7 +443,8 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 	m := &s.conn.message
 	m.Exchange, m.Key, m.Encoding, m.Priority = route.Exchange, route.Key, message.AMQP10, h.Priority
 	m.Properties, m.Payload = section.Split(payload, &s.conn.scan.Sections)
-	m.Owned, m.Durable, m.QoS = owned, h.Durable, 0
+	m.Owned = owned && len(payload) <= 2*m.Size() // the message would also hold the sections that it has dropped
+	m.Durable, m.QoS = h.Durable, 0
 	if h.Durable {
 		m.QoS = 1
 	}

@@ -29,7 +29,7 @@ func deadLetterAMQP10(m *message.Message, d hub.Death) hub.Dead {
 	deaths = addDeath(deaths, d, also)
 	deaths = deaths[:min(len(deaths), maxDeaths)]
 	c := *m
-	c.Owned, c.Dead = true, true
+	c.Dead = true
 	c.Properties = append(appendDeaths(nil, annotations, deaths, d, first), rest...)
 	if d.Rekeyed {
 		also = nil

@@ -135,7 +135,7 @@ func (o *outgoing) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m
 			return dst[:at]
 		}
 	}
-	if len(payload) >= outbox.MinBody && m.Owned {
+	if len(payload) >= outbox.MinBody && m.CanLend(payload) {
 		return o.conn.Out.AppendBody(dst, payload)
 	}
 	return append(dst, payload...)

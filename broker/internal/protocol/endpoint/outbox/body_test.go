@@ -73,6 +73,22 @@ func TestBodiesAreCountedWithoutACopy(t *testing.T) {
 	}
 }
 
+func TestAPanicLeavesNoBody(t *testing.T) {
+	here, there := connected(t)
+	box := New(here, Options{Limit: 1 << 20})
+	func() {
+		defer func() { _ = recover() }()
+		box.Append(func(dst []byte) []byte {
+			box.AppendBody(append(dst, "head"...), make([]byte, maxChunk))
+			panic("in fill")
+		})
+	}()
+	box.Write([]byte("goodbye"))
+	if got := drain(t, box, there); string(got) != "goodbye" {
+		t.Errorf("the peer got %d bytes", len(got))
+	}
+}
+
 func TestOtherTransportsGetCopies(t *testing.T) {
 	here, _ := net.Pipe()
 	if dst := New(here, Options{}).AppendBody(nil, make([]byte, maxChunk)); len(dst) != maxChunk {

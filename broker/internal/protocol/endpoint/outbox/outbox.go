@@ -102,8 +102,13 @@ func (b *Outbox) appendFrames(fill func(dst []byte) []byte, last bool) (ok bool,
 		return false, nil
 	}
 	b.borrow()
-	frames, bodies := len(b.buf), b.bodies.size()
-	b.buf = fill(b.buf)
+	frames, bodies, filled := len(b.buf), b.bodies.size(), false
+	defer func() {
+		if !filled { // fill has panicked, and its frames are lost
+			b.bodies.truncate(bodies)
+		}
+	}()
+	b.buf, filled = fill(b.buf), true
 	if (b.writing || b.size() > maxDirect) && !last {
 		refusal = b.admit(frames, bodies)
 	}

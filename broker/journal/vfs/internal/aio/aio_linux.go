@@ -76,7 +76,7 @@ func NewWriter() (*Writer, error) {
 	return w, nil
 }
 
-// WriteAt is pwrite(2).
+// WriteAt is pwrite(2). The error is errors.ErrUnsupported if the kernel has not taken the request, so that nothing was written.
 func (w *Writer) WriteAt(fd uintptr, p []byte, at int64) (int, error) {
 	w.data = p // keeps p alive, and on the heap, where it does not move
 	r := &w.request
@@ -84,7 +84,7 @@ func (w *Writer) WriteAt(fd uintptr, p []byte, at int64) (int, error) {
 	// This call is not raw, because it blocks while the file system is frozen or waits for its own journal.
 	if _, _, errno := unix.Syscall(unix.SYS_IO_SUBMIT, w.context, 1, uintptr(unsafe.Pointer(&w.requests))); errno != 0 {
 		w.data = nil
-		return 0, os.NewSyscallError("io_submit", errno)
+		return 0, errors.Join(errors.ErrUnsupported, os.NewSyscallError("io_submit", errno))
 	}
 	if err := errors.Join(w.poller.Read(w.poll), w.err); err != nil {
 		return 0, err // the write may still be under way
