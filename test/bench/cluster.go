@@ -146,8 +146,7 @@ func (s *site) usagesByRole(l *load) (byRole [peer.ClusterSize]peer.Usage, err e
 // replicated is throughput on a cluster. With one queue it also compares the CPU time of its followers and its leader.
 func replicated(s *site, w work) (figures, error) {
 	return loaded(s, w, func(l *load) (figures, error) {
-		s.pause(s.warmUp)
-		l.begin()
+		s.warm(l)
 		from, err := s.usagesByRole(l)
 		if err != nil {
 			return nil, err

@@ -161,8 +161,7 @@ func (p *span) end(received uint64) (figures, error) {
 // throughput returns a closed loop, or a schedule, for the length of a measurement.
 func throughput(s *site, w work) (f figures, err error) {
 	return loaded(s, w, func(l *load) (figures, error) {
-		s.pause(s.warmUp)
-		l.begin()
+		s.warm(l)
 		span, err := s.begin(l.received())
 		if err != nil {
 			return nil, err
@@ -170,6 +169,23 @@ func throughput(s *site, w work) (f figures, err error) {
 		s.pause(s.length)
 		return span.end(l.received())
 	})
+}
+
+// A steady work warms up until steadyBytes of payloads have arrived, or for steadyTimeout. A log is unlike itself in its first
+// file: Turnstone fills the second one with zeros then, and afterwards reuses its files.
+const (
+	steadyBytes   = 72 << 20
+	steadyTimeout = 10 * time.Second
+)
+
+// warm lets a load run before its measurement.
+func (s *site) warm(l *load) {
+	end := time.Now().Add(steadyTimeout)
+	s.pause(s.warmUp)
+	for l.work.steady && l.received()*uint64(l.work.size) < steadyBytes && time.Now().Before(end) && s.ctx.Err() == nil {
+		s.pause(50 * time.Millisecond)
+	}
+	l.begin()
 }
 
 // loaded measures under a load. Any violation that the checker finds is an error, whatever the figures are.

@@ -17,6 +17,7 @@ type work struct {
 	bindings              int // AMQP: of a topic exchange that feeds the queue; zero publishes to the queue itself
 	filters               int // MQTT: shared out among the consumers; each message has a random topic that one of them matches
 	persistent            bool
+	steady                bool   // the warm-up lasts until a log is in its steady state; see site.warm
 	kind                  string // type of the queues; "" is the broker's default
 	perSecond             int    // messages a second, of a schedule; zero is a closed loop
 	count                 int    // messages of a backlog, or queues to declare
@@ -83,7 +84,7 @@ func works(of scale) []work {
 		mqtt("mqtt-filters-64B", "QoS 0, 4 publishers to 10 subscribers with 100,000 filters, a tenth with wildcards; random topics", 64, 4, 10, 1, work{filters: 100_000}),
 		mqtt("mqtt-qos1-64B", "QoS 1, 4 publishers to 4 subscribers", 64, 4, 4, 4, work{qos: 1}),
 		mqtt("mqtt-qos2-64B", "QoS 2, 4 publishers to 4 subscribers, 20 in flight", 64, 4, 4, 4, work{qos: 2, inFlight: 20}),
-		mqtt("mqtt-qos1-sessions-256B", "QoS 1, 4 publishers to 4 persistent sessions", 256, 4, 4, 4, work{qos: 1, persistent: true}),
+		mqtt("mqtt-qos1-sessions-256B", "QoS 1, 4 publishers to 4 persistent sessions", 256, 4, 4, 4, work{qos: 1, persistent: true, steady: true}),
 		mqtt("mqtt-share-64B", "QoS 1, 2 publishers to 4 subscribers that share", 64, 2, 4, 1, work{qos: 1, shared: true}),
 		{name: "mqtt-2000-per-s", what: "QoS 0, 2,000 a second", protocol: "mqtt", size: 64, publishers: 1, consumers: 1, queues: 1, perSecond: 2000, measure: throughput},
 		{name: "mqtt-qos1-2000-per-s", what: "QoS 1, 2,000 a second", protocol: "mqtt", size: 64, publishers: 1, consumers: 1, queues: 1, qos: 1, perSecond: 2000, measure: throughput},
@@ -99,8 +100,9 @@ func works(of scale) []work {
 		amqp("amqp-transient-64B", "transient, auto-ack, 1 publisher 1 consumer", 64, work{}),
 		amqp("amqp-transient-1KB", "the same, 1 KB", 1024, work{}),
 		amqp("amqp-durable-256B", "persistent, confirms, manual ack, 1 publisher 1 consumer", 256, work{persistent: true}),
-		amqp("amqp-durable-64KB", "the same, 64 KB", 64<<10, work{persistent: true}),
+		amqp("amqp-durable-64KB", "the same, 64 KB", 64<<10, work{persistent: true, steady: true}),
 		amqp("amqp-quorum-256B", "the same with 256 B and a queue of type quorum", 256, work{persistent: true, kind: "quorum"}),
+		amqp("amqp-quorum-64KB", "the same, 64 KB", 64<<10, work{persistent: true, steady: true, kind: "quorum"}),
 		amqp("amqp-durable-4x4-256B", "persistent, confirms, 4 publishers 4 consumers on one queue", 256, work{persistent: true, publishers: 4, consumers: 4}),
 		amqp("amqp-50-queues-64B", "50 queues, a publisher and a consumer each, transient", 64, work{publishers: 50, consumers: 50, queues: 50}),
 		amqp("amqp-topic-1000-64B", "topic exchange with 1,000 bindings, of which each message matches one", 64, work{bindings: 1000}),
@@ -119,9 +121,9 @@ func works(of scale) []work {
 		{name: "amqp10-idle", what: fmt.Sprintf("%d connections with 2 sessions and 4 links that say nothing", quietConnections), protocol: amqp10Protocol, persistent: true, queues: 1,
 			many: quietConnections, measure: quiet},
 		cluster("cluster-1-queue-256B", "three nodes: persistent, confirms, one queue, a publisher and a consumer on each node", replicated,
-			work{publishers: 3, consumers: 3, placement: spread, beside: []string{"nats", "rabbitmq"}}),
+			work{publishers: 3, consumers: 3, steady: true, placement: spread, beside: []string{"nats", "rabbitmq"}}),
 		cluster("cluster-16-queues-256B", "the same with 16 queues, a publisher and a consumer each", replicated,
-			work{publishers: 16, consumers: 16, queues: 16, placement: spread, beside: []string{"nats"}}),
+			work{publishers: 16, consumers: 16, queues: 16, steady: true, placement: spread, beside: []string{"nats"}}),
 		cluster("cluster-at-leader-256B", "the same with one queue, and one publisher and one consumer on its leader", replicated, work{placement: atLeader, once: true}),
 		{name: "cluster-mqtt-qos0-64B", what: "three nodes: QoS 0, 4 publishers to 4 subscribers on other nodes", protocol: "mqtt", size: 64,
 			publishers: 4, consumers: 4, queues: 4, placement: spread, once: true, measure: replicated},
