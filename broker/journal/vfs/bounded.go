@@ -31,9 +31,6 @@ func (b *Bounded) Open(name string) (File, error) { return b.add(name, b.FS.Open
 // Create implements FS.
 func (b *Bounded) Create(name string) (File, error) { return b.add(name, b.FS.Create) }
 
-// OpenDirect implements DirectFS. A direct file stays open, and does not count towards the limit.
-func (b *Bounded) OpenDirect(name string) (DirectFile, error) { return OpenDirect(b.FS, name) }
-
 func (b *Bounded) add(name string, open func(string) (File, error)) (File, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

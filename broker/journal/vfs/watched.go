@@ -60,16 +60,6 @@ func (w *Watched) Create(name string) (File, error) { return w.add(name, w.fs.Cr
 // Open implements FS.
 func (w *Watched) Open(name string) (File, error) { return w.add(name, w.fs.Open) }
 
-// OpenDirect implements DirectFS.
-func (w *Watched) OpenDirect(name string) (DirectFile, error) {
-	defer w.end(w.begin())
-	file, err := OpenDirect(w.fs, name)
-	if err != nil {
-		return nil, err
-	}
-	return &watchedDirectFile{w, file}, nil
-}
-
 func (w *Watched) add(name string, open func(string) (File, error)) (File, error) {
 	defer w.end(w.begin())
 	file, err := open(name)
@@ -128,21 +118,6 @@ func (f *watchedFile) Sync() error {
 }
 
 func (f *watchedFile) Close() error {
-	defer f.fs.end(f.fs.begin())
-	return f.file.Close()
-}
-
-type watchedDirectFile struct {
-	fs   *Watched
-	file DirectFile
-}
-
-func (f *watchedDirectFile) WriteAt(p []byte, at int64) (int, error) {
-	defer f.fs.end(f.fs.begin())
-	return f.file.WriteAt(p, at)
-}
-
-func (f *watchedDirectFile) Close() error {
 	defer f.fs.end(f.fs.begin())
 	return f.file.Close()
 }

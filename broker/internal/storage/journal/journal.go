@@ -9,7 +9,6 @@
 // Append hands records to one goroutine and returns. The goroutine takes all waiting records (at most 4 MiB), writes them
 // with one write, makes them durable with one fdatasync and then calls the callbacks in the order of their appends. While it
 // does, the next batch gathers: there is no timer. (*writer).commit has the whole order: write, sync, call back.
-// While consumers keep up, one synchronous write past the page cache replaces the write and the fdatasync; see direct.go.
 //
 // # Failure
 //
@@ -88,7 +87,6 @@ type Journal struct {
 	// Shared between goroutines; each synchronizes itself.
 
 	counters counters
-	direct   direct
 	pool     pool
 	done     chan struct{} // closed when the goroutine has ended
 	rolled   chan struct{} // see Rolled
@@ -371,7 +369,7 @@ func (j *Journal) closeFiles() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.ended = true
-	errs := []error{j.direct.endSegment()}
+	var errs []error
 	for _, s := range j.segments {
 		for s.readers > 0 {
 			j.idle.Wait()

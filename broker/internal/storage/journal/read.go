@@ -12,7 +12,7 @@ const readAhead = 4096
 // Read returns the record at a position; its checksum is verified. Data aliases buf if it fits there. Read is safe
 // for concurrent use with all other methods.
 func (j *Journal) Read(p Position, buf []byte) (Record, error) {
-	s, err := j.holdToRead(p.Segment)
+	s, err := j.hold(p.Segment)
 	if err != nil {
 		return Record{}, err
 	}
@@ -50,12 +50,6 @@ func (s *segment) read(offset uint32, buf []byte) (Record, error) {
 		return Record{}, damageAt(s.name, int64(offset), err)
 	}
 	return r, nil
-}
-
-// holdToRead is hold for the read of records, which the page cache would speed up.
-func (j *Journal) holdToRead(sequence uint64) (*segment, error) {
-	j.direct.reads.Add(1)
-	return j.hold(sequence)
 }
 
 // hold returns a segment and keeps its file from being reused until letGo.

@@ -84,7 +84,7 @@ func (a *ReadAhead) held(p Position) (Record, bool) {
 
 // fill reads a window of some bytes that begins at a position.
 func (a *ReadAhead) fill(p Position, size int64) error {
-	s, err := a.journal.holdToRead(p.Segment)
+	s, err := a.journal.hold(p.Segment)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (a *ReadAhead) Done() {
 // ReadPart fills buf with the data of the record at a position, from an offset of the data on. It cannot verify the record's checksum:
 // the caller must have its own, from an earlier Read. It is safe for concurrent use.
 func (j *Journal) ReadPart(p Position, offset uint32, buf []byte) error {
-	s, err := j.holdToRead(p.Segment)
+	s, err := j.hold(p.Segment)
 	if err != nil {
 		return err
 	}

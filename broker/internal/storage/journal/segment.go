@@ -128,9 +128,6 @@ func (w *writer) roll(next *segment) error {
 		return fmt.Errorf("sync directory of segment %d: %w", h.sequence, err)
 	}
 	if w.current != nil {
-		if err := w.j.direct.endSegment(); err != nil {
-			return fmt.Errorf("close segment %d: %w", w.current.sequence, err)
-		}
 		if err := w.current.seal(w.index, w.end); err != nil {
 			return err
 		}

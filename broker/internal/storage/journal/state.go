@@ -105,7 +105,6 @@ func (w *writer) freeRecord(segments []uint64) Record {
 		delete(w.gaps, w.releasing)
 		w.releasing++
 	}
-	w.j.direct.released(w.current.sequence)
 	return Record{Type: Free, Data: w.gaps.append(nil)}
 }
 

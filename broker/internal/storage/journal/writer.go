@@ -178,7 +178,6 @@ func (w *writer) beginBatch(bytes int) {
 	if w.unsynced.bytes > 0 {
 		r.Type = LooseBatch // the data before it were written, and may not be durable
 	}
-	w.blocks.reserve(batchRecord + bytes)
 	w.blocks.data = r.append(w.blocks.data, w.current.sequence)
 }
 
@@ -187,12 +186,14 @@ func (w *writer) flush(d Durability) error {
 	start := time.Since(w.j.opened)
 	w.j.counters.syncSince.Store(int64(start) + 1)
 	defer w.j.counters.syncSince.Store(0)
-	if err := w.write(d); err != nil {
-		return err
+	if _, err := w.current.file.WriteAt(w.blocks.padded(w.current.size), w.blocks.offset); err != nil {
+		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
 	}
 	bytes := w.blocks.end() - w.end
 	if d != Always {
 		w.later(d, bytes)
+	} else if err := w.sync(); err != nil {
+		return err
 	}
 	w.end += bytes
 	w.blocks.advance()
@@ -205,26 +206,6 @@ func (w *writer) flush(d Durability) error {
 	w.j.counters.commits.Add(1)
 	w.j.counters.records.Add(uint64(len(w.at)))
 	w.j.counters.bytes.Add(uint64(bytes))
-	return nil
-}
-
-// write writes the buffer: directly if it can, and otherwise through the page cache.
-func (w *writer) write(d Durability) (err error) {
-	padded, direct := w.blocks.padded(w.current.size), false
-	if d == Always {
-		direct, err = w.writeDirect(padded)
-	}
-	if !direct {
-		_, err = w.current.file.WriteAt(padded, w.blocks.offset)
-	}
-	switch {
-	case err != nil:
-		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
-	case direct:
-		w.j.counters.direct.Add(1)
-	case d == Always:
-		return w.sync()
-	}
 	return nil
 }
 
