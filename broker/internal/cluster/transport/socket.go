@@ -19,9 +19,25 @@ type socket struct {
 	frames   io.ReadWriter // the connection after the handshake
 	counters *counters     // nil during the handshake
 	in       *bufio.Reader // likewise
+	reading  deadline
 
-	mu  sync.Mutex // TLS also writes while it reads: alerts and updates of keys
-	out []byte
+	mu      sync.Mutex // TLS also writes while it reads: alerts and updates of keys
+	out     []byte
+	writing deadline
+}
+
+// A deadline is that of one direction of a socket.
+type deadline struct{ renewed time.Time }
+
+// renew sets the deadline anew, unless that was done a moment ago: a busy connection would move its timer thousands of times a second.
+func (d *deadline) renew(set func(time.Time) error, timeout time.Duration) error {
+	const moment = 10 * time.Millisecond
+	now := time.Now()
+	if now.Sub(d.renewed) < moment {
+		return nil
+	}
+	d.renewed = now
+	return set(now.Add(timeout))
 }
 
 // beginFrames ends the handshake. No other goroutine may read or write meanwhile.
@@ -43,7 +59,7 @@ func (s *socket) Read(b []byte) (int, error) {
 }
 
 func (s *socket) fill(b []byte) (int, error) {
-	if err := s.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
+	if err := s.reading.renew(s.SetReadDeadline, readTimeout); err != nil {
 		return 0, err
 	}
 	n, err := s.frames.Read(b)
@@ -67,7 +83,7 @@ func (s *socket) flush() error {
 	if len(s.out) == 0 {
 		return nil
 	}
-	if err := s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+	if err := s.writing.renew(s.SetWriteDeadline, writeTimeout); err != nil {
 		return err
 	}
 	n, err := s.frames.Write(s.out)
