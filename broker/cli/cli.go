@@ -237,6 +237,7 @@ func (f *flags) serve(b Build, stderr io.Writer) error {
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)
 	keepHeadroom()
+	sampleLess()
 	stayWithin(config.ProcessMemory())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"math"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"strings"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
@@ -29,6 +31,14 @@ func keepHeadroom() {
 	}
 	adjust(normalPercent)
 	crash.Go(collectWhenQuiet) // as long as the process lives
+}
+
+// sampleLess has heap profiles take a sample for every 4 MiB that are allocated, unless GODEBUG names a rate. Go's default of
+// eight times as many costs a busy broker about 2 % of its time.
+func sampleLess() {
+	if !strings.Contains(os.Getenv("GODEBUG"), "memprofilerate=") {
+		runtime.MemProfileRate = 4 << 20
+	}
 }
 
 // adjust sets the percentage that gives the headroom for the present live heap, and runs again after the next collection.
