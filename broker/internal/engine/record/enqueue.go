@@ -87,25 +87,25 @@ type itemHead struct {
 
 func (e *Enqueue) read(d *codec.Reader, m *message.Message, at uint32, undecided bool) *Enqueue {
 	n := d.Count(3)
-	again := *d
-	for range n {
-		readItemHead(d, undecided)
-	}
-	d.Resume(m.Decode(d.Rest()))
 	e.Message, e.Items, e.Undecided = m, e.Items[:0], undecided
-	if d.Err() != nil {
+	for len(e.Items) < n && d.Err() == nil {
+		h := readItemHead(d, undecided)
+		e.Items = append(e.Items, Enqueued{Queue: h.queue})
+		it := &e.Items[len(e.Items)-1].Item
+		it.ID, it.Expiry, it.Key, it.QoS = h.item, h.expiry, h.key, h.qos // the QoS keeps its flags until the message is known
+	}
+	if d.Resume(m.Decode(d.Rest())); d.Err() != nil {
 		return nil
 	}
-	for range n {
-		h := readItemHead(&again, undecided)
-		it := NewItem(e.Message, h.qos)
-		it.ID, it.Durable, it.Message = h.item, true, nil
-		it.Ref = queue.Ref{At: at, Share: Share(it.Size, n)}
-		if h.qos&flagExpiry != 0 {
-			it.Expiry = h.expiry
+	for i := range e.Items {
+		it := &e.Items[i].Item
+		qos, expiry := it.QoS, it.Expiry
+		InitItem(it, m, qos)
+		it.Durable, it.Message, it.Ref = true, nil, queue.Ref{At: at, Share: Share(it.Size, n)}
+		if qos&flagExpiry != 0 {
+			it.Expiry = expiry
 		}
-		it.Key, it.Flags = h.key, it.Flags|queue.Flags(h.qos&flagCloses)
-		e.Items = append(e.Items, Enqueued{Queue: h.queue, Item: it})
+		it.Flags |= queue.Flags(qos & flagCloses)
 	}
 	return e
 }

@@ -3,6 +3,8 @@ package shard
 import (
 	"fmt"
 	"iter"
+	"slices"
+	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
@@ -75,7 +77,9 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 		o.refuse(err)
 		return
 	}
-	a := &enqueueAction{reply: o.Reply, items: make([]state.ProposedItem, 0, len(o.Items))}
+	buffer := proposedItems.Get().(*[]state.ProposedItem)
+	*buffer = slices.Grow((*buffer)[:0], len(o.Items))[:len(o.Items)]
+	a := &enqueueAction{reply: o.Reply, items: (*buffer)[:0]}
 	for items := range byMessage(o.Items) {
 		a.proposeMessage(s, now, items)
 		if s.Full() && !o.Whole {
@@ -89,8 +93,12 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 	if o.Whole {
 		a.refuseRepeated(s)
 	}
+	a.buffer = buffer // the actions of earlier entries have run when this one does
 	s.OnEnqueue(a)
 }
+
+// proposedItems pools the items of enqueue actions, which are all zero there.
+var proposedItems = sync.Pool{New: func() any { return new([]state.ProposedItem) }}
 
 // byMessage yields the items of each message.
 func byMessage(items []Enqueue) iter.Seq[[]Enqueue] {
@@ -194,7 +202,8 @@ type enqueueAction struct {
 	reply    Reply
 	partial  bool // the rest of the batch follows in another entry
 	items    []state.ProposedItem
-	dedup    []record.Dedup // deduplication entries in the log entry
+	buffer   *[]state.ProposedItem // of these items and the earlier ones of the batch, from the pool; nil unless it is to be returned
+	dedup    []record.Dedup        // deduplication entries in the log entry
 	shares   []record.DedupShare
 	repeated []repeatedMessage
 	delayed  []state.ProposedDelay
@@ -210,6 +219,11 @@ func (a *enqueueAction) Commit(s *Shard, now int64, index uint64) {
 	}
 	if !a.partial {
 		a.reply.Done()
+	}
+	if a.buffer != nil {
+		clear(*a.buffer)
+		proposedItems.Put(a.buffer)
+		a.items, a.buffer = nil, nil
 	}
 }
 

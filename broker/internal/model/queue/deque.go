@@ -115,7 +115,15 @@ func (d *deque) dropOuterGap() {
 
 // search returns the index of the first item whose ID is not below id.
 func (d *deque) search(id uint64) int {
-	return sort.Search(d.n, func(i int) bool { return d.at(i).ID >= id })
+	if d.n == 0 || id > d.at(d.n-1).ID {
+		return d.n
+	}
+	// IDs rise, so the item cannot lie before this index. It lies there if none behind it was removed, as is usual.
+	from := d.n - 1 - int(min(d.at(d.n-1).ID-id, uint64(d.n-1)))
+	if d.at(from).ID >= id {
+		return from
+	}
+	return from + sort.Search(d.n-from, func(i int) bool { return d.at(from+i).ID >= id })
 }
 
 func (d *deque) has(id uint64) bool {

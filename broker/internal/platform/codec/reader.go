@@ -54,8 +54,16 @@ func (r *Reader) Byte() byte {
 	return b
 }
 
+// continues is the bit of a byte in LEB128 that announces another byte.
+const continues = 0x80
+
 // Uvarint reads a number in unsigned LEB128.
 func (r *Reader) Uvarint() uint64 {
+	if len(r.rest) > 0 && r.rest[0] < continues {
+		v := r.rest[0]
+		r.rest = r.rest[1:]
+		return uint64(v)
+	}
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 {
 		r.Fail(r.malformed)
