@@ -32,6 +32,7 @@ type channel struct {
 	settling    []*consumer    // with deliveries settled since the last flush
 	taken       []settledRange // scratch of settle
 	counted     int64          // bytes in the connection's account, beside channelBytes and the content
+	lasting     int32          // consumers that the last dropGone has left
 	touched     bool           // in conn.touched
 	ending      bool           // channel.close was sent: everything but its answer is ignored
 

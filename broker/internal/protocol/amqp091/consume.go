@@ -108,17 +108,24 @@ func (ch *channel) admitConsumer(m *frame.BasicConsume) error {
 		}
 		ch.drop(old)
 	}
-	if maximum := ch.conn.Config.Limits.ConsumersPerChannel; len(ch.consumers) >= maximum {
-		for _, s := range ch.consumers {
-			if ch.isGone(s) {
-				ch.drop(s)
-			}
-		}
-		if len(ch.consumers) >= maximum {
-			return errorf(frame.NotAllowed, "reached the maximum of %d consumers per channel", maximum)
-		}
+	maximum := ch.conn.Config.Limits.ConsumersPerChannel
+	if len(ch.consumers) >= min(maximum, 2*int(ch.lasting)) {
+		ch.dropGone()
+	}
+	if len(ch.consumers) >= maximum {
+		return errorf(frame.NotAllowed, "reached the maximum of %d consumers per channel", maximum)
 	}
 	return nil
+}
+
+// dropGone drops the consumers whose queues were deleted, which their client need not cancel. Each still holds its queue.
+func (ch *channel) dropGone() {
+	for _, s := range ch.consumers {
+		if ch.isGone(s) {
+			ch.drop(s)
+		}
+	}
+	ch.lasting = int32(len(ch.consumers))
 }
 
 // announce sends consume-ok for a consumer; it returns false if the queue was deleted before.

@@ -3,6 +3,7 @@ package amqp091_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -120,6 +121,27 @@ func TestConsumersAndChannelsAreCounted(t *testing.T) {
 			}
 			return
 		}
+	}
+}
+
+// TestConsumersOfDeletedQueuesAreDropped: a client need not cancel them, and each would hold its queue.
+func TestConsumersOfDeletedQueuesAreDropped(t *testing.T) {
+	b := start(t, defaults())
+	_, ch := b.client()
+	cycle := func() int64 {
+		must(ch.QueueDeclare("q", false, false, true, false, nil))
+		must(ch.Consume("q", "", true, false, false, false, nil))
+		must(ch.QueueDelete("q", false, false, false))
+		return b.held(budget.Connections)
+	}
+	first, least := cycle(), int64(math.MaxInt64)
+	for i := range 100 {
+		if held := cycle(); i >= 90 { // the read buffer comes and goes
+			least = min(least, held)
+		}
+	}
+	if first = min(first, cycle()); least > first+10<<10 {
+		t.Errorf("the connection has grown from %d to %d bytes", first, least)
 	}
 }
 
