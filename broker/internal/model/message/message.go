@@ -225,6 +225,22 @@ func (m *Message) Decode(src []byte) (rest []byte, err error) {
 	return r.Rest(), r.Err()
 }
 
+// AppendForPeer writes the message for another node: as Append does, and then its origin.
+func (m *Message) AppendForPeer(dst []byte) []byte {
+	return binary.AppendUvarint(m.Append(dst), m.Origin)
+}
+
+// ReadFromPeer is Decode for the result of AppendForPeer. It converts the expiry from the peer's clock, which is ahead by so many milliseconds.
+func (m *Message) ReadFromPeer(in *codec.Reader, ahead int64) {
+	rest, err := m.Decode(in.Rest())
+	in.Require(err == nil)
+	in.Resume(rest, nil)
+	m.Origin = in.Uvarint()
+	if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
+		m.Expiry = expiry
+	}
+}
+
 // same is b as a string, which is old if that is the same.
 func same(old string, b []byte) string {
 	if old == string(b) {

@@ -132,7 +132,7 @@ func TestParcelIsReadAsItWasWritten(t *testing.T) {
 }
 
 func examplePassage(permit byte) []byte {
-	return appendMessage([]byte{kindPassage, 3, 4, permit}, &message.Message{Encoding: message.AMQP091, Payload: []byte("a"), Origin: 5, Expiry: 1000})
+	return (&message.Message{Encoding: message.AMQP091, Payload: []byte("a"), Origin: 5, Expiry: 1000}).AppendForPeer([]byte{kindPassage, 3, 4, permit})
 }
 
 func TestPassageIsRefusedByAReply(t *testing.T) {

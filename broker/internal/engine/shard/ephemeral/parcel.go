@@ -116,7 +116,7 @@ func (p *Parcel) Len() int { return len(p.data) }
 
 // Add adds a message for some destinations. With a key, the home takes it only once; see Taken.
 func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination) {
-	data, flags := appendMessage(p.data, m), byte(0)
+	data, flags := m.AppendForPeer(p.data), byte(0)
 	at := len(data)
 	data = append(data, 0)
 	if key != nil {
@@ -133,19 +133,6 @@ func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination)
 	}
 	data[at] = flags
 	p.data = data
-}
-
-func appendMessage(dst []byte, m *message.Message) []byte {
-	return binary.AppendUvarint(m.Append(dst), m.Origin)
-}
-
-// readMessage reads a message, which aliases the input. Ahead is by how many milliseconds the writer's clock is ahead.
-func readMessage(in *codec.Reader, m *message.Message, ahead int64) {
-	in.Resume(m.Decode(in.Rest()))
-	m.Origin = in.Uvarint()
-	if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
-		m.Expiry = expiry
-	}
 }
 
 func appendKey(dst []byte, k record.DedupKey) []byte {
@@ -267,7 +254,7 @@ func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
 	in.Byte() // wide
 	ticket, m, ahead := Ticket(in.Uvarint()), &r.message, r.peer.node.o.Peers.ClockAhead(r.peer.lease.Member)
 	for first := true; in.More(); first = false {
-		readMessage(in, m, ahead)
+		m.ReadFromPeer(in, ahead)
 		flags, key := in.Byte(), (*record.DedupKey)(nil)
 		if flags&flagKey != 0 {
 			r.key, key = readKey(in), &r.key

@@ -39,7 +39,7 @@ func (p *Peer) Pass(shard int, to shardrpc.Shortcut, messages []*message.Message
 		fields, last := len(data), n == len(messages)
 		data = codec.AppendNumbers(data, uint64(shard), to.Consumer, to.Permit)
 		for _, m := range messages[:n] {
-			data = appendMessage(data, m)
+			data = m.AppendForPeer(data)
 		}
 		p.parcels.SendWhenRoom(data, func(reply []byte, err error) {
 			var refused passage
@@ -56,7 +56,7 @@ func (p *Peer) Pass(shard int, to shardrpc.Shortcut, messages []*message.Message
 func (p *passage) read(in *codec.Reader, ahead int64) {
 	p.shard, p.to = int(in.AtMost(math.MaxInt32)), shardrpc.Shortcut{Consumer: in.Uvarint(), Permit: in.Uvarint()}
 	for m := (message.Message{}); in.More(); {
-		readMessage(in, &m, ahead)
+		m.ReadFromPeer(in, ahead)
 		p.decoded = append(p.decoded, m)
 	}
 	for i := range p.decoded {

@@ -1,7 +1,6 @@
 package shardrpc
 
 import (
-	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -51,13 +50,11 @@ func list[T any](c *coder, v *[]T, element func(*coder, *T)) {
 
 // message writes a message, or reads one into last. That aliases the input.
 func (c *coder) message(m *message.Message) {
-	if !c.Reads() {
-		c.Out = binary.AppendUvarint(m.Append(c.Out), m.Origin)
-		return
+	if c.Reads() {
+		c.last.ReadFromPeer(&c.In, c.ahead)
+	} else {
+		c.Out = m.AppendForPeer(c.Out)
 	}
-	c.resume(c.last.Decode(c.In.Rest()))
-	number(c, &c.last.Origin)
-	c.last.Expiry = c.convert(c.last.Expiry)
 }
 
 // resume continues behind the fields that another package has decoded. Its error becomes errMalformed.
