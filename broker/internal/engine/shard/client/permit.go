@@ -64,15 +64,22 @@ func (s *Shard) newPermit(q *Queue) *permit {
 
 // sweep drops the permits that have ended or are idle, unless they have messages on their way.
 func (ps *permits) sweep(now int64) {
+	if !ps.any.Load() {
+		return
+	}
+	isOver := func(p *permit) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.ended = p.ended || p.isOlder(now, maxIdle)
+		return p.ended && p.finished == p.sent
+	}
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for q, all := range ps.byQueue {
-		all = slices.DeleteFunc(slices.Clone(all), func(p *permit) bool {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.ended = p.ended || p.isOlder(now, maxIdle)
-			return p.ended && p.finished == p.sent
-		})
+		if !slices.ContainsFunc(all, isOver) {
+			continue
+		}
+		all = slices.DeleteFunc(slices.Clone(all), isOver)
 		if ps.byQueue[q] = all; len(all) == 0 {
 			delete(ps.byQueue, q)
 		}

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
@@ -15,6 +14,7 @@ import (
 type shortcuts struct {
 	permitted *consumer     // has permits that are not revoked; nil for none
 	waiting   []*remoteCall // until the queue is empty
+	answers   uint64        // how often all waiting calls were answered
 }
 
 // A publisher waits for its shortcut while the queue has so few messages, for so long.
@@ -31,12 +31,13 @@ func (c *remoteCall) awaitShortcut(q *shard.Queue) {
 	}
 	s := v.shortcuts[q]
 	s.waiting = append(s.waiting, c)
-	if q.FinishStep(); !slices.Contains(s.waiting, c) {
+	answers := s.answers
+	if q.FinishStep(); s.answers != answers {
 		return
 	}
 	crash.AfterFunc(shortcutTimeout, func() {
 		v.shard.Later(func(*shard.Shard, int64) {
-			if slices.Contains(s.waiting, c) {
+			if s.answers == answers {
 				v.answerShortcuts(s, nil)
 				v.reviewShortcuts(q)
 			}
@@ -103,5 +104,5 @@ func (v *service) answerShortcuts(s *shortcuts, to *consumer) {
 		}
 		c.answer()
 	}
-	s.waiting = nil
+	s.waiting, s.answers = nil, s.answers+1
 }

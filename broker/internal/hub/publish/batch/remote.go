@@ -143,6 +143,9 @@ func (r *receipt) reason(refusal ephemeral.Refusal) (*shard.Queue, error) {
 
 // sendRemote is submitRemote that waits for the outcome, and returns the refusals. All entries must have tokens.
 func (b *Batch) sendRemote(t ephemeral.Ticket) []Refusal {
+	if len(b.homes) == 0 {
+		return nil
+	}
 	refused := make(chan []Refusal, 1)
 	order := &confirmOrder{confirmed: func(c Confirmation) { refused <- c.Refused }}
 	f := order.begin(1, 1, nil)
