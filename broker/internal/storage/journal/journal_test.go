@@ -73,6 +73,19 @@ func replay(t *testing.T, j *journal.Journal) (got []string) {
 	return got
 }
 
+func TestRolledTellsOfASealedSegment(t *testing.T) {
+	j := open(t, vfs.NewMemory(), "log", 4096)
+	for i := uint64(1); j.Newest() == 1; i++ {
+		if len(j.Rolled()) != 0 {
+			t.Fatal("the first segment counts as sealed")
+		}
+		add(t, j, i, strings.Repeat("x", 500))
+	}
+	if len(j.Rolled()) != 1 {
+		t.Error("the second segment has begun without a notice")
+	}
+}
+
 func TestAppendReadReplay(t *testing.T) {
 	disk := vfs.NewMemory()
 	j := open(t, disk, "log", 4096)
