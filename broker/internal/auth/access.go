@@ -10,15 +10,15 @@ import (
 // Access is the rights of one authenticated peer in its virtual host, by the rules in force at each call. It is safe for
 // concurrent use and holds nothing that must be closed.
 type Access struct {
-	authority   *Authority
-	principal   Principal
-	host        string
-	clientID    string
-	certified   Attributes    // of the client's certificate
-	away        bool          // the peer is not connected
-	mqtt        bool          // see OverMQTT
-	account     *rate.Limiter // of the user
-	accountName string
+	authority  *Authority
+	principal  Principal
+	host       string
+	clientID   string
+	certified  Attributes    // of the client's certificate
+	away       bool          // the peer is not connected
+	mqtt       bool          // see OverMQTT
+	hasAccount bool          // see Account
+	account    *rate.Limiter // of the user
 }
 
 // User returns the peer's name, empty for an anonymous peer.

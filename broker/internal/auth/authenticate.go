@@ -79,7 +79,7 @@ func (a *Authority) admit(p Principal, c Credentials) (*Access, error) {
 		return nil, ErrClientID
 	}
 	access := &Access{authority: a, principal: p, host: c.VirtualHost, clientID: c.ClientID, certified: attributesOf(c.Certificate)}
-	access.accountName, access.account = a.accountOf(p)
+	access.account, access.hasAccount = a.limiterOf(p)
 	if err := access.enter(); err != nil {
 		return nil, err
 	}

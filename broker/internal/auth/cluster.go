@@ -61,7 +61,7 @@ func (a *Authority) Limiter(account string) *rate.Limiter {
 	if account == "" {
 		return a.anonymousRate
 	}
-	_, limiter := a.accountOf(a.principalBehind(account))
+	limiter, _ := a.limiterOf(a.principalBehind(account))
 	return limiter
 }
 

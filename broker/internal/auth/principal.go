@@ -127,18 +127,18 @@ func (a *Authority) permissionLocked(p Principal, host string) *permission {
 	}
 }
 
-// accountOf returns the name and the rate limiter that all peers of a principal share. A user's limiter lives as long as the user.
-// Guest, anonymous clients, and each name in a certificate that is no user have a limiter too.
-func (a *Authority) accountOf(p Principal) (name string, _ *rate.Limiter) {
+// limiterOf returns the rate limiter that all peers of a principal share, and whether their account has a name. A user's limiter lives as
+// long as the user. Guest, anonymous clients, and each name in a certificate that is no user have a limiter too.
+func (a *Authority) limiterOf(p Principal) (_ *rate.Limiter, hasName bool) {
 	switch u := a.standing(p).user; {
 	case u != nil:
-		return u.name, u.account
+		return u.account, true
 	case p.kind == theGuest:
-		return GuestName, a.guest
+		return a.guest, true
 	case p.kind == bearer:
-		return p.name, a.clients.account(clientKey{user: p.name})
+		return a.clients.account(clientKey{user: p.name}), true
 	}
-	return "", a.anonymousRate
+	return a.anonymousRate, false
 }
 
 // An Identity is the stored form of a Principal: the owner of something that outlives a connection, such as an MQTT session.

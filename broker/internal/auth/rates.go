@@ -40,7 +40,17 @@ func (a *Access) userLimits() object.UserLimits {
 func (a *Access) UserLimiter() *rate.Limiter { return a.account }
 
 // Account returns the name that the UserLimiter has on every node; it is empty for anonymous clients, unless they are a user.
-func (a *Access) Account() string { return a.accountName }
+func (a *Access) Account() string {
+	switch {
+	case !a.hasAccount:
+		return ""
+	case a.principal.kind == theGuest:
+		return GuestName
+	case a.principal.kind == anonymous:
+		return anonymousName
+	}
+	return a.principal.name
+}
 
 // ClientLimiter returns the limiter of the peer alone. An MQTT client finds its account again when it connects again.
 func (a *Access) ClientLimiter() *rate.Limiter {

@@ -62,7 +62,8 @@ func (q *Queue) die(it Item, why DeathReason) {
 		q.held -= it.held()
 	}
 	q.Deaths.unfinished++
-	q.Effects.dead = append(q.Effects.dead, Dead{Item: it, Reason: why, Annotations: left})
+	rare := q.Effects.addRare()
+	rare.dead = append(rare.dead, Dead{Item: it, Reason: why, Annotations: left})
 }
 
 // TakeCount returns how many of the items that left for good since the last call had died. The owner finishes

@@ -4,16 +4,29 @@ import "slices"
 
 // Effects are the results of a queue's steps, until its owner takes them.
 type Effects struct {
-	touched  []*Consumer // consumers with deliveries to take
-	asking   []*Consumer // consumers for which ReportCredit must report the credit
-	gone     []Item      // durable items that left for good
-	returned []Return    // durable items that came back, for the log
-	received []Item      // durable items that were marked as received
+	touched  []*Consumer  // consumers with deliveries to take
+	asking   []*Consumer  // consumers for which ReportCredit must report the credit
+	gone     []Item       // durable items that left for good
+	rare     *rareEffects // nil before the first
+	freed    int64        // see TakeFreedBytes
+	lost     int64        // see TakeDroppedCount
+	accepted uint32       // see TakeAcceptedCount
+	more     bool         // a touched consumer got as much as Take passes on at a time
+}
+
+// rareEffects are those that most queues never have. Every idle MQTT connection has a queue.
+type rareEffects struct {
+	returned []Return // durable items that came back, for the log
+	received []Item   // durable items that were marked as received
 	dead     []Dead
-	freed    int64  // see TakeFreedBytes
-	lost     int64  // see TakeDroppedCount
-	accepted uint32 // see TakeAcceptedCount
-	more     bool   // a touched consumer got as much as Take passes on at a time
+}
+
+// addRare returns the rare effects for a change.
+func (e *Effects) addRare() *rareEffects {
+	if e.rare == nil {
+		e.rare = new(rareEffects)
+	}
+	return e.rare
 }
 
 // Take calls deliver for each consumer with new deliveries, and returns the durable items that left for good and
@@ -31,22 +44,29 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 		e.touched[i] = nil
 	}
 	e.touched = e.touched[:0]
-	gone, dead = e.gone, e.dead
-	e.gone, e.dead = e.gone[:0], e.dead[:0]
+	gone, e.gone = e.gone, e.gone[:0]
+	if e.rare != nil {
+		dead, e.rare.dead = e.rare.dead, e.rare.dead[:0]
+	}
 	return gone, dead
 }
 
 // Departed returns the items that the next Take returns as gone or dead.
 func (e *Effects) Departed() []Item {
 	items := slices.Clone(e.gone)
-	for i := range e.dead {
-		items = append(items, e.dead[i].Item)
+	for i := 0; e.rare != nil && i < len(e.rare.dead); i++ {
+		items = append(items, e.rare.dead[i].Item)
 	}
 	return items
 }
 
 // Unwritten returns what TakeReturned and TakeReceived have for the log, without taking it.
-func (e *Effects) Unwritten() (returned []Return, received []Item) { return e.returned, e.received }
+func (e *Effects) Unwritten() (returned []Return, received []Item) {
+	if e.rare == nil {
+		return nil, nil
+	}
+	return e.rare.returned, e.rare.received
+}
 
 // DeliverMore gives waiting items to consumers that took all that one Take passes on, and reports whether
 // there are effects to take.
@@ -77,7 +97,8 @@ func (e *Effects) TakeDroppedCount() int64 { return reset(&e.lost) }
 
 // addReturn has the log record an item's count, and its annotations unless they are nil.
 func (e *Effects) addReturn(it *Item, annotations []byte) {
-	e.returned = append(e.returned, Return{ID: it.ID, Count: it.Count, Annotations: annotations})
+	rare := e.addRare()
+	rare.returned = append(rare.returned, Return{ID: it.ID, Count: it.Count, Annotations: annotations})
 }
 
 // recordReturned is Item.markReturned for a change that the log must have too.
@@ -94,39 +115,50 @@ const returnBytes = 4
 // TakeReturned returns durable items that came back since the last call, in a queue that counts that or with new
 // annotations: about as many as fit into room bytes of the log. It is valid until the next call of a method.
 func (e *Effects) TakeReturned(room int) []Return {
-	n, left, annotated := 0, room, false
-	for ; n < len(e.returned) && left > 0; n++ {
-		left -= returnBytes + len(e.returned[n].Annotations)
-		annotated = annotated || e.returned[n].Annotations != nil
+	if e.rare == nil {
+		return nil
 	}
-	r := e.returned[:n]
+	n, left, annotated := 0, room, false
+	for ; n < len(e.rare.returned) && left > 0; n++ {
+		left -= returnBytes + len(e.rare.returned[n].Annotations)
+		annotated = annotated || e.rare.returned[n].Annotations != nil
+	}
+	r := e.rare.returned[:n]
 	switch {
-	case n < len(e.returned):
-		e.returned = e.returned[n:]
+	case n < len(e.rare.returned):
+		e.rare.returned = e.rare.returned[n:]
 	case annotated:
-		e.returned = nil // a reused slice would keep the annotations in memory
+		e.rare.returned = nil // a reused slice would keep the annotations in memory
 	default:
-		e.returned = r[:0]
+		e.rare.returned = r[:0]
 	}
 	return r
 }
 
 // HasReturned reports whether TakeReturned has more.
-func (e *Effects) HasReturned() bool { return len(e.returned) > 0 }
+func (e *Effects) HasReturned() bool { return e.rare != nil && len(e.rare.returned) > 0 }
 
 // TakeAcceptedCount returns how many deliveries consumers have accepted since the last call.
 func (e *Effects) TakeAcceptedCount() uint32 { return reset(&e.accepted) }
 
+func (e *Effects) addReceived(it *Item) {
+	rare := e.addRare()
+	rare.received = append(rare.received, *it)
+}
+
 // TakeReceived returns the durable items that were marked since the last call, for the log. It is valid until the
 // next call of a method.
 func (e *Effects) TakeReceived() []Item {
-	r := e.received
-	e.received = e.received[:0]
+	if e.rare == nil {
+		return nil
+	}
+	r := e.rare.received
+	e.rare.received = r[:0]
 	return r
 }
 
 // HasReceived reports whether TakeReceived would return an item.
-func (e *Effects) HasReceived() bool { return len(e.received) > 0 }
+func (e *Effects) HasReceived() bool { return e.rare != nil && len(e.rare.received) > 0 }
 
 // reset sets a count to zero, and returns what it was.
 func reset[N int | int64 | uint32](count *N) N {

@@ -8,17 +8,17 @@ func (c *Consumer) Receive(from, to uint64) {
 		}
 		it.Received, it.Returned, it.Expiry = true, true, 0
 		if it.Durable {
-			c.queue.Effects.received = append(c.queue.Effects.received, *it)
+			c.queue.Effects.addReceived(it)
 		}
 	})
 }
 
 // ResetReceived makes the next TakeReceived return all marked items: the log refused them.
 func (q *Queue) ResetReceived() {
-	q.Effects.received = q.Effects.received[:0]
+	q.Effects.TakeReceived()
 	q.Each(func(it *Item) {
 		if it.Received && it.Durable {
-			q.Effects.received = append(q.Effects.received, *it)
+			q.Effects.addReceived(it)
 		}
 	})
 }

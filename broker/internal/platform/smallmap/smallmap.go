@@ -1,7 +1,11 @@
 // Package smallmap is a map for a handful of entries, such as the sessions of a connection and the links of a session.
 package smallmap
 
-import "iter"
+import (
+	"iter"
+	"maps"
+	"slices"
+)
 
 // A Map keeps up to maxList entries in a slice, which takes a fifth of the memory of a map. The zero value is empty.
 type Map[K comparable, V any] struct {
@@ -18,16 +22,43 @@ type pair[K comparable, V any] struct {
 const maxList = 8
 
 // Get returns the value of a key, or the zero value.
-func (f *Map[K, V]) Get(key K) (v V) {
+func (f *Map[K, V]) Get(key K) V {
+	v, _ := f.Lookup(key)
+	return v
+}
+
+// Lookup returns the value of a key, and whether the map has the key.
+func (f *Map[K, V]) Lookup(key K) (v V, ok bool) {
 	if f.large != nil {
-		return f.large[key]
+		v, ok = f.large[key]
+		return v, ok
 	}
 	for i := range f.list {
 		if f.list[i].key == key {
-			return f.list[i].value
+			return f.list[i].value, true
 		}
 	}
-	return v
+	return v, false
+}
+
+// Of returns a Map with the entries of m, which it may keep.
+func Of[K comparable, V any](m map[K]V) (f Map[K, V]) {
+	if len(m) > maxList {
+		return Map[K, V]{large: m}
+	}
+	f.list = slices.Grow(f.list, len(m))
+	for k, v := range m {
+		f.list = append(f.list, pair[K, V]{k, v})
+	}
+	return f
+}
+
+// AsMap returns the entries as a map, which the caller must not change.
+func (f *Map[K, V]) AsMap() map[K]V {
+	if len(f.list) == 0 {
+		return f.large
+	}
+	return maps.Collect(f.All())
 }
 
 // Set gives a key its value.

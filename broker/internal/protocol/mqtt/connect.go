@@ -233,8 +233,8 @@ func (l *login) negotiate(p *packet.Connect, ack *packet.Connack) error {
 	wanted := p.Properties.Number(packet.SessionExpiry, 0)
 	l.conn.expiry = min(wanted, longest)
 	l.conn.noProblemInfo = p.Properties.Number(packet.RequestProblemInfo, 1) == 0
-	l.conn.outgoing.maxPacket = int(p.Properties.Number(packet.MaximumPacketSize, 0))
-	l.conn.outgoing.aliases.limit = min(l.conn.Config.Limits.TopicAliases, int(p.Properties.Number(packet.TopicAliasMaximum, 0))) // [MQTT5-3.1.2-26], [MQTT5-3.1.2-27]
+	l.conn.outgoing.extended = &extended{maxPacket: int(p.Properties.Number(packet.MaximumPacketSize, 0))}
+	l.conn.outgoing.extended.aliases.limit = min(l.conn.Config.Limits.TopicAliases, int(p.Properties.Number(packet.TopicAliasMaximum, 0))) // [MQTT5-3.1.2-26], [MQTT5-3.1.2-27]
 	a := packet.Properties(nil)
 	if l.conn.expiry != wanted {
 		a = a.AppendNumber(packet.SessionExpiry, l.conn.expiry)
@@ -250,7 +250,7 @@ func (l *login) negotiate(p *packet.Connect, ack *packet.Connack) error {
 		a = a.AppendNumber(packet.ServerKeepAlive, uint32(limit)) // [MQTT5-3.2.2-22]
 	}
 	ack.Properties = a
-	if l.conn.outgoing.maxPacket > 0 && !l.conn.outgoing.fits(len(ack.Append(nil, l.conn.version))) {
+	if l.conn.outgoing.extended.maxPacket > 0 && !l.conn.outgoing.fits(len(ack.Append(nil, l.conn.version))) {
 		return &refusal{packet.PacketTooLarge, errors.New("maximum packet size is less than CONNACK has")}
 	}
 	return nil

@@ -16,17 +16,21 @@ import (
 
 // outgoing is the state for encoding deliveries, and the deliveries that are not complete.
 type outgoing struct {
-	conn      *connection
-	maxPacket int // bytes of the largest packet that the client takes; zero is any. Set by CONNECT
+	conn     *connection
+	extended *extended // set by a CONNECT of version 5
 
 	acked *acked // owned by the reader; nil while the client has acknowledged nothing
 
 	mu        sync.Mutex
 	inflight  inflight   // guarded by mu
-	aliases   aliases    // guarded by mu
 	selection *selection // guarded by mu; nil while no subscription has options that mark its deliveries
-	scratch   packet.Properties
-	unsent    []uint64 // guarded by mu; tags of deliveries that are too large for the client, or superseded
+}
+
+// extended is the part of outgoing that only version 5 needs.
+type extended struct {
+	maxPacket int               // bytes of the largest packet that the client takes; zero is any
+	aliases   aliases           // guarded by outgoing.mu
+	scratch   packet.Properties // guarded by outgoing.mu
 }
 
 // aliases are the topic aliases of one direction. Those of the broker go to the topics that come first and stay with them.
@@ -36,7 +40,9 @@ type aliases struct {
 }
 
 // fits reports whether the client takes a packet of so many bytes.
-func (o *outgoing) fits(bytes int) bool { return o.maxPacket == 0 || bytes <= o.maxPacket }
+func (o *outgoing) fits(bytes int) bool {
+	return o.extended == nil || o.extended.maxPacket == 0 || bytes <= o.extended.maxPacket
+}
 
 // of returns the alias of a topic, zero for none; known reports whether the client has it already.
 func (a *aliases) of(topic string) (alias uint16, known bool) {
@@ -60,6 +66,7 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(c)
 	skip := !c.Live() || c.Out.Full() || !c.hasMemoryFor(ds)
 	dropped := uint64(0)
+	var unsent []uint64 // tags of deliveries that are too large for the client, or superseded
 	o := &c.outgoing
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -69,7 +76,7 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 				dropped++
 				continue
 			}
-			dst = c.outgoing.appendDelivery(dst, &ds[i])
+			dst = c.outgoing.appendDelivery(dst, &ds[i], &unsent)
 		}
 		return dst
 	})
@@ -78,8 +85,7 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	if dropped > 0 {
 		c.endpoint.stats.Dropped.Add(dropped)
 	}
-	if late := o.unsent; len(late) > 0 {
-		o.unsent = nil
+	if late := unsent; len(late) > 0 {
 		c.Spawn(func() { // the hub must not be called here
 			c.session.Settle(queue.Accept, rangesOf(late)...)
 			c.queues.giveFlow(len(late))
@@ -90,13 +96,13 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 }
 
 // appendDelivery writes the PUBLISH of a delivery, or the PUBREL of one that the client has; outgoing is locked. They come
-// in the order in which they were published. [MQTT-4.6.0-1]
-func (o *outgoing) appendDelivery(dst []byte, d *queue.Delivery) []byte {
+// in the order in which they were published. [MQTT-4.6.0-1] It adds the tag of a delivery that it leaves out to unsent.
+func (o *outgoing) appendDelivery(dst []byte, d *queue.Delivery, unsent *[]uint64) []byte {
 	if d.Received {
 		return appendAck(dst, packet.TypePubrel, o.inflight.add(d.ID, d.Tag, awaitsPubcomp), packet.Success) // [MQTT-4.4.0-1]
 	}
 	if order := o.conn.replay.order; order != nil && order.skips(d) {
-		o.unsent = append(o.unsent, d.Tag)
+		*unsent = append(*unsent, d.Tag)
 		return dst
 	}
 	f := packet.PublishFlags{Retain: d.Has(queue.Retained)} // [MQTT-3.3.1-8], [MQTT-3.3.1-9]
@@ -112,7 +118,7 @@ func (o *outgoing) appendDelivery(dst []byte, d *queue.Delivery) []byte {
 	at := len(dst)
 	dst = o.appendMessage(dst, f, id, d.Message, d.Has(queue.Shared))
 	if len(dst) == at && id != 0 {
-		o.unsent = append(o.unsent, o.inflight.take(id))
+		*unsent = append(*unsent, o.inflight.take(id))
 	}
 	return dst
 }
@@ -126,11 +132,11 @@ func (o *outgoing) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m
 		f.Retain = f.Retain || o.conn.bridge && m.Retain
 		dst = packet.AppendPublishHead(dst, o.conn.version, f, m.Topic(), id, nil, len(payload))
 	} else {
-		at, given := len(dst), len(o.aliases.given)
+		at, given := len(dst), len(o.extended.aliases.given)
 		if dst = o.appendExtendedHead(dst, f, id, m, shared, len(payload)); !o.fits(len(dst) - at + len(payload)) {
 			o.conn.endpoint.stats.TooLarge.Add(1) // [MQTT5-3.1.2-24], [MQTT5-3.1.2-25]
-			if len(o.aliases.given) > given {
-				delete(o.aliases.given, m.Topic()) // the client did not get it
+			if len(o.extended.aliases.given) > given {
+				delete(o.extended.aliases.given, m.Topic()) // the client did not get it
 			}
 			return dst[:at]
 		}
@@ -144,11 +150,11 @@ func (o *outgoing) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m
 // appendExtendedHead writes a PUBLISH of version 5 and of any size, up to its payload; outgoing is locked.
 func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool, payloadSize int) []byte {
 	topic := m.Topic()
-	alias, known := o.aliases.of(topic)
+	alias, known := o.extended.aliases.of(topic)
 	if alias == 0 && o.selection == nil && m.Encoding == message.MQTT && m.Expiry == 0 {
 		return packet.AppendPublishHead(dst, o.conn.version, f, topic, id, packet.Properties(m.Properties), payloadSize) // [MQTT5-3.3.2-17], [MQTT5-3.3.2-18]
 	}
-	p := o.scratch[:0]
+	p := o.extended.scratch[:0]
 	if alias != 0 {
 		p = p.AppendNumber(packet.TopicAlias, uint32(alias))
 	}
@@ -164,7 +170,7 @@ func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint
 		topic = ""
 	}
 	if cap(p) <= keptBytes {
-		o.scratch = p
+		o.extended.scratch = p
 	}
 	return packet.AppendPublishHead(dst, o.conn.version, f, topic, id, p, payloadSize)
 }

@@ -52,6 +52,11 @@ const RetryInterval = 2 * time.Second
 
 // A Backlog has the dead letters of one queue that are not done with. It belongs to the queue's owner.
 type Backlog struct {
+	*letters        // nil before the first, which most queues never have
+	epoch    uint32 // how often it was cleared
+}
+
+type letters struct {
 	sent    map[uint64]sentLetter      // on their way to the exchange, by item; those in their first attempt only if durable
 	pending *queue.Queue               // a queue without consumers; nil until the first one. The priority of an item is the reason of its death
 	partly  map[uint64]partialDelivery // of pending ones
@@ -60,7 +65,13 @@ type Backlog struct {
 	size    int64                      // of those
 	timer   *time.Timer                // of the next attempt; nil before the first
 	reason  string                     // of the newest warning
-	epoch   uint32                     // how often it was cleared
+}
+
+// open makes room for letters.
+func (b *Backlog) open() {
+	if b.letters == nil {
+		b.letters = new(letters)
+	}
 }
 
 type sentLetter struct {
@@ -77,6 +88,7 @@ type partialDelivery struct {
 // Add returns the queue's dead items as dead letters for the exchange. Durable items are kept in hand until the
 // exchange's queues have them.
 func (b *Backlog) Add(dead []queue.Dead) []Letter {
+	b.open()
 	list := make([]Letter, len(dead))
 	for i := range dead {
 		list[i].Dead, list[i].epoch = dead[i], b.epoch
@@ -105,13 +117,13 @@ func (b *Backlog) AddLogged(dead []queue.Dead) (list []Letter, durable []*Letter
 }
 
 // Sent reports whether letters are on their way from the backlog as it is now: it was not cleared since.
-func (b *Backlog) Sent(letters []Letter) bool {
-	return !slices.ContainsFunc(letters, func(l Letter) bool { return l.epoch != b.epoch })
+func (b *Backlog) Sent(batch []Letter) bool {
+	return !slices.ContainsFunc(batch, func(l Letter) bool { return l.epoch != b.epoch })
 }
 
 // Waiting returns how many dead letters are pending, including the current attempt's letters, and the size of their bodies.
 func (b *Backlog) Waiting() (n int, bytes int64) {
-	if b.pending == nil {
+	if b.Pending() == nil {
 		return 0, 0
 	}
 	return b.pending.Ready() + b.trying, b.pending.Bytes() + b.size
@@ -131,7 +143,7 @@ func (b *Backlog) Restore(it queue.Item, why queue.DeathReason) {
 }
 
 func (b *Backlog) begin() *queue.Queue {
-	if b.pending == nil {
+	if b.open(); b.pending == nil {
 		b.pending = queue.New(queue.Options{Overflow: queue.RejectPublish})
 	}
 	return b.pending
@@ -139,7 +151,7 @@ func (b *Backlog) begin() *queue.Queue {
 
 // Snapshot returns the durable pending dead letters; nil when there are none.
 func (b *Backlog) Snapshot() *queue.Snapshot {
-	if b.pending == nil {
+	if b.Pending() == nil {
 		return nil
 	}
 	var sent []queue.Item
@@ -234,7 +246,7 @@ func (b *Backlog) setPartly(item uint64, p partialDelivery) {
 
 // Retry returns the next pending dead letters, in turn: some of them may be deliverable while others are not.
 func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
-	if b.trying > 0 {
+	if !b.CanRetry() {
 		return nil
 	}
 	items := b.pending.TakeNext(b.after, n)
@@ -261,11 +273,13 @@ func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 }
 
 // CanRetry reports whether dead letters are pending and no attempt is under way.
-func (b *Backlog) CanRetry() bool { return b.trying == 0 && b.pending != nil && b.pending.Ready() > 0 }
+func (b *Backlog) CanRetry() bool {
+	return b.Pending() != nil && b.trying == 0 && b.pending.Ready() > 0
+}
 
 // RetryLater has retry called after RetryInterval. It must be the same function in every call.
 func (b *Backlog) RetryLater(retry func()) {
-	if b.timer == nil {
+	if b.open(); b.timer == nil {
 		b.timer = crash.AfterFunc(RetryInterval, retry)
 		return
 	}
@@ -274,7 +288,7 @@ func (b *Backlog) RetryLater(retry func()) {
 
 // Stop cancels RetryLater.
 func (b *Backlog) Stop() {
-	if b.timer != nil {
+	if b.letters != nil && b.timer != nil {
 		b.timer.Stop()
 	}
 }
@@ -287,6 +301,9 @@ func (b *Backlog) Clear() {
 
 // Drop removes up to n pending dead letters. It returns the durable ones, and whether there may be more.
 func (b *Backlog) Drop(n int) (durable []queue.Item, more bool) {
+	if b.Pending() == nil {
+		return nil, false
+	}
 	items := b.pending.TakeNext(0, n)
 	more = len(items) == n
 	return slices.DeleteFunc(items, func(it queue.Item) bool { return !it.Durable }), more
@@ -303,10 +320,18 @@ func (b *Backlog) RestoreBlocks(blocks [][]byte, fn func(*queue.Item)) error {
 }
 
 // Pending returns the pending dead letters that are in no attempt; nil if there never was one.
-func (b *Backlog) Pending() *queue.Queue { return b.pending }
+func (b *Backlog) Pending() *queue.Queue {
+	if b.letters == nil {
+		return nil
+	}
+	return b.pending
+}
 
 // EachSent calls fn for the items that are on their way to the exchange.
 func (b *Backlog) EachSent(fn func(*queue.Item)) {
+	if b.letters == nil {
+		return
+	}
 	for _, l := range b.sent {
 		fn(&l.Item)
 	}
@@ -314,6 +339,9 @@ func (b *Backlog) EachSent(fn func(*queue.Item)) {
 
 // FirstAttempts returns the durable items on their way to the exchange that the log still has in their queue.
 func (b *Backlog) FirstAttempts() (items []queue.Item) {
+	if b.letters == nil {
+		return nil
+	}
 	for _, id := range slices.Sorted(maps.Keys(b.sent)) {
 		if l := b.sent[id]; !l.pending {
 			items = append(items, l.Item)

@@ -27,7 +27,7 @@ func appendReceipts(to []Receipt, item uint64, queues []string) []Receipt {
 // RestoreReceipt adds a receipt of the log. It returns false if the dead letter is not pending.
 func (b *Backlog) RestoreReceipt(r Receipt) bool {
 	item, n := binary.Uvarint([]byte(r.Tag))
-	if n <= 0 || b.pending == nil || !b.pending.IsReady(item) {
+	if n <= 0 || b.Pending() == nil || !b.pending.IsReady(item) {
 		return false
 	}
 	b.setPartly(item, partialDelivery{has: append(b.partly[item].has, r.Tag[n:])})
@@ -36,6 +36,9 @@ func (b *Backlog) RestoreReceipt(r Receipt) bool {
 
 // TakeReceipts removes the receipts of the pending dead letters that are in no attempt, before the letters are dropped.
 func (b *Backlog) TakeReceipts() (all []Receipt) {
+	if b.letters == nil {
+		return nil
+	}
 	for item, p := range b.partly {
 		all = appendReceipts(all, item, p.has)
 	}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 )
 
 // A Session is the state of an MQTT session. A durable session belongs to a shard, which changes it together with the log. A session
@@ -30,7 +30,7 @@ type Session struct {
 	queue    *Queue
 
 	// Guarded by mu.
-	subscriptions map[string]router.Options
+	subscriptions smallmap.Map[string, router.Options]
 	filterBytes   int      // see MemoryBytes
 	formerShares  []string // see FormerShares
 }
@@ -101,10 +101,11 @@ type Subscription = router.Subscription
 func (s *Session) List() []Subscription {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := make([]Subscription, 0, len(s.subscriptions))
-	for _, f := range slices.Sorted(maps.Keys(s.subscriptions)) {
-		out = append(out, Subscription{Filter: f, Options: s.subscriptions[f]})
+	out := make([]Subscription, 0, s.subscriptions.Len())
+	for f, o := range s.subscriptions.All() {
+		out = append(out, Subscription{Filter: f, Options: o})
 	}
+	slices.SortFunc(out, func(a, b Subscription) int { return strings.Compare(a.Filter, b.Filter) })
 	return out
 }
 
@@ -112,22 +113,26 @@ func (s *Session) List() []Subscription {
 func (s *Session) Subscription(filter string) (o router.Options, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o, ok = s.subscriptions[filter]
-	return o, ok
+	return s.subscriptions.Lookup(filter)
 }
 
 // Filters returns the filters of the subscriptions, in their order.
 func (s *Session) Filters() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Sorted(maps.Keys(s.subscriptions))
+	filters := slices.Grow([]string(nil), s.subscriptions.Len())
+	for f := range s.subscriptions.All() {
+		filters = append(filters, f)
+	}
+	slices.Sort(filters)
+	return filters
 }
 
 // SubscriptionCount returns how many subscriptions the session has.
 func (s *Session) SubscriptionCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.subscriptions)
+	return s.subscriptions.Len()
 }
 
 // Remember changes the subscriptions in memory. It may keep added.
@@ -135,23 +140,25 @@ func (s *Session) Remember(added map[string]router.Options, removed []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for f := range added {
-		if _, had := s.subscriptions[f]; !had {
+		if _, had := s.subscriptions.Lookup(f); !had {
 			s.filterBytes += SubscriptionBytes(f)
 		}
 	}
-	if s.subscriptions == nil {
-		s.subscriptions = added
+	if s.subscriptions.Len() == 0 {
+		s.subscriptions = smallmap.Of(added)
 	} else {
-		maps.Copy(s.subscriptions, added)
-	}
-	for _, f := range removed {
-		if _, had := s.subscriptions[f]; had {
-			s.filterBytes -= SubscriptionBytes(f)
-			delete(s.subscriptions, f)
+		for f, o := range added {
+			s.subscriptions.Set(f, o)
 		}
 	}
-	if len(s.subscriptions) == 0 {
-		s.subscriptions = nil
+	for _, f := range removed {
+		if _, had := s.subscriptions.Lookup(f); had {
+			s.filterBytes -= SubscriptionBytes(f)
+			s.subscriptions.Delete(f)
+		}
+	}
+	if s.subscriptions.Len() == 0 {
+		s.subscriptions.Clear()
 	}
 }
 
@@ -162,21 +169,21 @@ func (s *Session) setState(state record.SessionState) (changed []string) {
 	s.filterBytes = 0
 	for filter, o := range state.Subscriptions {
 		s.filterBytes += SubscriptionBytes(filter)
-		if old, had := s.subscriptions[filter]; !had || old != o {
+		if old, had := s.subscriptions.Lookup(filter); !had || old != o {
 			changed = append(changed, filter)
 		}
 	}
-	for filter := range s.subscriptions {
+	for filter := range s.subscriptions.All() {
 		if _, stays := state.Subscriptions[filter]; !stays {
 			changed = append(changed, filter)
 		}
 	}
-	s.subscriptions, s.formerShares, s.expiry = state.Subscriptions, state.FormerShares, state.Expiry
+	s.subscriptions, s.formerShares, s.expiry = smallmap.Of(state.Subscriptions), state.FormerShares, state.Expiry
 	return changed
 }
 
 func (s *Session) capture(c *checkpoint.State, expiry uint32) {
-	state := record.SessionState{ClientID: s.clientID, QueueID: s.queue.ID, Expiry: expiry, Subscriptions: s.subscriptions, FormerShares: s.formerShares}
+	state := record.SessionState{ClientID: s.clientID, QueueID: s.queue.ID, Expiry: expiry, Subscriptions: s.subscriptions.AsMap(), FormerShares: s.formerShares}
 	c.Sessions = append(c.Sessions, checkpoint.Session{VirtualHost: s.queue.Host.name, State: state.Append(nil)})
 	s.captureOwner(c, s.queue.ID)
 }
@@ -199,7 +206,7 @@ func (s *Session) noteFormerShares(added map[string]router.Options, removed []st
 	defer s.mu.Unlock()
 	s.formerShares = slices.DeleteFunc(s.formerShares, func(filter string) bool { _, again := added[filter]; return again })
 	for _, filter := range removed {
-		if _, had := s.subscriptions[filter]; had && router.IsShared(filter) {
+		if _, had := s.subscriptions.Lookup(filter); had && router.IsShared(filter) {
 			s.formerShares = append(s.formerShares, filter)
 		}
 	}
