@@ -40,8 +40,8 @@ func need(requests []request) Durability {
 }
 
 // later schedules an fsync for data written without one.
-func (w *writer) later(d Durability, bytes int64) {
-	w.unsynced.bytes += bytes
+func (w *writer) later(d Durability) {
+	w.unsynced.bytes += int64(len(w.buf))
 	w.j.counters.unsynced.Store(uint64(w.unsynced.bytes))
 	w.j.counters.relaxed.Add(1)
 	if d != Interval || w.unsynced.timer != nil || w.j.manual {

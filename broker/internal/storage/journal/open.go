@@ -446,7 +446,6 @@ func (o *opener) cut(t tail) error {
 		return fmt.Errorf("sync segment %d: %w", o.j.newest, err)
 	}
 	o.j.writer.current, o.j.writer.end = t.segment, t.end
-	o.j.writer.blocks.resume(t.data[:t.end])
 	o.j.writer.measure()
 	o.j.recovered.Records += uint64(o.j.writer.index.count)
 	o.j.foundIn, o.j.found, o.j.foundRecords = o.j.newest, slices.Clone(o.j.writer.index.data), uint32(o.j.writer.index.count)

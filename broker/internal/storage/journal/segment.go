@@ -150,7 +150,6 @@ func (w *writer) begin(next *segment, h header) {
 		w.j.oldest = h.sequence
 	}
 	w.current, w.end, w.releasing = next, headerSize, h.oldest
-	w.blocks.resume(h.append(nil))
 	w.carried.due, w.wanted, w.syncs = true, false, 0
 	w.index.reset()
 	w.measure()

@@ -22,7 +22,7 @@ type writer struct {
 	syncs     int64 // commits with an fsync in the current segment
 	dirty     bool  // the last commit is not followed by a Batch record that marks it as durable
 	unsynced  unsynced
-	blocks    blocks // has the bytes from the start of its block up to end, and during a commit the new ones too
+	buf       []byte
 	at        []Position
 	fatal     error
 }
@@ -151,14 +151,14 @@ func (w *writer) encode(requests []request) {
 		w.carried.due = false
 	}
 	w.at, w.dirty = w.at[:0], true
-	w.beginBatch(bytes)
+	w.buf = w.appendBatch(w.buf[:0], bytes)
 	for i := range carried {
 		w.put(&carried[i])
 	}
 	for i := range requests {
 		for k := range requests[i].records {
 			r := &requests[i].records[k]
-			w.at = append(w.at, Position{Segment: w.current.sequence, Offset: uint32(w.blocks.end())})
+			w.at = append(w.at, Position{Segment: w.current.sequence, Offset: uint32(w.end) + uint32(len(w.buf))})
 			w.carried.keep(r)
 			w.put(r)
 		}
@@ -166,19 +166,18 @@ func (w *writer) encode(requests []request) {
 }
 
 func (w *writer) put(r *Record) {
-	w.index.add(r, uint32(w.blocks.end()))
-	w.blocks.data = r.append(w.blocks.data, w.current.sequence)
+	w.index.add(r, uint32(w.end)+uint32(len(w.buf)))
+	w.buf = r.append(w.buf, w.current.sequence)
 }
 
-// beginBatch begins a commit whose records have so many bytes.
-func (w *writer) beginBatch(bytes int) {
+func (w *writer) appendBatch(dst []byte, bytes int) []byte {
 	var data [batchData]byte
 	b := batch{durable: uint32(w.end), bytes: uint32(bytes), oldest: w.releasing}
 	r := Record{Type: Batch, Data: b.append(data[:0])}
 	if w.unsynced.bytes > 0 {
 		r.Type = LooseBatch // the data before it were written, and may not be durable
 	}
-	w.blocks.data = r.append(w.blocks.data, w.current.sequence)
+	return r.append(dst, w.current.sequence)
 }
 
 // flush writes the buffer at the end of the segment and makes it durable if the durability asks for it.
@@ -186,17 +185,17 @@ func (w *writer) flush(d Durability) error {
 	start := time.Since(w.j.opened)
 	w.j.counters.syncSince.Store(int64(start) + 1)
 	defer w.j.counters.syncSince.Store(0)
-	if _, err := w.current.file.WriteAt(w.blocks.padded(w.current.size), w.blocks.offset); err != nil {
+	if _, err := w.current.file.WriteAt(w.padded(), w.end); err != nil {
 		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
 	}
-	bytes := w.blocks.end() - w.end
-	if d != Always {
-		w.later(d, bytes)
-	} else if err := w.sync(); err != nil {
-		return err
+	if d == Always {
+		if err := w.sync(); err != nil {
+			return err
+		}
+	} else {
+		w.later(d)
 	}
-	w.end += bytes
-	w.blocks.advance()
+	w.end += int64(len(w.buf))
 	w.measure()
 	if d == Always {
 		w.markDurable()
@@ -205,8 +204,24 @@ func (w *writer) flush(d Durability) error {
 	w.j.counters.synced(time.Since(w.j.opened) - start)
 	w.j.counters.commits.Add(1)
 	w.j.counters.records.Add(uint64(len(w.at)))
-	w.j.counters.bytes.Add(uint64(bytes))
+	w.j.counters.bytes.Add(uint64(len(w.buf)))
+	if cap(w.buf) > 2*maxBatch { // one large append must not hold memory for ever
+		w.buf = nil
+	}
 	return nil
+}
+
+// blockSize is the size of a page of the kernel's cache, and of a block of the usual file systems.
+const blockSize = 4096
+
+// padded returns the buffer with zeros up to the end of its last block. The kernel would otherwise read that block from the disk first
+// if it is not in the cache, as in a file that is reused under a memory limit.
+func (w *writer) padded() []byte {
+	length := len(w.buf)
+	end := min((w.end+int64(length)+blockSize-1)/blockSize*blockSize, w.current.size)
+	padded := append(w.buf, make([]byte, int(end-w.end)-length)...)
+	w.buf = padded[:length]
+	return padded
 }
 
 // smallCommit is the mean size of commits below which a new file is filled with zeros before its use. Larger commits pay less for the
@@ -247,7 +262,7 @@ func (w *writer) markClean() {
 		return
 	}
 	w.at = w.at[:0]
-	w.beginBatch(0)
+	w.buf = w.appendBatch(w.buf[:0], 0)
 	if err := w.flush(Always); err != nil {
 		w.j.logger.Error("cannot close the journal cleanly", "error", err)
 	}

@@ -93,7 +93,6 @@ func (c *Crash) Durable() *Crash {
 }
 
 // Torn returns the state of the disk after a power loss that leaves the first bytes of each file's oldest write that is not durable.
-// They count from the first byte that the write changes.
 func (c *Crash) Torn(bytes int) *Crash {
 	left := c.Durable()
 	c.mu.Lock()
@@ -101,12 +100,7 @@ func (c *Crash) Torn(bytes int) *Crash {
 	for name, from := range c.stable {
 		if len(from.changes) > 0 {
 			f, first := left.names[name], from.changes[0]
-			old, same := make([]byte, len(first.data)), 0
-			f.stable.ReadAt(old, first.at) //nolint:errcheck,gosec // bytes beyond the end count as zeros
-			for same < len(old) && old[same] == first.data[same] {
-				same++
-			}
-			f.stable.WriteAt(first.data[:min(same+bytes, len(first.data))], first.at)
+			f.stable.WriteAt(first.data[:min(bytes, len(first.data))], first.at)
 			f.now = f.stable.Clone()
 		}
 	}

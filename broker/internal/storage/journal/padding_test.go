@@ -10,7 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
-// partCounter counts the writes that begin or end within a block.
+// partCounter counts the writes that end within a block.
 type partCounter struct {
 	vfs.FS
 	parts *atomic.Int32
@@ -32,13 +32,13 @@ func (c partCounter) Open(name string) (vfs.File, error) {
 }
 
 func (f partCountingFile) WriteAt(p []byte, at int64) (int, error) {
-	if at%4096 != 0 || len(p)%4096 != 0 {
+	if (at+int64(len(p)))%4096 != 0 {
 		f.parts.Add(1)
 	}
 	return f.File.WriteAt(p, at)
 }
 
-func TestCommitsWriteWholeBlocks(t *testing.T) {
+func TestCommitsFillTheirLastBlock(t *testing.T) {
 	disk := partCounter{vfs.NewMemory(), new(atomic.Int32)}
 	var want []string
 	for range 3 { // each start continues within a block
@@ -54,7 +54,7 @@ func TestCommitsWriteWholeBlocks(t *testing.T) {
 			want = append(want, fmt.Sprintf("%d:%s", index, data))
 		}
 		if closed(t, j); disk.parts.Load() != 0 {
-			t.Errorf("%d writes cover a part of a block", disk.parts.Load())
+			t.Errorf("%d writes end within a block", disk.parts.Load())
 		}
 	}
 }
