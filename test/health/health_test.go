@@ -172,7 +172,13 @@ func TestMemberNamesItsHungDisk(t *testing.T) {
 		other.request(http.MethodPut, "/api/queues/%2F/q", `{"durable": true}`) // a write for every member
 		return strings.Contains(other.members()[0].Obstacle, "its disk")
 	})
-	hung.await("/readyz names the disk", func() bool { _, p := hung.check("/readyz"); return strings.Contains(p, "disk does not answer") })
+	hung.await("/readyz names the disk", func() bool {
+		if _, p := hung.check("/readyz"); strings.Contains(p, "disk does not answer") {
+			return true
+		}
+		other.request(http.MethodPut, "/api/queues/%2F/q", `{"durable": true}`) // the first may have failed, and a member that misses no change serves
+		return false
+	})
 }
 
 func TestStuckMember(t *testing.T) {
