@@ -199,7 +199,7 @@ func (c *subscriberChecker) checkArrival(a *Arrival) {
 	case len(c.arrived[a.ID]) > 1:
 		c.checkRepetition(p, a)
 	case p.Delay == 0:
-		c.checkOrder(p, a)
+		c.checkOrder(p, c.own[i], a)
 	case a.At < p.Sent+p.Delay-maxClockError && a.At < c.skewedFrom:
 		c.report(Early, a.ID)
 	}
@@ -226,19 +226,21 @@ func (c *subscriberChecker) checkRepetition(p *Publish, a *Arrival) {
 	}
 }
 
-func (c *subscriberChecker) checkOrder(p *Publish, a *Arrival) {
+func (c *subscriberChecker) checkOrder(p *Publish, s *Subscription, a *Arrival) {
 	f := flow{p.ID.Publisher, p.QoS}
 	switch newest := c.newest[f]; {
 	case newest == nil || newest.ID.Sequence <= a.ID.Sequence:
 		c.newest[f] = a
-	case !c.mayOvertake(c.published[newest.ID], p):
+	case !c.mayOvertake(c.published[newest.ID], p, s):
 		c.report(OutOfOrder, a.ID, newest)
 	}
 }
 
-// mayOvertake reports whether a full disk may have refused a message while a later one was in flight, so that only its repetition is stored.
-func (c *subscriberChecker) mayOvertake(later, p *Publish) bool {
-	return p.Repeated && later.Sent < cmp.Or(p.Answered, Never) && overlaps(c.shortages, p.Sent-maxLag, later.Sent+maxLag)
+// mayOvertake reports whether a subscription may have got only the repetition of a message, which was sent after a later message.
+// The original misses the subscription if it is sent before SUBACK, or if a full disk refuses it.
+func (c *subscriberChecker) mayOvertake(later, p *Publish, s *Subscription) bool {
+	missed := p.Sent < cmp.Or(s.Return, Never) || overlaps(c.shortages, p.Sent-maxLag, later.Sent+maxLag)
+	return missed && p.Repeated && later.Sent < cmp.Or(p.Answered, Never)
 }
 
 // absent returns the messages that were sent after the SUBACK of a subscription, and have not arrived.

@@ -77,6 +77,20 @@ func overtaken(repeated, fullDisk bool) func(script) {
 	}
 }
 
+// subscribedInFlight subscribes while a message awaits its acknowledgement. The next message arrives before it.
+func subscribedInFlight(repeated, nextInFlight bool) func(script) {
+	return func(s script) {
+		p := s.post(1, 2)
+		s.subscribe(lasting)
+		p.Repeated, p.Answered = repeated, s.tick()
+		s.post(2, 2)
+		if nextInFlight {
+			p.Answered = s.tick()
+		}
+		s.arrive(s.b, first, 2, 1)
+	}
+}
+
 var topicHistories = []example{
 	{"a message from before SUBACK is not due", "", func(s script) {
 		s.post(1, 1)
@@ -129,6 +143,9 @@ var topicHistories = []example{
 	{"a repetition is overtaken", OutOfOrder, overtaken(true, false)},
 	{"a message is overtaken on a full disk", OutOfOrder, overtaken(false, true)},
 	{"a repetition is overtaken on a full disk", "", overtaken(true, true)},
+	{"a new subscription gets only the repetition of a message", "", subscribedInFlight(true, true)},
+	{"a new subscription gets a message late", OutOfOrder, subscribedInFlight(false, true)},
+	{"a new subscription gets a repetition after its acknowledgement", OutOfOrder, subscribedInFlight(true, false)},
 	{"a group gets messages twice and out of order", "", func(s script) {
 		s.subscribe(lasting).Shared = true
 		s.post(1, 1)
