@@ -154,15 +154,7 @@ func AppendPublish(dst []byte, channel uint16, m *BasicPublish) []byte {
 // AppendContent writes the header frame and the body frames of a message; a body of no bytes has no frame. maxSize is the
 // negotiated frame-max. §4.2.6
 func AppendContent(dst []byte, channel uint16, p Properties, body []byte, maxSize int) []byte {
-	dst = appendContentHeader(dst, channel, p, len(body))
-	for len(body) > 0 {
-		n := min(len(body), maxSize-Overhead)
-		dst = appendHeader(dst, TypeBody, channel, n)
-		dst = append(dst, body[:n]...)
-		dst = append(dst, end)
-		body = body[n:]
-	}
-	return dst
+	return AppendContentFunc(dst, channel, p, body, maxSize, func(dst, part []byte) []byte { return append(dst, part...) })
 }
 
 // AppendContentFunc is AppendContent for a writer that need not copy the body: it calls appendPart for the payload of each body frame.

@@ -26,7 +26,7 @@ type socket struct {
 	writing deadline
 }
 
-// A deadline is that of one direction of a socket.
+// A deadline bounds either the reads or the writes of a socket.
 type deadline struct{ renewed time.Time }
 
 // renew sets the deadline anew, unless that was done a moment ago: a busy connection would move its timer thousands of times a second.

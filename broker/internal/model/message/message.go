@@ -236,9 +236,15 @@ func (m *Message) ReadFromPeer(in *codec.Reader, ahead int64) {
 	in.Require(err == nil)
 	in.Resume(rest, nil)
 	m.Origin = in.Uvarint()
-	if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
-		m.Expiry = expiry
+	m.Expiry = LocalTime(m.Expiry, ahead)
+}
+
+// LocalTime converts milliseconds since 1970 from a peer's clock, which is ahead by so many milliseconds. Zero means never, and stays zero.
+func LocalTime(t, ahead int64) int64 {
+	if local := t - ahead; t != 0 && local > 0 {
+		return local
 	}
+	return t
 }
 
 // same is b as a string, which is old if that is the same.

@@ -111,7 +111,7 @@ func (b *Batch) encode(p *part, s span, messages []message.Message) []byte {
 	dst = binary.AppendUvarint(dst, uint64(s.messages))
 	for i := s.start; i < s.end; i++ {
 		if b.uses[i] > 0 {
-			dst = appendMessage(dst, &messages[i])
+			dst = messages[i].AppendForPeer(dst)
 		}
 	}
 	for i, r := range p.runs {

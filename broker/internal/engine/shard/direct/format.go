@@ -69,12 +69,8 @@ func decodeHeader(data []byte) (h header, ok bool) {
 // weight returns about how much memory a peer message holds on its way.
 func weight(data []byte) uint64 { return uint64(len(data)) + 256 }
 
-// messageBytes returns how many bytes appendMessage writes at most.
+// messageBytes returns how many bytes AppendForPeer writes at most.
 func messageBytes(m *message.Message) int { return m.Size() + len(m.Exchange) + len(m.Publisher) + 44 }
-
-func appendMessage(dst []byte, m *message.Message) []byte {
-	return binary.AppendUvarint(m.Append(dst), m.Origin)
-}
 
 func appendReference(dst []byte, number uint32, shared bool) []byte {
 	reference := uint64(number) << 1
@@ -108,13 +104,7 @@ func (d *decoder) readMessages(in *codec.Reader, ahead int64) {
 	count := in.AtMost(maxMessages)
 	d.messages = slices.Grow(d.messages[:0], int(count))
 	for m := &d.last; count > 0 && in.Err() == nil; count-- {
-		rest, err := m.Decode(in.Rest())
-		in.Require(err == nil)
-		in.Resume(rest, nil)
-		m.Origin = in.Uvarint()
-		if expiry := m.Expiry - ahead; m.Expiry != 0 && expiry > 0 {
-			m.Expiry = expiry
-		}
+		m.ReadFromPeer(in, ahead)
 		d.messages = append(d.messages, *m)
 	}
 }

@@ -33,15 +33,8 @@ func numbers[T codec.Integer](c *coder, all ...*T) { codec.Numbers(&c.Codec, all
 // time codes milliseconds since 1970, and converts them to the reader's clock. Zero is never.
 func (c *coder) time(v *int64) {
 	if number(c, v); c.Reads() {
-		*v = c.convert(*v)
+		*v = message.LocalTime(*v, c.ahead)
 	}
-}
-
-func (c *coder) convert(t int64) int64 {
-	if converted := t - c.ahead; t != 0 && converted > 0 {
-		return converted
-	}
-	return t
 }
 
 func list[T any](c *coder, v *[]T, element func(*coder, *T)) {
