@@ -123,3 +123,34 @@ func TestSealFailsOnAFullDisk(t *testing.T) {
 		}
 	})
 }
+
+// The first commit of a segment releases the segment before, which alone has the carried records if that commit is torn.
+func TestTornReleaseKeepsCarriedRecords(t *testing.T) {
+	const groups = 20
+	dir := t.TempDir()
+	j := open(t, vfs.OS, dir, 1<<20)
+	for group := range uint32(groups) {
+		_, err := try(j, journal.Record{Type: journal.HardState, Group: group, Term: 7, Data: []byte{1}})
+		must(t, err)
+	}
+	must(t, j.Seal(1))
+	rolled := crashed(t, dir)
+	closed(t, j)
+	edit(t, segmentFile(rolled, 2), func(b []byte) { clear(b[headerBytes:]) })
+
+	torn := crashed(t, rolled)
+	j = open(t, vfs.OS, rolled, 1<<20)
+	must(t, j.Release(1))
+	closed(t, j)
+	release, err := os.ReadFile(segmentFile(rolled, 2))
+	must(t, err)
+	edit(t, segmentFile(torn, 2), func(b []byte) { copy(b, release[:512]) })
+
+	for start := range 2 {
+		j = open(t, vfs.OS, torn, 1<<20)
+		if _, ok := j.State(journal.HardState, groups-1); !ok {
+			t.Errorf("start %d lacks the last HardState", start+1)
+		}
+		closed(t, j)
+	}
+}

@@ -73,7 +73,7 @@ func FuzzSegment(f *testing.F) {
 		if err != nil || found.end < headerSize || found.end > int64(len(data)) {
 			t.Fatalf("walk ended at %d of %d, %v", found.end, len(data), err)
 		}
-		laterBatch(data, found.end, h.sequence)
+		salt(0).laterBatch(data, found.end, h.sequence)
 		whole, any := remains(data, found.end, h.sequence)
 		if whole > int64(len(data))+batchRecord || any > int64(len(data)) {
 			t.Errorf("%d bytes remain as %d and %d", len(data), whole, any)

@@ -134,6 +134,10 @@ func (o *opener) recover() error {
 		return errors.Join(err, closeAll(old))
 	}
 	for _, s := range old {
+		if o.j.writer.carried.due && s.sequence == o.j.newest-1 { // it alone has the carried records, so a later start recycles it
+			s.file.Close() // it was only read
+			continue
+		}
 		o.j.pool.recycle(s)
 	}
 	return nil
@@ -268,7 +272,8 @@ func (o *opener) readNewest() (t tail, err error) {
 	if t.sealed {
 		return t, &DamageError{File: segmentName(o.j.dir, o.j.newest+1), What: "the file is missing: the segment before it was sealed"}
 	}
-	if at, ok := laterBatch(t.data, t.end, o.j.newest); ok {
+	o.j.writer.salt = findSalt(o.j.segments, o.j.newest)
+	if at, ok := o.j.writer.salt.laterBatch(t.data, t.end, o.j.newest); ok {
 		return t, &DamageError{File: t.segment.name, Offset: t.end, What: fmt.Sprintf("%v, and it was durable before the commit at %d", t.bad, at)}
 	}
 	// A commit is written only if the file has room for it and for the footer.
@@ -299,7 +304,7 @@ func (s *segment) checkHeader(data []byte) (header, error) {
 }
 
 // findCarried completes the carried records. A newest segment without a whole commit does not have them, but the one
-// before does, which therefore cannot have been released.
+// before does. Its file still exists, even if a torn commit says that it is released.
 func (o *opener) findCarried(t tail) error {
 	o.j.writer.carried.due = t.whole == 0
 	if s := o.j.segments[o.j.newest-1]; o.j.writer.carried.due && s != nil {
@@ -450,30 +455,6 @@ func (o *opener) cut(t tail) error {
 	o.j.recovered.Records += uint64(o.j.writer.index.count)
 	o.j.foundIn, o.j.found, o.j.foundRecords = o.j.newest, slices.Clone(o.j.writer.index.data), uint32(o.j.writer.index.count)
 	return nil
-}
-
-// laterBatch finds a Batch record behind an offset. It proves that everything before it was durable.
-func laterBatch(data []byte, after int64, sequence uint64) (int64, bool) {
-	return nextBatch(data, after, sequence, Batch)
-}
-
-// nextBatch finds a Batch or a LooseBatch record behind an offset.
-func nextBatch(data []byte, after int64, sequence uint64, kind Type) (int64, bool) {
-	// Length, type, group and sequence number: the content of a body cannot make this slow.
-	pattern := []byte{batchData, 0, 0, 0, byte(kind), 0, 0, 0, 0, 0, 0, 0}
-	pattern = binary.LittleEndian.AppendUint64(pattern, sequence)
-	for at := after + 1; ; at++ {
-		n := bytes.Index(data[min(at+4, int64(len(data))):], pattern) // the length is at 4
-		if n < 0 {
-			return 0, false
-		}
-		at += int64(n)
-		if r, _, err := decodeRecord(data[at:], sequence); err == nil {
-			if _, err := decodeBatch(r.Data, at); err == nil {
-				return at, true
-			}
-		}
-	}
 }
 
 // remains finds the rest of a commit that was cut short behind an offset: the end of the last whole record, and the

@@ -144,7 +144,7 @@ func (v *Survey) load(s *segment, buf []byte) []byte {
 
 // scan collects the intact records of a segment, which are known to reach an end unless that is zero.
 func (v *Survey) scan(s *segment, data []byte, end int64, newest bool) error {
-	at := int64(headerSize)
+	at, salt := int64(headerSize), findSalt(v.segments, s.sequence)
 	for at < s.size {
 		r, size, err := decodeRecord(data[at:], s.sequence)
 		switch {
@@ -158,8 +158,8 @@ func (v *Survey) scan(s *segment, data []byte, end int64, newest bool) error {
 			at += int64(size)
 			continue
 		}
-		next, found := resync(data, at, s.sequence)
-		if _, durable := laterBatch(data, at, s.sequence); !found || newest && !durable && at >= end {
+		next, found := resync(data, at, s.sequence, salt)
+		if _, durable := salt.laterBatch(data, at, s.sequence); !found || newest && !durable && at >= end {
 			break // the end of the records, or a torn commit
 		}
 		v.add(Fault{File: s.name, What: err.Error(), Loses: true, From: at, To: next, segment: s.sequence})
@@ -207,17 +207,17 @@ func (v *Survey) checkSealed(s *segment, footer int64, newest bool) {
 
 // resync finds the first record behind a damaged one: by its length, or else at the next commit. It does not search for other
 // records, which the body of a message could imitate at any offset.
-func resync(data []byte, at int64, sequence uint64) (next int64, found bool) {
+func resync(data []byte, at int64, sequence uint64, salt salt) (next int64, found bool) {
 	if size := int64(len(data)); at+recordHeader <= size {
 		next = at + recordHeader + int64(binary.LittleEndian.Uint32(data[at+4:]))
 		if _, _, err := decodeRecord(data[min(next, size):], sequence); err == nil {
 			return next, true
 		}
 	}
-	if next, found = nextBatch(data, at, sequence, Batch); found {
+	if next, found = salt.nextBatch(data, at, sequence, Batch); found {
 		data = data[:next]
 	}
-	if loose, ok := nextBatch(data, at, sequence, LooseBatch); ok {
+	if loose, ok := salt.nextBatch(data, at, sequence, LooseBatch); ok {
 		return loose, true
 	}
 	return next, found

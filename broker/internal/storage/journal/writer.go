@@ -18,6 +18,7 @@ type writer struct {
 	releasing uint64 // segments before this one are released
 	gaps      freed  // later segments that are released too
 	carried   carried
+	salt      salt
 	wanted    bool  // the pool knows that the next segment will be needed soon
 	syncs     int64 // commits with an fsync in the current segment
 	dirty     bool  // the last commit is not followed by a Batch record that marks it as durable
@@ -173,7 +174,10 @@ func (w *writer) put(r *Record) {
 func (w *writer) appendBatch(dst []byte, bytes int) []byte {
 	var data [batchData]byte
 	b := batch{durable: uint32(w.end), bytes: uint32(bytes), oldest: w.releasing}
-	r := Record{Type: Batch, Data: b.append(data[:0])}
+	if w.end == headerSize && w.salt == 0 {
+		w.salt = newSalt()
+	}
+	r := Record{Type: Batch, Term: uint64(w.salt), Data: b.append(data[:0])}
 	if w.unsynced.bytes > 0 {
 		r.Type = LooseBatch // the data before it were written, and may not be durable
 	}
@@ -215,10 +219,11 @@ func (w *writer) flush(d Durability) error {
 const blockSize = 4096
 
 // padded returns the buffer with zeros up to the end of its last block. The kernel would otherwise read that block from the disk first
-// if it is not in the cache, as in a file that is reused under a memory limit.
+// if it is not in the cache, as in a file that is reused under a memory limit. The zeros cover at least the header of a next record, which
+// a body of the file's earlier use could otherwise imitate.
 func (w *writer) padded() []byte {
 	length := len(w.buf)
-	end := min((w.end+int64(length)+blockSize-1)/blockSize*blockSize, w.current.size)
+	end := min((w.end+int64(length)+recordHeader+blockSize-1)/blockSize*blockSize, w.current.size)
 	padded := append(w.buf, make([]byte, int(end-w.end)-length)...)
 	w.buf = padded[:length]
 	return padded
