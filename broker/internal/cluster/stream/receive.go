@@ -161,13 +161,20 @@ func (s *Stream) complete(number uint64, reply []byte) {
 	clear(done)
 }
 
-// finish fails the records that wait.
+// finish fails the records that wait, in their order. Records that are sent meanwhile wait for their turn.
 func (s *Stream) finish() {
-	s.mu.Lock()
-	waiters := s.waiters
-	s.unacked, s.waiters, s.finished = nil, nil, true
-	s.mu.Unlock()
-	for _, w := range waiters {
-		w.done(nil, context.Cause(s.open))
+	for {
+		s.mu.Lock()
+		waiters := s.waiters
+		if len(waiters) == 0 {
+			s.unacked, s.finished = nil, true
+			s.mu.Unlock()
+			return
+		}
+		s.waiters = nil
+		s.mu.Unlock()
+		for _, w := range waiters {
+			w.done(nil, context.Cause(s.open))
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -150,6 +151,21 @@ func TestSilentPeerBlocksSendersUntilClose(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOutcomesKeepTheirOrderAtClose(t *testing.T) {
+	s := stream.New(stream.Leases{}, func([]byte) {})
+	var outcomes []int
+	s.Send(stream.NewRecord(0), func([]byte, error) {
+		s.Send(stream.NewRecord(0), func([]byte, error) { outcomes = append(outcomes, 3) })
+		outcomes = append(outcomes, 1)
+	})
+	s.Send(stream.NewRecord(0), func([]byte, error) { outcomes = append(outcomes, 2) })
+	s.Close(stream.ErrPeerEnded)
+	s.Run(func([]byte) []byte { return nil })
+	if !slices.Equal(outcomes, []int{1, 2, 3}) {
+		t.Errorf("the outcomes come in the order %v", outcomes)
+	}
 }
 
 func TestPacketsOfOtherLeasesAreNotTaken(t *testing.T) {
