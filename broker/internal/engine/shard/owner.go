@@ -92,13 +92,13 @@ func (q queueOwner) Dropped() {
 	if q.timer != nil {
 		q.timer.Stop()
 	}
-	q.log.Dead.Stop()
 	q.expiry.Set(0)
 	q.cancelConsumers()
 	if q.shard != nil {
 		q.forgetBodies()
 	}
 	q.log.Items = q.Items().Abandon() // routes keep the queue until their publisher's next message
+	q.log.Dead.Abandon()
 	q.hadConsumer, q.expired, q.discardWhenEmpty = false, false, false
 	if q.onRemoved != nil {
 		q.onRemoved()

@@ -286,17 +286,18 @@ func (b *Backlog) RetryLater(retry func()) {
 	b.timer.Reset(RetryInterval)
 }
 
-// Stop cancels RetryLater.
-func (b *Backlog) Stop() {
+// Abandon empties the backlog of a queue that has ended, and cancels RetryLater. The letters that are on their way may still be moved.
+func (b *Backlog) Abandon() {
 	if b.letters != nil && b.timer != nil {
 		b.timer.Stop()
 	}
+	b.letters = nil
 }
 
 // Clear empties the backlog. Finish ignores the letters that are on their way.
 func (b *Backlog) Clear() {
-	b.Stop()
-	*b = Backlog{epoch: b.epoch + 1}
+	b.Abandon()
+	b.epoch++
 }
 
 // Drop removes up to n pending dead letters. It returns the durable ones, and whether there may be more.

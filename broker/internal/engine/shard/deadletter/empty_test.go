@@ -3,6 +3,8 @@ package deadletter
 import (
 	"reflect"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // A backlog has no memory before its first letter, and none after Clear. No method may depend on that memory.
@@ -11,7 +13,7 @@ func TestEveryMethodTakesAnEmptyBacklog(t *testing.T) {
 		b := new(Backlog)
 		method := reflect.ValueOf(b).Method(i)
 		t.Run(reflect.TypeOf(b).Method(i).Name, func(t *testing.T) {
-			defer b.Stop()
+			defer b.Abandon()
 			defer func() {
 				if cause := recover(); cause != nil {
 					t.Error(cause)
@@ -23,5 +25,15 @@ func TestEveryMethodTakesAnEmptyBacklog(t *testing.T) {
 			}
 			method.Call(zeros)
 		})
+	}
+}
+
+func TestAbandonFreesLettersAndLetsTheirMovesEnd(t *testing.T) {
+	var b Backlog
+	b.Restore(queue.Item{ID: 1}, 0)
+	moving := b.Add([]queue.Dead{{Item: queue.Item{ID: 2, Durable: true}}})
+	b.Abandon()
+	if n, _ := b.Waiting(); n != 0 || !b.Sent(moving) {
+		t.Errorf("%d letters wait; the move may go on: %t", n, b.Sent(moving))
 	}
 }
