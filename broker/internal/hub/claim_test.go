@@ -30,9 +30,18 @@ type visitor struct {
 
 func (n *failoverNode) visit(client string, expiry uint32, w *hub.Will) *visitor {
 	n.Helper()
+	v, err := n.tryVisit(client, expiry, w)
+	check(n.T, err)
+	return v
+}
+
+func (n *failoverNode) tryVisit(client string, expiry uint32, w *hub.Will) (*visitor, error) {
 	v, opened := &visitor{sink: newSink(), yielded: make(chan bool, 1)}, make(chan struct{})
 	defer close(opened)
 	v.end = sync.OnceFunc(func() {
+		if v.Session == nil {
+			return
+		}
 		v.Close(n.Context()) //nolint:errcheck // the next holder does the rest
 		v.TriggerWill()      //nolint:errcheck // likewise
 		v.Release()
@@ -48,9 +57,10 @@ func (n *failoverNode) visit(client string, expiry uint32, w *hub.Will) *visitor
 	v.Session, v.present, err = n.host.OpenSession(n.Context(), hub.SessionOptions{
 		ClientID: client, Expiry: expiry, Access: n.access, Sink: v.sink, Origin: n.hub.NewOrigin(), Limit: 100, Will: w, Yield: yield,
 	})
-	check(n.T, err)
-	v.Resume()
-	return v
+	if err == nil {
+		v.Resume()
+	}
+	return v, err
 }
 
 func (v *visitor) publisher(n *failoverNode) *publisher {

@@ -121,12 +121,21 @@ func TestOneConnectionHasAClientID(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.network.SetLatency(time.Millisecond)
 		var all []*visitor
-		for round := range 30 {
+		for round := range 90 {
+			if round == 30 { // an announcement now waits for one peer while another asks its session to yield
+				f.loseOf(replication.Changes, 20)
+			}
 			coming := make([]*visitor, 1+round%3)
 			var connecting sync.WaitGroup
 			for i := range coming {
 				n, expiry, late := f.anyNode(), uint32(60*(f.rng.IntN(3)/2)), time.Duration(f.rng.IntN(3))*time.Millisecond
-				connecting.Go(func() { time.Sleep(late); coming[i] = n.visit("c", expiry, nil) })
+				connecting.Go(func() {
+					time.Sleep(late)
+					var err error
+					if coming[i], err = n.tryVisit("c", expiry, nil); err != nil && len(coming[i].yielded) == 0 {
+						f.Errorf("round %d: %v", round, err)
+					}
+				})
 			}
 			connecting.Wait()
 			if all = slices.DeleteFunc(append(all, coming...), func(v *visitor) bool { return len(v.yielded) > 0 }); len(all) != 1 {

@@ -17,7 +17,8 @@ import (
 //  3. Without an objection, and without the announcement of another node, the id is taken.
 //
 // Otherwise the node withdraws its session and gets the claim from the log, as it does for a persistent session or a will. A node with
-// that claim ends all ephemeral sessions of the id, and later ones meet its objection.
+// that claim ends all ephemeral sessions of the id, and later ones meet its objection. If it has asked the withdrawn session to end, that
+// session's connection gives up: the two connections would otherwise end each other.
 
 // openUncontested opens an ephemeral session without the log. It returns nil if the log must decide about the client id.
 func (r *Registry) openUncontested(ctx context.Context, o OpenOptions, held *client.Claim) (*Session, error) {
@@ -29,7 +30,9 @@ func (r *Registry) openUncontested(ctx context.Context, o OpenOptions, held *cli
 		return nil, err
 	}
 	if s.state.ref().Objected() || r.proxyOf(o.ClientID) != nil {
-		s.withdraw(ctx)
+		if s.withdraw(ctx); held.Asked() {
+			return nil, errTakenOver()
+		}
 		return nil, nil
 	}
 	return s, nil

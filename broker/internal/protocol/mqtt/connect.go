@@ -27,10 +27,11 @@ func (l *login) accept() error {
 	ctx, cancel := context.WithDeadline(context.Background(), l.conn.Since().Add(l.conn.Config.Limits.ConnectTimeout()))
 	defer cancel()
 	ack := packet.Connack{}
-	if err := l.connect(ctx, p, &ack); err != nil {
+	err := l.connect(ctx, p, &ack)
+	switch {
+	case err != nil && !errors.Is(l.conn.End.Cause(), errTakenOver):
 		return l.refuse(p.Version, err)
-	}
-	if l.conn.End.Begun() {
+	case l.conn.End.Begun():
 		return l.conn.End.Cause()
 	}
 	l.conn.endpoint.stats.Connects.Add(1)

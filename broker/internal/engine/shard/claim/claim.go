@@ -102,6 +102,9 @@ func (c *Claim) Release() {
 	c.keeper.leave(c)
 }
 
+// Asked reports whether the holder was asked to yield.
+func (c *Claim) Asked() bool { return c.asked.Load() }
+
 // AskToYield calls Options.Yield.
 func (c *Claim) AskToYield(lost bool) {
 	if c.asked.Store(true); c.yield != nil {

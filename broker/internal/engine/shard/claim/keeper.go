@@ -137,7 +137,7 @@ func (k *Keeper) leave(c *Claim) {
 // connection or a short task. It fails with ErrHeld once the claim itself is asked to.
 func (k *Keeper) Upgrade(ctx context.Context, c *Claim) error {
 	for {
-		if err := k.Contend(ctx, c, true); !errors.Is(err, ErrHeld) || c.asked.Load() {
+		if err := k.Contend(ctx, c, true); !errors.Is(err, ErrHeld) || c.Asked() {
 			return err
 		}
 		if err := k.await(ctx, nil, time.After(askInterval)); err != nil {

@@ -14,7 +14,8 @@ type Object interface {
 	Describe(send func(Record))
 	// Counts returns the present counts of the object's queue. It must not wait.
 	Counts() Counts
-	// Yield asks the object to end, because another node wants its name or because its lease is lost.
+	// Yield asks the object to end, because another node wants its name or because its lease is lost. A session must not
+	// call its Ref meanwhile.
 	Yield(lost bool)
 }
 
@@ -146,6 +147,15 @@ func (r *Ref) Home() *Peer {
 
 // AskToYield asks the home of a proxy to end the object.
 func (r *Ref) AskToYield() { r.home.send(r.ID, &yield{}) }
+
+// yield passes a peer's AskToYield on to a session. No request reaches the session after End has returned.
+func (r *Ref) yield() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.announced && r.kind == kindSession {
+		r.object.Yield(false)
+	}
+}
 
 // Object returns this node's object with an id; nil if it has ended.
 func (n *Node) Object(id uint64) Object {

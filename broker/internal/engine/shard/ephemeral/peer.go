@@ -137,8 +137,8 @@ func (p *Peer) apply(data []byte) (reply []byte) {
 			own.objected.Store(true)
 		}
 	case *yield:
-		if own := p.node.Object(id); own != nil {
-			own.Yield(false)
+		if own := p.node.ref(id); own != nil {
+			own.yield()
 		}
 	default:
 		p.change(id, record)
