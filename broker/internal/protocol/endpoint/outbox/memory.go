@@ -8,10 +8,14 @@ import (
 
 // A box whose peer keeps up writes at once and counts nothing. Otherwise it counts its buffers. When the share of its connection is
 // used up, the box is full with its first byte, so its producers hand over one batch at a time. Queues ask before they do; see
-// budget.Account.MayDeliver. Another batch that does not fit is dropped, and the connection ends.
+// budget.Account.MayDeliver. A small batch needs no question, so the box takes the one that reveals the shortage. Another batch that does
+// not fit is dropped, and the connection ends.
 
 // alwaysFits is how many waiting bytes are never refused: the responses to a client's requests.
 const alwaysFits = 16 << 10
+
+// smallBatch is the size of the deliveries that need no question, with room for the headers of their frames.
+const smallBatch = 2 * budget.SmallDelivery
 
 // memory is the part of the budget that a box holds. It is guarded by Outbox.mu.
 type memory struct {
@@ -44,7 +48,7 @@ func (b *Outbox) uncounted() int {
 	return cap(b.buf) + b.bodies.size() + cap(b.spare) + b.memory.flushing - b.memory.counted
 }
 
-// tryCount counts the buffers if they fit, and otherwise cuts them down to the frames that wait.
+// tryCount counts the buffers if they fit, and otherwise cuts them down to the frames that wait and room for responses.
 func (b *Outbox) tryCount() bool {
 	more := b.uncounted()
 	if more <= 0 {
@@ -55,8 +59,9 @@ func (b *Outbox) tryCount() bool {
 		return true
 	}
 	b.short.Store(true)
-	if b.spare = nil; cap(b.buf) > 2*len(b.buf) {
-		b.buf = bytes.Clone(b.buf)
+	b.spare = nil
+	if kept := len(b.buf) + min(len(b.buf), alwaysFits); cap(b.buf) > kept {
+		b.buf = append(make([]byte, 0, kept), b.buf...)
 	}
 	return false
 }
@@ -72,7 +77,7 @@ func (b *Outbox) countBuffers() {
 
 // admit counts the buffers after frames were appended behind so many bytes in the buffer and in bodies, or drops these frames.
 func (b *Outbox) admit(frames, bodies int) error {
-	if b.size() <= alwaysFits {
+	if added := b.size() - frames - bodies; b.size() <= alwaysFits || added <= smallBatch && !b.short.Load() {
 		b.countBuffers()
 		return nil
 	}

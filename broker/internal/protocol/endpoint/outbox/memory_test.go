@@ -40,3 +40,29 @@ func TestBoxWithoutMemory(t *testing.T) {
 		}
 	})
 }
+
+// A producer need not ask for the memory of a small batch, however much the buffer grows for it.
+func TestSmallBatchOutlastsAShortage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		box := New(here, Options{Limit: 100 << 20, OnError: func(err error) { t.Error(err) }})
+		all := budget.New(func() int64 { return 64 << 20 })
+		account := all.Open(budget.Connections, "ann")
+		box.SetAccount(account)
+		box.Write([]byte("the writer holds this"))
+		synctest.Wait()
+		box.Write(make([]byte, 1<<20))
+		all.Open(budget.Connections, "ann").Add(60 << 20)
+		before, written := account.Used(), 0
+		for !box.Full() && box.Write(make([]byte, 1000)) {
+			written += 1000
+		}
+		if !box.Write([]byte("a response")) || account.Used() > before+int64(written)+alwaysFits {
+			t.Errorf("%d bytes are counted for %d more", account.Used()-before, written)
+		}
+		go box.Close(time.Minute) // ends when all is read
+		if _, err := io.ReadAll(there); err != nil {
+			t.Error(err)
+		}
+	})
+}
