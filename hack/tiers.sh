@@ -200,7 +200,7 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
   in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt} -args -conformance.cluster -test.run \
-    '^Test(ConfirmedSurvivesKill|Transaction|EveryDirection|Durable|ExactlyOnceOverReconnectsAndRestarts|SharedSubscription)$'
+    '^Test(ConfirmedSurvivesKill|Blocked|Transaction|EveryDirection|Durable|ExactlyOnceOverReconnectsAndRestarts|SharedSubscription)$'
 }
 step_cluster-clients-long() { ## all of them
   client_libraries

@@ -292,6 +292,46 @@ func TestPublishersWaitForTheMemoryOfAnotherNode(t *testing.T) {
 	})
 }
 
+// Each message counts in each of its queues, so those on their way take the home far beyond its budget. New publishers wait too.
+func TestFullNodeTakesTheMessagesOnTheirWay(t *testing.T) {
+	const queues, publishers, each = 20, 40, 3
+	withMembers(t, 3, func(f *failover) {
+		f.network.SetLatency(time.Millisecond)
+		home := f.nodes[2]
+		limited := f.config
+		limited.Limits.MemoryBudgetBytes = 16 << 20
+		home.hub.Reconfigure(limited)
+		var last *hub.Queue
+		for i := range queues {
+			last = home.exclusiveQueue(fmt.Sprint(i), nil, "t")
+		}
+		var sending sync.WaitGroup
+		for i := range publishers {
+			sending.Go(func() {
+				time.Sleep(time.Duration(i/30) * 100 * time.Millisecond)
+				n := f.nodes[1]
+				p := n.publisher(message.MQTT)
+				p.Publisher = n.host.NewPublisher(hub.PublisherOptions{Access: n.access, Encoding: message.MQTT, Ended: n.Context().Done()})
+				for range each {
+					p.send("amq.topic", "t", message.Message{Payload: make([]byte, 100<<10)})
+					p.Flush()
+				}
+			})
+		}
+		if time.Sleep(5 * time.Second); last.Stats().Ready > 50 {
+			f.Errorf("%d messages of 100 KiB have come despite the alarm", last.Stats().Ready)
+		}
+		s := newSink()
+		for i := range queues {
+			home.consume(fmt.Sprint(i), s, hub.ConsumerOptions{NoAck: true})
+		}
+		sending.Wait()
+		if time.Sleep(time.Second); len(s.all()) != queues*publishers*each {
+			f.Errorf("%d of %d messages have arrived", len(s.all()), queues*publishers*each)
+		}
+	})
+}
+
 func TestSharedAndPlainDeliveriesAreSettledApart(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		v := f.nodes[2].subscriber("c", "plain", 1)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -213,29 +214,28 @@ func configured(t *testing.T, yaml string) []string {
 }
 
 // TestBlocked: a publisher that exceeds the broker's memory is notified when it is blocked and unblocked; a consumer
-// continues.
+// continues. The queue is exclusive, so that a cluster keeps its messages in memory too, on the consumer's node.
 func TestBlocked(t *testing.T) {
 	p := start(t, configured(t, "limits:\n  memoryBytes: 1000000\n")...)
-	if p.Nodes() > 1 {
-		t.Skip("a cluster stores transient messages on disk, so they do not raise the memory alarm")
-	}
 	conn, ch := p.channel()
 	_, other := p.channel()
-	declare(t, ch, "q", false, nil)
+	_, err := other.QueueDeclare("q", false, false, true, false, nil)
+	check(t, err)
 	blocked := conn.NotifyBlocked(make(chan amqp.Blocking, 10))
+	const messages = 100
 	go func() { // ends when there is room for all of it, or with the connection
-		for range 30 {
+		for range messages {
 			if ch.PublishWithContext(t.Context(), "", "q", false, false, amqp.Publishing{Body: make([]byte, 100_000)}) != nil {
 				return
 			}
 		}
 	}()
-	if b := receive(t, "connection.blocked", blocked); !b.Active || b.Reason != "low on memory" {
+	if b := receive(t, "connection.blocked", blocked); !b.Active || !strings.HasPrefix(b.Reason, "low on memory") {
 		t.Errorf("notification %+v", b)
 	}
 	deliveries, err := other.Consume("q", "", true, false, false, false, nil)
 	check(t, err)
-	for range 30 {
+	for range messages {
 		receive(t, "a message", deliveries)
 	}
 	if b := receive(t, "connection.unblocked", blocked); b.Active {

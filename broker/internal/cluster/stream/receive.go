@@ -132,7 +132,7 @@ func (s *Stream) repeat(attempt uint64) {
 // complete forgets the records up to a number, and calls their waiters. The reply belongs to the last record.
 func (s *Stream) complete(number uint64, reply []byte) {
 	s.mu.Lock()
-	first, room := s.next-uint64(len(s.unacked)), int64(0)
+	first, room := s.next-uint64(len(s.unacked)), Room(0)
 	if number < first || number >= s.next {
 		s.mu.Unlock()
 		return
@@ -150,7 +150,7 @@ func (s *Stream) complete(number uint64, reply []byte) {
 	s.unacked, s.waiters = s.unacked[len(acked):], s.waiters[n:]
 	s.mu.Unlock()
 
-	s.room.Release(room)
+	s.Release(room)
 	for _, w := range done {
 		if w.number == number {
 			w.done(reply, nil)

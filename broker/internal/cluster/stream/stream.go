@@ -20,7 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
-// window is how many bytes may be unacknowledged before SendWhenRoom waits.
+// window is how many bytes may be unacknowledged before AwaitRoom waits.
 const window = 2 << 20
 
 // ErrPeerEnded is the reason for closing a stream whose peer has lost its lease.
@@ -56,7 +56,7 @@ type Stream struct {
 // A sent is a record that the peer has not acknowledged.
 type sent struct {
 	packet []byte
-	room   int64 // that it has taken
+	room   Room // that it has taken
 }
 
 // A waiter waits for the acknowledgement of a record.
@@ -81,13 +81,28 @@ func NewRecord(size int) []byte { return make([]byte, headerBytes, headerBytes+s
 // Send sends a record that NewRecord has begun, and keeps it. It does not block. Done may be nil.
 func (s *Stream) Send(record []byte, done Done) { s.sendRecord(sent{packet: record}, done) }
 
-// SendWhenRoom is Send that first waits while much is unacknowledged. Callers get room in their order.
-func (s *Stream) SendWhenRoom(record []byte, done Done) {
-	r := sent{packet: record, room: min(int64(len(record))+recordOverhead, window)}
-	if s.room.Acquire(s.open, r.room) != nil { // the stream is closed, and gives done its reason
-		r.room = 0
+// Room is a part of the stream's window, in bytes.
+type Room int64
+
+// AwaitRoom waits while much is unacknowledged, and returns room for a record that costs the peer so many bytes. Callers get room in
+// their order. SendIn or Release must follow.
+func (s *Stream) AwaitRoom(bytes int) Room {
+	n := min(int64(bytes)+recordOverhead, window)
+	if s.room.Acquire(s.open, n) != nil { // the stream is closed, and SendIn gives the reason
+		return 0
 	}
-	s.sendRecord(r, done)
+	return Room(n)
+}
+
+// SendIn is Send for a record that holds room until it is acknowledged.
+func (s *Stream) SendIn(room Room, record []byte, done Done) { s.sendRecord(sent{record, room}, done) }
+
+// Release returns room to the window.
+func (s *Stream) Release(room Room) { s.room.Release(int64(room)) }
+
+// SendWhenRoom is AwaitRoom and SendIn for a record that costs its own bytes.
+func (s *Stream) SendWhenRoom(record []byte, done Done) {
+	s.SendIn(s.AwaitRoom(len(record)), record, done)
 }
 
 // recordOverhead is about how much memory a record takes on its way, beside its bytes.

@@ -80,6 +80,7 @@ type Limit uint32
 const (
 	NoLimit Limit = iota
 	MemoryLimit
+	PeerMemoryLimit // of the node that has a clean session or an exclusive queue
 	DiskLimit
 	RateLimit
 )

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 )
 
@@ -48,6 +49,9 @@ func (c *connection) Tick(bool) {
 	reason := e.outage
 	if e.alarmed {
 		reason = cmp.Or(reason, c.Host.Alarm())
+	}
+	if c.Blockage.Limit() == counters.PeerMemoryLimit {
+		reason = cmp.Or(reason, "low on memory on another node")
 	}
 	c.alarm(reason)
 	if now := e.Seconds(); now%unacked.CheckInterval == 0 && c.isOverdue(now) {

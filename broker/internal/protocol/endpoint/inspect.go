@@ -85,7 +85,8 @@ func (c *Conn) Log(level slog.Level, msg string, args ...any) {
 }
 
 var blockedBy = map[counters.Limit]client.Blocked{
-	counters.MemoryLimit: client.BlockedByMemory, counters.DiskLimit: client.BlockedByDisk, counters.RateLimit: client.BlockedByRate,
+	counters.MemoryLimit: client.BlockedByMemory, counters.PeerMemoryLimit: client.BlockedByMemory,
+	counters.DiskLimit: client.BlockedByDisk, counters.RateLimit: client.BlockedByRate,
 }
 
 // ErrForced matches every Forced.

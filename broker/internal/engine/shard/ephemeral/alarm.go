@@ -10,7 +10,7 @@ import (
 )
 
 // A home never makes its stream wait for memory, since the stream serves all virtual hosts. It tells the peer instead, and the peer's
-// publishers wait as they do for their own node's memory.
+// publishers wait as they do for their own node's memory. The home takes the parcels that are on their way, which the stream's window bounds.
 
 // alarms has the virtual hosts that are out of memory: full has the peer's, and given has the ones that this node has reported to the peer.
 type alarms struct {

@@ -78,7 +78,7 @@ func (l *listing) Add(m *message.Message, key *record.DedupKey) {
 	l.lines = append(l.lines, fmt.Sprintf("%s from %d until %d, %v, to %v", m.Payload, m.Origin, m.Expiry, key, l.to))
 }
 
-func (l *listing) Submit(t Ticket) []Refusal {
+func (l *listing) Submit(t Ticket, _ bool) []Refusal {
 	return []Refusal{{Message: len(l.lines) - 1, ID: uint64(t), Reason: Sealed}}
 }
 

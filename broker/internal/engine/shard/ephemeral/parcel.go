@@ -13,7 +13,7 @@ import (
 
 // The stream of messages has these records, with numbers in unsigned LEB128:
 //
-//	parcel     = 1 | wide u8 | ticket | (message as in the journal | origin | flags u8 | [key] | [count | (id | QoS u8)…])…
+//	parcel     = 1 | marks u8 | ticket | (message as in the journal | origin | flags u8 | [key] | [count | (id | QoS u8)…])…
 //	reply      = (index of the message | id | reason u8)…
 //	completion = 2 | key…
 //	alarm      = 3 | on u8 | virtual host
@@ -33,6 +33,12 @@ const (
 const (
 	flagKey = 1 << iota
 	flagDestinations
+)
+
+// The marks of a parcel.
+const (
+	markWide    = 1 << iota // see isQuick
+	markAlarmed             // it was sent despite the home's alarm
 )
 
 // A Ticket names a transaction. The home reserves room for the messages of a parcel with a ticket, and keeps them until Peer.Resolve.
@@ -64,7 +70,7 @@ type Reason uint8
 const (
 	Full     Reason = iota
 	Sealed          // it is being deleted
-	NoMemory        // the messages of its virtual host far exceed their share
+	NoMemory        // it was sent despite an alarm, and the messages of its virtual host far exceed their share
 )
 
 // MaxParcelBytes is the size from which a parcel gets no further message.
@@ -76,6 +82,7 @@ type Parcel struct {
 	start  int // of the record in data
 	last   []Destination
 	listed int // destinations in its lists
+	items  int // pairs of a message and a destination
 }
 
 // A parcel is applied on the goroutine that reads its connection unless it is large, or wide: each destination can mean a write to a
@@ -83,14 +90,14 @@ type Parcel struct {
 const (
 	maxQuickBytes        = 32 << 10
 	maxQuickDestinations = 16
-	wideAt               = 1 // the offset of the field
+	marksAt              = 1 // the offset of the field
 )
 
 func isQuick(record []byte) bool {
-	if len(record) <= wideAt || len(record) > maxQuickBytes {
+	if len(record) <= marksAt || len(record) > maxQuickBytes {
 		return false
 	}
-	return record[0] != kindOutcome && (record[0] != kindParcel || record[wideAt] == 0)
+	return record[0] != kindOutcome && (record[0] != kindParcel || record[marksAt]&markWide == 0)
 }
 
 // Bounds of the encoded fields, in bytes.
@@ -107,7 +114,7 @@ func MessageBytes(m *message.Message) int {
 // Begin begins a parcel that will have about so many bytes.
 func (p *Parcel) Begin(t Ticket, size int) {
 	p.data = stream.NewRecord(3 + size + destinationBytes)
-	p.start, p.last, p.listed = len(p.data), p.last[:0], 0
+	p.start, p.last, p.listed, p.items = len(p.data), p.last[:0], 0, 0
 	p.data = binary.AppendUvarint(append(p.data, kindParcel, 0), uint64(t))
 }
 
@@ -128,11 +135,11 @@ func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination)
 			data = append(binary.AppendUvarint(data, d.ID), d.QoS)
 		}
 		if p.last, p.listed = append(p.last[:0], to...), p.listed+len(to); p.listed > maxQuickDestinations {
-			data[p.start+wideAt] = 1
+			data[p.start+marksAt] |= markWide
 		}
 	}
 	data[at] = flags
-	p.data = data
+	p.data, p.items = data, p.items+len(to)
 }
 
 func appendKey(dst []byte, k record.DedupKey) []byte {
@@ -143,9 +150,15 @@ func readKey(in *codec.Reader) record.DedupKey {
 	return record.DedupKey{Producer: in.Uvarint(), MessageID: record.MessageID{Packet: uint16(in.AtMost(1<<16 - 1)), Tag: in.Text()}}
 }
 
-// Send sends a parcel, and waits while the peer has much to apply. Done gets the outcome, and must not block; it may be nil. Objects that
-// have ended take their messages as a deleted queue does, so the only errors are ErrLeaseLost and errcode.ErrClosed.
-func (p *Peer) Send(parcel *Parcel, done func([]Refusal, error)) {
+// itemBytes is about how much memory a message takes in each queue of its home.
+const itemBytes = 128
+
+// Send sends a parcel of a virtual host, and waits while the peer has much to apply. While the peer has no memory for the virtual host, Send
+// calls await with the channel of Full. If await returns false, the parcel leaves all the same, and the peer may refuse it.
+//
+// Done gets the outcome, and must not block; it may be nil. Objects that have ended take their messages as a deleted queue does, so the
+// only errors are ErrLeaseLost and errcode.ErrClosed.
+func (p *Peer) Send(vhost string, parcel *Parcel, await func(over <-chan struct{}) bool, done func([]Refusal, error)) {
 	var finish stream.Done
 	if done != nil {
 		finish = func(reply []byte, err error) {
@@ -155,7 +168,17 @@ func (p *Peer) Send(parcel *Parcel, done func([]Refusal, error)) {
 			done(decodeRefusals(reply), err)
 		}
 	}
-	p.parcels.SendWhenRoom(parcel.data, finish)
+	cost := parcel.Len() + parcel.items*itemBytes
+	room := p.parcels.AwaitRoom(cost)
+	for over := p.Full(vhost); over != nil; over = p.Full(vhost) {
+		p.parcels.Release(room) // other virtual hosts need it meanwhile
+		waited := await(over)
+		if room = p.parcels.AwaitRoom(cost); !waited {
+			parcel.data[parcel.start+marksAt] |= markAlarmed
+			break
+		}
+	}
+	p.parcels.SendIn(room, parcel.data, finish)
 	parcel.data = nil
 }
 
@@ -198,8 +221,8 @@ type Inbox interface {
 	Route(to []Destination)
 	// Add adds a message of the parcel, whose bytes are valid until Submit returns. The key may be nil.
 	Add(m *message.Message, key *record.DedupKey)
-	// Submit gives the messages to their queues. The result is valid until the next call.
-	Submit(t Ticket) []Refusal
+	// Submit gives the messages to their queues. Alarmed means that they were sent despite an alarm. The result is valid until the next call.
+	Submit(t Ticket, alarmed bool) []Refusal
 	// Resolve ends the reservations of a ticket.
 	Resolve(t Ticket, commits bool)
 	// Close drops the remaining reservations, when the stream has ended.
@@ -251,7 +274,7 @@ func (r *parcelReader) apply(data []byte) (reply []byte) {
 
 // readParcel submits the messages up to the first that is malformed.
 func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
-	in.Byte() // wide
+	alarmed := in.Byte()&markAlarmed != 0
 	ticket, m, ahead := Ticket(in.Uvarint()), &r.message, r.peer.node.o.Peers.ClockAhead(r.peer.lease.Member)
 	for first := true; in.More(); first = false {
 		m.ReadFromPeer(in, ahead)
@@ -267,7 +290,7 @@ func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
 		}
 	}
 	m.Properties, m.Payload = nil, nil // nothing keeps the parcel
-	return encodeRefusals(r.inbox.Submit(ticket))
+	return encodeRefusals(r.inbox.Submit(ticket, alarmed))
 }
 
 func (r *parcelReader) readDestinations(in *codec.Reader) {

@@ -81,10 +81,10 @@ const (
 )
 
 // Submit implements ephemeral.Inbox.
-func (in *Inbox) Submit(t ephemeral.Ticket) []ephemeral.Refusal {
+func (in *Inbox) Submit(t ephemeral.Ticket, alarmed bool) []ephemeral.Refusal {
 	b := &in.batch
 	if in.refusals = in.refusals[:0]; len(b.local) > 0 {
-		in.submit(t)
+		in.submit(t, alarmed)
 		if memory := b.host.Memory(); memory.Full() {
 			in.peer.Block(b.host.Name(), func(ended <-chan struct{}) { memory.Wait(nil, ended) })
 		}
@@ -98,10 +98,10 @@ func (in *Inbox) Submit(t ephemeral.Ticket) []ephemeral.Refusal {
 	return in.refusals
 }
 
-func (in *Inbox) submit(t ephemeral.Ticket) {
+func (in *Inbox) submit(t ephemeral.Ticket, alarmed bool) {
 	b := &in.batch
 	switch {
-	case b.farExceedsShare():
+	case alarmed && b.farExceedsShare():
 		in.refuseAll()
 	case t != ephemeral.AtOnce:
 		in.reserve(t)
@@ -157,7 +157,7 @@ func (in *Inbox) refuse(message int, q *shard.Queue, sealed bool) {
 	in.refusals = append(in.refusals, r)
 }
 
-// refuseAll refuses the messages of publishers that have not waited for memory: a peer's new connections each send a batch first.
+// refuseAll refuses the messages of a publisher that could not wait for memory, as Batch.Admit does.
 func (in *Inbox) refuseAll() {
 	b := &in.batch
 	for _, l := range b.local {

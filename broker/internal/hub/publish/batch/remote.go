@@ -40,13 +40,17 @@ func (b *Batch) homeEntries(p *ephemeral.Peer) *shardEntries {
 	return r.homes[len(r.homes)-1]
 }
 
-// submitRemote sends the batch's messages for proxies. The confirmation of f waits for them, unless f is nil.
+// submitRemote sends the batch's messages for proxies. The confirmation of f waits for them, unless f is nil. A connection waits
+// while a home has no memory, except in a transaction, which holds room in other queues.
 func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 	for _, h := range b.homes {
 		b.Claim.UseParcels()
+		await := func(over <-chan struct{}) bool {
+			return b.Ended != nil && t == ephemeral.AtOnce && b.awaitHome(h.home, over)
+		}
 		for items := h.items; len(items) > 0; {
 			n := b.pack(t, items)
-			h.home.Send(&b.remote.parcel, b.outcomeOf(f, items[:n]))
+			h.home.Send(b.host.Name(), &b.remote.parcel, await, b.outcomeOf(f, items[:n]))
 			items = items[n:]
 		}
 		if !slices.Contains(b.remote.sentTo, h.home) {
@@ -163,13 +167,20 @@ func (b *Batch) sendRemote(t ephemeral.Ticket) []Refusal {
 func (b *Batch) awaitHomes() {
 	for _, p := range b.remote.sentTo {
 		if over := p.Full(b.host.Name()); over != nil {
-			b.Blockage.Set(counters.MemoryLimit)
-			select {
-			case <-over:
-			case <-p.Closed():
-			case <-b.Ended:
-			}
-			b.Blockage.Set(counters.NoLimit)
+			b.awaitHome(p, over)
 		}
 	}
+}
+
+// awaitHome blocks until a peer's alarm is over. It returns false if the stream or the connection ends before.
+func (b *Batch) awaitHome(p *ephemeral.Peer, over <-chan struct{}) bool {
+	b.Blockage.Set(counters.PeerMemoryLimit)
+	defer b.Blockage.Set(counters.NoLimit)
+	select {
+	case <-over:
+		return true
+	case <-p.Closed():
+	case <-b.Ended:
+	}
+	return false
 }
