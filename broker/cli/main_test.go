@@ -538,6 +538,15 @@ func TestConfigurationComesAhead(t *testing.T) {
 	p.stop()
 }
 
+func TestConfigurationAheadOfAnyFile(t *testing.T) {
+	p := start(t, "--data", t.TempDir(), "--listen", anyHTTP)
+	s, err := p.api("guest", "guest").TakeConfig(t.Context(), "limits: {connections: 4321}\n")
+	if err != nil || !bytes.Contains(s.Config, []byte("4321")) {
+		t.Errorf("got %s, %v", s.Config, err)
+	}
+	p.stop()
+}
+
 // certificate writes a certificate of 127.0.0.1 with a serial number, and its key, and returns a pool that trusts it.
 func certificate(t *testing.T, dir string, serial int64) *x509.CertPool {
 	t.Helper()

@@ -127,11 +127,11 @@ func (c *settings) take(text string) (restart []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	before := c.server.hub.Config()
+	before, after := c.server.hub.Config(), c.server.options.Override(file)
 	if c.file != nil {
-		before = *c.file
+		before, after = *c.file, file
 	}
-	if _, restart = config.Changed(before, file); len(restart) > 0 {
+	if _, restart = config.Changed(before, after); len(restart) > 0 {
 		return restart, nil
 	}
 	wanted := c.server.options.Override(config.Merge(c.server.hub.Config(), file))
