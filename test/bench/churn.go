@@ -56,7 +56,7 @@ func churn(connect cycler) func(*site, work) (figures, error) {
 }
 
 // cycleTimeout ends a cycle that gets no answer.
-const cycleTimeout = 30 * time.Second
+const cycleTimeout = 10 * time.Second
 
 // visitor begins a clean session, subscribes, and leaves.
 func visitor(s *site) (cycle func(string) error, end func() error, err error) {
@@ -77,6 +77,7 @@ func listener(s *site) (cycle func(string) error, end func() error, err error) {
 	}
 	return func(name string) error {
 		for _, step := range [...]func() error{
+			func() error { return c.Within(cycleTimeout) },
 			func() error { return c.DeclareExclusive(name) },
 			func() error { return c.Bind(name, "amq.topic", name) },
 			func() error { return c.Consume(name, 0) },

@@ -238,14 +238,17 @@ func (b *bench) beside(works []work) error {
 	return errors.Join(b.failed...)
 }
 
-// one measures one peer once, and reports a failure prominently.
+// one measures one peer once, and reports a failure prominently. In a comparison, the failure of another peer only costs the round: the
+// baseline may have bugs that are fixed since.
 func (b *bench) one(round int, w work, p contender) {
 	at := fmt.Sprintf("round %d  %-26s %-11s", round+1, w.name, p.name)
 	s := b.site(at)
 	s.user, s.password, s.vhost = "guest", "guest", "/"
 	f, err := p.measure(s)
 	if err != nil && b.ctx.Err() == nil {
-		b.failed = append(b.failed, fmt.Errorf("%s: %w", at, err))
+		if b.tolerance == 0 || strings.HasPrefix(p.name, ours) {
+			b.failed = append(b.failed, fmt.Errorf("%s: %w", at, err))
+		}
 		fmt.Fprintf(os.Stderr, "%s FAILED: %v\n", at, err)
 		f = nil
 	} else if err == nil {

@@ -278,6 +278,9 @@ func (c *Client) confirm(tag uint64, multiple bool) (n int) {
 	return n
 }
 
+// Within makes operations that take longer than d from now end with os.ErrDeadlineExceeded.
+func (c *Client) Within(d time.Duration) error { return c.conn.SetDeadline(time.Now().Add(d)) }
+
 // Interrupt makes the Receive or Confirmed that waits, and later ones, end with os.ErrDeadlineExceeded.
 func (c *Client) Interrupt() error { return c.conn.SetReadDeadline(time.Unix(1, 0)) }
 
