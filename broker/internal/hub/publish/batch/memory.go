@@ -94,7 +94,7 @@ func (b *Batch) grow(entries []entry) []entry {
 }
 
 // entryLoad is how many messages that extend an entry weigh as much as a new one.
-const entryLoad = 16
+const entryLoad = 32
 
 // TakeLoad returns the work that the batch has gained since the last call, in pairs of a message and a queue. Messages of QoS 0 that
 // follow each other to a session count as a fraction.
