@@ -139,6 +139,15 @@ func AppendDeliver(dst []byte, channel uint16, m *BasicDeliver) []byte {
 	return endFrame(m.Append(dst), at)
 }
 
+// RepeatDeliver writes a frame that AppendDeliver has written once more, with another delivery tag. That is faster than encoding it.
+func RepeatDeliver(dst, deliver []byte, deliveryTag uint64) []byte {
+	const consumerTagAt = headerSize + 4
+	at := len(dst) + consumerTagAt + 1 + int(deliver[consumerTagAt])
+	dst = append(dst, deliver...)
+	binary.BigEndian.PutUint64(dst[at:], deliveryTag)
+	return dst
+}
+
 // AppendAck writes the method frame of a basic.ack; see AppendDeliver.
 func AppendAck(dst []byte, channel uint16, m *BasicAck) []byte {
 	dst, at := beginMethod(dst, channel, BasicAckID)
@@ -154,6 +163,10 @@ func AppendPublish(dst []byte, channel uint16, m *BasicPublish) []byte {
 // AppendContent writes the header frame and the body frames of a message; a body of no bytes has no frame. maxSize is the
 // negotiated frame-max. §4.2.6
 func AppendContent(dst []byte, channel uint16, p Properties, body []byte, maxSize int) []byte {
+	if 0 < len(body) && len(body) <= maxSize-Overhead { // most messages, which need no loop and no indirect call
+		dst = appendHeader(appendContentHeader(dst, channel, p, len(body)), TypeBody, channel, len(body))
+		return append(append(dst, body...), end)
+	}
 	return AppendContentFunc(dst, channel, p, body, maxSize, func(dst, part []byte) []byte { return append(dst, part...) })
 }
 

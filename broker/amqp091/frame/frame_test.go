@@ -264,3 +264,15 @@ func BenchmarkPublish(b *testing.B) {
 		}
 	}
 }
+
+func TestRepeatDeliver(t *testing.T) {
+	for _, consumer := range []string{"", "tag", strings.Repeat("t", 255)} {
+		m := frame.BasicDeliver{ConsumerTag: consumer, DeliveryTag: 1, Redelivered: true, Exchange: "x", RoutingKey: "k"}
+		first := frame.AppendDeliver(nil, 7, &m)
+		m.DeliveryTag = 1<<63 + 5
+		want := frame.AppendDeliver(bytes.Clone(first), 7, &m)
+		if got := frame.RepeatDeliver(first, first, m.DeliveryTag); !bytes.Equal(got, want) {
+			t.Errorf("got %x, want %x", got, want)
+		}
+	}
+}

@@ -195,8 +195,9 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 		if len(ds) > 1 && ds[0].Size >= outbox.MinBody && !(ds[0].Message.Owned && ch.conn.Out.Gathers()) {
 			dst = slices.Grow(dst, bodyBytes(ds)) // append would copy the earlier bodies again for each one
 		}
+		var last lastDeliver
 		for i := range ds {
-			dst = ch.appendDelivery(dst, s, &ds[i])
+			dst = ch.appendDelivery(dst, s, &ds[i], &last)
 		}
 		return dst
 	})
@@ -214,13 +215,23 @@ func bodyBytes(ds []queue.Delivery) (n int) {
 	return n
 }
 
-func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery) []byte {
-	m := d.Message
+// A lastDeliver is the method that was encoded last in a run of deliveries. The next ones often differ only in their tags.
+type lastDeliver struct {
+	frame.BasicDeliver
+	from, to int // of its frame in the outbox's buffer
+}
+
+func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery, last *lastDeliver) []byte {
+	m, tag := d.Message, ch.nextTag(s, d)
 	key, p := ch.envelope(d)
-	var deliver frame.BasicDeliver // field by field: a literal would be built on the stack and copied
-	deliver.ConsumerTag, deliver.DeliveryTag, deliver.Redelivered = s.tag, ch.nextTag(s, d), d.Returned
-	deliver.Exchange, deliver.RoutingKey = m.Exchange, key
-	dst = frame.AppendDeliver(dst, ch.number, &deliver)
+	if last.to > 0 && last.Redelivered == d.Returned && last.RoutingKey == key && last.Exchange == m.Exchange {
+		dst = frame.RepeatDeliver(dst, dst[last.from:last.to], tag)
+	} else {
+		last.ConsumerTag, last.DeliveryTag, last.Redelivered, last.Exchange, last.RoutingKey = s.tag, tag, d.Returned, m.Exchange, key
+		last.from = len(dst)
+		dst = frame.AppendDeliver(dst, ch.number, &last.BasicDeliver)
+		last.to = len(dst)
+	}
 	body := mapping.Payload(m)
 	if len(body) >= outbox.MinBody && m.CanLend(body) {
 		return frame.AppendContentFunc(dst, ch.number, p, body, ch.conn.frameMax, ch.conn.Out.AppendBody)
