@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -306,20 +307,21 @@ func TestFullNodeTakesTheMessagesOnTheirWay(t *testing.T) {
 			last = home.exclusiveQueue(fmt.Sprint(i), nil, "t")
 		}
 		var sending sync.WaitGroup
+		var blocked atomic.Bool
 		for i := range publishers {
 			sending.Go(func() {
 				time.Sleep(time.Duration(i/30) * 100 * time.Millisecond)
 				n := f.nodes[1]
 				p := n.publisher(message.MQTT)
-				p.Publisher = n.host.NewPublisher(hub.PublisherOptions{Access: n.access, Encoding: message.MQTT, Ended: n.Context().Done()})
+				p.Publisher = n.host.NewPublisher(hub.PublisherOptions{Access: n.access, Encoding: message.MQTT, Ended: n.Context().Done(), OnBlock: func() { blocked.Store(true) }})
 				for range each {
 					p.send("amq.topic", "t", message.Message{Payload: make([]byte, 100<<10)})
 					p.Flush()
 				}
 			})
 		}
-		if time.Sleep(5 * time.Second); last.Stats().Ready > 50 {
-			f.Errorf("%d messages of 100 KiB have come despite the alarm", last.Stats().Ready)
+		if time.Sleep(5 * time.Second); last.Stats().Ready > 50 || !blocked.Load() {
+			f.Errorf("%d messages of 100 KiB have come despite the alarm; a publisher was told: %t", last.Stats().Ready, blocked.Load())
 		}
 		s := newSink()
 		for i := range queues {

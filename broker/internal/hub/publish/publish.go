@@ -53,6 +53,8 @@ type Options struct {
 	RateLimiter *throttle.Limiter
 	// Blockage gets the alarm for which the publisher waits; it may be nil.
 	Blockage *counters.Blockage
+	// OnBlock sets batch.Batch.OnBlock.
+	OnBlock func()
 	// ReportsUnretained sets batch.Batch.ReportsUnretained.
 	ReportsUnretained bool
 	// Account counts the publisher's routes and transaction until Close; it may be nil.
@@ -70,7 +72,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 		batch: batch.New(h.State, o.Confirmed),
 	}
 	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account
-	p.batch.ReportsUnretained = o.ReportsUnretained
+	p.batch.OnBlock, p.batch.ReportsUnretained = o.OnBlock, o.ReportsUnretained
 	p.batch.OnLate = func(i int32, share *client.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
 	}

@@ -182,6 +182,12 @@ func (c *connection) submit() {
 	c.Out.Uncork()
 }
 
+// releaseOutput lets deliveries go on while submit is blocked: the client's consuming may be what frees the memory.
+func (c *connection) releaseOutput() {
+	c.outgoing.settle()
+	c.Out.Uncork()
+}
+
 func (c *connection) handle(frame []byte) error {
 	switch t := packet.TypeOf(frame); t {
 	case packet.TypePublish:

@@ -95,6 +95,7 @@ func newIncoming(c *connection) *incoming {
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
 		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, Confirmed: in.confirmed, Ended: c.End.Done(), Blockage: &c.Blockage, Account: c.Account(),
 		ReportsUnretained: c.version == packet.V5, // older versions could only be disconnected, and would repeat the message
+		OnBlock:           c.releaseOutput,
 		RateLimiter:       c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: in.mayDrop, Blockage: &c.Blockage}),
 	})
 	c.Account().Add(incomingBytes)

@@ -30,6 +30,8 @@ type Batch struct {
 	OnLate func(message int32, share *client.Queue, token uint64)
 	// Blockage gets the alarm for which Wait waits; it may be nil.
 	Blockage *counters.Blockage
+	// OnBlock is called before Submit waits for the memory of another node, which may take long. It may be nil.
+	OnBlock func()
 	// Ended is closed when the connection ends: the batch then waits for nothing. Nil is never.
 	Ended <-chan struct{}
 	// Account counts what Hold keeps; it may be nil.

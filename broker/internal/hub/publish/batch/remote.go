@@ -46,7 +46,13 @@ func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 	for _, h := range b.homes {
 		b.Claim.UseParcels()
 		await := func(over <-chan struct{}) bool {
-			return b.Ended != nil && t == ephemeral.AtOnce && b.awaitHome(h.home, over)
+			if b.Ended == nil || syncs.Closed(b.Ended) || t != ephemeral.AtOnce {
+				return false
+			}
+			if b.OnBlock != nil {
+				b.OnBlock()
+			}
+			return b.awaitHome(h.home, over)
 		}
 		for items := h.items; len(items) > 0; {
 			n := b.pack(t, items)
