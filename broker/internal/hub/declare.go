@@ -43,8 +43,11 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 	}
 	for attempt := 0; ; attempt++ {
 		q, err := qs.declared(ctx, access, d)
-		if errcode.CodeOf(err) != errcode.NotFound || d.Passive || generated && attempt > 0 || attempt == declareAttempts {
+		if q != nil || err != nil {
 			return q, err
+		}
+		if d.Passive || generated && attempt > 0 || attempt == declareAttempts {
+			return nil, qs.host.notFound("queue", d.Name)
 		}
 		if !generated && strings.HasPrefix(d.Name, "amq.") {
 			return nil, errcode.Errorf(errcode.Refused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
@@ -80,22 +83,21 @@ func (qs *Queues) checkRoom(name string) error {
 	return nil
 }
 
-// declared returns the queue of a declaration, and renews its x-expires.
+// declared returns the queue of a declaration, or nil if there is none, and renews its x-expires.
 func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDeclaration) (*Queue, error) {
-	compare := qs.host.equivalence()
 	if d.Passive {
 		if err := maySeeQueue(access, d.Name); err != nil {
 			return nil, err
 		}
 	}
 	for {
-		q, err := qs.find(ctx, d.Name, d.Origin)
-		if err != nil {
+		q, err := qs.search(ctx, d.Name, d.Origin)
+		if q == nil {
 			return nil, err
 		}
 		var differs error
 		if !d.Passive {
-			differs = equivalent(q, d, compare)
+			differs = equivalent(q, d, qs.host.equivalence())
 		}
 		exists := q.Redeclare
 		if differs != nil {

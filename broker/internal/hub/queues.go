@@ -120,6 +120,15 @@ func maySeeQueue(access *auth.Access, name string) error {
 
 // find returns a queue that a connection may use. In a cluster no node contradicts the result afterwards.
 func (qs *Queues) find(ctx context.Context, name string, origin uint64) (*Queue, error) {
+	q, err := qs.search(ctx, name, origin)
+	if q == nil && err == nil {
+		err = qs.host.notFound("queue", name)
+	}
+	return q, err
+}
+
+// search is find, but returns nil instead of an error if there is no such queue.
+func (qs *Queues) search(ctx context.Context, name string, origin uint64) (*Queue, error) {
 	if err := qs.hub.node.AwaitLease(ctx); err != nil {
 		return nil, err
 	}
@@ -130,10 +139,7 @@ func (qs *Queues) find(ctx context.Context, name string, origin uint64) (*Queue,
 	if err := qs.hub.node.AwaitVisibleAt(ctx, created); err != nil {
 		return nil, err
 	}
-	if q == nil {
-		return nil, qs.host.notFound("queue", name)
-	}
-	if !q.MayUse(origin) {
+	if q != nil && !q.MayUse(origin) {
 		return nil, locked(name, qs.host.Name())
 	}
 	return q, nil

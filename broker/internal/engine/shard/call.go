@@ -11,7 +11,7 @@ import (
 const MaxPurged = 1 << 16
 
 // Answer makes a call about the queue itself. Both ways of a request end here: Call on this node, and package service for any node.
-func (q *Queue) Answer(now int64, c *shardrpc.Call, r *shardrpc.Result) {
+func (q *Queue) Answer(c *shardrpc.Call, r *shardrpc.Result) {
 	items := q.Items()
 	switch c.Operation {
 	case shardrpc.Count:
@@ -43,7 +43,23 @@ type Result struct {
 }
 
 // Call sends a call to the queue's owner on this node, and waits for the result. The error may be the result's.
-func (q *Queue) Call(c shardrpc.Call) (Result, error) { return (&call{Call: c}).send(q) }
+func (q *Queue) Call(c shardrpc.Call) (r Result, err error) {
+	if q.shard == nil && (c.Operation == shardrpc.Exists || c.Operation == shardrpc.Count) && q.look(&c, &r.Result) {
+		return r, nil
+	}
+	return (&call{Call: c}).send(q)
+}
+
+// look answers a call that changes nothing in a transient queue, and so has no effects. It returns false if the queue is being deleted.
+func (q *Queue) look(c *shardrpc.Call, r *shardrpc.Result) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.log.Closed || q.deleting != nil {
+		return false
+	}
+	q.Answer(c, r)
+	return true
+}
 
 // A call is a request of Queue.Call, or of Queue.Join with a consumer.
 type call struct {
@@ -80,8 +96,8 @@ func (c *call) send(q *Queue) (Result, error) {
 	return *r, cmp.Or(c.err, r.Err())
 }
 
-func (c *call) handle(q *Queue, now int64) {
-	if q.Answer(now, &c.Call, &c.result.Result); c.consumer != nil && !c.result.Busy {
+func (c *call) handle(q *Queue, _ int64) {
+	if q.Answer(&c.Call, &c.result.Result); c.consumer != nil && !c.result.Busy {
 		c.err = q.AddConsumer(c.consumer, *c.options)
 	}
 	if c.result.Busy {

@@ -72,6 +72,9 @@ func CheckQueue(s object.QueueSpec, strict Strictness) error {
 // checkQueueArguments refuses values that the broker does not support, and, if strict, arguments that it does not
 // know. Names without x- are the client's own.
 func checkQueueArguments(a object.Arguments, strict Strictness) error {
+	if len(a) == 0 {
+		return nil
+	}
 	for _, name := range slices.Sorted(maps.Keys(a)) {
 		check, known := queueArguments[name]
 		switch {

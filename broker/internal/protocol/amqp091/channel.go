@@ -32,7 +32,6 @@ type channel struct {
 	settling    []*consumer    // with deliveries settled since the last flush
 	taken       []settledRange // scratch of settle
 	counted     int64          // bytes in the connection's account, beside channelBytes and the content
-	lasting     int32          // consumers that the last dropGone has left
 	touched     bool           // in conn.touched
 	ending      bool           // channel.close was sent: everything but its answer is ignored
 
@@ -40,6 +39,7 @@ type channel struct {
 	mu      sync.Mutex
 	unacked deliveryTags // guarded by mu
 	full    []*consumer  // guarded by mu; paused because too much is unacknowledged
+	gone    []*consumer  // guarded by mu; whose queues were deleted since the last dropGone
 	scratch []byte       // guarded by mu
 	closed  bool         // guarded by mu; nothing is sent any more
 }

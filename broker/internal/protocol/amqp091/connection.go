@@ -198,10 +198,10 @@ func (c *connection) handleOwn(f frame.Frame) error {
 
 // decode reads a method that a client may send.
 func decode(id frame.ID, args []byte) (frame.Method, error) {
-	if !id.Known() {
-		return nil, errorf(frame.CommandInvalid, "%v does not exist", id)
-	}
 	if !id.FromClient() {
+		if !id.Known() {
+			return nil, errorf(frame.CommandInvalid, "%v does not exist", id)
+		}
 		return nil, errorf(frame.CommandInvalid, "%v is not a client's method", id)
 	}
 	m := id.New()

@@ -2,8 +2,8 @@ package amqp091
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -98,21 +98,19 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 func (ch *channel) admitConsumer(m *frame.BasicConsume) error {
 	for m.ConsumerTag == "" {
 		ch.generated++
-		if tag := fmt.Sprintf("amq.ctag-%d.%d.%d", ch.conn.Origin, ch.number, ch.generated); ch.consumers[tag] == nil {
-			m.ConsumerTag = tag
+		tag := append(make([]byte, 0, 64), "amq.ctag-"...)
+		tag = append(strconv.AppendUint(tag, ch.conn.Origin, 10), '.')
+		tag = append(strconv.AppendUint(tag, uint64(ch.number), 10), '.')
+		tag = strconv.AppendUint(tag, uint64(ch.generated), 10)
+		if ch.consumers[string(tag)] == nil {
+			m.ConsumerTag = string(tag)
 		}
 	}
-	if old := ch.consumers[m.ConsumerTag]; old != nil {
-		if !ch.isGone(old) {
-			return errorf(frame.NotAllowed, "attempt to reuse consumer tag '%s'", m.ConsumerTag)
-		}
-		ch.drop(old)
+	ch.dropGone()
+	if ch.consumers[m.ConsumerTag] != nil {
+		return errorf(frame.NotAllowed, "attempt to reuse consumer tag '%s'", m.ConsumerTag)
 	}
-	maximum := ch.conn.Config.Limits.ConsumersPerChannel
-	if len(ch.consumers) >= min(maximum, 2*int(ch.lasting)) {
-		ch.dropGone()
-	}
-	if len(ch.consumers) >= maximum {
+	if maximum := ch.conn.Config.Limits.ConsumersPerChannel; len(ch.consumers) >= maximum {
 		return errorf(frame.NotAllowed, "reached the maximum of %d consumers per channel", maximum)
 	}
 	return nil
@@ -120,12 +118,15 @@ func (ch *channel) admitConsumer(m *frame.BasicConsume) error {
 
 // dropGone drops the consumers whose queues were deleted, which their client need not cancel. Each still holds its queue.
 func (ch *channel) dropGone() {
-	for _, s := range ch.consumers {
-		if ch.isGone(s) {
+	ch.mu.Lock()
+	gone := ch.gone
+	ch.gone = nil
+	ch.mu.Unlock()
+	for _, s := range gone {
+		if ch.consumers[s.tag] == s {
 			ch.drop(s)
 		}
 	}
-	ch.lasting = int32(len(ch.consumers))
 }
 
 // announce sends consume-ok for a consumer; it returns false if the queue was deleted before.
@@ -140,23 +141,18 @@ func (ch *channel) announce(s *consumer, noWait bool) bool {
 	return true
 }
 
-func (ch *channel) isGone(s *consumer) bool {
-	ch.mu.Lock()
-	defer ch.mu.Unlock()
-	return s.gone
-}
-
 // drop forgets a consumer that gets no more deliveries. It stays with the hub until its deliveries are settled.
 func (ch *channel) drop(s *consumer) {
 	if ch.consumers[s.tag] == s {
 		delete(ch.consumers, s.tag)
 		ch.view.consumers.Add(-1)
 	}
-	ch.leaving[s] = struct{}{}
-	ch.leaveIfSettled(s)
+	if !ch.leaveIfSettled(s) {
+		ch.leaving[s] = struct{}{}
+	}
 }
 
-func (ch *channel) leaveIfSettled(s *consumer) {
+func (ch *channel) leaveIfSettled(s *consumer) (left bool) {
 	ch.mu.Lock()
 	holds := s.unsettled > 0
 	ch.mu.Unlock()
@@ -165,6 +161,7 @@ func (ch *channel) leaveIfSettled(s *consumer) {
 		delete(ch.leaving, s)
 		ch.releaseMemory(consumerBytes)
 	}
+	return !holds
 }
 
 func (ch *channel) cancel(m *frame.BasicCancel) {
@@ -173,6 +170,7 @@ func (ch *channel) cancel(m *frame.BasicCancel) {
 		ch.drop(s)
 		s.hub.Queue().AwaitRemoval()
 	}
+	ch.dropGone()
 	ch.reply(m.NoWait, &frame.BasicCancelOk{ConsumerTag: m.ConsumerTag}) // also for one that does not exist, as in RabbitMQ
 }
 
@@ -267,7 +265,11 @@ func (s *consumer) Cancelled(*hub.Consumer) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	s.gone = true
-	if s.announced && !ch.closed && ch.conn.notify {
+	if !s.announced || ch.closed {
+		return
+	}
+	ch.gone = append(ch.gone, s)
+	if ch.conn.notify {
 		ch.send(&frame.BasicCancel{ConsumerTag: s.tag, NoWait: true})
 	}
 }

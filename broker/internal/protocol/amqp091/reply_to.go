@@ -15,7 +15,7 @@ func (ch *channel) consumeReplies(s *consumer, o hub.ConsumerOptions) (err error
 	switch {
 	case !o.NoAck:
 		return errorf(frame.PreconditionFailed, "reply consumer cannot acknowledge")
-	case ch.replies != nil && ch.consumers[ch.replies.tag] == ch.replies && !ch.isGone(ch.replies):
+	case ch.replies != nil && ch.consumers[ch.replies.tag] == ch.replies:
 		return errorf(frame.PreconditionFailed, "reply consumer already set")
 	}
 	if s.hub, err = ch.conn.Host.Queues.ConsumeReplies(o); err == nil {

@@ -85,7 +85,7 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	if dropped > 0 {
 		c.endpoint.stats.Dropped.Add(dropped)
 	}
-	if late := unsent; len(late) > 0 {
+	if late := unsent; len(late) > 0 { // a copy, or each call would allocate unsent for the goroutine
 		c.Spawn(func() { // the hub must not be called here
 			c.session.Settle(queue.Accept, rangesOf(late)...)
 			c.queues.giveFlow(len(late))

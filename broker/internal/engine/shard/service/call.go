@@ -109,7 +109,7 @@ func (c *remoteCall) make(q *shard.Queue, now int64) {
 	case shardrpc.Unlock:
 		v.unlock(q, v.locks[q])
 	default:
-		q.Answer(now, c.Call, r)
+		q.Answer(c.Call, r)
 	}
 	switch {
 	case c.Operation == shardrpc.Join && !r.Busy:
