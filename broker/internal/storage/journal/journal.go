@@ -23,7 +23,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -251,9 +250,6 @@ func (j *Journal) run() {
 		}
 		clear(taken)
 		spare = taken[:0]
-		if j.backlog.Load() > 0 {
-			runtime.Gosched() // the callbacks have woken goroutines on this processor, which the next fsync would hold
-		}
 		if due {
 			j.writer.catchUp() //nolint:errcheck // OnFatal got the error, and so does every later append
 		}
