@@ -114,9 +114,6 @@ func (c *Conn) init(e *Endpoint, h Handler, conn net.Conn, ended func()) {
 	c.endpoint, c.handler, c.ended = e, h, ended
 	c.accepted, c.Origin, c.Config = time.Since(e.began), e.Hub.NewOrigin(), e.Hub.Configuration()
 	c.In = Buffer{conn: conn, turn: turn.Begin()}
-	if t, ok := conn.(interface{ SetNoDelay(bool) error }); ok { // the outbox batches writes itself
-		t.SetNoDelay(true) //nolint:errcheck // a closed connection returns the error at the first read
-	}
 	c.Out = outbox.New(conn, outbox.Options{
 		Limit: c.Config.Limits.OutboxBytes, WriteTimeout: writeTimeout, OnWritable: c.onWritable, OnError: c.Stop, OnWrite: e.wire.OnWrite,
 	})
