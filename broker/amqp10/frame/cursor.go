@@ -68,6 +68,9 @@ func (c *cursor) octet() byte {
 //	+------+------------+------+
 func (c *cursor) constructor() (ctor []byte, described int) {
 	start := c.src
+	if hasShortDescriptor(start) {
+		c.src, described = start[shortDescriptor:], 1
+	}
 	for {
 		switch code := c.octet(); {
 		case c.err != nil:
@@ -83,6 +86,13 @@ func (c *cursor) constructor() (ctor []byte, described int) {
 			return start[:n:n], described
 		}
 	}
+}
+
+// shortDescriptor is the length of a descriptor that is a number of one byte, with its 0x00. Nearly all descriptors are.
+const shortDescriptor = 3
+
+func hasShortDescriptor(b []byte) bool {
+	return len(b) >= shortDescriptor && b[0] == encDescribed && b[1] == encSmallUlong
 }
 
 // descriptor reads the descriptor behind the 0x00 of a described value. Others than ulong and symbol are reserved; without

@@ -25,7 +25,7 @@ type fields struct {
 func (f *fields) open(src []byte, d Descriptor, l Limits) (rest []byte) {
 	f.cursor = cursor{src: src, left: l, scope: d.scope()}
 	f.of = d
-	if len(src) >= 3 && src[0] == encDescribed && src[1] == encSmallUlong && Descriptor(src[2]) == d {
+	if hasShortDescriptor(src) && Descriptor(src[2]) == d {
 		f.src = src[3:]
 	} else {
 		f.described(d)

@@ -55,7 +55,7 @@ func (f *fields) state(name string) State {
 	if !f.next() {
 		return State{}
 	}
-	if b := f.src; len(b) >= 4 && b[0] == encDescribed && b[1] == encSmallUlong && b[3] == encList0 {
+	if b := f.src; len(b) >= 4 && hasShortDescriptor(b) && b[3] == encList0 {
 		if d := Descriptor(b[2]); d == CodeAccepted || d == CodeReleased {
 			f.src = b[4:]
 			return State{Code: d}

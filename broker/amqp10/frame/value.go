@@ -64,6 +64,9 @@ func (v Value) Descriptor() Value {
 // Type returns the descriptor as a number. Those of the specification may be spelled as symbols. It returns zero for
 // others, and for a value without a descriptor.
 func (v Value) Type() Descriptor {
+	if hasShortDescriptor(v.ctor) {
+		return Descriptor(v.ctor[2])
+	}
 	return number(v.Descriptor())
 }
 
@@ -77,6 +80,9 @@ func number(d Value) Descriptor {
 
 // Plain returns the value without its outermost descriptor.
 func (v Value) Plain() Value {
+	if hasShortDescriptor(v.ctor) {
+		return Value{ctor: v.ctor[shortDescriptor:], body: v.body}
+	}
 	if !v.Described() {
 		return v
 	}

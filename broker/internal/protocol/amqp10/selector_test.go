@@ -182,6 +182,7 @@ func BenchmarkSelector(b *testing.B) {
 		m.ApplicationProperties = map[string]any{"color": []string{"blue", "red"}[i%2], "size": int32(i % 10)}
 		check(b, sender.Send(ctx, m, nil))
 	}
+	check(b, sender.Close(ctx)) // the broker has read all messages when it responds
 	x.holds("q", messages)
 	b.ReportAllocs()
 	b.ResetTimer()

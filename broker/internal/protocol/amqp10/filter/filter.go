@@ -22,11 +22,12 @@ type Set struct {
 	origin     uint64 // the connection
 	binding    *bindingFilter
 
-	item       *queue.Item
-	sections   frame.Sections   // before the body
-	properties frame.Properties // of sections, once read
-	read       bool
-	scratch    []byte
+	item        *queue.Item
+	sections    frame.Sections   // before the body
+	properties  frame.Properties // of sections, once read
+	read        bool
+	application frame.Map // the application properties of sections, once read
+	scratch     []byte
 }
 
 // The filters beside message selectors: those of Apache's registration, and the AMQP Filter Expressions (filtex) that
@@ -124,13 +125,13 @@ func (fs *Set) Matches(it *queue.Item) (matches bool, cost int) {
 			fs.scratch = head
 		}
 	}
-	fs.item, fs.read = it, false
+	fs.item, fs.read, fs.application = it, false, nil
 	fs.sections.Locate(head) // the sections were checked when the message was published
 	matches = fs.selector == nil || fs.selector.Matches(fs, &fs.evaluation)
 	for i := 0; i < len(fs.conditions) && matches; i++ {
 		matches = fs.meets(&fs.conditions[i])
 	}
-	fs.item, fs.sections, fs.properties = nil, frame.Sections{}, frame.Properties{}
+	fs.item, fs.sections, fs.properties, fs.application = nil, frame.Sections{}, frame.Properties{}, nil
 	return matches, fs.evaluation.Cost()
 }
 
@@ -142,7 +143,10 @@ const (
 
 // lookUp returns an application property of the message at hand. It finds none beyond the limit of the cost.
 func (fs *Set) lookUp(name string) (frame.Value, bool) {
-	for k, v := range fs.sections.ApplicationProperties.Map().All() {
+	if fs.application == nil {
+		fs.application = fs.sections.ApplicationProperties.Map()
+	}
+	for k, v := range fs.application.All() {
 		if !fs.evaluation.Spend(entrySteps) {
 			break
 		}
