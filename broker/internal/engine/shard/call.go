@@ -44,14 +44,18 @@ type Result struct {
 
 // Call sends a call to the queue's owner on this node, and waits for the result. The error may be the result's.
 func (q *Queue) Call(c shardrpc.Call) (r Result, err error) {
-	if q.shard == nil && (c.Operation == shardrpc.Exists || c.Operation == shardrpc.Count) && q.look(&c, &r.Result) {
-		return r, nil
+	switch c.Operation {
+	case shardrpc.Exists, shardrpc.Count, shardrpc.Lock:
+		if q.shard == nil && q.answerAtOnce(&c, &r.Result) {
+			return r, r.Err()
+		}
 	}
 	return (&call{Call: c}).send(q)
 }
 
-// look answers a call that changes nothing in a transient queue, and so has no effects. It returns false if the queue is being deleted.
-func (q *Queue) look(c *shardrpc.Call, r *shardrpc.Result) bool {
+// answerAtOnce answers a call that leaves the items and consumers of a transient queue alone, and so has no effects. It returns false
+// if the queue is being deleted.
+func (q *Queue) answerAtOnce(c *shardrpc.Call, r *shardrpc.Result) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.log.Closed || q.deleting != nil {
