@@ -247,12 +247,7 @@ func TestTakeoversAmongLostPeerMessages(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		first := f.nodes[0].visit("c", 60, nil)
 		f.nodes[0].subscribes(first.Session, "t", 1)
-		var mu sync.Mutex
-		f.loses.Store(new(func(m replication.Message) bool {
-			mu.Lock()
-			defer mu.Unlock()
-			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Claims && f.rng.IntN(2) == 0
-		}))
+		f.loseOf(replication.Claims, 50)
 		all := make([]*visitor, 6)
 		var coming sync.WaitGroup
 		for i := range all {

@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,10 +28,11 @@ func (n *failoverNode) subscriber(client, filter string, qos uint8) *visitor {
 // loseOf loses a share of the peer messages of a service, in percent.
 func (f *failover) loseOf(s replication.Service, percent int) {
 	var mu sync.Mutex
+	random := rand.New(rand.NewPCG(f.rng.Uint64(), 0)) // the nodes' goroutines must not use the test's generator
 	f.loses.Store(new(func(m replication.Message) bool {
 		mu.Lock()
 		defer mu.Unlock()
-		return m.PeerMessage != nil && m.PeerMessage.Service == s && f.rng.IntN(100) < percent
+		return m.PeerMessage != nil && m.PeerMessage.Service == s && random.IntN(100) < percent
 	}))
 }
 

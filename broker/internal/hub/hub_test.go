@@ -181,6 +181,12 @@ func (s *sink) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	return true
 }
 
+func (s *sink) deliveries() []queue.Delivery {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.got)
+}
+
 func (s *sink) signal() {
 	select {
 	case s.changed <- struct{}{}:

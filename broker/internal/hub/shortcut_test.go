@@ -138,7 +138,7 @@ func TestShortcutLosesNothingWithALease(t *testing.T) {
 			p.cast(2, text)
 			time.Sleep(time.Second)
 			var got []string
-			for _, d := range s.got {
+			for _, d := range s.deliveries() {
 				if body := string(d.Message.Payload); body >= p.sent[first] {
 					got = append(got, fmt.Sprint(body, " ", d.Returned))
 				}
@@ -259,7 +259,7 @@ func TestShortcutsKeepOrderAndLoseNothing(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			all := slices.Sorted(slices.Values(slices.Concat(s.all(), other.all())))
 			var mine []string
-			for _, d := range s.got {
+			for _, d := range s.deliveries() {
 				if !d.Returned { // those were on their way to the second consumer when it left
 					mine = append(mine, string(d.Message.Payload))
 				}
