@@ -3,7 +3,9 @@ package hub
 import (
 	"bytes"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
@@ -69,7 +71,7 @@ func runningSize(kind object.Kind, name string, args object.Arguments) int64 {
 	case object.KindExchange:
 		return router.ExchangeSize(name, args)
 	case object.KindQueue:
-		return queueBytes + int64(len(name)) + args.Size()
+		return queueBytes + int64(len(name)) + args.Size() + queue.PrioritiesSize(arguments.MaxPriority(args))
 	case object.KindBinding:
 		return router.BindingSize(name, args)
 	}

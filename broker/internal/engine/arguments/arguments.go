@@ -29,9 +29,7 @@ func QueueOptions(a object.Arguments) queue.Options {
 	if limited && limit >= 0 { // a negative limit is none
 		o.DeliveryLimit, o.HasDeliveryLimit = uint32(min(limit, math.MaxUint32)), true
 	}
-	if n, _, _ := a.Int("x-max-priority"); n > 0 {
-		o.MaxPriority = uint8(min(n, 255))
-	}
+	o.MaxPriority = MaxPriority(a)
 	o.SingleActive, _, _ = a.Bool("x-single-active-consumer")
 	k := KeySourceOf(a)
 	o.LastValue = k.Header != ""
@@ -70,4 +68,10 @@ func Durability(a object.Arguments, c *config.Config) journal.Durability {
 		return journal.None
 	}
 	return journal.Always
+}
+
+// MaxPriority returns the highest priority that a queue's arguments name; zero for none.
+func MaxPriority(a object.Arguments) uint8 {
+	n, _, _ := a.Int("x-max-priority")
+	return uint8(min(max(n, 0), math.MaxUint8))
 }

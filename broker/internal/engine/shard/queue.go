@@ -101,6 +101,7 @@ func (q *Queue) effects() afterUnlock {
 		}
 		yields = round >= maxRounds && q.shard != nil && q.Items().Yield()
 	}
+	q.Items().Effects.Release()
 	if !yields { // a drain is not over yet
 		q.Items().ReportCredit(reportCredit)
 	}

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"math"
-	"slices"
 	"sync/atomic"
 )
 
@@ -33,8 +32,8 @@ type Consumer struct {
 	suspended bool // see Suspend
 	onlyAgain bool // it gets only redeliveries, though it is stopped
 
-	offered int32      // bytes of pending
-	pending []Delivery // deliveries for Effects.Take
+	offered int32          // bytes of pending
+	pending loan[Delivery] // deliveries for Effects.Take
 	held    holding
 	place
 }
@@ -150,12 +149,10 @@ func (c *Consumer) offer(it *Item, tag uint64) {
 	if r, bytes := c.roomNeeded(it.Size); r != nil {
 		r.Add(bytes)
 	}
-	if len(c.pending) == 0 {
+	if len(c.pending.all()) == 0 {
 		c.queue.Effects.touched = append(c.queue.Effects.touched, c)
 	}
-	n := len(c.pending)
-	c.pending = slices.Grow(c.pending, 1)[:n+1]
-	c.pending[n].set(c.queue, it, tag)
+	c.pending.add(&deliveryLender).set(c.queue, it, tag)
 	if c.offered += int32(it.Size) + deliveryBytes; c.offered >= maxOffered {
 		c.queue.Effects.more = true
 	}

@@ -6,8 +6,9 @@ import "slices"
 type Effects struct {
 	touched  []*Consumer  // consumers with deliveries to take
 	asking   []*Consumer  // consumers for which ReportCredit must report the credit
-	gone     []Item       // durable items that left for good
-	rare     *rareEffects // nil before the first
+	gone     loan[Item]   // durable items that left for good
+	taken    loan[Item]   // gone, from Take until Release
+	rare     *rareEffects // nil while there are none
 	freed    int64        // see TakeFreedBytes
 	lost     int64        // see TakeDroppedCount
 	accepted uint32       // see TakeAcceptedCount
@@ -35,7 +36,7 @@ func (e *Effects) addRare() *rareEffects {
 func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead []Dead) {
 	for _, c := range e.touched {
 		if !c.gone {
-			deliver(c, c.pending)
+			deliver(c, c.pending.all())
 		}
 	}
 	for i, c := range e.touched {
@@ -44,16 +45,25 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 		e.touched[i] = nil
 	}
 	e.touched = e.touched[:0]
-	gone, e.gone = e.gone, e.gone[:0]
+	e.taken.end(&itemLender)
+	e.taken, e.gone = e.gone, loan[Item]{}
 	if e.rare != nil {
 		dead, e.rare.dead = e.rare.dead, e.rare.dead[:0]
 	}
-	return gone, dead
+	return e.taken.all(), dead
+}
+
+// Release frees the memory of the effects that were taken, and the messages that they refer to.
+func (e *Effects) Release() {
+	e.taken.end(&itemLender)
+	if r := e.rare; r != nil && len(r.returned)+len(r.received)+len(r.dead) == 0 {
+		e.rare = nil
+	}
 }
 
 // Departed returns the items that the next Take returns as gone or dead.
 func (e *Effects) Departed() []Item {
-	items := slices.Clone(e.gone)
+	items := slices.Clone(e.gone.all())
 	for i := 0; e.rare != nil && i < len(e.rare.dead); i++ {
 		items = append(items, e.rare.dead[i].Item)
 	}

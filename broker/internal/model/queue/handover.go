@@ -20,7 +20,7 @@ type Run struct {
 func (c *Consumer) Rewind(tag uint64) (undone bool) {
 	q := c.queue
 	defer c.review()
-	if len(c.pending) > 0 {
+	if len(c.pending.all()) > 0 {
 		c.clearPending()
 		q.Effects.touched = slices.DeleteFunc(q.Effects.touched, func(o *Consumer) bool { return o == c })
 	}

@@ -142,7 +142,7 @@ func TestKeepOrderSeesPendingDeliveries(t *testing.T) {
 	first.Rewind(1)
 	q.KeepOrder(func(*Consumer) Marks { return nil })
 	q.Pump(0)
-	if got := second.pending; len(got) != 2 || got[1].ID != 1 || !got[1].Returned {
+	if got := second.pending.all(); len(got) != 2 || got[1].ID != 1 || !got[1].Returned {
 		t.Errorf("deliveries %+v", got)
 	}
 }

@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 	"sort"
+	"unsafe"
 )
 
 // level has the ready items of one priority, in the order of their IDs. The first and the newest ones are items in
@@ -299,6 +300,11 @@ func (ls levels) highest() *level {
 		}
 	}
 	return nil
+}
+
+// PrioritiesSize returns the bytes that the priorities above zero take in an empty queue, once each has had an item.
+func PrioritiesSize(maxPriority uint8) int64 {
+	return int64(maxPriority) * int64(unsafe.Sizeof(level{})+smallestRing*unsafe.Sizeof(Item{}))
 }
 
 // of returns the level of a priority. The first call makes the levels.

@@ -76,9 +76,10 @@ func (q *Queue) KeepOrder(marksOf func(*Consumer) Marks) {
 // newest returns the highest ID of a level that a consumer has, or gets with the next Effects.Take.
 func (c *Consumer) newest(marks Marks, level int) uint64 {
 	id := marks.newest(&c.queue.options, level)
-	for i := range c.pending {
-		if c.queue.options.level(c.pending[i].Priority) == level {
-			id = max(id, c.pending[i].ID)
+	pending := c.pending.all()
+	for i := range pending {
+		if c.queue.options.level(pending[i].Priority) == level {
+			id = max(id, pending[i].ID)
 		}
 	}
 	return id

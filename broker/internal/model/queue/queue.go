@@ -359,7 +359,7 @@ func (q *Queue) leave(it *Item) {
 	q.Totals.Settled++
 	q.forget(it)
 	if it.Durable {
-		q.Effects.gone = append(q.Effects.gone, *it)
+		*q.Effects.gone.add(&itemLender) = *it
 	} else {
 		q.held -= it.held()
 	}

@@ -44,7 +44,7 @@ func (c *Consumer) starves(size uint32) bool {
 	}
 	c.starved = true
 	c.review()
-	if len(c.pending) > 0 {
+	if len(c.pending.all()) > 0 {
 		c.queue.Effects.more = true
 	} else {
 		r.Await(bytes)
@@ -65,6 +65,6 @@ func (c *Consumer) clearPending() {
 			r.Add(-roomFor(c.offered))
 		}
 	}
-	clear(c.pending)
-	c.pending, c.offered, c.starved = c.pending[:0], 0, false
+	c.pending.end(&deliveryLender)
+	c.offered, c.starved = 0, false
 }

@@ -48,12 +48,13 @@ func (c *Consumer) Reclaim(d *Delivery) (it Item, ok bool) {
 		items := c.Withdraw(d.Tag, d.Tag)
 		return items[0], true
 	}
-	i := slices.IndexFunc(q.Effects.gone, func(it Item) bool { return it.ID == d.ID })
+	gone := q.Effects.gone.all()
+	i := slices.IndexFunc(gone, func(it Item) bool { return it.ID == d.ID })
 	if i < 0 {
 		return it, false
 	}
-	it = q.Effects.gone[i]
-	q.Effects.gone = slices.Delete(q.Effects.gone, i, i+1)
+	it = gone[i]
+	*q.Effects.gone.list = slices.Delete(gone, i, i+1)
 	q.Totals.Settled--
 	return it, true
 }
@@ -62,7 +63,7 @@ func (c *Consumer) Reclaim(d *Delivery) (it Item, ok bool) {
 func (q *Queue) Discard(id uint64) {
 	q.Remove(id, id, func(it *Item) {
 		if q.Totals.Settled++; it.Durable {
-			q.Effects.gone = append(q.Effects.gone, *it)
+			*q.Effects.gone.add(&itemLender) = *it
 		}
 	})
 }

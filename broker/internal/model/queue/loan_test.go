@@ -1,0 +1,59 @@
+package queue
+
+import (
+	"runtime"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+)
+
+// heapOf returns the mean memory that the results of build keep alive.
+func heapOf(build func() *Queue) int64 {
+	live := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // pools keep their memory through one collection
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	queues := make([]*Queue, 100)
+	before := live()
+	for i := range queues {
+		queues[i] = build()
+	}
+	after := live()
+	runtime.KeepAlive(queues)
+	return (after - before) / int64(len(queues))
+}
+
+func TestIdleQueueKeepsNothingOfItsLargestRound(t *testing.T) {
+	got := heapOf(func() *Queue {
+		q := New(Options{})
+		q.AddConsumer(ConsumerOptions{NoAck: true})
+		for range 500 {
+			q.Enqueue(0, &Item{Message: &message.Message{Payload: make([]byte, 100)}, Durable: true})
+		}
+		if gone, _ := q.Effects.Take(func(*Consumer, []Delivery) {}); len(gone) != 500 {
+			t.Fatalf("%d items are gone", len(gone))
+		}
+		q.Effects.Release()
+		return q
+	})
+	if got > 2<<10 {
+		t.Errorf("an idle queue with a consumer holds %d bytes", got)
+	}
+}
+
+func TestPrioritiesCountAsMuchAsTheyHold(t *testing.T) {
+	got := heapOf(func() *Queue {
+		q := New(Options{MaxPriority: 255})
+		for p := range 256 {
+			q.Enqueue(0, &Item{Priority: uint8(p)})
+		}
+		q.Purge(q.NextID(), 256)
+		return q
+	})
+	if counted := PrioritiesSize(255); counted < got*9/10 || counted > 2*got {
+		t.Errorf("255 priorities hold %d bytes, and count as %d", got, counted)
+	}
+}
