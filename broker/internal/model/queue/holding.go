@@ -1,6 +1,10 @@
 package queue
 
-import "slices"
+import (
+	"math/bits"
+	"slices"
+	"sync"
+)
 
 // holding has the unacknowledged deliveries of one consumer, by tag. Tags are dense, so the ring is indexed by them:
 // settling is constant time in any order. When a few old tags stay behind while newer ones go, they move to a map,
@@ -34,29 +38,72 @@ func (h *holding) add(it *Item) (tag uint64, kept *Item) {
 	return tag, &s.item
 }
 
-// Sizes of the ring.
+// The first sizes of the ring; larger ones double. A busy consumer goes through these with each batch, so their rings are pooled. An idle
+// one must not keep a large ring, because nothing counts it.
 const (
-	minHeldRing  = 16
-	keptHeldRing = 1024 // up to here it grows and stays, however few deliveries it has
+	smallHeldRing  = 16
+	mediumHeldRing = 128
+	largeHeldRing  = 1024
 )
 
-// grow makes room for one more: it doubles the ring when most of it is live, else moves the stragglers to the map.
+var (
+	smallHeldRings  = sync.Pool{New: func() any { return new([smallHeldRing]held) }}
+	mediumHeldRings = sync.Pool{New: func() any { return new([mediumHeldRing]held) }}
+	largeHeldRings  = sync.Pool{New: func() any { return new([largeHeldRing]held) }}
+)
+
+// newHeldRing returns an empty ring with at least n places.
+func newHeldRing(n int) []held {
+	switch size := heldRingSize(n); size {
+	case smallHeldRing:
+		return smallHeldRings.Get().(*[smallHeldRing]held)[:]
+	case mediumHeldRing:
+		return mediumHeldRings.Get().(*[mediumHeldRing]held)[:]
+	case largeHeldRing:
+		return largeHeldRings.Get().(*[largeHeldRing]held)[:]
+	default:
+		return make([]held, size)
+	}
+}
+
+// freeHeldRing takes back an empty ring.
+func freeHeldRing(ring []held) {
+	switch len(ring) {
+	case smallHeldRing:
+		smallHeldRings.Put((*[smallHeldRing]held)(ring))
+	case mediumHeldRing:
+		mediumHeldRings.Put((*[mediumHeldRing]held)(ring))
+	case largeHeldRing:
+		largeHeldRings.Put((*[largeHeldRing]held)(ring))
+	}
+}
+
+// heldRingSize returns the size of the smallest ring with at least n places.
+func heldRingSize(n int) int {
+	switch {
+	case n <= smallHeldRing:
+		return smallHeldRing
+	case n <= mediumHeldRing:
+		return mediumHeldRing
+	}
+	return max(largeHeldRing, 1<<bits.Len(uint(n-1)))
+}
+
+// grow makes room for one more: it enlarges the ring when much of it is live, else moves the stragglers to the map.
 func (h *holding) grow() {
-	if len(h.ring) >= keptHeldRing && h.live-len(h.old) < len(h.ring)/4 {
+	if h.live-len(h.old) < len(h.ring)/4 {
 		h.evict(h.next)
 		return
 	}
-	h.resize(max(minHeldRing, 2*len(h.ring)))
+	h.resize(len(h.ring) + 1)
 }
 
-// shrink replaces a large ring that is nearly empty. Tags that do not fit into the new one move to the map.
+// shrink replaces a ring that is nearly empty. Tags that do not fit into the new one move to the map.
 func (h *holding) shrink() {
-	size := minHeldRing
-	for size < 4*(h.live-len(h.old)) {
-		size *= 2
+	if size := heldRingSize(4 * (h.live - len(h.old))); size < len(h.ring) {
+		h.evict(h.next - min(h.next, uint64(size)))
+		h.resize(size)
 	}
-	h.evict(h.next - min(h.next, uint64(size)))
-	h.resize(size)
 }
 
 // evict moves the deliveries before a tag to the map.
@@ -72,11 +119,14 @@ func (h *holding) evict(before uint64) {
 	}
 }
 
-func (h *holding) resize(size int) {
-	ring := make([]held, size)
+// resize moves the deliveries to a ring with at least n places.
+func (h *holding) resize(n int) {
+	ring := newHeldRing(n)
 	for t := h.first; t < h.next; t++ {
-		ring[t&uint64(size-1)] = *h.slot(t)
+		s := h.slot(t)
+		ring[t&uint64(len(ring)-1)], *s = *s, held{}
 	}
+	freeHeldRing(h.ring)
 	h.ring = ring
 }
 
@@ -110,7 +160,7 @@ func (h *holding) each(from, to uint64, fn func(Item)) {
 	for h.first < h.next && !h.slot(h.first).live {
 		h.first++
 	}
-	if len(h.ring) > keptHeldRing && h.live-len(h.old) < len(h.ring)/16 {
+	if h.live-len(h.old) < len(h.ring)/16 {
 		h.shrink()
 	}
 }

@@ -44,6 +44,24 @@ func TestIdleQueueKeepsNothingOfItsLargestRound(t *testing.T) {
 	}
 }
 
+func TestIdleConsumerKeepsNoLargeRing(t *testing.T) {
+	got := heapOf(func() *Queue {
+		q := New(Options{})
+		c := q.AddConsumer(ConsumerOptions{})
+		for range 1000 {
+			q.Enqueue(0, &Item{})
+		}
+		q.Effects.Take(func(*Consumer, []Delivery) {})
+		if c.Settle(1, 999, Accept); c.Unsettled() != 1 {
+			t.Fatalf("%d deliveries are unsettled", c.Unsettled())
+		}
+		return q
+	})
+	if got > 3<<10 {
+		t.Errorf("a consumer with one delivery holds %d bytes", got)
+	}
+}
+
 func TestPrioritiesCountAsMuchAsTheyHold(t *testing.T) {
 	got := heapOf(func() *Queue {
 		q := New(Options{MaxPriority: 255})
