@@ -53,8 +53,8 @@ func (q *Queue) Call(c shardrpc.Call) (r Result, err error) {
 	return (&call{Call: c}).send(q)
 }
 
-// answerAtOnce answers a call that leaves the items and consumers of a transient queue alone, and so has no effects. It returns false
-// if the queue is being deleted.
+// answerAtOnce answers a call that does not change the items or consumers of a transient queue, and so has no effects. It returns
+// false if the queue is being deleted.
 func (q *Queue) answerAtOnce(c *shardrpc.Call, r *shardrpc.Result) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
