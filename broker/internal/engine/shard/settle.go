@@ -57,10 +57,11 @@ func (a *settleAction) Commit(s *Shard, _ int64, _ uint64) {
 	if a.queue.log.Closed {
 		return
 	}
-	for _, it := range a.queue.log.Settling.Take(a.n) {
+	for _, it := range a.queue.log.Settling.Items()[:a.n] {
 		s.Replica.RemoveLive(it.Ref)
 		a.queue.Items().Annotations.Trim(it.ID)
 	}
+	a.queue.log.Settling.Drop(a.n)
 	a.finish()
 }
 
@@ -76,9 +77,10 @@ func (a *settleAction) Fail(s *Shard, err error) {
 	if a.queue.log.Closed {
 		return
 	}
-	items := a.queue.log.Settling.Take(a.n)
+	items := slices.Clone(a.queue.log.Settling.Items()[:a.n])
+	a.queue.log.Settling.Drop(a.n)
 	if commit.Repeats(err) {
-		a.queue.writeSettled(slices.Clone(items), a.died)
+		a.queue.writeSettled(items, a.died)
 		return
 	}
 	for _, it := range items {

@@ -225,9 +225,10 @@ func TestSettlingChurn(t *testing.T) {
 			Value: s,
 			Add:   func(key int) { s.Add([]Item{{ID: uint64(key)}}) },
 			Remove: func(key int) {
-				if got := s.Take(1)[0].ID; got != uint64(key) {
-					t.Fatalf("took %d, want %d", got, key)
+				if got := s.Items()[0].ID; got != uint64(key) {
+					t.Fatalf("the oldest is %d, want %d", got, key)
 				}
+				s.Drop(1)
 			},
 			Keys: func() (keys []int) {
 				for _, it := range s.Items() {

@@ -17,6 +17,14 @@ var (
 	itemLender     lender[Item]
 )
 
+// lend returns an empty list.
+func (l *lender[T]) lend() *[]T {
+	if list, ok := l.pool.Get().(*[]T); ok {
+		return list
+	}
+	return new([]T)
+}
+
 func (l loan[T]) all() []T {
 	if l.list == nil {
 		return nil
@@ -24,19 +32,23 @@ func (l loan[T]) all() []T {
 	return *l.list
 }
 
+// borrow returns the list for a change.
+func (l *loan[T]) borrow(from *lender[T]) *[]T {
+	if l.list == nil {
+		l.list = from.lend()
+	}
+	return l.list
+}
+
 // add makes the list longer, and returns its new element.
 func (l *loan[T]) add(from *lender[T]) *T {
-	if l.list == nil {
-		if l.list, _ = from.pool.Get().(*[]T); l.list == nil {
-			l.list = new([]T)
-		}
+	list := l.borrow(from)
+	n := len(*list)
+	if n == cap(*list) {
+		*list = slices.Grow(*list, 1)
 	}
-	n := len(*l.list)
-	if n == cap(*l.list) {
-		*l.list = slices.Grow(*l.list, 1)
-	}
-	*l.list = (*l.list)[:n+1]
-	return &(*l.list)[n]
+	*list = (*list)[:n+1]
+	return &(*list)[n]
 }
 
 // end empties the list, and gives its memory back.

@@ -8,7 +8,7 @@ import (
 )
 
 // heapOf returns the mean memory that the results of build keep alive.
-func heapOf(build func() *Queue) int64 {
+func heapOf[T any](build func() *T) int64 {
 	live := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -16,14 +16,14 @@ func heapOf(build func() *Queue) int64 {
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
-	queues := make([]*Queue, 100)
+	results := make([]*T, 100)
 	before := live()
-	for i := range queues {
-		queues[i] = build()
+	for i := range results {
+		results[i] = build()
 	}
 	after := live()
-	runtime.KeepAlive(queues)
-	return (after - before) / int64(len(queues))
+	runtime.KeepAlive(results)
+	return (after - before) / int64(len(results))
 }
 
 func TestIdleQueueKeepsNothingOfItsLargestRound(t *testing.T) {
@@ -73,5 +73,17 @@ func TestPrioritiesCountAsMuchAsTheyHold(t *testing.T) {
 	})
 	if counted := PrioritiesSize(255); counted < got*9/10 || counted > 2*got {
 		t.Errorf("255 priorities hold %d bytes, and count as %d", got, counted)
+	}
+}
+
+func TestSettlingKeepsNothingWhenAllIsInTheLog(t *testing.T) {
+	got := heapOf(func() *Settling {
+		s := new(Settling)
+		s.Add(make([]Item, 4000))
+		s.Drop(4000)
+		return s
+	})
+	if got > 1<<10 {
+		t.Errorf("a queue whose settlements are in the log holds %d bytes for them", got)
 	}
 }

@@ -6,32 +6,36 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
-// Settling are items whose settlement is on its way to the log, oldest first.
+// Settling are items whose settlement is on its way to the log, oldest first. The zero value is empty, and an empty one holds no memory.
 type Settling struct {
-	items []Item
-	taken int
+	items   loan[Item]
+	dropped int
 }
 
-// keptSettling is for how many items there stays room, however few there are.
+// keptSettling is for how many items there stays room until the last one is dropped.
 const keptSettling = 4096
 
 // Add appends items.
 func (s *Settling) Add(items []Item) {
-	if s.taken > len(s.items)/2 { // under steady load Take never empties it
-		s.items, s.taken = slices.Delete(s.items, 0, s.taken), 0
+	if len(items) == 0 {
+		return
 	}
-	s.items = append(s.items, items...)
+	list := s.items.borrow(&itemLender)
+	if s.dropped > len(*list)/2 { // under steady load Drop never empties it
+		*list, s.dropped = slices.Delete(*list, 0, s.dropped), 0
+	}
+	*list = append(*list, items...)
 }
 
-// Take removes and returns the oldest n; they are valid until the next Add.
-func (s *Settling) Take(n int) []Item {
-	out := s.items[s.taken : s.taken+n]
-	if s.taken += n; s.taken == len(s.items) {
-		s.items, s.taken = s.items[:0], 0
-	}
-	s.items, s.taken = capacity.TrimQueue(s.items, s.taken, keptSettling)
-	return out
-}
+// Items returns the items. They are valid until the next Add or Drop.
+func (s *Settling) Items() []Item { return s.items.all()[s.dropped:] }
 
-// Items returns the items that were not taken.
-func (s *Settling) Items() []Item { return s.items[s.taken:] }
+// Drop removes the oldest n items.
+func (s *Settling) Drop(n int) {
+	if s.dropped += n; s.dropped == len(s.items.all()) {
+		s.items.end(&itemLender)
+		s.dropped = 0
+		return
+	}
+	*s.items.list, s.dropped = capacity.TrimQueue(*s.items.list, s.dropped, keptSettling)
+}

@@ -102,7 +102,7 @@ func (ts *Transactions) Withdraw(now int64, p *Part) {
 
 // endProposal records that the settled items and due messages of a part are no longer on their way to the log.
 func (ts *Transactions) endProposal(p *Part) {
-	p.EachSettlement(func(q *Queue, items []queue.Item, _ bool) { q.Settling.Take(len(items)) })
+	p.EachSettlement(func(q *Queue, items []queue.Item, _ bool) { q.Settling.Drop(len(items)) })
 	for _, e := range p.Due {
 		delete(ts.replica.Delays.moving, e.Value)
 	}
