@@ -45,7 +45,7 @@ func (b *Outbox) fullAt() int64 {
 
 // uncounted returns by how many bytes the buffers exceed their count.
 func (b *Outbox) uncounted() int {
-	return cap(b.buf) + b.bodies.size() + cap(b.spare) + b.memory.flushing - b.memory.counted
+	return cap(b.buf) + b.bodies.size() + b.memory.flushing - b.memory.counted
 }
 
 // tryCount counts the buffers if they fit, and otherwise cuts them down to the frames that wait and room for responses.
@@ -59,7 +59,6 @@ func (b *Outbox) tryCount() bool {
 		return true
 	}
 	b.short.Store(true)
-	b.spare = nil
 	if kept := len(b.buf) + min(len(b.buf), alwaysFits); cap(b.buf) > kept {
 		b.buf = append(make([]byte, 0, kept), b.buf...)
 	}

@@ -47,7 +47,7 @@ type Outbox struct {
 	mu      sync.Mutex
 	buf     []byte  // frames appended since the writer last took them
 	bodies  *bodies // that belong between those frames
-	spare   []byte  // the writer's last buffer, for reuse
+	pooled  *[]byte // came from the pool with buf, and takes a buffer back without an allocation
 	memory  memory
 	last    time.Duration // when the last write ended, after epoch
 	err     error
@@ -129,28 +129,6 @@ func (b *Outbox) CloseWrite() {
 	b.mu.Lock()
 	b.ended = true
 	b.mu.Unlock()
-}
-
-// buffers are those of boxes that are idle now; a box that has something to write borrows one, so that a burst does not
-// have to grow its own.
-var buffers = sync.Pool{New: func() any { return new([]byte) }}
-
-// borrow takes a buffer unless there is one. The caller holds mu.
-func (b *Outbox) borrow() {
-	if b.buf == nil {
-		b.buf = (*buffers.Get().(*[]byte))[:0]
-	}
-}
-
-// releaseBuffer returns the buffers of an idle box. The caller holds mu.
-func (b *Outbox) releaseBuffer() {
-	for _, buf := range [...][]byte{b.buf, b.spare} {
-		if cap(buf) > 0 && cap(buf) <= biggestKept {
-			buffers.Put(new(buf)) // &buf would allocate for buffers that are not kept, too
-		}
-	}
-	b.buf, b.spare, b.bodies = nil, nil, nil
-	b.uncount()
 }
 
 func (b *Outbox) added(n int) {
@@ -280,9 +258,6 @@ func (b *Outbox) count(n int) {
 // BytesWritten returns the count of bytes that reached the socket.
 func (b *Outbox) BytesWritten() uint64 { return b.written.Load() }
 
-// biggestKept is the largest buffer that a box keeps for reuse while it writes.
-const biggestKept = 4 << 20
-
 // writer is the box as the crash owner of the writer's goroutine: the transport and the callbacks.
 type writer Outbox
 
@@ -304,38 +279,37 @@ func (w *writer) Stop(cause error) {
 
 func (b *Outbox) writeLoop() {
 	defer crash.Contain((*writer)(b))
-	for {
-		b.mu.Lock()
-		if len(b.buf) == 0 || b.err != nil {
-			b.writing, b.last = false, time.Since(epoch)
-			b.releaseBuffer() // an idle connection holds no buffer
-			if b.idle != nil {
-				b.idle.Broadcast()
-			}
-			b.mu.Unlock()
-			return
-		}
+	var spare []byte // the last buffer that was written, for reuse
+	b.mu.Lock()
+	for len(b.buf) > 0 && b.err == nil {
 		out, bodies := b.buf, b.bodies
-		b.buf, b.spare, b.bodies, b.memory.flushing = b.spare[:0], nil, nil, cap(out)+bodies.size()
+		b.buf, b.bodies, b.memory.flushing = spare, nil, cap(out)+bodies.size()
 		b.mu.Unlock()
 
 		err := b.flush(out, bodies)
 
 		b.mu.Lock()
-		if b.memory.flushing = 0; cap(out) <= biggestKept && !b.short.Load() {
-			b.spare = out[:0]
+		if spare = out[:0]; cap(out) > biggestKept || b.short.Load() {
+			spare = nil
 		}
+		b.memory.flushing = cap(spare)
 		b.uncount()
-		if err != nil && b.err == nil {
+		if err != nil && b.err == nil { // else its owner has closed the box meanwhile, and there is no error to report
 			b.err = err
-		} else {
-			err = nil // closed by its owner meanwhile: no error to report
-		}
-		b.mu.Unlock()
-		if err != nil && b.failed != nil {
-			b.failed(err)
+			b.mu.Unlock()
+			if b.failed != nil {
+				b.failed(err)
+			}
+			b.mu.Lock()
 		}
 	}
+	b.writing, b.last, b.memory.flushing = false, time.Since(epoch), 0
+	b.giveBack(spare)
+	b.releaseBuffer() // an idle connection holds no buffer
+	if b.idle != nil {
+		b.idle.Broadcast()
+	}
+	b.mu.Unlock()
 }
 
 // maxChunk is the size of one write, so that OnWritable comes while a big box empties.

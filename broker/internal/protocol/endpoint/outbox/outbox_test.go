@@ -159,3 +159,20 @@ func TestCloseCutsALingeringWrite(t *testing.T) {
 		box.Close(time.Hour) // again, at once
 	})
 }
+
+func TestAWriteToAQuietSocketAllocatesNothing(t *testing.T) {
+	near, _ := connected(t)
+	box := New(near, Options{Limit: 1 << 20})
+	defer box.Close(0)
+	ping := frame(0, 0)
+	// AllocsPerRun rounds down, which excuses the buffers that a pool drops under the race detector.
+	allocations := testing.AllocsPerRun(200, func() {
+		box.mu.Lock()
+		box.last = -quiet
+		box.mu.Unlock()
+		box.Write(ping)
+	})
+	if allocations > 0 {
+		t.Errorf("a write took %v allocations", allocations)
+	}
+}
