@@ -28,8 +28,12 @@ type Group struct {
 	share string // $share/NAME/FILTER
 
 	members members
-	turn    atomic.Uint32 // next member for round-robin
 	sticky  atomic.Pointer[Client]
+
+	// Each message writes turn, so it has a cache line to itself: the fields above are read for each message.
+	_    [60]byte
+	turn atomic.Uint32 // next member for round-robin
+	_    [60]byte
 }
 
 // share makes a session a member of a shared subscription, or changes its options.
