@@ -8,7 +8,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -139,13 +138,14 @@ func (qs *Queues) makeUnannounced(d QueueDeclaration) (*Queue, error) {
 	return q, err
 }
 
-// makeInMemory makes a queue that no log has, unless there is one of its name. NewRef is nil unless the queue is ephemeral.
-func (qs *Queues) makeInMemory(d QueueDeclaration, newRef func() *ephemeral.Ref) (*Queue, error) {
+// makeInMemory makes a queue that no log has, unless there is one of its name. Announce is nil unless the queue is ephemeral,
+// and is called under the lock that gives the queue its name.
+func (qs *Queues) makeInMemory(d QueueDeclaration, announce func(*Queue)) (*Queue, error) {
 	if err := catalog.CheckQueue(d.Spec, qs.hub.strictness()); err != nil {
 		return nil, precondition(err)
 	}
 	var identity shard.Identity
-	if newRef == nil { // otherwise the declaration may yet fail
+	if announce == nil { // otherwise the declaration may yet fail
 		identity.OnRemoved = d.Gone
 	}
 	if d.Exclusive {
@@ -158,8 +158,8 @@ func (qs *Queues) makeInMemory(d QueueDeclaration, newRef func() *ephemeral.Ref)
 		if faster = qs.byName[d.Name] != nil; faster {
 			return
 		}
-		if newRef != nil {
-			q.SetEphemeral(newRef())
+		if announce != nil {
+			announce(q)
 		}
 		qs.addLocked(q)
 		qs.host.router.Post(func(r *routerTable) { r.AddQueue(d.Name, q) })

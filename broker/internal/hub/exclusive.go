@@ -17,6 +17,7 @@ import (
 //
 //   - Of two nodes that declare a name at once, each learns of the other before its own declaration is visible. All nodes give the name
 //     to the queue with the higher id. That is also right when one queue was deleted before, and its end is still on the way.
+//   - A queue is announced before it can outrank a proxy. Otherwise the proxy's home would get the acknowledgement first, and keep the name.
 //   - The catalogue creates no queue while its leader has a proxy of the name. If it has begun to, the leader objects.
 
 // A homeQueue is an exclusive queue as an ephemeral.Object.
@@ -67,12 +68,14 @@ func (qs *Queues) makeEphemeral(ctx context.Context, node *ephemeral.Node, d Que
 	if err != nil {
 		return nil, err
 	}
-	q, err := qs.makeInMemory(d, func() *ephemeral.Ref { return node.NewRef(lease) })
+	q, err := qs.makeInMemory(d, func(q *Queue) {
+		q.SetEphemeral(node.NewRef(lease))
+		q.Ephemeral().Begin(homeQueue{q}, homeQueue{q}.record())
+	})
 	if q == nil {
 		return nil, err
 	}
 	ref := q.Ephemeral()
-	ref.Begin(homeQueue{q}, homeQueue{q}.record())
 	if err = ref.AwaitVisible(ctx); err == nil && !ref.Objected() && qs.confirm(q, d.Gone) {
 		q.Unwrap().Removal().BeginExpiry()
 		return q, nil

@@ -38,7 +38,7 @@ func (f *failover) expectQueue(name string, want bool, nodes ...*failoverNode) {
 
 func TestExclusiveNameHasOneOwner(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
-		for range 10 {
+		for range 500 {
 			var owners atomic.Int32
 			origins := make([]uint64, len(f.nodes))
 			for i, n := range f.nodes {
