@@ -40,8 +40,11 @@ func Wrap(c net.Conn) io.ReadWriter {
 }
 
 func (c *conn) Read(b []byte) (int, error) {
+	if len(b) == 0 { // recv(2) would wait for bytes all the same
+		return 0, nil
+	}
 	n, err := c.reading.run("read", c.raw.Read, b)
-	if n == 0 && err == nil && len(b) > 0 {
+	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
 	return n, err
