@@ -43,7 +43,7 @@ type Buffer struct {
 	raw    syscall.RawConn // nil when the connection cannot wait without a buffer
 	ready  func(fd uintptr) bool
 	failed error     // of ready
-	n      int32     // bytes of the last read
+	n      int32     // bytes of the last read that did not fail
 	waited bool      // the last read found nothing at first
 	once   bool      // ready does not ask to be called again
 	turn   turn.Turn // paused during a read
@@ -196,31 +196,36 @@ func (b *Buffer) fillWhenReady() error {
 	} else {
 		b.turn.Pause()
 	}
-	b.n, b.failed, b.waited = 0, nil, false
+	b.failed, b.waited = nil, false
 	err := b.raw.Read(b.ready)
 	b.turn.Resume()
 	if err != nil {
 		return err
 	}
-	b.end += int(b.n)
 	switch {
 	case b.failed != nil:
 		return b.failed
 	case b.n == 0:
 		return io.EOF
 	}
+	b.end += int(b.n)
 	b.read.Add(uint64(b.n))
 	return nil
 }
 
 // readNow reads the bytes that have arrived; false asks to be called again when there are some.
 func (b *Buffer) readNow(fd uintptr) bool {
+	var n int
+	var err error
 	idle := b.buf == nil
 	if idle {
-		b.borrow()
+		n, err = b.readFirst(fd)
+	} else {
+		n, err = socket.Read(fd, b.buf[b.end:])
 	}
-	n, err := socket.Read(fd, b.buf[b.end:])
-	b.n, b.failed = int32(n), err
+	if b.failed = err; err == nil {
+		b.n = int32(n)
+	}
 	if b.failed == syscall.EAGAIN {
 		b.turn, b.waited = turn.Turn{}, true // the others run while this goroutine waits
 		if idle {
@@ -229,6 +234,27 @@ func (b *Buffer) readNow(fd uintptr) bool {
 	}
 	b.count()
 	return b.failed != syscall.EAGAIN || b.once
+}
+
+// readFirst reads into a buffer without memory. A peer that sends little gets a small buffer, which spares the counters that all
+// clients share. If that fills up, the rest is read too, so that a burst stays one batch.
+func (b *Buffer) readFirst(fd uintptr) (int, error) {
+	if b.n >= smallBuffer/2 { // the peer is busy
+		b.borrow()
+		return socket.Read(fd, b.buf)
+	}
+	b.shrink()
+	n, err := socket.Read(fd, b.buf)
+	if n < smallBuffer {
+		return n, err
+	}
+	b.end = n
+	b.borrow()
+	b.end = 0 // the caller adds all bytes
+	if more, err := socket.Read(fd, b.buf[n:]); err == nil { // otherwise the next read fails
+		n += more
+	}
+	return n, nil
 }
 
 // Between frames an open connection has no buffer: it waits until there is something to read before it borrows one. A peer that has
