@@ -1,6 +1,9 @@
 package endpoint
 
-import "log/slog"
+import (
+	"log/slog"
+	"runtime"
+)
 
 // A connection whose peer sends nothing is parked: its goroutine ends, with its stack of several kilobytes, and another goroutine
 // begins when there is something to read, after Notify, or after Stop. Go's own poller can only wake a goroutine that waits, so
@@ -63,8 +66,22 @@ func (c *Conn) park() bool {
 // wake continues a parked connection, and does nothing to any other.
 func (c *Conn) wake() {
 	if c.parked.CompareAndSwap(true, false) {
-		go c.serve() // ends when the connection is parked again or has ended, which Shutdown waits for
+		go c.resume() // ends when the connection is parked again or has ended, which Shutdown waits for
 	}
+}
+
+func (c *Conn) resume() {
+	GrowStack()
+	c.serve()
+}
+
+// GrowStack enlarges the stack of a new reader to the 8 KiB that a login or a request needs. Growing in steps, with many frames to move,
+// would take a tenth of the time of a short connection.
+//
+//go:noinline
+func GrowStack() {
+	var room [5 << 10]byte
+	runtime.KeepAlive(&room)
 }
 
 // leavePoller unregisters the connection before its descriptor is closed.

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -194,22 +193,13 @@ func (p *port) accept(ctx context.Context, l net.Listener) bool {
 
 // welcome prepares a connection and passes it to its front end. The end of the connection returns its place.
 func (p *port) welcome(ctx context.Context, socket net.Conn) {
-	growStack()
+	endpoint.GrowStack()
 	defer crash.Contain(&arrival{p, socket})
 	if conn, to := p.prepare(ctx, socket); to != nil {
 		to.Serve(conn, p.left)
 		return
 	}
 	p.leave()
-}
-
-// growStack enlarges the stack of a new goroutine to the 8 KiB that a login needs. Growing in steps, with many frames to move, would
-// take a fifteenth of the time of a connect.
-//
-//go:noinline
-func growStack() {
-	var room [5 << 10]byte
-	runtime.KeepAlive(&room)
 }
 
 // prepare reads the header of the PROXY protocol, the TLS handshake and the first bytes, as far as the port needs them, and counts the
