@@ -28,6 +28,7 @@ type Publisher struct {
 	counted int // bytes in the account of the batch; see memory.go
 
 	batch       batch.Batch
+	picker      session.Picker
 	counts      counts                        // of the batch, by Publish
 	skip        func(queue string) bool       // reports whether messages must not go to a queue; nil if they may go to all
 	onceFor     *session.Session              // the session whose messages of QoS 2 are in the batch; nil for none
@@ -75,6 +76,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 	p.batch.OnBlock, p.batch.ReportsUnretained = o.OnBlock, o.ReportsUnretained
 	p.batch.OnLate = func(i int32, share *client.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
+		p.picker.Done()
 	}
 	return p
 }
@@ -175,7 +177,7 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 		if share = d.Queue; p.batch.WasShared(share) { // [MQTT-4.3.3-2]
 			return 1
 		}
-		q, o, ok := share.Shared().(*session.Group).Pick(published)
+		q, o, ok := p.picker.Pick(share.Shared().(*session.Group), published)
 		if !ok {
 			return 0
 		}
@@ -220,6 +222,7 @@ func (p *Publisher) Wait() {
 func (p *Publisher) Submit() {
 	defer p.countMemory()
 	p.count()
+	p.picker.Done()
 	if s := p.onceFor; s != nil {
 		p.onceFor = nil
 		if s.IfCurrent(p.batch.Submit) == nil {

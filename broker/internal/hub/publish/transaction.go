@@ -7,6 +7,7 @@ import "github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 func (p *Publisher) Hold() error {
 	defer p.countMemory()
 	p.count()
+	p.picker.Done()
 	return p.batch.Hold()
 }
 

@@ -81,7 +81,7 @@ func (c *Client) forwardStranded() error {
 		if g == nil {
 			return true
 		}
-		to := g.Shared().(*Group).pickMember(d.Message)
+		to := new(Picker).pickMember(g.Shared().(*Group), d.Message)
 		return to == nil || to.session == c
 	})
 	unplaced, err := c.tryForward(shares, left)

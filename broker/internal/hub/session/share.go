@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -28,12 +26,8 @@ type Group struct {
 	share string // $share/NAME/FILTER
 
 	members members
+	turn    atomic.Uint32 // next member for round-robin; see Picker
 	sticky  atomic.Pointer[Client]
-
-	// Each message writes turn, so it has a cache line to itself: the fields above are read for each message.
-	_    [60]byte
-	turn atomic.Uint32 // next member for round-robin
-	_    [60]byte
 }
 
 // share makes a session a member of a shared subscription, or changes its options.
@@ -69,104 +63,6 @@ func (r *Registry) unshare(share string, s *Client) {
 		r.unrouteAll(g.queue)
 		r.o.Unbound()
 	}
-}
-
-// Pick returns the queue and the options of the member that gets a message; false if no member can.
-func (g *Group) Pick(m *message.Message) (q *client.Queue, o router.Options, ok bool) {
-	to := g.pickMember(m)
-	if to == nil {
-		return nil, o, false
-	}
-	return to.session.Queue(), to.options, true
-}
-
-// pickMember returns the member that gets a message, nil if none can: it prefers members that are connected and have room,
-// then connected ones, then, unless the message has QoS 0, disconnected ones.
-func (g *Group) pickMember(m *message.Message) *member {
-	ms := takers(g.members.list(), m)
-	if len(ms) == 0 {
-		return nil
-	}
-	best, at := none, -1
-	g.each(ms, m, func(i int) standing {
-		s := ms[i].session.standing(min(m.QoS, ms[i].options.QoS))
-		if s > best {
-			best, at = s, i
-		}
-		return s
-	})
-	if at < 0 {
-		return nil
-	}
-	if w := g.strategy(); w == config.ShareSticky {
-		g.sticky.Store(ms[at].session)
-	}
-	return &ms[at]
-}
-
-func (g *Group) strategy() string { return g.host.o.Config().MQTT.SharedSubscriptions }
-
-// each calls try for members in the order of preference, until one has room.
-func (g *Group) each(ms []member, m *message.Message, try func(i int) standing) {
-	var first int
-	switch g.strategy() {
-	case config.ShareSticky:
-		first = max(slices.IndexFunc(ms, func(m member) bool { return m.session == g.sticky.Load() }), 0)
-	case config.ShareHashTopic:
-		eachByHash(ms, m.Key, try)
-		return
-	case config.ShareHashClient:
-		eachByHash(ms, m.Publisher, try)
-		return
-	default:
-		first = int(g.turn.Add(1) % uint32(len(ms)))
-	}
-	for i := range ms {
-		if try((first+i)%len(ms)) == hasRoom {
-			return
-		}
-	}
-}
-
-// eachByHash begins with the member to which the key belongs, which changes for few keys when members come and go;
-// if that one cannot take the message, the next one replaces it.
-func eachByHash(ms []member, key string, try func(i int) standing) {
-	owner, highest := 0, uint64(0)
-	for i := range ms {
-		if h := slot.Hash(key, ms[i].session.ClientID()); h >= highest {
-			owner, highest = i, h
-		}
-	}
-	if try(owner) >= connected { // whether it has room or not: its keys keep their order
-		return
-	}
-	for i := 1; i < len(ms); i++ {
-		if try((owner+i)%len(ms)) == hasRoom {
-			return
-		}
-	}
-}
-
-// standing is how well a session can take a message, best last.
-type standing int8
-
-const (
-	none standing = iota // it cannot
-	away
-	connected
-	hasRoom
-)
-
-func (c *Client) standing(qos uint8) standing {
-	switch {
-	case !c.IsConnected() && (qos == 0 || c.Expiry() == 0):
-		return none
-	case !c.IsConnected():
-		return away
-	case c.full.Load() || c.HasBacklog():
-		return connected
-	}
-	return hasRoom
 }
 
 // listShared returns the messages from an ID on that came by shared subscriptions, oldest first, and the ID after the last. A message of
