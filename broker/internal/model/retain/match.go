@@ -28,12 +28,15 @@ func (s *Store) Match(filter string, after Cursor, limit int) (page []*message.M
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	f := parse(filter)
-	from := f.first()
+	from := first(filter)
 	if compare(from, after.from) < 0 {
 		from = after.from
 	}
 	w := walk{stored: &s.topics, staged: &s.staged, at: s.topics.seek(from), atStaged: s.staged.seek(from)}
+	if w.item() == nil { // spares the allocations of parse
+		return nil, Cursor{}, false
+	}
+	f := parse(filter)
 	for looks, size := limit*looksPerMatch, 0; ; looks-- {
 		it := w.item()
 		if it == nil {
@@ -98,14 +101,16 @@ type scan struct {
 
 func parse(filter string) *scan { return &scan{levels: strings.Split(filter, "/")} }
 
-// first returns the place of the first possible match.
-func (s *scan) first() string {
-	for i, l := range s.levels {
-		if l == "+" || l == "#" {
-			return strings.Join(s.levels[:i], "/")
+// first returns the place of the first possible match: the levels before the first wildcard.
+func first(filter string) string {
+	at := 0
+	for level := range strings.SplitSeq(filter, "/") {
+		if level == "+" || level == "#" {
+			return filter[:max(at-1, 0)]
 		}
+		at += len(level) + 1
 	}
-	return strings.Join(s.levels, "/")
+	return filter
 }
 
 type sight uint8

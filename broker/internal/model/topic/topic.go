@@ -64,14 +64,14 @@ func CheckFilter(filter string, maxLevels int) error {
 	if err := checkText(filter, maxLevels); err != nil {
 		return fmt.Errorf("topic filter %w", err)
 	}
-	for rest, more := filter, true; more; {
-		var level string
-		level, rest, more = strings.Cut(rest, "/")
+	for i := range len(filter) {
+		c, last := filter[i], i == len(filter)-1
 		switch {
-		case level == "#" && more:
-			return errors.New("topic filter has '#' before its last level") // [MQTT-4.7.1-2]
-		case len(level) > 1 && strings.ContainsAny(level, "+#"):
+		case c != '+' && c != '#':
+		case i > 0 && filter[i-1] != '/' || !last && filter[i+1] != '/':
 			return errors.New("topic filter has a wildcard that is not a whole level") // [MQTT-4.7.1-2], [MQTT-4.7.1-3]
+		case c == '#' && !last:
+			return errors.New("topic filter has '#' before its last level") // [MQTT-4.7.1-2]
 		}
 	}
 	return nil

@@ -94,6 +94,10 @@ func (r *replay) sendPage(filter string, p *replaying) (more bool) {
 		defer order.paging.Unlock()
 	}
 	page, next, more := r.conn.session.Retained(filter, p.at, replayPage)
+	if len(page) == 0 {
+		p.at, p.queued = next, false
+		return more
+	}
 	if size := r.conn.session.RetainedBytes(page); size > max(promised, budget.SmallDelivery) {
 		if !r.conn.Account().MayDeliver(size - promised) {
 			p.lacks = size
