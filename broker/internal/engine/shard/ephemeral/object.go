@@ -75,6 +75,7 @@ func (r *Ref) Begin(o Object, first Record) {
 	r.node.mu.Lock()
 	r.node.objects[r.ID] = r
 	r.node.mu.Unlock()
+	r.counted.Store(false) // SendCounts may have missed the object
 	r.sendLocked(first)
 }
 
@@ -195,7 +196,7 @@ func (r *Ref) NoteCounts() {
 	}
 	r.node.mu.Lock()
 	defer r.node.mu.Unlock()
-	r.node.counted = append(r.node.counted, r)
+	r.node.counted = append(r.node.counted, r.ID)
 }
 
 // SendCounts sends the counts that have changed. It is called about once a second.
@@ -204,7 +205,11 @@ func (n *Node) SendCounts() {
 	changed := n.counted
 	n.counted = nil
 	n.mu.Unlock()
-	for _, r := range changed {
+	for _, id := range changed {
+		r := n.ref(id)
+		if r == nil {
+			continue
+		}
 		r.counted.Store(false)
 		r.mu.Lock()
 		if r.announced && len(n.view.Load().peers) > 0 {
