@@ -250,7 +250,7 @@ func (b *Buffer) readFirst(fd uintptr) (int, error) {
 	}
 	b.end = n
 	b.borrow()
-	b.end = 0 // the caller adds all bytes
+	b.end = 0                                                // the caller adds all bytes
 	if more, err := socket.Read(fd, b.buf[n:]); err == nil { // otherwise the next read fails
 		n += more
 	}
