@@ -3,6 +3,8 @@ package endpoint
 import (
 	"log/slog"
 	"runtime"
+
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A connection whose peer sends nothing is parked: its goroutine ends, with its stack of several kilobytes, and another goroutine
@@ -71,6 +73,7 @@ func (c *Conn) wake() {
 }
 
 func (c *Conn) resume() {
+	defer crash.Contain(c)
 	GrowStack()
 	c.serve()
 }
