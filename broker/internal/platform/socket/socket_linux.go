@@ -16,7 +16,7 @@ func Write(fd uintptr, b []byte) (n int, err error) {
 	return call(syscall.SYS_SENDTO, fd, b, syscall.MSG_NOSIGNAL)
 }
 
-// call makes a system call of sockets. Unlike read(2) and write(2), those skip the kernel's checks and notifications for files.
+// call makes a socket system call. Unlike read(2) and write(2), such calls skip the kernel's checks and notifications for files.
 func call(number, fd uintptr, b []byte, flags uintptr) (int, error) {
 	for {
 		n, _, e := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), flags, 0, 0)

@@ -89,7 +89,7 @@ type Node struct {
 
 	mu      sync.RWMutex
 	objects map[uint64]*Ref // guarded by mu; this node's, by id
-	counted []uint64        // guarded by mu; the ids of those whose counts the peers lack. Pointers would keep ended objects alive
+	counted []uint64        // guarded by mu; the ids of objects whose counts the peers lack. Pointers would keep ended objects alive
 }
 
 // A view has the leases between which the node has streams. It is immutable.

@@ -2,8 +2,8 @@ package outbox
 
 import "sync"
 
-// buffers are those of boxes that are idle now; a box that has something to write borrows one, so that a burst does not
-// have to grow its own.
+// buffers holds the buffers of idle outboxes. An outbox that has something to write borrows a buffer, so that it need not
+// grow a new buffer for each burst.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // biggestKept is the largest buffer that is kept for reuse.
