@@ -214,7 +214,7 @@ func failover(signal syscall.Signal) func(*site, work) (figures, error) {
 			s.progress("trial %d of %d: %.3f s", trial+1, w.trials, pauses[trial])
 		}
 		slices.Sort(pauses)
-		return figures{medianPause: pauses[len(pauses)/2], longestPause: slices.Max(pauses)}, nil
+		return figures{medianPause: middle(pauses), longestPause: slices.Max(pauses)}, nil
 	}
 }
 

@@ -21,6 +21,16 @@ func TestIntervalIsWilcoxons(t *testing.T) {
 	}
 }
 
+func TestMedianOfEvenRoundsIsBetweenTheMiddleOnes(t *testing.T) {
+	rounds := []figures{{rate: 8}, {rate: 1}, {rate: 4}, {rate: 2}}
+	if got := median(rounds, rate, show); got != "3.00" {
+		t.Errorf("the median of 1, 2, 4 and 8 is %s, want 3.00", got)
+	}
+	if got, want := showRatios([]float64{1, 2, 4, 8}), "3 (1 to 8)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestComparisonResolvesFivePercentDespiteOutliers(t *testing.T) {
 	r, w := newResults(), work{name: "pairs"}
 	for round := range 20 {

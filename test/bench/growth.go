@@ -126,7 +126,7 @@ func (g *growth) measureRow(r row) (figures, error) {
 	medians := figures{}
 	for name := range rounds[0] {
 		v := slices.Sorted(slices.Values(values(rounds, name)))
-		medians[name] = v[len(v)/2]
+		medians[name] = middle(v)
 	}
 	return medians, nil
 }

@@ -22,12 +22,17 @@ func estimateRatio(ratios []float64) interval {
 		}
 	}
 	slices.Sort(means)
-	v := interval{estimate: means[len(means)/2], high: math.Inf(1)}
+	v := interval{estimate: middle(means), high: math.Inf(1)}
 	if n := float64(len(ratios)); n >= minRounds {
 		outside := int(n*(n+1)/4 - 1.96*math.Sqrt(n*(n+1)*(2*n+1)/24)) // the normal approximation of the test's critical value
 		v.low, v.high = means[outside], means[len(means)-1-outside]
 	}
 	return v
+}
+
+// middle returns the median of sorted values.
+func middle(sorted []float64) float64 {
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 // inverse returns the interval of the inverse ratio.

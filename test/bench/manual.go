@@ -210,7 +210,7 @@ func readableRatio(v []float64, withRange bool) string {
 		return show(ratio)
 	}
 	if !withRange || len(v) == 1 {
-		return one(v[len(v)/2])
+		return one(middle(v))
 	}
-	return fmt.Sprintf("%s (%s to %s)", one(v[len(v)/2]), one(v[0]), one(v[len(v)-1]))
+	return fmt.Sprintf("%s (%s to %s)", one(middle(v)), one(v[0]), one(v[len(v)-1]))
 }

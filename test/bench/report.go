@@ -115,7 +115,7 @@ func median(rounds []figures, f figure, format func(float64) string) string {
 		return ""
 	}
 	slices.Sort(v)
-	return format(v[len(v)/2])
+	return format(middle(v))
 }
 
 func values(rounds []figures, f figure) (v []float64) {
@@ -157,7 +157,7 @@ func showRatios(v []float64) string {
 		return ""
 	}
 	digits := func(v float64) string { return fmt.Sprintf("%.3g", v) }
-	return fmt.Sprintf("%s (%s to %s)", digits(v[len(v)/2]), digits(v[0]), digits(v[len(v)-1]))
+	return fmt.Sprintf("%s (%s to %s)", digits(middle(v)), digits(v[0]), digits(v[len(v)-1]))
 }
 
 // line is one result as it comes.
