@@ -24,8 +24,8 @@ func TestEveryRowRunsAtATinySize(t *testing.T) {
 			const usual, n = 2, 20
 			err := g.withTrial(r.name, usual, n, func(trial *trial) error {
 				c, err := trial.measure(r)
-				if err == nil && (c.confirm == 0 || c.declare == 0 || c.read == 0) {
-					t.Errorf("the bystander made no requests, or the broker read nothing: %#v", c)
+				if err == nil && (c.confirm == 0 || c.declare == 0 || c.payload > 0 && c.read == 0) {
+					t.Errorf("the bystander made no requests, or the broker read no file for its payloads: %#v", c)
 				}
 				return err
 			})

@@ -231,7 +231,7 @@ type Usage struct {
 	CPU      time.Duration
 	Resident int64 // bytes of memory
 	Peak     int64 // the same at its highest since ResetPeak, the sum over the processes
-	Read     int64 // bytes that system calls have read, from files and sockets
+	Read     int64 // bytes that system calls have read. The kernel leaves out recvfrom, with which Turnstone reads its clients
 	// Written is bytes that the device of the broker's directory has written for all processes: /proc/PID/io counts whole
 	// folios, of up to a megabyte, for each byte that is changed in them.
 	Written int64
