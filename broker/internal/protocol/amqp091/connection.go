@@ -123,7 +123,7 @@ func (c *connection) handleRead() {
 			c.flush()
 			c.In.Yield()
 		}
-		if n, err := c.publishRepeated(c.In.Unread()); n > 0 {
+		if n, err := c.publishWhole(c.In.Unread()); n > 0 {
 			c.In.Take(n)
 			if err != nil {
 				c.handleError(c.current.number, toError(err, frame.BasicPublishID))

@@ -63,7 +63,7 @@ func (c *content) next() string {
 	return "body"
 }
 
-// handleBasicPublish takes a basic.publish, whose content follows. One that equals the last takes publishRepeated instead.
+// handleBasicPublish takes a basic.publish, whose content follows. One that equals the last takes publishWhole instead.
 func (in *incoming) handleBasicPublish(f frame.Frame) error {
 	if err := in.last.decode(f); err != nil {
 		return err

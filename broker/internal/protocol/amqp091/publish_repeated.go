@@ -32,23 +32,28 @@ func (l *lastPublish) decode(f frame.Frame) error {
 	return err
 }
 
-// publishRepeated publishes a message whose method is the last one of the current channel, if src begins with all of its
-// frames and nothing is unusual about them; zero otherwise. An error is one of the channel's method.
-func (c *connection) publishRepeated(src []byte) (n int, err error) {
+// publishWhole publishes a message whose method is the last one of the current channel, if src begins with all of its
+// remaining frames and nothing is unusual about them; zero otherwise. An error is one of the channel's method.
+func (c *connection) publishWhole(src []byte) (n int, err error) {
 	ch := c.current
-	if ch == nil || c.state != open || ch.ending || ch.in.content.awaited() {
+	if ch == nil || c.state != open || ch.ending || ch.in.content.step == body {
 		return 0, nil
 	}
-	method := ch.in.last.frame
-	if len(method) == 0 || !bytes.HasPrefix(src, method) {
-		return 0, nil
+	var method []byte // empty if it has been handled
+	if !ch.in.content.awaited() {
+		if method = ch.in.last.frame; len(method) == 0 || !bytes.HasPrefix(src, method) {
+			return 0, nil
+		}
 	}
-	p, body, n := frame.CutContent(src[len(method):], ch.number, c.frameMax)
-	if n == 0 || int64(len(body)) > c.Config.Limits.MessageBytes {
+	p, payload, n := frame.CutContent(src[len(method):], ch.number, c.frameMax)
+	if n == 0 || int64(len(payload)) > c.Config.Limits.MessageBytes {
 		return 0, nil
 	}
 	ch.in.submitBeforeWait()
-	return len(method) + n, ch.in.publishMessage(p, body, false)
+	if len(method) == 0 {
+		ch.in.endContent()
+	}
+	return len(method) + n, ch.in.publishMessage(p, payload, false)
 }
 
 // route returns where the last method leads, and its further keys.
