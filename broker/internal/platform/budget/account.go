@@ -40,7 +40,7 @@ func (a *Account) propagate(n int64) {
 	b := a.owner.budget
 	a.owner.used.Add(n)
 	if a.source != nil {
-		a.source.used.Add(n)
+		a.source.addToSource(n)
 	}
 	b.byKind[a.kind].Add(n)
 	b.used.Add(n)

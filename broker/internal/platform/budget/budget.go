@@ -60,6 +60,7 @@ const Unauthenticated = "\x00"
 type Budget struct {
 	limit   func() int64
 	used    atomic.Int64
+	allowed atomic.Int64 // what all sources hold within their allowances; see arrival.go
 	byKind  [kinds]atomic.Int64
 	refused [kinds]atomic.Uint64
 	waiters waiters
@@ -78,10 +79,11 @@ type ownerKey struct {
 // An owner is a user or a virtual host.
 type owner struct {
 	ownerKey
-	budget   *Budget
-	used     atomic.Int64
-	accounts int // guarded by Budget.mu
-	line     line
+	budget    *Budget
+	used      atomic.Int64
+	allowance int64 // of a source; it does not follow the limit, so that Budget.allowed gets back what it was given
+	accounts  int   // guarded by Budget.mu
+	line      line
 }
 
 // New returns a budget. The limit is in bytes, and may change.
@@ -100,7 +102,7 @@ func (b *Budget) join(key ownerKey) *owner {
 	defer b.mu.Unlock()
 	o := b.owners[key]
 	if o == nil {
-		o = &owner{ownerKey: key, budget: b}
+		o = &owner{ownerKey: key, budget: b, allowance: b.limit() / sourceFraction}
 		b.owners[key] = o
 	}
 	o.accounts++

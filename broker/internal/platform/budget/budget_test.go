@@ -111,6 +111,36 @@ func TestOneAddressCannotLockOthersOut(t *testing.T) {
 	}
 }
 
+// TestArrivalsWhenNothingIsFree: one address has used up the share of arrivals, and then what is never refused fills the budget.
+func TestArrivalsWhenNothingIsFree(t *testing.T) {
+	b := newBudget()
+	var all []*Account
+	fill := func(address byte) (bytes int64) {
+		a := b.OpenArrival(&net.TCPAddr{IP: net.IPv4(127, 0, 0, address)})
+		all = append(all, a)
+		for a.Take(smallRequest, "a connection") == nil {
+			bytes += smallRequest
+		}
+		return bytes
+	}
+	fill(1)
+	b.Open(Sessions, "ann").Add(b.Limit() - b.Used())
+	for range 2 {
+		if got := fill(2); got != b.Limit()/sourceFraction {
+			t.Fatalf("another address gets %d bytes", got)
+		}
+		for address := range byte(100) {
+			fill(3 + address)
+		}
+		if got, want := b.Used()-b.Limit(), b.Limit()/ofAllSources-b.Limit()/sourceFraction; got != want {
+			t.Errorf("a hundred addresses overdraw the budget by %d bytes, want %d", got, want)
+		}
+		for _, a := range all[1:] {
+			a.Close()
+		}
+	}
+}
+
 func TestUserAtItsLimitCanStillConsume(t *testing.T) {
 	b := newBudget()
 	fillUser(b, "ann")
