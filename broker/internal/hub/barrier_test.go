@@ -142,13 +142,12 @@ func TestCatchUpOutlastsAnElection(t *testing.T) {
 // TestNodeThatCannotApplyLosesItsLease: it holds up one barrier, and gets no lease until it has caught up.
 func TestNodeThatCannotApplyLosesItsLease(t *testing.T) {
 	const away = 10 * time.Second
-	padding := strings.Repeat(" ", 20<<10) // with less, a snapshot would fit into the reserve of the full disk, and relieve the node
 	for name, disturb := range map[string]func(*failover, *failoverNode){
 		"hung disk": func(_ *failover, n *failoverNode) { n.hang(away) },
 		"full disk": func(f *failover, n *failoverNode) {
 			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 			for range 30 {
-				f.nodes[0].retain("t", padding)
+				f.nodes[0].retain("t", strings.Repeat(" ", 20<<10))
 			}
 			time.AfterFunc(away, n.faults.Clear)
 		},
@@ -165,13 +164,13 @@ func TestNodeThatCannotApplyLosesItsLease(t *testing.T) {
 					reason = "disk does not answer"
 				}
 				disturb(f, n)
-				leader.retain("t", "first"+padding)
+				leader.retain("t", "first")
 				f.takes(maxBarrier, "the first barrier", func() { leader.awaitVisible("t") })
 				for i := range 12 {
 					if _, err := n.hub.Node().Outage(); err == nil || !strings.Contains(err.Error(), reason) {
 						f.Fatalf("outage: %v", err)
 					}
-					leader.retain("t", fmt.Sprint(i, padding))
+					leader.retain("t", fmt.Sprint(i, strings.Repeat(" ", 20<<10)))
 					f.takes(0, "a later barrier", func() { leader.awaitVisible("t") })
 					time.Sleep(500 * time.Millisecond)
 				}
