@@ -146,6 +146,7 @@ func TestNodeThatCannotApplyLosesItsLease(t *testing.T) {
 		"hung disk": func(_ *failover, n *failoverNode) { n.hang(away) },
 		"full disk": func(f *failover, n *failoverNode) {
 			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
+			n.faults.Inject(vfstest.Fault{Op: vfstest.OpWrite, Name: ".received", Err: syscall.ENOSPC}) // or a snapshot lets it catch up
 			for range 30 {
 				f.nodes[0].retain("t", strings.Repeat(" ", 20<<10))
 			}
