@@ -37,6 +37,7 @@ type proposal[S State] struct {
 	entry       []byte    // empty when it has no durable records
 	buffer      *[]byte   // of entry, from the pool
 	hasMessages bool      // the entry holds messages
+	promised    bool      // see raftgroup.Proposal
 	enqueues    bool      // its actions enqueue messages, durable or not
 	urgent      bool      // a caller waits for it; see lazyInterval
 	due         time.Time // when it becomes urgent; zero until finish has left it waiting
@@ -221,6 +222,9 @@ func (p *Pipeline[S]) HasRecords() bool { return p.open != nil && len(p.open.ent
 // SetHasMessages marks the last record as one with messages: when the disk is full, such entries are refused.
 func (p *Pipeline[S]) SetHasMessages() { p.building().hasMessages = true }
 
+// Promise marks the entry that is being built as raftgroup.Proposal.Promised.
+func (p *Pipeline[S]) Promise() { p.building().promised = true }
+
 // OnCommit adds an action to the entry that is being built; a caller waits for it.
 func (p *Pipeline[S]) OnCommit(a Action[S]) {
 	p.OnLazyCommit(a)
@@ -272,7 +276,7 @@ func (p *Pipeline[S]) Propose(now int64) {
 	p.open = nil
 	p.flight = append(p.flight, o)
 	if len(o.entry) > 0 {
-		err := p.group.Propose(raftgroup.Proposal{Data: o.entry, Essential: !o.hasMessages, Durability: o.durability, Tag: o})
+		err := p.group.Propose(raftgroup.Proposal{Data: o.entry, Essential: !o.hasMessages, Promised: o.promised, Durability: o.durability, Tag: o})
 		if err == nil {
 			p.reuse(o)
 			return

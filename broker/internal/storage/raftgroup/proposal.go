@@ -17,6 +17,9 @@ type Proposal struct {
 	Data []byte // copied; not empty
 	// Essential entries free space or are small and necessary: they are accepted when the disk is full.
 	Essential bool
+	// Promised entries have requests that were admitted while the disk had room. If it has become full since, a leader that can hand
+	// over to a member with room stores them in its reserve.
+	Promised bool
 	// Durability is required before the entry is committed. Only a group without peers relaxes it.
 	Durability journal.Durability
 	Tag        any // for Machine.Apply or Dropped; not nil
@@ -89,10 +92,15 @@ func (ps *proposals) admit(p Proposal) error {
 		return ErrNotLeading
 	case len(p.Data) > maxBytes: // the journal would refuse it, and that ends the group
 		return fmt.Errorf("%d bytes are more than the %d that storage.segmentBytes leaves: %w", len(p.Data), maxBytes, journal.ErrTooLarge)
-	case !p.Essential:
-		return ps.g.store.CheckSpace()
+	case p.Essential:
+		return nil
 	}
-	return nil
+	s := ps.g.store
+	err := s.CheckSpace()
+	if err != nil && p.Promised && ps.g.HasPeers() && !s.Shortage() && s.hasReserve(len(p.Data)) {
+		return nil
+	}
+	return err
 }
 
 // offer passes a proposal to raft, and reports whether raft took it. A leader that is being removed proposes nothing: it

@@ -67,6 +67,36 @@ func TestFullMajorityCommitsEssentialEntries(t *testing.T) {
 	s.commit("-a")
 }
 
+func TestPromisedEntriesUseTheReserve(t *testing.T) {
+	s := newStage(t, 3, raftgroup.Options{})
+	leader := s.member(1)
+	s.commit("a")
+	leader.fill()
+	promised := func(text string) error {
+		p := proposal(text)
+		p.Promised = true
+		return leader.Propose(p)
+	}
+	if err := leader.Propose(proposal("b")); !errors.Is(err, journal.ErrFull) {
+		t.Errorf("without a promise: %v", err)
+	}
+	leader.store.SetShortage(true)
+	if err := promised("c"); !errors.Is(err, journal.ErrFull) {
+		t.Errorf("in a shortage, which needs the reserve: %v", err)
+	}
+	leader.store.SetShortage(false)
+	accepted := 0
+	for _, text := range padded(100, segmentBytes/8) {
+		if promised(text) == nil {
+			accepted++
+		}
+		s.tick(1)
+	}
+	if left := leader.journal.SpaceWhenFull(); accepted == 0 || accepted == 100 || left < segmentBytes*3/4 {
+		t.Errorf("%d entries were accepted, and have left %d bytes", accepted, left)
+	}
+}
+
 func TestShortageLeavesRoomForVotes(t *testing.T) {
 	s := newStage(t, 3, raftgroup.Options{})
 	s.member(3).fill()

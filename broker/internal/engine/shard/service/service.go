@@ -46,6 +46,7 @@ type service struct {
 
 	repeating int       // watermarks of a refused entry that are not written again yet; requests are dropped meanwhile
 	fullSince time.Time // see handsOver
+	promising bool      // see promise
 
 	revision uint64 // up to which the shard has the queues of the catalogue
 	awaits   bool   // a goroutine waits for a later one
@@ -161,7 +162,8 @@ func (a *agent) admit(now int64, e *shardrpc.Envelope) {
 	} else if _, changes := shardrpc.Unwrap(e.Request).(*shardrpc.Change); changes || shardrpc.Stores(e.Request) {
 		v.shard.MakeRoom(now, e.Request.Size())
 	}
-	if v.repeating > 0 || shardrpc.Stores(e.Request) && v.handsOver() {
+	stores := shardrpc.Stores(e.Request)
+	if v.repeating > 0 || stores && v.handsOver() {
 		a.dropped = true
 		return
 	}
@@ -172,12 +174,15 @@ func (a *agent) admit(now int64, e *shardrpc.Envelope) {
 		a.reportGap(e.Number)
 	case sequence.Admitted:
 		a.beyondGap = 0
-		if shardrpc.Stores(e.Request) {
+		if stores {
 			a.stores = append(a.stores, e.Number)
 		}
 		a.watermark.Last, a.watermark.Received = e.Number, e.Received
 		a.mark()
-		if a.carryOut(now, e); alone || v.shard.Full() {
+		v.promising = stores && v.fullSince.IsZero()
+		a.carryOut(now, e)
+		v.promise()
+		if v.promising = false; alone || v.shard.Full() {
 			v.shard.Propose(now)
 		}
 	}
@@ -273,9 +278,18 @@ func (v *service) handsOver() bool {
 	return time.Since(v.fullSince) < handOverTimeout
 }
 
+// promise lets the entry that is being built use the reserve, if the request that is being carried out has found room. The disk may become
+// full before the entry is proposed, and it is then too late to leave the request to a successor.
+func (v *service) promise() {
+	if v.promising && v.shard.HasRecords() {
+		v.shard.Promise()
+	}
+}
+
 // Proposing ends the entry that is being built with the watermarks of its requests.
 func (v *service) Proposing(now int64) {
 	s := v.shard
+	v.promise() // a large request fills several entries
 	clear(v.proposed)
 	v.proposed = v.proposed[:0]
 	for _, a := range v.agents {
