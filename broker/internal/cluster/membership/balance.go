@@ -26,10 +26,15 @@ func (v *View) Handovers(member uint64) (all []Transfer) {
 	return all
 }
 
+// firstMovable is the first group that moves for balance. Group 0 does not: each new leader of the metadata begins the timeouts of the leases
+// anew. If a member that is unfit every other second got it back each time, a member that hangs would never lose its lease, and all
+// barriers would wait for it. A member with a surplus always leads a shard that it can give away instead.
+const firstMovable = 1
+
 // Balance returns the next transfer towards leaderships that are spread evenly over the fit voters, if they are not.
 func (v *View) Balance() (Transfer, bool) {
 	led := v.leaderships()
-	for g := range v.Groups {
+	for g := firstMovable; g < v.Groups; g++ {
 		from, leader := v.Leader(g)
 		if leader == nil || !leader.Stable {
 			continue
@@ -50,7 +55,7 @@ func (v *View) Relief(member uint64) (all []Transfer) {
 	if led[member] < share+minSurplus {
 		return nil
 	}
-	for g := range v.Groups {
+	for g := firstMovable; g < v.Groups; g++ {
 		if id, leader := v.Leader(g); id != member || !leader.Stable || led[member] <= share {
 			continue
 		}

@@ -38,7 +38,7 @@ func TestRelief(t *testing.T) {
 		name   string
 		groups int // that member 1 leads; the others lead none
 		unfit  bool
-		want   []uint64 // the successors, by group
+		want   []uint64 // the successors, by group from 1 on
 	}{
 		{"a small surplus stays", 5, false, nil},
 		{"a large surplus is spread", 6, false, []uint64{2, 3, 2, 3}},
@@ -51,7 +51,7 @@ func TestRelief(t *testing.T) {
 		}
 		var want []membership.Transfer
 		for g, to := range c.want {
-			want = append(want, membership.Transfer{Group: g, From: 1, To: to})
+			want = append(want, membership.Transfer{Group: g + 1, From: 1, To: to})
 		}
 		if got := v.Relief(1); !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", c.name, got, want)
@@ -71,6 +71,9 @@ func TestBalanceSpreadsLeaderships(t *testing.T) {
 			led := []int{1: count, 5: 0}
 			for range count {
 				if next, ok := v.Balance(); ok {
+					if next.Group == 0 {
+						t.Errorf("%d groups on %d members: the metadata moves for balance", count, n)
+					}
 					v.set(next.Group, next.To, all)
 					led[next.From]--
 					led[next.To]++
