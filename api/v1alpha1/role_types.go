@@ -27,13 +27,13 @@ type RoleSpec struct {
 	// +optional
 	Name string `json:"name,omitempty"`
 	// Users are the names in the broker of the users that have the role; * stands for any text, so that sensor-* is every user whose
-	// name begins so.
-	// +kubebuilder:validation:MinItems=1
+	// name begins so. A role that only the grants of login sources give needs none.
+	// +optional
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=255
 	// +listType=set
-	Users []string `json:"users"`
+	Users []string `json:"users,omitempty"`
 	// Priority decides between the topic rules of several roles: those of the highest are evaluated first, then those of the smaller name.
 	// +optional
 	Priority int32 `json:"priority,omitempty"`

@@ -74,7 +74,7 @@ var _ = DescribeTable("an object that breaks a rule is refused with the rule's s
 	Entry(nil, "Queue", "vhost", `{brokerRef: {name: b}, vhost: ""}`, "should be at least 1 chars long"),
 	Entry(nil, "Binding", "nosource", "{brokerRef: {name: b}, destination: q}", "spec.source: Required value"),
 	Entry(nil, "Role", "nothing", "{brokerRef: {name: b}, users: ['*']}", "the role allows nothing: set topics, configure, write or read"),
-	Entry(nil, "Role", "nobody", "{brokerRef: {name: b}, users: [], read: a}", "should have at least 1 items"),
+	Entry(nil, "Role", "nameless", "{brokerRef: {name: b}, users: [''], read: a}", "should be at least 1 chars long"),
 	Entry(nil, "Role", "mute", "{brokerRef: {name: b}, users: ['*'], topics: [{filter: a, deny: true}]}", "a topic rule must have an action: set publish or subscribe"),
 	Entry(nil, "TopicPolicy", "nothing", "{brokerRef: {name: b}}", "filter, queues or autoSubscribe must be set: the policy would cover nothing"),
 	Entry(nil, "TopicPolicy", "nofilter", "{brokerRef: {name: b}, queues: {pattern: a}, maxQoS: 1}", "publishers, subscribers, rewrite and the limits of messages need a filter to select the topics"),

@@ -11,7 +11,8 @@ import (
 // expressions over names as in PermissionSpec; a role whose topic rules allow publishing or subscribing needs none of them
 // for the exchange of MQTT.
 type RoleSpec struct {
-	// Users are patterns of the names of the users that have the role; * stands for any text.
+	// Users are patterns of the names of the users that have the role; * stands for any text. They do not match the users of login
+	// sources, which get roles by the grants of their source.
 	Users []string `json:"users"`
 	// Priority decides between the rules of several roles: those of the highest come first, then those of the smaller name.
 	Priority  int    `json:"priority,omitempty"`
@@ -68,9 +69,6 @@ const (
 
 // Check returns an error if a role is invalid. It does not check its regular expressions and the form of its filters.
 func (s *RoleSpec) Check() error {
-	if len(s.Users) == 0 {
-		return errors.New("users: must name the role's users; * is every user")
-	}
 	if len(s.Users) > maxRoleUsers {
 		return fmt.Errorf("users: %d patterns are more than %d: write * for a part of the names", len(s.Users), maxRoleUsers)
 	}

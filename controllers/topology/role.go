@@ -7,7 +7,7 @@ import (
 
 func role(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1alpha1.Role).Spec
-	spec := object.RoleSpec{Users: s.Users, Priority: int(s.Priority), Configure: s.Configure, Write: s.Write, Read: s.Read}
+	spec := object.RoleSpec{Users: append([]string{}, s.Users...), Priority: int(s.Priority), Configure: s.Configure, Write: s.Write, Read: s.Read}
 	for _, r := range s.Topics {
 		spec.Topics = append(spec.Topics, object.RoleRule{Filter: r.Filter, Publish: r.Publish, Subscribe: r.Subscribe, Deny: r.Deny})
 	}

@@ -88,7 +88,7 @@ func (r *roles) with(own *permission, user string) *permission {
 
 func (r *roles) of(user string) (out []*role) {
 	for _, role := range r.list {
-		if role.users.admit(user) {
+		if len(role.users) > 0 && role.users.admit(user) {
 			out = append(out, role)
 		}
 	}

@@ -211,13 +211,12 @@ spec:
               users:
                 description: |-
                   Users are the names in the broker of the users that have the role; * stands for any text, so that sensor-* is every user whose
-                  name begins so.
+                  name begins so. A role that only the grants of login sources give needs none.
                 items:
                   maxLength: 255
                   minLength: 1
                   type: string
                 maxItems: 1000
-                minItems: 1
                 type: array
                 x-kubernetes-list-type: set
               vhost:
@@ -239,7 +238,6 @@ spec:
                   rule: '''''.matches(self) ? true : true'
             required:
             - brokerRef
-            - users
             type: object
             x-kubernetes-validations:
             - message: 'brokerRef cannot be changed: delete and recreate the object'

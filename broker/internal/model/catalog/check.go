@@ -242,6 +242,9 @@ func checkRole(s *object.RoleSpec) error {
 	if err := checkAccess("", s.Configure, s.Write, s.Read); err != nil {
 		return err
 	}
+	if s.Users == nil {
+		s.Users = []string{} // readers expect a list
+	}
 	for i, r := range s.Topics {
 		if err := topic.CheckFilter(r.Filter, 0); err != nil {
 			return fmt.Errorf("topics[%d].filter: %w", i, err)

@@ -23,6 +23,10 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		if bytes.Contains(o.Spec, []byte(`"noAccess"`)) && Stored[object.PermissionSpec](o).NoAccess { // a checkpoint need not decode them all
 			return feature.Parameters, "a topic permission without a permission"
 		}
+	case object.KindRole:
+		if len(Stored[object.RoleSpec](o).Users) == 0 { // older versions would give it to every user
+			return feature.Parameters, "a role without users"
+		}
 	case object.KindOperatorPolicy:
 		if Stored[object.PolicySpec](o).Definition["overflow"] != nil {
 			return feature.Parameters, "overflow in an operator policy"

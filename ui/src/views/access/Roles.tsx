@@ -85,10 +85,9 @@ function EditRole({ role }: { role?: Role }) {
       <JsonField
         label="Users"
         name="users"
-        required
         initial={role?.spec.users}
         placeholder='["pump-*"]'
-        hint="A JSON array of names, in which * stands for any text."
+        hint="A JSON array of names, in which * stands for any text. A role that only login sources grant needs none."
       />
       <p class="muted">Regular expressions for the names of queues and exchanges. An empty one allows nothing.</p>
       <div class="row">
