@@ -126,6 +126,9 @@ type Auth struct {
 	// BootstrapUsers are created in a new data directory: a list of name, passwordFile, tags and virtualHosts. They end guest and
 	// anonymous access. Administrators among them get the new password when their file changes.
 	BootstrapUsers []BootstrapUser `json:"bootstrapUsers,omitempty"`
+	// Sources are the login sources, in the order in which they are asked: issuers of tokens, LDAP directories, certificates, and the
+	// broker's own users. Each is chosen by listener and virtual host, and maps its users to roles.
+	Sources []LoginSource `json:"sources,omitempty" live:"true"`
 }
 
 // The values of Auth.UnknownUsers.

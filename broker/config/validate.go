@@ -130,7 +130,7 @@ func (c Config) Validate() error {
 			wrong("%s: must be greater than 0", l.Name)
 		}
 	}
-	return errors.Join(append(errs, c.validateCluster()...)...)
+	return errors.Join(slices.Concat(errs, c.validateLoginSources(), c.validateCluster())...)
 }
 
 // problems are the errors in a configuration.

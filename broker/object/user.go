@@ -9,6 +9,9 @@ import (
 // Tags are the tags that open the admin API to a user. Other tags are stored, and grant nothing.
 var Tags = []string{"administrator", "monitoring", "management", "policymaker"}
 
+// IsTagOfVirtualHosts reports whether a tag applies only to the virtual hosts in which its user has a permission.
+func IsTagOfVirtualHosts(tag string) bool { return tag == "management" || tag == "policymaker" }
+
 // How the stored forms of passwords begin. The broker makes those of argon2id; RabbitMQ's come with its definitions: the
 // base64 of four bytes of salt and the sum of salt and password follows. Mosquitto's come with its password files, whose form follows:
 // 6$SALT$SUM or 7$ITERATIONS$SALT$SUM.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 
@@ -67,11 +68,11 @@ func (s *Server) listen(ctx context.Context, which func(scheme string) bool) err
 		s.bound = append(s.bound, client.Listener{Scheme: u.Scheme, Address: l.Addr().String()})
 		switch {
 		case listener.Administrative(u.Scheme):
-			s.onStop(s.sockets.ServeRequests(u.Scheme, l, &s.api, "h2", "http/1.1"))
+			s.onStop(s.sockets.ServeRequests(u.Scheme, l, httpapi.OnListener(raw, &s.api), "h2", "http/1.1"))
 		case u.Scheme == listener.MetricsScheme:
 			s.onStop(s.sockets.ServeRequests(u.Scheme, l, &s.metricsOnly))
 		default:
-			s.onStop(s.sockets.ServeClients(ctx, u.Scheme, l))
+			s.onStop(s.sockets.ServeClients(ctx, raw, l))
 		}
 	}
 	return nil

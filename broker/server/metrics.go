@@ -69,6 +69,7 @@ func (m *monitor) expose() {
 	m.exposeScrubber()
 	m.Group(m.overQueues())
 	m.Group(m.byProtocol())
+	m.Group(m.byLoginSource())
 	for _, r := range m.server.frontEnds {
 		for _, c := range r.Counters() {
 			m.Counter(c.Name, c.Help, c.Value.Load)

@@ -40,7 +40,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 			documented = append(documented, line)
 		}
 	}
-	rows = append(rows, groupRows(m.byOwner())...)
+	rows = slices.Concat(rows, groupRows(m.byOwner()), groupRows(m.byLoginSource()))
 	slices.Sort(rows)
 	rows = slices.Compact(rows) // a group is exposed only while it has samples
 	slices.Sort(documented)

@@ -38,8 +38,8 @@ func (c *settings) state() (pending []string, content string, problem error) {
 	return slices.Clone(c.pending), c.content, c.problem
 }
 
-// watchFiles applies changes of the TLS files, of the configuration file and of administrators' password files, when they
-// happen and on Reload.
+// watchFiles applies changes of the TLS files, of the configuration file, of the files of login sources and of administrators'
+// password files, when they happen and on Reload.
 func (s *Server) watchFiles(ctx context.Context) error {
 	s.onStop(background(func(stop <-chan struct{}) {
 		tick := time.NewTicker(pollInterval)
@@ -53,7 +53,7 @@ func (s *Server) watchFiles(ctx context.Context) error {
 				s.logger.Info("reload requested")
 			}
 			crash.Each(crash.Task{Logger: s.logger, Text: "files were not read again because of an internal error; please report it"},
-				s.reloadCertificates, s.settings.reload, func() { s.passwords.reload(ctx) })
+				s.reloadCertificates, s.settings.reload, s.reloadLoginSources, func() { s.passwords.reload(ctx) })
 		}
 	}))
 	return nil
@@ -148,6 +148,7 @@ func (c *settings) take(text string) (restart []string, err error) {
 func (c *settings) reconfigure(wanted config.Config) (pending []string) {
 	live, pending := config.Changed(c.server.hub.Config(), wanted)
 	c.server.hub.Reconfigure(wanted)
+	c.server.updateLoginSourcesLocked()
 	c.server.hub.Authority().Refresh()
 	c.server.level.Set(levelOf(wanted.Log.Level))
 	c.server.sockets.SetLimit(wanted.Limits.Connections)

@@ -20,7 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/loginsource"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
@@ -75,7 +75,8 @@ type Server struct {
 	expelled    *expulsion              // which ended the previous server of this process; nil for the first
 	end         context.CancelCauseFunc // begins the stop
 	hub         *hub.Hub
-	disk        *vfs.Watched // of the journal
+	logins      *loginsource.Chain // guarded by settings.mu
+	disk        *vfs.Watched       // of the journal
 	watchdog    *watchdog.Watchdog
 	scrubbed    scrub.Totals
 	directoryID string // also that of the cluster which the directory has founded
@@ -214,6 +215,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.nameRestored,
 		s.checkFounding,
 		s.openHub,
+		s.openLoginSources,
 		s.startScrubber,
 		s.awaitRoster,
 		s.provisioner.bootstrap,
@@ -285,7 +287,6 @@ func (s *Server) openHub(ctx context.Context) error {
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
 		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, Formats: formats, Selector: filter.Compiler(formats),
 		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
-		LoginSources: auth.BuiltInSources(),
 	})
 	if err != nil {
 		return s.refusal(err)

@@ -28,7 +28,7 @@ var userTable = layout[entry[object.UserSpec]]{
 func users() verb {
 	v := subject("users", "List, add, change and delete users",
 		userTable.list("users", entries[object.UserSpec](object.KindUser), nil), showUser(), addUser(), changePassword(), setUser(),
-		deleteObject(ofKind(object.KindUser), "USER", "Delete a user with its permissions, and close its connections", "rm"))
+		deleteObject(ofKind(object.KindUser), "USER", "Delete a user with its permissions, and close its connections", "rm"), clearCache())
 	v.long = "A new user has no permissions: see \"turnstone permissions\"."
 	return v
 }
@@ -56,6 +56,18 @@ func UserChanges(name string, spec object.UserSpec, vhost string, grant bool) ([
 	}
 	access, err := object.New(object.KindPermission, vhost, name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 	return []object.Change{{Object: user}, {Object: access}}, err
+}
+
+func clearCache() verb {
+	return verb{
+		use: "clear-cache", short: "Have all nodes ask their login sources again; open connections stay",
+		run: func(ctx context.Context, c *call, _ []string) error {
+			if err := c.Client.DropLoginCache(ctx); err != nil {
+				return err
+			}
+			return c.report(struct{}{}, "cleared the cache of the login sources")
+		},
+	}
 }
 
 func showUser() verb {

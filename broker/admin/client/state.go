@@ -78,6 +78,12 @@ func (c *Client) Drain(ctx context.Context) (SafeToStop, error) {
 	return ask[SafeToStop](ctx, c, http.MethodPost, "/v1/drain", nil, struct{}{})
 }
 
+// DropLoginCache has all nodes forget the cached answers and keys of their login sources.
+func (c *Client) DropLoginCache(ctx context.Context) error {
+	_, err := ask[struct{}](ctx, c, http.MethodDelete, "/v1/login-cache", nil, nil)
+	return err
+}
+
 // Undrain lets clients in again.
 func (c *Client) Undrain(ctx context.Context) (SafeToStop, error) {
 	return ask[SafeToStop](ctx, c, http.MethodDelete, "/v1/drain", nil, nil)

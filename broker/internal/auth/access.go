@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // Access is the rights of one authenticated peer in its virtual host, by the rules in force at each call. It is safe for
@@ -30,16 +31,21 @@ func (a *Access) VirtualHost() string { return a.host }
 // ClientID returns the client id of MQTT; empty for other protocols.
 func (a *Access) ClientID() string { return a.clientID }
 
-// Tags returns the user's tags now.
+// Tags returns the user's tags now. A login source for some virtual hosts gives no tag that applies to the others.
 func (a *Access) Tags() []string {
-	if s := a.authority.standing(a.principal); s.admitted {
-		return slices.Clone(s.tags)
+	s := a.authority.standing(a.principal)
+	if !s.admitted {
+		return nil
 	}
-	return nil
+	tags := slices.Clone(s.tags)
+	if s.source != nil && len(s.source.VirtualHosts) > 0 {
+		tags = slices.DeleteFunc(tags, func(tag string) bool { return !object.IsTagOfVirtualHosts(tag) })
+	}
+	return tags
 }
 
 // Same reports whether another Access is of the same peer, in the same virtual host.
-func (a *Access) Same(o *Access) bool { return a.principal == o.principal && a.host == o.host }
+func (a *Access) Same(o *Access) bool { return a.principal.is(o.principal) && a.host == o.host }
 
 // In returns the access of the same peer in a virtual host, for protocols that authenticate a peer before it names one. The
 // error is a *Denied.
@@ -60,8 +66,11 @@ func (a *Access) enter() error {
 	a.authority.mu.RLock()
 	defer a.authority.mu.RUnlock()
 	// Whether a virtual host exists that the peer may not enter is not for the peer to know.
-	switch _, exists := a.authority.hosts[a.host]; {
-	case !a.authority.standingLocked(a.principal).admitted:
+	_, exists := a.authority.hosts[a.host]
+	switch s := a.authority.standingLocked(a.principal); {
+	case s.expired:
+		return a.denied(verbConnect, "", "the credential has expired")
+	case !s.admitted:
 		return a.denied(verbConnect, "", "the user is gone")
 	case a.host == "":
 	case !exists:
@@ -188,7 +197,7 @@ func (a *Access) PublishesFreely() bool {
 
 // ignoresTopics reports whether a permission exists, and has no rules about topics.
 func (p *permission) ignoresTopics() bool {
-	return p != nil && len(p.roles) == 0 && len(p.topics) == 0 && len(p.keys) == 0
+	return p != nil && len(p.roles) == 0 && len(p.topics) == 0 && len(p.keys) == 0 && p.scopes == nil
 }
 
 // SubscribesFreely reports whether neither a topic rule, a topic permission nor a topic policy restricts the peer's
@@ -242,7 +251,7 @@ func (a *Access) MayAnything(action Action) bool {
 }
 
 func (p *permission) mayAnything(action Action) bool {
-	if p == everything || len(p.roles) > 0 {
+	if p == everything || len(p.roles) > 0 || p.rights != nil {
 		return true
 	}
 	pattern := p.spec.Read

@@ -1,8 +1,8 @@
 package auth
 
 import (
-	"context"
 	"net/netip"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
@@ -10,29 +10,29 @@ import (
 // anonymousName is the user whose permissions anonymous clients have, if there is such a user.
 const anonymousName = "anonymous"
 
-// anonymousClients is the login source for peers without a name, and with auth.unknownUsers for peers whose name is no user.
-type anonymousClients struct{}
-
-func (anonymousClients) Authenticate(_ context.Context, a *Authority, c Credentials) (Principal, error) {
-	switch {
-	case c.passwordOnly || !c.Anonymous && !a.isStranger(c):
-		return Principal{}, ErrNextSource
-	case !a.AllowsAnonymous(c.Peer):
+// identifyAnonymous identifies a peer without a name, and with auth.unknownUsers a peer whose name is no user.
+func (a *Authority) identifyAnonymous(c Credentials) (Principal, error) {
+	p := anonymousPrincipal(isLoopback(c.Peer))
+	if !a.admits(p) || !a.admitsInternal(c.Listener) {
 		return Principal{}, ErrAnonymous
 	}
-	return anonymousPrincipal(isLoopback(c.Peer)), nil
+	return p, nil
 }
 
 // isStranger reports whether a client with a name counts as anonymous, since there is no such user.
 func (a *Authority) isStranger(c Credentials) bool {
-	if a.config().Auth.UnknownUsers != config.UnknownUsersAnonymous || c.VirtualHost == "" || c.Certificate != nil {
+	if a.config().Auth.UnknownUsers != config.UnknownUsersAnonymous || c.VirtualHost == "" || c.Certificate != nil || c.passwordOnly || c.Token {
 		return false
 	}
-	u, alone := a.find(c.User)
-	return u == nil && !(alone && c.User == GuestName && c.Password == GuestName) && a.AllowsAnonymous(c.Peer)
+	return !a.isInternal(c) && a.admits(anonymousPrincipal(isLoopback(c.Peer)))
 }
 
 // AllowsAnonymous reports whether a peer may come in without a name now.
-func (a *Authority) AllowsAnonymous(peer netip.Addr) bool {
-	return a.admits(anonymousPrincipal(isLoopback(peer)))
+func (a *Authority) AllowsAnonymous(peer netip.Addr, listener string) bool {
+	return a.admits(anonymousPrincipal(isLoopback(peer))) && a.admitsInternal(listener) || a.HasAnonymousSource(listener)
+}
+
+// HasAnonymousSource reports whether a listener has a login source for peers without a name.
+func (a *Authority) HasAnonymousSource(listener string) bool {
+	return slices.ContainsFunc(a.LoginSources(), func(s *LoginSource) bool { return s.config.Anonymous != nil && s.config.ServesListener(listener) })
 }

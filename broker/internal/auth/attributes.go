@@ -32,27 +32,36 @@ func attributesOf(c *x509.Certificate) (a Attributes) {
 	return Attributes{unique.Make(values)}
 }
 
-// attributeOf returns one of object.CertificateAttributes; empty if the certificate lacks it, and for any other name.
-func attributeOf(c *x509.Certificate, name string) string {
+// attributeOf returns the first of valuesOf; empty if there is none.
+func attributeOf(c *x509.Certificate, name string) string { return first(valuesOf(c, name)) }
+
+// valuesOf returns all values of one of object.CertificateAttributes, or the subject or the issuer in the form of RFC 2253.
+func valuesOf(c *x509.Certificate, name string) (values []string) {
 	switch name {
 	case object.AttributeCommonName:
-		return c.Subject.CommonName
-	case object.AttributeOrganization:
-		return first(c.Subject.Organization)
-	case object.AttributeOrganizationalUnit:
-		return first(c.Subject.OrganizationalUnit)
-	case object.AttributeSerialNumber:
-		return fmt.Sprintf("%x", c.SerialNumber)
-	case object.AttributeDNSName:
-		return first(c.DNSNames)
-	case object.AttributeEmail:
-		return first(c.EmailAddresses)
-	case object.AttributeURI:
-		if len(c.URIs) > 0 {
-			return c.URIs[0].String()
+		if c.Subject.CommonName != "" {
+			return []string{c.Subject.CommonName}
 		}
+	case object.AttributeOrganization:
+		return c.Subject.Organization
+	case object.AttributeOrganizationalUnit:
+		return c.Subject.OrganizationalUnit
+	case object.AttributeSerialNumber:
+		return []string{fmt.Sprintf("%x", c.SerialNumber)}
+	case object.AttributeDNSName:
+		return c.DNSNames
+	case object.AttributeEmail:
+		return c.EmailAddresses
+	case object.AttributeURI:
+		for _, u := range c.URIs {
+			values = append(values, u.String())
+		}
+	case "subject":
+		return []string{c.Subject.String()}
+	case "issuer":
+		return []string{c.Issuer.String()}
 	}
-	return ""
+	return values
 }
 
 func first(names []string) string {

@@ -4,8 +4,8 @@
 // Credentials of a peer and get an Access, which they and the hub ask before every operation. An Access follows the
 // changes: a revoked right is refused from then on.
 //
-// A chain of login sources, each an Authenticator, turns credentials into a Principal. Package server chooses the chain,
-// as hub.Options.LoginSources.
+// A chain of login sources turns credentials into a Principal; see chain.go. The packages below this one verify tokens and ask
+// directories, and package loginsource keeps the chain in step with the configuration.
 //
 // Answers hold until Authority.Generation changes, so that a publisher asks once per destination and not per message.
 package auth
@@ -27,7 +27,9 @@ import (
 // Authority authenticates peers and authorizes their operations. Its methods are safe for concurrent use.
 type Authority struct {
 	config        func() *config.Config
-	sources       []Authenticator
+	chain         atomic.Pointer[[]*LoginSource]
+	lastCacheDrop atomic.Uint64
+	rights        rightsTable
 	generation    atomic.Uint64
 	verifier      *verifier
 	throttle      throttle
@@ -86,14 +88,9 @@ func (u *user) former(now time.Time) *storedPassword {
 
 type permissionKey struct{ host, user string }
 
-// New returns an authority without users. It reads the configuration in force at each decision, and asks the login sources in
-// their order. Without any it has the BuiltInSources.
-func New(config func() *config.Config, sources ...Authenticator) *Authority {
-	if len(sources) == 0 {
-		sources = BuiltInSources()
-	}
+// New returns an authority without users and without login sources. It reads the configuration in force at each decision.
+func New(config func() *config.Config) *Authority {
 	a := &Authority{
-		sources:       sources,
 		config:        config,
 		throttle:      newThrottle(),
 		guestKeys:     guestKeys{made: make(map[string]object.ScramKeys)},
@@ -107,6 +104,7 @@ func New(config func() *config.Config, sources ...Authenticator) *Authority {
 		roles:         make(map[string]*roles),
 		policies:      make(map[string]*policyList),
 	}
+	a.SetLoginSources(nil)
 	a.secret.Store(newSecret())
 	a.verifier = newVerifier(&a.secret)
 	return a
@@ -210,6 +208,8 @@ type permission struct {
 	spec   object.PermissionSpec
 	topics []rule
 	keys   []keyRule
+	scopes *hostScopes // of a credential, if they restrict routing keys
+	rights *rights     // that it was compiled from, which it keeps in their table; nil for a user of the catalogue
 
 	roles     []*role     // that the user has, in the order in which they are evaluated
 	own       *permission // the user's alone, if there are roles; nil if it has none

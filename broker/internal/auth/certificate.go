@@ -5,18 +5,14 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// certificates is the login source for peers that show a certificate and no password.
-type certificates struct{}
-
-func (certificates) Authenticate(_ context.Context, a *Authority, c Credentials) (Principal, error) {
-	hasPassword := c.passwordOnly || c.Password != "" && !c.Anonymous
-	if hasPassword || c.Certificate == nil || a.config().Auth.CertificateName == config.CertificateNone {
-		return Principal{}, ErrNextSource
-	}
+// identifyByCertificate identifies a peer that shows a certificate and no password.
+func (a *Authority) identifyByCertificate(c Credentials) (Principal, error) {
 	name := a.CertificateUser(c.Certificate)
 	p := a.principalOf(name)
 	if !a.admits(p) || c.User != "" && c.User != name || name == GuestName && a.KeepsGuest() {
@@ -42,6 +38,27 @@ func (a *Authority) CertificateUser(c *x509.Certificate) string {
 		return attributeOf(c, attribute) // config.CertificateNone is no attribute
 	}
 	return cmp.Or(c.Subject.CommonName, first(c.DNSNames), first(c.EmailAddresses))
+}
+
+// A Certificates is the Authenticator of a login source of the kind certificate.
+type Certificates config.CertificateSource
+
+// Authenticate implements Authenticator.
+func (s Certificates) Authenticate(_ context.Context, c Credentials) (Claims, error) {
+	if !c.showsCertificate() {
+		return Claims{}, ErrNextSource
+	}
+	values := func(attribute string) []string { return valuesOf(c.Certificate, attribute) }
+	names := []string{object.AttributeCommonName, object.AttributeDNSName, object.AttributeEmail, object.AttributeURI}
+	if s.Name != "" {
+		names = []string{s.Name}
+	}
+	for _, attribute := range names {
+		if name := first(values(attribute)); name != "" {
+			return Claims{User: name, Expires: c.Certificate.NotAfter, Attribute: values}, nil
+		}
+	}
+	return Claims{}, UnknownUser("the certificate has no %s", strings.Join(names, " or "))
 }
 
 // PeerCertificate returns the client's certificate if a connection showed one that a known authority signed; nil otherwise.

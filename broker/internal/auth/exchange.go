@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -12,8 +13,26 @@ import (
 // MechanismPlain is name and password in one message. [RFC 4616]
 const MechanismPlain = "PLAIN"
 
-// Mechanisms are those of SASL that an Exchange speaks, the best first.
-var Mechanisms = []string{object.ScramSHA512, object.ScramSHA256, MechanismPlain}
+// mechanisms are those of SASL that an Exchange speaks.
+var mechanisms = []string{object.ScramSHA512, object.ScramSHA256, MechanismPlain, MechanismOAuthBearer, MechanismXOAuth2}
+
+// Mechanisms returns the mechanisms of an Exchange that a listener offers, the best first. Clients choose SCRAM if it is offered, and it
+// works only for internal users. So it is not offered where another source takes passwords.
+func (a *Authority) Mechanisms(listener string) []string {
+	takesPasswords := func(s *LoginSource) bool { return s.directory != nil && s.config.ServesListener(listener) }
+	switch {
+	case a.TakesTokens(listener):
+		return []string{MechanismPlain, MechanismOAuthBearer, MechanismXOAuth2}
+	case slices.ContainsFunc(a.LoginSources(), takesPasswords):
+		return []string{MechanismPlain}
+	}
+	return []string{object.ScramSHA512, object.ScramSHA256, MechanismPlain}
+}
+
+// TakesTokens reports whether a listener has a login source for tokens.
+func (a *Authority) TakesTokens(listener string) bool {
+	return slices.ContainsFunc(a.LoginSources(), func(s *LoginSource) bool { return s.config.Token != nil && s.config.ServesListener(listener) })
+}
 
 // Exchange is an authentication in steps, as SASL has it: a message of the client goes into each, and one for the client
 // comes out of it. It does no I/O, and holds nothing that must be closed: an endpoint that gives up drops it. It belongs to
@@ -75,9 +94,11 @@ func (a *Authority) Begin(mechanism string, naming Naming) (*Exchange, error) {
 		e.steps = s
 	case MechanismPlain:
 		e.steps = &plainSteps{authority: a, naming: naming}
+	case MechanismOAuthBearer, MechanismXOAuth2:
+		e.steps = &bearerSteps{authority: a, mechanism: mechanism, naming: naming}
 	default:
 		a.failures.Add(1)
-		return nil, fmt.Errorf("%w; there are %v", ErrMechanism, Mechanisms)
+		return nil, fmt.Errorf("%w; there are %v", ErrMechanism, mechanisms)
 	}
 	return e, nil
 }
@@ -92,18 +113,23 @@ func (e *Exchange) Step(ctx context.Context, in []byte) (out []byte, access *Acc
 	case in == nil && !e.asked: // all mechanisms begin with a message of the client
 		e.asked = true
 		return []byte{}, nil, nil
-	case len(in) > longestMessage:
+	case len(in) > e.maxBytes():
 		err = ErrMessage
 	default:
 		e.asked = true
 		out, access, err = e.steps.step(ctx, in)
 	}
-	var denied *Denied
-	if err != nil && !errors.As(err, &denied) {
-		e.authority.countFailure(err)
-	}
+	e.authority.countFailure(err)
 	e.ended = err != nil || access != nil
 	return out, access, err
+}
+
+// maxBytes returns the size of the largest message. All mechanisms but SCRAM can carry a token.
+func (e *Exchange) maxBytes() int {
+	if _, isSCRAM := e.steps.(*scramSteps); isSCRAM {
+		return longestMessage
+	}
+	return longestMessage + MaxTokenBytes
 }
 
 // plainSteps is the broker's side of PLAIN.
@@ -128,10 +154,6 @@ func (s *plainSteps) step(ctx context.Context, in []byte) ([]byte, *Access, erro
 		return nil, nil, &Failure{Err: ErrCredentials, Why: "client wants to act for another user"}
 	}
 	c.Password, c.passwordOnly = string(parts[2]), true
-	p, err := s.authority.identify(ctx, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	access, err := s.authority.admit(p, c)
+	access, err := s.authority.logIn(ctx, c)
 	return nil, access, err
 }

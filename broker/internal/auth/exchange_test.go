@@ -277,7 +277,7 @@ func TestPlainExchange(t *testing.T) {
 	w.permit("ann", anything)
 	for message, want := range map[string]error{
 		"\x00ann\x00a": nil, "ann\x00ann\x00a": nil, "bob\x00ann\x00a": ErrCredentials, "\x00ann\x00b": ErrCredentials, "\x00bob\x00a": ErrCredentials,
-		"\x00ann\x00": ErrCredentials, "": ErrMessage, "ann\x00a": ErrMessage, "\x00ann\x00a\x00": ErrMessage, "\x00ann\x00" + strings.Repeat("a", longestMessage): ErrMessage,
+		"\x00ann\x00": ErrCredentials, "": ErrMessage, "ann\x00a": ErrMessage, "\x00ann\x00a\x00": ErrMessage, "\x00ann\x00" + strings.Repeat("a", longestMessage+MaxTokenBytes): ErrMessage,
 	} {
 		_, access, err := w.begin(MechanismPlain, names).Step(t.Context(), []byte(message))
 		if !errors.Is(err, want) || (access == nil) != (want != nil) {
@@ -319,13 +319,13 @@ func FuzzExchange(f *testing.F) {
 	w.user("ann", "a")
 	w.permit("ann", anything)
 	w.config.Limits.AuthFailuresPerMin = 1 << 30
-	for i := range Mechanisms {
+	for i := range mechanisms {
 		f.Add(byte(i), []byte("n,,n=ann,r=abc"), []byte("c=biws,r=abc,p=AAAA"))
 		f.Add(byte(i), []byte("y,a=ann,n=a=2Cb=3D,r=abc,m=x"), []byte("c=,r=,p="))
 		f.Add(byte(i), []byte("p=tls-exporter,,n=ann,r=,"), []byte("\x00ann\x00b"))
 	}
 	f.Fuzz(func(t *testing.T, mechanism byte, first, last []byte) {
-		e, err := w.Begin(Mechanisms[int(mechanism)%len(Mechanisms)], names)
+		e, err := w.Begin(mechanisms[int(mechanism)%len(mechanisms)], names)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -108,12 +108,18 @@ func (p *permission) keyRuleOf(exchange string) *keyRule {
 // the levels before the first wildcard, and does not depend on the rest. Examples would prove nothing, since an
 // expression may allow all keys but a few.
 func (e *keyExpression) allowsAll(filter, clientID string) bool {
+	beginning, hasWildcard := literalBeginning(filter)
+	return (!hasWildcard || isOpenEnded(e.text)) && e.allows(keyOf(beginning), clientID)
+}
+
+// literalBeginning returns the part of a filter before its first wildcard, and whether it has one.
+func literalBeginning(filter string) (_ string, hasWildcard bool) {
 	levels := strings.Split(filter, "/")
 	first := slices.IndexFunc(levels, func(l string) bool { return wild(l) || l == "#" })
 	if first < 0 {
-		return e.allows(keyOf(filter), clientID)
+		return filter, false
 	}
-	return isOpenEnded(e.text) && e.allows(keyOf(strings.Join(append(levels[:first], ""), "/")), clientID)
+	return strings.Join(append(levels[:first], ""), "/"), true
 }
 
 // isOpenEnded reports whether an expression that matches a key also matches every key that begins with it.

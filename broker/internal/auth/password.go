@@ -20,10 +20,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// passwords is the login source for the users of the catalogue, and for guest while there is no user.
-type passwords struct{}
-
-func (passwords) Authenticate(ctx context.Context, a *Authority, c Credentials) (Principal, error) {
+// identifyByPassword identifies a user of the catalogue, and guest while there is no user.
+func (a *Authority) identifyByPassword(ctx context.Context, c Credentials) (Principal, error) {
 	if IsDefaultPassword(c.User, c.Password) && !a.acceptsDefaults(c.User, c.Peer) {
 		// It is refused before it is compared: the time that this takes does not reveal whether it is right.
 		return Principal{}, &Failure{Err: ErrCredentials, Why: errDefaultPassword(c.User).Error()}

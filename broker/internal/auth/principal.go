@@ -2,21 +2,22 @@ package auth
 
 import (
 	"net/netip"
-	"strconv"
-	"strings"
+	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
 )
 
-// A Principal is an authenticated peer: the result of a login source. It identifies the peer and carries no rights, so an Access
-// always has the rights that are in force. Equal principals are the same peer, and the zero Principal may do nothing.
+// A Principal is an authenticated peer: the result of a login source. Its permissions and roles are looked up at each
+// decision, so an Access always has the rights that are in force. The zero Principal may do nothing.
 //
-// Only this file knows the kinds of principals. Other files read a standing.
+// Decisions do not know the kinds of principals. They read a standing.
 type Principal struct {
 	name     string // empty for anonymous clients
 	id       uint64 // of the user in the catalogue
+	login    *login // nil unless an entry of auth.sources has admitted the peer
 	kind     kind
 	loopback bool // where the rule of the kind depends on the peer's address
 }
@@ -28,8 +29,16 @@ const (
 	named kind = iota + 1 // a user of the catalogue
 	theGuest
 	anonymous
-	bearer // of a certificate whose name is no user
+	bearer   // of a certificate whose name is no user
+	external // a user of a login source, with the rights of its login
 )
+
+// is reports whether two principals are the same peer, from the same source.
+func (p Principal) is(o Principal) bool {
+	sameSource := p.login.sourceName() == o.login.sourceName()
+	p.login, o.login = nil, nil
+	return sameSource && p == o
+}
 
 func (u *user) principal() Principal { return Principal{kind: named, name: u.name, id: u.id} }
 
@@ -44,19 +53,10 @@ func anonymousPrincipal(loopback bool) Principal {
 
 func isLoopback(peer netip.Addr) bool { return peer.Unmap().IsLoopback() }
 
-// User returns the principal of a user of the catalogue, and whether there is such a user. A login source calls it for a name that
-// the peer has proved.
-func (a *Authority) User(name string) (_ Principal, ok bool) {
-	if u, _ := a.find(name); u != nil {
-		return u.principal(), true
-	}
-	return Principal{}, false
-}
-
 // principalOf returns the user of a name, or else the bearer of a certificate with that name.
 func (a *Authority) principalOf(name string) Principal {
-	if p, ok := a.User(name); ok {
-		return p
+	if u, _ := a.find(name); u != nil {
+		return u.principal()
 	}
 	return Principal{kind: bearer, name: name}
 }
@@ -76,17 +76,37 @@ func (a *Authority) principalBehind(name string) Principal {
 // A standing is what a principal is by the catalogue and the configuration in force.
 type standing struct {
 	admitted bool     // the rule by which the principal came in still holds
+	expired  bool     // that rule would hold, but the credential has expired
 	user     *user    // whose limits and client ids apply; nil for none
 	tags     []string // must not be changed
 	// grantee is the name whose permissions and roles apply, unless the principal is unrestricted.
 	grantee      string
 	unrestricted bool
+	rights       *rights             // of an external user, which has no grantee
+	source       *config.LoginSource // of a principal with a login
 }
 
 var guestTags = []string{catalog.TagAdministrator}
 
 func (a *Authority) standingLocked(p Principal) standing {
+	s := a.standingByKindLocked(p)
+	if p.login == nil {
+		return s
+	}
+	if s.source = a.config().Auth.Source(p.login.source); s.source == nil {
+		s.admitted = false
+	}
+	if t := p.login.terms.Load(); s.admitted && t.expires != 0 && t.hasExpired(time.Now()) {
+		s.admitted, s.expired = false, true
+	}
+	return s
+}
+
+func (a *Authority) standingByKindLocked(p Principal) standing {
 	switch p.kind {
+	case external:
+		r := p.login.terms.Load().rights
+		return standing{admitted: a.users[p.name] == nil, tags: r.Tags, rights: r}
 	case named:
 		if u := a.users[p.name]; u != nil && u.id == p.id {
 			return standing{admitted: true, user: u, tags: u.tags, grantee: p.name}
@@ -99,7 +119,7 @@ func (a *Authority) standingLocked(p Principal) standing {
 		return standing{admitted: (kept || a.hasNoUsersLocked()) && reaches, tags: guestTags, grantee: GuestName, unrestricted: !kept}
 	case anonymous:
 		u, rule := a.users[anonymousName], a.config().Auth.Anonymous
-		admitted := rule == "always" || rule == "loopback" && p.loopback && a.hasNoUsersLocked()
+		admitted := p.login != nil || rule == "always" || rule == "loopback" && p.loopback && a.hasNoUsersLocked()
 		return standing{admitted: admitted, user: u, grantee: anonymousName, unrestricted: u == nil}
 	}
 	return standing{}
@@ -120,6 +140,10 @@ func (a *Authority) permissionLocked(p Principal, host string) *permission {
 	switch s := a.standingLocked(p); {
 	case !exists || !s.admitted:
 		return nil
+	case s.source != nil && (!s.source.ServesVirtualHost(host) || slices.Contains(p.login.barred, host)):
+		return nil
+	case s.rights != nil:
+		return a.permissionOfLocked(s.rights, host)
 	case s.unrestricted:
 		return everything
 	default:
@@ -128,85 +152,15 @@ func (a *Authority) permissionLocked(p Principal, host string) *permission {
 }
 
 // limiterOf returns the rate limiter that all peers of a principal share, and whether their account has a name. A user's limiter lives as
-// long as the user. Guest, anonymous clients, and each name in a certificate that is no user have a limiter too.
+// long as the user. Guest, anonymous clients, and each name that is no user have a limiter too.
 func (a *Authority) limiterOf(p Principal) (_ *rate.Limiter, hasName bool) {
 	switch u := a.standing(p).user; {
 	case u != nil:
 		return u.account, true
 	case p.kind == theGuest:
 		return a.guest, true
-	case p.kind == bearer:
+	case p.kind == bearer || p.kind == external:
 		return a.clients.account(clientKey{user: p.name}), true
 	}
 	return a.anonymousRate, false
-}
-
-// An Identity is the stored form of a Principal: the owner of something that outlives a connection, such as an MQTT session.
-//
-//	user/ID/NAME   a user, with the id of its object: a user that was deleted and made again is another user
-//	cert/NAME      the bearers of certificates with a name that is no user
-//	guest          the guest of a broker without users
-//	anonymous      clients without a user name, all of them
-//
-// A password, a certificate or an exchange that proves the same user leads to the same identity. The empty Identity is unknown.
-type Identity string
-
-const (
-	guestIdentity     Identity = "guest"
-	anonymousIdentity Identity = "anonymous"
-	userIdentity               = "user/"
-	bearerIdentity             = "cert/"
-)
-
-func newIdentity(id uint64, name string) Identity {
-	return Identity(userIdentity + strconv.FormatUint(id, 10) + "/" + name)
-}
-
-// Identity returns the identity of the peer.
-func (a *Access) Identity() Identity {
-	p := a.principal
-	switch p.kind {
-	case theGuest:
-		return guestIdentity
-	case anonymous:
-		return anonymousIdentity
-	case bearer:
-		return Identity(bearerIdentity + p.name)
-	}
-	if u := a.authority.standing(p).user; u != nil {
-		return u.identity // all sessions of the user share the string
-	}
-	return newIdentity(p.id, p.name)
-}
-
-// principal is the reverse of Access.Identity. It returns the zero Principal for an identity that cannot be read.
-func (i Identity) principal() Principal {
-	switch i {
-	case guestIdentity:
-		return guestPrincipal(true)
-	case anonymousIdentity:
-		return anonymousPrincipal(true)
-	}
-	if name, ok := strings.CutPrefix(string(i), bearerIdentity); ok {
-		return Principal{kind: bearer, name: name}
-	}
-	number, name, ok := strings.Cut(strings.TrimPrefix(string(i), userIdentity), "/")
-	id, err := strconv.ParseUint(number, 10, 64)
-	if !ok || err != nil {
-		return Principal{}
-	}
-	return Principal{kind: named, name: name, id: id}
-}
-
-// User returns the name of the user or of the certificate; empty for anonymous clients and for an unknown identity.
-func (i Identity) User() string { return i.principal().name }
-
-// AccessOf returns the permissions of an identity with a client id while no such client is connected; nil when the identity is unknown or
-// can no longer log in.
-func (a *Authority) AccessOf(i Identity, host, clientID string) *Access {
-	p := i.principal()
-	if !a.admits(p) {
-		return nil
-	}
-	return &Access{authority: a, principal: p, host: host, clientID: clientID, away: true}
 }

@@ -20,14 +20,15 @@ type role struct {
 
 type roleRule struct {
 	rule
-	deny bool
+	deny  bool
+	exact string // the only topic or filter that it matches; empty for a rule that matches by its template
 }
 
 func newRole(o *object.Object) *role {
 	s := catalog.Stored[object.RoleSpec](o)
 	r := &role{name: o.Name, priority: s.Priority, users: newPatterns(s.Users), expressions: newExpressions(s.Configure, s.Write, s.Read)}
 	for _, t := range s.Topics {
-		r.rules = append(r.rules, roleRule{rule{parseTemplate(t.Filter, true), t.Publish, t.Subscribe}, t.Deny})
+		r.rules = append(r.rules, roleRule{rule: rule{parseTemplate(t.Filter, true), t.Publish, t.Subscribe}, deny: t.Deny})
 	}
 	return r
 }
@@ -80,7 +81,7 @@ func (r *roles) with(own *permission, user string) *permission {
 	}
 	p := own
 	if of := r.of(user); len(of) > 0 {
-		p = r.combine(own, of)
+		p = combine(r.exchange, own, of)
 	}
 	r.byUser[user] = p
 	return p
@@ -103,7 +104,7 @@ func (r *roles) forget(user string) {
 }
 
 // combine makes the permission of a user with roles. Topic rules open the exchange of MQTT, and nothing beside it.
-func (r *roles) combine(own *permission, of []*role) *permission {
+func combine(exchange string, own *permission, of []*role) *permission {
 	p := &permission{own: own, roles: of}
 	oneOf := func(of []expression) expression {
 		return func(name string) bool {
@@ -114,7 +115,7 @@ func (r *roles) combine(own *permission, of []*role) *permission {
 	if own != nil {
 		configure, write, read = []expression{own.configure}, []expression{own.write}, []expression{own.read}
 	}
-	mqtt := func(name string) bool { return name == r.exchange }
+	mqtt := func(name string) bool { return name == exchange }
 	for _, role := range of {
 		configure, write, read = append(configure, role.configure), append(write, role.write), append(read, role.read)
 		if role.permits(&publishing) {
@@ -155,7 +156,11 @@ func (a *Access) byRoles(p *permission, q *question, exchange, subject string) (
 	for _, role := range p.roles {
 		for _, r := range role.rules {
 			switch {
-			case !q.asks(r.rule):
+			case !q.asks(r.rule), r.exact != "" && r.exact != subject:
+			case r.exact != "" && r.deny:
+				return denies, role
+			case r.exact != "" && mqtt:
+				return allows, role
 			case r.deny && !(r.filter.certificate && n.away) && q.touches(r.filter, subject, n):
 				return denies, role
 			case !r.deny && q.allows(r.rule, subject, n) && (mqtt || role.opens(q, exchange)):

@@ -64,6 +64,9 @@ func (a *Access) onTopic(q *question, exchange, subject string) error {
 	if k := p.keyRuleOf(exchange); k != nil && !q.key(k, subject, a.clientID) {
 		return a.denied(q.verb, subject, "its topic permission for exchange '"+exchange+"' does not match")
 	}
+	if p.scopes != nil && !p.scopes.allows(q, exchange, subject) {
+		return a.denied(q.verb, subject, "no scope of its token matches the routing key")
+	}
 	if len(p.topics) > 0 && a.allowing(p, q, subject) < 0 {
 		if q == &publishing {
 			return a.denied(q.verb, subject, "no topic rule of its permission allows it")

@@ -49,5 +49,5 @@ func (v hooks) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 // connected. For an unknown user, as in older logs, it returns true.
 func (v hooks) MayPublishWill(s *state.Session, m *message.Message) bool {
 	owner := s.Identity()
-	return owner == "" || v.mayPublish(v.hub.authority.AccessOf(owner, v.Name(), state.ClientOf(s.ClientID())), m)
+	return owner == "" || v.mayPublish(v.hub.authority.AccessOf(owner, v.Name(), state.ClientOf(s.ClientID())).ForWill(), m)
 }

@@ -80,8 +80,6 @@ type Options struct {
 	Peers *Peers
 	// Version is the program's version, which the other members show.
 	Version string
-	// LoginSources identify peers, in this order; nil is auth.BuiltInSources.
-	LoginSources []auth.Authenticator
 }
 
 func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
@@ -229,7 +227,7 @@ func newHub(o Options) (*Hub, error) {
 		},
 	}, h.metadata.Ask, node.NewShutdownMarker(o.FS, o.Dir))
 	h.running = h.store.Running()
-	h.authority = auth.New(h.Configuration, o.LoginSources...)
+	h.authority = auth.New(h.Configuration)
 	h.parameters = h.Budget().Open(budget.Objects, "")
 	h.node = member.New(member.Options{Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})
 	if o.Peers != nil {

@@ -41,7 +41,7 @@ func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 // KeepWill keeps the will of a client until Release.
 func (v *VirtualHost) KeepWill(access *auth.Access, w *record.Will) (*KeptWill, error) {
 	// The result in the log must be known, so no context ends this.
-	s, err := v.state.BeginSession(context.Background(), nil, client.SessionOptions{ClientID: state.KeptWillID + rand.Text() + "\x00" + access.ClientID(), Owner: access.Identity(), Durable: true})
+	s, err := v.state.BeginSession(context.Background(), nil, client.SessionOptions{ClientID: state.KeptWillID + rand.Text() + "\x00" + access.ClientID(), Owner: access.Owner(), Durable: true})
 	if err != nil {
 		return nil, err
 	}
@@ -77,6 +77,11 @@ type KeptWill struct{ session client.Session }
 
 // Publish publishes the will from the log, as soon as the disk has room. Release follows.
 func (k *KeptWill) Publish() error { return k.session.PublishWill() }
+
+// Renew records the terms of a renewed login, by which the will is judged after a crash.
+func (k *KeptWill) Renew(ctx context.Context, access *auth.Access) error {
+	return k.session.SetOwner(ctx, access.Owner())
+}
 
 // Release drops the will: it was published, or the client has discarded it.
 func (k *KeptWill) Release() error { return k.session.WriteEnd(context.Background()) }

@@ -171,6 +171,7 @@ func (s *Server) table() []route {
 		{http.MethodPut, "/v1/config", administrator, nil, s.takeConfig},
 		{http.MethodGet, "/v1/safe-to-stop", monitoring, nil, s.safeToStop},
 		{http.MethodPost, "/v1/authorize", monitoring, nil, withBody(ObjectBody, byTag, s.authorize)},
+		{http.MethodDelete, "/v1/login-cache", administrator, nil, s.dropLoginCache},
 		{http.MethodPost, "/v1/drain", administrator, nil, s.startDrain},
 		{http.MethodDelete, "/v1/drain", administrator, nil, s.endDrain},
 		{http.MethodGet, "/v1/goroutines", monitoring, nil, s.goroutines},
@@ -299,10 +300,13 @@ func belowAny(path string, folders []string) bool {
 	return slices.ContainsFunc(folders, func(folder string) bool { return below(path, folder) })
 }
 
-// credentials returns the user and password of the request, or else the client's certificate.
-func credentials(r *http.Request) auth.Credentials {
-	c := auth.Credentials{Peer: peerOf(r)}
+// credentials returns the user and password of the request, its token, or else the client's certificate.
+func (s *Server) credentials(r *http.Request) auth.Credentials {
+	c := auth.Credentials{Peer: peerOf(r), Listener: listenerOf(r)}
 	c.User, c.Password, _ = r.BasicAuth()
+	if token, ok := auth.CutBearer(r.Header.Get("Authorization")); ok && s.Hub.Authority().TakesTokens(c.Listener) { // otherwise it is a proxy's
+		c.Password, c.Token = token, true
+	}
 	if r.TLS != nil && checkOrigin(r, http.MethodPost) == nil { // a browser presents it for every page, also in a GET
 		c.Certificate = auth.PeerCertificate(*r.TLS)
 	}

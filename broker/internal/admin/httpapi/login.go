@@ -33,6 +33,20 @@ func WithLocalPeer(ctx context.Context) context.Context {
 
 func hasLocalPeer(ctx context.Context) bool { return ctx.Value(localKey{}) != nil }
 
+type listenerKey struct{}
+
+// OnListener returns a handler whose requests have arrived at an entry of config.Config.Listeners, which chooses the login sources.
+func OnListener(listener string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), listenerKey{}, listener)))
+	})
+}
+
+func listenerOf(r *http.Request) string {
+	listener, _ := r.Context().Value(listenerKey{}).(string)
+	return listener
+}
+
 // admit returns the request with its caller, if that has the tag of a route. The caller counts the request's memory until end.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request, n need) (_ *http.Request, end func(), err error) {
 	if n == nothing {
@@ -85,7 +99,7 @@ func (s *Server) identify(r *http.Request) (*management.Caller, error) {
 			return c, err
 		}
 	}
-	return s.authenticate(r, credentials(r))
+	return s.authenticate(r, s.credentials(r))
 }
 
 func (s *Server) authenticate(r *http.Request, c auth.Credentials) (*management.Caller, error) {
@@ -143,7 +157,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	if err := loginBody.decode(r, &given); err != nil {
 		return err
 	}
-	caller, err := s.authenticate(r, auth.Credentials{User: given.User, Password: given.Password, Peer: peerOf(r)})
+	caller, err := s.authenticate(r, auth.Credentials{User: given.User, Password: given.Password, Peer: peerOf(r), Listener: listenerOf(r)})
 	if err != nil {
 		return err
 	}
@@ -173,6 +187,13 @@ func (s *Server) endLogin(r *http.Request) {
 	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
 		s.Management.Logins.End(cookie.Value)
 	}
+}
+
+// dropLoginCache has all nodes ask their login sources again.
+func (s *Server) dropLoginCache(w http.ResponseWriter, r *http.Request) error {
+	s.Hub.Authority().DropCache()
+	s.Logger.Info("cache of the login sources dropped", "by", callerOf(r).User())
+	return answer(w, http.StatusOK, struct{}{})
 }
 
 // checkOrigin refuses a request with an unsafe method that a browser sends for a page of another origin.

@@ -63,7 +63,7 @@ func (s *Service) Authenticate(ctx context.Context, c auth.Credentials) (*Caller
 		return nil, err
 	}
 	caller := &Caller{access: access}
-	if c.Password != "" {
+	if c.Password != "" && access.LoginSource() == "" {
 		caller.password = func() bool { return authority.PasswordStamp(user) == stamp }
 	}
 	return caller, nil

@@ -53,6 +53,11 @@ func (l *Logins) Begin(c *Caller) (token string, _ *Caller, err error) {
 	l.sampler.markUse(now)
 	in := &Caller{access: c.access, password: c.password, login: &login{key: keyOf(token), expires: now.Add(loginTimeout)}}
 	in.login.lastUse.Store(now.UnixNano())
+	if c.access != nil {
+		if expires := c.access.Expires(); !expires.IsZero() && expires.Before(in.login.expires) {
+			in.login.expires = expires
+		}
+	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()

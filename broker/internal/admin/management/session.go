@@ -88,7 +88,7 @@ func (s *Service) EndSession(ctx context.Context, c *Caller, vhost, clientID str
 	if err != nil {
 		return err
 	}
-	if access, err := c.in(v.Name()); err != nil || access.Identity() != session.Identity() {
+	if access, err := c.in(v.Name()); err != nil || access.Identity() != session.Identity().Peer() {
 		if err := c.Require(Administrator); err != nil {
 			return err
 		}

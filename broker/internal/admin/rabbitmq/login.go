@@ -55,9 +55,9 @@ func (i *importer) backends(name string) {
 		switch {
 		case internal(s) && sufficient:
 		case sufficient:
-			i.skip(s, "the broker knows only its own users: the users of this backend cannot log in")
+			i.skip(s, "login backends are not imported: the users of this one cannot log in until auth.sources has it")
 		case !internal(s) || len(found) == 1:
-			i.refuse(s, "the broker knows only its own users and permissions: put them into definitions, and use the backend internal")
+			i.refuse(s, "login backends are not imported: write them as auth.sources, and use the backend internal here")
 		}
 	}
 }

@@ -16,7 +16,7 @@ var always = map[string]string{
 }
 
 const (
-	ownUsers     = "the broker knows only its own users"
+	ownUsers     = "login backends are not imported: write them as auth.sources"
 	noProtocol   = "the broker does not speak this protocol"
 	ownClusters  = "the broker forms clusters in its own way, and this node runs alone: see turnstone members"
 	inDefinition = "put it into the definitions"

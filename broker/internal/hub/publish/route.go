@@ -42,7 +42,9 @@ type Route struct {
 type version struct{ router, authority uint64 }
 
 // version must be read before the data that it guards: a change in between causes one unnecessary resolve.
-func (h *Host) version() version { return version{h.Router.Generation(), h.Authority.Generation()} }
+func (p *Publisher) version() version {
+	return version{p.host.Router.Generation(), p.host.Authority.Generation() + p.access.Renewals()}
+}
 
 // A source is the part of a route that is the same for all keys of an exchange.
 type source struct {
@@ -89,7 +91,7 @@ func (p *Publisher) fresh(r *Route) (*Route, error) {
 	if err := p.awaitLease(); err != nil {
 		return r, err
 	}
-	if now := p.host.version(); r.version != now {
+	if now := p.version(); r.version != now {
 		p.resolve(r, now)
 	}
 	return r, r.err
@@ -106,7 +108,7 @@ func (p *Publisher) RouteKeys(exchange, key []byte, also []string) (*Route, erro
 	if err := p.awaitLease(); err != nil {
 		return r, err
 	}
-	p.resolve(r, p.host.version())
+	p.resolve(r, p.version())
 	for _, k := range also {
 		if r.err == nil {
 			r.err = p.allowed(&Route{Exchange: r.Exchange, source: from, Key: k})
@@ -140,7 +142,7 @@ func (p *Publisher) resolve(r *Route, now version) {
 
 // examine brings a source up to date.
 func (p *Publisher) examine(s *source, now version) {
-	p.rateLimiter.Update(now.authority)
+	p.rateLimiter.Update(p.host.Authority.Generation())
 	spec, err := p.exchange(s.name)
 	s.version, s.err = now, err
 	s.delays, s.byTopic = spec.Type == object.ExchangeDelayed, spec.RoutesAs() == object.ExchangeTopic

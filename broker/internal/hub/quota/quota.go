@@ -120,6 +120,7 @@ func (t *Tracker) updatePeers(members []uint64) {
 
 func (t *Tracker) send() {
 	common := report{version: t.o.Version, secret: t.o.Authority.Secret(), rates: t.takeRates(), failures: t.takeFailures()}
+	common.cacheDrop = t.o.Authority.LastCacheDrop()
 	for member, r := range t.nextReports(common) {
 		t.o.Send(member, r.append(nil))
 	}
@@ -146,6 +147,7 @@ func (t *Tracker) Handle(from visibility.Process, data []byte) {
 		return
 	}
 	t.o.Authority.AdoptSecret(r.secret)
+	t.o.Authority.AdoptCacheDrop(r.cacheDrop)
 	if !t.receive(from, &r) {
 		return
 	}

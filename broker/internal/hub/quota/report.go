@@ -10,22 +10,24 @@ import (
 )
 
 // A report is one message between two nodes. Numbers are LEB128, durations zigzag-encoded nanoseconds, and texts have their length
-// in front. Bytes behind the last list are for later versions.
+// in front. Bytes behind the last field are for later versions.
 //
 //	number | needs all | version | secret's time | secret, 32 bytes
 //	n | n × (kind | name | value)
 //	n | n × (account | 3 × (cost | debt))         messages, bytes, connects
 //	n | n × (address | user's hash | failures)
 //	n | n × (user | proof, 32 bytes)
+//	last drop of the login cache                  absent if there was none
 type report struct {
-	number   uint64
-	needsAll bool // the sender has missed a report of the receiver
-	version  string
-	secret   auth.Secret
-	counts   []count
-	rates    []accountUse
-	failures []failures
-	proofs   []userProof
+	number    uint64
+	needsAll  bool // the sender has missed a report of the receiver
+	version   string
+	secret    auth.Secret
+	counts    []count
+	rates     []accountUse
+	failures  []failures
+	proofs    []userProof
+	cacheDrop uint64 // see auth.Authority.LastCacheDrop
 }
 
 type userProof struct {
@@ -86,6 +88,9 @@ func (r *report) code(c *codec.Codec) {
 		c.Text(&p.user)
 		c.Array(p.Proof[:])
 	})
+	if r.cacheDrop != 0 || c.Reads() && c.In.More() {
+		codec.Number(c, &r.cacheDrop)
+	}
 }
 
 func (r *report) append(dst []byte) []byte {

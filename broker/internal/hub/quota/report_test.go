@@ -24,8 +24,12 @@ var example = report{
 }
 
 func TestReport(t *testing.T) {
-	encoded := example.append(nil)
-	if got, ok := decode(append(encoded, "of a later version"...)); !ok || !reflect.DeepEqual(got, example) {
+	encoded, whole := example.append(nil), example
+	if got, ok := decode(encoded); !ok || !reflect.DeepEqual(got, example) {
+		t.Errorf("decoded %+v, %v", got, ok)
+	}
+	whole.cacheDrop = 1 << 40
+	if got, ok := decode(append(whole.append(nil), "of a later version"...)); !ok || !reflect.DeepEqual(got, whole) {
 		t.Errorf("decoded %+v, %v", got, ok)
 	}
 	for n := range encoded {

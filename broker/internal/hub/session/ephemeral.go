@@ -6,7 +6,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 )
 
 // In a cluster a session that ends with its connection is an ephemeral object: it lives in the memory of its node, and the other nodes
@@ -46,11 +45,11 @@ func (r *Registry) isLogged(clientID string) bool {
 
 // openEphemeral begins an ephemeral session, and waits until all nodes know it. The companion is nil unless the claim is in the log.
 func (r *Registry) openEphemeral(ctx context.Context, o OpenOptions, held *client.Claim, companion *Session) (*Session, error) {
-	if err := o.Account.Check(int64(state.SessionBytes(o.ClientID)), "a session"); err != nil {
+	if err := o.Account.Check(o.sessionBytes(), "a session"); err != nil {
 		return nil, err
 	}
 	ref := r.o.Host.Store().Ephemerals().NewRef(held.Lease())
-	c := r.newEphemeral(ref, held, o.ClientID, o.Access.Identity())
+	c := r.newEphemeral(ref, held, o.ClientID, o.Access.Owner())
 	s, err := c.attach(o)
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 // connect, as a user who may read all that the session subscribes to.
 func (c *Client) continues(access *auth.Access) bool {
 	owner := c.Identity()
-	if owner == access.Identity() {
+	if owner.Peer() == access.Identity() {
 		return true
 	}
 	return c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID()) == nil && c.readable(access)

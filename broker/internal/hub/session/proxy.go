@@ -31,6 +31,10 @@ func (p proxy) Apply(record ephemeral.Record) {
 	switch r := record.(type) {
 	case *ephemeral.Counts:
 		p.Queue().SetCounts(r)
+	case *ephemeral.Owner:
+		p.RememberOwner(r.Identity)
+		p.countMemory()
+		p.review(p.ownerAccess()) //nolint:errcheck // there is no connection to tell
 	case *ephemeral.Subscriptions:
 		added, filters := make(map[string]router.Options, len(r.Added)), r.Removed
 		for _, sub := range r.Added {

@@ -47,6 +47,7 @@ type Registry struct {
 	// Members of shared subscriptions have a sweeper of their own: their end waits while other members cannot take their messages.
 	sweeper, memberSweeper sweeper
 	stopped                atomic.Bool // no expiry begins
+	lapses                 lapses
 }
 
 // Options of New.
@@ -142,6 +143,7 @@ func (r *Registry) Stop() {
 	r.stopped.Store(true)
 	r.sweeper.stop()
 	r.memberSweeper.stop()
+	r.lapses.stop()
 	for _, s := range r.list() {
 		s.mu.Lock()
 		s.stopEndLocked()
@@ -176,7 +178,7 @@ func (r *Registry) Displaces(a *auth.Access) bool {
 		return false
 	}
 	if s.Holder() != 0 {
-		return s.Identity() == a.Identity()
+		return s.Identity().Peer() == a.Identity()
 	}
 	current := s.connection()
 	return current != nil && current.access != nil && current.access.User() == a.User()

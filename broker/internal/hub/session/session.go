@@ -111,11 +111,19 @@ func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present
 		return nil, false, err
 	case held == nil:
 		return r.open(ctx, o, nil)
+	case o.Access.LoginSource() != "" && r.o.Host.Store().Ephemerals() == nil: // an older member would take the owner for a deleted user
+		held.Release()
+		return nil, false, errcode.Errorf(errcode.Unavailable, "MQTT clients of login sources need a newer version on every member: upgrade them first")
 	}
 	if s, present, err = r.openInCluster(ctx, o, held); err != nil {
 		held.Release()
 	}
 	return s, present, err
+}
+
+// sessionBytes returns the memory of a new session.
+func (o *OpenOptions) sessionBytes() int64 {
+	return int64(state.SessionBytes(o.ClientID) + o.Access.MemoryBytes())
 }
 
 // isEphemeral reports whether a new session with some options is ephemeral.
@@ -155,7 +163,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 		if r.isEphemeral(o) {
 			o.Sink = companionSink{o.Sink}
 		}
-	} else if err := errors.Join(st.SetOwner(ctx, o.Access.Identity()), st.SetExpiry(ctx, o.Expiry)); err != nil {
+	} else if err := errors.Join(st.SetOwner(ctx, o.Access.Owner()), st.SetExpiry(ctx, o.Expiry)); err != nil {
 		return nil, false, err
 	}
 	st.countMemory()
@@ -422,10 +430,10 @@ func (r *Registry) clientOf(saved *state.Session) *Client {
 }
 
 func (r *Registry) newSession(ctx context.Context, o OpenOptions, held *client.Claim) (*Client, error) {
-	if err := o.Account.Check(int64(state.SessionBytes(o.ClientID)), "a session"); err != nil {
+	if err := o.Account.Check(o.sessionBytes(), "a session"); err != nil {
 		return nil, err
 	}
-	options := client.SessionOptions{ClientID: o.ClientID, Owner: o.Access.Identity(), Expiry: o.Expiry, Durable: o.Expiry > 0}
+	options := client.SessionOptions{ClientID: o.ClientID, Owner: o.Access.Owner(), Expiry: o.Expiry, Durable: o.Expiry > 0}
 	made, err := r.o.Host.BeginSession(ctx, held, options)
 	if err != nil {
 		return nil, err
@@ -451,6 +459,7 @@ func (r *Registry) remove(s *Client) {
 	}
 	r.mu.Unlock()
 	s.countMemory()
+	r.lapses.forget(s)
 	r.unrouteAll(s.Queue())
 	r.o.Unbound()
 }

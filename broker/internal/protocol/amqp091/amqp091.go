@@ -64,8 +64,8 @@ func New(o endpoint.Options) *Endpoint {
 func (e *Endpoint) Stats() *Stats { return &e.stats }
 
 // Serve implements endpoint.FrontEnd.
-func (e *Endpoint) Serve(conn net.Conn, ended func()) {
-	e.Run(&connection{endpoint: e, channels: make(map[uint16]*channel)}, conn, ended)
+func (e *Endpoint) Serve(conn net.Conn, listener string, ended func()) {
+	e.Run(&connection{endpoint: e, channels: make(map[uint16]*channel)}, conn, listener, ended)
 }
 
 // Counters implements endpoint.FrontEnd.

@@ -66,7 +66,7 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 			if err != nil {
 				return
 			}
-			serving.Go(func() { b.endpoint.Serve(conn, func() {}) }) // ends with Shutdown
+			serving.Go(func() { b.endpoint.Serve(conn, "", func() {}) }) // ends with Shutdown
 		}
 	})
 	b.stop = func() {

@@ -94,7 +94,11 @@ func (c *connection) mechanisms() []string {
 	if c.Certificate() != nil {
 		m = append(m, externalMechanism)
 	}
-	if c.Config.Auth.Anonymous == "always" {
+	authority := c.endpoint.Hub.Authority()
+	if authority.TakesTokens(c.Listener()) {
+		m = append(m, auth.MechanismOAuthBearer, auth.MechanismXOAuth2)
+	}
+	if c.Config.Auth.Anonymous == "always" || authority.HasAnonymousSource(c.Listener()) {
 		m = append(m, anonymousMechanism)
 	}
 	return m
@@ -123,9 +127,8 @@ func (c *connection) handleMethod(m frame.Method) error {
 			return c.open(m)
 		}
 	case *frame.ConnectionUpdateSecret:
-		if c.state == open { // a password does not expire during a connection: clients of tokens send new ones regularly
-			c.send(0, &frame.ConnectionUpdateSecretOk{})
-			return nil
+		if c.state == open {
+			return c.updateSecret(string(m.NewSecret))
 		}
 	case *frame.ConnectionBlocked, *frame.ConnectionUnblocked:
 		if c.state == open {
@@ -133,6 +136,18 @@ func (c *connection) handleMethod(m frame.Method) error {
 		}
 	}
 	return errorf(frame.CommandInvalid, "%v is not expected now", m.ID())
+}
+
+// updateSecret renews the connection's token.
+func (c *connection) updateSecret(token string) error {
+	switch err := c.RenewToken(token); {
+	case errors.Is(err, auth.ErrBusy):
+		return errorf(frame.ConnectionForced, "%v", err)
+	case err != nil:
+		return errorf(frame.NotAllowed, "new secret was refused: %v", err)
+	}
+	c.send(0, &frame.ConnectionUpdateSecretOk{})
+	return nil
 }
 
 func (c *connection) startOk(m *frame.ConnectionStartOk) error {
@@ -164,11 +179,12 @@ func (c *connection) maxChannels() int {
 // refused ends a connection that failed to authenticate. A client that does not support the error for it is cut off.
 func (c *connection) refused(mechanism string, sendsClose bool, cause error) error {
 	c.endpoint.stats.Refused.Add(1)
-	if errors.Is(cause, auth.ErrBusy) { // a client takes a connection that is cut off now for a wrong password
-		return errorf(frame.ConnectionForced, "%v", cause)
-	}
-	if !sendsClose || auth.Reason(cause) != cause.Error() {
+	busy := errors.Is(cause, auth.ErrBusy)
+	if !sendsClose && !busy || auth.Reason(cause) != cause.Error() {
 		c.logRefused(cause)
+	}
+	if busy { // a client takes a connection that is cut off now for a wrong password
+		return errorf(frame.ConnectionForced, "%v", cause)
 	}
 	if sendsClose {
 		return &Error{Code: frame.AccessRefused, Text: "Login was refused using authentication mechanism " + mechanism + ": " + cause.Error()}
@@ -184,7 +200,7 @@ func (c *connection) logRefused(cause error) {
 
 // credentials reads the credentials in the response of a mechanism. The password is not kept anywhere but in them.
 func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits) (auth.Credentials, error) {
-	cr := auth.Credentials{Peer: c.Peer()}
+	cr := c.Credentials()
 	switch m.Mechanism {
 	case plainMechanism: // RFC 4616: authorisation identity NUL user NUL password
 		parts := bytes.Split(m.Response, []byte{0})
@@ -200,6 +216,12 @@ func (c *connection) credentials(m *frame.ConnectionStartOk, limits frame.Limits
 		fields := t.Map()
 		cr.User, _ = fields["LOGIN"].(string)
 		cr.Password, _ = fields["PASSWORD"].(string)
+	case auth.MechanismOAuthBearer, auth.MechanismXOAuth2:
+		var err error
+		if cr.User, cr.Password, err = auth.ParseBearer(m.Mechanism, m.Response); err != nil {
+			return cr, errorf(frame.SyntaxError, "response of %s: %v", m.Mechanism, err)
+		}
+		cr.Token = true
 	case externalMechanism:
 		if cr.Certificate = c.Certificate(); cr.Certificate == nil {
 			return cr, errorf(frame.NotAllowed, "EXTERNAL needs a client certificate")
@@ -260,8 +282,11 @@ func (c *connection) enter(vhost string) error {
 		return errorf(frame.ConnectionForced, "%v", err)
 	}
 	access, err := c.authenticate(vhost)
-	if err == nil {
+	if c.user.Password = ""; err == nil {
 		err = c.Enter(access, endpoint.ReaderBytes+len(c.properties.Value()))
+	}
+	if errors.As(err, new(*auth.Failure)) {
+		c.logRefused(err)
 	}
 	switch code := errcode.CodeOf(err); {
 	case err == nil:

@@ -20,7 +20,7 @@ func TestPanicEndsTheConnection(t *testing.T) {
 			client, server := panics.Pair(t)
 			check(t, client.SetDeadline(time.Now().Add(waitTimeout)))
 			ended := make(chan struct{})
-			go b.endpoint.Serve(server, func() { close(ended) }) // ends with the connection
+			go b.endpoint.Serve(server, "", func() { close(ended) }) // ends with the connection
 			p := &peer{TB: t, conn: client}
 			p.enter()
 			p.send(1, &frame.QueueDeclare{Queue: "q", Durable: true})

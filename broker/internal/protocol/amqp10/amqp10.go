@@ -93,10 +93,10 @@ func New(o endpoint.Options) *Endpoint {
 func (e *Endpoint) Stats() *Stats { return &e.stats }
 
 // Serve implements endpoint.FrontEnd.
-func (e *Endpoint) Serve(conn net.Conn, ended func()) {
+func (e *Endpoint) Serve(conn net.Conn, listener string, ended func()) {
 	c := &connection{endpoint: e, maxSent: frame.MinMax}
 	c.Pacer, c.login = &c.pacer, &sasl.Server{Authority: e.Hub.Authority(), Conn: &c.Conn, Refusals: &e.stats.Refused}
-	e.Run(c, conn, ended)
+	e.Run(c, conn, listener, ended)
 }
 
 // Counters implements endpoint.FrontEnd.

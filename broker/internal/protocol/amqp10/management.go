@@ -1,7 +1,10 @@
 package amqp10
 
 import (
+	"errors"
+
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/management"
@@ -17,6 +20,20 @@ func (l *outgoing) consumeAnswers() (err error) {
 	return err
 }
 
+// renewToken gives the connection a new token. A token that is refused ends the connection.
+func (c *connection) renewToken(token string) error {
+	err := c.RenewToken(token)
+	if isRefusedLogin(err) {
+		c.Stop(err)
+	}
+	return err
+}
+
+// isRefusedLogin reports whether an error refuses a peer's credentials, or its virtual host.
+func isRefusedLogin(err error) bool {
+	return errors.Is(err, auth.ErrCredentials) || errors.As(err, new(*auth.Denied))
+}
+
 // answer performs a request and sends the answer. Requests that cannot be answered end the link.
 func (l *incoming) answer(id uint32, settled bool) error {
 	c := l.session.conn
@@ -25,7 +42,8 @@ func (l *incoming) answer(id uint32, settled bool) error {
 	if to == nil || !to.answering {
 		return fault.Link(frame.PreconditionFailed, "no link %q receives from %s: attach it first, with the same name", l.name, address.ManagementAddress)
 	}
-	answer, err := management.Node{Hub: c.endpoint.Hub, Host: c.Host, Access: c.Access, Origin: c.Origin, Broker: c.endpoint.node}.Answer(&c.scan)
+	node := management.Node{Hub: c.endpoint.Hub, Host: c.Host, Access: c.Access, Origin: c.Origin, Broker: c.endpoint.node, RenewToken: c.renewToken}
+	answer, err := node.Answer(&c.scan)
 	if err != nil {
 		return err
 	}

@@ -91,7 +91,8 @@ type Conn struct {
 	polled   bool // the connection has been parked
 
 	// Owned by the endpoint's tick.
-	wasReading bool // at the last tick
+	wasReading bool   // at the last tick
+	listener   uint16 // immutable, and here to fill a gap; its number in Config.Listeners, from 1
 	traffic    heartbeat
 
 	// Shared with other goroutines.
@@ -122,10 +123,23 @@ func (c *Conn) init(e *Endpoint, h Handler, conn net.Conn, ended func()) {
 // Since returns when the connection was accepted.
 func (c *Conn) Since() time.Time { return c.endpoint.began.Add(c.accepted) }
 
+// Credentials returns the credentials that the connection itself has, apart from a certificate: the peer's address and the listener.
+func (c *Conn) Credentials() auth.Credentials {
+	return auth.Credentials{Peer: c.Peer(), Listener: c.Listener()}
+}
+
+// Listener returns the entry of Config.Listeners that has accepted the connection; empty if none has.
+func (c *Conn) Listener() string {
+	if c.listener == 0 {
+		return ""
+	}
+	return c.Config.Listeners[c.listener-1]
+}
+
 // Enter connects an authenticated user to the virtual host of an access, and ends the deadline of the login. Size is ParkedBytes or
 // ReaderBytes, plus what the connection keeps of its handshake.
 func (c *Conn) Enter(access *auth.Access, size int) error {
-	if err := c.openAccount(access.Account(), size); err != nil {
+	if err := c.openAccount(access.Account(), size+access.MemoryBytes()); err != nil {
 		return err
 	}
 	host, err := c.endpoint.Hub.Connect(access)

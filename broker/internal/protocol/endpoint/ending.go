@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"sync"
@@ -13,6 +14,8 @@ import (
 var (
 	ErrShutdown = errors.New("broker is stopping")
 	ErrRevoked  = errors.New("user may no longer connect")
+	// ErrExpired is also ErrRevoked.
+	ErrExpired = fmt.Errorf("%w: its credential has expired", ErrRevoked)
 )
 
 // Ending is the requested end of a connection. It begins once, and keeps the first reason. Its methods are safe for

@@ -55,10 +55,12 @@ func (e *Endpoint) Start() {
 // Run serves a socket with a handler until the connection ends, closes the socket, and calls ended. It returns before that when
 // the connection is parked. After Shutdown, and while the endpoint is paused, it closes the socket at once.
 //
-// The socket may be plain TCP, a *tls.Conn, or anything with a method TLS() *tls.ConnectionState that returns its encryption.
-func (e *Endpoint) Run(h Handler, conn net.Conn, ended func()) {
+// The socket may be plain TCP, a *tls.Conn, or anything with a method TLS() *tls.ConnectionState that returns its encryption. The listener
+// is the entry of config.Config.Listeners that has accepted it.
+func (e *Endpoint) Run(h Handler, conn net.Conn, listener string, ended func()) {
 	c := h.base()
 	c.init(e, h, conn, ended)
+	c.listener = uint16(slices.Index(c.Config.Listeners, listener) + 1)
 	if !e.add(c) {
 		c.Cut()
 		ended()

@@ -105,7 +105,7 @@ func start(t *testing.T) *Endpoint {
 func connect(e *Endpoint, commands ...string) *peer {
 	client, server := net.Pipe()
 	p := &peer{client: client, done: make(chan struct{})}
-	go e.Run(p, server, func() { close(p.done) }) // ends with Shutdown at the latest
+	go e.Run(p, server, "", func() { close(p.done) }) // ends with Shutdown at the latest
 	synctest.Wait()
 	for _, command := range commands {
 		p.send(command)

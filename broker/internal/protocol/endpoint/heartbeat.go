@@ -55,14 +55,18 @@ func (e *Endpoint) tick(generation uint64) {
 		if e.wire.OnTick != nil {
 			e.wire.OnTick()
 		}
-		e.eachLive(func(c *Conn) { c.tick(generation != before) })
+		now := time.Now()
+		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
 	}
 }
 
-// tick ends the connection if its user's access is revoked or its peer is silent, and sends a heartbeat if one is due. Time in which
-// the broker does not read is not the peer's silence.
-func (c *Conn) tick(revised bool) {
-	if revised && c.Access.Revoked() {
+// tick ends the connection if its user's access has expired or is revoked, or its peer is silent, and sends a heartbeat if one is due.
+// Time in which the broker does not read is not the peer's silence.
+func (c *Conn) tick(revised bool, now time.Time) {
+	switch {
+	case c.Access.Expired(now):
+		c.Stop(ErrExpired)
+	case revised && c.Access.Revoked():
 		c.Stop(ErrRevoked)
 	}
 	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read

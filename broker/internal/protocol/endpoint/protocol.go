@@ -50,7 +50,7 @@ type Options struct {
 // A FrontEnd is a protocol while the broker runs. It implements Serve and Counters, and embeds an *Endpoint for the other methods.
 type FrontEnd interface {
 	// Serve speaks the protocol on a connection; see Endpoint.Run.
-	Serve(conn net.Conn, ended func())
+	Serve(conn net.Conn, listener string, ended func())
 	// Counters returns the protocol's metrics. docs/operate/monitoring.md lists them.
 	Counters() []Counter
 

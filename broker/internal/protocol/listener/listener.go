@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -112,15 +113,18 @@ func removeStale(ctx context.Context, path string) {
 	os.Remove(path) //nolint:errcheck // Listen returns the error
 }
 
-// ServeClients accepts connections for the front ends. Ctx ends the connections that are in their TLS handshake.
-func (s *Set) ServeClients(ctx context.Context, scheme string, l net.Listener) (stop func() error) {
+// ServeClients accepts connections for the front ends. Name is the listener's entry in the configuration. Ctx ends the connections that
+// are in their TLS handshake.
+func (s *Set) ServeClients(ctx context.Context, name string, l net.Listener) (stop func() error) {
+	scheme, _, _ := strings.Cut(name, "://")
 	if s.AcceptPause != nil {
 		l = pausingListener{l, s.AcceptPause}
 	}
 	if scheme == "ws" || scheme == "wss" {
-		return s.ServeRequests(scheme, l, s.webSocket(scheme), "http/1.1")
+		return s.ServeRequests(scheme, l, s.webSocket(name), "http/1.1")
 	}
 	p := s.newPort(scheme)
+	p.name = name
 	s.running.Go(func() { // ends when the listener is closed
 		for p.accept(ctx, l) {
 		}
@@ -142,6 +146,7 @@ func (l pausingListener) Accept() (net.Conn, error) {
 // A port is a listener for clients without WebSocket.
 type port struct {
 	*Set
+	name   string // in the configuration
 	scheme string
 	own    []Route     // of the protocols that have the scheme; none for tcp, tls and unix, which serve all
 	secure *tls.Config // nil without TLS
@@ -196,7 +201,7 @@ func (p *port) welcome(ctx context.Context, socket net.Conn) {
 	endpoint.GrowStack()
 	defer crash.Contain(&arrival{p, socket})
 	if conn, to := p.prepare(ctx, socket); to != nil {
-		to.Serve(conn, p.left)
+		to.Serve(conn, p.name, p.left)
 		return
 	}
 	p.leave()

@@ -35,7 +35,7 @@ type echo struct {
 
 func newEcho() *echo { return &echo{served: make(chan net.Conn, 10)} }
 
-func (e *echo) Serve(conn net.Conn, ended func()) {
+func (e *echo) Serve(conn net.Conn, _ string, ended func()) {
 	defer ended()
 	e.served <- conn
 	io.Copy(conn, conn) //nolint:errcheck // until the peer is gone

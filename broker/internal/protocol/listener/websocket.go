@@ -15,7 +15,7 @@ import (
 )
 
 // webSocket upgrades requests and serves the subprotocol that they name.
-func (s *Set) webSocket(scheme string) http.Handler {
+func (s *Set) webSocket(listener string) http.Handler {
 	settings := s.Config.WebSocket
 	var names []string
 	byName := make(map[string]endpoint.FrontEnd)
@@ -41,7 +41,7 @@ func (s *Set) webSocket(scheme string) http.Handler {
 			CompressionMode:    websocket.CompressionDisabled,
 		})
 		if err != nil {
-			s.Logger.Debug("WebSocket handshake failed", "scheme", scheme, "peer", r.RemoteAddr, "error", err)
+			s.Logger.Debug("WebSocket handshake failed", "listener", listener, "peer", r.RemoteAddr, "error", err)
 			return // Accept has answered
 		}
 		conn := newWebSocketStream(ws, upgrade.socket)
@@ -51,7 +51,7 @@ func (s *Set) webSocket(scheme string) http.Handler {
 			conn.closeWith(websocket.StatusPolicyViolation, refusal) //nolint:errcheck // refused
 			return
 		}
-		to.Serve(newWebSocketConn(conn, r, settings.Origins), func() {}) // which cannot be parked: it returns with the end
+		to.Serve(newWebSocketConn(conn, r, settings.Origins), listener, func() {}) // which cannot be parked: it returns with the end
 	})
 }
 

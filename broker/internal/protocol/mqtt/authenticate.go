@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -165,8 +166,34 @@ func (l *login) reauthenticate(data []byte) error {
 	case !access.Same(l.conn.Access):
 		return errors.New("client authenticated as another user")
 	}
+	if err := l.renew(ctx, access); err != nil {
+		return err
+	}
 	l.exchange = nil
 	return l.challenge(packet.Success, out)
+}
+
+// renew gives the connection, its session and its will the terms of a later login.
+func (l *login) renew(ctx context.Context, later *auth.Access) error {
+	c := l.conn
+	if later.LoginSource() == "" {
+		return nil
+	}
+	if err := c.Renew(later); err != nil {
+		return err
+	}
+	if c.queues.lost() {
+		return endpoint.ErrRevoked
+	}
+	ctx = context.WithoutCancel(ctx) // the owner in the log must be known
+	err := c.session.Renew(ctx)
+	if err == nil && c.kept != nil {
+		err = c.kept.Renew(ctx, c.Access)
+	}
+	if err != nil {
+		return &refusal{packet.ServerUnavailable, fmt.Errorf("store the renewed login: %w", err)}
+	}
+	return nil
 }
 
 // notAuthorized gives the error of an exchange the reason code NotAuthorized, unless it has a better one:
@@ -177,7 +204,7 @@ func notAuthorized(err error) error {
 		return err
 	case errors.Is(err, auth.ErrMechanism):
 		return &refusal{packet.BadAuthenticationMethod, err} // [MQTT5-4.12.0-1]
-	case errors.Is(err, context.DeadlineExceeded): // the broker had no time to verify a password
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, auth.ErrBusy): // the broker could not verify a password
 		return &refusal{packet.ServerBusy, err}
 	}
 	return &refusal{packet.NotAuthorized, err}
@@ -191,6 +218,9 @@ func (l *login) naming(p *packet.Connect) auth.Naming {
 		vhost, user, placed := splitUser(name)
 		if hasName {
 			v, u, also := splitUser(said)
+			if name == "" { // a token needs none
+				user = u
+			}
 			if u != user || also && placed && v != vhost {
 				return auth.Credentials{}, &auth.Failure{Err: auth.ErrCredentials, Why: "the user name of CONNECT is another than that of the exchange"}
 			}
@@ -212,7 +242,9 @@ func (l *login) sameNaming(name string) (auth.Credentials, error) {
 }
 
 func (l *login) named(vhost, user string) auth.Credentials {
-	return auth.Credentials{User: user, Peer: l.conn.Peer(), VirtualHost: vhost, ClientID: l.conn.clientID, Certificate: l.conn.Certificate()}
+	c := l.conn.Credentials()
+	c.User, c.VirtualHost, c.ClientID, c.Certificate = user, vhost, l.conn.clientID, l.conn.Certificate()
+	return c
 }
 
 // defaultVirtualHost is that of user names without one.

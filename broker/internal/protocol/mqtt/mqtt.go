@@ -85,7 +85,9 @@ var (
 )
 
 // Serve implements endpoint.FrontEnd.
-func (e *Endpoint) Serve(conn net.Conn, ended func()) { e.Run(newConnection(e), conn, ended) }
+func (e *Endpoint) Serve(conn net.Conn, listener string, ended func()) {
+	e.Run(newConnection(e), conn, listener, ended)
+}
 
 // Counters implements endpoint.FrontEnd.
 func (e *Endpoint) Counters() []endpoint.Counter {

@@ -85,8 +85,8 @@ func (b *broker) listen() {
 				return
 			}
 			ended := make(chan struct{})
-			b.ended.Store(conn.RemoteAddr().String(), ended)                 // ports are used again
-			b.accepted.Go(func() { e.Serve(conn, func() { close(ended) }) }) // ends with the connection
+			b.ended.Store(conn.RemoteAddr().String(), ended)                     // ports are used again
+			b.accepted.Go(func() { e.Serve(conn, "", func() { close(ended) }) }) // ends with the connection
 		}
 	})
 }

@@ -63,7 +63,7 @@ func watched(t *testing.T, panicAt string) (*broker, *errorLog) {
 func (b *broker) panicking(name string) (p *peer, conn *panics.Conn, ended chan struct{}) {
 	client, conn := panics.Pair(b)
 	ended = make(chan struct{})
-	b.accepted.Go(func() { b.endpoint.Serve(conn, func() { close(ended) }) }) // ends with the connection
+	b.accepted.Go(func() { b.endpoint.Serve(conn, "", func() { close(ended) }) }) // ends with the connection
 	return &peer{TB: b, Conn: client, name: name, version: packet.V311}, conn, ended
 }
 

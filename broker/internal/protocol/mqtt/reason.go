@@ -44,6 +44,8 @@ func reasonOf(err error) packet.ReasonCode {
 		return packet.AdministrativeAction
 	case errors.Is(err, errMoved):
 		return packet.ServerMoved
+	case errors.Is(err, endpoint.ErrExpired):
+		return packet.MaximumConnectTime
 	case errors.Is(err, endpoint.ErrRevoked):
 		return packet.NotAuthorized
 	}

@@ -27,7 +27,7 @@ func TestRunOfSubscriptions(t *testing.T) {
 		b := newBroker(t)
 		var writes atomic.Int32
 		client, server := net.Pipe()
-		b.accepted.Go(func() { b.endpoint.Serve(countedWrites{addressed{server}, &writes}, func() {}) }) // ends with the connection
+		b.accepted.Go(func() { b.endpoint.Serve(countedWrites{addressed{server}, &writes}, "", func() {}) }) // ends with the connection
 		p := &peer{TB: b, Conn: client, name: "a", version: packet.V311}
 		defer p.Close() //nolint:errcheck // done with it
 		p.send(&packet.Connect{Version: packet.V311, ClientID: "a"})

@@ -128,7 +128,7 @@ func (c *connection) triggerWill() {
 		return
 	}
 	_, err := in.publisher.Route(in.exchange, []byte(w.Topic))
-	if err == nil || errcode.CodeOf(err) == errcode.Unavailable { // the leader of the session checks the permission, too
+	if err == nil || errcode.CodeOf(err) == errcode.Unavailable || c.Access.Expired(time.Now()) { // the leader of the session checks the permission, too
 		err = c.session.TriggerWill()
 	} else {
 		err = errors.Join(err, c.session.DiscardWill())
@@ -163,7 +163,7 @@ func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) 
 func (c *connection) publishWill(w *will) {
 	in, stored := c.incoming, make(chan struct{})
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
-		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
+		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
 	})
 	route, m, err := c.composeWill(w)
 	if err == nil {

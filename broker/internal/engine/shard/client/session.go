@@ -151,11 +151,18 @@ func (s Session) write(ctx context.Context, rec record.Record) error {
 	return s.host().store.clientTransport().change(ctx, s.Queue().Shard(), s.Claim(), s.host(), rec)
 }
 
-// SetOwner makes a user the owner of a durable session; records of older versions have none. When another user connects with
+// SetOwner makes a user the owner of a session, or renews its login; records of older versions have none. When another user connects with
 // the same client id, the old session ends: the client id is no secret, and a user whose clients need to keep theirs reserves
 // them (UserSpec.ClientIDs).
 func (s Session) SetOwner(ctx context.Context, owner auth.Identity) error {
 	if s.Identity() == owner {
+		return nil
+	}
+	if !s.Durable() {
+		s.RememberOwner(owner)
+		if ref := s.Queue().Ephemeral(); ref != nil {
+			ref.Announce(&ephemeral.Owner{Identity: owner})
+		}
 		return nil
 	}
 	return s.write(ctx, &record.Owner{ID: s.Queue().Identity(), Identity: owner})

@@ -175,7 +175,8 @@ func (p *Peer) change(id uint64, record Record) {
 		if ok {
 			known.Apply(record)
 		}
-		if _, subscribes := record.(*Subscriptions); subscribes {
+		switch record.(type) {
+		case *Subscriptions, *Owner: // their sender waits
 			p.sendProgress()
 		}
 	}

@@ -37,6 +37,7 @@ const (
 	kindYield
 	kindQuestion
 	kindSeal
+	kindOwner
 )
 
 var newRecord = [...]func() Record{
@@ -52,6 +53,7 @@ var newRecord = [...]func() Record{
 	kindYield:         func() Record { return new(yield) },
 	kindQuestion:      func() Record { return new(question) },
 	kindSeal:          func() Record { return new(Seal) },
+	kindOwner:         func() Record { return new(Owner) },
 }
 
 var errMalformed = errors.New("a record about clean sessions or exclusive queues is malformed")
@@ -107,6 +109,13 @@ func (s *Session) code(c *codec.Codec) {
 	c.Text((*string)(&s.Owner))
 	c.Bool(&s.Logged)
 }
+
+// An Owner replaces the owner of a session whose client has renewed its login.
+type Owner struct{ Identity auth.Identity }
+
+func (*Owner) kind() kind { return kindOwner }
+
+func (o *Owner) code(c *codec.Codec) { c.Text((*string)(&o.Identity)) }
 
 // Subscriptions changes the subscriptions of a session.
 type Subscriptions struct {

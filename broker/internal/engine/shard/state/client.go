@@ -34,7 +34,8 @@ func (c *Client) Identity() auth.Identity {
 	return c.owner
 }
 
-func (c *Client) setOwner(owner auth.Identity) {
+// RememberOwner sets the owner in memory.
+func (c *Client) RememberOwner(owner auth.Identity) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.owner = owner

@@ -112,7 +112,7 @@ func (cs *Clients) apply(e entry, rec record.Record) bool {
 		cs.end(e, rec.ID)
 	case *record.Owner:
 		if c := cs.Get(rec.ID); c != nil {
-			c.setOwner(unique.Make(rec.Identity).Value()) // many have the same owner
+			c.RememberOwner(unique.Make(rec.Identity).Value()) // many have the same owner
 		}
 		if s := cs.Session(rec.ID); s != nil {
 			cs.sessionChanged(e, s, nil)

@@ -6,6 +6,7 @@
 package management
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -32,6 +33,8 @@ type Node struct {
 	Access *auth.Access
 	Origin uint64 // the connection
 	Broker string // the name by which clients know this broker
+	// RenewToken is endpoint.Conn.RenewToken.
+	RenewToken func(token string) error
 }
 
 // Answer performs a request and returns the answer, also for one that failed. An error means that it cannot be answered.
@@ -116,7 +119,8 @@ func (mn Node) perform(verb, target string, body frame.Value) reply {
 		return mn.performExchange(verb, parts[1], fields)
 	case "auth":
 		if verb == "PUT" && len(parts) == 2 && parts[1] == "tokens" {
-			return reply{status: http.StatusNoContent} // a user of the broker's own stays logged in: no token expires
+			token, _ := body.Bytes()
+			return mn.renewToken(string(token))
 		}
 	case "bindings":
 		switch {
@@ -129,6 +133,14 @@ func (mn Node) perform(verb, target string, body frame.Value) reply {
 		}
 	}
 	return badRequest("%s %s is not supported", verb, path)
+}
+
+func (mn Node) renewToken(token string) reply {
+	err := mn.RenewToken(token)
+	if errors.Is(err, auth.ErrCredentials) {
+		return reply{status: http.StatusForbidden, body: frame.AppendString(nil, mapping.Text(err.Error()))}
+	}
+	return done(err)
 }
 
 // flag is a boolean of a request; otherwise is its value when the request lacks it.

@@ -31,8 +31,8 @@ func (s *Server) mechanisms() (all []string) {
 	if s.credentials().Certificate != nil {
 		all = append(all, externalMechanism)
 	}
-	all = append(all, auth.Mechanisms...)
-	if s.Authority.AllowsAnonymous(s.Conn.Peer()) {
+	all = append(all, s.Authority.Mechanisms(s.Conn.Listener())...)
+	if s.Authority.AllowsAnonymous(s.Conn.Peer(), s.Conn.Listener()) {
 		all = append(all, anonymousMechanism)
 	}
 	return all
@@ -40,13 +40,15 @@ func (s *Server) mechanisms() (all []string) {
 
 // credentials returns the credentials that the connection itself has: the peer's address and certificate.
 func (s *Server) credentials() auth.Credentials {
-	return auth.Credentials{Peer: s.Conn.Peer(), Certificate: s.Conn.Certificate()}
+	cr := s.Conn.Credentials()
+	cr.Certificate = s.Conn.Certificate()
+	return cr
 }
 
 // logInImplicitly logs in a client that uses no SASL: by its certificate, or anonymously where that is allowed. 5 §5.3.2
 func (s *Server) logInImplicitly() bool {
 	cr := s.credentials()
-	if cr.Certificate == nil && !s.Authority.AllowsAnonymous(cr.Peer) {
+	if cr.Certificate == nil && !s.Authority.AllowsAnonymous(cr.Peer, cr.Listener) {
 		return false
 	}
 	cr.Anonymous = true
@@ -73,11 +75,15 @@ func (s *Server) begin(mechanism string, response []byte) (out []byte, access *a
 		access, err = s.authenticate(cr)
 		return nil, access, err
 	case anonymousMechanism:
-		access, err = s.authenticate(auth.Credentials{Peer: s.Conn.Peer(), Anonymous: true})
+		cr := s.Conn.Credentials()
+		cr.Anonymous = true
+		access, err = s.authenticate(cr)
 		return nil, access, err
 	}
 	s.exchange, err = s.Authority.Begin(mechanism, func(name string) (auth.Credentials, error) {
-		return auth.Credentials{User: name, Peer: s.Conn.Peer()}, nil
+		cr := s.Conn.Credentials()
+		cr.User = name
+		return cr, nil
 	})
 	if err != nil {
 		return nil, nil, err

@@ -1,0 +1,128 @@
+package auth
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// A login is what a configured login source has given to one peer. All copies of the peer's Access share it, so that a renewal reaches them.
+type login struct {
+	source   string
+	barred   []string // virtual hosts whose own sources have refused the peer before it named one
+	terms    atomic.Pointer[terms]
+	renewals atomic.Uint64 // that have changed the rights
+}
+
+// terms are the rights of a login, and its end. They are immutable.
+type terms struct {
+	rights  *rights // nil for a user of the catalogue, and for an anonymous client
+	expires int64   // seconds since 1970; zero for never
+	final   bool    // no renewal moves expires; see Access.Renew
+}
+
+func newLogin(source string, t terms) *login {
+	l := &login{source: source}
+	l.terms.Store(&t)
+	return l
+}
+
+// sourceName returns the name of the login's source; empty for a nil login.
+func (l *login) sourceName() string {
+	if l == nil {
+		return ""
+	}
+	return l.source
+}
+
+func (t *terms) hasExpired(now time.Time) bool { return t.expires != 0 && now.Unix() >= t.expires }
+
+// LoginSource returns the name of the entry of auth.sources that has admitted the peer; empty if the broker has done so itself.
+func (a *Access) LoginSource() string { return a.principal.login.sourceName() }
+
+// Expired reports whether the peer's credential has expired. Its connection should end. Generation does not change for that.
+func (a *Access) Expired(now time.Time) bool {
+	l := a.principal.login
+	return l != nil && l.terms.Load().hasExpired(now)
+}
+
+// Expires returns when the peer's credential expires; zero for never.
+func (a *Access) Expires() time.Time {
+	if l := a.principal.login; l != nil {
+		return timeOf(l.terms.Load().expires)
+	}
+	return time.Time{}
+}
+
+func timeOf(expires int64) time.Time {
+	if expires == 0 {
+		return time.Time{}
+	}
+	return time.Unix(expires, 0)
+}
+
+// Renewals counts the renewals that have changed the peer's rights. Its answers hold until this number or Authority.Generation changes.
+func (a *Access) Renewals() uint64 {
+	if l := a.principal.login; l != nil {
+		return l.renewals.Load()
+	}
+	return 0
+}
+
+// MemoryBytes estimates the memory of the rights that a login source has given to the peer.
+func (a *Access) MemoryBytes() int {
+	if l := a.principal.login; l != nil {
+		return l.terms.Load().rights.memory()
+	}
+	return 0
+}
+
+// Reauthenticate is Authenticate for a peer that shows a new token. Where has the peer's address and listener.
+func (a *Authority) Reauthenticate(ctx context.Context, peer *Access, where Credentials, token string) (*Access, error) {
+	where.Password, where.Token, where.VirtualHost, where.ClientID = token, true, peer.host, peer.clientID
+	if source := a.config().Auth.Source(peer.LoginSource()); source != nil {
+		where.User = strings.TrimPrefix(peer.User(), source.UserPrefix) // for %u in the source's settings
+	}
+	return a.Authenticate(ctx, where)
+}
+
+// ErrOtherUser is the error of a renewal with the credentials of another peer.
+var ErrOtherUser = OpenRefusal("the new credentials belong to another user")
+
+// Renew gives the peer the rights and the expiry of a later login of the same user. One goroutine calls it at a time.
+//
+// Consumers and bindings are checked only when they begin. So if the later login may lack a right, the expiry stays as it is for good:
+// nothing that the earlier credential has allowed outlasts that credential.
+func (a *Access) Renew(later *Access) error {
+	if !a.Same(later) {
+		return ErrOtherUser
+	}
+	l := a.principal.login
+	if l == nil {
+		return nil
+	}
+	old, next := l.terms.Load(), *later.principal.login.terms.Load()
+	next.final = old.final || old.expires != 0 && !next.rights.includes(old.rights)
+	if next.final && (next.expires == 0 || next.expires > old.expires) {
+		next.expires = old.expires
+	}
+	if l.terms.Store(&next); next.rights != old.rights {
+		l.renewals.Add(1)
+	}
+	return nil
+}
+
+// willGrace is how long after the expiry of a credential its will may be published: the expiry ends the connection, which causes the will.
+const willGrace = 5 // seconds
+
+// ForWill returns the access with which the peer's will is published. The access may be nil.
+func (a *Access) ForWill() *Access {
+	if a == nil || a.Expires().IsZero() {
+		return a
+	}
+	c, t := *a, *a.principal.login.terms.Load()
+	t.expires += willGrace
+	c.principal.login = newLogin(a.LoginSource(), t)
+	return &c
+}

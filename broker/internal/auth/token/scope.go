@@ -1,0 +1,134 @@
+package token
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Scopes have RabbitMQ's form. Behind a prefix there is one of:
+//
+//	configure:VHOST/NAME   write:VHOST/NAME[/KEY]   read:VHOST/NAME[/KEY]   tag:TAG
+//
+// The patterns are percent-encoded, * stands for any text, {vhost} for the virtual host, and {CLAIM} for a claim of the token.
+
+// scopesOf returns the rights in a token's scopes. A scope that cannot be read grants nothing: it may be meant for another service.
+func (s *Source) scopesOf(claims claimSet) (scopes []auth.Scope, tags []string) {
+	prefix, ok := s.scopePrefix()
+	if !ok {
+		return nil, nil
+	}
+	for _, text := range s.scopeTexts(claims, prefix) {
+		text, ok := strings.CutPrefix(text, prefix)
+		if !ok {
+			continue
+		}
+		switch kind, rest, _ := strings.Cut(text, ":"); auth.Action(kind) {
+		case "tag":
+			if slices.Contains(object.Tags, rest) {
+				tags = append(tags, rest)
+			}
+		case auth.ActionConfigure, auth.ActionWrite, auth.ActionRead:
+			if scope, ok := parseScope(auth.Action(kind), rest, claims); ok {
+				scopes = append(scopes, scope)
+			}
+		}
+	}
+	return scopes, tags
+}
+
+// scopePrefix returns the beginning of the scopes for this broker, and whether the source reads scopes.
+func (s *Source) scopePrefix() (prefix string, ok bool) {
+	switch {
+	case s.config.ScopePrefix != nil:
+		return *s.config.ScopePrefix, true
+	case len(s.config.Audiences) > 0:
+		return s.config.Audiences[0] + ".", true
+	}
+	return "", false
+}
+
+// scopeTexts returns the scopes in all claims that have some, with aliases replaced. They are sorted, so that tokens with the same scopes
+// in another order have equal rights.
+func (s *Source) scopeTexts(claims claimSet, prefix string) (texts []string) {
+	given := wordsOf(claims["scope"])
+	for _, name := range s.config.ScopeClaims {
+		for _, value := range claims.find(name) {
+			given = append(given, wordsOf(value)...)
+			byAudience, _ := value.(map[string]any) // such scopes have no prefix
+			for _, audience := range s.config.Audiences {
+				for _, word := range wordsOf(byAudience[audience]) {
+					given = append(given, prefix+word)
+				}
+			}
+		}
+	}
+	slices.Sort(given)
+	for _, text := range slices.Compact(given) {
+		if meant, isAlias := s.config.ScopeAliases[text]; isAlias {
+			texts = append(texts, meant...)
+		} else {
+			texts = append(texts, text)
+		}
+	}
+	slices.Sort(texts)
+	return slices.Compact(texts)
+}
+
+func parseScope(action auth.Action, text string, claims claimSet) (_ auth.Scope, ok bool) {
+	const keyField = 2
+	patterns, fields := [...]auth.Pattern{keyField: auth.AnyText}, strings.Split(text, "/")
+	if len(fields) < 2 || len(fields) > len(patterns) {
+		return auth.Scope{}, false
+	}
+	for i, field := range fields {
+		if patterns[i], ok = parsePattern(field, claims, i == keyField); !ok {
+			return auth.Scope{}, false
+		}
+	}
+	return auth.Scope{Action: action, VirtualHost: patterns[0], Name: patterns[1], Key: patterns[2]}, true
+}
+
+// maxPatternBytes bounds a pattern with the values of its claims. No name or routing key is longer.
+const maxPatternBytes = 1024
+
+// parsePattern reads a pattern. The values of claims are plain text: an asterisk in them is no wildcard. A subscription's
+// wildcards are compared with the pattern of a key as text, so a value there must not have any.
+func parsePattern(text string, claims claimSet, isKey bool) (pattern auth.Pattern, ok bool) {
+	size := 0
+	for part := range strings.SplitSeq(text, "*") {
+		var literal strings.Builder
+		for part != "" {
+			before, name, after := cutPlaceholder(part)
+			decoded, err := url.QueryUnescape(before)
+			value, known := claims[name].(string)
+			if name == "vhost" {
+				value, known = "{vhost}", true
+			}
+			if isKey && strings.ContainsAny(value, "*+#") {
+				known = false
+			}
+			if size += len(decoded) + len(value); err != nil || name != "" && (!known || value == "") || size > maxPatternBytes {
+				return nil, false
+			}
+			if literal.WriteString(decoded); name != "" {
+				literal.WriteString(value)
+			}
+			part = after
+		}
+		pattern = append(pattern, literal.String())
+	}
+	return pattern, true
+}
+
+// cutPlaceholder cuts a text around its first {NAME}. Without one, all of the text is before.
+func cutPlaceholder(text string) (before, name, after string) {
+	before, rest, _ := strings.Cut(text, "{")
+	if name, after, closed := strings.Cut(rest, "}"); closed && name != "" {
+		return before, name, after
+	}
+	return text, "", ""
+}
