@@ -77,7 +77,7 @@ client_libraries() {
     $python/pika=python3-pika $python/proton=python3-qpid-proton $python/paho=python3-paho-mqtt $python/celery=python3-celery $python/kombu=python3-kombu \
     /usr/share/doc/ruby-bunny=ruby-bunny php=php-cli /usr/share/php/PhpAmqpLib=php-amqplib \
     javac=default-jdk-headless /usr/share/java/amqp-client.jar=librabbitmq-client-java chromium=chromium ip=iproute2 \
-    check_rabbitmq_overview=nagios-plugins-rabbitmq
+    check_rabbitmq_overview=nagios-plugins-rabbitmq /usr/sbin/slapd=slapd
   node_modules test/conformance/amqp091/amqplib
   node_modules test/conformance/amqp10/rhea
   node_modules test/conformance/mqtt/mqttjs
@@ -187,7 +187,7 @@ step_fuzz() { ## every fuzz target, for ten seconds
 
 step_clients() { ## real clients, tools and the web page on one node, without the slowest tests
   client_libraries
-  in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm|QuorumRetries)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted}
+  in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm|QuorumRetries)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted,login}
 }
 step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, and clients that reconnect while leaders are killed
   client_libraries
@@ -204,7 +204,7 @@ step_cluster-clients() { ## some of the clients' tests on three nodes
 }
 step_cluster-clients-long() { ## all of them
   client_libraries
-  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt} -args -conformance.cluster
+  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt,login} -args -conformance.cluster
 }
 step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
   in_test ./health
