@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A LoginSource is an entry of auth.sources. Exactly one of Internal, Anonymous, Token, LDAP and Certificate is set.
+// A LoginSource is an entry of auth.sources. Exactly one of Internal, Anonymous, Token, LDAP, HTTP and Certificate is set.
 type LoginSource struct {
 	// Name identifies the source in the log, in metrics and in the sessions of its users.
 	Name string `json:"name"`
@@ -22,6 +22,7 @@ type LoginSource struct {
 	Anonymous   *struct{}          `json:"anonymous,omitempty"`
 	Token       *TokenSource       `json:"token,omitempty"`
 	LDAP        *LDAPSource        `json:"ldap,omitempty"`
+	HTTP        *HTTPSource        `json:"http,omitempty"`
 	Certificate *CertificateSource `json:"certificate,omitempty"`
 
 	// Require refuses users whose attributes do not match. In its patterns, %u stands for the user name that the client has sent, and
@@ -35,7 +36,7 @@ type LoginSource struct {
 	InternalUsers bool `json:"internalUsers,omitempty"`
 	// MaxLoginSeconds ends a login after this time, also if its credential lasts longer. 0 is no limit.
 	MaxLoginSeconds int `json:"maxLoginSeconds,omitempty"`
-	// CacheSeconds is how long a directory's answer, or an issuer's keys, are used without asking again. The default is 60.
+	// CacheSeconds is how long a server's answer, or an issuer's keys, are used without asking again. The default is 60.
 	CacheSeconds int `json:"cacheSeconds,omitempty"`
 	// TimeoutMillis is how long the source may take for an answer. The default is 4000.
 	TimeoutMillis int `json:"timeoutMillis,omitempty"`
@@ -190,6 +191,8 @@ func (s *LoginSource) ClientTLS() ClientTLS {
 		return s.Token.TLS
 	case s.LDAP != nil:
 		return s.LDAP.TLS
+	case s.HTTP != nil:
+		return s.HTTP.TLS
 	}
 	return ClientTLS{}
 }
@@ -205,6 +208,11 @@ func (s *LoginSource) Files() []string {
 	}
 	if s.LDAP != nil {
 		files = append(files, s.LDAP.BindPasswordFile)
+	}
+	if s.HTTP != nil {
+		for _, h := range s.HTTP.Headers {
+			files = append(files, h.ValueFile)
+		}
 	}
 	return slices.DeleteFunc(files, func(name string) bool { return name == "" })
 }

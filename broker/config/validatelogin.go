@@ -36,17 +36,17 @@ func (c Config) validateLoginSources() (all []error) {
 
 func (s *LoginSource) validate(errs *problems) {
 	kinds := 0
-	for _, isSet := range []bool{s.Internal != nil, s.Anonymous != nil, s.Token != nil, s.LDAP != nil, s.Certificate != nil} {
+	for _, isSet := range []bool{s.Internal != nil, s.Anonymous != nil, s.Token != nil, s.LDAP != nil, s.HTTP != nil, s.Certificate != nil} {
 		if isSet {
 			kinds++
 		}
 	}
-	errs.addIf(kinds != 1, "token: a source needs exactly one of token, ldap, certificate, internal and anonymous; write internal: {} for a kind without settings")
+	errs.addIf(kinds != 1, "token: a source needs exactly one of token, ldap, http, certificate, internal and anonymous; write internal: {} for a kind without settings")
 	errs.addIf(slices.Contains(s.VirtualHosts, ""), "virtualHosts: a name is empty")
 	within(errs, "maxLoginSeconds", s.MaxLoginSeconds, 0, 366*86400)
 	within(errs, "cacheSeconds", s.CacheSeconds, 0, 86400)
 	within(errs, "timeoutMillis", s.TimeoutMillis, 0, 60_000)
-	errs.addIf(s.Token == nil && s.LDAP == nil && (s.CacheSeconds != 0 || s.TimeoutMillis != 0), "cacheSeconds: it and timeoutMillis are for sources that ask a server")
+	errs.addIf(s.Token == nil && s.LDAP == nil && s.HTTP == nil && (s.CacheSeconds != 0 || s.TimeoutMillis != 0), "cacheSeconds: it and timeoutMillis are for sources that ask a server")
 	errs.addIf(s.InternalUsers && len(s.Grants) > 0, "grants: with internalUsers, users have the roles and tags that the broker has for them")
 	s.validateGrants(errs)
 
@@ -56,6 +56,8 @@ func (s *LoginSource) validate(errs *problems) {
 	case s.LDAP != nil:
 		s.LDAP.validate(errs)
 		s.validateAttributes(errs, "dn", "group", "groupName")
+	case s.HTTP != nil:
+		s.validateHTTP(errs)
 	case s.Certificate != nil:
 		if name := s.Certificate.Name; name != "" && name != "subject" && !slices.Contains(object.CertificateAttributes, name) {
 			errs.add("certificate.name: %q is not subject or one of %v", name, object.CertificateAttributes)
