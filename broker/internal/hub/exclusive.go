@@ -18,6 +18,8 @@ import (
 //   - Of two nodes that declare a name at once, each learns of the other before its own declaration is visible. All nodes give the name
 //     to the queue with the higher id. That is also right when one queue was deleted before, and its end is still on the way.
 //   - A queue is announced before it can outrank a proxy. Otherwise the proxy's home would get the acknowledgement first, and keep the name.
+//   - Until its home has confirmed it, a queue can lose its name to a declaration that has not even begun. So no client is refused for
+//     its sake before that. The confirmation also proves that the queues which it has outranked are gone.
 //   - The catalogue creates no queue while its leader has a proxy of the name. If it has begun to, the leader objects.
 
 // A homeQueue is an exclusive queue as an ephemeral.Object.
@@ -77,6 +79,7 @@ func (qs *Queues) makeEphemeral(ctx context.Context, node *ephemeral.Node, d Que
 	}
 	ref := q.Ephemeral()
 	if err = ref.AwaitVisible(ctx); err == nil && !ref.Objected() && qs.confirm(q, d.Gone) {
+		ref.Confirm()
 		q.Unwrap().Removal().BeginExpiry()
 		return q, nil
 	}

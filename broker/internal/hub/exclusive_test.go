@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -282,5 +283,51 @@ func TestDeletionOfAnEmptyVirtualHostSealsTheQueuesOfAllNodes(t *testing.T) {
 		if time.Sleep(10 * time.Second); refusals() != 0 {
 			f.Error("the seal has outlasted its node")
 		}
+	})
+}
+
+// TestExclusiveNameIsRefusedOnlyForItsOwner has a first declaration reach only one of the other nodes. A later one may still win.
+func TestExclusiveNameIsRefusedOnlyForItsOwner(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		first, witness, later := f.nodes[1], f.nodes[0], f.nodes[2]
+		var errs [3]error
+		var refused atomic.Bool
+		f.network.Cut(address(first.number), address(later.number))
+		f.clients.Go(func() { _, errs[0] = first.exclusive("mine", nil) })
+		time.Sleep(20 * time.Millisecond)
+		f.clients.Go(func() {
+			_, errs[1] = witness.exclusive("mine", nil)
+			refused.Store(true)
+		})
+		time.Sleep(20 * time.Millisecond)
+		early := refused.Load()
+		f.clients.Go(func() { _, errs[2] = later.exclusive("mine", nil) })
+		time.Sleep(20 * time.Millisecond)
+		f.heal()
+		if f.clients.Wait(); errcode.CodeOf(errs[0]) != errcode.Locked || errcode.CodeOf(errs[1]) != errcode.Locked || errs[2] != nil {
+			f.Fatalf("the declarations end with %v", errs)
+		}
+		if early {
+			f.Error("a declaration was refused before the owner had begun its own")
+		}
+	})
+}
+
+// TestDeletedExclusiveQueueDoesNotReturn delays the end of a queue until its successor has ended too.
+func TestDeletedExclusiveQueueDoesNotReturn(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		first, second, witness := f.nodes[1], f.nodes[0], f.nodes[2]
+		origin, err := first.exclusive("mine", nil)
+		check(f.T, err)
+		time.Sleep(20 * time.Millisecond)
+		f.network.Cut(address(first.number), address(witness.number))
+		f.clients.Go(func() { first.host.Queues.RemoveExclusive(origin) })
+		time.Sleep(20 * time.Millisecond)
+		successor, err := second.exclusive("mine", nil)
+		check(f.T, err)
+		second.host.Queues.RemoveExclusive(successor)
+		f.expectQueue("mine", false, witness)
+		f.heal()
+		f.clients.Wait()
 	})
 }

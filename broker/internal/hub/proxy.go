@@ -106,6 +106,10 @@ func (qs *Queues) succeedLocked(gone *Queue) {
 		qs.nameLocked(rivals[0])
 		rivals = rivals[1:]
 	}
+	qs.setOutrankedLocked(name, rivals)
+}
+
+func (qs *Queues) setOutrankedLocked(name string, rivals []*Queue) {
 	if qs.outranked[name] = rivals; len(rivals) == 0 {
 		delete(qs.outranked, name)
 	}
@@ -118,7 +122,17 @@ func (p queueProxy) Apply(record ephemeral.Record) {
 		p.queue.SetCounts(r)
 	case *ephemeral.Binding:
 		p.applyBinding(r)
+	case *ephemeral.Confirmation:
+		p.forgetOutranked()
 	}
+}
+
+// forgetOutranked keeps the proxies with lower ids from getting the name back. Their ends are on the way.
+func (p queueProxy) forgetOutranked() {
+	name, id := p.queue.Name(), p.queue.Ephemeral().ID
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.setOutrankedLocked(name, slices.DeleteFunc(p.outranked[name], func(q *Queue) bool { return q.Ephemeral().ID < id }))
 }
 
 // applyBinding does not wait for the router, since the stream serves all virtual hosts. It leaves out a binding whose exchange has been

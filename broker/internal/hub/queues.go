@@ -132,7 +132,11 @@ func (qs *Queues) search(ctx context.Context, name string, origin uint64) (*Queu
 	if err := qs.hub.node.AwaitLease(ctx); err != nil {
 		return nil, err
 	}
-	q, created := qs.Lookup(name), uint64(0)
+	q, err := qs.lookUpDecided(ctx, name, origin)
+	if err != nil {
+		return nil, err
+	}
+	created := uint64(0)
 	if q != nil {
 		created = q.Identity()
 	}
@@ -143,6 +147,19 @@ func (qs *Queues) search(ctx context.Context, name string, origin uint64) (*Queu
 		return nil, locked(name, qs.host.Name())
 	}
 	return q, nil
+}
+
+// lookUpDecided is Lookup, but waits while the name has another connection's exclusive queue that may still lose it.
+func (qs *Queues) lookUpDecided(ctx context.Context, name string, origin uint64) (*Queue, error) {
+	for {
+		q := qs.Lookup(name)
+		if q == nil || q.Ephemeral() == nil || q.MayUse(origin) {
+			return q, nil
+		}
+		if err := q.Ephemeral().AwaitDecision(ctx); err != nil || qs.has(q) {
+			return q, err
+		}
+	}
 }
 
 func locked(queue, vhost string) error {

@@ -37,6 +37,8 @@ import (
 // ErrLeaseLost is the error of objects and messages whose node has lost its lease.
 var ErrLeaseLost = errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members: try again")
 
+var errNotVisible = errcode.Errorf(errcode.Unavailable, "a change has not reached all members: check the members and their links")
+
 // Peers are the connections to the other members; see replication.Node.
 type Peers interface {
 	Self() replication.Process
@@ -80,6 +82,7 @@ type Node struct {
 	tickets  atomic.Uint64 // the last Ticket
 	taken    Taken
 	changed  syncs.Signal // of view, and of the peers' snapshots
+	decided  syncs.Signal // a queue was confirmed, or has ended before
 
 	following sync.Mutex // held while view is replaced
 	view      atomic.Pointer[view]
@@ -202,7 +205,7 @@ func (v *view) await(ctx context.Context) error {
 	case err := <-outcome:
 		return err
 	case <-ctx.Done():
-		return errcode.Errorf(errcode.Unavailable, "a change has not reached all members: check the members and their links")
+		return errNotVisible
 	}
 }
 

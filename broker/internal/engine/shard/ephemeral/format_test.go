@@ -31,6 +31,7 @@ var examples = []struct {
 	{&Binding{"x", 5, "k", nil, true}, "04 8120 0178 05 016b 00 01"},
 	{&Counts{tally.QueueStats{Ready: 1, Unacked: 2, Consumers: 3}, 4, 5, 6, 7, 8}, "05 8120 01 02 03 04 05 06 07 08"},
 	{&end{}, "06 8120"},
+	{&Confirmation{}, "0e 8120"},
 	{&snapshotEnd{}, "07 8120"},
 	{&Progress{5, true, []uint64{1, 300}}, "08 8120 05 01 02 01 ac02"},
 	{&objection{}, "09 8120"},

@@ -39,6 +39,7 @@ type Ref struct {
 	kind     kind        // of its first record
 	logged   atomic.Bool // see Session.Logged
 	objected atomic.Bool
+	decided  atomic.Bool // see AwaitDecision
 	counted  atomic.Bool // the object is in Node.counted
 
 	mu        sync.Mutex // held while a record about the object is sent
@@ -94,13 +95,16 @@ func (r *Ref) sendLocked(change Record) {
 	}
 }
 
-// End has the proxies end. It does not block, and is idempotent. It does nothing for nil, and in a proxy.
+// End has the proxies end. It does not block, and is idempotent. It does nothing for nil, and in a proxy only ends AwaitDecision.
 func (r *Ref) End() {
-	if r == nil || r.IsProxy() {
+	if r == nil {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.decide(); r.IsProxy() {
+		return
+	}
 	if r.kind == kindSession {
 		for _, p := range r.node.view.Load().peers {
 			p.sendProgress() // the client's next connection may be there
@@ -128,6 +132,31 @@ func (r *Ref) AwaitVisible(ctx context.Context) error {
 
 // Objected reports, after AwaitVisible, whether a peer has objected to the object's name; see Observer.Begin.
 func (r *Ref) Objected() bool { return r.objected.Load() }
+
+// Confirm announces that a queue has won its name: it is visible, and has met no rival with a higher id. It does not block.
+func (r *Ref) Confirm() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sendLocked(&Confirmation{})
+	r.decide()
+}
+
+func (r *Ref) decide() {
+	if r.kind == kindQueue && !r.decided.Swap(true) {
+		r.node.decided.Broadcast()
+	}
+}
+
+// AwaitDecision waits until a queue is confirmed or has ended, on its home or in a proxy. It fails with errcode.Unavailable when ctx ends,
+// or after ten seconds.
+func (r *Ref) AwaitDecision(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if !r.node.decided.Await(r.decided.Load, ctx.Done(), nil) {
+		return errNotVisible
+	}
+	return nil
+}
 
 // Logged returns Session.Logged.
 func (r *Ref) Logged() bool { return r.logged.Load() }
@@ -184,6 +213,9 @@ func (r *Ref) describeTo(p *Peer) (records int) {
 	defer r.mu.Unlock()
 	if r.announced && r.lease == p.own {
 		r.object.Describe(func(record Record) { p.send(r.ID, record); records++ })
+		if r.decided.Load() {
+			p.send(r.ID, &Confirmation{})
+		}
 		p.send(r.ID, new(r.object.Counts()))
 	}
 	return records

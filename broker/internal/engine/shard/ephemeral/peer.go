@@ -165,6 +165,11 @@ func (p *Peer) change(id uint64, record Record) {
 		if !ok {
 			p.begin(&Ref{ID: id}, r)
 		}
+	case *Confirmation:
+		if ok {
+			known.Apply(record)
+			known.ref.decide()
+		}
 	case *end:
 		if ok {
 			delete(p.proxies, id)

@@ -38,6 +38,7 @@ const (
 	kindQuestion
 	kindSeal
 	kindOwner
+	kindConfirmation
 )
 
 var newRecord = [...]func() Record{
@@ -54,6 +55,7 @@ var newRecord = [...]func() Record{
 	kindQuestion:      func() Record { return new(question) },
 	kindSeal:          func() Record { return new(Seal) },
 	kindOwner:         func() Record { return new(Owner) },
+	kindConfirmation:  func() Record { return new(Confirmation) },
 }
 
 var errMalformed = errors.New("a record about clean sessions or exclusive queues is malformed")
@@ -152,6 +154,11 @@ func (q *Queue) code(c *codec.Codec) {
 	c.Flags(&q.Durable, &q.AutoDelete)
 	c.Bytes(&q.Arguments)
 }
+
+// A Confirmation says that a queue has won its name; see Ref.Confirm.
+type Confirmation struct{ noFields }
+
+func (*Confirmation) kind() kind { return kindConfirmation }
 
 // A Seal begins an object that has the ephemeral queues and sessions of a virtual host stay empty, on all nodes. A node objects if one of
 // its own has messages.
