@@ -48,8 +48,36 @@ func TestLoginSourcesAreValidated(t *testing.T) {
 	}
 }
 
+func TestWebServicesAreValidated(t *testing.T) {
+	const rabbit, emqx = "rabbitmq: {userURL: 'http://a'", "emqx: {authentication: {url: 'https://a/${clientid}'"
+	for settings, want := range map[string]string{
+		rabbit + "}":                          "",
+		emqx + "}}":                           "",
+		"":                                    "either rabbitmq or emqx",
+		rabbit + ", topicURL: 'http://a'}":    "resourceURL: must be a URL",
+		rabbit + ", method: PUT}":             "not post or get",
+		rabbit + "}, tls: {caFile: c}":        "write https",
+		rabbit + "}, headers: [{name: a}]":    "either value or valueFile",
+		"rabbitmq: {userURL: 'http://u:p@a'}": "no user or password",
+		emqx + ", body: {q: '${qos}'}}}":      "${qos} is not one of",
+		emqx + "}, authorization: {url: 'https://a/${password}'}}": "${password} is not one of",
+		"emqx: {authentication: {url: 'https://${username}/'}}":    "must be a URL",
+		"emqx: {authentication: {url: 'https://a/${password}'}}":   "must name the client",
+	} {
+		if _, err := Parse([]byte("auth: {sources: [{name: a, http: {" + settings + "}}]}")); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", settings, err, want)
+		}
+	}
+}
+
 func TestManualHasValidLoginSources(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/login-sources.md")
+	for _, name := range []string{"login-sources.md", "login-services.md"} {
+		expectValidExamples(t, "../../docs/operate/"+name)
+	}
+}
+
+func expectValidExamples(t *testing.T, path string) {
+	page, err := os.ReadFile(path)
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(page, -1)
 	if err != nil || len(examples) == 0 {
 		t.Fatalf("%d examples: %v", len(examples), err)

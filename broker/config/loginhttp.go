@@ -71,6 +71,17 @@ func (r *EMQXRequest) Placeholders() (names []string) {
 	return slices.Compact(names)
 }
 
+// UserPlaceholder returns the placeholder whose value is the user's name in the broker; empty if there is none. Only a value that the
+// service gets can count as verified.
+func (e *EMQXService) UserPlaceholder() string {
+	for _, name := range []string{"username", "cert_common_name", "cert_subject", "clientid"} {
+		if slices.Contains(e.Authentication.Placeholders(), name) {
+			return name
+		}
+	}
+	return ""
+}
+
 // DecidesRights reports whether the service is asked about rights, and not only about logins.
 func (h *HTTPSource) DecidesRights() bool {
 	return h.RabbitMQ != nil && h.RabbitMQ.ResourceURL != "" || h.EMQX != nil && h.EMQX.Authorization != nil
@@ -101,7 +112,7 @@ func (s *LoginSource) validateHTTP(errs *problems) {
 	}
 	if e := h.EMQX; e != nil {
 		h.validateRequest(errs, "http.emqx.authentication", &e.Authentication, "password")
-		errs.addIf(len(e.Authentication.Placeholders()) == 0, `http.emqx.authentication.body: must name the client, as in {username: "${username}", password: "${password}"}`)
+		errs.addIf(e.UserPlaceholder() == "", `http.emqx.authentication.body: must name the client, as in {username: "${username}", password: "${password}"}`)
 		if e.Authorization != nil {
 			h.validateRequest(errs, "http.emqx.authorization", e.Authorization, "topic", "action", "access")
 		}

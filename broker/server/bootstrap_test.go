@@ -97,8 +97,8 @@ func TestGuestIsKept(t *testing.T) {
 		if got := strings.Join(names, " "); got != c.users {
 			t.Errorf("%s: the users are %q, want %q", name, got, c.users)
 		}
-		if _, err := logIn("127.0.0.1"); (err == nil) != c.stays || (open.Configure("q") == nil) != c.stays {
-			t.Errorf("%s: a login gets %v, and an open connection %v", name, err, open.Configure("q"))
+		if _, err := logIn("127.0.0.1"); (err == nil) != c.stays || (open.Configure(auth.OnQueue, "q") == nil) != c.stays {
+			t.Errorf("%s: a login gets %v, and an open connection %v", name, err, open.Configure(auth.OnQueue, "q"))
 		}
 		certified := auth.Credentials{Certificate: &x509.Certificate{Subject: pkix.Name{CommonName: "guest"}}, Peer: netip.MustParseAddr("192.0.2.1")}
 		if _, err := s.hub.Authority().Authenticate(t.Context(), certified); err == nil && c.stays {

@@ -39,13 +39,16 @@ func (m *monitor) byLoginSource() metrics.Group {
 			{Name: "turnstone_login_source_refused_total", Help: "Logins that the source has refused.", Counts: true},
 			{Name: "turnstone_login_source_unknown_total", Help: "Logins whose user or token the source did not know.", Counts: true},
 			{Name: "turnstone_login_source_failed_total", Help: "Logins for which the source gave no answer.", Counts: true},
-			{Name: "turnstone_login_source_lookups_total", Help: "Logins for which a directory was asked, since the cache had no answer.", Counts: true},
+			{Name: "turnstone_login_source_lookups_total", Help: "Logins for which a server was asked, since the cache had no answer.", Counts: true},
+			{Name: "turnstone_login_source_right_lookups_total", Help: "Questions about rights that a web service was asked.", Counts: true},
+			{Name: "turnstone_login_source_right_failures_total", Help: "Checks of rights for which a web service gave no answer.", Counts: true},
 		},
 		Labels: []string{"source"},
 		Read: func(emit metrics.Emit) {
 			for _, s := range m.hub.Authority().LoginSources() {
 				c := s.Counts()
-				emit([]string{s.Name()}, float64(c.Admitted.Load()), float64(c.Refused.Load()), float64(c.Unknown.Load()), float64(c.Failed.Load()), float64(c.Lookups.Load()))
+				emit([]string{s.Name()}, float64(c.Admitted.Load()), float64(c.Refused.Load()), float64(c.Unknown.Load()), float64(c.Failed.Load()),
+					float64(c.Lookups.Load()), float64(c.CheckLookups.Load()), float64(c.FailedChecks.Load()))
 			}
 		},
 	}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -9,7 +10,7 @@ import (
 )
 
 // Access is the rights of one authenticated peer in its virtual host, by the rules in force at each call. It is safe for
-// concurrent use and holds nothing that must be closed.
+// concurrent use and holds nothing that must be closed. Its checks block only if it IsDelegated.
 type Access struct {
 	authority  *Authority
 	principal  Principal
@@ -18,6 +19,8 @@ type Access struct {
 	certified  Attributes    // of the client's certificate
 	away       bool          // the peer is not connected
 	mqtt       bool          // see OverMQTT
+	presumes   bool          // see Presuming
+	qos        uint8         // see WithQoS
 	hasAccount bool          // see Account
 	account    *rate.Limiter // of the user
 }
@@ -48,11 +51,14 @@ func (a *Access) Tags() []string {
 func (a *Access) Same(o *Access) bool { return a.principal.is(o.principal) && a.host == o.host }
 
 // In returns the access of the same peer in a virtual host, for protocols that authenticate a peer before it names one. The
-// error is a *Denied.
+// error is a *Denied, or ErrBusy.
 func (a *Access) In(host string) (*Access, error) {
 	c := *a
 	c.host = host
 	if err := c.enter(); err != nil {
+		return nil, err
+	}
+	if err := c.askToConnect(context.Background()); err != nil {
 		return nil, err
 	}
 	return &c, nil
@@ -91,38 +97,55 @@ func (a *Access) denied(verb, resource, why string) error {
 	return &Denied{Verb: verb, Resource: resource, User: a.principal.name, VirtualHost: a.host, Why: why}
 }
 
+// A Resource is the kind of object that a name stands for. Only a server with delegated rights tells them apart.
+type Resource string
+
+// The resources.
+const (
+	OnExchange Resource = "exchange"
+	OnQueue    Resource = "queue"
+)
+
 // Configure reports whether the peer may declare and delete an exchange or a queue of that name.
-func (a *Access) Configure(name string) error {
+func (a *Access) Configure(r Resource, name string) error {
 	if p := a.permission(); p == nil || !p.configure(resourceName(name)) {
-		return a.denied(verbConfigure, name, "")
+		return a.askOrDeny(p, ActionConfigure, verbConfigure, r, name)
 	}
 	return nil
 }
 
-// Write reports whether the peer may publish to an exchange, or bind to one.
-func (a *Access) Write(exchange string) error {
-	if p := a.permission(); p == nil || !p.write(resourceName(exchange)) {
-		return a.denied(verbWrite, resourceName(exchange), "")
+// Write reports whether the peer may publish to an exchange, or bind to an exchange or a queue.
+func (a *Access) Write(r Resource, name string) error {
+	if p := a.permission(); p == nil || !p.write(resourceName(name)) {
+		return a.askOrDeny(p, ActionWrite, verbWrite, r, resourceName(name))
 	}
 	return nil
 }
 
 // Read reports whether the peer may consume from a queue, purge it, or bind from an exchange.
-func (a *Access) Read(queue string) error {
-	if p := a.permission(); p == nil || !p.read(resourceName(queue)) {
-		return a.denied(verbRead, resourceName(queue), "")
+func (a *Access) Read(r Resource, name string) error {
+	if p := a.permission(); p == nil || !p.read(resourceName(name)) {
+		return a.askOrDeny(p, ActionRead, verbRead, r, resourceName(name))
 	}
 	return nil
 }
 
 // See reports whether the peer may know whether an exchange or a queue of that name exists: a peer that may do nothing with the name may
 // not.
-func (a *Access) See(name string) error {
+func (a *Access) See(r Resource, name string) error {
 	name = resourceName(name)
 	if p := a.permission(); p == nil || !p.configure(name) && !p.write(name) && !p.read(name) {
-		return a.denied(verbConfigure, name, "")
+		return a.askOrDeny(p, ActionSee, verbConfigure, r, name)
 	}
 	return nil
+}
+
+// askOrDeny decides about an action that the peer's permission, which may be nil, does not allow.
+func (a *Access) askOrDeny(p *permission, action Action, verb string, r Resource, name string) error {
+	if p == nil || !p.rights.isDelegated() {
+		return a.denied(verb, name, "")
+	}
+	return a.ask(context.Background(), Check{Action: action, Resource: r, Name: resourceName(name)}, verb, name)
 }
 
 // resourceName returns the name that expressions see: the default exchange, which has none, is called amq.default.
@@ -197,7 +220,7 @@ func (a *Access) PublishesFreely() bool {
 
 // ignoresTopics reports whether a permission exists, and has no rules about topics.
 func (p *permission) ignoresTopics() bool {
-	return p != nil && len(p.roles) == 0 && len(p.topics) == 0 && len(p.keys) == 0 && p.scopes == nil
+	return p != nil && len(p.roles) == 0 && len(p.topics) == 0 && len(p.keys) == 0 && p.scopes == nil && !p.rights.isDelegated()
 }
 
 // SubscribesFreely reports whether neither a topic rule, a topic permission nor a topic policy restricts the peer's

@@ -217,33 +217,33 @@ func TestAccessFollowsChanges(t *testing.T) {
 		t.Error("a first user did not change the generation")
 	}
 	for name, a := range map[string]*Access{"guest": guest, "anonymous": anonymous} {
-		if !a.Revoked() || a.Write("x") == nil || a.Publish("t") == nil || a.Subscribe("t") == nil || len(a.Tags()) > 0 {
+		if !a.Revoked() || a.Write(OnExchange, "x") == nil || a.Publish("t") == nil || a.Subscribe("t") == nil || len(a.Tags()) > 0 {
 			t.Errorf("%s kept its access after the first user came", name)
 		}
 	}
 	w.permit("ann", anything)
 	ann := w.mustLogin(Credentials{User: "ann", Password: "a", VirtualHost: "/"})
-	if err := ann.Write("x"); err != nil || ann.Revoked() {
+	if err := ann.Write(OnExchange, "x"); err != nil || ann.Revoked() {
 		t.Fatalf("write: %v", err)
 	}
 	w.permit("ann", object.PermissionSpec{Read: ".*"})
-	if ann.Write("x") == nil || ann.Read("x") != nil || ann.Revoked() {
+	if ann.Write(OnExchange, "x") == nil || ann.Read(OnQueue, "x") != nil || ann.Revoked() {
 		t.Error("a narrowed permission is not in force")
 	}
 	w.remove(object.KindPermission, "/", "ann")
-	if !ann.Revoked() || ann.Read("x") == nil {
+	if !ann.Revoked() || ann.Read(OnQueue, "x") == nil {
 		t.Error("a removed permission is not in force")
 	}
 	w.permit("ann", anything)
 	w.remove(object.KindUser, "", "ann")
 	w.user("ann", "a")
 	w.permit("ann", anything)
-	if !ann.Revoked() || ann.Read("x") == nil {
+	if !ann.Revoked() || ann.Read(OnQueue, "x") == nil {
 		t.Error("access outlived its user, which was made again")
 	}
 	again := w.mustLogin(Credentials{User: "ann", Password: "a", VirtualHost: "/"})
 	w.remove(object.KindVirtualHost, "", "/")
-	if !again.Revoked() || again.Read("x") == nil {
+	if !again.Revoked() || again.Read(OnQueue, "x") == nil {
 		t.Error("access outlived its virtual host")
 	}
 }
@@ -258,13 +258,13 @@ func TestNames(t *testing.T) {
 		err  error
 		want string
 	}{
-		{"configure own", a.Configure("own-q"), ""},
-		{"configure other", a.Configure("q-own-"), "user 'ann' may not configure 'q-own-' in vhost '/'"},
-		{"write own", a.Write("own-x"), ""},
-		{"write default exchange", a.Write(""), ""},
-		{"write other", a.Write("x"), "user 'ann' may not write to 'x' in vhost '/'"},
-		{"read with an empty expression", a.Read("own-q"), "user 'ann' may not read from 'own-q' in vhost '/'"},
-		{"read nothing's name", a.Read(""), "user 'ann' may not read from 'amq.default' in vhost '/'"},
+		{"configure own", a.Configure(OnQueue, "own-q"), ""},
+		{"configure other", a.Configure(OnQueue, "q-own-"), "user 'ann' may not configure 'q-own-' in vhost '/'"},
+		{"write own", a.Write(OnExchange, "own-x"), ""},
+		{"write default exchange", a.Write(OnExchange, ""), ""},
+		{"write other", a.Write(OnExchange, "x"), "user 'ann' may not write to 'x' in vhost '/'"},
+		{"read with an empty expression", a.Read(OnQueue, "own-q"), "user 'ann' may not read from 'own-q' in vhost '/'"},
+		{"read nothing's name", a.Read(OnQueue, ""), "user 'ann' may not read from 'amq.default' in vhost '/'"},
 	} {
 		if text := textOf(c.err); text != c.want {
 			t.Errorf("%s: %q, wanted %q", c.name, text, c.want)
@@ -284,7 +284,7 @@ func TestAnonymousUsersPermissions(t *testing.T) {
 	w.config.Auth.Anonymous = "always"
 	a := w.mustLogin(Credentials{Anonymous: true, VirtualHost: "/"})
 	w.user("root", "r", catalog.TagAdministrator)
-	if a.Revoked() || a.Write("x") != nil {
+	if a.Revoked() || a.Write(OnExchange, "x") != nil {
 		t.Error("anonymous clients lost their fixed permissions")
 	}
 	w.user("anonymous", "")
@@ -292,7 +292,7 @@ func TestAnonymousUsersPermissions(t *testing.T) {
 		t.Error("the user anonymous has no permission, but anonymous clients stay")
 	}
 	w.permit("anonymous", object.PermissionSpec{Read: "^public$"})
-	if a.Revoked() || a.Write("x") == nil || a.Read("public") != nil {
+	if a.Revoked() || a.Write(OnExchange, "x") == nil || a.Read(OnQueue, "public") != nil {
 		t.Error("the permission of the user anonymous is not that of anonymous clients")
 	}
 }

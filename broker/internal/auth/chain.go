@@ -27,6 +27,16 @@ func (a *Authority) SetLoginSources(sources []*LoginSource) { a.chain.Store(&sou
 // LoginSources returns the chain, which must not be changed.
 func (a *Authority) LoginSources() []*LoginSource { return *a.chain.Load() }
 
+// loginSource returns the source of a name; nil if there is none.
+func (a *Authority) loginSource(name string) *LoginSource {
+	for _, s := range a.LoginSources() {
+		if s.Name() == name {
+			return s
+		}
+	}
+	return nil
+}
+
 // An attempt is the way of one login through the chain.
 type attempt struct {
 	Credentials
@@ -55,7 +65,7 @@ func (a *Authority) identify(ctx context.Context, c Credentials) (Principal, err
 		switch {
 		case err == nil:
 			p.login.barred = t.barred
-			return p, nil
+			return p, (&Access{authority: a, principal: p, host: c.VirtualHost}).askToConnect(ctx)
 		case errors.Is(err, ErrBusy):
 			return Principal{}, err
 		}
@@ -181,4 +191,5 @@ func (a *Authority) AdoptCacheDrop(drop uint64) {
 	for _, s := range a.LoginSources() {
 		s.forget()
 	}
+	a.Refresh() // publishers keep the answers about their topics
 }

@@ -159,10 +159,10 @@ func TestNoSourceGivesAwayAnInternalName(t *testing.T) {
 
 		w.apply(wish(t, object.KindRole, "/", "all", object.RoleSpec{Users: []string{"*"}, Read: ".*"}))
 		eve := w.mustLogin(as("", "eve"))
-		if eve.Read("staff") != nil || eve.Read("other") == nil {
+		if eve.Read(OnQueue, "staff") != nil || eve.Read(OnQueue, "other") == nil {
 			t.Error("an external user must have the roles of its grants, and no others")
 		}
-		if w.user("eve", "own"); !eve.Revoked() || w.mustLogin(as("eve", "own")).Read("x") != nil {
+		if w.user("eve", "own"); !eve.Revoked() || w.mustLogin(as("eve", "own")).Read(OnQueue, "x") != nil {
 			t.Error("a new internal user must take the name")
 		}
 
@@ -188,10 +188,10 @@ func TestSourceVerifiesInternalUsers(t *testing.T) {
 		w.expectFrom(as("ot", "right"), "is an administrator with a password")
 		w.chain(link{config.LoginSource{Name: "dir", InternalUsers: true, MaxLoginSeconds: 60}, &people{}})
 		ann := w.mustLogin(as("Ann", "right"))
-		if ann.Read("own") != nil || ann.Read("staff") == nil || !slices.Equal(ann.Tags(), []string{"monitoring"}) || !strings.HasPrefix(string(ann.Identity()), "user/") {
+		if ann.Read(OnQueue, "own") != nil || ann.Read(OnQueue, "staff") == nil || !slices.Equal(ann.Tags(), []string{"monitoring"}) || !strings.HasPrefix(string(ann.Identity()), "user/") {
 			t.Errorf("the user has not its own rights: %s with %v", ann.Identity(), ann.Tags())
 		}
-		if time.Sleep(time.Minute); !ann.Expired(time.Now()) || ann.Read("own") == nil || ann.Tags() != nil {
+		if time.Sleep(time.Minute); !ann.Expired(time.Now()) || ann.Read(OnQueue, "own") == nil || ann.Tags() != nil {
 			t.Error("the login outlasts maxLoginSeconds")
 		}
 	})
@@ -275,7 +275,7 @@ func TestRequireAndGrants(t *testing.T) {
 			{Match: config.Match{"user": "ann", "group": "all"}, Tags: []string{"monitoring"}},
 		}}, p})
 		with := func(id string) Credentials { c := as("ann", "right"); c.ClientID = id; return c }
-		if a := w.mustLogin(with("ann")); a.Read("staff") != nil || !slices.Equal(a.Tags(), []string{"monitoring"}) {
+		if a := w.mustLogin(with("ann")); a.Read(OnQueue, "staff") != nil || !slices.Equal(a.Tags(), []string{"monitoring"}) {
 			t.Errorf("the grants give the tags %v", a.Tags())
 		}
 		for _, id := range []string{"bob", "*", ""} {
@@ -451,13 +451,13 @@ func TestAnswerCacheIsBounded(t *testing.T) {
 	now, key := time.Now(), func(i int) Proof { return Proof{byte(i), byte(i >> 8)} }
 	const room = 100
 	for i := range 10 * room {
-		c.put(key(i), answer{}, now, time.Minute, room*answerBytes)
+		c.put(key(i), answer{outdated: now.Add(time.Minute)}, now, room*answerBytes)
 		if _, ok := c.get(key(max(i-room/2, 0)), now); !ok || len(c.newer.answers)+len(c.older.answers) > room {
 			t.Fatalf("after %d answers: %d and %d are kept, the recent ones: %t", i, len(c.newer.answers), len(c.older.answers), ok)
 		}
 	}
 	for i := range 2 {
-		c.put(key(i), answer{}, now.Add(time.Hour), time.Minute, room*answerBytes)
+		c.put(key(i), answer{outdated: now.Add(2 * time.Hour)}, now.Add(time.Hour), room*answerBytes)
 	}
 	if n := len(c.newer.answers) + len(c.older.answers); n != 2 {
 		t.Errorf("%d answers are kept, of which all but 2 are outdated", n)

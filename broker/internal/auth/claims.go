@@ -39,6 +39,10 @@ type Claims struct {
 	Tags   []string
 	Scopes []Scope
 	Topics []TopicRule
+
+	// Delegated has the source, which must be an Authorizer, decide about further rights. It gets Memo back with each Check.
+	Delegated bool
+	Memo      string
 }
 
 // A Scope allows an action on exchanges and queues.

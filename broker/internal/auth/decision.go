@@ -62,21 +62,21 @@ func (i *Inquiry) Allow(rule string) {
 // Configure, Write and Read ask about a name; Publish and Subscribe about a topic in MQTT form. After a refusal nothing more
 // is asked.
 func (i *Inquiry) Configure(name string) {
-	i.ask(i.Access.Configure(name), func(p *permission) string {
+	i.ask(i.Access.Configure(OnQueue, name), func(p *permission) string {
 		return p.byName("configure", name, func(e expressions) expression { return e.configure }, p.plain().spec.Configure)
 	})
 }
 
 // Write asks as Configure does.
 func (i *Inquiry) Write(name string) {
-	i.ask(i.Access.Write(name), func(p *permission) string {
+	i.ask(i.Access.Write(OnExchange, name), func(p *permission) string {
 		return p.byName("write", name, func(e expressions) expression { return e.write }, p.plain().spec.Write)
 	})
 }
 
 // Read asks as Configure does.
 func (i *Inquiry) Read(name string) {
-	i.ask(i.Access.Read(name), func(p *permission) string {
+	i.ask(i.Access.Read(OnQueue, name), func(p *permission) string {
 		return p.byName("read", name, func(e expressions) expression { return e.read }, p.plain().spec.Read)
 	})
 }

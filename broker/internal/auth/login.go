@@ -12,12 +12,17 @@ type login struct {
 	source   string
 	barred   []string // virtual hosts whose own sources have refused the peer before it named one
 	terms    atomic.Pointer[terms]
-	renewals atomic.Uint64 // that have changed the rights
+	revision atomic.Uint64 // see Access.Revision
+
+	// For delegated rights.
+	ended    <-chan struct{} // see Access.AskUntil; nil for none
+	outdated atomic.Int64    // milliseconds since 1970 at which the first answer in use is outdated; zero for none
 }
 
 // terms are the rights of a login, and its end. They are immutable.
 type terms struct {
 	rights  *rights // nil for a user of the catalogue, and for an anonymous client
+	client  *Client // nil unless the rights are delegated, and the peer is here
 	expires int64   // seconds since 1970; zero for never
 	final   bool    // no renewal moves expires; see Access.Renew
 }
@@ -62,10 +67,11 @@ func timeOf(expires int64) time.Time {
 	return time.Unix(expires, 0)
 }
 
-// Renewals counts the renewals that have changed the peer's rights. Its answers hold until this number or Authority.Generation changes.
-func (a *Access) Renewals() uint64 {
+// Revision grows when the rights from the peer's login source may have changed. The peer's answers hold until this number or
+// Authority.Generation changes.
+func (a *Access) Revision() uint64 {
 	if l := a.principal.login; l != nil {
-		return l.renewals.Load()
+		return l.revision.Load()
 	}
 	return 0
 }
@@ -73,7 +79,8 @@ func (a *Access) Renewals() uint64 {
 // MemoryBytes estimates the memory of the rights that a login source has given to the peer.
 func (a *Access) MemoryBytes() int {
 	if l := a.principal.login; l != nil {
-		return l.terms.Load().rights.memory()
+		t := l.terms.Load()
+		return t.rights.memory() + t.client.memory()
 	}
 	return 0
 }
@@ -93,7 +100,7 @@ var ErrOtherUser = OpenRefusal("the new credentials belong to another user")
 // Renew gives the peer the rights and the expiry of a later login of the same user. One goroutine calls it at a time.
 //
 // Consumers and bindings are checked only when they begin. So if the later login may lack a right, the expiry stays as it is for good:
-// nothing that the earlier credential has allowed outlasts that credential.
+// nothing that the earlier credential has allowed outlasts that credential. Delegated rights cannot be compared, so they are not renewed.
 func (a *Access) Renew(later *Access) error {
 	if !a.Same(later) {
 		return ErrOtherUser
@@ -103,12 +110,15 @@ func (a *Access) Renew(later *Access) error {
 		return nil
 	}
 	old, next := l.terms.Load(), *later.principal.login.terms.Load()
+	if old.rights.isDelegated() || next.rights.isDelegated() {
+		return nil
+	}
 	next.final = old.final || old.expires != 0 && !next.rights.includes(old.rights)
 	if next.final && (next.expires == 0 || next.expires > old.expires) {
 		next.expires = old.expires
 	}
 	if l.terms.Store(&next); next.rights != old.rights {
-		l.renewals.Add(1)
+		l.revision.Add(1)
 	}
 	return nil
 }
@@ -118,7 +128,10 @@ const willGrace = 5 // seconds
 
 // ForWill returns the access with which the peer's will is published. The access may be nil.
 func (a *Access) ForWill() *Access {
-	if a == nil || a.Expires().IsZero() {
+	if a == nil {
+		return nil
+	}
+	if a = a.Presuming(); a.Expires().IsZero() {
 		return a
 	}
 	c, t := *a, *a.principal.login.terms.Load()

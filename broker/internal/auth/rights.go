@@ -28,6 +28,7 @@ type storedRights struct {
 	Scopes     []Scope     `json:"s,omitempty"`
 	Topics     []TopicRule `json:"t,omitempty"`
 	TopicHosts []string    `json:"h,omitempty"` // the virtual hosts in which Topics apply
+	Delegated  bool        `json:"d,omitempty"` // see delegation.go
 }
 
 // compiledRights are rights in one virtual host, with the state of the host that they were compiled for.
@@ -125,6 +126,9 @@ func (a *Authority) permissionOfLocked(r *rights, host string) *permission {
 	now.permission = scopesIn(r.Scopes, host, now.keepsDots)
 	if of := r.rolesIn(host, now.roles); len(of) > 0 {
 		now.permission = combine(a.config().MQTT.Exchange, now.permission, of)
+	}
+	if now.permission == nil && r.Delegated {
+		now.permission = &permission{expressions: nothing.expressions}
 	}
 	if now.permission == nil {
 		return nil // not remembered: the admin API asks about every virtual host

@@ -44,10 +44,10 @@ func TestScopesDecide(t *testing.T) {
 		}})
 		_, elsewhere := a.In("other")
 		decisions(t, map[string]error{
-			"a name":                          a.Configure("q-1-x"),
-			"no part of a name":               a.Configure("q-1-xy"),
-			"no other action":                 a.Read("q-1-x"),
-			"the default exchange":            a.Write(""),
+			"a name":                          a.Configure(OnQueue, "q-1-x"),
+			"no part of a name":               a.Configure(OnQueue, "q-1-xy"),
+			"no other action":                 a.Read(OnQueue, "q-1-x"),
+			"the default exchange":            a.Write(OnExchange, ""),
 			"a key":                           a.Publish("a/b"),
 			"no other key":                    a.Publish("b/a"),
 			"no key of another exchange":      a.PublishTo("end", "a/b"),
@@ -55,8 +55,8 @@ func TestScopesDecide(t *testing.T) {
 			"no wider filter":                 a.Subscribe("#"),
 			"all keys with a beginning":       a.PublishAll("amq.topic", "a/#"),
 			"no keys that may end otherwise":  a.PublishAll("end", "z/z/#"),
-			"the virtual host's name":         a.Read("in/"),
-			"no scope of another host":        a.Read("any"),
+			"the virtual host's name":         a.Read(OnQueue, "in/"),
+			"no scope of another host":        a.Read(OnQueue, "any"),
 			"no virtual host without a scope": elsewhere,
 		})
 		if a.PublishesFreely() || !w.bearing(Claims{Scopes: []Scope{scope(ActionWrite, "*", "*", "*")}}).PublishesFreely() {
@@ -86,7 +86,7 @@ func TestTopicRulesOfACredential(t *testing.T) {
 			"an exact filter":            a.Subscribe("s/+"),
 			"no role against a denial":   a.Subscribe("s/x"),
 			"a role where none matches":  a.Subscribe("t/#"),
-			"no queue":                   a.Read("q"),
+			"no queue":                   a.Read(OnQueue, "q"),
 			"no rules in a further host": elsewhere,
 		})
 	})
@@ -100,23 +100,23 @@ func TestOwnerKeepsRightsUntilTheyExpire(t *testing.T) {
 			t.Fatalf("the owner is %q", owner)
 		}
 		away := w.AccessOf(owner, "/", "c1")
-		decisions(t, map[string]error{"a scope": away.Read("q"), "a role": away.Read("staff"), "no more": away.Read("x")})
+		decisions(t, map[string]error{"a scope": away.Read(OnQueue, "q"), "a role": away.Read(OnQueue, "staff"), "no more": away.Read(OnQueue, "x")})
 		if away.Rules() != a.Rules() {
 			t.Error("equal rights are not shared")
 		}
 		w.apply(wish(t, object.KindRole, "/", "staff", object.RoleSpec{Read: "^x"}))
-		decisions(t, map[string]error{"the changed role": away.Read("x"), "no former right": a.Read("staff")})
+		decisions(t, map[string]error{"the changed role": away.Read(OnQueue, "x"), "no former right": a.Read(OnQueue, "staff")})
 
 		time.Sleep(time.Minute)
 		for _, i := range []Identity{owner, owner.Peer(), owner.Peer() + "\x00idp\x000\x00{", owner.Peer() + "\x00idp\x00x\x00{\"r\":[\"staff\"]}"} {
-			if away := w.AccessOf(i, "/", "c1"); away == nil || away.Read("q") == nil || away.Read("x") == nil {
+			if away := w.AccessOf(i, "/", "c1"); away == nil || away.Read(OnQueue, "q") == nil || away.Read(OnQueue, "x") == nil {
 				t.Errorf("%q must remain the owner, without rights", i)
 			}
 		}
 		will := w.AccessOf(owner, "/", "c1").ForWill()
-		decisions(t, map[string]error{"the will that the expiry causes": will.Read("q")})
+		decisions(t, map[string]error{"the will that the expiry causes": will.Read(OnQueue, "q")})
 		time.Sleep(willGrace * time.Second)
-		decisions(t, map[string]error{"no later will": will.Read("q")})
+		decisions(t, map[string]error{"no later will": will.Read(OnQueue, "q")})
 		if w.chain(); w.AccessOf(owner, "/", "c1") != nil {
 			t.Error("an owner outlasts its source")
 		}
@@ -148,8 +148,8 @@ func TestRenewal(t *testing.T) {
 			{token(1, "a"), 1, 2, false},
 		} {
 			err := a.Renew(step.later)
-			if err != nil || copied.Expires().Sub(began) != step.minutes*time.Minute || copied.Renewals() != step.renewals || (copied.Read("b") == nil) != step.readsB {
-				t.Errorf("%+v: %v; it ends after %v, with %d renewals", step, err, copied.Expires().Sub(began), copied.Renewals())
+			if err != nil || copied.Expires().Sub(began) != step.minutes*time.Minute || copied.Revision() != step.renewals || (copied.Read(OnQueue, "b") == nil) != step.readsB {
+				t.Errorf("%+v: %v; it ends after %v, with %d renewals", step, err, copied.Expires().Sub(began), copied.Revision())
 			}
 		}
 		other := w.bearing(Claims{User: "bob"}, staff...)

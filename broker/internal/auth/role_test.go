@@ -27,7 +27,10 @@ func deny(r object.RoleRule) object.RoleRule {
 func (w *world) may(a *Access, questions ...string) {
 	w.t.Helper()
 	ask := map[string]func(string) error{
-		"publish": a.Publish, "subscribe": a.Subscribe, "partly": a.SubscribePartly, "configure": a.Configure, "write": a.Write, "read": a.Read,
+		"publish": a.Publish, "subscribe": a.Subscribe, "partly": a.SubscribePartly,
+		"configure": func(name string) error { return a.Configure(OnQueue, name) },
+		"write":     func(name string) error { return a.Write(OnExchange, name) },
+		"read":      func(name string) error { return a.Read(OnQueue, name) },
 	}
 	for _, q := range questions {
 		verb, target, _ := strings.Cut(strings.TrimPrefix(q, "!"), " ")

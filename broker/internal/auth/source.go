@@ -20,21 +20,26 @@ type LoginSource struct {
 	config        config.LoginSource
 	authenticator Authenticator // nil for the kinds internal and anonymous
 	directory     *directory    // nil unless the authenticator is a Directory
+	authorizer    Authorizer    // nil unless the authenticator is one
+	checks        lookups       // of the authorizer; apart from the logins, which no client's topics may displace
 	counts        *SourceCounts
 }
 
 // SourceCounts count the answers of a login source, cached ones included.
 type SourceCounts struct {
 	Admitted, Refused, Unknown, Failed atomic.Uint64
-	// Lookups counts the questions that a directory was asked.
+	// Lookups counts the questions about logins that a directory was asked.
 	Lookups atomic.Uint64
+	// CheckLookups counts the questions about rights that a server was asked, and FailedChecks the operations that have got no answer.
+	CheckLookups, FailedChecks atomic.Uint64
 }
 
 // NewLoginSource returns the source of a valid configuration. The counts may have been used by a former source of the same name.
 func NewLoginSource(c config.LoginSource, authenticator Authenticator, counts *SourceCounts) *LoginSource {
-	s := &LoginSource{config: c, authenticator: authenticator, counts: counts}
+	s := &LoginSource{config: c, authenticator: authenticator, counts: counts, checks: lookups{cacheTime: c.CacheTime()}}
+	s.authorizer, _ = authenticator.(Authorizer)
 	if d, ok := authenticator.(Directory); ok {
-		s.directory = &directory{source: s, server: d}
+		s.directory = &directory{lookups: lookups{cacheTime: c.CacheTime()}, source: s, server: d}
 	}
 	return s
 }
@@ -53,6 +58,7 @@ func (s *LoginSource) serves(c Credentials) bool {
 func (s *LoginSource) forget() {
 	if s.directory != nil {
 		s.directory.forget()
+		s.checks.forget()
 	}
 	if f, ok := s.authenticator.(Forgetter); ok {
 		f.Forget()
@@ -61,10 +67,12 @@ func (s *LoginSource) forget() {
 
 // An answer is the result of an Authenticator, mapped by the source's configuration.
 type answer struct {
-	user    string
-	rights  *rights // nil with internalUsers
-	expires time.Time
-	err     error // as of Authenticator.Authenticate
+	user     string
+	rights   *rights // nil with internalUsers
+	memo     string
+	expires  time.Time // of the credential
+	outdated time.Time // when the server must be asked again
+	err      error     // as of Authenticator.Authenticate
 }
 
 // identify returns the principal that the source has for an attempt. Its errors are those of an Authenticator, and ErrBusy.
@@ -100,16 +108,26 @@ func (s *LoginSource) identify(ctx context.Context, t *attempt) (p Principal, er
 
 // ask calls the authenticator, within the source's timeout.
 func (s *LoginSource) ask(ctx context.Context, a *Authority, c Credentials) answer {
+	var claims Claims
+	err := s.inTime(ctx, func(ctx context.Context) (err error) {
+		claims, err = s.authenticator.Authenticate(ctx, c)
+		return err
+	})
+	if err != nil {
+		return answer{err: err}
+	}
+	return s.answerOf(a, claims, c)
+}
+
+// inTime calls a function with the source's timeout. Its failure becomes ErrBusy if it has not had that time.
+func (s *LoginSource) inTime(ctx context.Context, call func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, s.config.Timeout())
 	defer cancel()
-	claims, err := s.authenticator.Authenticate(limited, c)
-	switch end, hasEnd := ctx.Deadline(); {
-	case err == nil:
-		return s.answerOf(a, claims, c)
-	case isFailure(err) && (ctx.Err() != nil || hasEnd && !time.Now().Before(end)): // the source has not had its time
-		return answer{err: errBusy(ctx)}
+	err := call(limited)
+	if end, hasEnd := ctx.Deadline(); isFailure(err) && (ctx.Err() != nil || hasEnd && !time.Now().Before(end)) {
+		return errBusy(ctx)
 	}
-	return answer{err: err}
+	return err
 }
 
 // isFailure reports whether the error of an Authenticator is none of its answers.
@@ -123,7 +141,7 @@ func (s *LoginSource) answerOf(a *Authority, claims Claims, c Credentials) answe
 	if s.config.InternalUsers && claims.IgnoreCase && strings.EqualFold(name, c.User) {
 		name = c.User // as the catalogue spells it
 	}
-	found := answer{user: s.config.UserPrefix + name, expires: claims.Expires}
+	found := answer{user: s.config.UserPrefix + name, memo: claims.Memo, expires: claims.Expires}
 	if err := errors.Join(catalog.CheckName(name), catalog.CheckName(found.user)); err != nil {
 		return answer{err: Refusal("the user's name must have 1 to 255 bytes of UTF-8 without NUL, and is %.*q", maxLogged, found.user)}
 	}
@@ -134,7 +152,7 @@ func (s *LoginSource) answerOf(a *Authority, claims Claims, c Credentials) answe
 		return found
 	}
 
-	r := storedRights{Tags: slices.Clone(claims.Tags), Scopes: claims.Scopes, Topics: claims.Topics}
+	r := storedRights{Tags: slices.Clone(claims.Tags), Scopes: claims.Scopes, Topics: claims.Topics, Delegated: claims.Delegated}
 	for _, g := range s.config.Grants {
 		if _, ok := claims.match(g.Match, nil); ok {
 			r.Roles, r.Tags = append(r.Roles, g.Roles...), append(r.Tags, g.Tags...)
@@ -199,6 +217,10 @@ func (s *LoginSource) principalOf(t *attempt, found answer) (Principal, error) {
 	}
 	if !found.expires.IsZero() {
 		given.expires = max(found.expires.Unix(), 1)
+	}
+	if found.rights.isDelegated() {
+		given.client = ClientOf(t.Credentials)
+		given.client.Memo = found.memo
 	}
 	u, _ := t.authority.find(found.user)
 	switch {

@@ -9,8 +9,9 @@ import (
 
 // question is an operation on a topic, or on all topics that a filter matches.
 type question struct {
-	verb string
-	asks func(r rule) bool // whether a rule applies to the operation
+	verb   string
+	action Action
+	asks   func(r rule) bool // whether a rule applies to the operation
 	// within reports whether a template matches the topic, or everything that the filter matches.
 	within func(t template, subject string, n placeholders) bool
 	// touches reports whether a template matches the topic, or something that the filter matches.
@@ -22,17 +23,17 @@ type question struct {
 
 var (
 	publishing = question{
-		verb: verbPublish, asks: func(r rule) bool { return r.publish }, within: template.matches, touches: template.matches,
+		verb: verbPublish, action: ActionPublish, asks: func(r rule) bool { return r.publish }, within: template.matches, touches: template.matches,
 		opener: func(e expressions) expression { return e.write },
 		key:    func(k *keyRule, topic, clientID string) bool { return k.write.allows(keyOf(topic), clientID) },
 	}
 	publishingAll = question{
-		verb: verbPublish, asks: publishing.asks, within: template.covers, touches: template.overlaps,
+		verb: verbPublish, action: ActionForward, asks: publishing.asks, within: template.covers, touches: template.overlaps,
 		opener: publishing.opener,
 		key:    func(k *keyRule, filter, clientID string) bool { return k.write.allowsAll(filter, clientID) },
 	}
 	subscribing = question{
-		verb: verbSubscribe, asks: func(r rule) bool { return r.subscribe }, within: template.covers, touches: template.overlaps,
+		verb: verbSubscribe, action: ActionSubscribe, asks: func(r rule) bool { return r.subscribe }, within: template.covers, touches: template.overlaps,
 		opener: func(e expressions) expression { return e.read },
 		key:    func(k *keyRule, filter, clientID string) bool { return k.read.allows(keyOf(filter), clientID) },
 	}
@@ -44,18 +45,20 @@ func (q *question) allows(r rule, subject string, n placeholders) bool {
 	return q.asks(r) && !r.filter.spans(n.client) && q.within(r.filter, subject, n)
 }
 
-// onTopic asks the roles of the peer, whose first rule that matches decides, and then its permission.
+// onTopic asks the roles of the peer, whose first rule that matches decides, and then its permission or its server.
 func (a *Access) onTopic(q *question, exchange, subject string) error {
 	p := a.permission()
 	if p == nil {
 		return a.denied(q.verb, subject, "")
 	}
-	if len(p.roles) > 0 {
+	if len(p.roles) > 0 || p.rights.isDelegated() {
 		switch v, by := a.byRoles(p, q, exchange, subject); {
 		case v == denies:
 			return a.denied(q.verb, subject, "role '"+by.name+"' denies it")
 		case v == allows || p.opens(q, exchange):
 			return nil
+		case p.rights.isDelegated():
+			return a.askAboutTopic(q, exchange, subject)
 		case p.own == nil || !q.opener(p.own.expressions)(resourceName(exchange)):
 			return a.denied(q.verb, subject, "no topic rule of its roles allows all of it")
 		}
@@ -82,9 +85,10 @@ func (a *Access) allowing(p *permission, q *question, subject string) int {
 	return slices.IndexFunc(p.topics, func(r rule) bool { return q.allows(r, subject, n) })
 }
 
-// Filters reports whether subscriptions deliver only the messages that the peer may read, instead of being refused.
+// Filters reports whether subscriptions deliver only the messages that the peer may read, instead of being refused. A server cannot be asked
+// about each message, so that is never so with delegated rights.
 func (a *Access) Filters() bool {
-	return a.authority.config().MQTT.Subscribe == config.SubscribeFilter
+	return a.authority.config().MQTT.Subscribe == config.SubscribeFilter && !a.IsDelegated()
 }
 
 // SubscribePartly is Subscribe for a subscription of MQTT whose caller filters out messages that the peer may not read.

@@ -19,6 +19,14 @@ type Binding struct {
 	Origin      uint64
 }
 
+// DestinationResource returns the kind of the binding's destination.
+func (b Binding) DestinationResource() auth.Resource {
+	if b.ToExchange {
+		return auth.OnExchange
+	}
+	return auth.OnQueue
+}
+
 // Bind creates a binding if it does not exist. It is an object of the catalogue when both its ends are.
 func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) error {
 	q, declared, err := xs.ends(ctx, access, b)
@@ -194,10 +202,10 @@ func (xs *Exchanges) ends(ctx context.Context, access *auth.Access, b Binding) (
 	if b.Source == "" || b.ToExchange && b.Destination == "" {
 		return nil, false, errcode.Errorf(errcode.Refused, "operation not permitted on the default exchange")
 	}
-	if err := access.Write(b.Destination); err != nil {
+	if err := access.Write(b.DestinationResource(), b.Destination); err != nil {
 		return nil, false, err
 	}
-	if err := access.Read(b.Source); err != nil {
+	if err := access.Read(auth.OnExchange, b.Source); err != nil {
 		return nil, false, err
 	}
 	source, err := xs.existing(ctx, b.Source)
@@ -224,7 +232,7 @@ func (xs *Exchanges) ends(ctx context.Context, access *auth.Access, b Binding) (
 
 // MayRead returns why a client may not have the messages of a binding; nil when it may.
 func (xs *Exchanges) MayRead(access *auth.Access, b Binding) error {
-	if err := access.Read(b.Source); err != nil {
+	if err := access.Read(auth.OnExchange, b.Source); err != nil {
 		return err
 	}
 	if source, _ := xs.host.router.Exchange(b.Source); source.RoutesAs() == object.ExchangeTopic {

@@ -11,7 +11,7 @@ import (
 
 // Consume adds a consumer to a queue; deliveries begin at once, possibly before Consume returns unless Paused is set.
 func (qs *Queues) Consume(access *auth.Access, name string, o client.ConsumerOptions) (*client.Consumer, error) {
-	if err := access.Read(name); err != nil {
+	if err := access.Read(auth.OnQueue, name); err != nil {
 		return nil, err
 	}
 	q, err := qs.Get(name, o.Origin)
@@ -32,7 +32,7 @@ func refusesGet(a object.Arguments) bool {
 
 // CountQueue returns the counts of a queue; zeros for a user without any permission on it.
 func CountQueue(access *auth.Access, q *Queue) tally.QueueStats {
-	if access.See(q.Name()) != nil {
+	if access.See(auth.OnQueue, q.Name()) != nil {
 		return tally.QueueStats{}
 	}
 	return q.Count()

@@ -35,7 +35,7 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 		d.Name = "amq.gen-" + randomName()
 	}
 	if !d.Passive {
-		if err := access.Configure(d.Name); err != nil {
+		if err := access.Configure(auth.OnQueue, d.Name); err != nil {
 			return nil, err
 		}
 		qs.hub.Stats().Churn.QueuesDeclared.Add(1)

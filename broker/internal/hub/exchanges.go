@@ -34,7 +34,7 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 		_, err := xs.Get(access, d.Name)
 		return err
 	}
-	if err := access.Configure(d.Name); err != nil {
+	if err := access.Configure(auth.OnExchange, d.Name); err != nil {
 		return err
 	}
 	switch spec, ok, err := xs.find(ctx, d.Name); {
@@ -78,7 +78,7 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 // Get returns the spec of an exchange. A user without any permission on that name is refused, whether the
 // exchange exists or not.
 func (xs *Exchanges) Get(access *auth.Access, name string) (object.ExchangeSpec, error) {
-	if err := access.See(name); err != nil {
+	if err := access.See(auth.OnExchange, name); err != nil {
 		return object.ExchangeSpec{}, err
 	}
 	return xs.existing(context.Background(), name)
@@ -127,7 +127,7 @@ func (xs *Exchanges) equivalent(d ExchangeDeclaration, spec object.ExchangeSpec)
 
 // Delete removes an exchange and its bindings. It is no error if there is none.
 func (xs *Exchanges) Delete(ctx context.Context, access *auth.Access, name string, ifUnused bool) error {
-	if err := access.Configure(name); err != nil {
+	if err := access.Configure(auth.OnExchange, name); err != nil {
 		return err
 	}
 	spec, ok, err := xs.find(ctx, name)

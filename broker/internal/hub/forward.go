@@ -20,7 +20,7 @@ const everyTopic = "#"
 
 // mayForward reports whether a user may have messages forwarded to an exchange; filter, in MQTT form, matches their topics.
 func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) error {
-	if err := access.Write(exchange); err != nil {
+	if err := access.Write(auth.OnExchange, exchange); err != nil {
 		return err
 	}
 	if err := publish.CheckReserved(v.TopicMapping(), filter); err != nil {
@@ -39,7 +39,7 @@ func (qs *Queues) mayDeadLetter(access *auth.Access, name string, a object.Argum
 	if err != nil || !ok {
 		return precondition(err)
 	}
-	if err := access.Read(name); err != nil {
+	if err := access.Read(auth.OnQueue, name); err != nil {
 		return err
 	}
 	filter := everyTopic
@@ -55,7 +55,7 @@ func (xs *Exchanges) mayDivert(access *auth.Access, name string, a object.Argume
 	if err != nil || !ok {
 		return precondition(err)
 	}
-	if err := access.Read(name); err != nil {
+	if err := access.Read(auth.OnExchange, name); err != nil {
 		return err
 	}
 	return xs.host.mayForward(access, alternate, everyTopic)
@@ -73,21 +73,21 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 		return precondition(err)
 	}
 	var errs []error
-	mayRead := func(name string) {
+	mayRead := func(r auth.Resource, name string) {
 		if names.Match(name) {
-			errs = append(errs, access.Read(name))
+			errs = append(errs, access.Read(r, name))
 		}
 	}
 	if exchange, ok, _ := p.Definition.Text("dead-letter-exchange"); ok || p.Definition["dead-letter-routing-key"] != nil {
 		errs = append(errs, v.mayForward(access, exchange, everyTopic))
 		for _, q := range v.Queues.Append(nil) {
-			mayRead(q.Name())
+			mayRead(auth.OnQueue, q.Name())
 		}
 	}
 	if alternate, ok, _ := p.Definition.Text(object.AlternateExchange); ok {
 		errs = append(errs, v.mayForward(access, alternate, everyTopic))
 		for _, x := range v.router.Exchanges() {
-			mayRead(x.Name)
+			mayRead(auth.OnExchange, x.Name)
 		}
 	}
 	return cmp.Or(errs...)

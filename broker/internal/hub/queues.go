@@ -112,7 +112,7 @@ func (qs *Queues) Find(access *auth.Access, name string, origin uint64) (*Queue,
 }
 
 func maySeeQueue(access *auth.Access, name string) error {
-	if err := access.See(name); err != nil && access.Write("") != nil {
+	if err := access.See(auth.OnQueue, name); err != nil && access.Write(auth.OnExchange, "") != nil {
 		return err
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 
 // Delete removes a queue and returns how many messages it held. It is no error if there is none.
 func (qs *Queues) Delete(ctx context.Context, access *auth.Access, name string, origin uint64, ifUnused, ifEmpty bool) (messages int, err error) {
-	if err := access.Configure(name); err != nil {
+	if err := access.Configure(auth.OnQueue, name); err != nil {
 		return 0, err
 	}
 	q, err := qs.find(ctx, name, origin)

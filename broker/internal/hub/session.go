@@ -31,7 +31,7 @@ func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 		return false
 	case publish.IsBridgeState(m.Topic(), access.ClientID()):
 		return true
-	case access.Write(m.Exchange) != nil:
+	case access.Write(auth.OnExchange, m.Exchange) != nil:
 		return false
 	}
 	spec, ok := v.router.Exchange(m.Exchange)

@@ -19,7 +19,8 @@ import (
 // TestManagementAPI sends the requests of testdata/requests.txt to RabbitMQ and to the broker. The responses may differ only as
 // testdata/differences.txt says.
 func TestManagementAPI(t *testing.T) {
-	theirs, ours := startRabbitMQ(t), startTurnstone(t)
+	const plugins = "rabbitmq_shovel_management,rabbitmq_federation_management,rabbitmq_stream_management"
+	theirs, ours := startRabbitMQ(t, plugins, "stream.listeners.tcp = none\n"), startTurnstone(t)
 	theirs.prepare()
 	ours.prepare()
 	known := readDifferences(t)
@@ -85,9 +86,9 @@ func readRequests(t *testing.T) (all []request) {
 
 // A server is RabbitMQ or the broker.
 type server struct {
-	t          *testing.T
-	http, amqp string   // addresses
-	names      []string // pairs of a variable of requests.txt and its value
+	t                *testing.T
+	http, amqp, mqtt string   // addresses
+	names            []string // pairs of a variable of requests.txt and its value
 }
 
 type response struct {

@@ -22,22 +22,22 @@ const password = "a-long-secret"
 const startTimeout = 3 * time.Minute
 
 // startRabbitMQ runs the RabbitMQ of hack/rabbitmq until the test ends. All its ports are free ones on loopback, also Erlang's.
-func startRabbitMQ(t *testing.T) *server {
+// Plugins and settings are added to the management plug-in and its configuration.
+func startRabbitMQ(t *testing.T, plugins, settings string) *server {
 	t.Helper()
 	programs, dir := currentRabbitMQ(t), t.TempDir()
 	ports := freePorts(t, 4)
 	amqp, web, distribution, mapper := ports[0], ports[1], ports[2], ports[3]
 	for name, text := range map[string]string{
-		"plugins": "[rabbitmq_management,rabbitmq_shovel_management,rabbitmq_federation_management,rabbitmq_stream_management].\n",
+		"plugins": "[rabbitmq_management," + plugins + "].\n",
 		"rabbitmq.conf": fmt.Sprintf(`listeners.tcp.1 = 127.0.0.1:%s
 management.tcp.ip = 127.0.0.1
 management.tcp.port = %s
 distribution.listener.interface = 127.0.0.1
-stream.listeners.tcp = none
 collect_statistics_interval = 200
 default_user = admin
 default_pass = %s
-`, amqp, web, password),
+`, amqp, web, password) + settings,
 	} {
 		broker.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -71,10 +71,10 @@ default_pass = %s
 	return s
 }
 
-func startTurnstone(t *testing.T) *server {
+func startTurnstone(t *testing.T, args ...string) *server {
 	t.Helper()
-	p := broker.Start(t, []string{"amqp", "http"}, "--user", "admin:"+password)
-	return &server{t: t, http: p.Address("http"), amqp: p.Address("amqp")}
+	p := broker.Start(t, []string{"amqp", "http", "mqtt"}, append(args, "--user", "admin:"+password)...)
+	return &server{t: t, http: p.Address("http"), amqp: p.Address("amqp"), mqtt: p.Address("mqtt")}
 }
 
 func freePorts(t *testing.T, n int) (ports []string) {

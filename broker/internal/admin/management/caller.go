@@ -130,17 +130,17 @@ func (c *Caller) MayAnything(right auth.Action) error {
 
 // May returns an error unless the caller has the right to configure, write or read a name. It refuses a request before its
 // body is read.
-func (s *Service) May(c *Caller, vhost string, right auth.Action, name string) error {
+func (s *Service) May(c *Caller, vhost string, right auth.Action, on auth.Resource, name string) error {
 	_, access, err := s.connect(c, vhost)
 	switch {
 	case err != nil:
 		return err
 	case right == auth.ActionConfigure:
-		return access.Configure(name)
+		return access.Configure(on, name)
 	case right == auth.ActionWrite:
-		return access.Write(name)
+		return access.Write(on, name)
 	}
-	return access.Read(name)
+	return access.Read(on, name)
 }
 
 // Check returns ErrLoginEnded if the user could not log in like this again, or if the login is over. Streams call it while
@@ -162,8 +162,11 @@ func (c *Caller) in(vhost string) (*auth.Access, error) {
 
 // sees reports whether the caller may see the queues, exchanges and bindings of a virtual host.
 func (c *Caller) sees(vhost string) bool {
+	if c.Has(Monitoring) {
+		return true
+	}
 	_, err := c.in(vhost)
-	return err == nil || c.Has(Monitoring)
+	return err == nil
 }
 
 // owns returns a function that reports whether the caller may see the connections and sessions of a user.

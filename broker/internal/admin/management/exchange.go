@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -110,7 +111,7 @@ func (s *Service) DeleteExchange(ctx context.Context, c *Caller, vhost, name str
 		return err
 	}
 	name = exchangeNamed(name)
-	if err := access.Configure(name); err != nil {
+	if err := access.Configure(auth.OnExchange, name); err != nil {
 		return err
 	}
 	if _, err := v.Exchanges.Get(access, name); err != nil { // see DeleteQueue

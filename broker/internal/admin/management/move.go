@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -49,7 +50,7 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 	}
 	for m.left > 0 && err == nil {
 		// These checks come before a message is taken, since a message that returns is marked as redelivered.
-		if err = cmp.Or(ctx.Err(), c.Check(), user.Access().Read(r.From), user.CheckAlarms(), m.batch.Check("", r.To)); err == nil {
+		if err = cmp.Or(ctx.Err(), c.Check(), user.Access().Read(auth.OnQueue, r.From), user.CheckAlarms(), m.batch.Check("", r.To)); err == nil {
 			err = m.step(ctx)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -159,7 +160,7 @@ func (c *Caller) permitted(v *hub.VirtualHost, q *hub.Queue) (actions []string) 
 	for _, a := range []struct {
 		name    string
 		refusal error
-	}{{"read", access.Read(q.Name())}, {"publish", access.Write("")}, {"bind", access.Write(q.Name())}, {"delete", access.Configure(q.Name())}} {
+	}{{"read", access.Read(auth.OnQueue, q.Name())}, {"publish", access.Write(auth.OnExchange, "")}, {"bind", access.Write(auth.OnQueue, q.Name())}, {"delete", access.Configure(auth.OnQueue, q.Name())}} {
 		if a.refusal == nil {
 			actions = append(actions, a.name)
 		}
@@ -204,7 +205,7 @@ func (s *Service) DeleteQueue(ctx context.Context, c *Caller, vhost, name string
 	if err != nil {
 		return client.Removed{}, err
 	}
-	if err := access.Configure(name); err != nil {
+	if err := access.Configure(auth.OnQueue, name); err != nil {
 		return client.Removed{}, err
 	}
 	if _, err := v.Queues.Get(name, noConnection); err != nil { // it must then delete nothing, also no queue that is declared meanwhile
@@ -224,7 +225,7 @@ func (s *Service) Purge(c *Caller, vhost, name string) (client.Removed, error) {
 	if err != nil {
 		return client.Removed{}, err
 	}
-	if err := access.Read(name); err != nil {
+	if err := access.Read(auth.OnQueue, name); err != nil {
 		return client.Removed{}, err
 	}
 	q, err := v.Queues.Get(name, noConnection)

@@ -78,7 +78,7 @@ func (a *API) bind(r *request) error {
 		RoutingKey string            `json:"routing_key"`
 		Arguments  definitions.Pairs `json:"arguments"`
 	}
-	if err := r.decode(a.may(r, auth.ActionRead, r.path["source"]), &body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionRead, auth.OnExchange, r.path["source"]), &body); err != nil {
 		return err
 	}
 	spec := object.BindingSpec{

@@ -51,7 +51,7 @@ func (a *API) putExchange(r *request) error {
 		Internal   boolean           `json:"internal"`
 		Arguments  definitions.Pairs `json:"arguments"`
 	}
-	if err := r.decode(a.may(r, auth.ActionConfigure, r.path["exchange"]), &body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionConfigure, auth.OnExchange, r.path["exchange"]), &body); err != nil {
 		return err
 	}
 	declared, err := a.service.DeclareExchange(r.Context(), r.caller, r.path["vhost"], r.path["exchange"], object.ExchangeSpec{

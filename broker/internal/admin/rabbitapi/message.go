@@ -97,7 +97,7 @@ func (a *API) publishBody(r *request) error {
 		Payload    *string    `json:"payload"`
 		Encoding   string     `json:"payload_encoding"`
 	}
-	if err := r.decodeUpTo(httpapi.MessageBody, a.may(r, auth.ActionWrite, r.path["exchange"]), &body); err != nil {
+	if err := r.decodeUpTo(httpapi.MessageBody, a.may(r, auth.ActionWrite, auth.OnExchange, r.path["exchange"]), &body); err != nil {
 		return err
 	}
 	if body.RoutingKey == nil || body.Payload == nil {
@@ -125,7 +125,7 @@ func (a *API) getMessages(r *request) error {
 		Encoding string         `json:"encoding"`
 		Truncate integer        `json:"truncate"`
 	}
-	if err := r.decode(a.may(r, auth.ActionRead, r.path["queue"]), &body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionRead, auth.OnQueue, r.path["queue"]), &body); err != nil {
 		return err
 	}
 	if body.Count == nil || *body.Count < 0 || body.AckMode == "" {

@@ -155,7 +155,7 @@ func (a *API) putQueue(r *request) error {
 		Exclusive  boolean           `json:"exclusive"`
 		Arguments  definitions.Pairs `json:"arguments"`
 	}
-	if err := r.decode(a.may(r, auth.ActionConfigure, r.path["queue"]), &body); err != nil {
+	if err := r.decode(a.may(r, auth.ActionConfigure, auth.OnQueue, r.path["queue"]), &body); err != nil {
 		return err
 	}
 	if body.Exclusive {

@@ -38,8 +38,8 @@ func (r *request) scope() management.Query {
 func (r *request) administrator() error { return r.caller.Require(management.Administrator) }
 
 // may returns an error unless the caller has a right for a name in the path's virtual host.
-func (a *API) may(r *request, right auth.Action, name string) error {
-	return a.service.May(r.caller, r.path["vhost"], right, name)
+func (a *API) may(r *request, right auth.Action, on auth.Resource, name string) error {
+	return a.service.May(r.caller, r.path["vhost"], right, on, name)
 }
 
 // decode is decodeUpTo for the body of one object.

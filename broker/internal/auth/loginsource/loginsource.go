@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/ldap"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/token"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/webservice"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
@@ -89,7 +90,7 @@ func (c *Chain) update(old *entry, settings config.LoginSource) (*entry, error) 
 		return old, nil
 	}
 	if err == nil {
-		e.authenticator, err = newAuthenticator(settings, files)
+		e.authenticator, err = c.newAuthenticator(settings, files)
 	}
 	switch {
 	case err == nil:
@@ -130,7 +131,7 @@ func readFiles(names []string) (map[string][]byte, error) {
 }
 
 // newAuthenticator returns the authenticator of a source; nil for the kinds that package auth handles by itself.
-func newAuthenticator(s config.LoginSource, files map[string][]byte) (auth.Authenticator, error) {
+func (c *Chain) newAuthenticator(s config.LoginSource, files map[string][]byte) (auth.Authenticator, error) {
 	secure, err := clientTLS(s.ClientTLS(), files)
 	switch {
 	case err != nil:
@@ -139,6 +140,8 @@ func newAuthenticator(s config.LoginSource, files map[string][]byte) (auth.Authe
 		return token.New(s, files, secure)
 	case s.LDAP != nil:
 		return ldap.New(*s.LDAP, files, secure)
+	case s.HTTP != nil:
+		return webservice.New(s, files, secure, c.logger.With("source", s.Name))
 	case s.Certificate != nil:
 		return auth.Certificates(*s.Certificate), nil
 	}

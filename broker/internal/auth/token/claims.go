@@ -46,6 +46,9 @@ func appendFound(found []any, in any, path string) []any {
 	return found
 }
 
+// Attributes returns auth.Claims.Attribute for a decoded JSON object whose numbers are json.Number.
+func Attributes(object map[string]any) func(path string) []string { return claimSet(object).texts }
+
 // texts returns the texts, numbers and booleans at a path, also those in lists.
 func (c claimSet) texts(path string) []string { return appendTexts(nil, c.find(path)) }
 

@@ -43,5 +43,7 @@ func (p *Publisher) Close() {
 func (p *Publisher) TakeLoad() int { return p.batch.TakeLoad() }
 
 // MustWait reports whether the next Publish waits for memory. A reader first submits the settlements that it has collected, which may
-// be what frees that memory.
-func (p *Publisher) MustWait() bool { return p.batch.MustWait() }
+// be what frees that memory. It is also true if the next route may wait for a login source while new subscribers wait for the batch.
+func (p *Publisher) MustWait() bool {
+	return p.batch.MustWait() || p.batch.HasStaged() && p.access.IsDelegated()
+}

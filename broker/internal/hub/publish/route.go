@@ -43,7 +43,7 @@ type version struct{ router, authority uint64 }
 
 // version must be read before the data that it guards: a change in between causes one unnecessary resolve.
 func (p *Publisher) version() version {
-	return version{p.host.Router.Generation(), p.host.Authority.Generation() + p.access.Renewals()}
+	return version{p.host.Router.Generation(), p.host.Authority.Generation() + p.access.Revision()}
 }
 
 // A source is the part of a route that is the same for all keys of an exchange.
@@ -175,7 +175,7 @@ func (p *Publisher) MayWrite(exchange string) error {
 
 func (p *Publisher) exchange(name string) (spec object.ExchangeSpec, err error) {
 	if p.access != internal {
-		if err := p.access.Write(name); err != nil {
+		if err := p.access.Write(auth.OnExchange, name); err != nil {
 			return spec, err
 		}
 	}

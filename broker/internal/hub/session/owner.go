@@ -6,13 +6,13 @@ import (
 )
 
 // continues reports whether a client may continue the session: as its owner, or, when the owner can no longer
-// connect, as a user who may read all that the session subscribes to.
+// connect, as a user who may read all that the session subscribes to. With delegated rights that is unknown.
 func (c *Client) continues(access *auth.Access) bool {
 	owner := c.Identity()
 	if owner.Peer() == access.Identity() {
 		return true
 	}
-	return c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID()) == nil && c.readable(access)
+	return !access.IsDelegated() && c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID()) == nil && c.readable(access)
 }
 
 // readable reports whether a client may read all that the subscriptions of the session match.
@@ -34,9 +34,9 @@ func (r *Registry) MaySubscribe(access *auth.Access, filter string) error {
 		return err
 	}
 	if kind == topic.OfQueue {
-		return access.Read(rest)
+		return access.Read(auth.OnQueue, rest)
 	}
-	if err := access.Read(r.o.Config().MQTT.Exchange); err != nil {
+	if err := access.Read(auth.OnExchange, r.o.Config().MQTT.Exchange); err != nil {
 		return err
 	}
 	return access.SubscribePartly(rest)

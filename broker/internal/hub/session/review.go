@@ -61,7 +61,7 @@ func (c *Client) mayHave(access *auth.Access, name string) bool {
 // mayWithhold reports whether a user may lack permission for some message: then the waiting messages of its session
 // are checked at delivery.
 func (r *Registry) mayWithhold(access *auth.Access) bool {
-	return access == nil || !access.SubscribesFreely() || access.Read(r.o.Config().MQTT.Exchange) != nil
+	return access == nil || !access.SubscribesFreely() || access.Read(auth.OnExchange, r.o.Config().MQTT.Exchange) != nil
 }
 
 // forwardStranded gives other members the waiting messages of shared subscriptions that the user of a session without a connection may
@@ -71,7 +71,7 @@ func (c *Client) forwardStranded() error {
 	if !c.strands.Swap(false) || access == nil {
 		return nil
 	}
-	reads := access.Read(c.host.o.Config().MQTT.Exchange) == nil
+	reads := access.Read(auth.OnExchange, c.host.o.Config().MQTT.Exchange) == nil
 	left, _ := c.listShared(0)
 	left = slices.DeleteFunc(left, func(d queue.Delivery) bool {
 		if d.Message == nil || reads && c.mayHave(access, d.Message.Topic()) {
@@ -105,7 +105,7 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 	}
 	var shared []queue.Delivery
 	var tags []client.Range
-	reads := held.access.Read(r.o.Config().MQTT.Exchange) == nil
+	reads := held.access.Read(auth.OnExchange, r.o.Config().MQTT.Exchange) == nil
 	allowed = ds[:0]
 	for _, d := range ds {
 		switch {

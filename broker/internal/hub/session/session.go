@@ -102,6 +102,7 @@ type OpenOptions struct {
 // reports whether a session was continued; one of another user is not. Deliveries begin with Resume. [MQTT-3.1.2-4],
 // [MQTT5-3.1.2-5], [MQTT5-3.1.2-6], [MQTT-3.1.3-2], [MQTT-3.1.4-3]
 func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present bool, err error) {
+	o.Access = o.Access.Presuming() // shards and publishers use it
 	if err := r.o.AwaitLease(ctx); err != nil {
 		return nil, false, err
 	}

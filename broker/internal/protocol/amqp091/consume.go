@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -307,7 +308,7 @@ func (ch *channel) get(m *frame.BasicGet) error {
 // getter returns the consumer by which the channel gets messages of a queue. It is kept for the next basic.get as long as the
 // name means the same queue.
 func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
-	if err := ch.conn.Access.Read(name); err != nil {
+	if err := ch.conn.Access.Read(auth.OnQueue, name); err != nil {
 		return nil, err
 	}
 	q, err := ch.conn.Host.Queues.Get(name, ch.conn.Origin)

@@ -105,7 +105,7 @@ func (ch *channel) purge(m *frame.QueuePurge) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.conn.Access.Read(name); err != nil {
+	if err := ch.conn.Access.Read(auth.OnQueue, name); err != nil {
 		return err
 	}
 	q, err := ch.conn.Host.Queues.Get(name, ch.conn.Origin)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -147,7 +148,7 @@ func (l *incoming) resolve(t *frame.Target) (err error) {
 	case l.node.Kind == address.Management:
 		return nil
 	case l.node.Kind == address.Queue:
-		if err := c.Access.Write(""); err != nil { // before the result reveals whether the queue exists
+		if err := c.Access.Write(auth.OnExchange, ""); err != nil { // before the result reveals whether the queue exists
 			return err
 		}
 		if err := l.joinNode(l.node); err != nil {

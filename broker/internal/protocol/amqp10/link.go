@@ -159,7 +159,7 @@ func (l *link) releaseNode() {
 		return
 	}
 	c := l.session.conn
-	if _, err := c.Host.Queues.Delete(context.Background(), c.Access, l.owned, c.Origin, false, false); err != nil {
+	if _, err := c.Host.Queues.Delete(context.Background(), c.Access.Presuming(), l.owned, c.Origin, false, false); err != nil {
 		c.Log(slog.LevelDebug, "cannot delete the queue of a link", "queue", l.owned, "error", err)
 	}
 	l.owned = ""

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -110,7 +111,7 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 	case address.Management:
 		return source, l.consumeAnswers()
 	case address.Queue:
-		if err := c.Access.Read(n.Queue); err != nil { // before the result reveals whether the queue exists
+		if err := c.Access.Read(auth.OnQueue, n.Queue); err != nil { // before the result reveals whether the queue exists
 			return nil, err
 		}
 		if err := l.joinNode(n); err != nil {

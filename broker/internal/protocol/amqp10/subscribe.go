@@ -68,14 +68,21 @@ func (l *outgoing) leaveShared(closed bool) {
 // recoverSubscription attaches a link without a source to the durable or shared subscription of its name.
 func (l *outgoing) recoverSubscription() (*frame.Source, error) {
 	s := l.subscriber()
-	if name, source := s.FindDurable(); source != nil {
+	name, source, err := s.FindDurable()
+	if err != nil {
+		return nil, err
+	}
+	if source != nil {
 		l.durable, source.Outcomes = name, outcomesKnown
 		if err := l.setLifetime(source, source, nodeSubscription); err != nil {
 			return nil, err
 		}
 		return source, l.consume(name, &frame.Attach{}, true)
 	}
-	if name, source := s.FindShared(); source != nil {
+	if name, source, err = s.FindShared(); err != nil {
+		return nil, err
+	}
+	if source != nil {
 		l.shared, source.Outcomes = name, outcomesKnown
 		if err := l.holdNothing(&frame.Source{}); err != nil {
 			return nil, err

@@ -146,6 +146,9 @@ func (c *Conn) Enter(access *auth.Access, size int) error {
 	if err != nil {
 		return err
 	}
+	if access.IsDelegated() {
+		access.AskUntil(c.End.Done())
+	}
 	c.Access, c.Host = access, host
 	return c.resumeReads()
 }

@@ -79,5 +79,6 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	case c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
 		c.Out.Write(c.endpoint.wire.Heartbeat)
 	}
+	c.Access.Tick(now)
 	c.handler.Tick(revised)
 }

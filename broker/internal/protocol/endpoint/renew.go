@@ -27,13 +27,14 @@ func (c *Conn) RenewToken(token string) error {
 
 // Renew gives the peer the terms of a later login; see auth.Access.Renew. The reader calls it.
 func (c *Conn) Renew(later *auth.Access) error {
-	more := int64(later.MemoryBytes() - c.Access.MemoryBytes())
+	before := c.Access.MemoryBytes()
+	more := int64(later.MemoryBytes() - before)
 	if err := c.Account().Check(max(more, 0), "the rights of a token"); more > 0 && err != nil {
 		return err
 	}
 	if err := c.Access.Renew(later); err != nil {
 		return err
 	}
-	c.Account().Add(more)
+	c.Account().Add(int64(c.Access.MemoryBytes() - before))
 	return nil
 }

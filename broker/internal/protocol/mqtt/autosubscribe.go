@@ -30,6 +30,9 @@ func (sub subscriber) autoSubscribe() {
 			continue
 		}
 		if refused := cmp.Or(sub.allowed(s)); refused != nil {
+			if outage := sub.outage(refused); outage != nil {
+				sub.conn.Stop(outage)
+			}
 			sub.conn.log(slog.LevelInfo, "subscription by a topic policy was refused", refused)
 			continue
 		}

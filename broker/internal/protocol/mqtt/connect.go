@@ -202,8 +202,15 @@ func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Conn
 	if !ack.SessionPresent { // it has no subscriptions
 		return nil
 	}
-	if denied := l.conn.session.Suspended(); len(denied) > 0 { // version 5 has a field for it
-		why := fmt.Errorf("subscriptions are suspended, since the user may not have them: %s", strings.Join(denied, ", "))
+	denied, fate := l.conn.session.Suspended(), "suspended"
+	if l.conn.Access.IsDelegated() {
+		if denied, err = l.conn.confirmSubscriptions(); err != nil {
+			return err
+		}
+		fate = "ended"
+	}
+	if len(denied) > 0 { // version 5 has a field for it
+		why := fmt.Errorf("subscriptions are %s, since the user may not have them: %s", fate, strings.Join(denied, ", "))
 		ack.Properties = append(ack.Properties, l.conn.fitting(l.conn.reasonText(why, true), len(ack.Properties))...)
 	}
 	if l.conn.version == packet.V5 {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -84,7 +85,7 @@ func (qs *queueConsumers) consumeLocked(filter, name string, qos uint8) error {
 	}
 	qs.by[filter] = q
 	qs.mu.Unlock()
-	if err := qs.conn.Access.Read(name); err != nil { // revoked before lost could see the consumer
+	if err := qs.conn.Access.Read(auth.OnQueue, name); err != nil { // revoked before lost could see the consumer
 		qs.leaveLocked(filter, queue.Release)
 		return err
 	}
@@ -154,7 +155,9 @@ func (qs *queueConsumers) rejoinLater() {
 
 // lost reports whether the connection consumes from a queue that its user may no longer read.
 func (qs *queueConsumers) lost() bool {
-	return slices.ContainsFunc(qs.all(), func(q *queueConsumer) bool { return qs.conn.Access.Read(q.consumer.Queue().Name()) != nil })
+	return slices.ContainsFunc(qs.all(), func(q *queueConsumer) bool {
+		return qs.conn.Access.Presuming().Read(auth.OnQueue, q.consumer.Queue().Name()) != nil
+	})
 }
 
 func (qs *queueConsumers) resume() {

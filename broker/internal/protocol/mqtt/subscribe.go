@@ -3,12 +3,14 @@ package mqtt
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -95,10 +97,10 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	return nil
 }
 
-// outage returns the error that ends the connection if a cluster has failed to serve a subscription; nil otherwise. SUBACK cannot say
-// that: the subscription may be in force, and a client takes a refusal for final.
+// outage returns the error that ends the connection if a cluster or a login source has failed to serve a subscription; nil otherwise.
+// SUBACK cannot say that: the subscription may be in force, and a client takes a refusal for final.
 func (sub subscriber) outage(err error) error {
-	if err == nil || !sub.conn.Host.IsOutage(err) {
+	if err == nil || !sub.conn.Host.IsOutage(err) && !errors.Is(err, auth.ErrBusy) {
 		return nil
 	}
 	return fmt.Errorf("%w: subscribe: %w", endpoint.ErrUnavailable, err)
@@ -229,7 +231,7 @@ func (sub subscriber) allowed(s packet.Subscription) (refused, err error) {
 	case kind == topic.OfQueue:
 		return sub.conn.queues.consume(s.Filter, rest, s.QoS), nil
 	}
-	if err := sub.conn.Host.MaySubscribe(sub.conn.Access, s.Filter); err != nil {
+	if err := sub.conn.Host.MaySubscribe(sub.conn.Access.WithQoS(s.QoS), s.Filter); err != nil {
 		if !sub.conn.Access.Filters() || kind == topic.Exclusive { // its reservation would lock out the clients that may read
 			return err, nil
 		}

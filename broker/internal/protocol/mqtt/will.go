@@ -49,7 +49,7 @@ func (c *connection) acceptWill(w *packet.Will) error {
 		return false
 	})
 	c.will = kept
-	return nil
+	return c.confirmWill()
 }
 
 // loggedWill returns the will as the log keeps it; nil when there is none, or when the client may not publish it. Of a
@@ -127,7 +127,10 @@ func (c *connection) triggerWill() {
 		c.publishWill(w)
 		return
 	}
-	_, err := in.publisher.Route(in.exchange, []byte(w.Topic))
+	var err error
+	if !c.Access.IsDelegated() { // see confirmWill
+		_, err = in.publisher.Route(in.exchange, []byte(w.Topic))
+	}
 	if err == nil || errcode.CodeOf(err) == errcode.Unavailable || c.Access.Expired(time.Now()) { // the leader of the session checks the permission, too
 		err = c.session.TriggerWill()
 	} else {

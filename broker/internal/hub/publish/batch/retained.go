@@ -19,6 +19,9 @@ func (b *Batch) Stage(i int32, token uint64) {
 	b.retainsOnce = b.retainsOnce || b.once.tag != nil
 }
 
+// HasStaged reports whether Stage was called for a message of the batch.
+func (b *Batch) HasStaged() bool { return len(b.retain) > 0 }
+
 // unstage is the reverse of Stage for the newest message of the batch.
 func (b *Batch) unstage(i int32) {
 	if n := len(b.retain); n > 0 && b.retain[n-1].message == i {

@@ -40,17 +40,21 @@ func (s Subscriber) EnsureDurable(n Node, source *frame.Source, onReplace func()
 
 // FindDurable returns the queue and the source of the link's durable subscription; the source is nil if there is none that
 // the user may resume.
-func (s Subscriber) FindDurable() (queue string, source *frame.Source) {
+func (s Subscriber) FindDurable() (queue string, source *frame.Source, err error) {
 	queue = s.durableQueue()
 	bindings := s.Host.Exchanges.BindingsOf(queue)
-	if q, err := s.Host.Queues.Get(queue, s.Origin); err != nil || len(bindings) == 0 || !s.mayResume(q) {
-		return "", nil
+	q, _ := s.Host.Queues.Get(queue, s.Origin)
+	if q == nil || len(bindings) == 0 {
+		return "", nil, nil
+	}
+	if may, err := s.mayResume(q); !may {
+		return "", nil, err
 	}
 	b := bindings[0]
 	if b.Source == s.TopicExchange {
-		return queue, durableSource(b.Key, TopicCapability)
+		return queue, durableSource(b.Key, TopicCapability), nil
 	}
-	return queue, durableSource("/exchanges/" + url.PathEscape(b.Source) + "/" + url.PathEscape(b.Key))
+	return queue, durableSource("/exchanges/" + url.PathEscape(b.Source) + "/" + url.PathEscape(b.Key)), nil
 }
 
 // declareDurable creates the queue of a subscription that outlives its link. It replaces one that was created for another
@@ -69,8 +73,10 @@ func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace 
 		old := q.Spec()
 		had, _, _ := old.Arguments.Int("x-expires")
 		want, _, _ := spec.Arguments.Int("x-expires")
-		if old.Durable == spec.Durable && had == want && s.mayResume(q) {
-			return nil
+		if old.Durable == spec.Durable && had == want {
+			if may, err := s.mayResume(q); may || err != nil {
+				return err
+			}
 		}
 		onReplace()
 		_, err := s.Host.Queues.Delete(context.Background(), s.Access, name, s.Origin, true, false)
@@ -92,10 +98,10 @@ const userArgument = "user"
 
 // mayResume reports whether the user of the connection may continue with a subscription that outlived its link: as its
 // user, or when that is gone, and only while it may read the sources of the queue's bindings.
-func (s Subscriber) mayResume(q *hub.Queue) bool {
+func (s Subscriber) mayResume(q *hub.Queue) (bool, error) {
 	user, _, _ := q.Spec().Arguments.Text(userArgument)
 	if as := auth.Identity(user); as != s.Access.Identity() && s.Authority.AccessOf(as, s.Host.Name(), "") != nil {
-		return false
+		return false, nil
 	}
 	return s.mayRead(q.Name())
 }

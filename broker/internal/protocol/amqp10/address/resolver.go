@@ -93,7 +93,7 @@ func (r Resolver) Addressee(m *frame.Message) (n Node, err error) {
 		return n, fault.Link(frame.NotAllowed, "requests go to a link that is attached to %s", ManagementAddress)
 	}
 	if n.Kind == Queue {
-		if err := r.Access.Write(""); err != nil {
+		if err := r.Access.Write(auth.OnExchange, ""); err != nil {
 			return n, err
 		}
 		if !r.hasQueue(n.Queue) {

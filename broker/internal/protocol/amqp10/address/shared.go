@@ -100,11 +100,14 @@ func (s Subscriber) LeaveShared(queue string) error {
 
 // FindShared returns the queue and the source of the lasting shared subscription of the link's name; the source is nil if
 // there is none that the user may read.
-func (s Subscriber) FindShared() (queue string, source *frame.Source) {
+func (s Subscriber) FindShared() (queue string, source *frame.Source, err error) {
 	_, kind, _ := strings.Cut(s.Link, shareDelimiter)
 	queue = s.sharedQueue(strings.HasPrefix(kind, GlobalCapability), true)
-	if _, err := s.Host.Queues.Get(queue, s.Origin); err != nil || !s.mayRead(queue) {
-		return "", nil
+	if q, _ := s.Host.Queues.Get(queue, s.Origin); q == nil {
+		return "", nil, nil
 	}
-	return queue, durableSource(QueueAddress(queue), TopicCapability, SharedCapability)
+	if may, err := s.mayRead(queue); !may {
+		return "", nil, err
+	}
+	return queue, durableSource(QueueAddress(queue), TopicCapability, SharedCapability), nil
 }

@@ -2,7 +2,7 @@ package address
 
 import (
 	"context"
-	"slices"
+	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -22,9 +22,17 @@ func (s Subscriber) Bind(queue string, n Node) error {
 	return s.Host.Exchanges.Bind(context.Background(), s.Access, hub.Binding{Source: n.Exchange, Destination: queue, Key: n.Key, Arguments: n.Arguments, Origin: s.Origin})
 }
 
-// mayRead reports whether the user of the connection may read all that a queue is bound to.
-func (s Subscriber) mayRead(queue string) bool {
-	return !slices.ContainsFunc(s.Host.Exchanges.BindingsOf(queue), func(b hub.Binding) bool { return s.Host.Exchanges.MayRead(s.Access, b) != nil })
+// mayRead reports whether the user of the connection may read all that a queue is bound to. It fails if a login source gives no answer.
+func (s Subscriber) mayRead(queue string) (bool, error) {
+	for _, b := range s.Host.Exchanges.BindingsOf(queue) {
+		switch err := s.Host.Exchanges.MayRead(s.Access, b); {
+		case errors.Is(err, auth.ErrBusy):
+			return false, err
+		case err != nil:
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // durableSource returns the source of a subscription that lasts until its link is closed.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -104,10 +105,10 @@ func (mn Node) unbind(last string) reply {
 // bindingsBetween returns the bindings from a source to a destination. The user must be allowed to bind there, because the
 // result shows bindings of other users.
 func (mn Node) bindingsBetween(wanted hub.Binding) (all []hub.Binding, err error) {
-	if err := mn.Access.Read(wanted.Source); err != nil {
+	if err := mn.Access.Read(auth.OnExchange, wanted.Source); err != nil {
 		return nil, err
 	}
-	if err := mn.Access.Write(wanted.Destination); err != nil {
+	if err := mn.Access.Write(wanted.DestinationResource(), wanted.Destination); err != nil {
 		return nil, err
 	}
 	list := mn.Host.Exchanges.BindingsOf(wanted.Destination)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -43,7 +44,7 @@ func counted(n int, err error) reply {
 }
 
 func (mn Node) purge(name string) reply {
-	if err := mn.Access.Read(name); err != nil {
+	if err := mn.Access.Read(auth.OnQueue, name); err != nil {
 		return refusal(err)
 	}
 	q, err := mn.Host.Queues.Get(name, mn.Origin)

@@ -26,7 +26,7 @@ func (r *Registry[C, L]) SetLifetime(t *Terminus[C, L], c Client, l Lifetime, bo
 	}
 	r.countLocked(t, l.Lasts())
 	t.Lifetime, t.Bound = l, bound
-	t.host, t.access, t.origin = c.Host, c.Access, c.Origin
+	t.host, t.access, t.origin = c.Host, c.Access.Presuming(), c.Origin
 	return nil
 }
 

@@ -1,0 +1,179 @@
+package auth
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// lookups stand between the clients and a server. Equal questions wait at one gate, so that the first is asked and the
+// others find its answer in the cache. Different questions take turns by their askers.
+type lookups struct {
+	cacheTime time.Duration
+
+	questions gates[Proof]
+	askers    gates[Source]
+	slots     gates[struct{}]
+
+	mu sync.Mutex
+	// A stranger can cause any number of refusals, which must not displace the users.
+	admitted, others answerCache // guarded by mu
+	drops            int         // guarded by mu; calls of forget
+	silences         int         // guarded by mu; lookups in a row that have ended with ErrNoAnswer
+	pausedUntil      time.Time   // guarded by mu
+	silence          error       // guarded by mu; the last of those errors
+}
+
+// MaxLookups is how many questions about logins a server gets at a time, and how many about rights.
+const MaxLookups = 16
+
+const (
+	// A refusal is used for a short time, so that a new user or a new password soon works.
+	maxRefusalTime = 5 * time.Second
+	failureTime    = time.Second
+
+	// After toleratedSilences lookups without an answer, the server is left alone for minPause, and twice as long after each
+	// further lookup without an answer.
+	toleratedSilences = 3
+	minPause          = time.Second
+	maxPause          = 8 * time.Second
+)
+
+// sign returns a key for a question, from which its password cannot be guessed.
+func (s *Secret) sign(question []string) Proof {
+	m := hmac.New(sha256.New, s.Key[:])
+	for _, part := range question {
+		fmt.Fprintf(m, "question %d:%s", len(part), part)
+	}
+	return Proof(m.Sum(nil))
+}
+
+// askOnce calls ask, unless a client with the same question has done so.
+func (l *lookups) askOnce(ctx context.Context, asker Source, key Proof, ask func() answer) answer {
+	if ctx.Err() != nil || !l.questions.enter(ctx, key, 1, nil) {
+		return answer{err: errBusy(ctx)}
+	}
+	defer l.questions.leave(key)
+	if found, ok := l.cached(key); ok {
+		return found
+	}
+	all := struct{}{}
+	if !l.askers.enter(ctx, asker, MaxLookups, nil) {
+		return answer{err: errBusy(ctx)}
+	}
+	defer l.askers.leave(asker)
+	if !l.slots.enter(ctx, all, MaxLookups, nil) {
+		return answer{err: errBusy(ctx)}
+	}
+	defer l.slots.leave(all)
+
+	drops, err := l.begin()
+	if err != nil {
+		return answer{err: err}
+	}
+	found := ask()
+	if errors.Is(found.err, ErrBusy) {
+		return found
+	}
+	return l.remember(key, found, drops)
+}
+
+func (l *lookups) cached(key Proof) (answer, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	if found, ok := l.admitted.get(key, now); ok {
+		return found, true
+	}
+	return l.others.get(key, now)
+}
+
+// begin returns how often the cache was dropped, or an error while the server is left alone.
+func (l *lookups) begin() (drops int, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Now().Before(l.pausedUntil) {
+		return 0, fmt.Errorf("not asked after %d failures in a row: %w", l.silences, l.silence)
+	}
+	return l.drops, nil
+}
+
+// remember caches an answer, unless the cache was dropped since its lookup began. It sets when the answer is outdated.
+func (l *lookups) remember(key Proof, found answer, drops int) answer {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now, keep := time.Now(), l.cacheTime
+	if !errors.Is(found.err, ErrNoAnswer) {
+		l.silences, l.pausedUntil = 0, time.Time{}
+	} else if !now.Before(l.pausedUntil) { // lookups that were waiting when the pause began do not lengthen it
+		if l.silences, l.silence = l.silences+1, found.err; l.silences >= toleratedSilences {
+			l.pausedUntil = now.Add(min(minPause<<min(l.silences-toleratedSilences, 8), maxPause))
+		}
+	}
+	switch {
+	case drops != l.drops:
+	case found.err == nil:
+		if !found.expires.IsZero() {
+			keep = min(keep, found.expires.Sub(now))
+		}
+		found.outdated = now.Add(keep)
+		l.admitted.put(key, found, now, maxAdmittedBytes)
+	case isFailure(found.err):
+		found.outdated = now.Add(failureTime)
+		l.others.put(key, found, now, maxOtherBytes)
+	default:
+		found.outdated = now.Add(min(keep, maxRefusalTime))
+		l.others.put(key, found, now, maxOtherBytes)
+	}
+	return found
+}
+
+func (l *lookups) forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.admitted, l.others, l.pausedUntil = answerCache{}, answerCache{}, time.Time{}
+	l.drops++
+}
+
+// The memory of a cache.
+const (
+	maxAdmittedBytes = 32 << 20
+	maxOtherBytes    = 2 << 20
+	answerBytes      = 200 // without its texts
+)
+
+// An answerCache has two generations. When the newer is full, or all answers in the older are outdated, the older goes, so no
+// operation reads all answers. The zero value is empty.
+type answerCache struct{ newer, older generation }
+
+type generation struct {
+	answers map[Proof]answer
+	bytes   int
+	until   time.Time // of the answer that lasts longest
+}
+
+func (c *answerCache) get(key Proof, now time.Time) (answer, bool) {
+	found, ok := c.newer.answers[key]
+	if !ok {
+		found = c.older.answers[key]
+	}
+	return found, now.Before(found.outdated)
+}
+
+func (c *answerCache) put(key Proof, found answer, now time.Time, maxBytes int) {
+	size := answerBytes + len(found.user) + len(found.memo) + found.rights.memory()
+	if found.err != nil {
+		size += len(Reason(found.err))
+	}
+	if c.newer.answers == nil || c.newer.bytes+size > maxBytes/2 || !now.Before(c.older.until) {
+		c.older, c.newer = c.newer, generation{answers: make(map[Proof]answer)}
+	}
+	c.newer.answers[key], c.newer.bytes = found, c.newer.bytes+size
+	if found.outdated.After(c.newer.until) {
+		c.newer.until = found.outdated
+	}
+}
