@@ -14,7 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A judge is an Authorizer that allows every question without the word "secret".
+// A judge is an Authorizer that allows every question without the word "secret", and answers none with "hang".
 type judge struct {
 	people
 	strict    atomic.Bool // it allows nothing
@@ -36,7 +36,7 @@ func (j *judge) Authorize(ctx context.Context, question []string) error {
 	text := strings.TrimSpace(strings.Join(question, " "))
 	j.questions.Add(1)
 	j.last.Store(text)
-	if time.Sleep(j.delay); j.down.Load() {
+	if time.Sleep(j.delay); j.down.Load() || strings.Contains(text, "hang") {
 		<-ctx.Done()
 		return fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
 	}
@@ -182,6 +182,24 @@ func TestUsersTakeTurnsAtTheServer(t *testing.T) {
 		began := time.Now()
 		if err := bob.Read(OnQueue, "q"); err != nil || time.Since(began) > 2*j.delay {
 			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestOneUserCannotSilenceTheServerForOthers(t *testing.T) {
+	withJudge(t, func(w *world, j *judge, ann *Access) {
+		bob := w.mustLogin(as("bob", "right"))
+		var flood sync.WaitGroup
+		for i := range MaxLookups {
+			flood.Go(func() { ann.Read(OnQueue, fmt.Sprint("hang", i)) }) //nolint:errcheck // only its load matters
+		}
+		for _, name := range []string{"during", "after"} {
+			time.Sleep(j.delay / 2)
+			began := time.Now()
+			if err := bob.Read(OnQueue, name); err != nil || time.Since(began) != j.delay {
+				t.Errorf("%s the flood, after %v: %v", name, time.Since(began), err)
+			}
+			flood.Wait()
 		}
 	})
 }

@@ -26,12 +26,16 @@ type lookups struct {
 	silences         int         // guarded by mu; lookups in a row that have ended with ErrNoAnswer
 	pausedUntil      time.Time   // guarded by mu
 	silence          error       // guarded by mu; the last of those errors
+	silenced         *Source     // guarded by mu; the asker of all those lookups, which may be their cause; nil for several
 }
 
 // MaxLookups is how many questions about logins a server gets at a time, and how many about rights.
 const MaxLookups = 16
 
 const (
+	// maxLookupsOfOne leaves room for others beside an asker whose questions the server does not answer.
+	maxLookupsOfOne = MaxLookups * 3 / 4
+
 	// A refusal is used for a short time, so that a new user or a new password soon works.
 	maxRefusalTime = 5 * time.Second
 	failureTime    = time.Second
@@ -62,7 +66,7 @@ func (l *lookups) askOnce(ctx context.Context, asker Source, key Proof, ask func
 		return found
 	}
 	all := struct{}{}
-	if !l.askers.enter(ctx, asker, MaxLookups, nil) {
+	if !l.askers.enter(ctx, asker, maxLookupsOfOne, nil) {
 		return answer{err: errBusy(ctx)}
 	}
 	defer l.askers.leave(asker)
@@ -71,7 +75,7 @@ func (l *lookups) askOnce(ctx context.Context, asker Source, key Proof, ask func
 	}
 	defer l.slots.leave(all)
 
-	drops, err := l.begin()
+	drops, err := l.begin(asker)
 	if err != nil {
 		return answer{err: err}
 	}
@@ -79,7 +83,7 @@ func (l *lookups) askOnce(ctx context.Context, asker Source, key Proof, ask func
 	if errors.Is(found.err, ErrBusy) {
 		return found
 	}
-	return l.remember(key, found, drops)
+	return l.remember(asker, key, found, drops)
 }
 
 func (l *lookups) cached(key Proof) (answer, bool) {
@@ -93,27 +97,21 @@ func (l *lookups) cached(key Proof) (answer, bool) {
 }
 
 // begin returns how often the cache was dropped, or an error while the server is left alone.
-func (l *lookups) begin() (drops int, err error) {
+func (l *lookups) begin(asker Source) (drops int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Now().Before(l.pausedUntil) {
+	if time.Now().Before(l.pausedUntil) && (l.silenced == nil || *l.silenced == asker) {
 		return 0, fmt.Errorf("not asked after %d failures in a row: %w", l.silences, l.silence)
 	}
 	return l.drops, nil
 }
 
 // remember caches an answer, unless the cache was dropped since its lookup began. It sets when the answer is outdated.
-func (l *lookups) remember(key Proof, found answer, drops int) answer {
+func (l *lookups) remember(asker Source, key Proof, found answer, drops int) answer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, keep := time.Now(), l.cacheTime
-	if !errors.Is(found.err, ErrNoAnswer) {
-		l.silences, l.pausedUntil = 0, time.Time{}
-	} else if !now.Before(l.pausedUntil) { // lookups that were waiting when the pause began do not lengthen it
-		if l.silences, l.silence = l.silences+1, found.err; l.silences >= toleratedSilences {
-			l.pausedUntil = now.Add(min(minPause<<min(l.silences-toleratedSilences, 8), maxPause))
-		}
-	}
+	l.countSilenceLocked(asker, found.err, now)
 	switch {
 	case drops != l.drops:
 	case found.err == nil:
@@ -130,6 +128,25 @@ func (l *lookups) remember(key Proof, found answer, drops int) answer {
 		l.others.put(key, found, now, maxOtherBytes)
 	}
 	return found
+}
+
+// countSilenceLocked begins, lengthens or ends the pause after a lookup.
+func (l *lookups) countSilenceLocked(asker Source, err error, now time.Time) {
+	switch {
+	case !errors.Is(err, ErrNoAnswer):
+		l.silences, l.pausedUntil = 0, time.Time{}
+		return
+	case l.silences == 0:
+		l.silenced = new(asker)
+	case l.silenced != nil && *l.silenced != asker:
+		l.silenced = nil
+	}
+	if now.Before(l.pausedUntil) { // lookups that were waiting when the pause began do not lengthen it
+		return
+	}
+	if l.silences, l.silence = l.silences+1, err; l.silences >= toleratedSilences {
+		l.pausedUntil = now.Add(min(minPause<<min(l.silences-toleratedSilences, 8), maxPause))
+	}
 }
 
 func (l *lookups) forget() {

@@ -72,25 +72,25 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 	if err != nil {
 		return precondition(err)
 	}
-	var errs []error
+	var refused error
 	mayRead := func(r auth.Resource, name string) {
-		if names.Match(name) {
-			errs = append(errs, access.Read(r, name))
+		if refused == nil && names.Match(name) {
+			refused = access.Read(r, name)
 		}
 	}
 	if exchange, ok, _ := p.Definition.Text("dead-letter-exchange"); ok || p.Definition["dead-letter-routing-key"] != nil {
-		errs = append(errs, v.mayForward(access, exchange, everyTopic))
+		refused = v.mayForward(access, exchange, everyTopic)
 		for _, q := range v.Queues.Append(nil) {
 			mayRead(auth.OnQueue, q.Name())
 		}
 	}
 	if alternate, ok, _ := p.Definition.Text(object.AlternateExchange); ok {
-		errs = append(errs, v.mayForward(access, alternate, everyTopic))
+		refused = cmp.Or(refused, v.mayForward(access, alternate, everyTopic))
 		for _, x := range v.router.Exchanges() {
 			mayRead(auth.OnExchange, x.Name)
 		}
 	}
-	return cmp.Or(errs...)
+	return refused
 }
 
 // mayBindExchange reports whether a user may have an exchange forward its messages to another one. The key of the binding

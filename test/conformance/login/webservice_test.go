@@ -70,6 +70,10 @@ func (b broker) connectAsRoot() *device {
 	return d
 }
 
+func (b broker) connectWithSession() (*device, byte) {
+	return b.connect(&paho.Connect{ClientID: "d", Username: "ann", Password: []byte("right"), Properties: &paho.ConnectProperties{SessionExpiryInterval: new(uint32(600))}})
+}
+
 func TestWebServiceDecides(t *testing.T) {
 	s := startWebService(t)
 	b := start(t, s.source(60))
@@ -128,15 +132,12 @@ func TestSubscriptionsAreAskedAboutWhenTheirClientReturns(t *testing.T) {
 	t.Parallel()
 	s := startWebService(t)
 	b := start(t, s.source(60))
-	connect := func() (*device, byte) {
-		return b.connect(&paho.Connect{ClientID: "d", Username: "ann", Password: []byte("right"), Properties: &paho.ConnectProperties{SessionExpiryInterval: new(uint32(600))}})
-	}
 	attach := func() (*amqp.Receiver, error) {
 		c := process.Must(amqp.Dial(b.Soon(), "amqp://"+b.Address("amqp"), &amqp.ConnOptions{ContainerID: "c", SASLType: amqp.SASLTypePlain("ann", "right")}))
 		o := &amqp.ReceiverOptions{Name: "l", SourceDurability: amqp.DurabilityUnsettledState, SourceExpiryPolicy: amqp.ExpiryPolicyNever}
 		return process.Must(c.NewSession(b.Soon(), nil)).NewReceiver(b.Soon(), "/exchanges/amq.topic/kept.*", o)
 	}
-	d, _ := connect()
+	d, _ := b.connectWithSession()
 	check(t, b.subscribe(d, "kept/+"))
 	check(t, b.subscribe(d, "lost/+"))
 	process.Must(attach())
@@ -145,7 +146,7 @@ func TestSubscriptionsAreAskedAboutWhenTheirClientReturns(t *testing.T) {
 	b.Restart()
 	root := b.connectAsRoot()
 	b.publish(root, "kept/1")
-	if _, code := connect(); code != unavailable {
+	if _, code := b.connectWithSession(); code != unavailable {
 		t.Errorf("while the service fails, the login ends with %#x", code)
 	}
 	if _, err := attach(); err == nil {
@@ -159,7 +160,7 @@ func TestSubscriptionsAreAskedAboutWhenTheirClientReturns(t *testing.T) {
 	process.Must(link.Receive(b.Soon(), nil))
 	eventually(t, "the client is admitted", func() bool {
 		var code byte
-		d, code = connect()
+		d, code = b.connectWithSession()
 		return code == success
 	})
 	b.publish(root, "lost/1")
@@ -199,5 +200,23 @@ func TestEMQXServiceWithClientCertificates(t *testing.T) {
 		if b.publish(d, topic) != want || (b.subscribe(d, topic) == nil) != want {
 			t.Errorf("the rights for %s are not %t", topic, want)
 		}
+	}
+}
+
+func TestFailedLoginDoesNotReviveSubscriptions(t *testing.T) {
+	t.Parallel()
+	s := startWebService(t)
+	b := start(t, strings.Replace(s.source(1), "name: web", "name: web, maxLoginSeconds: 3", 1))
+	root := b.connectAsRoot()
+	d, _ := b.connectWithSession()
+	check(t, b.subscribe(d, "t"))
+	process.Receive(t, "the end of the login", d.disconnects)
+	s.broken.Store("/topic")
+	if _, code := b.connectWithSession(); code != unavailable {
+		t.Errorf("the login ends with %#x", code)
+	}
+	const noMatchingSubscribers = 0x10
+	if ack := process.Must(root.Publish(b.Soon(), &paho.Publish{Topic: "t", QoS: 1})); ack.ReasonCode != noMatchingSubscribers {
+		t.Error("the subscription is in force")
 	}
 }

@@ -207,7 +207,19 @@ func (s *Service) visibleHosts(c *Caller, name string) ([]*hub.VirtualHost, erro
 	if err := s.enter(c, Management); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(s.hub.VirtualHosts(), func(v *hub.VirtualHost) bool { return !c.sees(v.Name()) }), nil
+	if c.Has(Monitoring) {
+		return s.hub.VirtualHosts(), nil
+	}
+	var visible []*hub.VirtualHost
+	for _, v := range s.hub.VirtualHosts() {
+		switch _, err := c.in(v.Name()); {
+		case err == nil:
+			visible = append(visible, v)
+		case errors.Is(err, auth.ErrBusy):
+			return nil, err
+		}
+	}
+	return visible, nil
 }
 
 // connect returns a virtual host with the access that a client of the user has there.

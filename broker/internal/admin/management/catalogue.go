@@ -103,6 +103,11 @@ func (s *Service) Object(c *Caller, k object.Key) (object.Object, error) {
 	if err := s.enter(c, Management); err != nil {
 		return object.Object{}, err
 	}
+	if c.access != nil && c.access.IsDelegated() { // while its source gives no answer, no object may seem to be missing
+		if _, err := s.visibleHosts(c, ""); err != nil {
+			return object.Object{}, err
+		}
+	}
 	o, ok := s.hub.Catalog().Get(k)
 	if !ok || !c.seesObjects()(k) {
 		return object.Object{}, errcode.Errorf(errcode.NotFound, "no %s", k)

@@ -100,7 +100,7 @@ func (s *Service) DeleteRetained(ctx context.Context, c *Caller, vhost, filter s
 		}
 		if err := batch.ClearRetained(name); err != nil {
 			count(err)
-		} else if batch.Len() == retainedBatch {
+		} else if batch.Len() == retainedBatch || batch.MustWait() {
 			flush()
 		}
 	}

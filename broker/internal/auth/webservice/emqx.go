@@ -124,15 +124,20 @@ func expiryOf(value any) (time.Time, error) {
 	return time.Unix(seconds, 0), nil
 }
 
-// decide returns the fields of an answer that allows something. "Ignore" is auth.UnknownUser.
-func (e *emqx) decide(ctx context.Context, question []string) (map[string]any, error) {
+// misdirected are statuses that are likely to be about the broker's own key or URL. A refused topic ends stored subscriptions, so these
+// are failures there.
+var misdirected = []int{http.StatusUnauthorized, http.StatusNotFound, http.StatusMethodNotAllowed}
+
+// decide returns the fields of an answer that allows something. "Ignore" is auth.UnknownUser, and so is a status from 400 on that is not
+// among the failures.
+func (e *emqx) decide(ctx context.Context, question []string, failures ...int) (map[string]any, error) {
 	answer, err := e.ask(ctx, question)
 	switch {
 	case err != nil:
 		return nil, err
 	case answer.status == http.StatusNoContent:
 		return map[string]any{}, nil
-	case answer.status >= http.StatusBadRequest:
+	case answer.status >= http.StatusBadRequest && !slices.Contains(failures, answer.status):
 		return nil, auth.UnknownUser("%v", answer.wrongStatus())
 	case answer.status != http.StatusOK:
 		return nil, answer.wrongStatus()
@@ -194,7 +199,7 @@ func (e *emqx) Questions(c auth.Check) (questions [][]string, ok bool) {
 
 // Authorize implements auth.Authorizer. No source follows, so "ignore" refuses.
 func (e *emqx) Authorize(ctx context.Context, question []string) error {
-	_, err := e.decide(ctx, question)
+	_, err := e.decide(ctx, question, misdirected...)
 	if err != nil && !errors.Is(err, auth.ErrCredentials) && !errors.Is(err, auth.ErrNextSource) {
 		return e.warn(ctx, err)
 	}

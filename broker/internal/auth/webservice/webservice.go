@@ -139,7 +139,7 @@ func (s *service) ask(ctx context.Context, question []string) (response, error) 
 	switch r.body, err = io.ReadAll(io.LimitReader(answer.Body, maxResponseBytes+1)); {
 	case r.status == http.StatusServiceUnavailable || r.status == http.StatusGatewayTimeout:
 		return r, fmt.Errorf("%w: %w", auth.ErrNoAnswer, r.wrongStatus())
-	case r.status >= http.StatusInternalServerError || r.status == http.StatusTooManyRequests:
+	case r.status >= http.StatusInternalServerError || r.status == http.StatusTooManyRequests || r.status == http.StatusRequestTimeout:
 		return r, r.wrongStatus()
 	case err != nil:
 		return r, failure(ctx, err)

@@ -94,7 +94,8 @@ func TestAnswers(t *testing.T) {
 		{emqxDialect, 200, allow, "failed", "failed"},
 		{emqxDialect, 200, "null", "failed", "failed"},
 		{emqxDialect, 200, "<p>hunter2", "failed", "failed"},
-		{emqxDialect, 404, allow + "}", "unknown", "unknown"},
+		{emqxDialect, 403, allow + "}", "unknown", "unknown"},
+		{emqxDialect, 404, allow + "}", "unknown", "failed"},
 		{emqxDialect, 429, allow + "}", "failed", "failed"},
 		{emqxDialect, 500, allow + "}", "failed", "failed"},
 	} {

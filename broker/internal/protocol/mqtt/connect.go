@@ -185,7 +185,13 @@ func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Conn
 	if err := l.conn.acceptWill(p.Will); err != nil {
 		return err
 	}
-	loggedWill := l.conn.loggedWill()
+	loggedWill, err := l.conn.loggedWill()
+	if err == nil && !p.CleanStart {
+		err = l.conn.askAboutSession()
+	}
+	if err != nil {
+		return err
+	}
 	l.conn.session, ack.SessionPresent, err = l.conn.Host.OpenSession(ctx, hub.SessionOptions{
 		ClientID: l.conn.clientID, Clean: p.CleanStart, Expiry: l.conn.expiry, Access: l.conn.Access, Sink: l.conn, Origin: l.conn.Origin,
 		Limit: int(l.conn.inFlight), Will: loggedWill, Yield: l.conn.yield, Account: l.conn.Account(),

@@ -7,42 +7,48 @@ import (
 	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
-// If a client's rights are delegated to a server, the hub presumes that the server allows its will and its subscriptions. So the
+// If a client's rights are delegated to a server, the hub presumes that the server allows the subscriptions of its session. So the
 // connection asks about them at each login.
 
-// confirmWill drops the will of a delegated client that may not publish it. An error refuses the login.
-func (c *connection) confirmWill() error {
-	if c.will == nil || !c.Access.IsDelegated() {
+// askAboutSession fills the cache for confirmSubscriptions before the session is opened. Opening it brings the subscriptions of an expired
+// login back into force, which a login that fails for lack of an answer must not do.
+func (c *connection) askAboutSession() error {
+	if !c.Access.IsDelegated() {
 		return nil
 	}
-	_, _, err := c.composeWill(c.will)
-	if err == nil || errors.Is(err, auth.ErrBusy) || c.Host.IsOutage(err) {
-		return err
+	stored := c.Host.Sessions().Lookup(c.clientID)
+	if stored == nil || stored.Identity().Peer() != c.Access.Identity() {
+		return nil
 	}
-	c.logLostWill("will was refused", c.will, err)
-	c.will = nil
-	return nil
+	_, _, err := c.refusedAmong(stored.List())
+	return err
 }
 
 // confirmSubscriptions ends the subscriptions that a delegated client may no longer have. After an error the connection must end.
 func (c *connection) confirmSubscriptions() (ended []string, err error) {
-	for _, s := range c.session.Subscriptions() {
-		switch err := c.Host.MaySubscribe(c.Access.WithQoS(s.QoS), s.Filter); {
-		case errors.Is(err, auth.ErrBusy):
-			return nil, err
-		case err != nil:
-			if ended = append(ended, s.Filter); len(ended) == 1 {
-				c.log(slog.LevelInfo, "subscription was ended", err)
-			}
-		}
-	}
+	ended, why, err := c.refusedAmong(c.session.Subscriptions())
 	if len(ended) == 0 {
-		return nil, nil
+		return nil, err
 	}
 	if _, err := c.session.Unsubscribe(context.Background(), ended); err != nil {
 		return nil, fmt.Errorf("end refused subscriptions: %w", err)
 	}
+	c.log(slog.LevelInfo, "subscription was ended", why)
 	return ended, nil
+}
+
+// refusedAmong returns the filters that the client may not have, and the reason for the last one. It fails if the server gives no answer.
+func (c *connection) refusedAmong(subscriptions []hub.Subscription) (filters []string, why, err error) {
+	for _, s := range subscriptions {
+		switch err := c.Host.MaySubscribe(c.Access.WithQoS(s.QoS), s.Filter); {
+		case errors.Is(err, auth.ErrBusy):
+			return nil, nil, err
+		case err != nil:
+			filters, why = append(filters, s.Filter), err
+		}
+	}
+	return filters, why, nil
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -49,19 +50,28 @@ func (c *connection) acceptWill(w *packet.Will) error {
 		return false
 	})
 	c.will = kept
-	return c.confirmWill()
+	return nil
 }
 
 // loggedWill returns the will as the log keeps it; nil when there is none, or when the client may not publish it. Of a
-// session that ends with the connection, the log of a single node keeps only a retained will.
-func (c *connection) loggedWill() *hub.Will {
+// session that ends with the connection, the log of a single node keeps only a retained will. An error refuses the login.
+//
+// With delegated rights every will is checked here, since its publication presumes the server's consent.
+func (c *connection) loggedWill() (*hub.Will, error) {
 	w := c.will
-	if w == nil || !c.Host.Logs(c.expiry > 0 || w.Retain) {
-		return nil
+	if w == nil {
+		return nil, nil
+	}
+	logged := c.Host.Logs(c.expiry > 0 || w.Retain)
+	if !logged && !c.Access.IsDelegated() {
+		return nil, nil
 	}
 	var kept *hub.Will
 	route, m, err := c.composeWill(w)
-	if err == nil {
+	if errors.Is(err, auth.ErrBusy) {
+		return nil, err
+	}
+	if err == nil && logged {
 		m.Owned = true // the will's bytes are its own
 		kept, err = c.incoming.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
 	}
@@ -69,7 +79,7 @@ func (c *connection) loggedWill() *hub.Will {
 		c.will = nil
 		c.log(slog.LevelWarn, "cannot store will", errors.Join(fmt.Errorf("topic %q", w.Topic), err))
 	}
-	return kept
+	return kept, nil
 }
 
 // keepWill has the log keep the will of a session that is not in it, for the case that the broker does not see the connection end.
@@ -128,7 +138,7 @@ func (c *connection) triggerWill() {
 		return
 	}
 	var err error
-	if !c.Access.IsDelegated() { // see confirmWill
+	if !c.Access.IsDelegated() { // see loggedWill
 		_, err = in.publisher.Route(in.exchange, []byte(w.Topic))
 	}
 	if err == nil || errcode.CodeOf(err) == errcode.Unavailable || c.Access.Expired(time.Now()) { // the leader of the session checks the permission, too

@@ -62,6 +62,9 @@ func (c *Client) NewBatch(ctx context.Context, keys message.Encoding) *Batch {
 // Len returns how many messages the batch has.
 func (b *Batch) Len() int { return b.size }
 
+// MustWait reports whether the next message may wait. The caller first calls Publish, since other clients may wait for the batch.
+func (b *Batch) MustWait() bool { return b.publisher.MustWait() }
+
 // Check returns an error if an exchange does not exist, or the user may not publish to it with a key.
 func (b *Batch) Check(exchange, key string) error {
 	_, err := b.publisher.Route([]byte(exchange), []byte(key))

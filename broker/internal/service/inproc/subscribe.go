@@ -44,7 +44,7 @@ func (c *Client) Filter(text string) (Filter, error) {
 // readable returns a function that reports whether a subscriber gets a message. With mqtt.subscribe: filter, a user may subscribe to
 // more than it may read.
 func (f Filter) readable() func(*message.Message) bool {
-	access := f.client.access
+	access := f.client.access.Presuming()
 	all := access.Subscribe(f.text) == nil
 	return func(m *message.Message) bool { return all || access.Subscribe(m.Topic()) == nil }
 }
@@ -150,7 +150,7 @@ func (s *Subscription) Err() error {
 	case s.buffer.cancelled.Load():
 		return errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members: subscribe again")
 	}
-	return c.host.MaySubscribe(c.access, s.filter.text)
+	return c.host.MaySubscribe(c.access.Presuming(), s.filter.text)
 }
 
 // A buffer is the sink of a subscription.

@@ -103,5 +103,10 @@ func (s Subscriber) mayResume(q *hub.Queue) (bool, error) {
 	if as := auth.Identity(user); as != s.Access.Identity() && s.Authority.AccessOf(as, s.Host.Name(), "") != nil {
 		return false, nil
 	}
+	if s.Access.IsDelegated() { // the end of the subscription presumes this right
+		if err := s.Access.Configure(auth.OnQueue, q.Name()); err != nil {
+			return false, err
+		}
+	}
 	return s.mayRead(q.Name())
 }
