@@ -146,6 +146,29 @@ func (x *transfer) loseClient(at time.Duration, o queue.Outcome) {
 	}
 }
 
+// TestTransactionOfAReturningNodeLosesNothing: the node reports its deliveries before it learns that a part, which is rolled back by
+// then, had taken them.
+func TestTransactionOfAReturningNodeLosesNothing(t *testing.T) {
+	for _, closes := range []bool{true, false} {
+		withTransfer(t, func(x *transfer) {
+			done := x.commit(queue.Accept)
+			time.Sleep(3 * hop / 2) // the parts have arrived, and their answers have not
+			x.isolate(x.client.number)
+			time.Sleep(4 * time.Second)
+			x.heal()
+			if err := <-done; err == nil || hub.IsInDoubt(err) {
+				x.Fatalf("the commit ends with %v", err)
+			}
+			if closes {
+				x.consumer.Close()
+			}
+			if n := x.client.host.Queues.Lookup(x.source).Count(); n.Ready != 1 {
+				x.Errorf("the consumer has ended: %t, and the source has %+v", closes, n)
+			}
+		})
+	}
+}
+
 // TestTransactionOutlastsASlowPart: the coordinator waits for a node that is alive.
 func TestTransactionOutlastsASlowPart(t *testing.T) {
 	withTransfer(t, func(x *transfer) {

@@ -202,7 +202,9 @@ func (a *agent) update(now int64, u *shardrpc.Update) {
 	if u.Waits {
 		s.Hurry()
 	}
-	if _, leaves := u.Change.(queue.RemoveConsumer); leaves {
+	change := u.Change
+	if _, leaves := change.(queue.RemoveConsumer); leaves {
+		change = queue.RemoveConsumer{Outcome: queue.Release} // the update settles all that the node knows of; no client has settled the rest
 		defer delete(a.consumers, u.Consumer)
 	}
 	q := s.Queue(u.Queue)
@@ -230,7 +232,7 @@ func (a *agent) update(now int64, u *shardrpc.Update) {
 		q.Items().Pump(now)
 	} else {
 		c.follow(u)
-		c.ChangeNow(now, u.Change)
+		c.ChangeNow(now, change)
 	}
 	q.FinishStep()
 }

@@ -38,6 +38,7 @@ type Consumer struct {
 	listed   int    // its index in Client.byQueue
 	held     holdings
 	nextTag  uint64
+	reported uint64 // nextTag at the last registration
 	progress queue.Progress
 	asks     uint64
 	refusals []sequence.Refusal // see carry
@@ -107,6 +108,7 @@ func (k *Consumer) leaderOptions() Options {
 func (k *Consumer) registration() Registration {
 	left := max(k.window, k.received) - k.received // for the deliveries that were on their way
 	k.round, k.received, k.window = k.round+1, 0, left
+	k.reported = k.nextTag
 	k.permits.revoke() // the next leader does not know them
 	if k.open {
 		k.window = window
@@ -218,9 +220,12 @@ func (k *Consumer) Settlement(ranges []queue.Range) Settlement {
 	return k.settlement(k.held.runs(ranges...))
 }
 
-// Withdraw forgets deliveries that a transaction has taken.
+// Withdraw forgets deliveries that a transaction has taken. If a registration has listed them, and the transaction was rolled back before
+// that arrived, the leader has given them to the consumer again. So they are released, which does nothing while the transaction has them.
 func (k *Consumer) Withdraw(ranges []queue.Range) {
-	k.update(func(*Update) { k.held.take(ranges...) })
+	k.update(func(u *Update) {
+		u.Outcome, u.Runs = queue.Release, slices.DeleteFunc(k.held.take(ranges...), func(r queue.Run) bool { return r.Tag >= k.reported })
+	})
 }
 
 // Get takes the next message. Without one, Err says whether the leader has answered.
