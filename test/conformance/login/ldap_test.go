@@ -37,6 +37,10 @@ func startDirectory(t *testing.T, users int) *directory {
 	}
 	d := &directory{t: t, authority: newAuthority(t), plain: "ldap://" + freeAddress(t), secure: "ldaps://" + freeAddress(t)}
 	certFile, keyFile := writePair(t, d.authority.forLoopback())
+	memberOf := "overlay dynlist\ndynlist-attrset groupOfURLs memberURL member+memberOf@groupOfNames"
+	if users > 0 { // the overlay reads all members of all groups for each search
+		memberOf = ""
+	}
 	d.config = writeFile(t, "slapd.conf", fmt.Sprintf(`include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
@@ -50,12 +54,11 @@ database mdb
 maxsize 268435456
 suffix dc=example
 directory %s
-index objectClass,uid,member,uniqueMember eq
+index objectClass,uid,mail,member,uniqueMember eq
 access to attrs=userPassword by anonymous auth
 access to * by users read
-overlay dynlist
-dynlist-attrset groupOfURLs memberURL member+memberOf@groupOfNames
-`, certFile, keyFile, t.TempDir()))
+%s
+`, certFile, keyFile, t.TempDir(), memberOf))
 
 	var entries strings.Builder
 	entries.WriteString("dn: dc=example\nobjectClass: domain\n\ndn: cn=broker,dc=example\nobjectClass: person\nsn: x\nuserPassword: broker's\n\n")

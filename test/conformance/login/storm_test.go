@@ -1,18 +1,17 @@
 package login_test
 
 import (
-	"context"
 	"crypto/tls"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
-	"slices"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/eclipse/paho.golang/paho"
+	"github.com/eclipse/paho.mqtt.golang/packets"
 
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
@@ -22,29 +21,32 @@ var stormClients = flag.Int("login.clients", 200, "how many clients connect at o
 // clientsPerUser share a name and a password.
 const clientsPerUser = 10
 
-// A stormClient is one of many clients that connect at once.
+// A stormClient is one of many clients that connect at once. It shares the brokers' processors, so it sends only CONNECT.
 type stormClient struct {
-	paho.Connect
-	secure *tls.Config // nil without TLS
+	user, password string
+	secure         *tls.Config // nil without TLS
 }
 
 // TestStorm logs its times, and judges only the counts.
 func TestStorm(t *testing.T) {
 	users := *stormClients / clientsPerUser
+	withPassword := func(user string) stormClient { return stormClient{user: user, password: "right"} }
 	t.Run("tokens", func(t *testing.T) {
 		p := startProvider(t)
 		start(t, p.source("idp")).storm("mqtt", users, func(user string) stormClient {
-			return stormClient{Connect: paho.Connect{Username: user, Password: []byte(p.token(user, time.Hour, "read:*/*"))}}
+			return stormClient{user: user, password: p.token(user, time.Hour, "read:*/*")}
 		})
 	})
 	t.Run("directory", func(t *testing.T) {
 		b := start(t, startDirectory(t, users).source(writeFile(t, "password", "broker's")))
-		b.storm("mqtt", users, func(user string) stormClient {
-			return stormClient{Connect: paho.Connect{Username: user, Password: []byte("right")}}
-		})
-		if lookups := b.total("turnstone_login_source_lookups_total"); lookups != users*b.Nodes() {
-			t.Errorf("%d nodes have asked %d times about %d users", b.Nodes(), lookups, users)
-		}
+		b.storm("mqtt", users, withPassword)
+		b.expectTotal("turnstone_login_source_lookups_total", users*b.Nodes())
+	})
+	t.Run("service", func(t *testing.T) {
+		b := start(t, startWebService(t).source(60))
+		b.storm("mqtt", users, withPassword)
+		b.expectTotal("turnstone_login_source_lookups_total", users*clientsPerUser) // the questions have the client id
+		b.expectTotal("turnstone_login_source_right_lookups_total", users*clientsPerUser)
 	})
 	t.Run("certificates", func(t *testing.T) {
 		a := newAuthority(t)
@@ -52,76 +54,63 @@ func TestStorm(t *testing.T) {
 	})
 }
 
+func (b broker) expectTotal(metric string, want int) {
+	b.Helper()
+	if got := b.total(metric); got != want {
+		b.Errorf("%s is %d, want %d", metric, got, want)
+	}
+}
+
 // storm connects the clients of some users at once, each user to every node, and keeps them connected until all have their answer.
 func (b broker) storm(scheme string, users int, clientOf func(user string) stormClient) {
 	addresses, begin := b.NodeAddresses(scheme), make(chan struct{})
-	sockets := make([]net.Conn, users*clientsPerUser)
+	sockets, errs := make([]net.Conn, users*clientsPerUser), make([]error, users*clientsPerUser)
 	var clients sync.WaitGroup
-	var admitted atomic.Int64
 	for user := range users {
 		c := clientOf(fmt.Sprint("u", user))
 		for i := user * clientsPerUser; i < (user+1)*clientsPerUser; i++ {
 			clients.Go(func() { // ends with its login
 				<-begin
-				var code byte
-				if sockets[i], code = c.connect(b.Context(), addresses[i%len(addresses)]); code == success {
-					admitted.Add(1)
+				if sockets[i], errs[i] = net.DialTimeout("tcp", addresses[i%len(addresses)], process.WaitTimeout); errs[i] == nil {
+					errs[i] = c.logIn(sockets[i], fmt.Sprint("c", i))
 				}
 			})
 		}
 	}
-	bystander, _ := b.connect(&paho.Connect{CleanStart: true, Username: "root", Password: []byte("secret")})
-	rounds := 0
-	before := b.slowRoundTrip(bystander, func() bool { rounds++; return rounds > 200 })
-
-	began, ended := time.Now(), make(chan struct{})
+	idle, endBystander := b.startBystander()
+	began := time.Now()
 	close(begin)
-	go func() { // ends with the clients
-		clients.Wait()
-		close(ended)
-	}()
-	during := b.slowRoundTrip(bystander, func() bool {
-		select {
-		case <-ended:
-			return true
-		default:
-			return false
+	clients.Wait()
+	b.Logf("%d clients in %v; the bystander's p99 is %v before and %v meanwhile", len(sockets), time.Since(began), idle, endBystander())
+
+	failures := make(map[string]int)
+	for i, err := range errs {
+		if err != nil {
+			failures[err.Error()[strings.LastIndex(err.Error(), ":")+1:]]++ // without the ports
 		}
-	})
-	b.Logf("%d clients in %v; the bystander's p99 is %v before and %v meanwhile", admitted.Load(), time.Since(began), before, during)
-	if int(admitted.Load()) != len(sockets) {
-		b.Errorf("%d of %d clients were admitted", admitted.Load(), len(sockets))
+		if sockets[i] != nil {
+			sockets[i].Close() //nolint:errcheck // the broker may have closed it
+		}
 	}
-	for _, s := range sockets {
-		if s != nil {
-			s.Close() //nolint:errcheck // the broker may have closed it
-		}
+	if len(failures) > 0 {
+		b.Errorf("clients were not admitted: %v", failures)
 	}
 }
 
-func (c stormClient) connect(ctx context.Context, address string) (net.Conn, byte) {
-	socket, err := net.DialTimeout("tcp", address, process.WaitTimeout)
-	if err != nil {
-		return nil, 0xff
-	}
-	if c.CleanStart = true; c.secure != nil {
+func (c stormClient) logIn(socket net.Conn, id string) error {
+	if c.secure != nil {
 		socket = tls.Client(socket, c.secure)
 	}
-	_, code := connectOver(ctx, socket, &c.Connect)
-	return socket, code
-}
-
-// slowRoundTrip publishes a message every 2 ms until it is done, and returns the 99th percentile of the waits for their acknowledgements.
-func (b broker) slowRoundTrip(d *device, done func() bool) time.Duration {
-	var waits []time.Duration
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for ; len(waits) == 0 || !done(); <-tick.C {
-		sent := time.Now()
-		_, err := d.Publish(b.Soon(), &paho.Publish{Topic: "bystander", QoS: 1})
-		check(b.T, err)
-		waits = append(waits, time.Since(sent))
+	connect := packets.ConnectPacket{
+		FixedHeader: packets.FixedHeader{MessageType: packets.Connect}, ProtocolName: "MQTT", ProtocolVersion: 4, CleanSession: true,
+		ClientIdentifier: id, Username: c.user, UsernameFlag: c.user != "", Password: []byte(c.password), PasswordFlag: c.password != "",
 	}
-	slices.Sort(waits)
-	return waits[len(waits)*99/100]
+	if err := errors.Join(socket.SetDeadline(time.Now().Add(process.WaitTimeout)), connect.Write(socket)); err != nil {
+		return err
+	}
+	ack, err := packets.ReadPacket(socket)
+	if err != nil {
+		return err
+	}
+	return packets.ConnErrors[ack.(*packets.ConnackPacket).ReturnCode]
 }

@@ -27,7 +27,13 @@ import (
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
-func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
+func TestMain(m *testing.M) {
+	if address := os.Getenv(bystanderVariable); address != "" {
+		beBystander(address)
+		return
+	}
+	os.Exit(process.Main(m))
+}
 
 var check = process.Check
 

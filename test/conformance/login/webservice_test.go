@@ -117,7 +117,6 @@ func TestWebServiceDecides(t *testing.T) {
 }
 
 func TestPublisherFollowsItsWebService(t *testing.T) {
-	t.Parallel()
 	s := startWebService(t)
 	b := start(t, s.source(1))
 	d, _ := b.connect(&paho.Connect{CleanStart: true, Username: "ann", Password: []byte("right")})
@@ -129,7 +128,6 @@ func TestPublisherFollowsItsWebService(t *testing.T) {
 }
 
 func TestSubscriptionsAreAskedAboutWhenTheirClientReturns(t *testing.T) {
-	t.Parallel()
 	s := startWebService(t)
 	b := start(t, s.source(60))
 	attach := func() (*amqp.Receiver, error) {
@@ -204,7 +202,6 @@ func TestEMQXServiceWithClientCertificates(t *testing.T) {
 }
 
 func TestFailedLoginDoesNotReviveSubscriptions(t *testing.T) {
-	t.Parallel()
 	s := startWebService(t)
 	b := start(t, strings.Replace(s.source(1), "name: web", "name: web, maxLoginSeconds: 3", 1))
 	root := b.connectAsRoot()
