@@ -14,7 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A judge is an Authorizer that allows every question without the word "secret", and answers none with "hang".
+// A judge is an Authorizer that allows every question without the word "secret", and answers none with "stall".
 type judge struct {
 	people
 	strict    atomic.Bool // it allows nothing
@@ -36,7 +36,7 @@ func (j *judge) Authorize(ctx context.Context, question []string) error {
 	text := strings.TrimSpace(strings.Join(question, " "))
 	j.questions.Add(1)
 	j.last.Store(text)
-	if time.Sleep(j.delay); j.down.Load() || strings.Contains(text, "hang") {
+	if time.Sleep(j.delay); j.down.Load() || strings.Contains(text, "stall") {
 		<-ctx.Done()
 		return fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
 	}
@@ -191,7 +191,7 @@ func TestOneUserCannotSilenceTheServerForOthers(t *testing.T) {
 		bob := w.mustLogin(as("bob", "right"))
 		var flood sync.WaitGroup
 		for i := range MaxLookups {
-			flood.Go(func() { ann.Read(OnQueue, fmt.Sprint("hang", i)) }) //nolint:errcheck // only its load matters
+			flood.Go(func() { ann.Read(OnQueue, fmt.Sprint("stall", i)) }) //nolint:errcheck // only its load matters
 		}
 		for _, name := range []string{"during", "after"} {
 			time.Sleep(j.delay / 2)

@@ -35,6 +35,7 @@ type verifier struct {
 	width       int // of the gates of an address and of all
 	sources     gates[Source]
 	late, slots gates[struct{}]
+	processors  Processors
 
 	mu       sync.Mutex
 	attempts map[attemptKey]*verification // guarded by mu

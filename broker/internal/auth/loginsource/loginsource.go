@@ -137,7 +137,7 @@ func (c *Chain) newAuthenticator(s config.LoginSource, files map[string][]byte) 
 	case err != nil:
 		return nil, err
 	case s.Token != nil:
-		return token.New(s, files, secure)
+		return token.New(s, files, secure, c.authority.Processors())
 	case s.LDAP != nil:
 		return ldap.New(*s.LDAP, files, secure)
 	case s.HTTP != nil:

@@ -69,7 +69,7 @@ func newIssuer(c config.LoginSource, secure *tls.Config) *issuer {
 }
 
 // hasSigned reports whether a key of the issuer verifies a token. The error is why the issuer's present keys are unknown.
-func (i *issuer) hasSigned(ctx context.Context, signed *jose.JSONWebSignature) (bool, error) {
+func (i *issuer) hasSigned(ctx context.Context, isSignedBy func([]jose.JSONWebKey) bool) (bool, error) {
 	arrived, known := time.Now(), i.last.Load()
 	if i.isDue(known, arrived) {
 		select {
@@ -78,7 +78,7 @@ func (i *issuer) hasSigned(ctx context.Context, signed *jose.JSONWebSignature) (
 		default:
 		}
 	}
-	for !known.verifies(signed) {
+	for !known.verifies(isSignedBy) {
 		if !known.began.Before(arrived) {
 			return false, known.err
 		}
@@ -96,8 +96,8 @@ func (i *issuer) hasSigned(ctx context.Context, signed *jose.JSONWebSignature) (
 	return true, nil
 }
 
-func (f *fetch) verifies(signed *jose.JSONWebSignature) bool {
-	return time.Now().Before(f.usable) && isSignedByAny(signed, f.keys)
+func (f *fetch) verifies(isSignedBy func([]jose.JSONWebKey) bool) bool {
+	return time.Now().Before(f.usable) && isSignedBy(f.keys)
 }
 
 // isDue reports whether keys should be fetched although they may verify a token.

@@ -1,11 +1,13 @@
 package token
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +18,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
 // A provider answers the requests of a source in memory, after a tenth of a second.
@@ -28,7 +31,7 @@ type provider struct {
 func newProvider(keys ...jose.JSONWebKey) (*provider, *Source) {
 	p := new(provider)
 	p.publish(keys...)
-	s := must(New(config.LoginSource{Token: &config.TokenSource{Issuer: issuerURL, Audiences: []string{"broker"}}}, nil, nil))
+	s := must(New(config.LoginSource{Token: &config.TokenSource{Issuer: issuerURL, Audiences: []string{"broker"}}}, nil, nil, new(auth.Processors)))
 	s.issuer.client.Transport = p
 	return p, s
 }
@@ -146,4 +149,19 @@ func TestBrokenProvider(t *testing.T) {
 			expect(t, "with outdated keys", s, token, "failed: "+want)
 		})
 	}
+}
+
+func TestTokenWithoutATurnIsNotJudged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		key := newKey("")
+		s := withKey(key, config.TokenSource{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for s.processors.Enter(ctx, netip.Addr{}) == nil {
+			continue
+		}
+		expect(t, "while the processors are taken", s, sign(key, nil), "failed: too busy")
+		s.processors.Leave(netip.Addr{})
+		expect(t, "afterwards", s, sign(key, nil), "yes: ann")
+	})
 }

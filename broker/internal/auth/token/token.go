@@ -4,10 +4,12 @@
 package token
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -24,11 +26,12 @@ type Source struct {
 	algorithms []jose.SignatureAlgorithm
 	keys       []jose.JSONWebKey // from files
 	issuer     *issuer           // nil if all keys are in files
+	processors *auth.Processors
 }
 
 // New returns the source of a valid configuration. Files has the contents of the files that the configuration names.
-func New(c config.LoginSource, files map[string][]byte, secure *tls.Config) (*Source, error) {
-	s := &Source{config: *c.Token}
+func New(c config.LoginSource, files map[string][]byte, secure *tls.Config, processors *auth.Processors) (*Source, error) {
+	s := &Source{config: *c.Token, processors: processors}
 	names := s.config.Algorithms
 	if len(names) == 0 {
 		names = config.TokenAlgorithms
@@ -71,23 +74,37 @@ func (s *Source) Authenticate(ctx context.Context, c auth.Credentials) (auth.Cla
 	if name, _ := claims["iss"].(string); s.config.Issuer != "" && name != s.config.Issuer {
 		return auth.Claims{}, auth.UnknownUser("the token's issuer is %.200q, not %q", name, s.config.Issuer)
 	}
-	if err := s.verify(ctx, signed); err != nil {
+	if err := s.verify(ctx, signed, c.Peer); err != nil {
 		return auth.Claims{}, err
 	}
 	return s.interpret(claims, c.User, time.Now())
 }
 
 // verify checks the signature of a token. If no known key has made it, the issuer may have a new key.
-func (s *Source) verify(ctx context.Context, signed *jose.JSONWebSignature) error {
-	if isSignedByAny(signed, s.keys) {
+func (s *Source) verify(ctx context.Context, signed *jose.JSONWebSignature, peer netip.Addr) error {
+	var busy error
+	isSignedBy := func(keys []jose.JSONWebKey) bool {
+		if len(keys) == 0 || busy != nil {
+			return false
+		}
+		if busy = s.processors.Enter(ctx, peer); busy != nil {
+			return false
+		}
+		defer s.processors.Leave(peer)
+		return isSignedByAny(signed, keys)
+	}
+	if isSignedBy(s.keys) {
 		return nil
 	}
 	header := signed.Signatures[0].Header
 	if s.issuer != nil && !isSymmetric(header.Algorithm) {
-		ok, err := s.issuer.hasSigned(ctx, signed)
+		ok, err := s.issuer.hasSigned(ctx, isSignedBy)
 		if ok || err != nil {
-			return err
+			return cmp.Or(busy, err)
 		}
+	}
+	if busy != nil {
+		return busy
 	}
 	why := fmt.Sprintf("no key verifies the token's signature, which has the algorithm %s and the key id %.100q", header.Algorithm, header.KeyID)
 	if s.config.Issuer == "" { // the token may be for another source

@@ -62,7 +62,7 @@ func sign(key jose.JSONWebKey, more fields) string {
 // withKey returns a source that has one key in a file.
 func withKey(key jose.JSONWebKey, c config.TokenSource) *Source {
 	c.Issuer, c.Audiences, c.Keys = issuerURL, []string{"broker", "second"}, []config.TokenKey{{File: "key"}}
-	return must(New(config.LoginSource{Token: &c}, map[string][]byte{"key": inPEM(key.Public().Key)}, nil))
+	return must(New(config.LoginSource{Token: &c}, map[string][]byte{"key": inPEM(key.Public().Key)}, nil, new(auth.Processors)))
 }
 
 func ask(s *Source, token string) (auth.Claims, error) {
@@ -160,7 +160,7 @@ func TestKeyFiles(t *testing.T) {
 		"a private key":        {public, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY"}), asRSA, "f: it has a PRIVATE KEY"},
 		"a key that is broken": {public, inPEM(&must(rsa.GenerateKey(rand.Reader, 1024)).PublicKey), asRSA, "f: an RSA key has 1024 bits"},
 	} {
-		s, err := New(config.LoginSource{Token: &config.TokenSource{AnyAudience: true, Keys: []config.TokenKey{c.named}}}, map[string][]byte{"f": c.file}, nil)
+		s, err := New(config.LoginSource{Token: &config.TokenSource{AnyAudience: true, Keys: []config.TokenKey{c.named}}}, map[string][]byte{"f": c.file}, nil, new(auth.Processors))
 		if err == nil {
 			expect(t, what, s, sign(c.key, nil), c.want)
 		} else if !strings.HasPrefix(err.Error(), c.want) {

@@ -24,6 +24,9 @@ func (s *Set) ServeRequests(scheme string, l net.Listener, h http.Handler, proto
 	serve := func() error { return server.Serve(counted) }
 	if config.Secure(scheme) {
 		server.TLSConfig = s.Certificates.server(scheme, protocols...)
+		if counted.isPaced() {
+			s.paced(server.TLSConfig)
+		}
 		serve = func() error { return server.ServeTLS(counted, "", "") }
 	}
 	s.running.Go(func() { // ends when the server is shut down

@@ -28,6 +28,9 @@ type countedListener struct {
 	scheme string
 }
 
+// isPaced reports whether handshakes take turns. Probes and administrators do not wait for a crowd of clients.
+func (l *countedListener) isPaced() bool { return l.scheme == "wss" }
+
 func (l *countedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
@@ -35,7 +38,10 @@ func (l *countedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if l.set.enter(l.scheme) {
-			return &countedConn{Conn: l.set.trusted.unwrap(conn, l.set.Config.Limits.ConnectTimeout()), listener: l}, nil
+			if conn = l.set.trusted.unwrap(conn, l.set.Config.Limits.ConnectTimeout()); l.isPaced() {
+				conn = &pacedConn{Conn: conn}
+			}
+			return &countedConn{Conn: conn, listener: l}, nil
 		}
 		conn.Close() //nolint:errcheck // refused
 	}

@@ -164,7 +164,7 @@ func (s *Set) newPort(scheme string) *port {
 		for _, r := range p.served() {
 			names = append(names, r.ALPN...)
 		}
-		p.secure = s.Certificates.server(scheme, slices.Compact(names)...)
+		p.secure = s.paced(s.Certificates.server(scheme, slices.Compact(names)...))
 	}
 	return p
 }
@@ -225,6 +225,7 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to endpo
 		account.Add(endpoint.WrappedBytes)
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
+		conn = &pacedConn{Conn: conn}
 		secured := tls.Server(conn, p.secure)
 		if err := secured.HandshakeContext(ctx); err != nil {
 			p.HandshakeFailures.Add(1)

@@ -1,0 +1,36 @@
+package auth
+
+import (
+	"net/netip"
+	"runtime"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestAddressesTakeTurnsAtTheProcessors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p Processors
+		work := func(address string) {
+			peer := netip.MustParseAddr(address)
+			if err := p.Enter(t.Context(), peer); err != nil {
+				t.Error(err)
+			}
+			defer p.Leave(peer)
+			time.Sleep(time.Millisecond)
+		}
+		var crowd sync.WaitGroup
+		began := time.Now()
+		for range 100 * max(1, runtime.GOMAXPROCS(0)-1) {
+			crowd.Go(func() { work("192.0.2.1") })
+		}
+		synctest.Wait()
+		if work("192.0.2.2"); time.Since(began) > 2*time.Millisecond {
+			t.Errorf("another address has waited for %v", time.Since(began))
+		}
+		if crowd.Wait(); time.Since(began) != 101*time.Millisecond {
+			t.Errorf("the crowd has taken %v", time.Since(began))
+		}
+	})
+}
