@@ -90,6 +90,7 @@ func (c Config) Validate() error {
 			wrong("auth.bootstrapUsers[%d].passwordFile: must name the file that holds the password", i)
 		}
 	}
+	c.Auth.Flapping.validate(&errs)
 	errs.addIf(c.MQTT.Exchange == "", "mqtt.exchange: must name a topic exchange")
 	within(&errs, "mqtt.maxKeepAliveSeconds", c.MQTT.MaxKeepAliveSeconds, 0, math.MaxUint16)
 	within(&errs, "mqtt.maxSessionExpirySeconds", c.MQTT.MaxSessionExpirySeconds, 1, math.MaxUint32)

@@ -15,9 +15,10 @@ type Deletion string
 
 // The deletions of a Change. The zero value deletes nothing: the object is wanted.
 const (
-	DeleteAlways   Deletion = "Always"
-	DeleteIfEmpty  Deletion = "IfEmpty"
-	DeleteIfUnused Deletion = "IfUnused"
+	DeleteAlways    Deletion = "Always"
+	DeleteIfEmpty   Deletion = "IfEmpty"
+	DeleteIfUnused  Deletion = "IfUnused"
+	DeleteIfExpired Deletion = "IfExpired"
 )
 
 // deletions are those on a condition that a kind has. A queue is empty without messages and unused without consumers; an
@@ -30,6 +31,7 @@ var deletions = map[Kind][]Deletion{
 	KindOperatorPolicy: {DeleteIfUnused},
 	KindExchange:       {DeleteIfUnused},
 	KindQueue:          {DeleteIfEmpty, DeleteIfUnused},
+	KindBan:            {DeleteIfExpired},
 }
 
 // Check returns an error if a kind does not have the deletion.

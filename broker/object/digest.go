@@ -30,6 +30,7 @@ var canonicalForms = map[Kind]func(Object) ([]byte, error){
 	KindQueue:           canonical[QueueSpec],
 	KindBinding:         canonical[BindingSpec],
 	KindGlobalParameter: canonical[GlobalParameterSpec],
+	KindBan:             canonical[BanSpec],
 }
 
 func canonical[T any](o Object) ([]byte, error) {

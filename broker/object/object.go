@@ -32,17 +32,18 @@ const (
 	KindBinding        Kind = "Binding"
 
 	KindGlobalParameter Kind = "GlobalParameter"
+	KindBan             Kind = "Ban"
 )
 
 // Kinds lists the kinds that Kubernetes has too, in dependency order.
 var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding}
 
 // AllKinds lists every kind in dependency order.
-var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter})
+var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter, KindBan})
 
 // InVirtualHost reports whether the objects of a kind belong to a virtual host.
 func (k Kind) InVirtualHost() bool {
-	return k != KindVirtualHost && k != KindUser && k != KindGlobalParameter
+	return k != KindVirtualHost && k != KindUser && k != KindGlobalParameter && k != KindBan
 }
 
 // Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
@@ -54,7 +55,7 @@ func (k Kind) Rank() int {
 }
 
 // Key identifies an object inside one broker. VirtualHost is empty for kinds that do not live in one (see Kind.InVirtualHost).
-// The name of a Permission is its user; the name of a Binding is BindingSpec.Name.
+// The name of a Permission is its user; the name of a Binding is BindingSpec.Name, and the name of a Ban is BanTarget.Name.
 type Key struct {
 	Kind        Kind   `json:"kind"`
 	VirtualHost string `json:"vhost,omitempty"`

@@ -67,6 +67,7 @@ func (m *monitor) expose() {
 	m.exposeWatchdog(m.Registry)
 	m.exposeJournal()
 	m.exposeScrubber()
+	m.exposeBans()
 	m.Group(m.overQueues())
 	m.Group(m.byProtocol())
 	m.Group(m.byLoginSource())
@@ -107,6 +108,14 @@ func (m *monitor) exposeJournal() {
 		}
 		return h
 	})
+}
+
+func (m *monitor) exposeBans() {
+	bans := m.hub.Authority().Bans()
+	m.Gauge("turnstone_bans", "Bans that are stored.", m.once(bans.Count))
+	m.Counter("turnstone_ban_refusals_total", "Logins that a ban has refused.", bans.Refusals)
+	m.Counter("turnstone_automatic_bans_total", "Bans of MQTT clients that have reconnected too often.", m.server.bans.Banned.Load)
+	m.Counter("turnstone_automatic_bans_failed_total", "Automatic bans that could not be stored.", m.server.bans.Failed.Load)
 }
 
 func (m *monitor) exposeScrubber() {

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/ban"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -29,8 +30,10 @@ type frontEnds []listener.Route
 
 // startFrontEnds starts the front ends, which are shut down together.
 func (s *Server) startFrontEnds(context.Context) error {
+	s.bans = ban.New(s.hub, s.logger)
+	o := endpoint.Options{Hub: s.hub, Logger: s.logger, Version: s.options.Version, OnLeave: s.bans.CountDisconnect}
 	for _, p := range protocols {
-		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(endpoint.Options{Hub: s.hub, Logger: s.logger, Version: s.options.Version})})
+		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(o)})
 	}
 	s.onStop(s.drain)
 	return nil

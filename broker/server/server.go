@@ -26,6 +26,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/ban"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -81,6 +82,7 @@ type Server struct {
 	scrubbed    scrub.Totals
 	directoryID string // also that of the cluster which the directory has founded
 	management  *management.Service
+	bans        *ban.Keeper
 	admin       *httpapi.Server
 	api         switchHandler
 	metricsOnly switchHandler
@@ -230,6 +232,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.listenClients,
 		s.watchFiles,
 		s.startSys,
+		s.startBans,
 		s.startWatchdog,
 	} {
 		if err := step(ctx); err != nil {

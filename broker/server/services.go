@@ -13,6 +13,12 @@ func (s *Server) startSys(ctx context.Context) error {
 	return nil
 }
 
+// startBans starts the automatic bans, and the deletion of expired bans.
+func (s *Server) startBans(ctx context.Context) error {
+	s.runServices(ctx, s.bans.Run)
+	return nil
+}
+
 // runServices runs each service on a goroutine of its own, with a context that ends when the server stops.
 func (s *Server) runServices(ctx context.Context, services ...func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)

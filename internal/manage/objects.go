@@ -27,7 +27,7 @@ type entry[S any] struct {
 // entries returns the source of the objects of a kind, unless the query names another.
 func entries[S any](kind object.Kind) source[entry[S]] {
 	return func(ctx context.Context, c *call, q client.Query, yield func(entry[S]) error) error {
-		if q.Kind = cmp.Or(q.Kind, kind); kind == object.KindUser {
+		if q.Kind = cmp.Or(q.Kind, kind); kind == object.KindUser || kind == object.KindBan {
 			q.VirtualHost = ""
 		}
 		return client.Each(ctx, c.Client, "objects", q, yield)

@@ -33,6 +33,7 @@ type Authority struct {
 	generation    atomic.Uint64
 	verifier      *verifier
 	throttle      throttle
+	bans          Bans
 	failures      atomic.Uint64
 	clients       clients
 	guest         *rate.Limiter // of all connections of guest
@@ -93,6 +94,7 @@ func New(config func() *config.Config) *Authority {
 	a := &Authority{
 		config:        config,
 		throttle:      newThrottle(),
+		bans:          Bans{byKey: make(map[banKey]object.BanSpec), shapes: make(map[banShape]int)},
 		guestKeys:     guestKeys{made: make(map[string]object.ScramKeys)},
 		clients:       clients{by: make(map[clientKey]*rate.Limiter)},
 		guest:         rate.NewLimiter(),
@@ -147,6 +149,10 @@ func (a *Authority) find(name string) (u *user, none bool) {
 // Update applies a change of the catalogue. Changes come in the order of their revisions.
 func (a *Authority) Update(c catalog.Change) {
 	o := cmp.Or(c.After, c.Before)
+	if o.Kind == object.KindBan {
+		a.bans.update(c)
+		return
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch o.Kind {

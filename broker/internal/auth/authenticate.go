@@ -15,6 +15,7 @@ type Credentials struct {
 	// user, by auth.certificateName.
 	Certificate *x509.Certificate
 	Anonymous   bool // the peer gave no name
+	AdminAPI    bool // the peer calls an HTTP API
 	// passwordOnly is set by a mechanism in which the peer has chosen to prove a password, and may not come in otherwise.
 	passwordOnly bool
 	Peer         netip.Addr // for loopback rules and for counting failures
@@ -53,7 +54,7 @@ func (a *Authority) Authenticate(ctx context.Context, c Credentials) (*Access, e
 
 // logIn is Authenticate without the count of failures.
 func (a *Authority) logIn(ctx context.Context, c Credentials) (*Access, error) {
-	p, err := a.identify(ctx, c)
+	p, err := a.identifyUnlessBanned(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +63,10 @@ func (a *Authority) logIn(ctx context.Context, c Credentials) (*Access, error) {
 
 // countFailure counts the error of a login, unless the broker has not judged the login, or has refused only its virtual host.
 func (a *Authority) countFailure(err error) {
-	if _, denied := errors.AsType[*Denied](err); err != nil && !denied && !errors.Is(err, ErrBusy) {
+	switch _, denied := errors.AsType[*Denied](err); {
+	case errors.Is(err, ErrBanned):
+		a.bans.refusals.Add(1)
+	case err != nil && !denied && !errors.Is(err, ErrBusy):
 		a.failures.Add(1)
 	}
 }
@@ -76,6 +80,9 @@ func (a *Authority) admit(p Principal, c Credentials) (*Access, error) {
 		return nil, ErrClientID
 	}
 	access := &Access{authority: a, principal: p, host: c.VirtualHost, clientID: c.ClientID, certified: attributesOf(c.Certificate)}
+	if err := access.CheckBans(c); err != nil {
+		return nil, err
+	}
 	access.account, access.hasAccount = a.limiterOf(p)
 	if err := access.enter(); err != nil {
 		return nil, err

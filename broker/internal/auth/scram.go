@@ -229,7 +229,9 @@ func storedOf(k object.ScramKeys) scram.StoredCredentials {
 // whether the user has keys.
 func (s *scramSteps) lookUp(name string) (scram.StoredCredentials, error) {
 	a := s.authority
-	s.credentials, s.refused = s.naming(name)
+	if s.credentials, s.refused = s.naming(name); s.refused == nil {
+		s.refused = a.bans.Check(s.credentials.ClientID, s.credentials.User, s.credentials.Peer)
+	}
 	if s.refused != nil {
 		return scram.StoredCredentials{}, s.refused
 	}

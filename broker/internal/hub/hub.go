@@ -103,7 +103,7 @@ type Hub struct {
 	deadLetter     func(*message.Message, Death) Dead
 	attributes     func(*message.Message) router.Attributes
 	authority      *auth.Authority
-	parameters     *budget.Account // of global parameters; it belongs to no virtual host
+	parameters     *budget.Account // of global parameters and bans; it belongs to no virtual host
 	permissions    chan struct{}   // has room for one: permissions have changed
 	closing        chan struct{}   // closed by Close
 	origins        atomic.Uint64

@@ -45,7 +45,7 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 		return r.installHost(c)
 	case object.KindUser:
 		return nil // package auth reads it
-	case object.KindGlobalParameter:
+	case object.KindGlobalParameter, object.KindBan:
 		r.parameters.Add(storedSize(c.After) - storedSize(c.Before))
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // The memory of declared objects is counted in VirtualHost.objects, by those who hold it: an object of the catalogue when it is
-// installed, a queue while it has its name, and exchanges and bindings by the router. Global parameters are in Hub.parameters.
+// installed, a queue while it has its name, and exchanges and bindings by the router. Global parameters and bans are in Hub.parameters.
 // Users, and virtual hosts themselves, are not counted: only administrators make them.
 
 // The memory of the parts of objects, in bytes. TestObjectsCountAsMuchAsTheyHold compares them with the heap.
@@ -139,12 +139,15 @@ func (r runtime) Admission() catalog.Admission {
 		if wanted.Kind == object.KindUser || wanted.Kind == object.KindVirtualHost {
 			return nil
 		}
+		if wanted.Kind == object.KindBan && !catalog.Stored[object.BanSpec](wanted).Automatic {
+			return nil // its clients may be what has filled the budget
+		}
 		growth := totalSize(wanted) - totalSize(before)
 		if growth <= 0 {
 			return nil
 		}
 		var objects *budget.Account
-		if wanted.Kind == object.KindGlobalParameter {
+		if !wanted.Kind.InVirtualHost() {
 			objects = r.parameters
 		} else if v, err := r.VirtualHost(wanted.VirtualHost); err == nil {
 			objects = v.objects

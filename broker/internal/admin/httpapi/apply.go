@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -121,6 +122,9 @@ func (s *Server) authorize(_ *request, q client.Question) (out client.Decision, 
 		return out, failf(http.StatusBadRequest, "target is empty: name the topic, exchange or queue")
 	case q.Exchange != "" && action != auth.ActionPublish && action != auth.ActionSubscribe:
 		return out, failf(http.StatusBadRequest, "exchange goes with publish and subscribe: target names what %s is about", action)
+	}
+	if err := s.Hub.Authority().Bans().Check(q.ClientID, auth.NameInBans(q.User), netip.Addr{}); err != nil {
+		return client.Decision{Why: auth.Reason(err)}, nil
 	}
 	d, renamed := s.Hub.Authorize(hub.AuthorizationRequest{
 		User: q.User, VirtualHost: cmp.Or(q.VirtualHost, object.DefaultVirtualHost), ClientID: q.ClientID, Action: action, Target: q.Target, Exchange: q.Exchange,

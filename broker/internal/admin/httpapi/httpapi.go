@@ -348,6 +348,8 @@ func StatusOf(err error) int {
 		return f.status
 	case errors.Is(err, management.ErrLoginEnded):
 		return http.StatusUnauthorized
+	case errors.Is(err, auth.ErrBanned):
+		return http.StatusForbidden
 	case errors.Is(err, errcode.ErrClosed), errors.Is(err, context.Canceled):
 		return http.StatusServiceUnavailable
 	case known:

@@ -65,6 +65,10 @@ func (s *Server) require(r *http.Request, n need) (*management.Caller, error) {
 	if err != nil {
 		return nil, err
 	}
+	c = c.From(auth.Credentials{Peer: peerOf(r), Listener: listenerOf(r)})
+	if err := c.CheckBans(); err != nil { // a cookie may be older than a ban, or come from another address
+		return nil, err
+	}
 	return c, c.Require(n)
 }
 
@@ -113,7 +117,7 @@ func (s *Server) authenticate(r *http.Request, c auth.Credentials) (*management.
 		s.Logger.Warn("login refused", "protocol", "http", "peer", r.RemoteAddr, "user", c.User, "error", auth.Reason(err))
 	}
 	switch {
-	case errors.Is(err, auth.ErrBusy):
+	case errors.Is(err, auth.ErrBusy), errors.Is(err, auth.ErrBanned):
 		return nil, err
 	case err != nil:
 		return nil, failf(http.StatusUnauthorized, "%v", err)

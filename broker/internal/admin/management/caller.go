@@ -40,9 +40,10 @@ type Caller struct {
 	access *auth.Access // in no virtual host; nil for the Observer
 	// password reports whether the user's password is still the password of the login; nil if the caller showed none.
 	password func() bool
-	login    *login   // nil for a caller that showed credentials
-	request  *request // nil unless the caller is from Begin
-	local    bool     // see Local
+	login    *login           // nil for a caller that showed credentials
+	request  *request         // nil unless the caller is from Begin
+	local    bool             // see Local
+	from     auth.Credentials // only the origin of its request; see From
 }
 
 // Observer returns a caller with the tag Monitoring and no user, for metrics that need no login. Its requests do not start
@@ -56,6 +57,7 @@ func Local() *Caller { return &Caller{local: true} }
 // Authenticate identifies a user, whatever its tags. Its errors, and the delay after wrong passwords, are those of
 // auth.Authority.Authenticate.
 func (s *Service) Authenticate(ctx context.Context, c auth.Credentials) (*Caller, error) {
+	c.AdminAPI = true
 	authority, user := s.hub.Authority(), c.User
 	stamp := authority.PasswordStamp(user) // first, so that a change during the verification is noticed
 	access, err := authority.Authenticate(ctx, c)
@@ -67,6 +69,13 @@ func (s *Service) Authenticate(ctx context.Context, c auth.Credentials) (*Caller
 		caller.password = func() bool { return authority.PasswordStamp(user) == stamp }
 	}
 	return caller, nil
+}
+
+// From returns the caller for a request, whose origin is the Peer and the Listener of some credentials.
+func (c *Caller) From(origin auth.Credentials) *Caller {
+	placed := *c
+	placed.from = auth.Credentials{Peer: origin.Peer, Listener: origin.Listener, AdminAPI: true}
+	return &placed
 }
 
 // User returns the name of the user.
@@ -146,7 +155,7 @@ func (s *Service) May(c *Caller, vhost string, right auth.Action, name string) e
 // Check returns ErrLoginEnded if the user could not log in like this again, or if the login is over. Streams call it while
 // they run.
 func (c *Caller) Check() error {
-	if !c.Has(Management) || c.password != nil && !c.password() || c.login != nil && c.login.over(time.Now()) {
+	if !c.Has(Management) || c.password != nil && !c.password() || c.login != nil && c.login.over(time.Now()) || c.CheckBans() != nil {
 		return ErrLoginEnded
 	}
 	return nil

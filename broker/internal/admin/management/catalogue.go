@@ -116,6 +116,9 @@ func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []
 	if err := s.mayApply(c, owner, changes); err != nil { // without enter: the operator applies all the time, and reads no rates
 		return nil, err
 	}
+	if err := c.checkLockout(changes); err != nil {
+		return nil, err
+	}
 	o.KeepGuest = true
 	return s.hub.Apply(ctx, owner, changes, o)
 }

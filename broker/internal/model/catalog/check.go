@@ -45,7 +45,7 @@ func checkKey(k object.Key, owner string) (object.Reason, error) {
 		return object.ReasonInvalid, fmt.Errorf("%s needs a vhost; the default one is \"/\"", k)
 	case !inHost && k.VirtualHost != "":
 		return object.ReasonInvalid, fmt.Errorf("a %s does not belong to a vhost: leave vhost empty", k.Kind)
-	case k.Kind == object.KindBinding:
+	case k.Kind == object.KindBinding, k.Kind == object.KindBan:
 		return "", nil // its name is made of names in its spec, which are checked
 	case k.Kind == object.KindExchange && BuiltIn(k.Name):
 		return object.ReasonProtected, fmt.Errorf("%s is built in and cannot be declared", k)
@@ -99,6 +99,8 @@ func check(o object.Object, strict Strictness) (object.Object, error) {
 		err = checked(&o, func(s *object.QueueSpec) error { return CheckQueue(*s, strict) })
 	case object.KindBinding:
 		err = checked(&o, checkBinding)
+	case object.KindBan:
+		err = checked(&o, checkBan)
 	case object.KindGlobalParameter:
 		err = checked(&o, func(s *object.GlobalParameterSpec) error { return CheckGlobalParameter(o.Name, *s) })
 	}

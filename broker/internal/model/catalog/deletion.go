@@ -42,6 +42,8 @@ func (d *Draft) spare(c object.Change) (_ object.Result, spared bool) {
 		return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision}, true
 	case c.Kind == object.KindVirtualHost && Stored[object.VirtualHostSpec](before).ProtectedFromDeletion:
 		return refused(c.Key, object.ReasonProtected, "%s is protected from deletion: apply it without protectedFromDeletion first", c.Key), true
+	case c.Delete == object.DeleteIfExpired && !Stored[object.BanSpec](before).Expired(d.with.Now()):
+		return refused(c.Key, object.ReasonInUse, "%s has not expired", c.Key), true
 	case administrates(before) && len(d.admins) == 1:
 		return refused(c.Key, object.ReasonProtected, "user %q is the last administrator: create another one first", c.Name), true
 	case c.Kind == object.KindExchange && c.Delete == object.DeleteIfUnused:
@@ -100,6 +102,8 @@ func (d *Draft) cascade(k object.Key) {
 		delete(d.admins, o.Name)
 	case object.KindGlobalParameter:
 		d.globals--
+	case object.KindBan:
+		d.bans--
 	}
 }
 

@@ -15,6 +15,8 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 	switch o.Kind {
 	case object.KindGlobalParameter:
 		return feature.Parameters, "a global parameter"
+	case object.KindBan:
+		return feature.Parameters, "a ban"
 	case object.KindVirtualHost:
 		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"

@@ -10,7 +10,7 @@ import (
 
 // An Arrangement is a list of changes as far as it can be planned without the state.
 type Arrangement struct {
-	Changes []object.Change // the list's changes, with the names of bindings
+	Changes []object.Change // the list's changes, with the names of bindings and bans
 	Results []object.Result // one for each change; set for those that are refused
 	Order   []int           // the other changes, in the order in which they are planned
 }
@@ -22,8 +22,12 @@ func Arrange(changes []object.Change) Arrangement {
 	seen := make(map[object.Key]bool, len(changes))
 	for i, c := range changes {
 		err := CheckForm(c)
-		if err == nil {
-			c, err = nameBinding(c)
+		switch {
+		case err != nil:
+		case c.Kind == object.KindBinding:
+			c, err = nameBySpec[object.BindingSpec](c)
+		case c.Kind == object.KindBan:
+			c, err = nameBySpec[object.BanSpec](c)
 		}
 		switch a.Changes[i] = c; {
 		case err != nil:
@@ -116,18 +120,18 @@ func inOrder(a, b *object.Change) int {
 	return a.Key.Compare(b.Key)
 }
 
-// nameBinding gives a binding its name, which follows from its spec.
-func nameBinding(c object.Change) (object.Change, error) {
-	if c.Kind != object.KindBinding || c.Delete != "" && c.Name != "" {
+// nameBySpec gives an object the name that follows from its spec.
+func nameBySpec[S interface{ Name() string }](c object.Change) (object.Change, error) {
+	if c.Delete != "" && c.Name != "" {
 		return c, nil
 	}
-	spec, err := object.Decode[object.BindingSpec](c.Object)
+	spec, err := object.Decode[S](c.Object)
 	if err != nil {
 		return c, err
 	}
 	name := spec.Name()
 	if c.Name != "" && c.Name != name {
-		return c, fmt.Errorf("the name of this binding follows from its spec: it is %q, or leave it empty", name)
+		return c, fmt.Errorf("the name of this %s follows from its spec: it is %q, or leave it empty", strings.ToLower(string(c.Kind)), name)
 	}
 	c.Name = name
 	return c, nil

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -39,6 +40,7 @@ type Draft struct {
 	queues    map[string]int                // count by virtual host
 	admins    map[string]struct{}
 	globals   int           // count of global parameters
+	bans      int           // count
 	allowed   feature.Level // see Allow
 	needed    feature.Level // see Level
 	steps     []step
@@ -72,6 +74,7 @@ func (s *State) Draft(with Passwords) *Draft {
 		queues:    maps.Clone(s.queues),
 		admins:    maps.Clone(s.admins),
 		globals:   s.Count(object.KindGlobalParameter),
+		bans:      s.Count(object.KindBan),
 		allowed:   feature.Supported,
 		revision:  s.revision,
 	}
@@ -169,7 +172,7 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 			return refused(o.Key, object.ReasonMissing, "%s refers to %s, which does not exist: create it first, or in the same request", o.Key, p), nil
 		}
 	}
-	if err := d.checkWeight(&wanted); err != nil {
+	if err := cmp.Or(d.checkWeight(&wanted), d.admitBan(&wanted)); err != nil {
 		return refused(o.Key, object.ReasonInvalid, "%v", err), nil
 	}
 	if err := d.checkLevel(&wanted); err != nil {
@@ -369,6 +372,9 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	}
 	if o.Kind == object.KindGlobalParameter && d.get(o.Key) == nil {
 		d.globals++
+	}
+	if o.Kind == object.KindBan && d.get(o.Key) == nil {
+		d.bans++
 	}
 	level, _ := LevelOf(&o)
 	d.needed = max(d.needed, level)

@@ -99,7 +99,7 @@ func (c *connection) HandleInput() error {
 func (c *connection) HandleStop(cause error) {
 	switch {
 	case c.state < awaitOpen: // the peer cannot receive a close yet
-	case errors.Is(cause, endpoint.ErrExpired), isRefusedLogin(cause):
+	case errors.Is(cause, endpoint.ErrExpired), errors.Is(cause, endpoint.ErrBanned), isRefusedLogin(cause):
 		c.fail(fault.Connection(frame.UnauthorizedAccess, "%v", cause))
 	case endpoint.Dismissed(cause), errors.Is(cause, errStolen), errors.Is(cause, hub.ErrClaimLost):
 		c.fail(fault.Connection(frame.ConnectionForced, "%v", cause))

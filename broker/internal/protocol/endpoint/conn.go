@@ -157,6 +157,7 @@ func (c *Conn) Open(silenceTimeout, beatInterval int32) {
 	c.Heard()
 	c.endpoint.live.Add(1)
 	c.live.Store(true)
+	c.stopIfBanned() // since its login, while the tick skipped it
 }
 
 // Live reports whether the connection is open and listed. Other goroutines may then read the fields that the login has set.

@@ -16,6 +16,8 @@ var (
 	ErrRevoked  = errors.New("user may no longer connect")
 	// ErrExpired is also ErrRevoked.
 	ErrExpired = fmt.Errorf("%w: its credential has expired", ErrRevoked)
+	// ErrBanned is also ErrRevoked.
+	ErrBanned = fmt.Errorf("%w: client is banned", ErrRevoked)
 )
 
 // Ending is the requested end of a connection. It begins once, and keeps the first reason. Its methods are safe for

@@ -43,6 +43,7 @@ func (e *Endpoint) tick(generation uint64) {
 	defer e.closePoller()
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
+	var bans uint64 // their generation at the last check
 	for {
 		select {
 		case <-e.stopping:
@@ -57,6 +58,10 @@ func (e *Endpoint) tick(generation uint64) {
 		}
 		now := time.Now()
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
+		if latest := e.Hub.Authority().Bans().Generation(); latest != bans {
+			bans = latest
+			e.eachLive((*Conn).stopIfBanned)
+		}
 	}
 }
 
@@ -80,4 +85,10 @@ func (c *Conn) tick(revised bool, now time.Time) {
 		c.Out.Write(c.endpoint.wire.Heartbeat)
 	}
 	c.handler.Tick(revised)
+}
+
+func (c *Conn) stopIfBanned() {
+	if err := c.Access.CheckBans(c.Credentials()); err != nil {
+		c.Stop(ErrBanned)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,8 @@ type Options struct {
 	Hub     *hub.Hub
 	Logger  *slog.Logger
 	Version string // of the broker, for clients
+	// OnLeave is called when a client with a client id has ended its connection. It may be nil, and must not block.
+	OnLeave func(clientID, user string, peer netip.Addr)
 }
 
 // A FrontEnd is a protocol while the broker runs. It implements Serve and Counters, and embeds an *Endpoint for the other methods.

@@ -200,7 +200,8 @@ func (l *login) renew(ctx context.Context, later *auth.Access) error {
 // BadUserNameOrPassword would not fit, since an exchange may have neither.
 func notAuthorized(err error) error {
 	switch {
-	case err == nil, errors.As(err, new(*refusal)), errors.As(err, new(*packet.Error)), errors.Is(err, errEnd), gone(err), errors.Is(err, auth.ErrClientID):
+	case err == nil, errors.As(err, new(*refusal)), errors.As(err, new(*packet.Error)), errors.Is(err, errEnd), gone(err),
+		errors.Is(err, auth.ErrClientID), errors.Is(err, auth.ErrBanned):
 		return err
 	case errors.Is(err, auth.ErrMechanism):
 		return &refusal{packet.BadAuthenticationMethod, err} // [MQTT5-4.12.0-1]

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"strings"
+	"syscall"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -282,11 +284,24 @@ func (c *connection) fitting(p packet.Properties, payload int) packet.Properties
 func (c *connection) Close(cause error) {
 	crash.Each(c,
 		func() { c.disconnect(cause) },
+		func() { c.reportLeaving(cause) },
 		func() { c.Stop(errEnd) }, // ends the replay
 		func() { c.finishSession(cause) },
 		c.Leave,
 		func() { c.record(cause) },
 	)
+}
+
+// reportLeaving calls OnLeave if the client has caused the end of its connection. A takeover never counts: with takeovers, a stranger
+// could make a client reconnect until it is banned.
+func (c *connection) reportLeaving(cause error) {
+	if c.endpoint.OnLeave == nil || !c.Live() {
+		return
+	}
+	hungUp := errors.Is(cause, errEnd) || errors.Is(cause, io.EOF) || errors.Is(cause, syscall.ECONNRESET) || errors.Is(cause, syscall.EPIPE)
+	if hungUp || errors.As(cause, new(*packet.Error)) || errors.As(cause, new(*auth.Denied)) {
+		c.endpoint.OnLeave(c.clientID, c.Access.User(), c.Peer())
+	}
 }
 
 // finishSession gives up the session, and publishes the will.

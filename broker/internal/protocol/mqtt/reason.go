@@ -26,6 +26,8 @@ func reasonOf(err error) packet.ReasonCode {
 		return e.Code
 	case errors.As(err, &internal):
 		return packet.ImplementationError
+	case errors.Is(err, auth.ErrBanned):
+		return packet.Banned
 	case errors.Is(err, auth.ErrCredentials):
 		return packet.BadUserNameOrPassword
 	case errors.Is(err, auth.ErrAnonymous):
@@ -132,6 +134,9 @@ func (c *connection) closingReason(t packet.Type, err error) (packet.ReasonCode,
 		if fits {
 			return reason, reference
 		}
+	}
+	if reason == packet.Banned && t == packet.TypeDisconnect { // only CONNACK has that code
+		reason = packet.NotAuthorized
 	}
 	if !t.Knows(reason) { // [MQTT5-3.2.2-8], [MQTT5-3.14.2-1]
 		reason = fallbackReasons[t]

@@ -1,0 +1,58 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+const (
+	// maxBans is how many bans a broker may have. Clients cause automatic bans, so those end at half of it.
+	maxBans           = 20_000
+	maxBanReasonBytes = 512
+)
+
+func checkBan(s *object.BanSpec) error {
+	if s.BanTarget == (object.BanTarget{}) {
+		return errors.New("a ban needs clientID, user or network")
+	}
+	if err := CheckName(s.ClientID); err != nil && s.ClientID != "" {
+		return fmt.Errorf("clientID %w", err)
+	}
+	if err := CheckName(s.User); err != nil && s.User != "" {
+		return fmt.Errorf("user %w", err)
+	}
+	if s.Network != "" {
+		network, err := object.ParseNetwork(s.Network)
+		if err != nil {
+			return fmt.Errorf("network: %w", err)
+		}
+		s.Network = network.String()
+	}
+	if len(s.Reason) > maxBanReasonBytes {
+		return fmt.Errorf("reason is %d bytes long, the maximum is %d", len(s.Reason), maxBanReasonBytes)
+	}
+	s.Expires = s.Expires.UTC()
+	if _, err := s.Expires.MarshalJSON(); err != nil {
+		return errors.New("expires is out of range: leave it out for a ban without an end")
+	}
+	return nil
+}
+
+// admitBan returns why a valid ban cannot be stored now; nil for other kinds.
+func (d *Draft) admitBan(o *object.Object) error {
+	if o.Kind != object.KindBan {
+		return nil
+	}
+	switch s, before, now := Stored[object.BanSpec](o), d.get(o.Key), d.with.Now(); {
+	case s.Expired(now):
+		return fmt.Errorf("expires is in the past: choose a time after %s, or leave it out", now.UTC().Format(time.RFC3339))
+	case before != nil && s.Automatic && !Stored[object.BanSpec](before).Automatic:
+		return errors.New("an automatic ban does not replace an administrator's ban")
+	case before == nil && (d.bans >= maxBans || s.Automatic && d.bans >= maxBans/2):
+		return fmt.Errorf("the broker has %d bans and takes no more of this kind: delete some, or ban a network or a user instead", d.bans)
+	}
+	return nil
+}
