@@ -112,7 +112,7 @@ func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.Mes
 		out = append(out, d)
 	}
 	for _, o := range list.Objects {
-		if _, left := has[o.Key]; left {
+		if _, left := has[o.Key]; left && o.Kind != object.KindBan {
 			out = append(out, leftOver(broker, o))
 		}
 	}
