@@ -236,6 +236,9 @@ func (f *flags) serve(b Build, stderr io.Writer) error {
 	reload := make(chan os.Signal, 1)
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)
+	if c.Audit.Stdout {
+		signal.Ignore(syscall.SIGPIPE) // or a reader of the audit log that ends would end the broker
+	}
 	keepHeadroom()
 	sampleLess()
 	stayWithin(config.ProcessMemory())

@@ -38,6 +38,7 @@ type Config struct {
 	ProxyProtocol ProxyProtocol `json:"proxyProtocol,omitzero"`
 	WebSocket     WebSocket     `json:"webSocket,omitzero"`
 	Log           Log           `json:"log,omitzero"`
+	Audit         Audit         `json:"audit,omitzero"`
 	Auth          Auth          `json:"auth,omitzero"`
 	MQTT          MQTT          `json:"mqtt,omitzero"`
 	AMQP          AMQP          `json:"amqp,omitzero"`

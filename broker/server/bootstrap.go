@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -77,15 +78,15 @@ func (p *provisioner) createUsers(ctx context.Context, users []config.BootstrapU
 		return err
 	}
 	changes = slices.DeleteFunc(changes, p.namesExistingHost)
-	if err := applyAll(ctx, p.server.hub, "", changes); err != nil {
+	if err := p.server.applyAll(ctx, "", changes); err != nil {
 		return fmt.Errorf("create the first users: %w", err)
 	}
 	return nil
 }
 
 // applyAll applies changes, and returns the first refusal as an error.
-func applyAll(ctx context.Context, h *hub.Hub, owner string, changes []object.Change) error {
-	results, err := h.Apply(ctx, owner, changes, hub.ApplyOptions{})
+func (s *Server) applyAll(ctx context.Context, owner string, changes []object.Change) error {
+	results, err := management.ApplyAs(ctx, s.hub, s.actor(viaConfiguration), owner, changes, hub.ApplyOptions{})
 	if err != nil {
 		return err
 	}

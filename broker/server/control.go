@@ -53,6 +53,7 @@ func (s *Server) serveControl(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.logger.Info("stop requested on the control socket")
+	s.actor("control socket").Change("stop requested")
 	s.options.Stop()
 	<-r.Context().Done() // the end of the connection tells the client that the data is closed
 }

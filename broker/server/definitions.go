@@ -103,7 +103,7 @@ func (p *provisioner) importWithQuorum(ctx context.Context, load func() error) {
 }
 
 func (p *provisioner) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) error {
-	report, err := management.Import(ctx, p.server.hub, imported, hub.ApplyOptions{})
+	report, err := management.Import(ctx, p.server.hub, p.server.actor(viaConfiguration), imported, hub.ApplyOptions{})
 	if err != nil {
 		return fmt.Errorf("definitions: %s: %w", name, err)
 	}
@@ -146,7 +146,7 @@ func (p *provisioner) applyDeclared(ctx context.Context) error {
 	for _, o := range slices.DeleteFunc(present, func(o object.Object) bool { return wanted[o.Key] }) {
 		changes = append(changes, object.Change{Object: object.Object{Key: o.Key}, Delete: object.DeleteAlways})
 	}
-	results, err := p.server.hub.Apply(ctx, d.Owner, changes, hub.ApplyOptions{})
+	results, err := management.ApplyAs(ctx, p.server.hub, p.server.actor(viaConfiguration), d.Owner, changes, hub.ApplyOptions{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", d.Owner, err)
 	}

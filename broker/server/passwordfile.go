@@ -148,7 +148,7 @@ func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser,
 		if err != nil {
 			return err
 		}
-		return applyAll(ctx, p.server.hub, catalog.Anyone, slices.DeleteFunc(changes, func(c object.Change) bool { return c.Kind == object.KindVirtualHost }))
+		return p.server.applyAll(ctx, catalog.Anyone, slices.DeleteFunc(changes, func(c object.Change) bool { return c.Kind == object.KindVirtualHost }))
 	}
 	spec, err := object.Decode[object.UserSpec](there[i])
 	if err != nil {
@@ -165,5 +165,5 @@ func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser,
 	if err != nil {
 		return err
 	}
-	return applyAll(ctx, p.server.hub, catalog.Anyone, []object.Change{{Object: o}})
+	return p.server.applyAll(ctx, catalog.Anyone, []object.Change{{Object: o}})
 }

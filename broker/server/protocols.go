@@ -30,8 +30,8 @@ type frontEnds []listener.Route
 
 // startFrontEnds starts the front ends, which are shut down together.
 func (s *Server) startFrontEnds(context.Context) error {
-	s.bans = ban.New(s.hub, s.logger)
-	o := endpoint.Options{Hub: s.hub, Logger: s.logger, Version: s.options.Version, OnLeave: s.bans.CountDisconnect}
+	s.bans = ban.New(s.hub, s.logger, s.audit.Load())
+	o := endpoint.Options{Hub: s.hub, Logger: s.logger, Version: s.options.Version, Audit: s.audit.Load(), OnLeave: s.bans.CountDisconnect}
 	for _, p := range protocols {
 		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(o)})
 	}

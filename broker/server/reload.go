@@ -92,6 +92,9 @@ func (c *settings) reloadLocked() {
 		c.server.logger.Error("configuration file cannot be used; the former configuration stays in force", "error", err)
 		return
 	}
+	if keys, _ := config.Changed(c.server.hub.Config(), wanted); len(keys) > 0 {
+		c.server.actor(viaConfiguration).Change("configuration changed", "keys", keys)
+	}
 	c.file, c.pending = &file, c.reconfigure(wanted)
 	c.inForce(content)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/loginsource"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
@@ -97,8 +98,9 @@ type Server struct {
 	running     crash.Group
 	endWatchdog func() error // nil until it runs
 
-	outage         atomic.Pointer[error] // why a member cannot serve; set by watchOutages
-	reloadFailures atomic.Uint64         // changed files that could not be used
+	audit          atomic.Pointer[audit.Log] // nil without one; the control socket serves before it is open
+	outage         atomic.Pointer[error]     // why a member cannot serve; set by watchOutages
+	reloadFailures atomic.Uint64             // changed files that could not be used
 }
 
 // The phases of a server.
@@ -217,6 +219,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.nameRestored,
 		s.checkFounding,
 		s.openHub,
+		s.openAudit,
 		s.openLoginSources,
 		s.startScrubber,
 		s.awaitRoster,
@@ -255,6 +258,7 @@ func (s *Server) stop() error {
 	}
 	s.running.Wait()
 	s.sockets.Wait()
+	s.audit.Load().Close()    // when no request is left
 	if s.endWatchdog != nil { // last: it ends a stop that is stuck
 		errs = append(errs, s.endWatchdog())
 	}

@@ -40,6 +40,7 @@ func (a *Authority) TakesTokens(listener string) bool {
 type Exchange struct {
 	authority *Authority
 	steps     steps
+	named     Credentials
 	asked     bool // the client was asked for its first message
 	ended     bool
 }
@@ -83,8 +84,12 @@ func Reason(err error) string {
 }
 
 // Begin begins an exchange by a mechanism. The error is ErrMechanism if there is no such mechanism.
-func (a *Authority) Begin(mechanism string, naming Naming) (*Exchange, error) {
+func (a *Authority) Begin(mechanism string, read Naming) (*Exchange, error) {
 	e := &Exchange{authority: a}
+	naming := func(name string) (_ Credentials, err error) {
+		e.named, err = read(name)
+		return e.named, err
+	}
 	switch mechanism {
 	case object.ScramSHA256, object.ScramSHA512:
 		s, err := newScramSteps(a, mechanism, naming)
@@ -123,6 +128,9 @@ func (e *Exchange) Step(ctx context.Context, in []byte) (out []byte, access *Acc
 	e.ended = err != nil || access != nil
 	return out, access, err
 }
+
+// Named returns the result of the Naming; zero until the client has sent a name.
+func (e *Exchange) Named() Credentials { return e.named }
 
 // maxBytes returns the size of the largest message. All mechanisms but SCRAM can carry a token.
 func (e *Exchange) maxBytes() int {

@@ -44,6 +44,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	callerOf(r).Audit().Change("backup begun")
 	image, err := s.Hub.Storage().Image()
 	if err != nil {
 		return err

@@ -36,6 +36,7 @@ func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
+	callerOf(r).Audit().Change("definitions exported", "vhost", vhost)
 	SetJSON(w)
 	w.Write(file) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil
@@ -67,9 +68,12 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 		return failf(http.StatusBadRequest, "%v", err)
 	}
 	usersBefore, _ := s.Hub.Catalog().Users()
-	report, err := management.Import(r.Context(), s.Hub, imported, options)
+	report, err := management.Import(r.Context(), s.Hub, callerOf(r).Audit(), imported, options)
 	if err != nil {
 		return err
+	}
+	if !options.DryRun {
+		callerOf(r).Audit().Change("definitions imported", "vhost", hostOf(r), "created", report.Created, "updated", report.Updated)
 	}
 	if usersBefore == 0 && imported.HasUsers() {
 		report.Translated = append(report.Translated, definitions.FirstUsers)

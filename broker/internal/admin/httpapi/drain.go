@@ -24,11 +24,13 @@ func (s *Server) startDrain(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	s.setDraining(true)
+	callerOf(r).Audit().Change("drain begun")
 	return s.safeToStop(w, r)
 }
 
 func (s *Server) endDrain(w http.ResponseWriter, r *http.Request) error {
 	s.setDraining(false)
+	callerOf(r).Audit().Change("drain ended")
 	return s.safeToStop(w, r)
 }
 

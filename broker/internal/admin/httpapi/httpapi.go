@@ -24,15 +24,17 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// Options of New. Each is needed but Management, API, Page, Drain, Dead and BookmarkEvery.
+// Options of New. Each is needed but Audit, Management, API, Page, Drain, Dead and BookmarkEvery.
 type Options struct {
 	Hub     *hub.Hub
 	Version string
 	Logger  *slog.Logger
+	Audit   *audit.Log
 	// Management is the service of the hub; nil is one without connections and rates.
 	Management *management.Service
 	// API serves /api; Page serves / and /ui without a login. Without them these paths do not exist.
@@ -246,13 +248,13 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if local {
-		return rt.serve(w, r)
+		return rt.audited(w, r)
 	}
 	if err := s.Hub.Node().AwaitLease(r.Context()); err != nil { // see barrier.go
 		return err
 	}
 	w = &barrierWriter{ResponseWriter: w, server: s, request: r}
-	s.refuse(w, r, rt.serve(w, r))
+	s.refuse(w, r, rt.audited(w, r))
 	return nil
 }
 

@@ -66,12 +66,16 @@ func (s *Server) takeConfig(w http.ResponseWriter, r *http.Request) error {
 	if err := configBody.reserve(r, yamlCost*int64(len(file.Text)), "a decoded configuration"); err != nil {
 		return err
 	}
+	before := s.Hub.Config()
 	restart, err := s.TakeConfig(file.Text)
 	if err != nil {
 		return failf(http.StatusBadRequest, "text: %v", err)
 	}
 	if len(restart) > 0 {
 		return failf(http.StatusConflict, "text changes %s, which requires a restart: update the broker's configuration file and restart it", strings.Join(restart, ", "))
+	}
+	if keys, _ := config.Changed(before, s.Hub.Config()); len(keys) > 0 {
+		callerOf(r).Audit().Change("configuration changed", "keys", keys)
 	}
 	return s.config(w, r)
 }

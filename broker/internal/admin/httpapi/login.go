@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -65,11 +66,9 @@ func (s *Server) require(r *http.Request, n need) (*management.Caller, error) {
 	if err != nil {
 		return nil, err
 	}
-	c = c.From(auth.Credentials{Peer: peerOf(r), Listener: listenerOf(r)})
-	if err := c.CheckBans(); err != nil { // a cookie may be older than a ban, or come from another address
-		return nil, err
-	}
-	return c, c.Require(n)
+	c = s.from(r, c)
+	c.Audit().Visit()
+	return c, AuditError(r, c, cmp.Or(c.CheckBans(), c.Require(n))) // a cookie may be older than a ban, or come from another address
 }
 
 // begin gives a request its caller. A request for a list waits for its turn.
@@ -115,6 +114,9 @@ func (s *Server) authenticate(r *http.Request, c auth.Credentials) (*management.
 	caller, err := s.Management.Authenticate(ctx, c)
 	if err != nil {
 		s.Logger.Warn("login refused", "protocol", "http", "peer", r.RemoteAddr, "user", c.User, "error", auth.Reason(err))
+		if s.Audit.TakesRefusal(c.Peer) {
+			s.actorOf(r).RefusedLogin(s.Hub.Authority(), c, err)
+		}
 	}
 	switch {
 	case errors.Is(err, auth.ErrBusy), errors.Is(err, auth.ErrBanned):
@@ -165,10 +167,12 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	sender := s.from(r, caller)
 	token, caller, err := s.Management.Logins.Begin(caller)
 	if err != nil {
-		return err
+		return AuditError(r, sender, err)
 	}
+	sender.Audit().Login("cookie issued")
 	s.endLogin(r)
 	identity := caller.Identity()
 	s.setCookie(w, r, token, int(time.Until(identity.Expires).Seconds()))
@@ -197,6 +201,7 @@ func (s *Server) endLogin(r *http.Request) {
 func (s *Server) dropLoginCache(w http.ResponseWriter, r *http.Request) error {
 	s.Hub.Authority().DropCache()
 	s.Logger.Info("cache of the login sources dropped", "by", callerOf(r).User())
+	callerOf(r).Audit().Change("login cache dropped")
 	return answer(w, http.StatusOK, struct{}{})
 }
 

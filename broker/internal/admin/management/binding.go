@@ -139,6 +139,9 @@ func (s *Service) Bind(ctx context.Context, c *Caller, vhost string, spec object
 	if err := v.Exchanges.Bind(ctx, access, b); err != nil {
 		return client.Declared{}, err
 	}
+	if !existed {
+		c.actor.Change("binding created", "vhost", v.Name(), "spec", spec)
+	}
 	return client.Declared{Created: !existed}, nil
 }
 
@@ -153,7 +156,10 @@ func (s *Service) Unbind(ctx context.Context, c *Caller, vhost string, spec obje
 		return err
 	}
 	if existed {
-		return v.Exchanges.Unbind(ctx, access, b)
+		if err = v.Exchanges.Unbind(ctx, access, b); err == nil {
+			c.actor.Change("binding deleted", "vhost", v.Name(), "spec", spec)
+		}
+		return err
 	}
 	if err := v.Exchanges.MayUnbind(ctx, access, b); err != nil { // see DeleteQueue
 		return err

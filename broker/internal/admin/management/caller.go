@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -44,6 +45,7 @@ type Caller struct {
 	request  *request         // nil unless the caller is from Begin
 	local    bool             // see Local
 	from     auth.Credentials // only the origin of its request; see From
+	actor    audit.Actor      // see From
 }
 
 // Observer returns a caller with the tag Monitoring and no user, for metrics that need no login. Its requests do not start
@@ -71,12 +73,16 @@ func (s *Service) Authenticate(ctx context.Context, c auth.Credentials) (*Caller
 	return caller, nil
 }
 
-// From returns the caller for a request, whose origin is the Peer and the Listener of some credentials.
-func (c *Caller) From(origin auth.Credentials) *Caller {
+// From returns the caller for a request, whose origin is the Peer of some credentials. The actor lacks only the user.
+func (c *Caller) From(origin auth.Credentials, actor audit.Actor) *Caller {
 	placed := *c
-	placed.from = auth.Credentials{Peer: origin.Peer, Listener: origin.Listener, AdminAPI: true}
+	placed.from = auth.Credentials{Peer: origin.Peer, AdminAPI: true}
+	placed.actor = actor.As(c.access)
 	return &placed
 }
+
+// Audit returns the caller as the audit log knows it.
+func (c *Caller) Audit() audit.Actor { return c.actor }
 
 // User returns the name of the user.
 func (c *Caller) User() string {

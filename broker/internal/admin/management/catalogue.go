@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
@@ -120,7 +121,16 @@ func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []
 		return nil, err
 	}
 	o.KeepGuest = true
-	return s.hub.Apply(ctx, owner, changes, o)
+	return ApplyAs(ctx, s.hub, c.actor, owner, changes, o)
+}
+
+// ApplyAs is hub.Hub.Apply with records in the audit log. It checks no caller.
+func ApplyAs(ctx context.Context, h *hub.Hub, by audit.Actor, owner string, changes []object.Change, o hub.ApplyOptions) ([]object.Result, error) {
+	results, err := h.Apply(ctx, owner, changes, o)
+	if !o.DryRun {
+		by.Applied(changes, results, err)
+	}
+	return results, err
 }
 
 // MayApplyAnything returns an error if Apply would refuse every change of the caller.
@@ -229,7 +239,7 @@ func findTargets(out *client.PolicyPreview, v *hub.VirtualHost, o object.Object)
 }
 
 // Import applies definitions over the objects that a hub has. It checks no caller: the start of a broker imports too.
-func Import(ctx context.Context, h *hub.Hub, imported *definitions.Imported, o hub.ApplyOptions) (client.ImportReport, error) {
+func Import(ctx context.Context, h *hub.Hub, by audit.Actor, imported *definitions.Imported, o hub.ApplyOptions) (client.ImportReport, error) {
 	present, _ := h.Catalog().List("", "")
 	imported.Keep(present, func(vhost string) bool {
 		v, err := h.VirtualHost(vhost)
@@ -239,6 +249,6 @@ func Import(ctx context.Context, h *hub.Hub, imported *definitions.Imported, o h
 		imported.OmitLabels()
 	}
 	return definitions.Apply(imported, o.DryRun, func(changes []object.Change) ([]object.Result, error) {
-		return h.Apply(ctx, AnyOwner, changes, o)
+		return ApplyAs(ctx, h, by, AnyOwner, changes, o)
 	})
 }

@@ -271,7 +271,11 @@ func (s *Service) close(ctx context.Context, c *Caller, which client.ConnectionS
 		return client.Closed{}, errcode.Errorf(errcode.Invalid, "reason must be UTF-8 without NUL")
 	}
 	reason = cmp.Or(strings.ToValidUTF8(reason[:min(len(reason), maxReason)], ""), endpoint.ErrForced.Error())
-	return s.Cluster.closeEverywhere(ctx, closeRequest{Close: which, Reason: reason, By: c.User()})
+	closed, err := s.Cluster.closeEverywhere(ctx, closeRequest{Close: which, Reason: reason, By: c.User()})
+	if closed.Connections > 0 {
+		c.actor.Change("connections closed", "selector", which, "connections", closed.Connections, "reason", reason)
+	}
+	return closed, err
 }
 
 func (cl *Cluster) closeEverywhere(ctx context.Context, r closeRequest) (client.Closed, error) {

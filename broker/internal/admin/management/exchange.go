@@ -100,6 +100,9 @@ func (s *Service) DeclareExchange(ctx context.Context, c *Caller, vhost, name st
 	if err := v.Exchanges.Declare(ctx, access, hub.ExchangeDeclaration{Name: name, Spec: spec}); err != nil {
 		return client.Declared{}, err
 	}
+	if !existed {
+		c.actor.Change("exchange created", "vhost", v.Name(), "exchange", name, "spec", spec)
+	}
 	return client.Declared{Name: name, Created: !existed}, nil
 }
 

@@ -85,7 +85,8 @@ func (s *Service) enter(c *Caller, t Tag) error {
 	return nil
 }
 
-// logAction records who has removed something.
+// logAction records who has removed something, in the log and in the audit log.
 func (o *Options) logAction(c *Caller, action string, attrs ...any) {
 	o.Logger.Info(action, append([]any{"by", c.User()}, attrs...)...)
+	c.actor.Change(action, attrs...)
 }

@@ -261,6 +261,9 @@ func (s *Service) Get(ctx context.Context, c *Caller, r client.GetRequest) ([]cl
 	if ctx.Err() != nil {
 		return nil, errcode.Wrap(errcode.Unavailable, "request ended before the messages were read", ctx.Err())
 	}
+	if len(messages) > 0 {
+		c.actor.Change("messages fetched", "vhost", user.Host().Name(), "queue", r.Queue, "messages", len(messages), "ackMode", cmp.Or(r.AckMode, client.AckRequeue))
+	}
 	if outcome == queue.Release { // Close does that
 		return messages, nil
 	}

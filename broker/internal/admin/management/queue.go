@@ -195,6 +195,9 @@ func (s *Service) DeclareQueue(ctx context.Context, c *Caller, vhost, name strin
 	if err != nil {
 		return client.Declared{}, err
 	}
+	if q != before {
+		c.actor.Change("queue created", "vhost", v.Name(), "queue", q.Name(), "spec", spec)
+	}
 	return client.Declared{Name: q.Name(), Created: q != before}, nil
 }
 

@@ -84,7 +84,7 @@ func (a *API) publish(r *request) error {
 	err := a.publishBody(r)
 	if errcode.CodeOf(err) == errcode.Refused {
 		if _, outside := a.service.Object(r.caller, hostKey(r.path["vhost"])); outside == nil {
-			return badRequest("%v", err)
+			return badRequest("%v", httpapi.AuditError(r.Request, r.caller, err))
 		}
 	}
 	return a.explainMissing(r, err, "exchange_not_found")

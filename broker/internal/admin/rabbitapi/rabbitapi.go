@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 )
 
@@ -58,7 +59,7 @@ func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller
 	if err == nil || statusOf(err) == http.StatusInternalServerError {
 		return err
 	}
-	writeError(w, statusOf(err), err)
+	writeError(w, statusOf(err), httpapi.AuditError(r, c, err))
 	return nil
 }
 

@@ -126,6 +126,7 @@ func (c *connection) handleRead() {
 		if n, err := c.publishWhole(c.In.Unread()); n > 0 {
 			c.In.Take(n)
 			if err != nil {
+				c.AuditRefusal(err)
 				c.handleError(c.current.number, toError(err, frame.BasicPublishID))
 			}
 			continue
@@ -141,6 +142,7 @@ func (c *connection) handleRead() {
 		}
 		c.In.Take(n)
 		if err := c.handleFrame(f); err != nil {
+			c.AuditRefusal(err)
 			c.handleError(f.Channel, toError(err, methodOf(f)))
 		}
 	}

@@ -239,7 +239,7 @@ func (c *connection) authenticate(vhost string) (*auth.Access, error) {
 	defer cancel()
 	credentials := c.user
 	credentials.VirtualHost = vhost
-	return c.endpoint.Hub.Authority().Authenticate(ctx, credentials)
+	return c.Authenticate(ctx, credentials)
 }
 
 // tuneOk takes the client's part of the negotiation. Zero is no limit, and so ours. §1.4.2.6

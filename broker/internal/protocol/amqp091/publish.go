@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -141,6 +142,7 @@ func (in *incoming) complete(payload []byte, owned bool) error {
 	properties := in.content.properties
 	in.endContent()
 	if err := in.publishMessage(properties, payload, owned); err != nil {
+		in.conn.AuditRefusal(err)
 		return toError(err, frame.BasicPublishID)
 	}
 	return nil
@@ -165,6 +167,7 @@ func (in *incoming) publishMessage(p frame.Properties, payload []byte, owned boo
 		return err
 	}
 	if s.UserID != nil && string(s.UserID) != in.conn.Access.User() {
+		in.conn.AuditRefusal(endpoint.ErrForeignUserID)
 		return errorf(frame.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", s.UserID, in.conn.Access.User())
 	}
 	if string(s.ReplyTo) == replyTo {

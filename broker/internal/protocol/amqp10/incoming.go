@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
@@ -365,6 +366,7 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 	case errcode.CodeOf(err) == errcode.TooFast && settled:
 		return nil // dropped, and counted
 	case err != nil:
+		s.conn.AuditRefusal(err)
 		e := fault.From(err)
 		switch {
 		case settled || e.Scope != frame.ScopeLink:
@@ -399,6 +401,7 @@ func (l *incoming) publishOnce(r *terminus.Delivery, id uint32, payload []byte, 
 	var ends error
 	switch {
 	case err != nil:
+		s.conn.AuditRefusal(err)
 		e := fault.From(err)
 		if e.Scope != frame.ScopeLink {
 			r.Partial = true
@@ -428,6 +431,7 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 	}
 	p := &s.conn.scan.Properties
 	if user := s.conn.Access.User(); len(p.UserID) > 0 && string(p.UserID) != user {
+		s.conn.AuditRefusal(endpoint.ErrForeignUserID)
 		return 0, fault.Link(frame.UnauthorizedAccess, "user-id is '%s', but the authenticated user is '%s'", p.UserID, user)
 	}
 	if held := r.Claim(); held != with.Claim() { // a batch has one claim, and its outcomes must be awaited when it is submitted

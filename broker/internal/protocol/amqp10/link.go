@@ -55,6 +55,7 @@ func (s *session) handleAttach(f *frame.Frame) error {
 	if err == nil {
 		return nil
 	}
+	s.conn.AuditRefusal(err)
 	if e := fault.From(err); e.Scope == frame.ScopeLink {
 		return s.refuse(&a, e)
 	}

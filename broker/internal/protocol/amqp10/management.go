@@ -42,7 +42,7 @@ func (l *incoming) answer(id uint32, settled bool) error {
 	if to == nil || !to.answering {
 		return fault.Link(frame.PreconditionFailed, "no link %q receives from %s: attach it first, with the same name", l.name, address.ManagementAddress)
 	}
-	node := management.Node{Hub: c.endpoint.Hub, Host: c.Host, Access: c.Access, Origin: c.Origin, Broker: c.endpoint.node, RenewToken: c.renewToken}
+	node := management.Node{Hub: c.endpoint.Hub, Host: c.Host, Access: c.Access, Origin: c.Origin, Broker: c.endpoint.node, RenewToken: c.renewToken, OnError: c.AuditRefusal}
 	answer, err := node.Answer(&c.scan)
 	if err != nil {
 		return err

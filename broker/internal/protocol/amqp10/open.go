@@ -88,6 +88,7 @@ func (c *connection) enter(name string) error {
 		return fault.Connection(frame.ConnectionForced, "%v", err)
 	}
 	access, err := c.Access.In(name)
+	c.AuditRefusedLogin(auth.Credentials{VirtualHost: name}, err)
 	if err == nil {
 		err = c.Enter(access, 2*endpoint.ParkedBytes+len(c.container)+len(c.properties.Value()))
 	}

@@ -45,6 +45,7 @@ func (l *incoming) post(d *delivery, payload []byte, owned bool) error {
 	routed, err := l.publish(t.publisher, payload, owned, 0, nil)
 	l.session.conn.transactions.posting = false
 	if err != nil {
+		l.session.conn.AuditRefusal(err)
 		e := fault.From(err)
 		if e.Scope == frame.ScopeLink && d.settled {
 			t.fail(rollbackError("a message of the transaction was refused: %s", e.Text))

@@ -144,6 +144,7 @@ func (c *Conn) Enter(access *auth.Access, size int) error {
 	}
 	host, err := c.endpoint.Hub.Connect(access)
 	if err != nil {
+		c.auditRefusal("login refused", access, err)
 		return err
 	}
 	c.Access, c.Host = access, host
@@ -157,6 +158,7 @@ func (c *Conn) Open(silenceTimeout, beatInterval int32) {
 	c.Heard()
 	c.endpoint.live.Add(1)
 	c.live.Store(true)
+	c.auditLogin("login")
 	c.stopIfBanned() // since its login, while the tick skipped it
 }
 

@@ -70,9 +70,9 @@ func (e *Endpoint) tick(generation uint64) {
 func (c *Conn) tick(revised bool, now time.Time) {
 	switch {
 	case c.Access.Expired(now):
-		c.Stop(ErrExpired)
+		c.dismiss(ErrExpired, ErrExpired)
 	case revised && c.Access.Revoked():
-		c.Stop(ErrRevoked)
+		c.dismiss(ErrRevoked, ErrRevoked)
 	}
 	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read
 	reading := c.reading.Load()
@@ -89,6 +89,6 @@ func (c *Conn) tick(revised bool, now time.Time) {
 
 func (c *Conn) stopIfBanned() {
 	if err := c.Access.CheckBans(c.Credentials()); err != nil {
-		c.Stop(ErrBanned)
+		c.dismiss(ErrBanned, err)
 	}
 }

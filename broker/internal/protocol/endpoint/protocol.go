@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
 
@@ -45,7 +46,8 @@ const (
 type Options struct {
 	Hub     *hub.Hub
 	Logger  *slog.Logger
-	Version string // of the broker, for clients
+	Version string     // of the broker, for clients
+	Audit   *audit.Log // may be nil
 	// OnLeave is called when a client with a client id has ended its connection. It may be nil, and must not block.
 	OnLeave func(clientID, user string, peer netip.Addr)
 }

@@ -20,6 +20,7 @@ func (c *Conn) RenewToken(token string) error {
 		err = c.Renew(later)
 	}
 	if err != nil {
+		c.auditRefusal("login refused", c.Access, err)
 		c.Log(slog.LevelWarn, "new token refused", "user", c.Access.User(), "error", auth.Reason(err))
 	}
 	return err
@@ -35,5 +36,6 @@ func (c *Conn) Renew(later *auth.Access) error {
 		return err
 	}
 	c.Account().Add(more)
+	c.auditLogin("login renewed")
 	return nil
 }

@@ -28,7 +28,7 @@ type login struct {
 func (l *login) authenticate(ctx context.Context, p *packet.Connect, ack *packet.Connack) (err error) {
 	named := l.conn.login
 	if named == nil || named.method == "" {
-		l.conn.Access, err = l.conn.endpoint.Hub.Authority().Authenticate(ctx, l.credentials(p))
+		l.conn.Access, err = l.conn.Authenticate(ctx, l.credentials(p))
 		return err
 	}
 	out, err := named.identifyInSteps(ctx, p)
@@ -43,12 +43,13 @@ func (l *login) authenticate(ctx context.Context, p *packet.Connect, ack *packet
 // AUTH and DISCONNECT. [MQTT5-3.1.2-30], [MQTT5-4.12.0-4]
 func (l *login) identifyInSteps(ctx context.Context, p *packet.Connect) (out []byte, err error) {
 	if l.exchange, err = l.conn.endpoint.Hub.Authority().Begin(l.method, l.naming(p)); err != nil {
+		l.conn.AuditRefusedLogin(l.credentials(p), err)
 		return nil, err
 	}
 	defer func() { l.exchange = nil }()
 	data := authenticationData(p.Properties)
 	for {
-		if out, l.conn.Access, err = l.exchange.Step(ctx, data); err != nil || l.conn.Access != nil {
+		if out, l.conn.Access, err = l.conn.Step(ctx, l.exchange, data); err != nil || l.conn.Access != nil {
 			return out, err
 		}
 		if err := l.challenge(packet.ContinueAuthentication, out); err != nil {
@@ -157,13 +158,14 @@ func (l *login) reauthenticate(data []byte) error {
 	if ctx.Err() != nil {
 		return errors.New("authentication took too long")
 	}
-	out, access, err := l.exchange.Step(ctx, data)
+	out, access, err := l.conn.Step(ctx, l.exchange, data)
 	switch {
 	case err != nil:
 		return err
 	case access == nil:
 		return l.challenge(packet.ContinueAuthentication, out)
 	case !access.Same(l.conn.Access):
+		l.conn.AuditRefusedLogin(l.exchange.Named(), auth.ErrOtherUser)
 		return errors.New("client authenticated as another user")
 	}
 	if err := l.renew(ctx, access); err != nil {

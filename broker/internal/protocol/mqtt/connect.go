@@ -191,6 +191,7 @@ func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Conn
 		Limit: int(l.conn.inFlight), Will: loggedWill, Yield: l.conn.yield, Account: l.conn.Account(),
 	})
 	if err != nil {
+		l.conn.AuditRefusal(err)
 		return err
 	}
 	if l.conn.incoming != nil { // for its will

@@ -243,6 +243,7 @@ func (in *incoming) drops(p *packet.Publish, err error) bool {
 func (in *incoming) answer(p *packet.Publish, routed int, err error) error {
 	dropped := false
 	if err != nil {
+		in.conn.AuditRefusal(err)
 		switch code := errcode.CodeOf(err); {
 		case code == errcode.TooFast && p.QoS == 0:
 			return nil // dropped, and counted

@@ -62,6 +62,7 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 			}
 		}
 		if refused != nil {
+			sub.conn.AuditRefusal(refused)
 			ack.Reasons[i], ack.Properties = sub.subackReason(refused), sub.conn.fitting(sub.conn.reasonText(refused, false), len(ack.Reasons))
 			if len(granted) == i { // only the first refusal: a packet may have thousands of filters
 				sub.conn.log(slog.LevelInfo, "subscription was refused", refused)
@@ -83,6 +84,7 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 			}
 		}
 		ack.Properties = sub.conn.fitting(sub.conn.reasonText(err, false), len(ack.Reasons))
+		sub.conn.AuditRefusal(err)
 		sub.conn.log(slog.LevelInfo, "subscription was refused", err)
 	}
 	if replayed, err = sub.conn.replay.prepare(replayed); err != nil {

@@ -67,6 +67,7 @@ func (c *connection) loggedWill() *hub.Will {
 	}
 	if err != nil {
 		c.will = nil
+		c.AuditRefusal(err)
 		c.log(slog.LevelWarn, "cannot store will", errors.Join(fmt.Errorf("topic %q", w.Topic), err))
 	}
 	return kept
@@ -141,6 +142,7 @@ func (c *connection) triggerWill() {
 // logLostWill warns of a will that has failed, unless it has gone with its virtual host.
 func (c *connection) logLostWill(text string, w *will, err error) {
 	if !c.Host.Deleted() {
+		c.AuditRefusal(err)
 		c.log(slog.LevelWarn, text, errors.Join(fmt.Errorf("topic %q", w.Topic), err))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -32,13 +33,14 @@ type Keeper struct {
 
 	hub         *hub.Hub
 	logger      *slog.Logger
+	actor       audit.Actor
 	disconnects tally
 	waiting     chan object.BanTarget
 }
 
 // New returns a keeper, which changes nothing until Run.
-func New(h *hub.Hub, logger *slog.Logger) *Keeper {
-	return &Keeper{hub: h, logger: logger, waiting: make(chan object.BanTarget, maxWaiting)}
+func New(h *hub.Hub, logger *slog.Logger, records *audit.Log) *Keeper {
+	return &Keeper{hub: h, logger: logger, actor: audit.Actor{Log: records, Via: "broker"}, waiting: make(chan object.BanTarget, maxWaiting)}
 }
 
 // CountDisconnect counts that an authenticated client has ended its connection. It does not block.
@@ -104,6 +106,7 @@ func (k *Keeper) banWaiting(ctx context.Context) error {
 			continue
 		}
 		stored++
+		k.actor.AutomaticBan(r.Name, c.BanTime())
 		k.logger.Warn("client is banned because it reconnects too often", "ban", r.Name, "for", c.BanTime())
 	}
 	k.Banned.Add(uint64(stored))

@@ -145,7 +145,7 @@ func (mn Node) bindings(query string) reply {
 			list = frame.AppendMap(list, describeBinding(b))
 		}
 	}
-	return reply{http.StatusOK, frame.AppendList(nil, list)}
+	return reply{status: http.StatusOK, body: frame.AppendList(nil, list)}
 }
 
 func describeBinding(b hub.Binding) (m frame.Map) {

@@ -45,5 +45,5 @@ func (mn Node) describeExchange(name string) reply {
 	m = frame.AppendBool(frame.AppendString(m, "durable"), spec.Durable)
 	m = frame.AppendBool(frame.AppendString(m, "auto_delete"), spec.AutoDelete)
 	m = frame.AppendBool(frame.AppendString(m, "internal"), spec.Internal)
-	return reply{http.StatusOK, frame.AppendMap(nil, appendArguments(m, spec.Arguments))}
+	return reply{status: http.StatusOK, body: frame.AppendMap(nil, appendArguments(m, spec.Arguments))}
 }

@@ -35,6 +35,8 @@ type Node struct {
 	Broker string // the name by which clients know this broker
 	// RenewToken is endpoint.Conn.RenewToken.
 	RenewToken func(token string) error
+	// OnError gets the error of a request that is answered with one. It may be nil.
+	OnError func(error)
 }
 
 // Answer performs a request and returns the answer, also for one that failed. An error means that it cannot be answered.
@@ -45,13 +47,18 @@ func (mn Node) Answer(m *frame.Message) (*message.Message, error) {
 	case m.Properties.MessageID.IsNull():
 		return nil, fault.Link(frame.InvalidField, "request has no message-id")
 	}
-	return mn.perform(string(m.Properties.Subject), string(m.Properties.To), m.Sections.Body.Value()).message(m.Properties.MessageID), nil
+	r := mn.perform(string(m.Properties.Subject), string(m.Properties.To), m.Sections.Body.Value())
+	if r.err != nil && mn.OnError != nil {
+		mn.OnError(r.err)
+	}
+	return r.message(m.Properties.MessageID), nil
 }
 
 // reply is an answer: a status, and a value that is still encoded.
 type reply struct {
 	status int
 	body   []byte
+	err    error // of a refusal
 }
 
 func (r reply) message(request frame.Value) *message.Message {
@@ -79,7 +86,7 @@ func refusal(err error) reply {
 	case frame.InvalidField, frame.NotAllowed, frame.ResourceLocked, frame.NotImplemented:
 		status = http.StatusBadRequest
 	}
-	return reply{status: status, body: frame.AppendString(nil, mapping.Text(e.Text))}
+	return reply{status: status, body: frame.AppendString(nil, mapping.Text(e.Text)), err: err}
 }
 
 // done returns the answer to a request that has no result.

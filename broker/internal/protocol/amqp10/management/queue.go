@@ -25,7 +25,7 @@ func (mn Node) performQueue(verb string, parts []string, fields frame.Map) reply
 		if err != nil {
 			return refusal(err)
 		}
-		return reply{http.StatusOK, mn.describeQueue(q)}
+		return reply{status: http.StatusOK, body: mn.describeQueue(q)}
 	case "PUT":
 		return mn.declareQueue(name, fields)
 	case "DELETE":
@@ -39,7 +39,7 @@ func counted(n int, err error) reply {
 	if err != nil {
 		return refusal(err)
 	}
-	return reply{http.StatusOK, frame.AppendMap(nil, frame.AppendUlong(frame.AppendString(nil, "message_count"), uint64(n)))}
+	return reply{status: http.StatusOK, body: frame.AppendMap(nil, frame.AppendUlong(frame.AppendString(nil, "message_count"), uint64(n)))}
 }
 
 func (mn Node) purge(name string) reply {
@@ -67,7 +67,7 @@ func (mn Node) declareQueue(name string, fields frame.Map) reply {
 	if err != nil {
 		return refusal(err)
 	}
-	return reply{status, mn.describeQueue(q)}
+	return reply{status: status, body: mn.describeQueue(q)}
 }
 
 // describeQueue returns the description of a queue for clients. Client libraries rely on each of these fields, and on an

@@ -49,6 +49,7 @@ func (s *Server) credentials() auth.Credentials {
 func (s *Server) logInImplicitly() bool {
 	cr := s.credentials()
 	if cr.Certificate == nil && !s.Authority.AllowsAnonymous(cr.Peer, cr.Listener) {
+		s.Conn.AuditRefusedLogin(cr, auth.ErrAnonymous)
 		return false
 	}
 	cr.Anonymous = true
@@ -60,7 +61,7 @@ func (s *Server) logInImplicitly() bool {
 func (s *Server) authenticate(cr auth.Credentials) (*auth.Access, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), s.Conn.Config.Limits.ConnectTimeout())
 	defer cancel()
-	return s.Authority.Authenticate(ctx, cr)
+	return s.Conn.Authenticate(ctx, cr)
 }
 
 // begin starts a mechanism with the client's initial response. It has the same results as step.
@@ -70,6 +71,7 @@ func (s *Server) begin(mechanism string, response []byte) (out []byte, access *a
 		cr := s.credentials()
 		cr.User = string(response)
 		if cr.Certificate == nil {
+			s.Conn.AuditRefusedLogin(cr, auth.ErrCredentials)
 			return nil, nil, auth.ErrCredentials
 		}
 		access, err = s.authenticate(cr)
@@ -86,6 +88,7 @@ func (s *Server) begin(mechanism string, response []byte) (out []byte, access *a
 		return cr, nil
 	})
 	if err != nil {
+		s.Conn.AuditRefusedLogin(s.credentials(), err)
 		return nil, nil, err
 	}
 	return s.step(response)
@@ -96,5 +99,5 @@ func (s *Server) begin(mechanism string, response []byte) (out []byte, access *a
 func (s *Server) step(response []byte) (out []byte, access *auth.Access, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), s.Conn.Config.Limits.ConnectTimeout())
 	defer cancel()
-	return s.exchange.Step(ctx, response)
+	return s.Conn.Step(ctx, s.exchange, response)
 }

@@ -1,0 +1,106 @@
+package audit
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// An Actor is the party that records are about. Without a Log it records nothing. The details of its methods are pairs of a name and a
+// value, as in package slog.
+type Actor struct {
+	Log      *Log
+	User     string
+	Source   string // the login source
+	Via      string // a protocol, or the part of the broker that acts without a user
+	Address  string
+	Listener string
+}
+
+// As returns the actor with the user and the source of an access, unless that is nil.
+func (a Actor) As(access *auth.Access) Actor {
+	if access != nil {
+		a.User, a.Source = access.User(), cmp.Or(access.LoginSource(), "internal")
+	}
+	return a
+}
+
+// Login records an event of the category logins.
+func (a Actor) Login(event string, details ...any) {
+	a.Log.stream(config.AuditLogins).add(a, event, details...)
+}
+
+// Visit records the login of a request, unless a recent request had the same actor.
+func (a Actor) Visit() {
+	if a.Log.stream(config.AuditLogins) != nil && a.Log.visits.isFirst(a) {
+		a.Login("login")
+	}
+}
+
+// RefusedLogin records the failed login of a peer that has sent some credentials. It follows Log.TakesRefusal.
+func (a Actor) RefusedLogin(authority *auth.Authority, sent auth.Credentials, err error) {
+	shown, rule := authority.Redact(sent, err, Hidden)
+	a.User = cmp.Or(a.User, shown.User)
+	a.Log.stream(config.AuditRefusals).add(a, "login refused", "vhost", shown.VirtualHost, "client", shown.ClientID, "rule", rule)
+}
+
+// Refusal records that an authenticated peer was refused something. It follows Log.TakesRefusal.
+func (a Actor) Refusal(event string, err error, details ...any) {
+	rule := auth.Reason(err)
+	if d, ok := errors.AsType[*auth.Denied](err); ok {
+		rule = cmp.Or(d.Hidden, d.Why, "no permission, role or scope allows it")
+		details = append(details, "action", d.Verb, "name", d.Resource)
+	}
+	a.Log.stream(config.AuditRefusals).add(a, event, append(details, "rule", rule)...)
+}
+
+// AutomaticBan records the ban of a client that reconnects too often. Clients cause such bans, so they count among the refusals.
+func (a Actor) AutomaticBan(name string, lasts time.Duration) {
+	a.Log.stream(config.AuditRefusals).add(a, "client banned", "name", name, "seconds", lasts.Seconds(), "rule", "auth.flapping")
+}
+
+// Change records an administrative action.
+func (a Actor) Change(event string, details ...any) {
+	a.Log.stream(config.AuditChanges).add(a, event, details...)
+}
+
+// Applied records the changes of the catalogue that have taken effect. After an error, any of them may have.
+func (a Actor) Applied(changes []object.Change, results []object.Result, err error) {
+	if a.Log.stream(config.AuditChanges) == nil {
+		return
+	}
+	for i, c := range changes {
+		if err != nil {
+			a.Change("object change unconfirmed", append(detailsOf(c), "delete", string(c.Delete))...)
+			continue
+		}
+		switch r := results[i]; r.Outcome {
+		case object.Created, object.Updated, object.Deleted:
+			c.Key = r.Key // with the name that follows from a spec
+			a.Change("object "+string(r.Outcome), append(detailsOf(c), "revision", r.Revision)...)
+		}
+	}
+}
+
+// detailsOf describes a change without its passwords, and without the value of a global parameter, in which tools keep anything.
+func detailsOf(c object.Change) []any {
+	details := []any{"kind", string(c.Kind), "vhost", c.VirtualHost, "name", c.Name, "ref", c.Ref}
+	spec, err := c.Canonical()
+	if err != nil || c.Delete != "" || c.Kind == object.KindGlobalParameter {
+		return details
+	}
+	if c.Kind == object.KindUser {
+		switch u, _ := object.Decode[object.UserSpec](c.Object); { // as Canonical has
+		case u.NoPassword:
+			details = append(details, "password", "removed")
+		case u.Password != "" || u.PasswordHash != "":
+			details = append(details, "password", "set")
+		}
+	}
+	return append(details, "spec", json.RawMessage(spec))
+}
