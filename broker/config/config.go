@@ -123,8 +123,9 @@ type Auth struct {
 	CertificateName string `json:"certificateName,omitempty" live:"true"`
 	// CertificateUsers is which names in certificates are admitted: "known" (those of users; the default) or "any". With "any", a name
 	// without a user has the rights of the roles that match it, and an MQTT client's password is ignored if its certificate has a name.
-	CertificateUsers string   `json:"certificateUsers,omitempty" live:"true"`
-	Flapping         Flapping `json:"flapping,omitzero" live:"true"`
+	CertificateUsers string    `json:"certificateUsers,omitempty" live:"true"`
+	Flapping         Flapping  `json:"flapping,omitzero" live:"true"`
+	PageLogin        PageLogin `json:"pageLogin,omitzero" live:"true"`
 	// BootstrapUsers are created in a new data directory: a list of name, passwordFile, tags and virtualHosts. They end guest and
 	// anonymous access. Administrators among them get the new password when their file changes.
 	BootstrapUsers []BootstrapUser `json:"bootstrapUsers,omitempty"`

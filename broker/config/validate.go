@@ -91,6 +91,7 @@ func (c Config) Validate() error {
 		}
 	}
 	c.Auth.Flapping.validate(&errs)
+	c.validatePageLogin(&errs)
 	c.Audit.validate(&errs)
 	errs.addIf(c.MQTT.Exchange == "", "mqtt.exchange: must name a topic exchange")
 	within(&errs, "mqtt.maxKeepAliveSeconds", c.MQTT.MaxKeepAliveSeconds, 0, math.MaxUint16)

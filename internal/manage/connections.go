@@ -110,6 +110,7 @@ func showConnection() verb {
 			}
 			return cmp.Or(c.describe(map[string]any{"connection": n, "channels": open.Items},
 				field{"ID", n.ID}, field{"Name", n.Name}, field{"Protocol", n.Protocol}, field{"Virtual host", n.VirtualHost}, field{"User", n.User},
+				field{"Login source", n.LoginSource},
 				field{"Peer", n.Peer}, field{"Listener", n.Local}, field{"TLS", strings.TrimSpace(n.TLSVersion + " " + n.TLSCipher)},
 				field{"Since", n.Since}, field{"Heartbeat seconds", n.HeartbeatSeconds}, field{"Blocked by", n.Blocked},
 				field{"Received", size(n.ReceivedBytes)}, field{"Sent", size(n.SentBytes)}, field{"Properties", n.Properties},

@@ -26,7 +26,8 @@ type Connection struct {
 	Local            string           `json:"local"`          // the broker's address
 	Name             string           `json:"name,omitempty"` // chosen by the client: connection_name, container-id or client ID
 	Properties       object.Arguments `json:"properties,omitempty"`
-	Mechanism        string           `json:"mechanism,omitempty"` // of SASL, in AMQP 0-9-1
+	Mechanism        string           `json:"mechanism,omitempty"`   // of SASL, in AMQP 0-9-1
+	LoginSource      string           `json:"loginSource,omitempty"` // empty if the broker has admitted the client by itself
 	TLSVersion       string           `json:"tlsVersion,omitempty"`
 	TLSCipher        string           `json:"tlsCipher,omitempty"`
 	HeartbeatSeconds int              `json:"heartbeatSeconds"` // the keep alive of MQTT; zero is none

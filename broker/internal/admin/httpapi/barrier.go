@@ -8,7 +8,7 @@ import "net/http"
 
 // localPaths are the routes, and the folders of routes, that concern the node itself. They work without a quorum.
 var localPaths = []string{
-	"/healthz", "/readyz", "/metrics", "/debug", "/v1/openapi.json", loginPath, membersPath,
+	"/healthz", "/readyz", "/metrics", "/debug", "/v1/openapi.json", loginPath, providerPath, codePath, "/v1/login-sources", membersPath,
 	"/v1/status", "/v1/history", "/v1/overview", "/v1/config", "/v1/safe-to-stop", "/v1/drain", "/v1/goroutines", "/v1/backup",
 	"/v1/connection", "/v1/connections", "/v1/list/connections", "/v1/list/channels", "/v1/subscribe",
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pagelogin"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -88,7 +89,8 @@ type API interface {
 // Server is the handler of the API.
 type Server struct {
 	Options
-	routes map[string]map[string]route // path, method
+	routes    map[string]map[string]route // path, method
+	pageLogin *pagelogin.Flow
 
 	drain    draining
 	watches  chan struct{} // a slot for each open watch
@@ -141,6 +143,7 @@ func New(o Options) *Server {
 		o.Management = management.New(management.Options{Hub: o.Hub, Logger: o.Logger, Version: o.Version})
 	}
 	s := &Server{Options: o, routes: make(map[string]map[string]route), watches: make(chan struct{}, maxWatches), backups: make(chan struct{}, 1), stopping: make(chan struct{})}
+	s.pageLogin = &pagelogin.Flow{Authority: o.Hub.Authority(), Config: o.Hub.Configuration}
 	for _, r := range s.table() {
 		if s.routes[r.path] == nil {
 			s.routes[r.path] = make(map[string]route)

@@ -13,9 +13,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-const loginPath = "/v1/login"
+const (
+	loginPath    = "/v1/login"
+	providerPath = "/v1/login-provider"
+	codePath     = "/v1/login-code" // directly in /v1, which is the folder of its cookie
+)
 
 // callerKey is the key of the caller in the context of a request that was admitted.
 type callerKey struct{}
@@ -113,18 +118,21 @@ func (s *Server) authenticate(r *http.Request, c auth.Credentials) (*management.
 	defer cancel()
 	caller, err := s.Management.Authenticate(ctx, c)
 	if err != nil {
-		s.Logger.Warn("login refused", "protocol", "http", "peer", r.RemoteAddr, "user", c.User, "error", auth.Reason(err))
-		if s.Audit.TakesRefusal(c.Peer) {
-			s.actorOf(r).RefusedLogin(s.Hub.Authority(), c, err)
-		}
-	}
-	switch {
-	case errors.Is(err, auth.ErrBusy), errors.Is(err, auth.ErrBanned):
-		return nil, err
-	case err != nil:
-		return nil, failf(http.StatusUnauthorized, "%v", err)
+		return nil, s.refuseLogin(r, c, err)
 	}
 	return caller, nil
+}
+
+// refuseLogin logs the error of a login, and returns it with its status.
+func (s *Server) refuseLogin(r *http.Request, sent auth.Credentials, err error) error {
+	s.Logger.Warn("login refused", "protocol", "http", "peer", r.RemoteAddr, "user", sent.User, "error", auth.Reason(err))
+	if s.Audit.TakesRefusal(peerOf(r)) {
+		s.actorOf(r).RefusedLogin(s.Hub.Authority(), sent, err)
+	}
+	if code := errcode.CodeOf(err); code != 0 && code != errcode.Refused || errors.Is(err, auth.ErrBusy) || errors.Is(err, auth.ErrBanned) {
+		return err
+	}
+	return failf(http.StatusUnauthorized, "%v", err)
 }
 
 // challenge asks for a password, unless the request is one of the page: its browser would open a dialog.
@@ -132,7 +140,7 @@ func (s *Server) challenge(w http.ResponseWriter, r *http.Request) {
 	_, noCookie := r.Cookie(s.cookieName(r))
 	mode := r.Header.Get("Sec-Fetch-Mode") // browsers send it only to secure origins and to localhost
 	script := mode != "" && mode != "navigate" && strings.HasPrefix(r.URL.Path, "/v1/")
-	if noCookie == nil || script || r.URL.Path == loginPath || r.Header.Get("X-Requested-With") != "" || isUpgrade(r) {
+	if noCookie == nil || script || r.URL.Path == loginPath || r.URL.Path == codePath || r.Header.Get("X-Requested-With") != "" || isUpgrade(r) {
 		return
 	}
 	if below(r.URL.Path, "/api") { // scripts keep their password for this realm, and some parse nothing behind it
@@ -163,7 +171,13 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	if err := loginBody.decode(r, &given); err != nil {
 		return err
 	}
-	caller, err := s.authenticate(r, auth.Credentials{User: given.User, Password: given.Password, Peer: peerOf(r), Listener: listenerOf(r)})
+	return s.issueCookie(w, r, auth.Credentials{User: given.User, Password: given.Password})
+}
+
+// issueCookie answers a request with a login for the user of some credentials.
+func (s *Server) issueCookie(w http.ResponseWriter, r *http.Request, c auth.Credentials) error {
+	c.Peer, c.Listener = peerOf(r), listenerOf(r)
+	caller, err := s.authenticate(r, c)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func (c *Conn) State() client.ConnectionState {
 func (c *Conn) Describe() client.Connection {
 	d := client.Connection{
 		ConnectionState: c.State(), Local: addressOf(c.In.conn.LocalAddr()), Blocked: blockedBy[c.Blockage.Limit()],
-		ReceivedBytes: c.In.read.Load(), SentBytes: c.Out.BytesWritten(),
+		ReceivedBytes: c.In.read.Load(), SentBytes: c.Out.BytesWritten(), LoginSource: c.Access.LoginSource(),
 	}
 	if d.Blocked == "" && c.Out.Full() {
 		d.Blocked = client.BlockedByBackpressure

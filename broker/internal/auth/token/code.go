@@ -1,0 +1,75 @@
+package token
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+)
+
+// Discover implements auth.Issuer.
+func (s *Source) Discover(ctx context.Context) (e auth.Endpoints, err error) {
+	if s.issuer == nil {
+		return e, errors.New("the source has only keys in files: set token.discoveryURL")
+	}
+	location := cmp.Or(s.config.DiscoveryURL, strings.TrimSuffix(s.config.Issuer, "/")+"/.well-known/openid-configuration")
+	body, err := s.issuer.get(ctx, location)
+	if err == nil {
+		err = json.Unmarshal(body, &e)
+	}
+	if err != nil {
+		return e, fmt.Errorf("fetch the issuer's metadata: %w", err)
+	}
+	for _, endpoint := range []string{e.Authorization, e.Token} {
+		u, err := url.Parse(endpoint)
+		if err != nil || u.Scheme != "https" && u.Scheme != "http" { // a browser would run a URL with javascript
+			return e, fmt.Errorf("%s lacks a URL of HTTP in authorization_endpoint or token_endpoint", location)
+		}
+		if err := s.issuer.checkScheme(u); err != nil {
+			return e, err
+		}
+	}
+	return e, nil
+}
+
+// RequestTokens implements auth.Issuer. RFC 6749 §4.1.3
+func (s *Source) RequestTokens(ctx context.Context, at auth.Endpoints, form url.Values, secret string) (accessToken, idToken string, err error) {
+	body, inForm := form.Encode(), slices.Contains(at.AuthMethods, "client_secret_post")
+	if secret != "" && inForm {
+		body += "&client_secret=" + url.QueryEscape(secret)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, at.Token, strings.NewReader(body))
+	if err != nil {
+		return "", "", err
+	}
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	request.Header.Set("Accept", "application/json")
+	if secret != "" && !inForm {
+		request.SetBasicAuth(url.QueryEscape(form.Get("client_id")), url.QueryEscape(secret)) // §2.3.1
+	}
+	response, err := s.issuer.client.Transport.RoundTrip(request) // which follows no redirect with the secret
+	if err != nil {
+		return "", "", fmt.Errorf("request tokens at %s: %w", request.URL.Redacted(), err)
+	}
+	defer response.Body.Close()
+	var answer struct {
+		Access string `json:"access_token"`
+		ID     string `json:"id_token"`
+		Error  string `json:"error"` // its description may repeat the code or the secret
+	}
+	switch err := json.NewDecoder(io.LimitReader(response.Body, maxBodyBytes)).Decode(&answer); {
+	case answer.Error != "" && response.StatusCode < http.StatusInternalServerError:
+		return "", "", auth.OpenRefusal("the identity provider refuses the login with %.40q", answer.Error)
+	case err != nil || response.StatusCode != http.StatusOK:
+		return "", "", fmt.Errorf("%s answers with status %d and no tokens", request.URL.Redacted(), response.StatusCode)
+	}
+	return answer.Access, answer.ID, nil
+}
