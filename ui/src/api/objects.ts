@@ -7,6 +7,7 @@ interface Specs {
   User: Schema["UserSpec"];
   Permission: Schema["PermissionSpec"];
   Role: Schema["RoleSpec"];
+  Ban: Schema["BanSpec"];
   TopicPolicy: Schema["TopicPolicySpec"];
   Policy: Schema["PolicySpec"];
   OperatorPolicy: Schema["PolicySpec"];

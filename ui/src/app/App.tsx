@@ -2,6 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import { api, ApiError, loginEvents, type Schema } from "../api/client";
 import { sentence } from "../lib/text";
 import { Login } from "./Login";
+import { finishLogin, isBackFromProvider } from "./provider";
 import { Shell } from "./Shell";
 
 type State = { phase: "starting" } | { phase: "out"; reason?: string } | { phase: "in"; identity: Schema["Identity"] };
@@ -17,10 +18,11 @@ export function App() {
         current.phase === "in" ? { phase: "out", reason: "Your login has ended. Log in again to continue." } : current,
       );
     loginEvents.addEventListener("ended", onEnded);
-    api.get("/v1/login").then(onLogin, (error: unknown) => {
+    const returning = isBackFromProvider();
+    (returning ? finishLogin() : api.get("/v1/login")).then(onLogin, (error: unknown) => {
       setState({
         phase: "out",
-        reason: error instanceof ApiError && error.status === 401 ? undefined : sentence(error),
+        reason: !returning && error instanceof ApiError && error.status === 401 ? undefined : sentence(error),
       });
     });
     return () => loginEvents.removeEventListener("ended", onEnded);

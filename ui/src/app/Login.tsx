@@ -1,10 +1,19 @@
+import { useEffect, useState } from "preact/hooks";
 import { api, type Schema } from "../api/client";
 import { NameField, TextField } from "../components/fields";
 import { Form } from "../components/Form";
 import { Notice } from "../components/Notice";
 import logo from "../logo.svg";
+import { leaveForProvider } from "./provider";
 
 export function Login({ reason, onLogin }: { reason?: string; onLogin(identity: Schema["Identity"]): void }) {
+  const [provider, setProvider] = useState<string>();
+  useEffect(() => {
+    api.get("/v1/login-provider").then(
+      ({ name }) => setProvider(name),
+      () => undefined, // passwords work without it
+    );
+  }, []);
   return (
     <main class="login">
       <h1 class="brand">
@@ -20,6 +29,7 @@ export function Login({ reason, onLogin }: { reason?: string; onLogin(identity: 
         <NameField label="User" name="user" autocomplete="username" required autofocus />
         <TextField label="Password" name="password" type="password" autocomplete="current-password" required />
       </Form>
+      {provider && <Form submit={`Log in with ${provider}`} onSubmit={leaveForProvider} />}
     </main>
   );
 }

@@ -1,5 +1,7 @@
 import type { FunctionComponent } from "preact";
 import { AccessCheck } from "../views/access/AccessCheck";
+import { Bans } from "../views/access/Bans";
+import { LoginSources } from "../views/access/LoginSources";
 import { Roles } from "../views/access/Roles";
 import { User } from "../views/access/User";
 import { Users } from "../views/access/Users";
@@ -50,6 +52,14 @@ export const views: View[] = [
   { id: "users", title: "Users", component: Users, group: "Administration" },
   { id: "user", title: "User", component: User, parent: "users" },
   { id: "roles", title: "Roles", component: Roles, group: "Administration", tags: ["monitoring"] },
+  {
+    id: "login-sources",
+    title: "Login sources",
+    component: LoginSources,
+    group: "Administration",
+    tags: ["monitoring"],
+  },
+  { id: "bans", title: "Bans", component: Bans, group: "Administration", tags: ["monitoring"] },
   { id: "access", title: "Access check", component: AccessCheck, group: "Administration", tags: ["monitoring"] },
   {
     id: "policies",

@@ -32,7 +32,8 @@ func TestPage(t *testing.T) {
 	if _, err := os.Stat("browser/node_modules"); err != nil {
 		t.Skip("playwright-core is not installed: run npm ci in the folder browser")
 	}
-	broker := process.Start(t, []string{"amqp", "mqtt", "http"})
+	issuer, config := startProvider(t)
+	broker := process.Start(t, []string{"amqp", "mqtt", "http"}, "--config", config)
 	declare(broker)
 	startAMQP(broker)
 	startMQTT(broker)
@@ -42,7 +43,7 @@ func TestPage(t *testing.T) {
 	defer proxy.Close()
 
 	node := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "--test-name-pattern="+*only+".*", "browser/main.js")
-	node.Env = append(os.Environ(), "CHROMIUM="+chromium, "BROKER="+direct.String()+"/", "PROXY="+proxy.URL+prefix+"/", "SCREENSHOTS="+*screenshots)
+	node.Env = append(os.Environ(), "CHROMIUM="+chromium, "BROKER="+direct.String()+"/", "PROXY="+proxy.URL+prefix+"/", "PROVIDER="+issuer, "SCREENSHOTS="+*screenshots)
 	if testing.Short() {
 		node.Env = append(node.Env, "SHORT=1")
 	}

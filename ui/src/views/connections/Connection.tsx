@@ -81,6 +81,7 @@ function Details({ connection: c }: Props) {
           State: <State blocked={c.blocked} />,
           Protocol: c.protocol,
           User: c.user,
+          "Login source": c.loginSource ?? "internal",
           "Virtual host": c.vhost,
           Session:
             c.clientID && c.protocol.toLowerCase().startsWith("mqtt") ? (

@@ -38,6 +38,16 @@ scenario("a role: create, edit and delete", async (tab) => {
   assert.equal(await object("Role", "pumps"), undefined);
 });
 
+scenario("a ban: create and lift", async (tab) => {
+  await tab.go("bans");
+  await tab.act("New ban", { "Client ID": "<b>pump", Network: "192.0.2.7/24", Reason: "<i>floods", Minutes: "90" });
+  await tab.see("in 1 h");
+  const name = "client=<b>pump,network=192.0.2.0/24";
+  assert.equal((await object("Ban", name)).spec.reason, "<i>floods");
+  await tab.act("Lift", {}, tab.row("<i>floods"));
+  assert.equal(await object("Ban", name), undefined);
+});
+
 scenario("a topic policy: create, edit and delete", async (tab) => {
   await tab.go("topic-policies");
   await tab.act("New topic policy", { Name: "small", Filter: "lab/#", Settings: '{"maxPayloadBytes": 64}' });

@@ -25,7 +25,7 @@ export class Tab {
     page.on("dialog", (dialog) => report(`a script opened a dialog: ${dialog.message()}`));
     page.on(
       "request",
-      (request) => request.url().startsWith(base.replace(/ui$/, "")) || report(`foreign request: ${request.url()}`),
+      (request) => [base.replace(/ui$/, ""), process.env.PROVIDER].some((own) => request.url().startsWith(own)) || report(`foreign request: ${request.url()}`),
     );
     page.on("console", (message) => {
       const refusal = /status of 4\d\d/.test(message.text()) && message.location().url.includes("/v1/"); // the page shows these

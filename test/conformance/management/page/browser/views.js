@@ -50,6 +50,8 @@ const views = {
     await tab.see("Allowed.");
   },
   roles: (tab) => tab.go("roles"),
+  bans: (tab) => tab.go("bans"),
+  "login-sources": (tab) => tab.go("login-sources"),
   "topic-policies": (tab) => tab.go("topic-policies"),
   policies: (tab) => tab.go("policies"),
   vhosts: (tab) => tab.go("vhosts"),
