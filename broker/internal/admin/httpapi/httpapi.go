@@ -23,16 +23,19 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pagelogin"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// Options of New. Each is needed but Management, API, Page, Drain, Dead and BookmarkEvery.
+// Options of New. Each is needed but Audit, Management, API, Page, Drain, Dead and BookmarkEvery.
 type Options struct {
 	Hub     *hub.Hub
 	Version string
 	Logger  *slog.Logger
+	Audit   *audit.Log
 	// Management is the service of the hub; nil is one without connections and rates.
 	Management *management.Service
 	// API serves /api; Page serves / and /ui without a login. Without them these paths do not exist.
@@ -86,7 +89,8 @@ type API interface {
 // Server is the handler of the API.
 type Server struct {
 	Options
-	routes map[string]map[string]route // path, method
+	routes    map[string]map[string]route // path, method
+	pageLogin *pagelogin.Flow
 
 	drain    draining
 	watches  chan struct{} // a slot for each open watch
@@ -139,6 +143,7 @@ func New(o Options) *Server {
 		o.Management = management.New(management.Options{Hub: o.Hub, Logger: o.Logger, Version: o.Version})
 	}
 	s := &Server{Options: o, routes: make(map[string]map[string]route), watches: make(chan struct{}, maxWatches), backups: make(chan struct{}, 1), stopping: make(chan struct{})}
+	s.pageLogin = &pagelogin.Flow{Authority: o.Hub.Authority(), Config: o.Hub.Configuration}
 	for _, r := range s.table() {
 		if s.routes[r.path] == nil {
 			s.routes[r.path] = make(map[string]route)
@@ -246,13 +251,13 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if local {
-		return rt.serve(w, r)
+		return rt.audited(w, r)
 	}
 	if err := s.Hub.Node().AwaitLease(r.Context()); err != nil { // see barrier.go
 		return err
 	}
 	w = &barrierWriter{ResponseWriter: w, server: s, request: r}
-	s.refuse(w, r, rt.serve(w, r))
+	s.refuse(w, r, rt.audited(w, r))
 	return nil
 }
 
@@ -348,6 +353,8 @@ func StatusOf(err error) int {
 		return f.status
 	case errors.Is(err, management.ErrLoginEnded):
 		return http.StatusUnauthorized
+	case errors.Is(err, auth.ErrBanned):
+		return http.StatusForbidden
 	case errors.Is(err, errcode.ErrClosed), errors.Is(err, context.Canceled):
 		return http.StatusServiceUnavailable
 	case known:

@@ -43,6 +43,7 @@ func (e *Endpoint) tick(generation uint64) {
 	defer e.closePoller()
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
+	var bans uint64 // their generation at the last check
 	for {
 		select {
 		case <-e.stopping:
@@ -57,6 +58,10 @@ func (e *Endpoint) tick(generation uint64) {
 		}
 		now := time.Now()
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
+		if latest := e.Hub.Authority().Bans().Generation(); latest != bans {
+			bans = latest
+			e.eachLive((*Conn).stopIfBanned)
+		}
 	}
 }
 
@@ -65,9 +70,9 @@ func (e *Endpoint) tick(generation uint64) {
 func (c *Conn) tick(revised bool, now time.Time) {
 	switch {
 	case c.Access.Expired(now):
-		c.Stop(ErrExpired)
+		c.dismiss(ErrExpired, ErrExpired)
 	case revised && c.Access.Revoked():
-		c.Stop(ErrRevoked)
+		c.dismiss(ErrRevoked, ErrRevoked)
 	}
 	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read
 	reading := c.reading.Load()
@@ -81,4 +86,10 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	}
 	c.Access.Tick(now)
 	c.handler.Tick(revised)
+}
+
+func (c *Conn) stopIfBanned() {
+	if err := c.Access.CheckBans(c.Credentials()); err != nil {
+		c.dismiss(ErrBanned, err)
+	}
 }

@@ -20,6 +20,7 @@ func (c *Conn) RenewToken(token string) error {
 		err = c.Renew(later)
 	}
 	if err != nil {
+		c.auditRefusal("login refused", c.Access, err)
 		c.Log(slog.LevelWarn, "new token refused", "user", c.Access.User(), "error", auth.Reason(err))
 	}
 	return err
@@ -36,5 +37,6 @@ func (c *Conn) Renew(later *auth.Access) error {
 		return err
 	}
 	c.Account().Add(int64(c.Access.MemoryBytes() - before))
+	c.auditLogin("login renewed")
 	return nil
 }
