@@ -91,6 +91,7 @@ func setPermission() verb {
 
 func checkPermission() verb {
 	var q client.Question
+	var credentialFile string
 	return verb{
 		use: "check USER ACTION TARGET", short: "Ask whether a user may do something, and why",
 		long:     "ACTION is configure, write or read with a queue or an exchange, or publish or subscribe with a topic. The exit code is 1 for no.",
@@ -99,17 +100,28 @@ func checkPermission() verb {
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&q.ClientID, "client-id", "", "`ID` of the MQTT client")
 			set.StringVar(&q.Exchange, "exchange", "", "TARGET is a routing or binding key of `EXCHANGE`")
+			set.StringVar(&credentialFile, "credential-file", "", "log USER in with the password or the token in `FILE`; - is standard input")
+			set.StringVar(&q.Listener, "listener", "", "`SCHEME` or URL of the listener for that login; the default is the first")
 		},
-		run: func(ctx context.Context, c *call, args []string) error {
+		run: func(ctx context.Context, c *call, args []string) (err error) {
+			if credentialFile != "" {
+				if q.Password, err = ReadPassword(credentialFile, c.cmd.InOrStdin()); err != nil {
+					return err
+				}
+			}
 			q.VirtualHost, q.User, q.Action, q.Target = c.vhost(), args[0], args[1], args[2]
 			d, err := c.Client.Authorize(ctx, q)
 			if err != nil {
 				return err
 			}
-			if !d.Allowed {
-				return cmp.Or[error](c.report(d, "no: %s", d.Why), &ExitError{Code: exitNegative})
+			login := ""
+			if d.Login != "" {
+				login = d.Login + "; "
 			}
-			return c.report(d, "yes: %s", strings.Join(d.Rules, "; "))
+			if !d.Allowed {
+				return cmp.Or[error](c.report(d, "no: %s", login+d.Why), &ExitError{Code: exitNegative})
+			}
+			return c.report(d, "yes: %s", login+strings.Join(d.Rules, "; "))
 		},
 	}
 }

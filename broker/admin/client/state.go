@@ -139,6 +139,10 @@ type Question struct {
 	Target string `json:"target"`
 	// Exchange makes Target the routing or binding key that an AMQP client uses with this exchange.
 	Exchange string `json:"exchange,omitempty"`
+	// Password is a password or a token with which the user first logs in, at Listener or else at the first listener. Without it, a user of
+	// a login source is judged by one of its connections to the node.
+	Password string `json:"password,omitempty"`
+	Listener string `json:"listener,omitempty"`
 }
 
 // Decision is the answer.
@@ -150,6 +154,8 @@ type Decision struct {
 	Why string `json:"why,omitempty"`
 	// Topic is the topic or filter after topic policies have renamed it.
 	Topic string `json:"topic,omitempty"`
+	// Login says which login source has admitted the user, and with which roles.
+	Login string `json:"login,omitempty"`
 }
 
 // Authorize asks whether a user may do something.

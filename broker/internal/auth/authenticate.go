@@ -23,6 +23,8 @@ type Credentials struct {
 	// VirtualHost is where the peer wants to enter; empty for the admin API, which covers all virtual hosts.
 	VirtualHost string
 	ClientID    string // of MQTT
+	// PathHost is the virtual host in the path of a request to RabbitMQ's HTTP API. A web service is told of it, and it restricts nothing.
+	PathHost string
 }
 
 // showsCertificate reports whether a peer has a certificate and no password.

@@ -1,6 +1,9 @@
 package auth
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Action is an operation that needs a right.
 type Action string
@@ -22,9 +25,10 @@ var Actions = []Action{ActionConfigure, ActionWrite, ActionRead, ActionPublish, 
 type Decision struct {
 	Rules   []string
 	Refused error
+	Login   string // what a login source has given to the user; empty without one
 }
 
-// Inquiry makes the checks of an Access for a user that has not logged in, without a password. It belongs to one goroutine.
+// Inquiry makes the checks of an Access, and names their rules. It belongs to one goroutine.
 type Inquiry struct {
 	Access *Access
 	Decision
@@ -39,8 +43,28 @@ func (a *Authority) Inquire(user, host, clientID string) *Inquiry {
 		i.Refused = i.Access.enter()
 	case user == "":
 		i.Refused = ErrAnonymous
+	case len(a.LoginSources()) > 0:
+		i.Refused = i.Access.denied(verbConnect, "", "there is no such internal user, and no such connection to this node: add the user's password or token")
 	default:
 		i.Refused = i.Access.denied(verbConnect, "", "there is no such user")
+	}
+	return i
+}
+
+// Inquire begins an inquiry for a peer that has logged in.
+func (a *Access) Inquire() *Inquiry {
+	i := &Inquiry{Access: a, Decision: Decision{Refused: a.enter()}}
+	l := a.principal.login
+	if l == nil {
+		return i
+	}
+	i.Login = fmt.Sprintf("source '%s' admits '%s'", l.source, NameInBans(a.User()))
+	switch r := l.terms.Load().rights; {
+	case r == nil:
+	case len(r.Roles) == 0:
+		i.Login += " without a role"
+	default:
+		i.Login += " with the roles '" + strings.Join(r.Roles, "', '") + "'"
 	}
 	return i
 }
@@ -61,22 +85,22 @@ func (i *Inquiry) Allow(rule string) {
 
 // Configure, Write and Read ask about a name; Publish and Subscribe about a topic in MQTT form. After a refusal nothing more
 // is asked.
-func (i *Inquiry) Configure(name string) {
-	i.ask(i.Access.Configure(OnQueue, name), func(p *permission) string {
+func (i *Inquiry) Configure(r Resource, name string) {
+	i.ask(i.Access.Configure(r, name), func(p *permission) string {
 		return p.byName("configure", name, func(e expressions) expression { return e.configure }, p.plain().spec.Configure)
 	})
 }
 
 // Write asks as Configure does.
-func (i *Inquiry) Write(name string) {
-	i.ask(i.Access.Write(OnExchange, name), func(p *permission) string {
+func (i *Inquiry) Write(r Resource, name string) {
+	i.ask(i.Access.Write(r, name), func(p *permission) string {
 		return p.byName("write", name, func(e expressions) expression { return e.write }, p.plain().spec.Write)
 	})
 }
 
 // Read asks as Configure does.
-func (i *Inquiry) Read(name string) {
-	i.ask(i.Access.Read(OnQueue, name), func(p *permission) string {
+func (i *Inquiry) Read(r Resource, name string) {
+	i.ask(i.Access.Read(r, name), func(p *permission) string {
 		return p.byName("read", name, func(e expressions) expression { return e.read }, p.plain().spec.Read)
 	})
 }
@@ -141,7 +165,12 @@ var nothing = &permission{expressions: newExpressions("", "", "")}
 // text that of the permission.
 func (p *permission) byName(field, name string, pick func(expressions) expression, text string) string {
 	name = resourceName(name)
-	if pick(p.plain().expressions)(name) {
+	switch own := pick(p.plain().expressions)(name); {
+	case !pick(p.expressions)(name):
+		return fmt.Sprintf("the source's service allows %s for '%s'", field, name)
+	case own && p.rights != nil:
+		return fmt.Sprintf("a %s scope of the token matches '%s'", field, name)
+	case own:
 		return fmt.Sprintf("permission %s '%s' matches '%s'", field, text, name)
 	}
 	for _, r := range p.roles {
@@ -158,6 +187,12 @@ func (i *Inquiry) byTopic(p *permission, q *question, exchange, subject string) 
 	}
 	if p.opens(q, exchange) {
 		return fmt.Sprintf("a role without topic rules opens '%s' with all its topics", exchange)
+	}
+	switch {
+	case p.rights.isDelegated():
+		return fmt.Sprintf("the source's service allows '%s'", subject)
+	case p.rights != nil:
+		return fmt.Sprintf("a scope of the token covers '%s'", subject)
 	}
 	p = p.plain()
 	text := fmt.Sprintf("permission has no topic rules, so that '%s' needs none", subject)

@@ -18,19 +18,25 @@ type AuthorizationRequest struct {
 	// Exchange a routing or binding key of AMQP.
 	Target   string
 	Exchange string
+	// Login is the access of the user in the virtual host. If it is nil, the catalogue has the user.
+	Login *auth.Access
 }
 
 // Authorize returns the decision that the broker would make for the user, with the same checks in the same order.
 // Renamed is the topic or filter after topic policies have renamed it.
 func (h *Hub) Authorize(q AuthorizationRequest) (d auth.Decision, renamed string) {
 	i := h.authority.Inquire(q.User, q.VirtualHost, q.ClientID)
+	if q.Login != nil {
+		i = q.Login.Inquire()
+	}
+	on := inquiry{h}.resourceOf(q)
 	switch q.Action {
 	case auth.ActionConfigure:
-		i.Configure(q.Target)
+		i.Configure(on, q.Target)
 	case auth.ActionWrite:
-		i.Write(q.Target)
+		i.Write(on, q.Target)
 	case auth.ActionRead:
-		i.Read(q.Target)
+		i.Read(on, q.Target)
 	case auth.ActionPublish:
 		renamed = inquiry{h}.decidePublish(i, q)
 	case auth.ActionSubscribe:
@@ -41,6 +47,16 @@ func (h *Hub) Authorize(q AuthorizationRequest) (d auth.Decision, renamed string
 
 // An inquiry is the hub as it answers Authorize.
 type inquiry struct{ *Hub }
+
+// resourceOf takes the target of a request for a queue, unless there is such an exchange.
+func (h inquiry) resourceOf(q AuthorizationRequest) auth.Resource {
+	if v, err := h.VirtualHost(q.VirtualHost); err == nil {
+		if _, ok := v.router.Exchange(q.Target); ok || q.Target == "amq.default" {
+			return auth.OnExchange
+		}
+	}
+	return auth.OnQueue
+}
 
 func (h inquiry) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name string) {
 	name = q.Target
@@ -54,7 +70,7 @@ func (h inquiry) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name st
 		i.Allow("every client may say here whether it is connected, as bridges do")
 		return name
 	}
-	i.Write(q.Exchange)
+	i.Write(auth.OnExchange, q.Exchange)
 	byTopic := h.decideExchange(i, q, true)
 	if err := publish.CheckReserved(h.mappingIn(q.VirtualHost), name); err != nil {
 		i.Refuse(err)
@@ -74,14 +90,14 @@ func (h inquiry) decideSubscribe(i *auth.Inquiry, q AuthorizationRequest) (filte
 		i.Refuse(errcode.Errorf(errcode.BadTopic, "filter '%s' %v", q.Target, err))
 		return q.Target
 	case kind == topic.OfQueue:
-		i.Read(rest)
+		i.Read(auth.OnQueue, rest)
 		return q.Target
 	default:
 		q.Exchange = h.Config().MQTT.Exchange
 		i.Access = i.Access.OverMQTT()
 		rest = h.decideName(i, rest, topic.CheckFilter, i.Access.RenameFilter)
 	}
-	i.Read(q.Exchange)
+	i.Read(auth.OnExchange, q.Exchange)
 	byTopic := h.decideExchange(i, q, false)
 	if byTopic {
 		i.Subscribe(q.Exchange, rest)

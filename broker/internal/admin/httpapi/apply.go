@@ -1,9 +1,7 @@
 package httpapi
 
 import (
-	"cmp"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +9,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -110,28 +107,4 @@ func (s *Server) digest(r *request) (out client.Digests, err error) {
 		out.Kinds[k] = client.Digest(d)
 	}
 	return out, err
-}
-
-// authorize reports whether a user may do something. It makes the same checks as for a client, and changes nothing.
-func (s *Server) authorize(_ *request, q client.Question) (out client.Decision, err error) {
-	action := auth.Action(q.Action)
-	switch {
-	case !slices.Contains(auth.Actions, action):
-		return out, failf(http.StatusBadRequest, "action %q is not one of %v", q.Action, auth.Actions)
-	case q.Target == "" && action != auth.ActionWrite && action != auth.ActionRead && q.Exchange == "":
-		return out, failf(http.StatusBadRequest, "target is empty: name the topic, exchange or queue")
-	case q.Exchange != "" && action != auth.ActionPublish && action != auth.ActionSubscribe:
-		return out, failf(http.StatusBadRequest, "exchange goes with publish and subscribe: target names what %s is about", action)
-	}
-	if err := s.Hub.Authority().Bans().Check(q.ClientID, auth.NameInBans(q.User), netip.Addr{}); err != nil {
-		return client.Decision{Why: auth.Reason(err)}, nil
-	}
-	d, renamed := s.Hub.Authorize(hub.AuthorizationRequest{
-		User: q.User, VirtualHost: cmp.Or(q.VirtualHost, object.DefaultVirtualHost), ClientID: q.ClientID, Action: action, Target: q.Target, Exchange: q.Exchange,
-	})
-	out = client.Decision{Allowed: d.Refused == nil, Rules: d.Rules, Topic: renamed}
-	if d.Refused != nil {
-		out.Why = auth.Reason(d.Refused)
-	}
-	return out, nil
 }

@@ -79,6 +79,8 @@ type API interface {
 	Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) error
 	// IsLocal reports whether a path concerns the node itself, and so is served without a quorum.
 	IsLocal(path string) bool
+	// VirtualHostOf returns the virtual host that the path of a request names; empty for none.
+	VirtualHostOf(r *http.Request) string
 	// Refuse answers a request that was not admitted or found no quorum, or a request for definitions that failed. The text of the
 	// error is for the client.
 	Refuse(w http.ResponseWriter, r *http.Request, status int, err error)
@@ -309,6 +311,9 @@ func belowAny(path string, folders []string) bool {
 func (s *Server) credentials(r *http.Request) auth.Credentials {
 	c := auth.Credentials{Peer: peerOf(r), Listener: listenerOf(r)}
 	c.User, c.Password, _ = r.BasicAuth()
+	if s.API != nil && below(r.URL.Path, "/api") {
+		c.PathHost = s.API.VirtualHostOf(r)
+	}
 	if token, ok := auth.CutBearer(r.Header.Get("Authorization")); ok && s.Hub.Authority().TakesTokens(c.Listener) { // otherwise it is a proxy's
 		c.Password, c.Token = token, true
 	}

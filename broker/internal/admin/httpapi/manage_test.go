@@ -36,6 +36,8 @@ func (plainAPI) Serve(w http.ResponseWriter, r *http.Request, c *management.Call
 	return nil
 }
 
+func (plainAPI) VirtualHostOf(*http.Request) string { return "" }
+
 func (plainAPI) IsLocal(string) bool { return false }
 
 func (plainAPI) Imported(http.ResponseWriter, client.ImportReport) {}

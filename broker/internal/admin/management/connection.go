@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -26,6 +27,22 @@ func (s *Service) visibleConnections(c *Caller, q Query) ([]endpoint.Inspectable
 		is := conn.Summary()
 		return !owns(is.User) || !selects(q.VirtualHost, is.VirtualHost) || !selects(q.User, is.User) || !selects(q.Connection, is.ID)
 	}), nil
+}
+
+// ExternalLogin returns the access of the newest connection to this node that a login source has admitted under a name; nil if there is
+// none. An empty client id matches every connection.
+func (s *Service) ExternalLogin(vhost, user, clientID string) *auth.Access {
+	var newest endpoint.Summary
+	if len(s.hub.Authority().LoginSources()) == 0 {
+		return nil
+	}
+	for _, conn := range s.options.Connections() {
+		is := conn.Summary()
+		if is.ID > newest.ID && is.VirtualHost == vhost && is.User == user && is.Access.LoginSource() != "" && selects(clientID, is.Access.ClientID()) {
+			newest = is
+		}
+	}
+	return newest.Access
 }
 
 // selects reports whether a field of a query, whose zero value selects everything, selects a value.

@@ -73,6 +73,17 @@ func (a *API) IsLocal(path string) bool {
 	return false
 }
 
+// VirtualHostOf implements httpapi.API.
+func (a *API) VirtualHostOf(r *http.Request) string {
+	segments, _ := segmentsOf(r.URL) // Serve refuses a wrong path
+	for i := range a.routes {
+		if values, ok := a.routes[i].match(segments); ok {
+			return values["vhost"]
+		}
+	}
+	return ""
+}
+
 // Refuse implements httpapi.API.
 func (a *API) Refuse(w http.ResponseWriter, _ *http.Request, code int, err error) {
 	switch code {

@@ -28,6 +28,8 @@ func (r *rabbitMQ) Question(c auth.Credentials) []string {
 	if c.ClientID != "" {
 		fields.Set("vhost", c.VirtualHost)
 		fields.Set("client_id", c.ClientID)
+	} else if c.PathHost != "" {
+		fields.Set("vhost", c.PathHost)
 	}
 	return formQuestion(r.config.Method, r.config.UserURL, fields)
 }

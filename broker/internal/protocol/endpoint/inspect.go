@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 )
 
@@ -29,13 +30,14 @@ type Summary struct {
 	Channels          int
 	Publishers        int    // open channels that have published; 1 for an MQTT connection that has
 	Received, Sent    uint64 // bytes
+	Access            *auth.Access
 }
 
 // Summary implements Inspectable.
 func (c *Conn) Summary() Summary {
 	return Summary{
 		ID: c.Origin, VirtualHost: c.Host.Name(), User: c.Access.User(), Channels: int(c.Channels.Load()),
-		Publishers: int(c.Publishers.Load()), Received: c.In.read.Load(), Sent: c.Out.BytesWritten(),
+		Publishers: int(c.Publishers.Load()), Received: c.In.read.Load(), Sent: c.Out.BytesWritten(), Access: c.Access,
 	}
 }
 

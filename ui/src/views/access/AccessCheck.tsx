@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { api } from "../../api/client";
 import { Card } from "../../components/Card";
-import { NameField, SelectField, VhostField } from "../../components/fields";
+import { NameField, SelectField, TextField, VhostField } from "../../components/fields";
 import { Form } from "../../components/Form";
 import { Heading } from "../../components/Heading";
 import { Notice } from "../../components/Notice";
@@ -29,6 +29,7 @@ export function Question({ user }: { user?: string }) {
       why,
       rules = [],
       topic,
+      login,
     } = await api.post("/v1/authorize", {
       user: user ?? values.name("user"),
       vhost: values.text("vhost"),
@@ -36,12 +37,19 @@ export function Question({ user }: { user?: string }) {
       target: values.name("target"),
       clientID: values.name("clientID") || undefined,
       exchange: values.name("exchange") || undefined,
+      password: values.text("credential") || undefined,
+      listener: values.text("listener") || undefined,
     });
     return (
       <Notice tone={allowed ? "good" : "warn"}>
         <p>
           <b>{allowed ? "Allowed." : "Refused."}</b> {why && <Text value={sentence(why)} />}
         </p>
+        {login && (
+          <p>
+            <Text value={sentence(login)} />
+          </p>
+        )}
         {rules.length > 0 && (
           <ul>
             {rules.map((rule) => (
@@ -73,6 +81,18 @@ export function Question({ user }: { user?: string }) {
         <NameField label={topical ? "Topic or key" : "Queue or exchange"} name="target" required />
         {topical && <NameField label="MQTT client ID" name="clientID" placeholder="Optional" />}
         {topical && <NameField label="AMQP exchange" name="exchange" placeholder="Optional" />}
+        {user === undefined && (
+          <>
+            <TextField
+              label="Password or token"
+              name="credential"
+              type="password"
+              autocomplete="new-password"
+              placeholder="Optional"
+            />
+            <TextField label="Listener" name="listener" placeholder="The first" />
+          </>
+        )}
       </Form>
     </Card>
   );
