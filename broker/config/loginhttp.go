@@ -60,6 +60,9 @@ type EMQXRequest struct {
 // EMQXPlaceholder matches a placeholder in an EMQXRequest. Its group is the name.
 var EMQXPlaceholder = regexp.MustCompile(`\$\{([^}]*)\}`)
 
+// formerPlaceholder matches a value that is a placeholder of EMQX 4.
+var formerPlaceholder = regexp.MustCompile(`^%[a-zA-Z]$`)
+
 // Placeholders returns the names of the request's placeholders, sorted.
 func (r *EMQXRequest) Placeholders() (names []string) {
 	for _, text := range slices.AppendSeq([]string{r.URL}, maps.Values(r.Body)) {
@@ -94,6 +97,7 @@ func (s *LoginSource) validateHTTP(errs *problems) {
 	for i, header := range h.Headers {
 		key := fmt.Sprintf("http.headers[%d]", i)
 		errs.addIf(!httpguts.ValidHeaderFieldName(header.Name), key+".name: is no name of a header, such as Authorization")
+		errs.addIf(strings.EqualFold(header.Name, "Content-Type"), key+": the broker sets Content-Type: remove it; for emqx, form: true posts a form")
 		errs.addIf((header.Value == "") == (header.ValueFile == ""), key+": needs either value or valueFile")
 		errs.addIf(!httpguts.ValidHeaderFieldValue(header.Value), key+".value: must be one line without control characters")
 		errs.addIf(EMQXPlaceholder.MatchString(header.Value), key+".value: placeholders work only in a URL and in a body")
@@ -102,7 +106,11 @@ func (s *LoginSource) validateHTTP(errs *problems) {
 
 	if r := h.RabbitMQ; r != nil {
 		h.validateURL(errs, "http.rabbitmq.userURL", r.UserURL)
-		if r.VirtualHostURL+r.ResourceURL+r.TopicURL != "" {
+		switch rights := []string{r.VirtualHostURL, r.ResourceURL, r.TopicURL}; {
+		case strings.Join(rights, "") == "":
+		case slices.Contains(rights, ""):
+			errs.add("http.rabbitmq: set all of virtualHostURL, resourceURL and topicURL, or none")
+		default:
 			h.validateURL(errs, "http.rabbitmq.virtualHostURL", r.VirtualHostURL)
 			h.validateURL(errs, "http.rabbitmq.resourceURL", r.ResourceURL)
 			h.validateURL(errs, "http.rabbitmq.topicURL", r.TopicURL)
@@ -124,6 +132,8 @@ func (h *HTTPSource) validateRequest(errs *problems, key string, r *EMQXRequest,
 	h.validateURL(errs, key+".url", r.URL)
 	validateMethod(errs, key+".method", r.Method)
 	errs.addIf(r.Form && r.Method == "get", key+".form: a request with the method get has no body")
+	errs.addIf(slices.ContainsFunc(slices.Collect(maps.Values(r.Body)), formerPlaceholder.MatchString),
+		key+".body: a placeholder of EMQX 4, such as %P, would be sent as it is: write ${password} and so on")
 	known := append([]string{"username", "clientid", "peerhost", "cert_subject", "cert_common_name"}, further...)
 	for _, name := range r.Placeholders() {
 		if !slices.Contains(known, name) {

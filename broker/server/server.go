@@ -189,11 +189,19 @@ func newServer(o Options) *Server {
 
 func newLogger(w io.Writer, c config.Log, level *slog.LevelVar) *slog.Logger {
 	level.Set(levelOf(c.Level))
-	options := &slog.HandlerOptions{Level: level}
+	options := &slog.HandlerOptions{Level: level, ReplaceAttr: hideTokens}
 	if c.Format == "json" {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))
+}
+
+// hideTokens keeps a token out of the log that a client has sent as its user name.
+func hideTokens(_ []string, a slog.Attr) slog.Attr {
+	if (a.Key == "user" || a.Key == "error") && a.Value.Kind() == slog.KindString {
+		a.Value = slog.StringValue(audit.WithoutSecrets(a.Value.String()))
+	}
+	return a
 }
 
 func (o Options) unfilteredLogger() *slog.Logger {

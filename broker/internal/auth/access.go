@@ -82,7 +82,11 @@ func (a *Access) enter() error {
 	case !exists:
 		return &Denied{Verb: verbConnect, User: a.principal.name, VirtualHost: a.host, Hidden: "it does not exist"}
 	case a.authority.permissionLocked(a.principal, a.host) == nil:
-		return &Denied{Verb: verbConnect, User: a.principal.name, VirtualHost: a.host, Hidden: "no permission there"}
+		why := "no permission there"
+		if a.principal.kind == external {
+			why += ": " + a.describeLogin() + "; compare its grants and virtualHosts with the roles of the vhost"
+		}
+		return &Denied{Verb: verbConnect, User: a.principal.name, VirtualHost: a.host, Hidden: why}
 	}
 	return nil
 }

@@ -53,20 +53,24 @@ func (a *Authority) Inquire(user, host, clientID string) *Inquiry {
 
 // Inquire begins an inquiry for a peer that has logged in.
 func (a *Access) Inquire() *Inquiry {
-	i := &Inquiry{Access: a, Decision: Decision{Refused: a.enter()}}
+	return &Inquiry{Access: a, Decision: Decision{Refused: a.enter(), Login: a.describeLogin()}}
+}
+
+// describeLogin says what a login source has given to the peer; it is empty without one.
+func (a *Access) describeLogin() string {
 	l := a.principal.login
 	if l == nil {
-		return i
+		return ""
 	}
-	i.Login = fmt.Sprintf("source '%s' admits '%s'", l.source, NameInBans(a.User()))
+	text := fmt.Sprintf("source '%s' admits '%s'", l.source, NameInBans(a.User()))
 	switch r := l.terms.Load().rights; {
 	case r == nil:
+		return text
 	case len(r.Roles) == 0:
-		i.Login += " without a role"
+		return text + " without a role"
 	default:
-		i.Login += " with the roles '" + strings.Join(r.Roles, "', '") + "'"
+		return text + " with the roles '" + strings.Join(r.Roles, "', '") + "'"
 	}
-	return i
 }
 
 // Refuse decides against it for a reason of the caller's.
@@ -167,7 +171,7 @@ func (p *permission) byName(field, name string, pick func(expressions) expressio
 	name = resourceName(name)
 	switch own := pick(p.plain().expressions)(name); {
 	case !pick(p.expressions)(name):
-		return fmt.Sprintf("the source's service allows %s for '%s'", field, name)
+		return fmt.Sprintf("the source allows %s for '%s'", field, name)
 	case own && p.rights != nil:
 		return fmt.Sprintf("a %s scope of the token matches '%s'", field, name)
 	case own:
@@ -190,7 +194,7 @@ func (i *Inquiry) byTopic(p *permission, q *question, exchange, subject string) 
 	}
 	switch {
 	case p.rights.isDelegated():
-		return fmt.Sprintf("the source's service allows '%s'", subject)
+		return fmt.Sprintf("the source allows '%s'", subject)
 	case p.rights != nil:
 		return fmt.Sprintf("a scope of the token covers '%s'", subject)
 	}

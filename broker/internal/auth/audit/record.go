@@ -20,7 +20,8 @@ const Hidden = "[hidden]"
 // cut off, and the password in a URL.
 var secrets = regexp.MustCompile(`e[yw][\w-]{12,}\.e[yw][\w-]{8,}[\w.-]*|\bey[Jj][\w-]{17,}[\w.-]*|//[^/:@\s"]*:[^/@\s"]+@`)
 
-func withoutSecrets(text string) string {
+// WithoutSecrets returns a text with Hidden in the place of tokens and of passwords in URLs.
+func WithoutSecrets(text string) string {
 	if !strings.Contains(text, "ey") && !strings.Contains(text, ".ew") && !strings.Contains(text, "@") {
 		return text
 	}
@@ -47,14 +48,14 @@ func encodeValue(value any) []byte {
 		if len(text) > maxTextBytes {
 			text = text[:maxTextBytes] + "…"
 		}
-		encoded, _ := json.Marshal(withoutSecrets(text)) // every text has an encoding
+		encoded, _ := json.Marshal(WithoutSecrets(text)) // every text has an encoding
 		return encoded
 	}
 	encoded, err := json.Marshal(value)
 	if len(encoded) > maxValueBytes {
 		return encodeValue("[too long]")
 	}
-	if encoded = []byte(withoutSecrets(string(encoded))); err != nil || !json.Valid(encoded) {
+	if encoded = []byte(WithoutSecrets(string(encoded))); err != nil || !json.Valid(encoded) {
 		return encodeValue(Hidden)
 	}
 	return encoded

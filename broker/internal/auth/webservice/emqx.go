@@ -117,11 +117,11 @@ func expiryOf(value any) (time.Time, error) {
 		return time.Time{}, nil
 	}
 	number, _ := value.(json.Number)
-	seconds, err := number.Int64()
+	seconds, err := number.Float64()
 	if err != nil || seconds < 0 || seconds > maxExpiry {
 		return time.Time{}, auth.Refusal("expire_at in the service's answer is no number of seconds since 1970")
 	}
-	return time.Unix(seconds, 0), nil
+	return time.Unix(int64(seconds), 0), nil
 }
 
 // misdirected are statuses that are likely to be about the broker's own key or URL. A refused topic ends stored subscriptions, so these

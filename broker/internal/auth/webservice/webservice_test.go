@@ -146,7 +146,7 @@ func TestEMQXRequestsKeepValuesApart(t *testing.T) {
 	s, _ := newSource(t, "headers: [{name: authorization, valueFile: key}], "+emqxDialect, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		requests <- fmt.Sprintf("%s %s %s %s %s", r.Method, r.RequestURI, r.Header.Get("Authorization"), r.Header.Get("Content-Type"), body)
-		fmt.Fprint(w, `{"result": "allow", "expire_at": 1900000000, "client_attrs": {"site": "a"}, "acl": {"pub": ["t"]}}`)
+		fmt.Fprint(w, `{"result": "allow", "expire_at": 1900000000.5, "client_attrs": {"site": "a"}, "acl": {"pub": ["t"]}}`)
 	})
 	c := ann
 	c.User, c.ClientID = `","p":"${password}`, "a/b?c"

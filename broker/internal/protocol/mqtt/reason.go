@@ -71,7 +71,7 @@ func publishReason(err error) packet.ReasonCode {
 	switch r := reasonOf(err); {
 	case packet.TypePuback.Knows(r):
 		return r
-	case r == packet.ServerUnavailable: // a queue is full, or the disk
+	case r == packet.ServerUnavailable && !errors.Is(err, auth.ErrBusy): // a queue is full, or the disk
 		return packet.QuotaExceeded
 	}
 	return packet.Failure
