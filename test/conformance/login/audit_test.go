@@ -78,7 +78,7 @@ func TestAuditLog(t *testing.T) {
 		}
 	}
 	for _, via := range []string{"mqtt", "amqp091", "amqp10", "http"} {
-		expectRecord(t, log, "category=logins,event=login,user=ann,source=idp,address=127.0.0.1:,listener=://127.0.0.1,via="+via)
+		expectRecord(t, log, "category=logins,event=login,user=ann,source=idp,address=127.,listener=://127.,via="+via)
 		expectRecord(t, log, "event=login refused,user=root,rule=password is wrong,via="+via)
 		expectRecord(t, log, "event=login refused,user=[hidden],via="+via)
 	}

@@ -91,7 +91,7 @@ func TestBanInEveryProtocol(t *testing.T) {
 }
 
 func TestFlappingBansOnlyItsClient(t *testing.T) {
-	b := start(t, "  - {name: open, anonymous: {}}\n  flapping: {maxDisconnects: 2, banSeconds: 3}")
+	b := start(t, "  - {name: open, anonymous: {}}\n  flapping: {maxDisconnects: 2}")
 	root := b.adminAs("root", "secret")
 	bans := func() []object.BanSpec { return process.Must(root.Bans(b.Soon())) }
 	for range 4 * b.Nodes() { // each connection is taken over
@@ -104,11 +104,16 @@ func TestFlappingBansOnlyItsClient(t *testing.T) {
 		}
 		return code == banned
 	})
-	if all := bans(); len(all) != 1 || all[0].Name() != "client=pump,user=anonymous,network=127.0.0.1/32" || !all[0].Automatic {
-		t.Errorf("the bans are %+v", all)
+	all := bans()
+	if len(all) != 1 || all[0].Name() != "client=pump,user=anonymous,network=127.0.0.1/32" || !all[0].Automatic {
+		t.Fatalf("the bans are %+v", all)
 	}
 	if _, code := b.connect(&paho.Connect{CleanStart: true, ClientID: "pump", Username: "root", Password: []byte("secret")}); code != success {
 		t.Errorf("another user with that client id gets %#x", code)
 	}
+	eventually(t, "the ban is shortened", func() bool { // a slow request would bring an expiry in the past
+		all[0].Expires = time.Now().Add(time.Second)
+		return root.Ban(b.Soon(), all[0]) == nil
+	})
 	eventually(t, "the ban is deleted", func() bool { return len(bans()) == 0 })
 }
