@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 )
 
-// openAudit opens the audit log, before the first change that a start makes.
+// openAudit opens the audit log, when a member knows its name, and before the first change that a start makes.
 func (s *Server) openAudit(context.Context) error {
 	log, err := audit.Open(audit.Options{Config: s.options.Config.Audit, Node: s.hub.Node().NodeName(), Stdout: os.Stdout, Logger: s.logger})
 	s.audit.Store(log)

@@ -105,6 +105,9 @@ func TestAuditLog(t *testing.T) {
 	} {
 		expectRecord(t, log, want)
 	}
+	if b.Nodes() > 1 {
+		expectRecord(t, log, "event=log opened,node=turnstone@b")
+	}
 	t.Log(log)
 }
 
