@@ -107,6 +107,8 @@ type LDAPSource struct {
 	// BindDN is the account that searches. Without it, users are searched anonymously, and their groups with their own login.
 	BindDN           string `json:"bindDN,omitempty"`
 	BindPasswordFile string `json:"bindPasswordFile,omitempty"`
+	// BindPassword stands in for the file where another broker's configuration has the password itself. It is never written or shown.
+	BindPassword string `json:"-"`
 
 	// UserDN is the name with which a user binds, such as uid=%u,ou=people,dc=example,dc=org or %u@example.org.
 	UserDN string `json:"userDN,omitempty"`

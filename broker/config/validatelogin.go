@@ -34,6 +34,13 @@ func (c Config) validateLoginSources() (all []error) {
 	return all
 }
 
+// Check returns the errors in a source's settings, except in its name and its listeners, which depend on the rest of the configuration.
+func (s *LoginSource) Check() []error {
+	var errs problems
+	s.validate(&errs)
+	return errs
+}
+
 func (s *LoginSource) validate(errs *problems) {
 	kinds := 0
 	for _, isSet := range []bool{s.Internal != nil, s.Anonymous != nil, s.Token != nil, s.LDAP != nil, s.HTTP != nil, s.Certificate != nil} {
@@ -152,7 +159,7 @@ func (l *LDAPSource) validate(errs *problems) {
 			errs.add("ldap.tls: %q would not use it: write ldaps, or set ldap.startTLS", raw)
 		}
 	}
-	errs.addIf((l.BindDN == "") != (l.BindPasswordFile == ""), "ldap.bindDN: it and bindPasswordFile belong together")
+	errs.addIf((l.BindDN == "") != (l.BindPasswordFile+l.BindPassword == ""), "ldap.bindDN: it and bindPasswordFile belong together")
 	errs.addIf(l.UserDN == "" && l.UserBase == "", "ldap.userBase: set it to search for users, or userDN to bind without a search")
 	errs.addIf(l.UserDN != "" && !strings.Contains(l.UserDN, "%u"), "ldap.userDN: must have %u, which stands for the user's name")
 	errs.addIf(l.UserFilter != "" && !strings.Contains(l.UserFilter, "%u"), "ldap.userFilter: must have %u, which stands for the user's name")

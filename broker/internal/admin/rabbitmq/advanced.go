@@ -82,13 +82,20 @@ func (i *importer) readArguments(variable string) error {
 var confKeys = map[string]string{
 	"tcp_listeners": "listeners.tcp", "ssl_listeners": "listeners.ssl", "tcp_config": "tcp", "ssl_config": "ssl",
 	"num_tcp_acceptors": "num_acceptors.tcp", "num_ssl_acceptors": "num_acceptors.ssl", "local_path": "local.path",
+	"extra_scopes_source": "additional_scopes_key",
+}
+
+// confSections are the applications that rabbitmq.conf does not call by the rest of their names.
+var confSections = map[string]string{
+	"rabbitmq_auth_backend_oauth2": oauthRoot, "rabbitmq_auth_backend_http": "auth_http", "rabbitmq_auth_backend_ldap": "auth_ldap",
+	"rabbitmq_auth_backend_cache": "auth_cache", "rabbitmq_web_dispatch": "http_dispatch",
 }
 
 // putTerm adds a setting of an application. It replaces the whole earlier value, also a list.
 func (i *importer) putTerm(place func(term) string, application, key string, value term) {
-	key = cmp.Or(confKeys[key], key)
+	key = cmp.Or(confKeys[key], queryKeys[key], key)
 	if application != "rabbit" {
-		key = strings.TrimPrefix(application, "rabbitmq_") + "." + key
+		key = cmp.Or(confSections[application], strings.TrimPrefix(application, "rabbitmq_")) + "." + key
 	}
 	i.settings.clear(key)
 	switch {
@@ -97,6 +104,18 @@ func (i *importer) putTerm(place func(term) string, application, key string, val
 		for _, name := range value.items {
 			i.settings.put(place(name), key+"."+name.text, "true")
 		}
+	case strings.HasPrefix(key, "auth_ldap.queries."):
+		i.settings = append(i.settings, &setting{key: key, at: place(value), term: &value})
+	case strings.HasSuffix(key, "_bind") && value.kind == tuple && len(value.items) == 2:
+		i.settings.put(place(value), key+".user_dn", value.items[0].plain())
+		i.settings.put(place(value), key+".password", value.items[1].plain())
+	case key == "auth_cache.cached_backend":
+		i.settings.put(place(value), key, value.plain())
+	case key == oauthRoot+".key_config":
+		for _, name := range []string{"signing_keys", "algorithms", "jwks_url", "https"} {
+			i.settings.clear(oauthRoot + "." + name)
+		}
+		i.flatten(place, oauthRoot, value)
 	default:
 		i.flatten(place, key, value)
 	}
@@ -104,6 +123,13 @@ func (i *importer) putTerm(place func(term) string, application, key string, val
 
 // flatten adds a value as settings: KEY.NAME for the pairs of a list, and KEY.NUMBER for other items.
 func (i *importer) flatten(place func(term) string, key string, value term) {
+	if strings.Contains(key, ".scope_aliases.") && value.kind == list {
+		var scopes []string
+		for _, item := range value.items {
+			scopes = append(scopes, item.text)
+		}
+		value = term{text: strings.Join(scopes, " "), line: value.line}
+	}
 	positional := strings.Contains(key, "listeners.") || strings.HasSuffix(key, "auth_backends") // their tuples are no pairs
 	if name, inner, ok := value.pair(); ok && !positional {
 		i.flatten(place, key+"."+cmp.Or(confKeys[name], name), inner)

@@ -48,6 +48,7 @@ var (
 	assignment = regexp.MustCompile(`^([\w.\\-]+)\s*=\s*(.*)$`)
 	inclusion  = regexp.MustCompile(`^include\s+([^=#]+?)\s*(#.*)?$`)
 	quoted     = regexp.MustCompile(`^'(.*)'\s*(#.*)?$`)
+	block      = regexp.MustCompile(`(?m)^[ \t]*[\w.\\-]+[ \t]*=[ \t]*'''[ \t]*\n(?s:.*?)'''`)
 	reference  = regexp.MustCompile(`\$\(\s*([^()\s]+)\s*\)`)
 )
 
@@ -64,7 +65,7 @@ func (i *importer) readSettings(path string, depth int) error {
 	if strings.HasSuffix(path, ".config") || erlangBegin.MatchString(text) {
 		return i.readTerms(path, text)
 	}
-	return eachLine(path, text, func(at, line string) error {
+	return eachLine(path, block.ReplaceAllStringFunc(text, foldBlock), func(at, line string) error {
 		if m := inclusion.FindStringSubmatch(line); m != nil {
 			return i.include(path, m[1], depth)
 		}
@@ -73,12 +74,19 @@ func (i *importer) readSettings(path string, depth int) error {
 			return fmt.Errorf("want KEY = VALUE")
 		}
 		value, err := i.valueOf(m[2])
-		if err != nil {
+		if isEmptyPrefix := strings.HasSuffix(m[1], ".scope_prefix") && strings.HasPrefix(m[2], "''"); err != nil && !isEmptyPrefix {
 			return fmt.Errorf("%s: %w", m[1], err)
 		}
 		i.settings.put(at, strings.ReplaceAll(m[1], `\.`, "."), value)
 		return nil
 	})
+}
+
+// foldBlock puts an assignment whose value has several lines between triple quotes on its first line. Carriage returns, which readText
+// leaves nowhere else, stand for the value's line ends.
+func foldBlock(text string) string {
+	key, value, _ := strings.Cut(strings.TrimSuffix(text, "'''"), "'''")
+	return key + "'" + strings.ReplaceAll(strings.TrimSpace(value), "\n", "\r") + "'" + strings.Repeat("\n", strings.Count(text, "\n"))
 }
 
 // include reads the files of a pattern, which is relative to the file that has it.
@@ -104,7 +112,7 @@ func (i *importer) include(from, pattern string, depth int) error {
 // valueOf returns a value without its quotes or its comment, and with the values of the variables that it names as $(NAME).
 func (i *importer) valueOf(text string) (value string, err error) {
 	if m := quoted.FindStringSubmatch(text); m != nil {
-		value = m[1]
+		value = lineEnds.Replace(m[1])
 	} else {
 		value, _, _ = strings.Cut(text, "#")
 		value = strings.TrimSpace(value)

@@ -1,7 +1,6 @@
 package rabbitmq
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -9,8 +8,7 @@ import (
 
 // logins applies the settings about how clients log in.
 func (i *importer) logins() {
-	i.backends("auth_backends")
-	i.backends("http_dispatch.auth_backends")
+	i.backends()
 	i.certificateLogin(i.mechanisms())
 	i.anonymousLogin()
 	for _, r := range switches {
@@ -33,33 +31,9 @@ var switches = []rule{
 	{"proxy_protocol", nameProxies},
 	{"mqtt.proxy_protocol", nameProxies},
 	{"web_mqtt.proxy_protocol", nameProxies},
-	{"management.disable_basic_auth", "the admin API takes passwords, and no tokens: remove the setting, or the plug-in rabbitmq_management"},
+	{"management.disable_basic_auth", "the admin API takes tokens, but always the passwords of administrators too: remove the setting, and keep other passwords out with http_dispatch.auth_backends.1 = oauth2"},
 	{"management.restrictions.operator_policy_changes.disabled", "every administrator can change operator policies: remove the setting"},
 	{"management.require_auth_for_api_reference", "the description of the admin API needs no login: remove the setting"},
-}
-
-// backends accepts a chain in which the broker's own users have their own permissions. Other members only admit more users.
-func (i *importer) backends(name string) {
-	found := i.settings.takeAll(name)
-	internal := func(s *setting) bool {
-		return s != nil && strings.TrimPrefix(s.value, "rabbit_auth_backend_") == "internal"
-	}
-	sufficient := slices.ContainsFunc(found, func(s *setting) bool {
-		member, split := strings.CutSuffix(s.key, ".authn")
-		if authz := found.find(member + ".authz"); split && authz != nil {
-			return internal(s) && internal(authz)
-		}
-		return internal(s) && !strings.HasSuffix(s.key, ".authz")
-	})
-	for _, s := range found {
-		switch {
-		case internal(s) && sufficient:
-		case sufficient:
-			i.skip(s, "login backends are not imported: the users of this one cannot log in until auth.sources has it")
-		case !internal(s) || len(found) == 1:
-			i.refuse(s, "login backends are not imported: write them as auth.sources, and use the backend internal here")
-		}
-	}
 }
 
 // mechanisms checks that passwords are allowed, and returns the setting that allows certificates in their place, if any.

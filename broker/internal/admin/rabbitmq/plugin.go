@@ -21,6 +21,7 @@ var builtIn = map[string]string{
 	pluginManagement: "http", pluginMQTT: "mqtt", pluginWebMQTT: "ws", pluginPrometheus: "metrics",
 	"rabbitmq_management_agent": "", "rabbitmq_web_dispatch": "", "rabbitmq_amqp1_0": "", "rabbitmq_auth_mechanism_ssl": "",
 	"rabbitmq_consistent_hash_exchange": "", "rabbitmq_random_exchange": "", "rabbitmq_delayed_message_exchange": "",
+	"rabbitmq_auth_backend_oauth2": "", "rabbitmq_auth_backend_http": "", "rabbitmq_auth_backend_ldap": "", "rabbitmq_auth_backend_cache": "",
 }
 
 // BuiltIn reports whether the broker has the features of a plug-in, and returns the scheme of its listener, if it has one.

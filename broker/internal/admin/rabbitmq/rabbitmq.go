@@ -7,6 +7,7 @@ package rabbitmq
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -44,7 +45,8 @@ type Imported struct {
 	// Skipped are the settings that were not applied, Translated are applied with a difference.
 	Skipped, Translated []client.Skipped
 
-	keys map[string]any // a tree, as in the broker's file
+	keys    map[string]any // a tree, as in the broker's file
+	sources []config.LoginSource
 }
 
 // Import reads a configuration. The error names every setting that is invalid, or that restricts access and cannot be applied.
@@ -67,6 +69,9 @@ func (m *Imported) Render() ([]byte, error) {
 	if m.First.PasswordFile != "" {
 		m.set("auth.bootstrapUsers", []config.BootstrapUser{m.First})
 	}
+	if len(m.sources) > 0 {
+		m.set("auth.sources", m.sources)
+	}
 	return yaml.Marshal(m.keys)
 }
 
@@ -78,6 +83,9 @@ func (m *Imported) Over(c config.Config) (config.Config, error) {
 	}
 	if c, err = c.Overlay(text); err == nil && m.First.Password != "" {
 		c.Auth.BootstrapUsers = []config.BootstrapUser{m.First}
+	}
+	if len(m.sources) > 0 {
+		c.Auth.Sources = m.sources // with the passwords that the text lacks
 	}
 	return c, err
 }
@@ -112,11 +120,19 @@ type importer struct {
 }
 
 func (i *importer) skip(what any, format string, args ...any) {
-	i.out.Skipped = append(i.out.Skipped, client.Skipped{What: fmt.Sprint(what), Why: fmt.Sprintf(format, args...)})
+	i.out.Skipped = withItem(i.out.Skipped, what, fmt.Sprintf(format, args...))
 }
 
 func (i *importer) translate(what any, format string, args ...any) {
-	i.out.Translated = append(i.out.Translated, client.Skipped{What: fmt.Sprint(what), Why: fmt.Sprintf(format, args...)})
+	i.out.Translated = withItem(i.out.Translated, what, fmt.Sprintf(format, args...))
+}
+
+// withItem adds an item to a report once, although several login sources may read its setting.
+func withItem(report []client.Skipped, what any, why string) []client.Skipped {
+	if item := (client.Skipped{What: fmt.Sprint(what), Why: why}); !slices.Contains(report, item) {
+		return append(report, item)
+	}
+	return report
 }
 
 // fail reports an invalid setting.

@@ -98,6 +98,22 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
+func TestPasswordOfTheDirectory(t *testing.T) {
+	s := sourceOf(t, "auth_backends.1 = ldap\nauth_ldap.servers.1 = a\nauth_ldap.user_dn_pattern = cn=${username}\n"+
+		"auth_ldap.other_bind.user_dn = cn=broker\nauth_ldap.other_bind.password = hidden\n")
+	m, err := Import(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c, err := m.Over(config.Default()); err != nil || c.Auth.Sources[0].LDAP.BindPassword != "hidden" {
+		t.Errorf("the broker does not get the password; error %v", err)
+	}
+	s.Copied = true
+	if got := describe(t, s); strings.Contains(got, "hidden") || strings.Count(got, bindPasswordFile) != 2 {
+		t.Errorf("the printed configuration and its report must name a file instead: %s", got)
+	}
+}
+
 func TestNoFileIsReadUnlessNamed(t *testing.T) {
 	s := sourceOf(t, "heartbeat = 5\n")
 	t.Chdir(s.Dir)
@@ -109,6 +125,7 @@ func TestNoFileIsReadUnlessNamed(t *testing.T) {
 func FuzzImport(f *testing.F) {
 	f.Add("listeners.tcp.a = ::1:5672\nvm_memory_high_watermark.absolute = 1GiB\n")
 	f.Add(`[{rabbit, [{tcp_listeners, [{{127,0,0,1}, 5672}]}, {default_user, <<"a">>}, {x, #{a => 'b'}}]}].`)
+	f.Add("auth_backends.1 = ldap\nauth_ldap.servers.1 = a\nauth_ldap.user_dn_pattern = cn=${username}\nauth_ldap.queries.tags = [{management, {in_group, \"cn=a\"}}]")
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "include") || strings.Contains(text, "definitions") { // they would name files of the machine
 			return

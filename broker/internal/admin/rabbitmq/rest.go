@@ -16,7 +16,7 @@ var always = map[string]string{
 }
 
 const (
-	ownUsers     = "login backends are not imported: write them as auth.sources"
+	noBackend    = "no entry of auth_backends with this backend is in force"
 	noProtocol   = "the broker does not speak this protocol"
 	ownClusters  = "the broker forms clusters in its own way, and this node runs alone: see turnstone members"
 	inDefinition = "put it into the definitions"
@@ -37,8 +37,9 @@ var harmless = []rule{
 	{"definitions.", "local definitions are imported at every start"},
 	{"password_hashing_module", "new passwords are hashed with Argon2id, and imported hashes stay valid"},
 	{"credential_validator.", "there are no rules for passwords"},
-	{"auth_ldap.", ownUsers}, {"auth_http.", ownUsers}, {"auth_oauth2.", ownUsers}, {"auth_cache.", ownUsers},
-	{"auth_backend_", ownUsers}, {"management.oauth_", ownUsers}, {"trust_store.", "the plug-in is not enabled"},
+	{"auth_ldap.", noBackend}, {"auth_http.", noBackend}, {"auth_oauth2.", noBackend}, {"auth_backend_", noBackend},
+	{"auth_cache.", "only cache_ttl applies, to a cached backend ldap or http; refusals are remembered for a few seconds"},
+	{"management.oauth_", "the web page's login is not imported: see auth.sources"}, {"trust_store.", "the plug-in is not enabled"},
 	{"anonymous_login_pass", noAnonymous}, {"mqtt.default_", noAnonymous}, {"amqp1_0.", "AMQP 1.0 is built in, without this setting"},
 	{"track_auth_attempt_source", "the log has the address of each failed login"},
 	{"ssl_cert_login_", "certificates replace no password"},

@@ -1,6 +1,7 @@
 package rabbitmq
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 type setting struct {
 	key, value string
 	at         string // FILE:LINE, or the variable
+	term       *term  // of a query in advanced.config
 	taken      bool   // a step has dealt with it
 }
 
@@ -71,6 +73,28 @@ func (l settings) takeAll(name string) (out settings) {
 		if s.within(name) {
 			s.taken = true
 			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// takeList is takeAll in the order of the numbers behind the name.
+func (l settings) takeList(name string) settings {
+	position := func(s *setting) int {
+		number, _, _ := strings.Cut(strings.TrimPrefix(s.key, name+"."), ".")
+		n, _ := strconv.Atoi(number) // items with names keep their order
+		return n
+	}
+	out := l.takeAll(name)
+	slices.SortStableFunc(out, func(a, b *setting) int { return cmp.Compare(position(a), position(b)) })
+	return out
+}
+
+// values returns the items of a list.
+func (l settings) values() (out []string) {
+	for _, s := range l {
+		if s.value != none {
+			out = append(out, s.value)
 		}
 	}
 	return out
