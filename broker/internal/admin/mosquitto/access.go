@@ -76,17 +76,11 @@ func (i *importer) add(kind object.Kind, vhost, name string, spec any) {
 func (i *importer) admitAnonymous() {
 	named := i.listeners[0].at != "" || i.listeners[0].used
 	admitted := *cmp.Or(i.anonymous, new(!named))
-	open := 0 // listeners
-	for _, l := range i.listeners {
-		if l.admitsAnonymous(admitted, i.perListener && named) {
-			open++
-		}
-	}
-	admitted = admitted || open > 0
-	switch {
+	open := slices.DeleteFunc(slices.Clone(i.listeners), func(l *listener) bool { return !l.admitsAnonymous(admitted, i.perListener && named) })
+	switch admitted = len(open) > 0; {
 	case !admitted:
-	case open < len(i.listeners):
-		i.skip("allow_anonymous", "it is the same for all listeners, and one lacks it: clients without a user name are refused")
+	case len(open) < len(i.listeners) && differ(i.accessFiles):
+		i.skip("allow_anonymous", "clients without a user name are refused, since they would get the rights of other listeners: use one acl_file")
 		admitted = false
 	case i.users[anonymousUser] != nil:
 		i.skip("allow_anonymous", "clients without a user name are refused, since they would have the rights of user %q: rename that user", anonymousUser)
@@ -99,6 +93,13 @@ func (i *importer) admitAnonymous() {
 		}
 		return
 	}
+	if i.restrictsTopics() || len(i.clientIDPrefixes) > 0 {
+		i.userOf(anonymousUser, "").rules = i.anonymousRules
+	}
+	if len(open) < len(i.listeners) {
+		i.admitAnonymousOn(open)
+		return
+	}
 	i.out.Config.Auth.Anonymous = "always"
 	if len(i.passwordFiles) == 0 {
 		i.out.Config.Auth.UnknownUsers = config.UnknownUsersAnonymous
@@ -106,9 +107,41 @@ func (i *importer) admitAnonymous() {
 			i.translate("allow_anonymous", "without a password_file, a client with the name of no user has the rights of one without a name, and %%u does not stand for its name")
 		}
 	}
-	if i.restrictsTopics() || len(i.clientIDPrefixes) > 0 {
-		i.userOf(anonymousUser, "").rules = append(i.userOf(anonymousUser, "").rules, i.anonymousRules...)
+}
+
+// admitAnonymousOn admits clients without a name on some listeners, and on no other.
+func (i *importer) admitAnonymousOn(open []*listener) {
+	c, source := &i.out.Config, config.LoginSource{Name: anonymousUser, Anonymous: &struct{}{}}
+	c.Auth.Anonymous, i.open = "never", open
+	for _, l := range open {
+		if slices.Contains(c.Listeners, l.url()) {
+			source.Listeners = append(source.Listeners, l.url())
+		}
 	}
+	if len(source.Listeners) == 0 { // it would mean all
+		return
+	}
+	c.Auth.Sources = append(c.Auth.Sources, source)
+	i.translate("allow_anonymous", "on %s, a client that sends a user name needs that user's password", strings.Join(source.Listeners, " and "))
+	hasRules := func(l *listener) bool { return l.hasRules }
+	rulesAreElsewhere := i.perListener && count(open, hasRules) == 0 && count(i.listeners, hasRules) == len(i.accessFiles)
+	if rulesAreElsewhere && len(i.accessFiles) > 0 && i.lostTopicRules == "" {
+		i.userOf(anonymousUser, "").rules = []rule{{filter: "#", read: true, write: true}, {filter: "$SYS/#", read: true}}
+	}
+}
+
+func count(listeners []*listener, holds func(*listener) bool) (n int) {
+	for _, l := range listeners {
+		if holds(l) {
+			n++
+		}
+	}
+	return n
+}
+
+// differ reports whether options name different files.
+func differ(files []directive) bool {
+	return slices.ContainsFunc(files, func(d directive) bool { return d.value != files[0].value })
 }
 
 func (i *importer) userOf(name, at string) *user {

@@ -34,6 +34,8 @@ type listener struct {
 	needsClient     bool  // certificates of clients are required
 	anonymous       bool  // allow_anonymous true is among its options
 	ownAnonymous    *bool // listener_allow_anonymous, which overrides allow_anonymous; nil unless it is set
+	hasPasswords    bool  // password_file is among its options
+	hasRules        bool  // acl_file is among its options
 	identity        bool  // use_identity_as_username
 	maxConnections  int
 	maxQoS          *uint8 // nil unless it is set
@@ -115,7 +117,10 @@ func (l *listener) admitsAnonymous(allowed, perListener bool) bool {
 	if l.ownAnonymous != nil {
 		return *l.ownAnonymous
 	}
-	return allowed && (l.anonymous || !perListener)
+	if perListener {
+		return l.anonymous
+	}
+	return allowed
 }
 
 func (l *listener) scheme() string {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -61,6 +60,7 @@ type importer struct {
 	certificates map[string]config.ListenerCertificate // by scheme
 
 	listeners []*listener // the first is the default one, which is there only if options or the lack of others ask for it
+	open      []*listener // those that admit clients without a name, if others do not
 	bridges   []bridge
 
 	anonymous                    *bool // nil unless it is set
@@ -111,10 +111,13 @@ func (i *importer) unapplied() (out []client.Skipped) {
 	}
 	add(i.lostRestriction != "", i.lostRestriction, "use one password_file, one acl_file and one cafile for all listeners, with TLS in the broker itself")
 	add(i.nameIsClientID, "use_username_as_clientid", "remove it, and write %u in place of %c in the acl_file")
-	differ := func(files []directive) bool {
-		return len(files) > 0 && (len(files) < len(i.listeners) || slices.ContainsFunc(files, func(d directive) bool { return d.value != files[0].value }))
+	// An open listener without a file restricts no one, so the file of the other listeners takes no restriction away.
+	uneven := func(files []directive, lacks func(*listener) bool) bool {
+		return len(files) > 0 && (len(files)+count(i.open, lacks) < len(i.listeners) || differ(files))
 	}
-	add(i.perListener && (differ(i.passwordFiles) || differ(i.accessFiles)), "per_listener_settings", "give all listeners the same password_file and acl_file")
+	passwords := uneven(i.passwordFiles, func(l *listener) bool { return !l.hasPasswords })
+	rules := uneven(i.accessFiles, func(l *listener) bool { return !l.hasRules })
+	add(i.perListener && (passwords || rules), "per_listener_settings", "give all listeners the same password_file and acl_file")
 	return out
 }
 

@@ -182,5 +182,21 @@ func TestPlugins(t *testing.T) {
 	}
 }
 
+func TestAnonymousPerListener(t *testing.T) {
+	const open, closed = "per_listener_settings true\nlistener 1\nallow_anonymous true\n", "listener 2\nallow_anonymous false\n"
+	const source, all = "- anonymous: {}\n    listeners:\n    - mqtt://:1\n    name:", `"filter":"#"`
+	for name, test := range map[string]importCase{
+		"one is open":          {open + closed, "", source, "always"},
+		"rules on both":        {open + "acl_file file\n" + closed + "acl_file file", "topic read t", `"filter":"t"`, all},
+		"rules on the other":   {open + closed + "acl_file file", "topic read t", all, `"filter":"t"`},
+		"rules for all":        {"listener 1\nlistener_allow_anonymous true\nlistener 2\nacl_file file", "topic read t", source, all},
+		"rules of a plug-in":   {open + "plugin /rights.so\n" + closed + "acl_file file", "", source, all},
+		"different rules":      {open + "acl_file " + os.DevNull + "\n" + closed + "acl_file file", "topic #", "use one acl_file", "sources"},
+		"open one is left out": {open + "psk_hint h\n" + closed, "", "anonymous: never", "sources"},
+	} {
+		test.run(t, name)
+	}
+}
+
 // hash is that of the password "secret".
 const hash = "$6$yuZETi3Yac25r8Vj$tZ9WHAdYfxFQl5UYafBCyBF65Q8Emlta0pXDEoN0VvF9ccOYbL1gehH7vJ819/2mIzovXbHbL6+WrALZa0bVTA=="

@@ -163,8 +163,10 @@ func (i *importer) other(d directive) bool {
 	case "listener_allow_anonymous":
 		i.listeners[len(i.listeners)-1].ownAnonymous = new(i.truth(d))
 	case "password_file":
+		i.listeners[len(i.listeners)-1].hasPasswords = true
 		i.passwordFiles = append(i.passwordFiles, d)
 	case "acl_file":
+		i.listeners[len(i.listeners)-1].hasRules = true
 		if len(i.accessFiles) > 0 && i.accessFiles[0].value != d.value {
 			i.skip(d.String(), "the ACL files of all listeners are joined: on each listener a user has the rights that it has on any")
 		}
@@ -173,7 +175,7 @@ func (i *importer) other(d directive) bool {
 		i.clientIDPrefixes = append(i.clientIDPrefixes, d)
 	case "per_listener_settings":
 		if i.perListener = i.truth(d); i.perListener {
-			i.skip(d.String(), "users and their rights are the same on all listeners")
+			i.translate(d.String(), "allow_anonymous applies to each listener, but users and their rights are the same on all")
 		}
 	case "use_identity_as_username":
 		i.listeners[len(i.listeners)-1].identity = i.truth(d)
@@ -218,7 +220,7 @@ func (i *importer) other(d directive) bool {
 func (i *importer) allowAnonymous(d directive) {
 	allowed := i.truth(d)
 	i.listeners[len(i.listeners)-1].anonymous = allowed
-	if i.anonymous != nil && *i.anonymous != allowed {
+	if i.anonymous != nil && *i.anonymous != allowed && !i.perListener {
 		i.skip(d.String(), "it is the same for all listeners: clients without a user name are refused")
 		allowed = false
 	}
