@@ -282,6 +282,9 @@ func addControllers(ctx context.Context, m ctrl.Manager, o options) error {
 	if brokers.Logs, err = lastLines(m); err != nil {
 		return err
 	}
+	if brokers.Issuer, err = broker.IssuerOf(m.GetConfig()); err != nil {
+		return err
+	}
 	if err := brokers.Setup(ctx, m); err != nil {
 		return fmt.Errorf("controller of MessageBroker: %w", err)
 	}

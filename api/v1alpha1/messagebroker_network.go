@@ -77,6 +77,11 @@ type NetworkPolicy struct {
 	// +listType=atomic
 	// +optional
 	AdminFrom []networkingv1.NetworkPolicyPeer `json:"adminFrom,omitempty"`
+	// LoginServers are the peers to which the broker may connect while a login source has a server; empty allows all.
+	// +kubebuilder:validation:MaxItems=64
+	// +listType=atomic
+	// +optional
+	LoginServers []networkingv1.NetworkPolicyPeer `json:"loginServers,omitempty"`
 }
 
 // NodePorts are ports of the cluster's nodes. The valid range is a setting of the cluster.

@@ -141,6 +141,13 @@ type MessageBrokerSpec struct {
 	// restart.
 	// +optional
 	Credentials *Credentials `json:"credentials,omitempty"`
+	// LoginSources admit clients that have no password in the broker, and are asked in their order. Changes, also of their Secrets,
+	// take effect without a restart.
+	// +kubebuilder:validation:MaxItems=32
+	// +listType=map
+	// +listMapKey=name
+	// +optional
+	LoginSources []LoginSource `json:"loginSources,omitempty"`
 	// Routes lead from Gateways to listeners of MQTT and AMQP.
 	// +kubebuilder:validation:MaxItems=4
 	// +listType=map

@@ -34,6 +34,11 @@ type RoleSpec struct {
 	// +kubebuilder:validation:items:MaxLength=255
 	// +listType=set
 	Users []string `json:"users,omitempty"`
+	// ServiceAccounts have the role, with or without a User. Their pods log in with their tokens.
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=atomic
+	// +optional
+	ServiceAccounts []ServiceAccountReference `json:"serviceAccounts,omitempty"`
 	// Priority decides between the topic rules of several roles: those of the highest are evaluated first, then those of the smaller name.
 	// +optional
 	Priority int32 `json:"priority,omitempty"`
@@ -62,6 +67,19 @@ type RoleSpec struct {
 	// +kubebuilder:validation:Enum=Retain;Delete
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
+}
+
+// ServiceAccountReference names service accounts.
+type ServiceAccountReference struct {
+	// Name of the service account; * stands for any text.
+	// +kubebuilder:validation:MaxLength=169
+	// +kubebuilder:validation:Pattern=`^[a-z0-9.*-]+$`
+	Name string `json:"name"`
+	// Namespace of the service account; unset, that of the Role.
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9-]+$`
+	// +optional
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // RoleRule allows topics, or denies them.

@@ -9,7 +9,9 @@ import (
 // +kubebuilder:validation:XValidation:rule="(has(self.name) ? [self.name] : []) == (has(oldSelf.name) ? [oldSelf.name] : [])",message="name cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="!(has(self.passwordSecretRef) && has(self.passwordHashSecretRef))",message="passwordSecretRef and passwordHashSecretRef exclude each other: a user has one password"
 // +kubebuilder:validation:XValidation:rule="!has(self.passwordRevision) || self.passwordRevision == 0 || !(has(self.passwordSecretRef) || has(self.passwordHashSecretRef))",message="passwordRevision is for generated passwords: change the Secret instead"
-// +kubebuilder:validation:XValidation:rule="!has(self.ownershipPolicy) || self.ownershipPolicy != 'Shared' || has(self.passwordSecretRef) || has(self.passwordHashSecretRef)",message="a Shared user needs passwordSecretRef: a generated password cannot be shared"
+// +kubebuilder:validation:XValidation:rule="!has(self.ownershipPolicy) || self.ownershipPolicy != 'Shared' || has(self.passwordSecretRef) || has(self.passwordHashSecretRef) || has(self.serviceAccountName)",message="a Shared user needs passwordSecretRef: a generated password cannot be shared"
+// +kubebuilder:validation:XValidation:rule="(has(self.serviceAccountName) ? [self.serviceAccountName] : []) == (has(oldSelf.serviceAccountName) ? [oldSelf.serviceAccountName] : [])",message="serviceAccountName cannot be changed: delete and recreate the object"
+// +kubebuilder:validation:XValidation:rule="!has(self.serviceAccountName) || !(has(self.name) || has(self.passwordSecretRef) || has(self.passwordHashSecretRef) || has(self.passwordRevision))",message="a service account has its own name and no password: remove name and the fields of passwords"
 type UserSpec struct {
 	// BrokerRef names the broker.
 	BrokerRef  BrokerReference `json:"brokerRef"`
@@ -20,6 +22,12 @@ type UserSpec struct {
 	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 255 && !self.contains('\u0000')",message="name must be at most 255 bytes of UTF-8 without NUL"
 	// +optional
 	Name string `json:"name,omitempty"`
+	// ServiceAccountName names a service account of this namespace, whose pods log in as the user with their tokens. The user has no
+	// password, and its name in the broker is system:serviceaccount:NAMESPACE:NAME.
+	// +kubebuilder:validation:MaxLength=169
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`
+	// +optional
+	ServiceAccountName string `json:"serviceAccountName,omitempty"`
 	// PasswordSecretRef names the Secret with the password. Unset, a password is generated and stored in the Secret
 	// NAME-user-credentials. A changed password takes effect without a restart.
 	// +optional
@@ -149,7 +157,12 @@ func (o *User) BrokerName() string { return o.Spec.BrokerRef.Name }
 func (o *User) Reference() BrokerReference { return o.Spec.BrokerRef }
 
 // NameInBroker implements Topology.
-func (o *User) NameInBroker() string { return nameOr(o.Spec.Name, o) }
+func (o *User) NameInBroker() string {
+	if o.Spec.ServiceAccountName != "" {
+		return ServiceAccountUser(o.Namespace, o.Spec.ServiceAccountName)
+	}
+	return nameOr(o.Spec.Name, o)
+}
 
 // Deletion implements Topology.
 func (o *User) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }

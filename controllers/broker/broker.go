@@ -61,6 +61,8 @@ type Reconciler struct {
 	// Foreign reports changes of Secrets that users bring.
 	Foreign *foreign.Secrets
 	Now     func() time.Time
+	// Issuer returns the issuer of the cluster's service accounts; see IssuerOf.
+	Issuer func(context.Context) (resource.Issuer, error)
 	// Logs returns the last line that a container of a pod has logged; nil if logs are not read.
 	Logs func(ctx context.Context, pod types.NamespacedName, container string) (string, error)
 

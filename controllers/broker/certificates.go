@@ -369,6 +369,9 @@ func (s *scope) dropCertificate(ctx context.Context) error {
 
 // referenced returns the Secrets of users that a broker reads.
 func referenced(b *v1alpha1.MessageBroker) (names []string) {
+	for _, f := range resource.LoginFiles(b) {
+		names = append(names, f.Secret)
+	}
 	if b.Spec.Backup != nil && b.Spec.Backup.S3.SecretName != "" {
 		names = append(names, b.Spec.Backup.S3.SecretName)
 	}

@@ -31,8 +31,9 @@ func configuration(ctx context.Context, s *scope) (wait, error) {
 	if err != nil {
 		return wait{}, err
 	}
+	s.issuer.AddTo(m)
 	s.text, s.content = m.Data[resource.ConfigFile], contentHash(m.Data)
-	accepted, err := json.Marshal(acceptedSpec{s.broker.Spec.Configuration, s.broker.Spec.InheritedMetadata})
+	accepted, err := json.Marshal(acceptedSpec{s.broker.Spec.Configuration, s.broker.Spec.InheritedMetadata, s.broker.Spec.LoginSources})
 	if err != nil {
 		return wait{}, err
 	}
@@ -113,7 +114,7 @@ func (s *scope) confirm(ctx context.Context, c *adminapi.Client) error {
 // hand sends the configuration to a broker that has another one, which applies live keys at once: the kubelet
 // updates its file in a minute or two, and the next start reads that file.
 func (s *scope) hand(ctx context.Context, c *adminapi.Client, state adminapi.ConfigState) (adminapi.ConfigState, error) {
-	if state.Content == s.content || len(state.Pending) > 0 {
+	if state.Content == s.content || len(state.Pending) > 0 || namesNewFiles(state, s.config) {
 		return state, nil
 	}
 	taken, err := c.TakeConfig(ctx, s.text)

@@ -38,6 +38,9 @@ type scope struct {
 	adminPassword    string         // from the Secret, by credentials
 	binding          *corev1.Secret // of the default user, by credentials
 
+	issuer     resource.Issuer   // of service accounts, by acceptSpec; zero if the broker admits none
+	loginFiles map[string][]byte // by loginFiles
+
 	// The rendered configuration.
 
 	config     config.Config // by acceptSpec

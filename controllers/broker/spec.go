@@ -26,6 +26,7 @@ const annotationAccepted = "messaging.turnstone.dev/accepted"
 type acceptedSpec struct {
 	Configuration     *v1alpha1.Configuration     `json:"configuration,omitempty"`
 	InheritedMetadata *v1alpha1.InheritedMetadata `json:"inheritedMetadata,omitempty"`
+	LoginSources      []v1alpha1.LoginSource      `json:"loginSources,omitempty"`
 }
 
 // lastAccepted returns the broker's ConfigMap and its record. Each is nil if there is none.
@@ -76,23 +77,48 @@ func acceptSpec(ctx context.Context, s *scope) (wait, error) {
 	if err != nil {
 		return wait{}, err
 	}
+	sources, err := s.acceptLoginSources(ctx, before, accepted)
+	if err != nil {
+		return wait{}, err
+	}
 	var invalid *refusal
-	if err := s.render(ctx, before); !errors.As(err, &invalid) || accepted == nil {
+	if err := s.render(ctx, before, sources); !errors.As(err, &invalid) || accepted == nil {
 		return wait{}, err
 	}
 	s.broker.Spec.Configuration = accepted.Configuration
-	if err := s.render(ctx, before); err != nil { // the cause is another field, such as listeners
+	if err := s.render(ctx, before, sources); err != nil { // the cause is another field, such as listeners
 		return wait{}, err
 	}
 	s.keepFormer("configuration", invalid)
 	return wait{}, nil
 }
 
+// acceptLoginSources returns the login sources of the spec, or the accepted ones while those are invalid. A chain is taken as a whole,
+// because a source that is left out may be one that refuses clients.
+func (s *scope) acceptLoginSources(ctx context.Context, before *corev1.ConfigMap, accepted *acceptedSpec) ([]config.LoginSource, error) {
+	s.readIssuer(ctx, before)
+	sources, invalid := resource.LoginSources(s.broker, s.issuer)
+	if invalid == nil {
+		return sources, nil
+	}
+	s.note(condition.LoginSourcesReady, metav1.ConditionFalse, condition.InvalidConfiguration, invalid.Error())
+	if accepted != nil {
+		s.broker.Spec.LoginSources = accepted.LoginSources
+		s.readIssuer(ctx, before)
+		if sources, err := resource.LoginSources(s.broker, s.issuer); err == nil {
+			s.keepFormer("loginSources", invalid)
+			return sources, nil
+		}
+	}
+	return nil, &refusal{condition.InvalidConfiguration, invalid.Error()}
+}
+
 // render sets the configuration that the spec asks for, if the pods can change to it from the configuration in a ConfigMap.
-func (s *scope) render(ctx context.Context, before *corev1.ConfigMap) (err error) {
+func (s *scope) render(ctx context.Context, before *corev1.ConfigMap, sources []config.LoginSource) (err error) {
 	if s.config, err = resource.Config(s.broker); err != nil {
 		return &refusal{condition.InvalidConfiguration, err.Error()}
 	}
+	s.config.Auth.Sources = sources
 	s.restarting = restartKeys(before, s.config)
 	if was, ok := configIn(before); ok {
 		if live, restart := config.Changed(was, s.config); len(live)+len(restart) == 0 {

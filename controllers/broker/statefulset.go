@@ -157,6 +157,9 @@ func (s *scope) podWith(d resource.Defaults, running *appsv1.StatefulSet, image 
 	if err != nil {
 		return nil, err
 	}
+	if s.mountsLoginFiles(running) {
+		resource.MountLoginFiles(&wanted.Spec.Template.Spec, s.broker)
+	}
 	// A broker that has served with a fixed user has a security context constraint for it, and files of that user.
 	if keepsUser := running != nil && s.served != "" && resource.HasUser(running); s.OpenShift && !keepsUser {
 		resource.AnyUser(&wanted.Spec.Template.Spec)

@@ -6,6 +6,7 @@ const (
 	CertificateReady     = "CertificateReady"     // the certificate of spec.tls is in use
 	AuthorityRotated     = "AuthorityRotated"     // the authority of spec.tls.authority.revision is the only one that is trusted
 	CredentialsReady     = "CredentialsReady"     // the passwords of spec.credentials could be read
+	LoginSourcesReady    = "LoginSourcesReady"    // the sources of spec.loginSources are valid, and have their Secrets and keys
 	BindingReady         = "BindingReady"         // the Secret of the default user is valid
 	ConfigurationPending = "ConfigurationPending" // keys are not in force yet
 	StorageExpanding     = "StorageExpanding"     // the volume grows, or cannot
@@ -37,6 +38,8 @@ const (
 	CertManagerMissing       = "CertManagerMissing"       // the cluster does not have the kind Certificate
 	IssuerPending            = "IssuerPending"            // the issuer has not signed the certificate
 	ClientCAUnusable         = "ClientCAUnusable"         // the authorities or revocation lists of clients cannot be read
+	SecretUnusable           = "SecretUnusable"           // a Secret of a login source lacks a key, or has the wrong content
+	IssuerUnavailable        = "IssuerUnavailable"        // the API server does not give the keys of service accounts
 	Restart                  = "Restart"                  // the pod restarts for the configuration
 	NotReadYet               = "NotReadYet"               // the broker has not read the configuration yet
 	Unreadable               = "Unreadable"               // the broker cannot use the configuration

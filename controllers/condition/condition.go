@@ -38,6 +38,7 @@ const (
 	Changed           = "Changed"           // it was changed directly in the broker; goes with Drifted
 
 	NamespaceNotAllowed = "NamespaceNotAllowed" // the MessageBroker does not allow its namespace
+	LoginSourceMissing  = "LoginSourceMissing"  // it names a service account, and the MessageBroker admits none
 	InvalidConnection   = "InvalidConnection"   // the connection Secret lacks valid connection data
 )
 

@@ -36,7 +36,7 @@ func accountName(b *v1alpha1.MessageBroker) string {
 	return b.Name
 }
 
-// NetworkPolicy allows connections of clients to the listeners only, and of the broker only to read a backup. The admin
+// NetworkPolicy allows connections of clients to the listeners only, and of the broker only for backups and logins. The admin
 // port is always open for the namespace of the operator; an empty one means that the operator runs outside of the cluster.
 func NetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
 	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, b.Name)}
@@ -45,6 +45,7 @@ func NetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkingv1.Net
 	if restoring(b) {
 		n.Spec.Egress = toStore(b.Spec.Restore.S3)
 	}
+	n.Spec.Egress = append(n.Spec.Egress, toLoginServers(b)...)
 	if b.Spec.NetworkPolicy == nil {
 		n.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{admitTo(portsOf(b))}
 		return n

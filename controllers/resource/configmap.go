@@ -27,7 +27,7 @@ const (
 // ConfigFile is the key of the ConfigMap.
 const ConfigFile = "turnstone.yaml"
 
-// Config returns the broker's configuration. It fails if the broker would refuse it.
+// Config returns the broker's configuration without its LoginSources. It fails if the broker would refuse it.
 func Config(b *v1alpha1.MessageBroker) (config.Config, error) {
 	if err := checkListeners(b); err != nil {
 		return config.Config{}, err
@@ -72,7 +72,7 @@ func Config(b *v1alpha1.MessageBroker) (config.Config, error) {
 // decided are the keys that other parts of the spec determine, or on which the operator relies.
 var decided = []string{
 	"dataDir", "listeners", "webSocket.", "auth.bootstrapUsers", "tls.certFile", "tls.keyFile", "tls.certificates", "tls.clientCAFile", "tls.crlFile", "tls.requireClientCert",
-	"tls.adminWithoutCert", "cluster.",
+	"tls.adminWithoutCert", "cluster.", "auth.sources",
 }
 
 // DecidesKey reports whether other parts of the spec determine a key of the broker's configuration, so that

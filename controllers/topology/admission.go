@@ -32,6 +32,8 @@ type verdict struct {
 	// hosts are the patterns of the virtual hosts that a restricted namespace may use, separated by separator.
 	hosts          string
 	administrators bool // it may have administrators although it is restricted
+	// serviceAccounts means that the broker admits them. It restricts nothing, but its change concerns the namespace's objects too.
+	serviceAccounts bool
 }
 
 // covers reports whether objects may live in a virtual host.
@@ -68,6 +70,9 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 			if !v.administrators && slices.Contains(privilegedTags, tag) {
 				return fmt.Sprintf("a User here may not have the tag %q: %s", tag, remedy)
 			}
+		}
+		if strings.HasPrefix(u.Spec.Name, v1alpha1.ServiceAccountPrefix) {
+			return "a User here may not take the name of a service account, whose roles it would get: name one of this namespace in spec.serviceAccountName"
 		}
 		if u.Spec.Adopt {
 			return fmt.Sprintf("a User here may not adopt one that exists: %s", remedy)
@@ -227,8 +232,15 @@ func (r *Reconciler) isOwnAccount(ctx context.Context, s *scope, u *v1alpha1.Use
 	return err == nil && strings.TrimSpace(string(from.Data[connection.KeyUsername])) == u.NameInBroker()
 }
 
-// allows returns the permissions that a MessageBroker gives a namespace.
+// allows returns the verdict of a MessageBroker on a namespace.
 func (r *Reconciler) allows(ctx context.Context, b *v1alpha1.MessageBroker, namespace string) (verdict, error) {
+	v, err := r.permissionsOf(ctx, b, namespace)
+	v.serviceAccounts = b.AdmitsServiceAccounts()
+	return v, err
+}
+
+// permissionsOf returns the permissions that a MessageBroker gives a namespace.
+func (r *Reconciler) permissionsOf(ctx context.Context, b *v1alpha1.MessageBroker, namespace string) (verdict, error) {
 	refuse := func(remedy string) verdict {
 		return verdict{refused: fmt.Sprintf("MessageBroker %q in namespace %q does not allow namespace %q: %s", b.Name, b.Namespace, namespace, remedy)}
 	}

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"cmp"
+
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -8,6 +10,9 @@ import (
 func role(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1alpha1.Role).Spec
 	spec := object.RoleSpec{Users: append([]string{}, s.Users...), Priority: int(s.Priority), Configure: s.Configure, Write: s.Write, Read: s.Read}
+	for _, a := range s.ServiceAccounts {
+		spec.Users = append(spec.Users, v1alpha1.ServiceAccountUser(cmp.Or(a.Namespace, o.GetNamespace()), a.Name))
+	}
 	for _, r := range s.Topics {
 		spec.Topics = append(spec.Topics, object.RoleRule{Filter: r.Filter, Publish: r.Publish, Subscribe: r.Subscribe, Deny: r.Deny})
 	}

@@ -173,7 +173,7 @@ func (x *index) setVerdict(m *brokerState, namespace string, v verdict) {
 		return
 	}
 	m.verdicts[namespace] = v
-	if known || v != (verdict{}) {
+	if known || v.refused != "" || v.hosts != "" {
 		m.touchAll(x, func(r *record) bool { return r.namespace.Value() == namespace && !r.taken })
 	}
 }
@@ -254,7 +254,7 @@ func (x *index) settle(m *brokerState, e *entry, now time.Time, refresh time.Dur
 			delete(m.retries, r)
 		}
 		return
-	case reason == condition.NamespaceNotAllowed:
+	case reason == condition.NamespaceNotAllowed, reason == condition.LoginSourceMissing:
 		delete(m.retries, r) // a new verdict triggers a reconcile
 		return
 	case e.planned:

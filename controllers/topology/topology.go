@@ -176,6 +176,7 @@ var steps = []step{
 	(*Reconciler).dropImpossiblePlans,
 	(*Reconciler).rejectForbidden,
 	(*Reconciler).protectOperatorAccount,
+	decide((*scope).awaitLoginSource),
 	decide((*scope).translateObjects),
 	(*Reconciler).loadPasswords,
 	decide((*scope).findPasswordConflicts),

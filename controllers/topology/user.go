@@ -87,6 +87,8 @@ func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1alph
 		had.Data, had.Annotations = nil, nil
 	}
 	switch {
+	case u.Spec.ServiceAccountName != "":
+		e.secret = noPassword
 	case u.Spec.PasswordHashSecretRef != nil:
 		ref := u.Spec.PasswordHashSecretRef
 		e.secret.hash, err = r.givenSecret(ctx, s, e, had, ref.Name, ref.Key)
@@ -300,11 +302,12 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1alp
 	if err != nil {
 		return nil, err
 	}
+	name := cmp.Or(u.Spec.ServiceAccountName, u.NameInBroker()) // any name goes with a token, but MQTT reads a virtual host before a colon
 	var b *corev1.Secret
 	if _, external := connection.SecretOf(s.broker.Name); external {
-		b = resource.ExternalCredentialSecret(CredentialsSecret(u.Name), u.NameInBroker(), e.secret.password, from)
+		b = resource.ExternalCredentialSecret(CredentialsSecret(u.Name), name, e.secret.password, from)
 	} else {
-		b = resource.CredentialSecret(s.broker, CredentialsSecret(u.Name), u.NameInBroker(), e.secret.password, from.Data[resource.KeyCA])
+		b = resource.CredentialSecret(s.broker, CredentialsSecret(u.Name), name, e.secret.password, from.Data[resource.KeyCA])
 	}
 	b.Namespace = u.Namespace // which may be another than the broker's
 	b.OwnerReferences = []metav1.OwnerReference{{
@@ -427,6 +430,9 @@ func (e *entry) withPassword() (json.RawMessage, error) {
 	spec, err := object.Decode[object.UserSpec](e.wanted)
 	if err != nil {
 		return nil, err
+	}
+	if spec.NoPassword = e.secret == noPassword; spec.NoPassword {
+		return json.Marshal(spec)
 	}
 	spec.Password, spec.PasswordHash = e.secret.password, namedHash(e.secret.hash)
 	if o := e.object.(*v1alpha1.User).Spec.RotationOverlap; o != nil {

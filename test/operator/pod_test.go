@@ -111,6 +111,7 @@ func ready(ctx context.Context, set *appsv1.StatefulSet) {
 	p.Labels[appsv1.ControllerRevisionHashLabelKey] = observed(ctx, set, 1)
 	p.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
 	p.Spec = corev1.PodSpec{Containers: []corev1.Container{{Name: "broker", Image: resource.ImageOf(set)}}, TerminationGracePeriodSeconds: template.Spec.TerminationGracePeriodSeconds}
+	p.Spec.Volumes = template.Spec.Volumes
 	Expect(api.Create(ctx, p)).To(Succeed())
 	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	Expect(api.Status().Update(ctx, p)).To(Succeed())
@@ -146,7 +147,14 @@ func content(ctx context.Context, namespace string, v corev1.Volume) map[string]
 	switch {
 	case v.Secret != nil:
 		s, optional := &corev1.Secret{}, v.Secret.Optional != nil && *v.Secret.Optional
-		Expect(api.Get(ctx, client.ObjectKey{Namespace: namespace, Name: v.Secret.SecretName}, s)).To(Succeed())
+		err := api.Get(ctx, client.ObjectKey{Namespace: namespace, Name: v.Secret.SecretName}, s)
+		if optional {
+			err = client.IgnoreNotFound(err)
+		}
+		Expect(err).NotTo(HaveOccurred())
+		if len(v.Secret.Items) == 0 {
+			return s.Data
+		}
 		for _, i := range v.Secret.Items {
 			if _, has := s.Data[i.Key]; optional && !has {
 				continue
@@ -216,6 +224,10 @@ func (p *pod) local(c brokerconfig.Config) brokerconfig.Config {
 		l := &c.TLS.Certificates[i]
 		l.CertFile, l.KeyFile = filepath.Join(p.root, l.CertFile), filepath.Join(p.root, l.KeyFile)
 	}
+	sources, err := json.Marshal(c.Auth.Sources)
+	Expect(err).NotTo(HaveOccurred())
+	c.Auth.Sources = nil
+	Expect(json.Unmarshal([]byte(strings.ReplaceAll(string(sources), `"/etc/`, `"`+p.root+"/etc/")), &c.Auth.Sources)).To(Succeed())
 	c.Auth.BootstrapUsers = slices.Clone(c.Auth.BootstrapUsers)
 	for i := range c.Auth.BootstrapUsers {
 		c.Auth.BootstrapUsers[i].PasswordFile = filepath.Join(p.root, c.Auth.BootstrapUsers[i].PasswordFile)

@@ -94,6 +94,8 @@ func startOperatorWith(namespace string, p *pods, releaseAfter time.Duration, wr
 		Client: m.GetClient(), Live: m.GetAPIReader(), Scheme: scheme, Events: m.GetEventRecorder("turnstone-operator"),
 		Image: "broker:test", Connections: o.connections, Foreign: secrets, Now: time.Now,
 	}
+	b.Issuer, err = broker.IssuerOf(restricted)
+	Expect(err).NotTo(HaveOccurred())
 	Expect(b.Setup(ctx, m)).To(Succeed())
 	Expect(topology.SetupWithManager(ctx, m, topology.Options{
 		Connections: o.connections, Foreign: secrets, ReleaseAfter: releaseAfter, Namespaces: []string{namespace},

@@ -23,7 +23,9 @@ import (
 const (
 	accepted    = byte(0)
 	wrongClient = byte(2)
+	unavailable = byte(3)
 	wrongLogin  = byte(4)
+	noRights    = byte(5)
 )
 
 // login connects by MQTT and returns the return code.
@@ -37,8 +39,7 @@ func login(address, clientID, user, password string) byte {
 	for _, s := range []string{clientID, user, password} {
 		body = append(binary.BigEndian.AppendUint16(body, uint16(len(s))), s...)
 	}
-	Expect(len(body)).To(BeNumerically("<", 128))
-	_, err = conn.Write(append([]byte{0x10, byte(len(body))}, body...))
+	_, err = conn.Write(append(binary.AppendUvarint([]byte{0x10}, uint64(len(body))), body...))
 	Expect(err).NotTo(HaveOccurred())
 	answer := make([]byte, 4)
 	_, err = conn.Read(answer)

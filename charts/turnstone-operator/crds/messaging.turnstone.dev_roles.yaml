@@ -173,6 +173,29 @@ spec:
                 x-kubernetes-validations:
                 - message: read must be a regular expression in RE2 syntax
                   rule: '''''.matches(self) ? true : true'
+              serviceAccounts:
+                description: ServiceAccounts have the role, with or without a User.
+                  Their pods log in with their tokens.
+                items:
+                  description: ServiceAccountReference names service accounts.
+                  properties:
+                    name:
+                      description: Name of the service account; * stands for any text.
+                      maxLength: 169
+                      pattern: ^[a-z0-9.*-]+$
+                      type: string
+                    namespace:
+                      description: Namespace of the service account; unset, that of
+                        the Role.
+                      maxLength: 63
+                      pattern: ^[a-z0-9-]+$
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               topics:
                 description: Topics are rules for topics. They are evaluated in order,
                   and the first that matches a topic decides.

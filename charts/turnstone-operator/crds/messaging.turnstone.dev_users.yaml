@@ -247,6 +247,11 @@ spec:
                 x-kubernetes-validations:
                 - message: rotationOverlap must be between 0s and 720h, written like 90s, 1h30m or 7d
                   rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''0s'') && d <= duration(''720h''))'
+              serviceAccountName:
+                description: ServiceAccountName names a service account of this namespace, whose pods log in as the user with their tokens. The user has no password, and its name in the broker is system:serviceaccount:NAMESPACE:NAME.
+                maxLength: 169
+                pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                type: string
               tags:
                 description: 'Tags: administrator grants write access to the admin API, monitoring read access. In the virtual hosts where the user has a permission, management grants read access, and policymaker also write access to policies. Other tags are stored, and grant nothing.'
                 items:
@@ -269,7 +274,11 @@ spec:
             - message: 'passwordRevision is for generated passwords: change the Secret instead'
               rule: '!has(self.passwordRevision) || self.passwordRevision == 0 || !(has(self.passwordSecretRef) || has(self.passwordHashSecretRef))'
             - message: 'a Shared user needs passwordSecretRef: a generated password cannot be shared'
-              rule: '!has(self.ownershipPolicy) || self.ownershipPolicy != ''Shared'' || has(self.passwordSecretRef) || has(self.passwordHashSecretRef)'
+              rule: '!has(self.ownershipPolicy) || self.ownershipPolicy != ''Shared'' || has(self.passwordSecretRef) || has(self.passwordHashSecretRef) || has(self.serviceAccountName)'
+            - message: 'serviceAccountName cannot be changed: delete and recreate the object'
+              rule: '(has(self.serviceAccountName) ? [self.serviceAccountName] : []) == (has(oldSelf.serviceAccountName) ? [oldSelf.serviceAccountName] : [])'
+            - message: 'a service account has its own name and no password: remove name and the fields of passwords'
+              rule: '!has(self.serviceAccountName) || !(has(self.name) || has(self.passwordSecretRef) || has(self.passwordHashSecretRef) || has(self.passwordRevision))'
           status:
             default:
               observedGeneration: -1

@@ -1197,6 +1197,384 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
+              loginSources:
+                description: LoginSources admit clients that have no password in the broker, and are asked in their order. Changes, also of their Secrets, take effect without a restart.
+                items:
+                  description: LoginSource is an entry of the chain of login sources.
+                  properties:
+                    anonymous:
+                      description: Anonymous admits clients without a user name.
+                      type: object
+                    cacheSeconds:
+                      description: CacheSeconds is how long a server's answer is used; unset, 60.
+                      format: int32
+                      type: integer
+                    certificate:
+                      description: Certificate admits the clients that tls.clientAuthentication has verified.
+                      properties:
+                        name:
+                          description: Name is the attribute with the user's name, such as uri.
+                          type: string
+                      type: object
+                    grants:
+                      description: Grants give roles and tags to the users that match.
+                      items:
+                        description: Grant gives roles and tags.
+                        properties:
+                          match:
+                            additionalProperties:
+                              type: string
+                            description: Match has patterns by attribute; unset, all users match.
+                            type: object
+                          roles:
+                            description: Roles by their names in the broker, in every virtual host.
+                            items:
+                              type: string
+                            type: array
+                          tags:
+                            description: Tags as in a User.
+                            items:
+                              type: string
+                            type: array
+                        type: object
+                      type: array
+                    http:
+                      description: HTTP asks a web service.
+                      properties:
+                        emqx:
+                          description: EMQX is a service for EMQX.
+                          properties:
+                            authentication:
+                              description: Authentication is the request about a login.
+                              properties:
+                                body:
+                                  additionalProperties:
+                                    type: string
+                                  description: Body has fields with placeholders.
+                                  type: object
+                                form:
+                                  description: Form sends a form instead of JSON.
+                                  type: boolean
+                                method:
+                                  description: Method is get or post; unset, post.
+                                  type: string
+                                url:
+                                  description: URL, with placeholders such as ${username}.
+                                  type: string
+                              required:
+                              - url
+                              type: object
+                            authorization:
+                              description: Authorization is the request about a topic, with the same fields.
+                              properties:
+                                body:
+                                  additionalProperties:
+                                    type: string
+                                  type: object
+                                form:
+                                  type: boolean
+                                method:
+                                  type: string
+                                url:
+                                  type: string
+                              required:
+                              - url
+                              type: object
+                          required:
+                          - authentication
+                          type: object
+                        headers:
+                          description: Headers of every request, each with value or valueSecretRef.
+                          items:
+                            description: HTTPHeader is a header of requests.
+                            properties:
+                              name:
+                                type: string
+                              value:
+                                type: string
+                              valueSecretRef:
+                                description: SecretKeyReference names a key of a Secret in the namespace.
+                                properties:
+                                  key:
+                                    type: string
+                                  name:
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            required:
+                            - name
+                            type: object
+                          type: array
+                        rabbitmq:
+                          description: RabbitMQ is a service for rabbitmq_auth_backend_http.
+                          properties:
+                            method:
+                              description: Method is get or post; unset, post.
+                              type: string
+                            resourceURL:
+                              description: ResourceURL is asked about exchanges and queues.
+                              type: string
+                            topicURL:
+                              description: TopicURL is asked about topics.
+                              type: string
+                            userURL:
+                              description: UserURL is asked about logins.
+                              type: string
+                            virtualHostURL:
+                              description: VirtualHostURL is asked about virtual hosts.
+                              type: string
+                          required:
+                          - userURL
+                          type: object
+                        tls:
+                          description: TLS as in token.
+                          properties:
+                            caSecretRef:
+                              properties:
+                                key:
+                                  type: string
+                                name:
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            certificateSecretName:
+                              type: string
+                            serverName:
+                              type: string
+                          type: object
+                      type: object
+                    internal:
+                      description: Internal stands for the broker's own users, whom the admin API always admits.
+                      type: object
+                    internalUsers:
+                      description: InternalUsers only verifies who a client is; the rights are those of the User with that name.
+                      type: boolean
+                    ldap:
+                      description: LDAP verifies passwords in a directory.
+                      properties:
+                        bindDN:
+                          description: BindDN is the account that searches.
+                          type: string
+                        bindPasswordSecretRef:
+                          description: BindPasswordSecretRef has that account's password.
+                          properties:
+                            key:
+                              type: string
+                            name:
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
+                        groupBase:
+                          description: GroupBase is where groups are searched; unset, memberOf has them.
+                          type: string
+                        groupFilter:
+                          description: GroupFilter finds the groups of the DN %d.
+                          type: string
+                        nestedGroups:
+                          description: NestedGroups also finds the groups of groups.
+                          type: boolean
+                        servers:
+                          description: Servers are URLs with ldaps or ldap.
+                          items:
+                            type: string
+                          type: array
+                        startTLS:
+                          description: StartTLS encrypts ldap URLs.
+                          type: boolean
+                        tls:
+                          description: TLS as in token.
+                          properties:
+                            caSecretRef:
+                              properties:
+                                key:
+                                  type: string
+                                name:
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            certificateSecretName:
+                              type: string
+                            serverName:
+                              type: string
+                          type: object
+                        userAttribute:
+                          description: UserAttribute has the user's name in the broker.
+                          type: string
+                        userBase:
+                          description: UserBase is where users are searched.
+                          type: string
+                        userDN:
+                          description: UserDN binds without a search; %u is the user's name.
+                          type: string
+                        userFilter:
+                          description: UserFilter finds a user; unset, (uid=%u).
+                          type: string
+                      required:
+                      - servers
+                      type: object
+                    listeners:
+                      description: Listeners that ask the source, such as mqtts, or https for the admin API; unset, all.
+                      items:
+                        type: string
+                      type: array
+                    maxLoginSeconds:
+                      description: MaxLoginSeconds ends a login before its credential expires.
+                      format: int32
+                      type: integer
+                    name:
+                      description: Name in the log and in metrics. Renaming a source disconnects its users.
+                      pattern: ^[a-z0-9]([a-z0-9-]{0,48}[a-z0-9])?$
+                      type: string
+                    require:
+                      additionalProperties:
+                        type: string
+                      description: Require refuses users whose attributes do not match these patterns.
+                      type: object
+                    serviceAccounts:
+                      description: ServiceAccounts admits pods by their projected tokens.
+                      properties:
+                        audiences:
+                          description: Audiences of which a token needs one; unset, NAME.NAMESPACE.svc of the broker.
+                          items:
+                            type: string
+                          type: array
+                        keysURL:
+                          description: KeysURL is where the broker fetches the cluster's keys; unset, the operator copies them from the API server.
+                          type: string
+                      type: object
+                    timeoutMillis:
+                      description: TimeoutMillis is how long a server may take; unset, 4000.
+                      format: int32
+                      type: integer
+                    token:
+                      description: Token admits the JSON Web Tokens of one issuer.
+                      properties:
+                        algorithms:
+                          description: Algorithms of signatures; unset, all.
+                          items:
+                            type: string
+                          type: array
+                        allowHTTP:
+                          description: AllowHTTP allows URLs without TLS.
+                          type: boolean
+                        anyAudience:
+                          description: AnyAudience ignores the claim aud.
+                          type: boolean
+                        audiences:
+                          description: Audiences of which the claim aud needs one.
+                          items:
+                            type: string
+                          type: array
+                        discoveryURL:
+                          description: DiscoveryURL is the issuer's metadata.
+                          type: string
+                        issuer:
+                          description: Issuer is the claim iss, and the base of the keys' discovery.
+                          type: string
+                        keys:
+                          description: Keys in Secrets.
+                          items:
+                            description: TokenKey verifies tokens.
+                            properties:
+                              id:
+                                description: ID is the tokens' kid.
+                                type: string
+                              publicKeySecretRef:
+                                description: PublicKeySecretRef has public keys in PEM form, or JSON Web Keys.
+                                properties:
+                                  key:
+                                    type: string
+                                  name:
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              sharedSecretRef:
+                                description: SharedSecretRef has an HMAC secret of at least 32 bytes.
+                                properties:
+                                  key:
+                                    type: string
+                                  name:
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            type: object
+                          type: array
+                        keysURL:
+                          description: KeysURL is the issuer's JSON Web Key Set.
+                          type: string
+                        scopeAliases:
+                          additionalProperties:
+                            items:
+                              type: string
+                            type: array
+                          description: ScopeAliases replace a scope by others.
+                          type: object
+                        scopeClaims:
+                          description: ScopeClaims have further scopes.
+                          items:
+                            type: string
+                          type: array
+                        scopePrefix:
+                          description: ScopePrefix begins this broker's scopes; unset, the first audience and a dot.
+                          type: string
+                        tls:
+                          description: TLS to the issuer.
+                          properties:
+                            caSecretRef:
+                              description: CASecretRef has the server's authorities; unset, the public authorities.
+                              properties:
+                                key:
+                                  type: string
+                                name:
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            certificateSecretName:
+                              description: CertificateSecretName names a Secret with the broker's tls.crt and tls.key.
+                              type: string
+                            serverName:
+                              description: ServerName in the server's certificate; unset, the URL's host.
+                              type: string
+                          type: object
+                        userClaims:
+                          description: UserClaims have the user's name; unset, sub.
+                          items:
+                            type: string
+                          type: array
+                      type: object
+                    userPrefix:
+                      description: UserPrefix is put in front of its users' names.
+                      type: string
+                    virtualHosts:
+                      description: VirtualHosts that its users may enter; unset, all.
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-validations:
+                  - message: a login source needs exactly one of serviceAccounts, token, ldap, http, certificate, internal and anonymous
+                    rule: '[has(self.serviceAccounts), has(self.token), has(self.ldap), has(self.http), has(self.certificate), has(self.internal), has(self.anonymous)].exists_one(k, k)'
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               maintenanceWindows:
                 description: MaintenanceWindows are the times at which the operator may begin to restart pods that serve; unset, any time.
                 items:
@@ -1349,6 +1727,78 @@ spec:
                     type: boolean
                   from:
                     description: From are the peers, as in a NetworkPolicy, that may connect to the ports of MQTT, AMQP and WebSocket; empty allows all.
+                    items:
+                      properties:
+                        ipBlock:
+                          properties:
+                            cidr:
+                              type: string
+                            except:
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        podSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  loginServers:
+                    description: LoginServers are the peers to which the broker may connect while a login source has a server; empty allows all.
                     items:
                       properties:
                         ipBlock:

@@ -211,6 +211,9 @@ func filesOf(ctx context.Context, namespace string, v corev1.Volume) (map[string
 	}
 	s := &corev1.Secret{}
 	if err := cached.Get(ctx, client.ObjectKey{Namespace: namespace, Name: v.Secret.SecretName}, s); err != nil {
+		if v.Secret.Optional != nil && *v.Secret.Optional {
+			err = client.IgnoreNotFound(err)
+		}
 		return nil, err
 	}
 	for _, item := range v.Secret.Items {

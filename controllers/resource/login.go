@@ -1,0 +1,118 @@
+package resource
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	goldap "github.com/go-ldap/ldap/v3"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	"github.com/turnstone-mq/turnstone/broker/config"
+)
+
+// loginFields puts the fields of the spec in place of the broker's keys in an error.
+var loginFields = strings.NewReplacer("bindPasswordFile", "bindPasswordSecretRef", "valueFile", "valueSecretRef",
+	"file or secretFile", "publicKeySecretRef or sharedSecretRef")
+
+// LoginSources returns the broker's auth.sources, given the issuer of service accounts. It fails if the broker would refuse them.
+func LoginSources(b *v1alpha1.MessageBroker, issuer Issuer) (chain []config.LoginSource, err error) {
+	for n, given := range b.Spec.LoginSources {
+		sources, err := loginSource(b, given, issuer)
+		for _, s := range sources {
+			if slices.ContainsFunc(chain, func(o config.LoginSource) bool { return o.Name == s.Name }) {
+				err = fmt.Errorf("name: %q is taken, since each source of service accounts also has its name with %s: choose another", s.Name, usersSuffix)
+			}
+			if s.Internal != nil && slices.ContainsFunc(chain, func(o config.LoginSource) bool { return o.Internal != nil }) {
+				err = errors.New("internal: an earlier source is internal too: remove one")
+			}
+		}
+		if err != nil {
+			return nil, fmt.Errorf("loginSources[%d].%s", n, loginFields.Replace(err.Error()))
+		}
+		chain = append(chain, sources...)
+	}
+	return chain, nil
+}
+
+// loginSource converts one entry of the spec. An error begins with the entry's field.
+func loginSource(b *v1alpha1.MessageBroker, given v1alpha1.LoginSource, issuer Issuer) ([]config.LoginSource, error) {
+	s, files := convertSource(given)
+	for _, f := range files {
+		if err := f.checkNames(); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range s.Listeners {
+		if !slices.ContainsFunc(portsOf(b), func(p port) bool { return p.name == name }) {
+			return nil, fmt.Errorf("listeners: the broker has no listener %q: name https, or one of spec.listeners such as mqtts", name)
+		}
+	}
+	switch {
+	case given.ServiceAccounts != nil:
+		return serviceAccountSources(b, s, *given.ServiceAccounts, issuer)
+	case s.Certificate != nil && (b.Spec.TLS == nil || b.Spec.TLS.ClientAuthentication == nil):
+		return nil, errors.New("certificate: no client is asked for one: set spec.tls.clientAuthentication")
+	case s.Internal != nil && !s.ServesListener(AdminListener):
+		s.Listeners = append(s.Listeners, AdminListener) // Prometheus and the check of the default user's password need it
+	case s.LDAP != nil:
+		for _, filter := range []string{s.LDAP.UserFilter, s.LDAP.GroupFilter} {
+			if _, err := goldap.CompileFilter(filter); err != nil && filter != "" {
+				return nil, fmt.Errorf("ldap: %q is no filter such as (uid=%%u)", filter)
+			}
+		}
+	}
+	if errs := s.Check(); len(errs) > 0 {
+		return nil, errs[0]
+	}
+	return []config.LoginSource{s}, nil
+}
+
+// convertSource returns an entry of the spec with files in place of its Secrets, and those files.
+func convertSource(given v1alpha1.LoginSource) (s config.LoginSource, files loginFiles) {
+	if err := overlay(&s, given); err != nil {
+		panic("resource: a field of a login source has another type than its key: " + err.Error())
+	}
+	if t := given.Token; t != nil {
+		files.addTLS("token.tls", t.TLS, &s.Token.TLS)
+		for n, k := range t.Keys {
+			s.Token.Keys[n].File = files.add(fmt.Sprintf("token.keys[%d].publicKeySecretRef", n), k.PublicKeySecretRef, checkPublicKeys)
+			s.Token.Keys[n].SecretFile = files.add(fmt.Sprintf("token.keys[%d].sharedSecretRef", n), k.SharedSecretRef, checkSharedSecret)
+		}
+	}
+	if l := given.LDAP; l != nil {
+		files.addTLS("ldap.tls", l.TLS, &s.LDAP.TLS)
+		s.LDAP.BindPasswordFile = files.add("ldap.bindPasswordSecretRef", l.BindPasswordSecretRef, checkLine)
+	}
+	if h := given.HTTP; h != nil {
+		files.addTLS("http.tls", h.TLS, &s.HTTP.TLS)
+		for n, header := range h.Headers {
+			s.HTTP.Headers[n].ValueFile = files.add(fmt.Sprintf("http.headers[%d].valueSecretRef", n), header.ValueSecretRef, checkLine)
+		}
+	}
+	return s, files
+}
+
+// asksServer reports whether the broker connects to a server for a source.
+func asksServer(s v1alpha1.LoginSource) bool {
+	if t := s.Token; t != nil {
+		return len(t.Keys) == 0 || t.KeysURL != "" || t.DiscoveryURL != ""
+	}
+	return s.LDAP != nil || s.HTTP != nil || s.ServiceAccounts != nil && s.ServiceAccounts.KeysURL != ""
+}
+
+// toLoginServers allows pods to reach the servers of their login sources. The ports of the URLs would not do: a policy applies to the
+// port behind a Service, and discovery may lead to another server.
+func toLoginServers(b *v1alpha1.MessageBroker) []networkingv1.NetworkPolicyEgressRule {
+	if !slices.ContainsFunc(b.Spec.LoginSources, asksServer) {
+		return nil
+	}
+	servers := networkingv1.NetworkPolicyEgressRule{Ports: []networkingv1.NetworkPolicyPort{{Protocol: new(corev1.ProtocolTCP)}}}
+	if n := b.Spec.NetworkPolicy; n != nil {
+		servers.To = n.LoginServers
+	}
+	return []networkingv1.NetworkPolicyEgressRule{toDNS(), servers}
+}

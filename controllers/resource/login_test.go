@@ -1,0 +1,72 @@
+package resource
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/turnstone-mq/turnstone/controllers/certificate"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+)
+
+// TestScenarios takes a part of a spec, and shows its login sources and the last rule for outgoing connections.
+func TestScenarios(t *testing.T) {
+	golden.Scenarios(t, func(t *testing.T) func(string) string {
+		return func(spec string) string {
+			b := broker()
+			if err := yaml.UnmarshalStrict([]byte(spec), &b.Spec); err != nil {
+				t.Fatal(err)
+			}
+			sources, err := LoginSources(b, Issuer{Name: "https://cluster.example"})
+			if err != nil {
+				return err.Error() + "\n"
+			}
+			var out strings.Builder
+			show := func(value any) {
+				if err := json.NewEncoder(&out).Encode(value); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, s := range sources {
+				show(s)
+			}
+			if rules := NetworkPolicy(b, "").Spec.Egress; len(rules) > 0 {
+				show(rules[len(rules)-1])
+			}
+			return out.String()
+		}
+	})
+}
+
+func TestLoginFilesAreChecked(t *testing.T) {
+	pair, err := certificate.NewAuthority("test", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	public, private := string(pair.Certificate), string(pair.Key)
+	webKey := func(digits int) string { return fmt.Sprintf(`{"kty": "RSA", "n": %q}`, strings.Repeat("x", digits)) }
+	for name, c := range map[string]struct {
+		check     func([]byte) error
+		good, bad []string
+	}{
+		"authorities": {checkAuthorities, []string{public, "\ufeff" + public}, []string{private, ""}},
+		"pair":        {checkPair, []string{public + private}, []string{public}},
+		"line":        {checkLine, []string{"a b\r\n"}, []string{"a\nb", "\n"}},
+		"shared":      {checkSharedSecret, []string{strings.Repeat("\xff", 32)}, []string{strings.Repeat("a", 31) + "\n", public}},
+		"public":      {checkPublicKeys, []string{public, webKey(342), `{"keys": [{}, ` + webKey(342) + "]}"}, []string{public + private, webKey(171), "{}", "text"}},
+	} {
+		f := LoginFile{Secret: "s", keys: []string{"k"}, check: c.check}
+		for n, content := range append(c.good, c.bad...) {
+			to := LoginSecret(broker())
+			err := f.Copy(to, &corev1.Secret{Data: map[string][]byte{"k": []byte(content)}})
+			if good := n < len(c.good); (err == nil) != good || (len(to.Data) == 1) != good {
+				t.Errorf("%s, content %d: %d files were copied; error %v", name, n, len(to.Data), err)
+			}
+		}
+	}
+}

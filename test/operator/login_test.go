@@ -1,0 +1,186 @@
+package operator_test
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	authenticationv1 "k8s.io/api/authentication/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+)
+
+// tokenOf returns a token of a service account from the API server. Without audiences it is for the API server.
+func tokenOf(ctx context.Context, namespace, name string, audiences ...string) string {
+	GinkgoHelper()
+	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	Expect(client.IgnoreAlreadyExists(api.Create(ctx, account))).To(Succeed())
+	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{Audiences: audiences}}
+	Expect(api.SubResource("token").Create(ctx, account, request)).To(Succeed())
+	return request.Status.Token
+}
+
+// newSigned returns a new key set, and a token of the issuer "test" for the default user that it verifies.
+func newSigned(audience string) (keys, token string) {
+	GinkgoHelper()
+	public, private, err := ed25519.GenerateKey(nil)
+	Expect(err).NotTo(HaveOccurred())
+	encode := base64.RawURLEncoding.EncodeToString
+	token = encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":"test","sub":"default","aud":%q}`, audience))
+	return fmt.Sprintf(`{"keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`, encode(public)), token + "." + encode(ed25519.Sign(private, []byte(token)))
+}
+
+// admits returns the answer of a pod to a token.
+func (p *pod) admits(token string) byte { return login(p.listen["mqtt"], "", "any", token) }
+
+func withSources(sources ...v1alpha1.LoginSource) func(*v1alpha1.MessageBrokerSpec) {
+	return func(s *v1alpha1.MessageBrokerSpec) {
+		s.LoginSources = nil
+		for _, source := range sources {
+			s.LoginSources = append(s.LoginSources, *source.DeepCopy())
+		}
+	}
+}
+
+var _ = Describe("Login sources", func() {
+	accounts := v1alpha1.LoginSource{Name: "kubernetes", ServiceAccounts: &v1alpha1.ServiceAccountSource{}}
+	tokens := v1alpha1.LoginSource{Name: "tokens", InternalUsers: true, Token: &v1alpha1.TokenSource{
+		Audiences: []string{"mq"}, Keys: []v1alpha1.TokenKey{{PublicKeySecretRef: &v1alpha1.SecretKeyReference{Name: "keys", Key: "set"}}},
+	}}
+	isReady := because(metav1.ConditionTrue, condition.Available)
+
+	It("admit service accounts by the tokens of the API server", func(ctx SpecContext) {
+		n, other := newNamespace(ctx), newNamespace(ctx)
+		b, p := startOperator(n, &pods{}, time.Minute).serving(ctx, n)
+		audience, before := "broker."+n+".svc", template(ctx, b)
+		u := permitted(ctx, n, "app", func(s *v1alpha1.UserSpec) { s.ServiceAccountName = "checkout" })
+		Eventually(ctx, userCondition).WithArguments(u).Should(because(metav1.ConditionFalse, condition.LoginSourceMissing))
+
+		change(ctx, b, withSources(accounts))
+		settled(ctx, u)
+		Eventually(func() int64 { return reread(ctx, b).Status.ObservedGeneration }).Should(Equal(b.Generation))
+		Expect(note(b, condition.LoginSourcesReady)).To(BeZero())
+		p.sync(ctx, b)
+		Eventually(p.admits).WithArguments(tokenOf(ctx, n, "checkout", audience)).Should(Equal(accepted))
+		Expect(u.Status.Username).To(Equal("system:serviceaccount:" + n + ":checkout"))
+		Expect(credentials(ctx, u).Data).To(And(HaveKeyWithValue("username", []byte("checkout")), Not(HaveKey("password"))))
+		Expect(template(ctx, b)).To(Equal(before))
+
+		By("refusing other audiences and namespaces")
+		Expect(p.admits(tokenOf(ctx, n, "checkout"))).To(Equal(wrongLogin))
+		Expect(p.admits(tokenOf(ctx, n, "checkout", "broker."+other+".svc"))).To(Equal(wrongLogin))
+		Expect(p.admits(tokenOf(ctx, other, "checkout", audience))).To(Equal(noRights))
+
+		By("giving a Role")
+		role := &v1alpha1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "reports"}, Spec: v1alpha1.RoleSpec{
+			BrokerRef: u.Spec.BrokerRef, Read: ".*", ServiceAccounts: []v1alpha1.ServiceAccountReference{{Name: "audit"}, {Namespace: other, Name: "report-*"}},
+		}}
+		Expect(api.Create(ctx, role)).To(Succeed())
+		audit := &v1alpha1.User{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "audit"}, Spec: v1alpha1.UserSpec{BrokerRef: u.Spec.BrokerRef, ServiceAccountName: "audit"}}
+		Expect(api.Create(ctx, audit)).To(Succeed())
+		settled(ctx, audit)
+		Eventually(p.admits).WithArguments(tokenOf(ctx, n, "audit", audience)).Should(Equal(accepted))
+
+		By("removing the source")
+		change(ctx, b, withSources())
+		Eventually(p.admits).WithArguments(tokenOf(ctx, n, "checkout", audience)).Should(Equal(wrongLogin))
+		Eventually(ctx, userCondition).WithArguments(u).Should(because(metav1.ConditionFalse, condition.LoginSourceMissing))
+	})
+
+	It("follow the keys of the cluster, and keep them while they cannot be read", Label("long"), func(ctx SpecContext) {
+		b := newBench(api)
+		o, p := b.serving(ctx)
+		fails := func(context.Context) (resource.Issuer, error) { return resource.Issuer{}, errors.New("forbidden") }
+		b.Issuer = fails
+		change(ctx, o, withSources(accounts))
+		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.IssuerUnavailable))
+		former := "none"
+		for range 2 {
+			keys, token := newSigned("broker." + o.Namespace + ".svc")
+			b.Issuer = func(context.Context) (resource.Issuer, error) { return resource.Issuer{Name: "test", Keys: keys}, nil }
+			Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(BeZero())
+			b.Issuer = fails
+			Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(because(metav1.ConditionFalse, condition.IssuerUnavailable))
+			Expect(readiness(o)).To(isReady)
+			p.sync(ctx, o)
+			Eventually(p.admits).WithArguments(token).Should(Equal(accepted))
+			Expect(p.admits(former)).To(Equal(wrongLogin))
+			former = token
+		}
+	})
+
+	It("take their Secrets without a restart, and report what is wrong", func(ctx SpecContext) {
+		b := newBench(api)
+		o, p := b.serving(ctx)
+		before := template(ctx, o)
+		change(ctx, o, withSources(tokens))
+		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.SecretNotFound))
+		Expect(note(o, condition.ConfigurationPending)).To(because(metav1.ConditionTrue, condition.NotReadYet), "the kubelet brings it with its files")
+
+		By("rotating a key")
+		var keys, token string
+		for range 2 {
+			former, annotations := token, reread(ctx, firstPod(o)).Annotations
+			keys, token = newSigned("mq")
+			write(ctx, o.Namespace, "keys", map[string][]byte{"set": []byte(keys), "other": []byte("not copied")})
+			Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(BeZero())
+			Expect(reread(ctx, firstPod(o)).Annotations).NotTo(Equal(annotations))
+			p.sync(ctx, o)
+			Eventually(p.admits).WithArguments(token).Should(Equal(accepted))
+			Expect(p.admits(former)).To(Equal(wrongLogin))
+		}
+
+		By("keeping a key that was spoiled")
+		write(ctx, o.Namespace, "keys", map[string][]byte{"set": []byte("nonsense")})
+		Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(because(metav1.ConditionFalse, condition.SecretUnusable))
+		Expect(readiness(o)).To(isReady)
+
+		By("keeping the chain while a source is invalid")
+		change(ctx, o, withSources(v1alpha1.LoginSource{Name: "wrong", Token: &v1alpha1.TokenSource{}}))
+		Expect(readiness(b.settle(ctx, o))).To(And(because(metav1.ConditionFalse, condition.InvalidConfiguration), HaveField("Message", HavePrefix("loginSources[0].token.issuer"))))
+		Expect(secretOf(ctx, o, "broker-login-files").Data).To(Equal(map[string][]byte{"keys_set": []byte(keys)}))
+		Expect(p.admits(token)).To(Equal(accepted))
+
+		By("admitting the operator behind a directory that is down")
+		change(ctx, o, withSources(
+			v1alpha1.LoginSource{Name: "down", InternalUsers: true, LDAP: &v1alpha1.LDAPSource{Servers: []string{"ldap://" + closedport.Address()}, UserDN: "cn=%u"}},
+			v1alpha1.LoginSource{Name: "own", Internal: &v1alpha1.PlainSource{}, Listeners: []string{"amqps"}},
+		))
+		b.inForce(ctx, o)
+		Expect(p.admits("password")).To(Equal(unavailable))
+		Expect(readiness(newBenchOn(api, b.pods).settle(ctx, o))).To(isReady)
+		Expect(secretOf(ctx, o, "broker-login-files").Data).To(BeEmpty())
+		Expect(template(ctx, o)).To(Equal(before))
+	})
+
+	It("restart the pods of an older operator only for their first Secret", func(ctx SpecContext) {
+		b := newBench(api)
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
+		set := setOf(ctx, o)
+		spec := &set.Spec.Template.Spec
+		spec.Volumes = slices.DeleteFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == "login-files" })
+		spec.Containers[0].VolumeMounts = slices.DeleteFunc(spec.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == "login-files" })
+		Expect(api.Update(ctx, set)).To(Succeed())
+		ready(ctx, set)
+		change(ctx, o, withSources(v1alpha1.LoginSource{Name: "open", Anonymous: &v1alpha1.PlainSource{}}))
+		Expect(template(ctx, b.settle(ctx, o))).To(Equal(set.Spec.Template))
+
+		keys, _ := newSigned("mq")
+		write(ctx, o.Namespace, "keys", map[string][]byte{"set": []byte(keys)})
+		change(ctx, o, withSources(tokens))
+		Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(because(metav1.ConditionFalse, condition.Restart))
+		Expect(template(ctx, o).Spec.Volumes).To(ContainElement(HaveField("Name", "login-files")))
+	})
+})
