@@ -76,6 +76,13 @@ func (t Target) make(o object.Object, name string, users map[string]*v1alpha1.Us
 	if inBroker := specField(made, "Name"); inBroker.IsValid() && o.Name != name { // permissions and bindings have none
 		inBroker.SetString(o.Name)
 	}
+	if u, ok := made.(*v1alpha1.User); ok { // with a name, a service account would get a password
+		if account, ok := strings.CutPrefix(o.Name, v1alpha1.ServiceAccountUser(t.Namespace, "")); ok {
+			u.Spec.Name, u.Spec.ServiceAccountName = "", account
+		} else if strings.HasPrefix(o.Name, v1alpha1.ServiceAccountPrefix) {
+			return nil, fmt.Errorf("it is a service account, whose User must be in its namespace: export with --with-namespace if that is the broker's, or create a User with serviceAccountName there")
+		}
+	}
 	byName := make(map[string]*v1alpha1.User)
 	if p, ok := made.(*v1alpha1.Permission); ok && users[o.Name] != nil {
 		u := users[o.Name]

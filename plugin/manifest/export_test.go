@@ -291,3 +291,13 @@ func written(objects []v1alpha1.Topology) ([]byte, error) {
 	err := Write(&b, objects)
 	return b.Bytes(), err
 }
+
+func TestServiceAccountsGetNoPassword(t *testing.T) {
+	o := make2(t, object.KindUser, "", v1alpha1.ServiceAccountUser("shop", "app"), object.UserSpec{})
+	if made, err := (Target{Namespace: "shop"}).make(o, "app", nil); err != nil || made.(*v1alpha1.User).Spec.ServiceAccountName != "app" {
+		t.Errorf("in its own namespace: %+v, error %v", made, err)
+	}
+	if made, err := (Target{Namespace: "other"}).make(o, "app", nil); err == nil {
+		t.Errorf("in another namespace: %+v", made)
+	}
+}
