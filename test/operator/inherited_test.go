@@ -123,7 +123,7 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		Expect(o.Finalizers).To(BeEmpty())
 		Expect(secretOf(ctx, o, "broker-admin").OwnerReferences).To(HaveLen(1), "the data that it opens goes, too")
 		spec := template(ctx, o).Spec
-		Expect(spec.Volumes[len(spec.Volumes)-1].EmptyDir.SizeLimit.String()).To(Equal("10Gi"))
+		Expect(spec.Volumes).To(ContainElement(And(HaveField("Name", "data"), HaveField("EmptyDir.SizeLimit.String()", "10Gi"))))
 		Expect(login(p.listen["mqtt"], "a", "default", string(secretOf(ctx, o, "broker-default-user").Data["password"]))).To(Equal(accepted))
 		o.Spec.Storage.Ephemeral = false
 		Expect(api.Update(ctx, o)).To(MatchError(ContainSubstring("storage.ephemeral cannot be changed")))

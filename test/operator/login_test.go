@@ -62,12 +62,17 @@ var _ = Describe("Login sources", func() {
 	isReady := because(metav1.ConditionTrue, condition.Available)
 
 	It("admit service accounts by the tokens of the API server", func(ctx SpecContext) {
-		n, other := newNamespace(ctx), newNamespace(ctx)
-		b, p := startOperator(n, &pods{}, time.Minute).serving(ctx, n)
+		first := newBench(api)
+		b, p := first.serving(ctx)
+		n, other := b.Namespace, newNamespace(ctx)
+		startOperator(n, first.pods, time.Minute)
 		audience, before := "broker."+n+".svc", template(ctx, b)
+
+		By("waiting for a source")
 		u := permitted(ctx, n, "app", func(s *v1alpha1.UserSpec) { s.ServiceAccountName = "checkout" })
 		Eventually(ctx, userCondition).WithArguments(u).Should(because(metav1.ConditionFalse, condition.LoginSourceMissing))
 
+		By("adding the source")
 		change(ctx, b, withSources(accounts))
 		settled(ctx, u)
 		Eventually(func() int64 { return reread(ctx, b).Status.ObservedGeneration }).Should(Equal(b.Generation))
