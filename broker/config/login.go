@@ -30,6 +30,8 @@ type LoginSource struct {
 	Require Match `json:"require,omitempty"`
 	// Grants give roles and tags. A user gets every grant that matches.
 	Grants []Grant `json:"grants,omitempty"`
+	// RoleUsersPrefix lets roles name the source's users: those patterns in a role's users apply that begin with this text.
+	RoleUsersPrefix string `json:"roleUsersPrefix,omitempty"`
 	// UserPrefix is put in front of the names of the source's users.
 	UserPrefix string `json:"userPrefix,omitempty"`
 	// InternalUsers has the source only verify who a client is: the name must be a user of the broker, whose rights apply.
@@ -184,6 +186,14 @@ func (s *LoginSource) CacheTime() time.Duration {
 // Timeout returns how long the source may take for an answer.
 func (s *LoginSource) Timeout() time.Duration {
 	return time.Duration(cmp.Or(s.TimeoutMillis, defaultLoginTimeoutMillis)) * time.Millisecond
+}
+
+// AsksServer reports whether the broker connects to a server for the source.
+func (s *LoginSource) AsksServer() bool {
+	if t := s.Token; t != nil {
+		return len(t.Keys) == 0 || t.KeysURL != "" || t.DiscoveryURL != ""
+	}
+	return s.LDAP != nil || s.HTTP != nil
 }
 
 // ClientTLS returns the settings for the source's servers.

@@ -55,6 +55,8 @@ func (s *LoginSource) validate(errs *problems) {
 	within(errs, "timeoutMillis", s.TimeoutMillis, 0, 60_000)
 	errs.addIf(s.Token == nil && s.LDAP == nil && s.HTTP == nil && (s.CacheSeconds != 0 || s.TimeoutMillis != 0), "cacheSeconds: it and timeoutMillis are for sources that ask a server")
 	errs.addIf(s.InternalUsers && len(s.Grants) > 0, "grants: with internalUsers, users have the roles and tags that the broker has for them")
+	errs.addIf(s.RoleUsersPrefix != "" && (s.InternalUsers || s.Internal != nil || s.Anonymous != nil), "roleUsersPrefix: roles name the broker's own users without it")
+	errs.addIf(strings.Contains(s.RoleUsersPrefix, "*"), "roleUsersPrefix: must be plain text, without *")
 	s.validateGrants(errs)
 
 	switch {

@@ -115,10 +115,9 @@ func (s *scope) acceptLoginSources(ctx context.Context, before *corev1.ConfigMap
 
 // render sets the configuration that the spec asks for, if the pods can change to it from the configuration in a ConfigMap.
 func (s *scope) render(ctx context.Context, before *corev1.ConfigMap, sources []config.LoginSource) (err error) {
-	if s.config, err = resource.Config(s.broker); err != nil {
+	if s.config, err = resource.Config(s.broker, sources...); err != nil {
 		return &refusal{condition.InvalidConfiguration, err.Error()}
 	}
-	s.config.Auth.Sources = sources
 	s.restarting = restartKeys(before, s.config)
 	if was, ok := configIn(before); ok {
 		if live, restart := config.Changed(was, s.config); len(live)+len(restart) == 0 {

@@ -27,8 +27,8 @@ const (
 // ConfigFile is the key of the ConfigMap.
 const ConfigFile = "turnstone.yaml"
 
-// Config returns the broker's configuration without its LoginSources. It fails if the broker would refuse it.
-func Config(b *v1alpha1.MessageBroker) (config.Config, error) {
+// Config returns the broker's configuration with the result of LoginSources. It fails if the broker would refuse it.
+func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Config, error) {
 	if err := checkListeners(b); err != nil {
 		return config.Config{}, err
 	}
@@ -64,6 +64,7 @@ func Config(b *v1alpha1.MessageBroker) (config.Config, error) {
 	if err != nil {
 		return config.Config{}, fmt.Errorf("configuration.additional: %w", err)
 	}
+	c.Auth.Sources = sources
 	checked := c
 	checked.Limits.MemoryBytes = cmp.Or(c.Limits.MemoryBytes, unlimited)
 	return c, checked.Validate()

@@ -71,5 +71,6 @@ func serviceAccountSources(b *v1alpha1.MessageBroker, s config.LoginSource, give
 	if s.InternalUsers {
 		return []config.LoginSource{users}, nil
 	}
+	s.RoleUsersPrefix = v1alpha1.ServiceAccountPrefix
 	return []config.LoginSource{users, s}, nil
 }

@@ -97,11 +97,9 @@ func convertSource(given v1alpha1.LoginSource) (s config.LoginSource, files logi
 }
 
 // asksServer reports whether the broker connects to a server for a source.
-func asksServer(s v1alpha1.LoginSource) bool {
-	if t := s.Token; t != nil {
-		return len(t.Keys) == 0 || t.KeysURL != "" || t.DiscoveryURL != ""
-	}
-	return s.LDAP != nil || s.HTTP != nil || s.ServiceAccounts != nil && s.ServiceAccounts.KeysURL != ""
+func asksServer(given v1alpha1.LoginSource) bool {
+	s, _ := convertSource(given)
+	return s.AsksServer() || given.ServiceAccounts != nil && given.ServiceAccounts.KeysURL != ""
 }
 
 // toLoginServers allows pods to reach the servers of their login sources. The ports of the URLs would not do: a policy applies to the

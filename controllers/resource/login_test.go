@@ -43,6 +43,22 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
+func TestAdditionalKeysCanNameASource(t *testing.T) {
+	b := broker()
+	if err := yaml.UnmarshalStrict([]byte(`
+loginSources: [{name: company, token: {issuer: "https://login.example", audiences: [a]}}]
+configuration: {additional: {audit: {stdout: true}, auth: {flapping: {maxDisconnects: 9}, pageLogin: {source: company, clientID: page}}}}`), &b.Spec); err != nil {
+		t.Fatal(err)
+	}
+	sources, err := LoginSources(b, Issuer{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c, err := Config(b, sources...); err != nil || c.Auth.PageLogin.ClientID != "page" || !c.Audit.Stdout || c.Auth.Flapping.MaxDisconnects != 9 {
+		t.Errorf("got %+v and %+v: %v", c.Auth, c.Audit, err)
+	}
+}
+
 func TestLoginFilesAreChecked(t *testing.T) {
 	pair, err := certificate.NewAuthority("test", time.Now())
 	if err != nil {

@@ -98,6 +98,13 @@ var _ = Describe("Login sources", func() {
 		settled(ctx, audit)
 		Eventually(p.admits).WithArguments(tokenOf(ctx, n, "audit", audience)).Should(Equal(accepted))
 
+		By("giving it to service accounts without a User, whom * does not match")
+		report := tokenOf(ctx, other, "report-daily", audience)
+		Expect(p.admits(report)).To(Equal(accepted))
+		Expect(p.admits(tokenOf(ctx, n, "report-daily", audience))).To(Equal(noRights))
+		Expect(api.Patch(ctx, role, merge(`{"spec": {"serviceAccounts": null, "users": ["*", "system*"]}}`))).To(Succeed())
+		Eventually(p.admits).WithArguments(report).Should(Equal(noRights))
+
 		By("removing the source")
 		change(ctx, b, withSources())
 		Eventually(p.admits).WithArguments(tokenOf(ctx, n, "checkout", audience)).Should(Equal(wrongLogin))

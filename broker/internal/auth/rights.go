@@ -23,6 +23,10 @@ type rights struct {
 
 // storedRights are a part of the Identity in a session. The names of the fields are on disk.
 type storedRights struct {
+	// Member is the user's name, if the patterns in the users of roles apply that begin with MemberPrefix.
+	Member       string `json:"m,omitempty"`
+	MemberPrefix string `json:"mp,omitempty"`
+
 	Roles      []string    `json:"r,omitempty"`
 	Tags       []string    `json:"g,omitempty"`
 	Scopes     []Scope     `json:"s,omitempty"`
@@ -61,6 +65,9 @@ func (r *rights) memory() int {
 func (r *rights) includes(other *rights) bool {
 	if r == other {
 		return true
+	}
+	if r.MemberPrefix != other.MemberPrefix {
+		return false
 	}
 	lacks := func(s Scope) bool { return !slices.ContainsFunc(r.Scopes, s.equal) }
 	return slices.Equal(r.Roles, other.Roles) && slices.Equal(r.Topics, other.Topics) && !slices.ContainsFunc(other.Scopes, lacks)
@@ -158,12 +165,17 @@ func (r *rights) rolesIn(host string, all *roles) (of []*role) {
 	}
 	if all != nil {
 		for _, role := range all.list {
-			if _, has := slices.BinarySearch(r.Roles, role.name); has {
+			if _, has := slices.BinarySearch(r.Roles, role.name); has || r.Member != "" && slices.ContainsFunc(role.users, r.isNamedBy) {
 				of = append(of, role)
 			}
 		}
 	}
 	return of
+}
+
+// isNamedBy reports whether a pattern in the users of a role applies.
+func (r *rights) isNamedBy(parts []string) bool {
+	return strings.HasPrefix(parts[0], r.MemberPrefix) && matchesParts(parts, r.Member)
 }
 
 // hostScopes are the scopes of a credential in one virtual host.

@@ -159,6 +159,9 @@ func (s *LoginSource) answerOf(a *Authority, claims Claims, c Credentials) answe
 		}
 	}
 	r.Roles, r.Tags = sortedSet(r.Roles), sortedSet(r.Tags)
+	if prefix := s.config.RoleUsersPrefix; prefix != "" {
+		r.Member, r.MemberPrefix = found.user, prefix
+	}
 	if len(r.Topics) > 0 {
 		if r.TopicHosts = s.config.VirtualHosts; len(r.TopicHosts) == 0 {
 			r.TopicHosts = []string{object.DefaultVirtualHost}

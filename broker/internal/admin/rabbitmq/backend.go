@@ -77,7 +77,11 @@ func (b *backend) checkRest(section string) {
 // cacheSeconds returns how long the answers of a server are used. Without the cache RabbitMQ asks each time, and a second comes nearest.
 func (b *backend) cacheSeconds() int {
 	const defaultMillis, maxMillis = 15_000, 86_400_000
-	if !b.cached {
+	switch {
+	case b.cached:
+	case b.authz == backendHTTP: // RabbitMQ's channels keep their answers, so the service does not expect a question for each message
+		return defaultMillis / 1000
+	default:
 		return 1
 	}
 	return max(b.millis("auth_cache.cache_ttl", defaultMillis, maxMillis)/1000, 1)

@@ -16,12 +16,11 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/minio/minio-go/v7"
-	"golang.org/x/crypto/x509roots/fallback/bundle"
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/roots"
 )
 
 // Scheme is the scheme of an address in a bucket: s3://BUCKET/PREFIX.
@@ -101,7 +100,7 @@ func transport(secure bool, authorities string) (*http.Transport, error) {
 		return t, err
 	}
 	if authorities == "" {
-		addRoots()
+		roots.AddFallback()
 		return t, nil
 	}
 	pem, err := os.ReadFile(authorities)
@@ -114,24 +113,6 @@ func transport(secure bool, authorities string) (*http.Transport, error) {
 	}
 	return t, nil
 }
-
-// addRoots makes certificates of public authorities verifiable if the system has none, as in the broker's container
-// image. It affects the whole process, and is only for one that uses a public store: it costs memory.
-var addRoots = sync.OnceFunc(func() {
-	pool := x509.NewCertPool()
-	for root := range bundle.Roots() {
-		c, err := x509.ParseCertificate(root.Certificate)
-		if err != nil {
-			continue // others remain
-		}
-		if root.Constraint == nil {
-			pool.AddCert(c)
-		} else {
-			pool.AddCertWithConstraint(c, root.Constraint)
-		}
-	}
-	x509.SetFallbackRoots(pool)
-})
 
 // String returns the address of a backup, or of all for an empty name.
 func (p *Place) String() string { return Scheme + p.bucket + "/" + p.prefix + p.name }

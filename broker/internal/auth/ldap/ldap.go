@@ -42,8 +42,8 @@ func New(c config.LDAPSource, files map[string][]byte, secure *tls.Config) (*Sou
 			return nil, fmt.Errorf("%q is no LDAP filter such as %s: %w", filter, defaultUserFilter, err)
 		}
 	}
-	s := &Source{config: c}
-	if c.BindDN != "" {
+	s := &Source{config: c, bindPassword: c.BindPassword}
+	if c.BindPasswordFile != "" {
 		text, err := textfile.Decode(files[c.BindPasswordFile])
 		if s.bindPassword = strings.TrimRight(string(text), "\r\n"); err == nil && s.bindPassword == "" {
 			err = errors.New("the file is empty")

@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/ldap"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/token"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/webservice"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/roots"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
@@ -132,6 +133,9 @@ func readFiles(names []string) (map[string][]byte, error) {
 
 // newAuthenticator returns the authenticator of a source; nil for the kinds that package auth handles by itself.
 func (c *Chain) newAuthenticator(s config.LoginSource, files map[string][]byte) (auth.Authenticator, error) {
+	if s.AsksServer() && s.ClientTLS().CAFile == "" {
+		roots.AddFallback()
+	}
 	secure, err := clientTLS(s.ClientTLS(), files)
 	switch {
 	case err != nil:

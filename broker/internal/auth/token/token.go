@@ -46,7 +46,7 @@ func New(c config.LoginSource, files map[string][]byte, secure *tls.Config, proc
 		}
 		s.keys = append(s.keys, keys...)
 	}
-	if len(s.keys) == 0 || s.config.KeysURL != "" || s.config.DiscoveryURL != "" {
+	if c.AsksServer() {
 		s.issuer = newIssuer(c, secure)
 	}
 	return s, nil
