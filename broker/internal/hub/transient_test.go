@@ -78,6 +78,32 @@ func TestExclusiveQueueEndsWithItsLease(t *testing.T) {
 	})
 }
 
+// TestCutOfTheLeaderEndsNoOtherLease cuts the metadata's leader off for about as long as it keeps its office.
+func TestCutOfTheLeaderEndsNoOtherLease(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		for cut := 1400 * time.Millisecond; cut < 2*time.Second; cut += 10 * time.Millisecond {
+			leader := f.leaderOf(0)
+			var ended atomic.Int32
+			for _, n := range f.nodes {
+				if n != leader {
+					_, err := n.exclusive("", func() { ended.Add(1) })
+					check(f.T, err)
+				}
+			}
+			time.Sleep(time.Duration(f.rng.IntN(1000)) * time.Millisecond) // between the renewals, and the leader's checks of its quorum
+			for _, n := range f.nodes { // the others would mostly elect a successor, which starts all timers again
+				f.isolate(n.number)
+			}
+			time.Sleep(cut)
+			f.heal()
+			time.Sleep(3 * time.Second)
+			if f.awaitLeases(); ended.Load() > 0 {
+				f.Fatalf("after a cut of %v, %d other members have lost their leases", cut, ended.Load())
+			}
+		}
+	})
+}
+
 // TestExclusiveQueueEndsAfterAnOutage ends a connection while no node has a quorum, and so no lease can end.
 func TestExclusiveQueueEndsAfterAnOutage(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {

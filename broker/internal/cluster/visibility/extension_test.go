@@ -35,6 +35,16 @@ func (e *extendedLease) expectRecords(now time.Duration, want ...Lease) {
 	}
 }
 
+func TestLeaseIsExcusedOnceBetweenGrants(t *testing.T) {
+	e := newExtendedLease(t, 0)
+	e.grantor.Excuse(e.leases, 0)
+	e.expectGrant(0, 0)
+	e.grantor.Excuse(e.leases, time.Second)
+	e.grantor.Excuse(e.leases, 2*time.Second)
+	e.expectRecords(time.Second + leaseTimeout - 1)
+	e.expectRecords(time.Second+leaseTimeout, Lease{one, 1, Ended, 0})
+}
+
 func TestExtensionIsListedBeforeItIsGranted(t *testing.T) {
 	e := newExtendedLease(t, 0)
 	e.want(3, 0)

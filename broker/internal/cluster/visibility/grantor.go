@@ -34,6 +34,7 @@ type timer struct {
 	renewed  time.Duration // when the last grant was made
 	patience time.Duration // for how long after that the lease stays listed; see SetPatience
 	wanted   Extension     // see Extend
+	excused  bool          // since the last grant; see Excuse
 }
 
 // respect keeps the lease for as long as a grant with an extension lasts, if it is made now.
@@ -59,7 +60,7 @@ func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, boo
 	case t.Process == r.Process && t.Number != 0 && t.State == Held:
 		listed, _ := leases.Of(t.Process)
 		extension := min(t.wanted, t.Extension, listed.Extension)
-		t.renewed = now
+		t.renewed, t.excused = now, false
 		t.respect(extension, now)
 		return Grant{r.Process, r.Sent, t.Number, extension}, true
 	}
@@ -72,6 +73,18 @@ func (g *Grantor) SetPatience(p Process, times int, leases Leases, now time.Dura
 	g.follow(leases, now)
 	if t := g.find(p.Member); t != nil && t.Process == p {
 		t.patience = leaseTimeout * time.Duration(times)
+	}
+}
+
+// Excuse starts the timers again, as a new leader would, because this leader hears no majority and so can renew nothing. It does that once
+// between two grants, so a lease still ends if the leader can commit without the silent members.
+func (g *Grantor) Excuse(leases Leases, now time.Duration) {
+	g.follow(leases, now)
+	for i := range g.timers {
+		if t := &g.timers[i]; !t.excused {
+			t.excused = true
+			t.respect(0, now)
+		}
 	}
 }
 

@@ -91,6 +91,9 @@ func (o *office) step(leasesChanged bool) {
 			}
 		}
 	}
+	if 2*len(l.silent()) > len(l.peers) {
+		o.grantor.Excuse(l.leases, l.now())
+	}
 	for _, lease := range l.leases {
 		o.allowForSlowdown(lease.Process)
 		earlier := lease.Member == l.self.Member && lease.Process != l.self // its process had the data directory that this one has
