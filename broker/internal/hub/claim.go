@@ -2,7 +2,9 @@ package hub
 
 import (
 	"context"
+	"errors"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 )
 
@@ -21,8 +23,10 @@ func (v *VirtualHost) HasLease() bool {
 	return err == nil
 }
 
-// IsOutage is client.Host.IsOutage.
-func (v *VirtualHost) IsOutage(err error) bool { return v.state.IsOutage(err) }
+// IsOutage is client.Host.IsOutage. A login source without an answer is no outage of the node.
+func (v *VirtualHost) IsOutage(err error) bool {
+	return v.state.IsOutage(err) && !errors.Is(err, auth.ErrBusy)
+}
 
 // Claim is client.Host.Claim.
 func (v *VirtualHost) Claim(ctx context.Context, name string, o ClaimOptions) (*Claim, error) {

@@ -91,7 +91,7 @@ func TestCutOfTheLeaderEndsNoOtherLease(t *testing.T) {
 				}
 			}
 			time.Sleep(time.Duration(f.rng.IntN(1000)) * time.Millisecond) // between the renewals, and the leader's checks of its quorum
-			for _, n := range f.nodes { // the others would mostly elect a successor, which starts all timers again
+			for _, n := range f.nodes {                                    // the others would mostly elect a successor, which starts all timers again
 				f.isolate(n.number)
 			}
 			time.Sleep(cut)

@@ -2,6 +2,7 @@ package login_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ func TestCheckNamesSourceAndRule(t *testing.T) {
 	} {
 		args := append([]string{"permissions", "check", "--url", "http://root:secret@" + b.Address("http")}, strings.Fields(c.question)...)
 		if c.credential != "" {
-			args = append(args, "--credential-file", writeFile(t, "credential", c.credential+"\r\n"))
+			args = slices.Insert(args, 2, "--listener", "mqtt", "--credential-file", writeFile(t, "credential", c.credential+"\r\n"))
 		}
 		if out, _ := process.Command(args...).CombinedOutput(); !strings.Contains(string(out), c.want) {
 			t.Errorf("%s: got %s, want %s", c.question, out, c.want)
