@@ -594,7 +594,7 @@ var _ = Describe("the command line", func() {
 			code int
 			text string
 		}{
-			{[]string{"fly"}, ExitUsage, `there is no command "fly"; there are bindings, can-i, `},
+			{[]string{"fly"}, ExitUsage, `there is no command "fly"; there are bans, bindings, can-i, `},
 			{[]string{"status", "--colour"}, ExitUsage, "unknown flag: --colour (kubectl turnstone status --help lists the flags)"},
 			{[]string{"top"}, ExitUsage, "kubectl turnstone top BROKER [flags]"},
 			{[]string{"top", "brokr"}, ExitFailed, `MessageBroker "brokr" does not exist in namespace "` + b.namespace + `"; there is broker`},
