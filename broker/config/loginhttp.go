@@ -127,7 +127,7 @@ func (s *LoginSource) validateHTTP(errs *problems) {
 	}
 }
 
-// validateRequest checks a request that has some placeholders beside those of every request.
+// validateRequest checks a request, which may use the common placeholders and some further placeholders.
 func (h *HTTPSource) validateRequest(errs *problems, key string, r *EMQXRequest, further ...string) {
 	h.validateURL(errs, key+".url", r.URL)
 	validateMethod(errs, key+".method", r.Method)

@@ -56,7 +56,7 @@ func (a *Access) Inquire() *Inquiry {
 	return &Inquiry{Access: a, Decision: Decision{Refused: a.enter(), Login: a.describeLogin()}}
 }
 
-// describeLogin says what a login source has given to the peer; it is empty without one.
+// describeLogin names the peer's login source and roles. It is empty without a login source.
 func (a *Access) describeLogin() string {
 	l := a.principal.login
 	if l == nil {

@@ -174,7 +174,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	return s.issueCookie(w, r, auth.Credentials{User: given.User, Password: given.Password})
 }
 
-// issueCookie answers a request with a login for the user of some credentials.
+// issueCookie authenticates credentials, and responds with the cookie of a new login.
 func (s *Server) issueCookie(w http.ResponseWriter, r *http.Request, c auth.Credentials) error {
 	c.Peer, c.Listener = peerOf(r), listenerOf(r)
 	caller, err := s.authenticate(r, c)

@@ -56,7 +56,7 @@ func (b *backend) sources() (sources []config.LoginSource) {
 	return sources
 }
 
-// backendTuning matches the keys of backends, beside those of tuning, that do not decide who is admitted.
+// backendTuning adds to tuning: it matches further keys of backends that have no effect on access.
 var backendTuning = regexp.MustCompile(`[._](log|pool_size|depth|fail_if_no_peer_cert|hostname_verification|versions\.\w+|endpoint)$`)
 
 // checkRest reports the settings of a backend that its conversion has not taken. They stay untaken if they may restrict access, so that

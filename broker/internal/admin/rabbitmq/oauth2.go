@@ -43,7 +43,7 @@ func (b *backend) oauth2() (sources []config.LoginSource) {
 	return sources
 }
 
-// resourceServer converts the settings in a section, or else those of the root.
+// resourceServer converts the settings in a section. The root's settings are the defaults.
 func (b *backend) resourceServer(section, id string) config.LoginSource {
 	inherited := func(name string) settings {
 		root, own := b.settings.takeList(oauthRoot+"."+name), b.settings.takeList(section+"."+name)

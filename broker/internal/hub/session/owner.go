@@ -6,7 +6,7 @@ import (
 )
 
 // continues reports whether a client may continue the session: as its owner, or, when the owner can no longer
-// connect, as a user who may read all that the session subscribes to. With delegated rights that is unknown.
+// connect, as a user who may read all that the session subscribes to. A delegated user can continue only its own sessions.
 func (c *Client) continues(access *auth.Access) bool {
 	owner := c.Identity()
 	if owner.Peer() == access.Identity() {
