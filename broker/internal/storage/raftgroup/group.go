@@ -76,6 +76,7 @@ type Group struct {
 	members      membership
 	election     election
 	proposals    proposals
+	sideloads    sideloads
 	writes       writes
 	reads        reads
 	notices      notices
@@ -212,6 +213,7 @@ func (g *Group) apply(m *raftpb.Message) {
 			g.fail(err)
 			return
 		}
+		g.sideloads.release(&g.log)
 		g.Digests.captureIfAsked()
 	}
 	g.log.trimRecent(g.HasPeers())

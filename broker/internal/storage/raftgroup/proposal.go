@@ -107,13 +107,20 @@ func (ps *proposals) admit(p Proposal) error {
 // would not learn the outcome.
 func (ps *proposals) offer(p Proposal) bool {
 	defer ps.g.endIfUnreadable()
-	if ps.g.members.leaving || ps.g.raw.Propose(p.Data) != nil {
+	if ps.g.members.leaving || ps.toRaft(p.Data) != nil {
 		return false
 	}
 	ps.pending = append(ps.pending, pending{term: ps.g.log.hard.GetTerm(), bytes: len(p.Data), tag: p.Tag})
 	ps.bytes += len(p.Data)
 	ps.g.writes.durability = min(ps.g.writes.durability, p.Durability)
 	return true
+}
+
+func (ps *proposals) toRaft(data []byte) error {
+	if g := ps.g; !g.HasPeers() && len(data) >= minSideload {
+		return g.sideloads.propose(data, g.raw.Propose)
+	}
+	return ps.g.raw.Propose(data)
 }
 
 // resume proposes the held proposals after a leadership transfer has failed.

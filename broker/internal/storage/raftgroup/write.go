@@ -48,7 +48,7 @@ func (ws *writes) append(m *raftpb.Message) {
 			return
 		}
 	}
-	for rest := m.Entries; len(rest) > 0 || ws.mustWriteHardState(); {
+	for rest := ws.g.sideloads.resolve(m.Entries); len(rest) > 0 || ws.mustWriteHardState(); {
 		n := ws.fit(len(rest), func(i int) []byte { return rest[i].Data })
 		ws.writeEntries(rest[:n])
 		rest = rest[n:]

@@ -1,0 +1,5 @@
+//go:build faults || invariants
+
+package pool
+
+const poisons = true
