@@ -85,7 +85,11 @@ type lossSink struct {
 }
 
 func (s *lossSink) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
-	s.given <- slices.Clone(ds)
+	kept := slices.Clone(ds)
+	for i := range kept {
+		kept[i].Message = kept[i].Message.Clone()
+	}
+	s.given <- kept
 	return true
 }
 func (s *lossSink) Cancelled(*hub.Consumer) {}

@@ -43,11 +43,11 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 }
 
 // refuse counts a message that the queue has no room for, dead-letters it if the queue is configured so, and returns
-// the error for its publisher. The message is kept.
+// the error for its publisher.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
 	q.host.store.Stats().Refused.Add(1)
 	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.deadLetter != nil {
-		q.deadLetter.Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m, delivery), Reason: queue.MaxLen}}})
+		q.deadLetter.Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}}})
 	}
 	return queue.ErrNoRoom(q.name, q.sealed)
 }

@@ -55,11 +55,17 @@ func QueueOf(q *state.Queue) *Queue { return q.Owner.(queueOwner).Queue }
 func (q queueOwner) EndEnqueue(it *queue.Item) { q.limits().removeInFlight(it.Key, it.BodySize()) }
 
 func (q queueOwner) Enqueue(now int64, it *queue.Item) {
-	if it.Durable && !q.host.store.keepBody(q.Queue, int64(it.Size)) {
+	q.Touch()
+	lent := it.Message != nil && !it.Message.Owned
+	switch {
+	case lent && it.Durable && q.active() && q.Items().PassOnStored(it):
+		return
+	case it.Durable && !q.host.store.keepBody(q.Queue, int64(it.Size)):
 		it.Message = nil
+	case lent:
+		it.Message = q.shard.loans.clone(it.Message)
 	}
 	q.Items().Enqueue(now, it)
-	q.Touch()
 }
 
 func (q queueOwner) Changed() {

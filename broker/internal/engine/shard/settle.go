@@ -57,9 +57,10 @@ func (a *settleAction) Commit(s *Shard, _ int64, _ uint64) {
 	if a.queue.log.Closed {
 		return
 	}
-	for _, it := range a.queue.log.Settling.Items()[:a.n] {
-		s.Replica.RemoveLive(it.Ref)
-		a.queue.Items().Annotations.Trim(it.ID)
+	items := a.queue.log.Settling.Items()[:a.n]
+	s.Replica.RemoveLiveOf(items)
+	for i := range items {
+		a.queue.Items().Annotations.Trim(items[i].ID)
 	}
 	a.queue.log.Settling.Drop(a.n)
 	a.finish()

@@ -57,7 +57,8 @@ type Shard struct {
 	serving    bool      // see serveOp
 	early      []*taskOp // requests that came before serveOp
 	touched    []*Queue  // queues with effects to run
-	service    Service   // nil on a standalone node, and on a follower
+	loans      loans
+	service    Service // nil on a standalone node, and on a follower
 	examiners  examiners
 	reported   map[uint64]shardrpc.Counts // by the leader; see counts.go
 	bodies     *body.Reader
@@ -194,6 +195,7 @@ func (s *Shard) Flush() {
 	if s.service != nil {
 		s.service.Flush()
 	}
+	s.loans.endRound()
 }
 
 // must is for errors about data that this process has encoded or decoded before.

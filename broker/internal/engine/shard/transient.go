@@ -31,7 +31,7 @@ func (q *Queue) Probe() {
 // Full reports whether the queue has no room for a message.
 func (l LockedQueue) Full(m *message.Message) bool { return l.queue.limits().full(m) }
 
-// Refuse handles a message for which the queue is Full, and returns the error for its publisher. It keeps the message.
+// Refuse handles a message for which the queue is Full, and returns the error for its publisher.
 func (l LockedQueue) Refuse(m *message.Message, delivery uint8) error {
 	return l.queue.limits().refuse(m, delivery)
 }

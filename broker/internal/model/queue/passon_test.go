@@ -13,11 +13,18 @@ import (
 
 // A queue that is offered each item by PassOn first behaves like a queue that gets all items by Enqueue.
 func TestPassOnAgreesWithEnqueue(t *testing.T) {
+	t.Run("transient", func(t *testing.T) { compareWithEnqueue(t, (*Queue).PassOn, !stored) })
+	t.Run("stored", func(t *testing.T) { compareWithEnqueue(t, (*Queue).PassOnStored, stored) })
+}
+
+const stored = true
+
+func compareWithEnqueue(t *testing.T, passOn func(*Queue, *Item) bool, durable bool) {
 	seed, passed := seed.Logged(t), 0
 	for round := range uint64(4000) {
-		want := playArrivals(rand.New(rand.NewPCG(seed, round)), func(q *Queue, it *Item) { q.Enqueue(0, it) })
-		got := playArrivals(rand.New(rand.NewPCG(seed, round)), func(q *Queue, it *Item) {
-			if q.PassOn(it) {
+		want := playArrivals(rand.New(rand.NewPCG(seed, round)), durable, func(q *Queue, it *Item) { q.Enqueue(0, it) })
+		got := playArrivals(rand.New(rand.NewPCG(seed, round)), durable, func(q *Queue, it *Item) {
+			if passOn(q, it) {
 				passed++
 			} else {
 				q.Enqueue(0, it)
@@ -40,7 +47,7 @@ func (r *countedRoom) Add(bytes int)       { r.used += bytes }
 func (r *countedRoom) Await(int)           {}
 
 // playArrivals lets items and consumers come and go, and returns all that can be observed.
-func playArrivals(r *rand.Rand, enqueue func(*Queue, *Item)) string {
+func playArrivals(r *rand.Rand, durable bool, enqueue func(*Queue, *Item)) string {
 	rarely := func() bool { return r.IntN(5) == 0 }
 	q := New(Options{NoDeadLetter: true, SingleActive: rarely(), LastValue: rarely(), MaxPriority: uint8(r.IntN(3)), GroupBuckets: r.Uint32N(2)})
 	flow, room := &Flow{}, &countedRoom{limit: r.IntN(8) * roomStep}
@@ -67,13 +74,19 @@ func playArrivals(r *rand.Rand, enqueue func(*Queue, *Item)) string {
 		case n < 6:
 			consumers[0].Settle(1, 40, Outcome(r.IntN(4)))
 		default:
-			enqueue(q, &Item{Message: &message.Message{Payload: buffer}, Size: 1 + r.Uint32N(3)*roomStep/2, Key: r.Uint64N(3), Flags: flagged(Shared, rarely())})
+			enqueue(q, &Item{
+				Message: &message.Message{Payload: buffer}, Size: 1 + r.Uint32N(3)*roomStep/2, Key: r.Uint64N(3), Flags: flagged(Shared, rarely()),
+				Durable: durable, Ref: Ref{Index: uint64(step)},
+			})
 		}
 		if !rarely() {
 			q.Pump(0)
 		}
 		q.Effects.Take(func(c *Consumer, deliveries []Delivery) {
 			for _, d := range deliveries {
+				if d.Durable && d.Message == nil { // as the log has it
+					d.Message = &message.Message{Payload: []byte{byte(d.Ref.Index)}}
+				}
 				fmt.Fprintln(&out, "consumer", slices.Index(consumers, c), "gets", d.ID, d.Tag, d.Message.Payload[0])
 			}
 		})

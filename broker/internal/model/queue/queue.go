@@ -112,6 +112,25 @@ func (q *Queue) PassOn(it *Item) bool {
 	return true
 }
 
+// PassOnStored is PassOn for a durable item and any consumer that takes it now. The consumer holds the item without its message, which
+// is read from the log if the item returns.
+func (q *Queue) PassOnStored(it *Item) bool {
+	if q.ready > 0 || q.OnHold || q.selection.cursors > 0 || q.LastValues.newest != nil {
+		return false
+	}
+	c := q.Consumers.choose(nil, it.Size, q.options.SingleActive)
+	if c == nil {
+		return false
+	}
+	m := it.Message
+	it.Message = nil
+	q.arrive(it)
+	c.give(it)
+	offered := c.pending.all()
+	offered[len(offered)-1].Message = m
+	return true
+}
+
 // SoleTaker returns the queue's only consumer if it takes every message, and the queue has nothing to decide about a message that does
 // not wait. Otherwise it returns nil.
 func (q *Queue) SoleTaker() *Consumer {

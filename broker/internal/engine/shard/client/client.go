@@ -90,6 +90,15 @@ func (s *Shard) Enqueue(c *Claim, items []shard.Enqueue, reply shard.Reply) {
 	s.transport().enqueue(s, c, items, reply)
 }
 
+// TakesLoans reports whether EnqueueLent may be called. In a cluster, requests are repeated and deliveries travel after the shard's
+// round, so both need messages of their own.
+func (s *Shard) TakesLoans() bool { return s.store.cluster == nil }
+
+// EnqueueLent is Enqueue for the items of a loan, which the shard ends.
+func (s *Shard) EnqueueLent(l shard.Loan, reply shard.Reply) {
+	s.Post(&shard.EnqueueOp{Items: l.Items(), Loan: l, Reply: reply})
+}
+
 // Audit is shard.Store.Audit.
 func (st *Store) Audit(queues []*Queue) error {
 	all := make([]*shard.Queue, len(queues))

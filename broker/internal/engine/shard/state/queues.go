@@ -97,14 +97,20 @@ type ProposedItem struct {
 
 // Enqueue applies the records of items that this process has proposed.
 func (qs *Queues) Enqueue(now int64, index uint64, items []ProposedItem) {
+	live := int64(0)
 	for i := range items {
-		if p := &items[i]; qs.admit(index, p) {
+		p := &items[i]
+		if live += p.locate(index); !qs.waitsInPart(p) {
 			qs.putProposed(now, p.Queue, &p.Item)
 		}
+	}
+	if live > 0 {
+		qs.replica.owner.CountLive(index, live)
 	}
 }
 
 func (qs *Queues) enqueue(e entry, rec *record.Enqueue) {
+	live := int64(0)
 	for i := range rec.Items {
 		p := ProposedItem{Queue: qs.getOrMake(rec.Items[i].Queue), Item: rec.Items[i].Item}
 		if p.Queue == nil {
@@ -116,24 +122,32 @@ func (qs *Queues) enqueue(e entry, rec *record.Enqueue) {
 		if bugs.ExpiryAtApply {
 			p.Item.Expiry = p.Queue.Items.Options().Expiry(e.now, rec.Message.Expiry)
 		}
-		if qs.admit(e.index, &p) {
+		if live += p.locate(e.index); !qs.waitsInPart(&p) {
 			qs.putReplayed(e.now, p.Queue, p.Item)
 		}
 	}
+	if live > 0 {
+		qs.replica.owner.CountLive(e.index, live)
+	}
 }
 
-// admit counts an item that the log has now. It returns false if the item is in the part of a transaction, and waits there.
-func (qs *Queues) admit(index uint64, p *ProposedItem) bool {
-	if q, it := p.Queue, &p.Item; it.Durable && !q.Closed {
-		it.Ref.Index = index
-		q.LastID = max(q.LastID, it.ID)
-		qs.replica.addLive(it.Ref)
+// locate completes the reference of an item that the log has now, and returns how many bytes of its entry it keeps alive.
+func (p *ProposedItem) locate(index uint64) (live int64) {
+	q, it := p.Queue, &p.Item
+	if !it.Durable || q.Closed {
+		return 0
 	}
+	it.Ref.Index, q.LastID = index, max(q.LastID, it.ID)
+	return int64(it.Ref.Share)
+}
+
+// waitsInPart adds an item to the part of a transaction if its entry is one, and reports that.
+func (qs *Queues) waitsInPart(p *ProposedItem) bool {
 	part := qs.replica.Transactions.open
 	if part != nil {
 		part.Enqueues = append(part.Enqueues, *p)
 	}
-	return part == nil
+	return part != nil
 }
 
 // putProposed adds a committed item that this process has proposed to its queue.

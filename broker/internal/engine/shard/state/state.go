@@ -221,6 +221,18 @@ func (r *Replica) addLive(ref queue.Ref) { r.owner.CountLive(ref.Index, int64(re
 // RemoveLive uncounts the bytes of an entry that the replica no longer needs.
 func (r *Replica) RemoveLive(ref queue.Ref) { r.owner.CountLive(ref.Index, -int64(ref.Share)) }
 
+// RemoveLiveOf is RemoveLive for the references of items, of which neighbours mostly share an entry.
+func (r *Replica) RemoveLiveOf(items []queue.Item) {
+	bytes := int64(0)
+	for i := range items {
+		ref := &items[i].Ref
+		if bytes += int64(ref.Share); i+1 == len(items) || items[i+1].Ref.Index != ref.Index {
+			r.owner.CountLive(ref.Index, -bytes)
+			bytes = 0
+		}
+	}
+}
+
 // must is for errors about data that this process has encoded or decoded before.
 func must(err error) {
 	if err != nil {

@@ -260,26 +260,6 @@ func (b *Batch) Refuse(token uint64, q *client.Queue, err error) {
 	}
 }
 
-// clone returns a copy of a message that outlives the batch. It is copied once, however many queues take it.
-func (b *Batch) clone(i int32) *message.Message {
-	for len(b.clones) < len(b.messages) {
-		b.clones = append(b.clones, nil)
-	}
-	if b.clones[i] == nil {
-		b.clones[i] = b.keeper.Clone(&b.messages[i], len(b.messages)-int(i))
-	}
-	return b.clones[i]
-}
-
-// keep returns copies of entries that outlive the batch.
-func (b *Batch) keep(entries []entry) []shard.Enqueue {
-	out := make([]shard.Enqueue, len(entries))
-	for i, it := range entries {
-		out[i] = shard.Enqueue{Message: b.clone(it.message), Queue: it.queue.Unwrap(), QoS: it.delivery(), Share: it.shareID, Dedup: it.dedup.forShard(), Token: it.token, Delay: it.delay}
-	}
-	return out
-}
-
 // begin records whether the batch has messages, before it is handed over. It returns false if the batch has neither
 // messages nor tokens.
 func (b *Batch) begin() bool {
@@ -312,7 +292,11 @@ func (b *Batch) Submit() {
 	b.submitRemote(f, ephemeral.AtOnce)
 	for _, s := range b.shard {
 		p := b.newPart(f, s.items) // before the messages are copied
-		s.shard.Enqueue(b.Claim, b.keep(s.items), p)
+		if s.shard.TakesLoans() {
+			s.shard.EnqueueLent(b.lend(s.items), p)
+		} else {
+			s.shard.Enqueue(b.Claim, b.keep(s.items), p)
+		}
 		s.items = s.items[:0]
 	}
 	b.countLogged()
