@@ -58,7 +58,7 @@ func (q queueOwner) Enqueue(now int64, it *queue.Item) {
 	q.Touch()
 	lent := it.Message != nil && !it.Message.Owned
 	switch {
-	case lent && it.Durable && q.active() && q.Items().PassOnStored(it):
+	case lent && it.Durable && q.holdsWithoutBodies() && q.Items().PassOnStored(it):
 		return
 	case it.Durable && !q.host.store.keepBody(q.Queue, int64(it.Size)):
 		it.Message = nil
@@ -67,6 +67,10 @@ func (q queueOwner) Enqueue(now int64, it *queue.Item) {
 	}
 	q.Items().Enqueue(now, it)
 }
+
+// holdsWithoutBodies reports whether consumers may hold items whose bodies only the log has. A dead letter needs its body at hand,
+// because its queue may be deleted before the letter is published.
+func (q queueOwner) holdsWithoutBodies() bool { return q.active() && q.deadLetter == nil }
 
 func (q queueOwner) Changed() {
 	if !q.shard.IsLeader() {

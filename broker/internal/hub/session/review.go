@@ -117,6 +117,7 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 		default:
 			tags = append(tags, client.Range{From: d.Tag, To: d.Tag})
 			if d.Has(queue.Shared) {
+				d.Message = d.Message.Clone() // it is valid only during the call
 				shared = append(shared, d)
 			}
 		}
