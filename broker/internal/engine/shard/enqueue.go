@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
-// An Enqueue is a message on its way to one queue. The shard keeps the message, unless that is part of a Loan.
+// An Enqueue is a message on its way to one queue. The shard keeps the message, unless that is in an Arena.
 type Enqueue struct {
 	Message *message.Message
 	Queue   *Queue         // nil: the message is delayed, or only recorded for deduplication
@@ -49,7 +49,7 @@ func (NoReply) Done() {}
 type EnqueueOp struct {
 	Reply Reply
 	Items []Enqueue // the items of one message must be adjacent
-	Loan  Loan      // that has the items; zero if they have memory of their own
+	Arena Arena     // that has the items; zero if they have memory of their own
 	Whole bool      // it is a forwarded request: one entry has all its messages, and its refusals are known when that is written
 }
 
@@ -94,7 +94,7 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 	if o.Whole {
 		a.refuseRepeated(s)
 	}
-	a.buffer, a.loan = buffer, o.Loan // the actions of earlier entries have run when this one does
+	a.buffer, a.arena = buffer, o.Arena // the actions of earlier entries have run when this one does
 	s.OnEnqueue(a)
 }
 
@@ -204,7 +204,7 @@ type enqueueAction struct {
 	partial  bool // the rest of the batch follows in another entry
 	items    []state.ProposedItem
 	buffer   *[]state.ProposedItem // of these items and the earlier ones of the batch, from the pool; nil unless it is to be returned
-	loan     Loan                  // of the batch, if the action has the buffer
+	arena    Arena                 // of the batch, if the action has the buffer
 	dedup    []record.Dedup        // deduplication entries in the log entry
 	shares   []record.DedupShare
 	repeated []repeatedMessage
@@ -215,7 +215,7 @@ type enqueueAction struct {
 // delivers it at the end of the shard's round. Then the batch is confirmed.
 func (a *enqueueAction) Commit(s *Shard, now int64, index uint64) {
 	a.commitDedup(s, now, index)
-	s.loans.expected = len(a.items)
+	s.arenas.expected = len(a.items)
 	s.Replica.Queues.Enqueue(now, index, a.items)
 	for i := range a.delayed {
 		s.Replica.ApplyProposed(now, index, a.delayed[i].Host, &a.delayed[i].Record)
@@ -228,8 +228,8 @@ func (a *enqueueAction) Commit(s *Shard, now int64, index uint64) {
 		proposedItems.Put(a.buffer)
 		a.items, a.buffer = nil, nil
 	}
-	if a.loan != (Loan{}) {
-		s.loans.committed = append(s.loans.committed, a.loan)
+	if a.arena != (Arena{}) {
+		s.arenas.committed = append(s.arenas.committed, a.arena)
 	}
 }
 

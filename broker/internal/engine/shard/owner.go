@@ -56,14 +56,14 @@ func (q queueOwner) EndEnqueue(it *queue.Item) { q.limits().removeInFlight(it.Ke
 
 func (q queueOwner) Enqueue(now int64, it *queue.Item) {
 	q.Touch()
-	lent := it.Message != nil && !it.Message.Owned
+	pooled := it.Message != nil && !it.Message.Owned
 	switch {
-	case lent && it.Durable && q.holdsWithoutBodies() && q.Items().PassOnStored(it):
+	case pooled && it.Durable && q.holdsWithoutBodies() && q.Items().PassOnStored(it):
 		return
 	case it.Durable && !q.host.store.keepBody(q.Queue, int64(it.Size)):
 		it.Message = nil
-	case lent:
-		it.Message = q.shard.loans.clone(it.Message)
+	case pooled:
+		it.Message = q.shard.arenas.clone(it.Message)
 	}
 	q.Items().Enqueue(now, it)
 }

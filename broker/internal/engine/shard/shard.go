@@ -57,7 +57,7 @@ type Shard struct {
 	serving    bool      // see serveOp
 	early      []*taskOp // requests that came before serveOp
 	touched    []*Queue  // queues with effects to run
-	loans      loans
+	arenas     arenas
 	service    Service // nil on a standalone node, and on a follower
 	examiners  examiners
 	reported   map[uint64]shardrpc.Counts // by the leader; see counts.go
@@ -195,7 +195,7 @@ func (s *Shard) Flush() {
 	if s.service != nil {
 		s.service.Flush()
 	}
-	s.loans.endRound()
+	s.arenas.endRound()
 }
 
 // must is for errors about data that this process has encoded or decoded before.

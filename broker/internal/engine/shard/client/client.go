@@ -90,13 +90,13 @@ func (s *Shard) Enqueue(c *Claim, items []shard.Enqueue, reply shard.Reply) {
 	s.transport().enqueue(s, c, items, reply)
 }
 
-// TakesLoans reports whether EnqueueLent may be called. In a cluster, requests are repeated and deliveries travel after the shard's
+// TakesArenas reports whether EnqueueArena may be called. In a cluster, requests are repeated and deliveries travel after the shard's
 // round, so both need messages of their own.
-func (s *Shard) TakesLoans() bool { return s.store.cluster == nil }
+func (s *Shard) TakesArenas() bool { return s.store.cluster == nil }
 
-// EnqueueLent is Enqueue for the items of a loan, which the shard ends.
-func (s *Shard) EnqueueLent(l shard.Loan, reply shard.Reply) {
-	s.Post(&shard.EnqueueOp{Items: l.Items(), Loan: l, Reply: reply})
+// EnqueueArena is Enqueue for the items of an arena, which the shard frees.
+func (s *Shard) EnqueueArena(a shard.Arena, reply shard.Reply) {
+	s.Post(&shard.EnqueueOp{Items: a.Items(), Arena: a, Reply: reply})
 }
 
 // Audit is shard.Store.Audit.

@@ -292,8 +292,8 @@ func (b *Batch) Submit() {
 	b.submitRemote(f, ephemeral.AtOnce)
 	for _, s := range b.shard {
 		p := b.newPart(f, s.items) // before the messages are copied
-		if s.shard.TakesLoans() {
-			s.shard.EnqueueLent(b.lend(s.items), p)
+		if s.shard.TakesArenas() {
+			s.shard.EnqueueArena(b.fillArena(s.items), p)
 		} else {
 			s.shard.Enqueue(b.Claim, b.keep(s.items), p)
 		}

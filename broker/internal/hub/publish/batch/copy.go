@@ -25,27 +25,27 @@ func (b *Batch) keep(entries []entry) []shard.Enqueue {
 	return out
 }
 
-// lend is keep with pooled memory for the items, and for the messages that may be lent.
-func (b *Batch) lend(entries []entry) shard.Loan {
+// fillArena is keep with pooled memory for the items, and for the messages that suit it.
+func (b *Batch) fillArena(entries []entry) shard.Arena {
 	messages, bytes := 0, 0
 	for i := range entries {
-		if m := &b.messages[entries[i].message]; beginsMessage(entries, i) && shard.MayLend(m) {
+		if m := &b.messages[entries[i].message]; beginsMessage(entries, i) && shard.SuitsArena(m) {
 			messages, bytes = messages+1, bytes+m.Size()
 		}
 	}
-	loan := shard.NewLoan(len(entries), messages, bytes)
+	arena := shard.NewArena(len(entries), messages, bytes)
 	var copied *message.Message
 	for i := range entries {
 		switch m := &b.messages[entries[i].message]; {
 		case !beginsMessage(entries, i):
-		case shard.MayLend(m):
-			copied = loan.Copy(m)
+		case shard.SuitsArena(m):
+			copied = arena.Copy(m)
 		default:
 			copied = b.clone(entries[i].message)
 		}
-		entries[i].copyTo(loan.Add(), copied)
+		entries[i].copyTo(arena.Add(), copied)
 	}
-	return loan
+	return arena
 }
 
 // beginsMessage reports whether an entry has another message than the entry before it.

@@ -12,7 +12,7 @@ import (
 // one that has more than its window, and for one that gets them again.
 func TestMessagesOutliveTheMemoryOfTheirBatch(t *testing.T) {
 	const bursts, perBurst = 20, 5
-	payload := func(n int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%03d", n), 1+n%3*1000) } // a third are too large for a loan
+	payload := func(n int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%03d", n), 1+n%3*1000) } // a third are too large for an arena
 	b := newBroker(t)
 	sessions := make(map[string]*peer)
 	for _, name := range []string{"away", "also away", "silent", "busy"} {
