@@ -2,6 +2,7 @@ package raftgroup_test
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -24,6 +25,13 @@ func TestPeerGetsSideloadedEntries(t *testing.T) {
 	}
 	leader.propose(entries[6])
 	leader.work()
+	leader.work()
+	var reread []string
+	err := leader.Reread(nil, func(e raftgroup.Entry) { reread = append(reread, string(e.Data)) })
+	if want := slices.Insert(slices.Clone(entries[:7]), 5, "small"); err != nil || !slices.Equal(reread, want) {
+		t.Fatalf("the log has %.8q, want %.8q: %v", reread, want, err)
+	}
+	s.awaitCopy(2)
 	s.commit(entries[7:]...)
 	leader.expectBodies("b0", "b1", "b2", "b3", "b4", "small", "b5", "b6", "b7", "b8")
 	s.awaitCopy(2)
