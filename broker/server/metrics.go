@@ -94,6 +94,7 @@ func (m *monitor) once(count func() int) func() float64 {
 func (m *monitor) exposeJournal() {
 	stats := m.hub.Storage().JournalStats
 	m.Counter("turnstone_journal_commits_total", "Group commits, with or without an fsync.", func() uint64 { return stats().Commits })
+	m.Counter("turnstone_journal_direct_commits_total", "Group commits that bypassed the page cache, because nothing was read from the journal.", func() uint64 { return stats().Direct })
 	m.Counter("turnstone_journal_commits_without_fsync_total", "Group commits that confirmed messages before they were durable, as durability interval or none asks.", func() uint64 { return stats().Relaxed })
 	m.Gauge("turnstone_journal_unsynced_bytes", "Bytes that were confirmed and are not durable yet.", func() float64 { return float64(stats().Unsynced) })
 	m.Counter("turnstone_journal_records_total", "Records written to the journal.", func() uint64 { return stats().Records })

@@ -110,7 +110,8 @@ var dashboards = []dashboard{
 		{title: "Writes to the journal", unit: "Bps", queries: perPod(rate("turnstone_journal_bytes_total"))},
 		{title: "Records", unit: "cps", queries: perPod(rate("turnstone_journal_records_total"))},
 		{title: "Commits", unit: "cps", help: "Each commit includes an fsync, unless counted as without fsync.", queries: []query{
-			{rate("turnstone_journal_commits_total"), "all " + byPod}, {rate("turnstone_journal_commits_without_fsync_total"), "without fsync " + byPod}}},
+			{rate("turnstone_journal_commits_total"), "all " + byPod}, {rate("turnstone_journal_commits_without_fsync_total"), "without fsync " + byPod},
+			{rate("turnstone_journal_direct_commits_total"), "past the page cache " + byPod}}},
 		{title: "Write with fsync", unit: "s", big: true, queries: []query{
 			{`histogram_quantile(0.5, sum by (namespace, pod, le) (rate(turnstone_journal_sync_seconds_bucket` + ours + `[$__rate_interval])))`, "median " + byPod},
 			{`histogram_quantile(0.99, sum by (namespace, pod, le) (rate(turnstone_journal_sync_seconds_bucket` + ours + `[$__rate_interval])))`, "99 % " + byPod}}},

@@ -28,6 +28,9 @@ func NewBounded(fs FS, max int) *Bounded {
 // Open implements FS.
 func (b *Bounded) Open(name string) (File, error) { return b.add(name, b.FS.Open) }
 
+// OpenDirect implements DirectFS. The file is open until it is closed, and does not count.
+func (b *Bounded) OpenDirect(name string) (DirectFile, error) { return OpenDirect(b.FS, name) }
+
 // Create implements FS.
 func (b *Bounded) Create(name string) (File, error) { return b.add(name, b.FS.Create) }
 

@@ -69,6 +69,16 @@ func (w *Watched) add(name string, open func(string) (File, error)) (File, error
 	return &watchedFile{w, file}, nil
 }
 
+// OpenDirect implements DirectFS.
+func (w *Watched) OpenDirect(name string) (DirectFile, error) {
+	defer w.end(w.begin())
+	file, err := OpenDirect(w.fs, name)
+	if err != nil {
+		return nil, err
+	}
+	return &watchedDirectFile{w, file}, nil
+}
+
 // Rename implements FS.
 func (w *Watched) Rename(from, to string) error {
 	defer w.end(w.begin())
@@ -118,6 +128,23 @@ func (f *watchedFile) Sync() error {
 }
 
 func (f *watchedFile) Close() error {
+	defer f.fs.end(f.fs.begin())
+	return f.file.Close()
+}
+
+type watchedDirectFile struct {
+	fs   *Watched
+	file DirectFile
+}
+
+func (f *watchedDirectFile) Buffer() []byte { return f.file.Buffer() }
+
+func (f *watchedDirectFile) WriteAt(p []byte, at int64) (int, error) {
+	defer f.fs.end(f.fs.begin())
+	return f.file.WriteAt(p, at)
+}
+
+func (f *watchedDirectFile) Close() error {
 	defer f.fs.end(f.fs.begin())
 	return f.file.Close()
 }

@@ -126,6 +126,9 @@ func (d *disk) Open(name string) (vfs.File, error) {
 	return &file{f, d, model}, nil
 }
 
+// OpenDirect imitates direct writes, which a tmpfs does not have.
+func (d *disk) OpenDirect(name string) (vfs.DirectFile, error) { return vfstest.OpenDirect(d, name) }
+
 func (d *disk) Rename(from, to string) error {
 	return d.change(func() error { return d.FS.Rename(from, to) }, func() error {
 		d.dirs[filepath.Dir(to)] = true

@@ -41,6 +41,7 @@ func (s *Image) fill() error {
 	if err := j.writer.catchUp(); err != nil {
 		return err
 	}
+	j.direct.useCache()
 	for _, r := range j.writer.carried.list() {
 		if r.Type == Checkpoint {
 			s.Checkpoints = append(s.Checkpoints, r)

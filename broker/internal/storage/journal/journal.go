@@ -9,6 +9,7 @@
 // Append hands records to one goroutine and returns. The goroutine takes all waiting records (at most 4 MiB), writes them
 // with one write, makes them durable with one fdatasync and then calls the callbacks in the order of their appends. While it
 // does, the next batch gathers: there is no timer. (*writer).commit has the whole order: write, sync, call back.
+// While nothing reads the journal, the write bypasses the page cache; see direct.go.
 //
 // # Failure
 //
@@ -88,6 +89,7 @@ type Journal struct {
 
 	counters counters
 	pool     pool
+	direct   direct
 	done     chan struct{} // closed when the goroutine has ended
 	rolled   chan struct{} // see Rolled
 	left     atomic.Int64  // bytes left in the current segment
@@ -366,6 +368,7 @@ func (j *Journal) endManual() {
 }
 
 func (j *Journal) closeFiles() error {
+	j.writer.endDirect()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.ended = true

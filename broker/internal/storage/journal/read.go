@@ -52,15 +52,19 @@ func (s *segment) read(offset uint32, buf []byte) (Record, error) {
 	return r, nil
 }
 
-// hold returns a segment and keeps its file from being reused until letGo.
+// hold returns a segment for reading, and keeps its file from being reused until letGo.
 func (j *Journal) hold(sequence uint64) (*segment, error) {
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	s := j.segments[sequence]
+	s, oldest, newest := j.segments[sequence], j.oldest, j.newest
 	if s == nil || j.ended {
-		return nil, fmt.Errorf("segment %d is not in the journal (%d to %d)", sequence, j.oldest, j.newest)
+		j.mu.Unlock()
+		return nil, fmt.Errorf("segment %d is not in the journal (%d to %d)", sequence, oldest, newest)
 	}
 	s.readers++
+	j.mu.Unlock()
+	if j.direct.useCache(); sequence == newest {
+		j.direct.awaitWrite()
+	}
 	return s, nil
 }
 

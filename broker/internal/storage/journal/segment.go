@@ -133,6 +133,7 @@ func (w *writer) roll(next *segment) error {
 		}
 	}
 	next.name, next.sequence = name, h.sequence
+	w.chooseWrites(next, h)
 	w.begin(next, h)
 	return nil
 }

@@ -78,7 +78,8 @@ func (j *Journal) RecordEnd(owner string) error {
 	tail := make([]byte, min(tailBytes, w.end.Offset))
 	segment, err := j.fs.Open(segmentName(j.dir, w.end.Segment))
 	if err == nil {
-		_, err = segment.ReadAt(tail, int64(w.end.Offset)-int64(len(tail)))
+		// One read is no reason to end the direct writes. It delays at most one commit.
+		j.direct.between(func() { _, err = segment.ReadAt(tail, int64(w.end.Offset)-int64(len(tail))) })
 		err = errors.Join(err, segment.Close())
 	}
 	if w.tail = crc32.Checksum(tail, castagnoli); err == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // A writer writes commits at the end of the journal, and begins new segments. Only the journal's goroutine uses it.
@@ -152,7 +153,7 @@ func (w *writer) encode(requests []request) {
 		w.carried.due = false
 	}
 	w.at, w.dirty = w.at[:0], true
-	w.buf = w.appendBatch(w.buf[:0], bytes)
+	w.buf = w.appendBatch(w.emptyBuffer(), bytes)
 	for i := range carried {
 		w.put(&carried[i])
 	}
@@ -189,7 +190,7 @@ func (w *writer) flush(d Durability) error {
 	start := time.Since(w.j.opened)
 	w.j.counters.syncSince.Store(int64(start) + 1)
 	defer w.j.counters.syncSince.Store(0)
-	if _, err := w.current.file.WriteAt(w.padded(), w.end); err != nil {
+	if err := w.write(d); err != nil {
 		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
 	}
 	if d == Always {
@@ -215,15 +216,12 @@ func (w *writer) flush(d Durability) error {
 	return nil
 }
 
-// blockSize is the size of a page of the kernel's cache, and of a block of the usual file systems.
-const blockSize = 4096
-
 // padded returns the buffer with zeros up to the end of its last block. The kernel would otherwise read that block from the disk first
 // if it is not in the cache, as in a file that is reused under a memory limit. The zeros cover at least the header of a next record, which
 // a body of the file's earlier use could otherwise imitate.
 func (w *writer) padded() []byte {
 	length := len(w.buf)
-	end := min((w.end+int64(length)+recordHeader+blockSize-1)/blockSize*blockSize, w.current.size)
+	end := min((w.end+int64(length)+recordHeader+vfs.BlockSize-1)/vfs.BlockSize*vfs.BlockSize, w.current.size)
 	padded := append(w.buf, make([]byte, int(end-w.end)-length)...)
 	w.buf = padded[:length]
 	return padded
@@ -267,7 +265,7 @@ func (w *writer) markClean() {
 		return
 	}
 	w.at = w.at[:0]
-	w.buf = w.appendBatch(w.buf[:0], 0)
+	w.buf = w.appendBatch(w.emptyBuffer(), 0)
 	if err := w.flush(Always); err != nil {
 		w.j.logger.Error("cannot close the journal cleanly", "error", err)
 	}
