@@ -51,12 +51,17 @@ var bytes Slices[byte]
 // GetBytes is Get of a pool that all users of byte slices share.
 func GetBytes(n int) *[]byte { return bytes.Get(n) }
 
-// PutBytes takes back a slice of GetBytes. Builds for tests overwrite its content, so that a later use shows.
+// PutBytes takes back a slice of GetBytes.
 func PutBytes(b *[]byte) {
+	Poison(*b)
+	bytes.Put(b)
+}
+
+// Poison overwrites memory that goes back to a pool, so that a later use shows. It does so only in builds for tests.
+func Poison(b []byte) {
 	if poisons {
-		for i := range *b {
-			(*b)[i] = 0xdb
+		for i := range b {
+			b[i] = 0xdb
 		}
 	}
-	bytes.Put(b)
 }

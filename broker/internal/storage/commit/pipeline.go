@@ -34,13 +34,13 @@ type Pipeline[S State] struct {
 
 // A proposal is an entry with the actions that follow it.
 type proposal[S State] struct {
-	entry       []byte    // empty when it has no durable records
-	buffer      *[]byte   // of entry, from the pool
-	hasMessages bool      // the entry holds messages
-	promised    bool      // see raftgroup.Proposal
-	enqueues    bool      // its actions enqueue messages, durable or not
-	urgent      bool      // a caller waits for it; see lazyInterval
-	due         time.Time // when it becomes urgent; zero until finish has left it waiting
+	entry       []byte            // empty when it has no durable records
+	buffer      *raftgroup.Buffer // of entry; nil if the proposal keeps its entry
+	hasMessages bool              // the entry holds messages
+	promised    bool              // see raftgroup.Proposal
+	enqueues    bool              // its actions enqueue messages, durable or not
+	urgent      bool              // a caller waits for it; see lazyInterval
+	due         time.Time         // when it becomes urgent; zero until finish has left it waiting
 	actions     []Action[S]
 	done        bool // it was applied, or never will be
 	index       uint64
@@ -206,8 +206,11 @@ func (p *Pipeline[S]) Write(now int64, d journal.Durability) (entry *[]byte, at 
 	o := p.building()
 	o.durability = min(o.durability, d)
 	if len(o.entry) == 0 {
-		o.buffer = entries.Get().(*[]byte)
-		o.entry = binary.AppendVarint(*o.buffer, now)
+		if !p.keeps {
+			o.buffer = raftgroup.NewBuffer()
+			o.entry = o.buffer.Data
+		}
+		o.entry = binary.AppendVarint(o.entry, now)
 	}
 	return &o.entry, uint32(len(o.entry))
 }
@@ -276,38 +279,32 @@ func (p *Pipeline[S]) Propose(now int64) {
 	p.open = nil
 	p.flight = append(p.flight, o)
 	if len(o.entry) > 0 {
-		err := p.group.Propose(raftgroup.Proposal{Data: o.entry, Essential: !o.hasMessages, Promised: o.promised, Durability: o.durability, Tag: o})
+		entry, buffer := o.takeEntry()
+		err := p.group.Propose(raftgroup.Proposal{
+			Data: entry, Buffer: buffer, Essential: !o.hasMessages, Promised: o.promised, Durability: o.durability, Tag: o,
+		})
 		if err == nil {
-			p.reuse(o)
 			return
 		}
 		var records []byte
 		if o.hasMessages && (errors.Is(err, journal.ErrFull) || errors.Is(err, journal.ErrTooLarge)) {
-			err, records = messagesRefused{err}, o.entry
+			err, records = messagesRefused{err}, entry
 		}
 		p.state.Refused(now, err, records, o.durability)
-		p.reuse(o)
+		buffer.Free()
 		o.err = err
 	}
 	o.done = true
 	p.advance(now)
 }
 
-// entries pools the buffers of entries that were proposed: the group has a copy. The last record of an entry may begin just below MaxEntry.
-var entries = sync.Pool{New: func() any { return new([]byte) }}
-
-const maxPooledEntry = 4 * MaxEntry
-
-// reuse takes back the buffer of an entry that was proposed.
-func (p *Pipeline[S]) reuse(o *proposal[S]) {
-	if p.keeps {
-		return
+// takeEntry returns the entry for the group, with its buffer. A proposal without a buffer keeps the entry too.
+func (p *proposal[S]) takeEntry() ([]byte, *raftgroup.Buffer) {
+	entry, buffer := p.entry, p.buffer
+	if buffer != nil {
+		buffer.Data, p.entry, p.buffer = entry, nil, nil
 	}
-	if cap(o.entry) <= maxPooledEntry {
-		*o.buffer = o.entry[:0]
-		entries.Put(o.buffer)
-	}
-	o.entry, o.buffer = nil, nil
+	return entry, buffer
 }
 
 // KeepEntries makes proposals keep their entries until their actions have run, for EachUnapplied.

@@ -32,9 +32,12 @@ func (es *Entries) eachBody(first, last uint64, fn func(index uint64, at uint32,
 
 // AddLive records that the machine needs bytes (negative: no longer needs them) of an entry, beyond the next checkpoint.
 func (es *Entries) AddLive(index uint64, bytes int64) {
-	if p := es.g.log.places.get(index); p != gone {
-		es.g.log.shares[p.segment()].live += bytes
+	p := es.g.log.places.get(index)
+	if p == gone {
+		return
 	}
+	es.g.log.shares[p.segment()].live += bytes
+	es.g.store.countBacklog(p.segment(), bytes)
 }
 
 // ResetLive forgets all calls of AddLive, for a machine that replaces its state.

@@ -50,6 +50,9 @@ func (e *election) restart() {
 func (e *election) heardLeader() { e.left = e.timeout }
 
 func (e *election) tick() {
+	if e.g.solo.on {
+		return
+	}
 	if e.role == raft.StateLeader {
 		e.g.raw.Tick()
 		if !e.leading && e.g.writes.waited >= stallTicks {
@@ -166,7 +169,7 @@ func (g *Group) Leader() uint64 { return g.election.leader }
 // TransferLeader hands the leadership to another voter. Proposals are held until that has succeeded, or has failed
 // after an election timeout.
 func (g *Group) TransferLeader(to uint64) {
-	if g.failed == nil && g.election.role == raft.StateLeader && slices.Contains(g.members.current.Voters, to) {
+	if g.failed == nil && g.election.role == raft.StateLeader && !g.solo.on && slices.Contains(g.members.current.Voters, to) {
 		defer g.endIfUnreadable()
 		g.raw.TransferLeader(to)
 	}

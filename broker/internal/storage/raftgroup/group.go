@@ -70,13 +70,13 @@ type Group struct {
 	machine Machine
 	options GroupOptions
 	log     log
-	raw     *raft.RawNode
-	failed  error // why the replica has ended
+	raw     *raft.RawNode // out of date while the group is solo
+	failed  error         // why the replica has ended
 
 	members      membership
 	election     election
 	proposals    proposals
-	sideloads    sideloads
+	solo         solo
 	writes       writes
 	reads        reads
 	notices      notices
@@ -112,7 +112,7 @@ func (s *Store) newGroup(o GroupOptions) *Group {
 		log:      log{group: o.ID, journal: s.journal, shares: make(shares), hard: &raftpb.HardState{}},
 		election: election{g: g, random: rand.New(rand.NewPCG(s.seed, uint64(o.ID)))},
 		writes:   writes{g: g, durability: journal.None},
-		members:  membership{g: g}, proposals: proposals{g: g}, reads: reads{g: g}, retention: retention{g: g},
+		members:  membership{g: g}, proposals: proposals{g: g}, reads: reads{g: g}, retention: retention{g: g}, solo: solo{g: g},
 		sender: sender{g: g}, receiver: receiver{g: g}, repairs: repairs{g: g}, verification: verification{g: g},
 	}
 	return g
@@ -124,21 +124,28 @@ func (g *Group) Start() error {
 	l.hard = &raftpb.HardState{
 		Term: new(max(l.hard.GetTerm(), l.checkpoint.Term)), Vote: l.hard.Vote, Commit: new(max(l.hard.GetCommit(), l.applied)),
 	}
-	raw, err := raft.NewRawNode(&raft.Config{
-		ID: g.options.Replica, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: l, Applied: l.applied,
-		AsyncStorageWrites: true, MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: 4 << 20, MaxInflightMsgs: 256, MaxInflightBytes: 16 << 20,
-		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
-		Logger: logger{g.store.logger.With("group", g.id)},
-	})
-	if err != nil {
+	if err := g.newRaft(); err != nil {
 		return fmt.Errorf("group %d: %w", g.id, err)
 	}
-	g.raw = raw
 	g.election.restart()
 	if g.members.soleVoter() {
 		g.election.campaign()
 	}
 	return nil
+}
+
+// newRaft gives the group a node of raft that begins with the log as it is.
+func (g *Group) newRaft() error {
+	raw, err := raft.NewRawNode(&raft.Config{
+		ID: g.options.Replica, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: &g.log, Applied: g.log.applied,
+		AsyncStorageWrites: true, MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: 4 << 20, MaxInflightMsgs: 256, MaxInflightBytes: 16 << 20,
+		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
+		Logger: logger{g.store.logger.With("group", g.id)},
+	})
+	if err == nil {
+		g.raw = raw
+	}
+	return err
 }
 
 // Tick advances the group's time by TickInterval. A group without peers needs none.
@@ -165,9 +172,10 @@ func (g *Group) Tick() {
 func (g *Group) Advance() {
 	defer g.endIfUnreadable()
 	for g.failed == nil {
-		if g.raw.HasReady() {
+		if !g.solo.on && g.raw.HasReady() {
 			g.handleReady(g.raw.Ready())
 		} else if !g.resume() {
+			g.solo.begin()
 			break
 		}
 	}
@@ -200,7 +208,8 @@ func (g *Group) handleReady(rd raft.Ready) {
 
 // resume continues work that waits until raft has nothing to do, and reports whether there was any.
 func (g *Group) resume() bool {
-	return g.resumeApplies() || g.members.resume() || g.proposals.resume() || g.reads.request() || g.receiver.resume() || g.election.followHint()
+	return g.resumeApplies() || g.solo.resume() || g.members.resume() || g.proposals.resume() || g.reads.request() ||
+		g.receiver.resume() || g.election.followHint()
 }
 
 // apply applies the entries of a MsgStorageApply.
@@ -213,7 +222,6 @@ func (g *Group) apply(m *raftpb.Message) {
 			g.fail(err)
 			return
 		}
-		g.sideloads.release(&g.log)
 		g.Digests.captureIfAsked()
 	}
 	g.log.trimRecent(g.HasPeers())
@@ -241,7 +249,7 @@ func (g *Group) applyEntry(e *raftpb.Entry) error {
 	case len(e.Data) > 0:
 		g.machine.Apply(Entry{Index: e.GetIndex(), Term: e.GetTerm(), Data: e.Data}, g.proposals.take(e.GetTerm()))
 	default: // a new leader's first entry, or a membership change that raft refused
-		g.members.changing = false
+		g.members.changing = g.solo.change != nil
 	}
 	return nil
 }

@@ -121,6 +121,10 @@ func confChange(from, to Members) (*raftpb.ConfChangeV2, error) {
 }
 
 func (ms *membership) propose(cc *raftpb.ConfChangeV2) bool {
+	if s := &ms.g.solo; s.on {
+		s.change, ms.changing = cc, true
+		return true
+	}
 	defer ms.g.endIfUnreadable()
 	ms.changing = ms.g.raw.ProposeConfChange(cc) == nil
 	return ms.changing

@@ -92,7 +92,7 @@ func (g *Group) Step(m Message) {
 
 func (g *Group) handleRaft(m Message) {
 	r := m.Raft
-	if r.GetFrom() != m.From || !isWellFormed(r) {
+	if r.GetFrom() != m.From || !isWellFormed(r) || g.solo.on {
 		return
 	}
 	if isFromLeader(r) && r.GetTerm() >= g.log.hard.GetTerm() {

@@ -14,7 +14,9 @@ import (
 
 // Proposal is an entry to add.
 type Proposal struct {
-	Data []byte // copied; not empty
+	Data []byte // not empty; copied unless it is in the Buffer
+	// Buffer has the Data, or is nil. It belongs to the group when Propose has succeeded.
+	Buffer *Buffer
 	// Essential entries free space or are small and necessary: they are accepted when the disk is full.
 	Essential bool
 	// Promised entries have requests that were admitted while the disk had room. If it has become full since, a leader that can hand
@@ -23,6 +25,14 @@ type Proposal struct {
 	// Durability is required before the entry is committed. Only a group without peers relaxes it.
 	Durability journal.Durability
 	Tag        any // for Machine.Apply or Dropped; not nil
+}
+
+// copied returns the proposal with a copy of its data, and frees its buffer.
+func (p Proposal) copied() Proposal {
+	p.Data = slices.Clone(p.Data)
+	p.Buffer.Free()
+	p.Buffer = nil
+	return p
 }
 
 // ErrNotLeading is the error of proposals to a replica that does not lead its group, and of those that were lost
@@ -41,7 +51,7 @@ var ErrUnknownOutcome = errors.New("the leader has changed, and the entry may or
 type proposals struct {
 	g       *Group
 	pending []pending  // in raft's log, oldest first
-	held    []Proposal // while the leadership is handed over
+	held    []Proposal // while the leadership is handed over, or a solo group returns to raft
 	bytes   int        // of both
 }
 
@@ -78,8 +88,7 @@ func (g *Group) Propose(p Proposal) (err error) {
 	if g.raw.BasicStatus().RaftState != raft.StateLeader { // since the last Advance
 		return ErrNotLeading
 	}
-	p.Data = slices.Clone(p.Data)
-	g.proposals.held = append(g.proposals.held, p)
+	g.proposals.held = append(g.proposals.held, p.copied())
 	g.proposals.bytes += len(p.Data)
 	return nil
 }
@@ -103,12 +112,19 @@ func (ps *proposals) admit(p Proposal) error {
 	return err
 }
 
-// offer passes a proposal to raft, and reports whether raft took it. A leader that is being removed proposes nothing: it
+// offer makes an entry of a proposal, and reports whether it could. A leader that is being removed proposes nothing: it
 // would not learn the outcome.
 func (ps *proposals) offer(p Proposal) bool {
 	defer ps.g.endIfUnreadable()
-	if ps.g.members.leaving || ps.toRaft(p.Data) != nil {
+	switch g := ps.g; {
+	case g.members.leaving || g.solo.change != nil:
 		return false
+	case g.solo.on:
+		g.solo.propose(p)
+	case g.raw.Propose(p.Data) != nil:
+		return false
+	default:
+		p.Buffer.Free() // raft has a copy
 	}
 	ps.pending = append(ps.pending, pending{term: ps.g.log.hard.GetTerm(), bytes: len(p.Data), tag: p.Tag})
 	ps.bytes += len(p.Data)
@@ -116,14 +132,7 @@ func (ps *proposals) offer(p Proposal) bool {
 	return true
 }
 
-func (ps *proposals) toRaft(data []byte) error {
-	if g := ps.g; !g.HasPeers() && len(data) >= minSideload {
-		return g.sideloads.propose(data, g.raw.Propose)
-	}
-	return ps.g.raw.Propose(data)
-}
-
-// resume proposes the held proposals after a leadership transfer has failed.
+// resume proposes the held proposals when raft takes them again.
 func (ps *proposals) resume() (resumed bool) {
 	for ; len(ps.held) > 0 && ps.offer(ps.held[0]); resumed = true {
 		ps.bytes -= len(ps.held[0].Data)

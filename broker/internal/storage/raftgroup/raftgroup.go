@@ -74,6 +74,7 @@ type Store struct {
 	shortage atomic.Bool              // see SetShortage
 	full     atomic.Pointer[[]uint64] // see SetFull
 	replaced replaced
+	backlog  backlog
 	gauges   sync.Map // *gauge by group ID
 	suspects sync.Map // has the groups of TakeSuspect as its keys
 }

@@ -79,7 +79,9 @@ func (rs *reads) request() bool {
 // askLeader sends a request, which is lost while there is no leader. A leader is asked only when it has committed an entry of its
 // term: raft does not check that for a sole voter.
 func (rs *reads) askLeader(r readRequest) {
-	if rs.g.election.leading || rs.g.election.role == raft.StateFollower {
+	if rs.g.solo.on { // there are no other requests
+		rs.end(len(rs.requests), rs.g.log.last, nil)
+	} else if rs.g.election.leading || rs.g.election.role == raft.StateFollower {
 		rs.g.raw.ReadIndex(r.id[:])
 	}
 }

@@ -33,8 +33,7 @@ type Write struct {
 	err     error
 }
 
-// append hands a MsgStorageAppend to the journal, in pieces that fit into a segment. One without data to write waits
-// only for the writes before it.
+// append hands a MsgStorageAppend to the journal. One without data to write waits only for the writes before it.
 func (ws *writes) append(m *raftpb.Message) {
 	if m.Term != nil {
 		if m.GetVote() != ws.g.log.hard.GetVote() {
@@ -48,18 +47,23 @@ func (ws *writes) append(m *raftpb.Message) {
 			return
 		}
 	}
-	for rest := ws.g.sideloads.resolve(m.Entries); len(rest) > 0 || ws.mustWriteHardState(); {
-		n := ws.fit(len(rest), func(i int) []byte { return rest[i].Data })
-		ws.writeEntries(rest[:n])
-		rest = rest[n:]
-	}
-	ws.durability = journal.None
+	ws.writeInPieces(m.Entries)
 	if !ws.g.Pending() {
 		ws.g.deliver(m.Responses)
 		return
 	}
 	last := ws.flight[len(ws.flight)-1]
 	last.after = append(last.after, m.Responses...)
+}
+
+// writeInPieces hands entries to the journal, in pieces that fit into a segment, and the hard state if it has changed.
+func (ws *writes) writeInPieces(entries []*raftpb.Entry) {
+	for len(entries) > 0 || ws.mustWriteHardState() {
+		n := ws.fit(len(entries), func(i int) []byte { return entries[i].Data })
+		ws.writeEntries(entries[:n])
+		entries = entries[n:]
+	}
+	ws.durability = journal.None
 }
 
 // fit returns how many of n records go into one append.
@@ -81,6 +85,9 @@ func (ws *writes) writeEntries(entries []*raftpb.Entry) {
 	if len(entries) > 0 && !bugs.CommitAhead {
 		// A torn write may keep the hard state alone. Its commit index must not cover entries that these were to overwrite.
 		commit = min(commit, entries[0].GetIndex()-1)
+	}
+	if ws.g.HasPeers() { // a peer that returns gets them from the journal, and the owner must not wait long for that
+		ws.g.store.journal.ExpectReads()
 	}
 	if ws.mustWriteHardState() || ws.g.HasPeers() && commit > ws.hard.commit {
 		ws.addHardState(w, commit)
@@ -138,7 +145,7 @@ func (g *Group) HandleWritten(w *Write) {
 		w.onDone(w.at)
 	case len(w.entries) > 0:
 		g.log.append(w.entries, at)
-		if bugs.ConfirmAlone {
+		if bugs.ConfirmAlone && !g.solo.on {
 			g.applyUncommitted(w.entries)
 		}
 	}
