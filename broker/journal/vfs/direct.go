@@ -8,8 +8,8 @@ import (
 // BlockSize is the unit of direct writes. It is the size of a page of the kernel's cache, and of a block of the usual file systems.
 const BlockSize = 4096
 
-// A DirectFile writes to an existing file without the kernel's page cache. Sync of a File makes its writes durable. Nothing else should
-// read or write the file during one of its writes.
+// A DirectFile writes to an existing file without the kernel's page cache. A write is durable when it returns. Nothing else should read
+// or write the file during one of its writes.
 type DirectFile interface {
 	// Buffer returns the memory from which the file can write. It is valid until Close.
 	Buffer() []byte

@@ -18,7 +18,7 @@ func (osFS) OpenDirect(name string) (DirectFile, error) {
 	if stat.Type != unix.EXT4_SUPER_MAGIC && stat.Type != unix.XFS_SUPER_MAGIC {
 		return nil, errors.ErrUnsupported
 	}
-	f, err := os.OpenFile(name, os.O_WRONLY|unix.O_DIRECT, 0)
+	f, err := os.OpenFile(name, os.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -12,11 +12,11 @@ import (
 // direct writes commits past the kernel's page cache. While consumers keep up, nothing reads the journal, and the cache only costs a
 // copy and the work of its writeback. Once something is read, or is likely to be, the cache saves far more than that.
 //
-// A segment therefore begins with direct writes if nothing needed the cache during the segment before it. From the first need on, the
-// rest of the segment goes through the cache. So the two kinds of access never meet in a file: a reader of the newest segment ends
-// its direct writes, and waits for the one that is under way.
+// A segment therefore begins with direct writes if nothing needed the cache in the second half of the segment before it. From the first
+// need on, the rest of the segment goes through the cache. So the two kinds of access never meet in a file: a reader of the newest segment
+// ends its direct writes, and waits for the one that is under way.
 type direct struct {
-	needsCache atomic.Bool // since the current segment began
+	needsCache atomic.Bool // reset only while the file is nil
 	writing    sync.Mutex  // held during a direct write
 
 	// Owned by the journal's goroutine.
@@ -61,7 +61,7 @@ func (w *writer) chooseWrites(next *segment, h header) {
 // endDirect has the rest of the current segment written through the cache.
 func (w *writer) endDirect() {
 	if d := &w.j.direct; d.file != nil {
-		if err := d.file.Close(); err != nil { // its writes were synced
+		if err := d.file.Close(); err != nil { // its writes are durable
 			w.j.logger.Warn("cannot close a segment after direct writes", "error", err)
 		}
 		d.file, w.buf = nil, nil
@@ -72,7 +72,9 @@ func (w *writer) endDirect() {
 func (w *writer) emptyBuffer() []byte {
 	d := &w.j.direct
 	if d.needsCache.Load() {
-		w.endDirect()
+		if w.endDirect(); w.end < w.current.size/2 { // too early to say anything about the next segment
+			d.needsCache.Store(false)
+		}
 	}
 	if d.file == nil {
 		return w.buf[:0]
@@ -80,21 +82,7 @@ func (w *writer) emptyBuffer() []byte {
 	return d.file.Buffer()[d.kept:d.kept]
 }
 
-// write writes the buffer at the end of the segment. A commit that does not wait for the disk needs the cache.
-func (w *writer) write(durability Durability) error {
-	d, padded := &w.j.direct, w.padded()
-	if durability != Always {
-		d.useCache()
-	}
-	if written, err := d.write(padded, len(w.buf), w.end); written {
-		w.j.counters.direct.Add(1)
-		return err
-	}
-	_, err := w.current.file.WriteAt(padded, w.end)
-	return err
-}
-
-// write writes a padded commit of some length, which began in emptyBuffer. It returns false if the commit must go through the cache.
+// write makes a padded commit of some length durable, which began in emptyBuffer. It returns false if the commit must go through the cache.
 func (d *direct) write(padded []byte, length int, at int64) (written bool, err error) {
 	if d.file == nil {
 		return false, nil

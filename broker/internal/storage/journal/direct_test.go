@@ -97,14 +97,28 @@ func TestWhatEndsDirectWrites(t *testing.T) {
 			if err := need(s, disk, at); err != nil {
 				t.Fatal(err)
 			}
-			if _, direct := s.write(100); direct || s.roll() {
-				t.Error("this segment or the next one bypasses the cache")
+			if _, direct := s.write(100); direct {
+				t.Error("the rest of the segment bypasses the cache")
 			}
 			if !s.roll() {
-				t.Error("the cache is still in use after a whole segment without a need")
+				t.Error("the cache is still in use after half a segment without a need")
 			}
 			s.reopen(disk, "log")
 		})
+	}
+}
+
+func TestLateReadKeepsTheCacheForTheNextSegment(t *testing.T) {
+	s := &scribe{T: t, journal: open(t, vfstest.NewCrash(), "log", 128<<10)}
+	s.roll()
+	for at, _ := s.write(3000); at.Offset < 64<<10; {
+		at, _ = s.write(3000)
+	}
+	if s.journal.ExpectReads(); s.roll() {
+		t.Error("the next segment bypasses the cache")
+	}
+	if !s.roll() {
+		t.Error("the cache is still in use after a whole segment without a need")
 	}
 }
 

@@ -9,7 +9,7 @@
 // Append hands records to one goroutine and returns. The goroutine takes all waiting records (at most 4 MiB), writes them
 // with one write, makes them durable with one fdatasync and then calls the callbacks in the order of their appends. While it
 // does, the next batch gathers: there is no timer. (*writer).commit has the whole order: write, sync, call back.
-// While nothing reads the journal, the write bypasses the page cache; see direct.go.
+// While nothing reads the journal, one durable write past the page cache replaces both calls; see direct.go.
 //
 // # Failure
 //

@@ -185,20 +185,13 @@ func (w *writer) appendBatch(dst []byte, bytes int) []byte {
 	return r.append(dst, w.current.sequence)
 }
 
-// flush writes the buffer at the end of the segment and makes it durable if the durability asks for it.
+// flush writes the buffer as a commit, and counts it.
 func (w *writer) flush(d Durability) error {
 	start := time.Since(w.j.opened)
 	w.j.counters.syncSince.Store(int64(start) + 1)
 	defer w.j.counters.syncSince.Store(0)
 	if err := w.write(d); err != nil {
-		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
-	}
-	if d == Always {
-		if err := w.sync(); err != nil {
-			return err
-		}
-	} else {
-		w.later(d)
+		return err
 	}
 	w.end += int64(len(w.buf))
 	w.measure()
@@ -212,6 +205,29 @@ func (w *writer) flush(d Durability) error {
 	w.j.counters.bytes.Add(uint64(len(w.buf)))
 	if cap(w.buf) > 2*maxBatch { // one large append must not hold memory for ever
 		w.buf = nil
+	}
+	return nil
+}
+
+// write writes the buffer at the end of the segment, and makes it durable if the durability asks for it.
+func (w *writer) write(durability Durability) error {
+	d, padded := &w.j.direct, w.padded()
+	if durability != Always { // a direct write would wait for the disk
+		d.useCache()
+	}
+	written, err := d.write(padded, len(w.buf), w.end)
+	if !written {
+		_, err = w.current.file.WriteAt(padded, w.end)
+	}
+	switch {
+	case err != nil:
+		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
+	case written: // all commits before it in the segment were direct too
+		w.j.counters.direct.Add(1)
+	case durability == Always:
+		return w.sync()
+	default:
+		w.later(durability)
 	}
 	return nil
 }

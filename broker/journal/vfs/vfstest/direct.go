@@ -35,7 +35,11 @@ func (f *directFile) WriteAt(p []byte, at int64) (int, error) {
 	if &p[0] != &f.buffer[0] || len(p)%vfs.BlockSize != 0 || at%vfs.BlockSize != 0 {
 		panic(fmt.Sprintf("direct write of %d bytes at %d: not whole blocks from the buffer", len(p), at))
 	}
-	return f.file.WriteAt(p, at)
+	n, err := f.file.WriteAt(p, at)
+	if err != nil {
+		return n, err
+	}
+	return n, f.file.Sync()
 }
 
 // Close overwrites the buffer, so that a later use shows.
