@@ -49,7 +49,12 @@ func InitItem(it *queue.Item, m *message.Message, delivery uint8) {
 }
 
 // Share returns how many bytes of a shared message each of its queues keeps alive.
-func Share(size uint32, queues int) uint32 { return max(1, size/uint32(queues)) }
+func Share(size uint32, queues int) uint32 {
+	if queues > 1 { // most messages need no division
+		size /= uint32(queues)
+	}
+	return max(1, size)
+}
 
 // BeginEnqueue begins an Enqueue with a number of items. AppendItem follows for each, then the message.
 func BeginEnqueue(dst []byte, items int) []byte {

@@ -32,10 +32,12 @@ func NewArena(items, messages, bytes int) Arena {
 
 // Copy returns a copy of a message in the arena.
 func (a Arena) Copy(m *message.Message) *message.Message {
-	from := len(*a.bytes)
+	n, from := len(*a.messages), len(*a.bytes)
+	*a.messages = (*a.messages)[:n+1]
+	c, at := &(*a.messages)[n], from+len(m.Properties)
+	*c = *m // append would copy it twice
 	all := append(append(*a.bytes, m.Properties...), m.Payload...)
-	*a.bytes, *a.messages = all, append(*a.messages, *m)
-	c, at := &(*a.messages)[len(*a.messages)-1], from+len(m.Properties)
+	*a.bytes = all
 	c.Properties, c.Payload = all[from:at:at], all[at:len(all):len(all)]
 	return c
 }

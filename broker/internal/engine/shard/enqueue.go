@@ -134,22 +134,23 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 		return
 	}
 	first, d := len(a.items), journal.None
-	for _, it := range items {
+	for i := range items {
+		it := &items[i]
 		q := it.Queue
-		if q == nil || !accepts(it) {
+		if q == nil || !q.log.TakesMessages() {
 			if it.QoS&record.FlagShared != 0 { // another member can get the message when the publisher repeats it
 				a.reply.Refuse(q, it.Token, ErrMemberLeft)
 			}
 			continue // the queue was deleted after the message was routed: as if it had not been there
 		}
 		if q.limits().full(m) {
-			a.refuse(it)
+			a.refuse(*it)
 			continue
 		}
 		if m.Durable { // a transient message is logged only for the sake of other nodes
 			d = min(d, q.durability)
 		}
-		a.items = beginEnqueue(a.items, now, &it)
+		a.items = beginEnqueue(a.items, now, it)
 	}
 	if s.store.Logs(m.Durable) && len(a.items) > first {
 		s.writeEnqueue(now, d, m, a.items[first:])
@@ -161,8 +162,10 @@ var ErrMemberLeft = errcode.Errorf(errcode.Unavailable, "the member of a shared 
 
 // beginEnqueue appends the item of a message on its way to its queue, with an ID of its own.
 func beginEnqueue(items []state.ProposedItem, now int64, e *Enqueue) []state.ProposedItem {
-	items = append(items, state.ProposedItem{Queue: &e.Queue.log, Token: e.Token})
-	q, it := e.Queue, &items[len(items)-1].Item
+	items = append(items, state.ProposedItem{})
+	p := &items[len(items)-1]
+	p.Queue, p.Token = &e.Queue.log, e.Token // field by field: a literal would be built on the stack and copied
+	q, it := e.Queue, &p.Item
 	q.initItem(it, now, e.Message, e.QoS)
 	q.log.LastID = max(q.log.LastID, q.Items().NextID()-1) + 1
 	it.ID = q.log.LastID
