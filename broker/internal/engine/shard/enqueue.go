@@ -177,13 +177,13 @@ func beginEnqueue(items []state.ProposedItem, now int64, e *Enqueue) []state.Pro
 func (s *Shard) writeEnqueue(now int64, d journal.Durability, m *message.Message, to []state.ProposedItem) {
 	entry, at := s.Write(now, d)
 	ref := queue.Ref{At: at, Share: record.Share(uint32(m.Size()), len(to))}
-	*entry = record.BeginEnqueue(*entry, len(to))
+	written := record.BeginEnqueue(*entry, len(to))
 	for i := range to {
 		it := &to[i].Item
-		*entry = record.AppendItem(*entry, to[i].Queue.ID, it, m)
+		written = record.AppendItem(written, to[i].Queue.ID, it, m)
 		it.Durable, it.Ref = true, ref
 	}
-	*entry = m.Append(*entry)
+	*entry = m.Append(written)
 	s.SetHasMessages()
 }
 

@@ -180,7 +180,7 @@ func TestHoldingChurn(t *testing.T) {
 			},
 			Remove: func(key int) {
 				got := uint64(0)
-				if h.each(uint64(key), uint64(key), func(it Item) { got += it.ID }); got != uint64(key) {
+				if h.each(uint64(key), uint64(key), func(it *Item) { got += it.ID }); got != uint64(key) {
 					t.Fatalf("tag %d has item %d", key, got)
 				}
 			},
@@ -247,7 +247,7 @@ func BenchmarkHoldingAgainstMap(b *testing.B) {
 			var h holding
 			return churn.Structure{
 				Add:    func(int) { h.add(&Item{}) },
-				Remove: func(key int) { h.each(uint64(key), uint64(key), func(Item) {}) },
+				Remove: func(key int) { h.each(uint64(key), uint64(key), func(*Item) {}) },
 				Has:    func(key int) bool { return h.has(uint64(key), 0) },
 			}
 		})

@@ -87,7 +87,7 @@ func (c *Consumer) Remove(o Outcome) {
 	}
 	q.Consumers.remove(c)
 	c.gone = true
-	c.held.each(0, math.MaxUint64, func(it Item) { c.back(&it, o, nil) })
+	c.held.each(0, math.MaxUint64, func(it *Item) { c.back(it, o, nil) })
 }
 
 // Stop ends new deliveries to a consumer; it keeps the unsettled ones until they are settled or it leaves.
@@ -212,9 +212,9 @@ func (c *Consumer) takeFirst(now int64) (it Item, ok bool) {
 
 // Settle ends those deliveries of tags from to to that the consumer still holds, and returns how many there were.
 func (c *Consumer) Settle(from, to uint64, o Outcome) (n int) {
-	c.held.each(from, to, func(it Item) {
+	c.held.each(from, to, func(it *Item) {
 		n++
-		c.back(&it, o, nil)
+		c.back(it, o, nil)
 	})
 	c.review()
 	return n
@@ -223,13 +223,13 @@ func (c *Consumer) Settle(from, to uint64, o Outcome) (n int) {
 // SettleAnnotated is Settle with annotations for the next consumer of the messages, unless of is nil.
 func (c *Consumer) SettleAnnotated(from, to uint64, o Outcome, of AnnotateFunc) (n int) {
 	annotator := annotator{of: of}
-	c.held.each(from, to, func(it Item) {
+	c.held.each(from, to, func(it *Item) {
 		n++
 		var left []byte
 		if of != nil && o != Accept {
-			left = annotator.annotate(&c.queue.Annotations, &it)
+			left = annotator.annotate(&c.queue.Annotations, it)
 		}
-		c.back(&it, o, left)
+		c.back(it, o, left)
 	})
 	c.review()
 	return n

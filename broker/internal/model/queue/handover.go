@@ -28,14 +28,14 @@ func (c *Consumer) Rewind(tag uint64) (undone bool) {
 	if tag = max(tag, 1); tag >= h.next {
 		return false
 	}
-	h.each(tag, h.next-1, func(it Item) {
+	h.each(tag, h.next-1, func(it *Item) {
 		undone = true
 		q.unacked--
 		q.Totals.Delivered--
 		if q.groups != nil && it.Key != 0 {
 			q.groups.settled(q, it.Key)
 		}
-		q.put(it)
+		q.put(*it)
 	})
 	h.first, h.next = min(h.first, tag), tag
 	return undone

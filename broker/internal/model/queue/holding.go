@@ -133,8 +133,8 @@ func (h *holding) resize(n int) {
 func (h *holding) slot(tag uint64) *held { return &h.ring[tag&uint64(len(h.ring)-1)] }
 
 // each removes the live tags from from to to, in order, and calls fn for them. The range is cut to the held tags, so
-// that a client cannot make it long.
-func (h *holding) each(from, to uint64, fn func(Item)) {
+// that a client cannot make it long. The item is valid during the call, in which the consumer must get no delivery.
+func (h *holding) each(from, to uint64, fn func(*Item)) {
 	if len(h.old) > 0 {
 		h.oldTags(from, to, func(t uint64) {
 			it := h.old[t]
@@ -142,7 +142,7 @@ func (h *holding) each(from, to uint64, fn func(Item)) {
 				h.old = nil // it may have been large
 			}
 			h.live--
-			fn(it)
+			fn(&it)
 		})
 	}
 	from, to = max(from, h.first), min(to, h.next-1)
@@ -151,10 +151,10 @@ func (h *holding) each(from, to uint64, fn func(Item)) {
 	}
 	for t := from; t <= to && h.live > 0; t++ {
 		if s := h.slot(t); s.live {
-			it := s.item
-			*s = held{}
+			s.live = false
 			h.live--
-			fn(it)
+			fn(&s.item)
+			s.item.Message = nil
 		}
 	}
 	for h.first < h.next && !h.slot(h.first).live {

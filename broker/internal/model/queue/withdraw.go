@@ -8,7 +8,7 @@ import "slices"
 // Withdraw removes the deliveries of tags from to to that a consumer holds, and returns their items.
 func (c *Consumer) Withdraw(from, to uint64) (items []Item) {
 	q := c.queue
-	c.held.each(from, to, func(it Item) {
+	c.held.each(from, to, func(it *Item) {
 		q.unacked--
 		if !it.Durable {
 			q.held -= it.held()
@@ -16,7 +16,7 @@ func (c *Consumer) Withdraw(from, to uint64) (items []Item) {
 		if q.groups != nil && it.Key != 0 {
 			q.groups.settled(q, it.Key)
 		}
-		items = append(items, it)
+		items = append(items, *it)
 	})
 	c.review()
 	return items

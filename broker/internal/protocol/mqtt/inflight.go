@@ -65,8 +65,12 @@ func (f *inflight) placed(id uint16) *flight {
 }
 
 func (f *inflight) waits(id uint16) bool {
-	_, ok := f.queueDeliveries[id]
-	return ok || f.placed(id) != nil || len(f.apart) > 0 && f.apart[id].tag != 0
+	if len(f.queueDeliveries) > 0 {
+		if _, ok := f.queueDeliveries[id]; ok {
+			return true
+		}
+	}
+	return f.placed(id) != nil || len(f.apart) > 0 && f.apart[id].tag != 0
 }
 
 func (f *inflight) place(w flight) {

@@ -161,8 +161,10 @@ func (b *Batch) Empty() bool { return len(b.messages) == 0 }
 
 // Add adds a message and returns its index.
 func (b *Batch) Add(m *message.Message) int32 {
-	b.messages = append(b.messages, *m)
-	return int32(len(b.messages) - 1)
+	i := len(b.messages)
+	b.messages = slices.Grow(b.messages, 1)[:i+1]
+	b.messages[i] = *m // append would copy it twice
+	return int32(i)
 }
 
 // Message returns a message of the batch.
