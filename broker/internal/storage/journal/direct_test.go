@@ -125,8 +125,10 @@ func TestLateReadKeepsTheCacheForTheNextSegment(t *testing.T) {
 func TestSegmentsOfOddSizesUseTheCache(t *testing.T) {
 	disk := vfstest.NewFaulty(vfs.NewMemory())
 	s := &scribe{T: t, journal: open(t, disk, "log", 20_000)}
-	if s.roll() || s.roll() {
-		t.Error("a segment that ends within a block bypasses the cache")
+	for range 2 {
+		if s.roll() {
+			t.Error("a segment that ends within a block bypasses the cache")
+		}
 	}
 	s.reopen(disk, "log")
 }
