@@ -139,7 +139,7 @@ func TestDirectWritesMeetReads(t *testing.T) {
 	s := &scribe{T: t, journal: open(t, vfs.OS, dir, 64<<10)}
 	if !s.roll() {
 		probe, err := vfs.OpenDirect(vfs.OS, dir+"/0000000000000002.seg")
-		if errors.Is(err, errors.ErrUnsupported) {
+		if errors.Is(err, errors.ErrUnsupported) { // only ext4 and XFS have them; the other tests of this file imitate them everywhere
 			t.Skip("the file system of the temporary directory has no direct writes")
 		} else if err == nil {
 			err = probe.Close()

@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// solo runs the log of a leader without peers. There is nobody to agree with: an entry is committed when it is written. Raft would
-// only number the entries, for a copy of each and a dozen messages to itself, which is a seventh of a busy node's work.
+// solo runs the log of a leader without peers. Such a leader needs no quorum, so an entry is committed when it is written. Raft would
+// only number the entries, but would copy each entry and send itself several messages. That takes a seventh of a busy node's CPU.
 //
 // A group goes solo when it leads, is its only member, and has applied all that raft has. From then on raft's node is out of date, and
 // gets no calls that change it. Messages of other replicas are dropped: no other replica can lead, and none has a vote.
