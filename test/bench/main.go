@@ -50,7 +50,7 @@ type options struct {
 	rounds, nodes                   int
 	scale                           scale
 	length, warmUp                  time.Duration
-	list, growth                    bool
+	list, growth, targets           bool
 }
 
 func main() {
@@ -78,6 +78,7 @@ func main() {
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "time before it")
 	flag.BoolVar(&o.list, "list", false, "list the works")
 	flag.BoolVar(&o.growth, "growth", false, "run the works that measure how Turnstone's cost grows with their size, beside a bystander")
+	flag.BoolVar(&o.targets, "targets", false, "measure only what the project's targets need, until each is clearly met or -rounds end, and fail if one is missed")
 	flag.IntVar(&o.nodes, "nodes", 1, "with -growth: 1 or 3 nodes")
 	flag.Parse()
 	if o.floor != "" {
@@ -105,8 +106,10 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("-only: %w", err)
 	}
 	switch {
-	case o.manual != "" && (o.growth || o.only != "" || o.address != "" || o.peers != allPeers || o.modes != allModes):
-		return errors.New("-manual needs all works and peers of one run: leave out -growth, -only, -address, -peers and -modes")
+	case o.manual != "" && (o.growth || o.targets || o.only != "" || o.address != "" || o.peers != allPeers || o.modes != allModes):
+		return errors.New("-manual needs all works and peers of one run: leave out -growth, -targets, -only, -address, -peers and -modes")
+	case o.targets && (o.growth || o.address != "" || o.tolerance > 0):
+		return errors.New("-targets chooses its own peers and rounds: leave out -growth, -address and -tolerance")
 	case o.from != "":
 		return writeManualFrom(o.from, o.manual)
 	case o.growth:
@@ -217,19 +220,31 @@ func (b *bench) beside(works []work) error {
 			if w.once && round > 0 || b.tolerance > 0 && b.results.cleared(w.name, b.tolerance) {
 				continue
 			}
-			peers := slices.DeleteFunc(b.contenders(w), func(p contender) bool { return b.manual != "" && !inManual(w.name, p.name) })
+			peers := slices.DeleteFunc(b.contenders(w), func(p contender) bool {
+				return b.manual != "" && !inManual(w.name, p.name) || b.targets && !b.results.neededForTargets(w.name, p.name)
+			})
 			if round%2 == 1 {
 				slices.Reverse(peers)
 			}
 			for _, p := range peers {
 				b.one(round, w, p)
 				if b.ctx.Err() != nil {
-					return errors.Join(b.ctx.Err(), b.results.write(b.markdown, b.json))
+					return errors.Join(b.ctx.Err(), b.report())
 				}
 			}
 		}
 	}
+	return b.report()
+}
+
+// report writes the results so far, and returns the failed measurements, the regressions and the missed targets.
+func (b *bench) report() error {
 	b.failed = append(b.failed, b.results.write(b.markdown, b.json))
+	if b.targets {
+		table, misses := b.results.judgeTargets()
+		fmt.Printf("\n%s\n%s", b.results.description(), table)
+		b.failed = append(b.failed, misses...)
+	}
 	if b.tolerance > 0 {
 		table, regressions := b.results.comparisons(b.tolerance)
 		fmt.Printf("\n%s\n", table)
@@ -245,13 +260,16 @@ func (b *bench) one(round int, w work, p contender) {
 	s := b.site(at)
 	s.user, s.password, s.vhost = "guest", "guest", "/"
 	f, err := p.measure(s)
-	if err != nil && b.ctx.Err() == nil {
+	if b.ctx.Err() != nil {
+		return // the figures of a measurement that was cut short mean nothing
+	}
+	if err != nil {
 		if b.tolerance == 0 || strings.HasPrefix(p.name, ours) {
 			b.failed = append(b.failed, fmt.Errorf("%s: %w", at, err))
 		}
 		fmt.Fprintf(os.Stderr, "%s FAILED: %v\n", at, err)
 		f = nil
-	} else if err == nil {
+	} else {
 		fmt.Fprintln(os.Stderr, at, f.line())
 	}
 	b.results.add(w, p.name, f)
