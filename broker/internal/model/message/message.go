@@ -71,6 +71,13 @@ const Overhead = 256
 // Size returns how many bytes of the message count against limits.
 func (m *Message) Size() int { return len(m.Payload) + len(m.Properties) + len(m.Key) }
 
+// IsSibling reports whether the message differs from another one only in its properties and its payload. The other message may be nil.
+func (m *Message) IsSibling(o *Message) bool {
+	return o != nil && m.Key == o.Key && m.Exchange == o.Exchange && m.Publisher == o.Publisher && m.Origin == o.Origin &&
+		m.Encoding == o.Encoding && m.QoS == o.QoS && m.Durable == o.Durable && m.Retain == o.Retain && m.Priority == o.Priority &&
+		m.Mapping == o.Mapping && m.Owned == o.Owned && m.Dead == o.Dead && m.Expiry == o.Expiry
+}
+
 // HeadSize returns how much of Size the key and the properties are. What they have beyond 65,535 bytes counts as body.
 func (m *Message) HeadSize() uint16 { return uint16(min(len(m.Properties)+len(m.Key), math.MaxUint16)) }
 

@@ -116,3 +116,18 @@ func TestOnlyMostOfAnOwnedMessageIsLent(t *testing.T) {
 		}
 	}
 }
+
+// A field that IsSibling forgets would reach another node with the value of the message before it.
+func TestSiblingsDifferOnlyInPropertiesAndPayload(t *testing.T) {
+	random := rand.New(rand.NewSource(1))
+	for field := range reflect.TypeFor[Message]().Fields() {
+		var m Message
+		for v := reflect.ValueOf(&m).Elem().FieldByIndex(field.Index); v.IsZero(); {
+			value, _ := quick.Value(field.Type, random)
+			v.Set(value)
+		}
+		if got, want := m.IsSibling(new(Message)), field.Name == "Properties" || field.Name == "Payload"; got != want {
+			t.Errorf("with another %s: %t, want %t", field.Name, got, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
@@ -132,6 +133,37 @@ func TestParcelIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
+// siblings returns a parcel whose messages differ only in their payloads.
+func siblings(key string, payloads ...string) *Parcel {
+	p := new(Parcel)
+	p.Begin(AtOnce, 0)
+	for _, payload := range payloads {
+		p.Add(&message.Message{Encoding: message.MQTT, Key: key, Payload: []byte(payload), Origin: 5, Expiry: 1000}, nil, []Destination{{ID: 1}})
+	}
+	return p
+}
+
+func TestSiblingsShareTheirHead(t *testing.T) {
+	data := body(siblings("topic", "a", "b").data)
+	if want := append(body(siblings("topic", "a").data), flagSibling, 0, 1, 'b'); !bytes.Equal(data, want) {
+		t.Errorf("got %x, want %x", data, want)
+	}
+	var got listing
+	r := readerInto(&got)
+	r.apply(data)
+	r.apply([]byte{kindParcel, 0, 0, flagSibling | flagDestinations, 0, 1, 'c', 1, 1, 0}) // must not get the head of another parcel
+	if want := []string{"a from 5 until 900, <nil>, to [{1 0}]", "b from 5 until 900, <nil>, to [{1 0}]"}; !slices.Equal(got.lines, want) {
+		t.Errorf("got %q, want %q", got.lines, want)
+	}
+}
+
+func TestSiblingsCountWithTheirKeys(t *testing.T) {
+	key := strings.Repeat("k", maxQuickBytes/2)
+	if p := siblings(key, "a", "b", "c"); p.Len() < 3*len(key) || isQuick(body(p.data)) {
+		t.Errorf("three keys of %d bytes count as %d bytes; quick: %t", len(key), p.Len(), isQuick(body(p.data)))
+	}
+}
+
 func examplePassage(permit byte) []byte {
 	return (&message.Message{Encoding: message.AMQP091, Payload: []byte("a"), Origin: 5, Expiry: 1000}).AppendForPeer([]byte{kindPassage, 3, 4, permit})
 }
@@ -150,6 +182,7 @@ func TestPassageIsRefusedByAReply(t *testing.T) {
 
 func FuzzParcel(f *testing.F) {
 	f.Add(exampleParcel(2))
+	f.Add(body(siblings("topic", "a", "b").data))
 	f.Add([]byte{kindCompletion, 6, 7, 0})
 	f.Add([]byte{kindAlarm, 1, 1, '/'})
 	f.Add(examplePassage(1))

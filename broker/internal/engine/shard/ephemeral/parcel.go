@@ -13,7 +13,8 @@ import (
 
 // The stream of messages has these records, with numbers in unsigned LEB128:
 //
-//	parcel     = 1 | marks u8 | ticket | (message as in the journal | origin | flags u8 | [key] | [count | (id | QoS u8)…])…
+//	parcel     = 1 | marks u8 | ticket | (flags u8 | content | [key] | [count | (id | QoS u8)…])…
+//	content    = message as in the journal | origin; with flagSibling only: properties | payload
 //	reply      = (index of the message | id | reason u8)…
 //	completion = 2 | key…
 //	alarm      = 3 | on u8 | virtual host
@@ -33,11 +34,12 @@ const (
 const (
 	flagKey = 1 << iota
 	flagDestinations
+	flagSibling // of the message before it; see message.Message.IsSibling
 )
 
 // The marks of a parcel.
 const (
-	markWide    = 1 << iota // see isQuick
+	markSlow    = 1 << iota // see isQuick
 	markAlarmed             // it was sent despite the home's alarm
 )
 
@@ -83,6 +85,9 @@ type Parcel struct {
 	last   []Destination
 	listed int // destinations in its lists
 	items  int // pairs of a message and a destination
+
+	previous *message.Message
+	omitted  int // bytes that siblings have left out, and that each takes again in the queues of its home
 }
 
 // A parcel is applied on the goroutine that reads its connection unless it is large, or wide: each destination can mean a write to a
@@ -97,12 +102,13 @@ func isQuick(record []byte) bool {
 	if len(record) <= marksAt || len(record) > maxQuickBytes {
 		return false
 	}
-	return record[0] != kindOutcome && (record[0] != kindParcel || record[marksAt]&markWide == 0)
+	return record[0] != kindOutcome && (record[0] != kindParcel || record[marksAt]&markSlow == 0)
 }
 
 // Bounds of the encoded fields, in bytes.
 const (
 	messageFieldsBytes = 64
+	siblingFieldsBytes = 1 + 2*binary.MaxVarintLen32
 	destinationBytes   = binary.MaxVarintLen64 + 1
 )
 
@@ -111,21 +117,34 @@ func MessageBytes(m *message.Message) int {
 	return m.Size() + len(m.Exchange) + len(m.Publisher) + messageFieldsBytes
 }
 
-// Begin begins a parcel that will have about so many bytes.
-func (p *Parcel) Begin(t Ticket, size int) {
-	p.data = stream.NewRecord(3 + size + destinationBytes)
-	p.start, p.last, p.listed, p.items = len(p.data), p.last[:0], 0, 0
-	p.data = binary.AppendUvarint(append(p.data, kindParcel, 0), uint64(t))
+// BytesAfter is MessageBytes for a message that follows another one, or nil.
+func BytesAfter(previous, m *message.Message) int {
+	if m.IsSibling(previous) {
+		return len(m.Properties) + len(m.Payload) + siblingFieldsBytes
+	}
+	return MessageBytes(m)
 }
 
-// Len returns the bytes of the parcel.
-func (p *Parcel) Len() int { return len(p.data) }
+// Begin begins a parcel that will have about so many bytes.
+func (p *Parcel) Begin(t Ticket, size int) {
+	data := stream.NewRecord(3 + size + destinationBytes)
+	*p = Parcel{data: binary.AppendUvarint(append(data, kindParcel, 0), uint64(t)), start: len(data), last: p.last[:0]}
+}
 
-// Add adds a message for some destinations. With a key, the home takes it only once; see Taken.
+// Len returns the bytes of the parcel, including those that its siblings have left out.
+func (p *Parcel) Len() int { return len(p.data) + p.omitted }
+
+// Add adds a message for some destinations. With a key, the home takes it only once; see Taken. The message must not change until Send.
 func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination) {
-	data, flags := m.AppendForPeer(p.data), byte(0)
-	at := len(data)
-	data = append(data, 0)
+	at, flags := len(p.data), byte(0)
+	p.data = append(p.data, 0)
+	data := p.data
+	if m.IsSibling(p.previous) {
+		data, flags = codec.AppendText(codec.AppendText(data, m.Properties), m.Payload), flagSibling
+		p.omitted += len(m.Exchange) + len(m.Key) + len(m.Publisher)
+	} else {
+		data, p.previous = m.AppendForPeer(data), m
+	}
 	if key != nil {
 		data, flags = appendKey(data, *key), flags|flagKey
 	}
@@ -134,12 +153,13 @@ func (p *Parcel) Add(m *message.Message, key *record.DedupKey, to []Destination)
 		for _, d := range to {
 			data = append(binary.AppendUvarint(data, d.ID), d.QoS)
 		}
-		if p.last, p.listed = append(p.last[:0], to...), p.listed+len(to); p.listed > maxQuickDestinations {
-			data[p.start+marksAt] |= markWide
-		}
+		p.last, p.listed = append(p.last[:0], to...), p.listed+len(to)
 	}
 	data[at] = flags
 	p.data, p.items = data, p.items+len(to)
+	if p.listed > maxQuickDestinations || p.Len() > maxQuickBytes {
+		data[p.start+marksAt] |= markSlow
+	}
 }
 
 func appendKey(dst []byte, k record.DedupKey) []byte {
@@ -179,7 +199,7 @@ func (p *Peer) Send(vhost string, parcel *Parcel, await func(over <-chan struct{
 		}
 	}
 	p.parcels.SendIn(room, parcel.data, finish)
-	parcel.data = nil
+	parcel.data, parcel.previous = nil, nil
 }
 
 // Resolve has the home put the messages of a ticket into their queues, or drop them. It calls done, which must not block, when that has
@@ -277,8 +297,13 @@ func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
 	alarmed := in.Byte()&markAlarmed != 0
 	ticket, m, ahead := Ticket(in.Uvarint()), &r.message, r.peer.node.o.Peers.ClockAhead(r.peer.lease.Member)
 	for first := true; in.More(); first = false {
-		m.ReadFromPeer(in, ahead)
 		flags, key := in.Byte(), (*record.DedupKey)(nil)
+		if flags&flagSibling != 0 {
+			in.Require(!first)
+			m.Properties, m.Payload = in.Bytes(), in.Bytes()
+		} else {
+			m.ReadFromPeer(in, ahead)
+		}
 		if flags&flagKey != 0 {
 			r.key, key = readKey(in), &r.key
 		}

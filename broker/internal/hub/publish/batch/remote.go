@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -69,13 +70,8 @@ func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 
 // pack fills the parcel with the first messages of some entries, and returns how many entries it has taken.
 func (b *Batch) pack(t ephemeral.Ticket, items []entry) (n int) {
-	r, size, count := b.remote, 0, uint64(0)
-	for i := 0; i < len(items) && size < ephemeral.MaxParcelBytes; i++ {
-		if i == 0 || items[i].message != items[i-1].message {
-			size += ephemeral.MessageBytes(&b.messages[items[i].message])
-		}
-	}
-	for r.parcel.Begin(t, size); n < len(items) && r.parcel.Len() < ephemeral.MaxParcelBytes; {
+	r, count := b.remote, uint64(0)
+	for r.parcel.Begin(t, b.parcelBytes(items)); n < len(items) && r.parcel.Len() < ephemeral.MaxParcelBytes; {
 		first := &items[n]
 		for r.to = r.to[:0]; n < len(items) && items[n].message == first.message; n++ {
 			r.to = append(r.to, ephemeral.Destination{ID: items[n].queue.Ephemeral().ID, QoS: items[n].qos})
@@ -89,6 +85,17 @@ func (b *Batch) pack(t ephemeral.Ticket, items []entry) (n int) {
 	}
 	b.host.Store().Stats().Parcelled.Add(count)
 	return n
+}
+
+// parcelBytes returns about how many bytes pack will write.
+func (b *Batch) parcelBytes(items []entry) (size int) {
+	var previous *message.Message
+	for i, whole := 0, 0; i < len(items) && whole < ephemeral.MaxParcelBytes; i++ {
+		if m := &b.messages[items[i].message]; m != previous {
+			size, whole, previous = size+ephemeral.BytesAfter(previous, m), whole+ephemeral.MessageBytes(m), m
+		}
+	}
+	return size
 }
 
 // A receipt has what the confirmation of a parcel needs.
