@@ -3,10 +3,12 @@
 package memnet
 
 import (
+	"bytes"
 	"sync"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
@@ -75,7 +77,7 @@ func (t *Transport) Listen(receive func(replication.Message), _ func(address str
 			select {
 			case m := <-t.inbox:
 				time.Sleep(time.Until(m.arrives))
-				receive(m.Message)
+				lend(m.Message, receive)
 			case <-stopping:
 				return
 			}
@@ -90,6 +92,15 @@ func (t *Transport) Listen(receive func(replication.Message), _ func(address str
 		close(stopping)
 		<-stopped
 	}
+}
+
+// lend passes a message to its receiver. Like a real transport, it overwrites the data that a service has only borrowed.
+func lend(m replication.Message, receive func(replication.Message)) {
+	if p := m.PeerMessage; p != nil && p.Service.Borrows() {
+		m.PeerMessage = &replication.PeerMessage{Service: p.Service, From: p.From, Data: bytes.Clone(p.Data)}
+		defer pool.Poison(m.PeerMessage.Data)
+	}
+	receive(m)
 }
 
 // Send passes a message on. It is lost if the connection is cut, or the receiver is absent or far behind.

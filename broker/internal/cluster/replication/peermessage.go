@@ -5,7 +5,8 @@ package replication
 type PeerMessage struct {
 	Service Service
 	From    uint64 // the sender's member number
-	Data    []byte // never changed after Send; the receiver may keep it
+	Data    []byte // never changed after Send; the receiver may keep it, unless its service Borrows
+	Pooled  bool   // the sending transport may pass Data to pool.PutBytes when it has written it; not on the wire
 }
 
 // A Service is the layer that a peer message is for. The values are on the wire.
@@ -32,6 +33,9 @@ const (
 // Urgent reports whether the peer messages of the service are small, and go before the log and other data.
 func (s Service) Urgent() bool { return s == Leases || s == Barriers || s == Claims }
 
+// Borrows reports whether the data of the service's peer messages is valid only during the call of its Handler.
+func (s Service) Borrows() bool { return s == Requests || s == Events }
+
 // A Process is one life of a member.
 type Process struct{ Member, ID uint64 }
 
@@ -47,9 +51,18 @@ func (n *Node) Handle(s Service, h Handler) { n.handlers[s].Store(&h) }
 
 // SendPeerMessage sends data to the accepted process of another member, and reports whether there is one. It does not block.
 func (n *Node) SendPeerMessage(member uint64, s Service, data []byte) bool {
+	return n.sendPeerMessage(member, &PeerMessage{Service: s, From: n.Member(), Data: data})
+}
+
+// SendPooled is SendPeerMessage for data that the caller does not use again, and whose memory goes back to package pool.
+func (n *Node) SendPooled(member uint64, s Service, data []byte) {
+	n.sendPeerMessage(member, &PeerMessage{Service: s, From: n.Member(), Data: data, Pooled: true})
+}
+
+func (n *Node) sendPeerMessage(member uint64, p *PeerMessage) bool {
 	r, ok := (*n.routes.Load())[member]
 	if ok {
-		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, PeerMessage: &PeerMessage{Service: s, From: n.Member(), Data: data}})
+		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, PeerMessage: p})
 	}
 	return ok
 }

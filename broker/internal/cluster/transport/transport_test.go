@@ -17,6 +17,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
 )
@@ -114,7 +115,12 @@ func startResolving(t testing.TB, o Options, dial dialer, lookup lookup) *testNo
 	n.Transport, err = newTransport(o, dial, lookup)
 	check(t, err)
 	t.Cleanup(func() { check(t, n.Close()) })
-	n.stop = n.Listen(func(m replication.Message) { n.inbox <- m }, func(address string) { n.losses <- address })
+	n.stop = n.Listen(func(m replication.Message) {
+		if p := m.PeerMessage; p != nil && p.Service.Borrows() {
+			p.Data = slices.Clip(bytes.Clone(p.Data))
+		}
+		n.inbox <- m
+	}, func(address string) { n.losses <- address })
 	return n
 }
 
@@ -147,8 +153,10 @@ func TestOrderInBothDirections(t *testing.T) {
 	}
 	const count = 3000
 	for i := range count {
-		a.Send(b.address, peerMessage(replication.Requests, data(i)))
-		b.Send(a.address, peerMessage(replication.Events, data(i)))
+		pooled := peerMessage(replication.Requests, append(*pool.GetBytes(len(data(i))), data(i)...))
+		pooled.PeerMessage.Pooled = true
+		a.Send(b.address, pooled)
+		b.Send(a.address, peerMessage(replication.Parcels, data(i)))
 	}
 	for i := range count {
 		for _, n := range []*testNode{a, b} {

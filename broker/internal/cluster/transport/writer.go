@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 )
 
 const (
@@ -32,6 +33,7 @@ type lane struct {
 	batch   batch
 	next    int // index in the batch
 	encoder *wire.Encoder
+	pooled  *[]byte // the data of the encoder's message, if it goes back to the pool
 }
 
 func newWriter(c *connection, p *peer) *writer {
@@ -101,6 +103,10 @@ func (w *writer) turn(class wire.Class) (written int, err error) {
 // begin passes the next message of a class to its encoder, and reports whether there was one.
 func (w *writer) begin(class wire.Class) (ok bool, err error) {
 	for lane := &w.lanes[class]; ; {
+		if lane.pooled != nil {
+			pool.PutBytes(lane.pooled)
+			lane.pooled = nil
+		}
 		if lane.next == len(lane.batch.messages) {
 			lane.next = 0
 			if lane.batch, err = w.c.queue.exchange(class, lane.batch); len(lane.batch.messages) == 0 {
@@ -109,6 +115,9 @@ func (w *writer) begin(class wire.Class) (ok bool, err error) {
 		}
 		m := &lane.batch.messages[lane.next]
 		tooLarge := lane.encoder.Begin(m)
+		if p := m.PeerMessage; p != nil && p.Pooled {
+			lane.pooled = &p.Data
+		}
 		*m = replication.Message{}
 		if lane.next++; tooLarge == nil {
 			return true, nil

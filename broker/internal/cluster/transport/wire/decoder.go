@@ -2,16 +2,22 @@ package wire
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 )
 
 const (
 	// maxAhead is how much memory a part gets on the word of its first frame. A larger one grows as its bytes arrive.
 	maxAhead = 2 << 20
 	growth   = 4
+
+	// The sizes of the bodies in the class PeerMessages that are read into pooled memory.
+	minPooled = 256
+	maxPooled = 512 << 10
 )
 
 // A Decoder reads frames, and puts messages together.
@@ -20,15 +26,17 @@ type Decoder struct {
 	maxMessage int64
 	classes    [Classes]assembly
 	coder      coder
+	lent       *[]byte // the pooled memory of the last message; may be nil
 }
 
 // An assembly is the part of a message that has arrived.
 type assembly struct {
 	bodies [][]byte
-	size   int64  // of the bodies, including the rest of one that has begun
-	part   []byte // that has begun
-	last   header // the previous frame
-	spare  []byte // memory for the next head
+	size   int64   // of the bodies, including the rest of one that has begun
+	part   []byte  // that has begun
+	last   header  // the previous frame
+	spare  []byte  // memory for the next head
+	pooled *[]byte // the memory of the first body, if it is from the pool
 }
 
 // NewDecoder returns a decoder of messages up to a size; see MaxMessage.
@@ -36,9 +44,13 @@ func NewDecoder(r io.Reader, maxMessage int64) *Decoder {
 	return &Decoder{r: bufio.NewReader(r), maxMessage: maxMessage}
 }
 
-// Next returns the next message, which belongs to the caller. It skips frames and messages that this version does not know.
-// The decoder cannot be used after an error.
+// Next returns the next message. It belongs to the caller, but the data for a service that borrows is valid only until the next call.
+// Next skips frames and messages that this version does not know. The decoder cannot be used after an error.
 func (d *Decoder) Next() (replication.Message, error) {
+	if d.lent != nil {
+		pool.PutBytes(d.lent)
+		d.lent = nil
+	}
 	for {
 		a, err := d.readFrame()
 		if err != nil {
@@ -48,6 +60,11 @@ func (d *Decoder) Next() (replication.Message, error) {
 			continue
 		}
 		m, known, err := d.coder.decode(a.part, a.bodies)
+		if p := m.PeerMessage; p != nil && a.pooled != nil {
+			if d.lent = a.pooled; !p.Service.Borrows() { // the head names the service only after the body
+				p.Data = bytes.Clone(p.Data)
+			}
+		}
 		clear(a.bodies)
 		*a = assembly{bodies: a.bodies[:0], spare: a.part[:0]}
 		if known || err != nil {
@@ -101,6 +118,10 @@ func (a *assembly) admit(h header, maxMessage int64) error {
 	default:
 		if a.size += size; a.size > maxMessage || len(a.bodies) == maxBodies {
 			return fmt.Errorf("%w: a message has more than %d bytes or %d bodies", ErrMalformed, maxMessage, maxBodies)
+		}
+		if h.class == PeerMessages && len(a.bodies) == 0 && size >= minPooled && size <= maxPooled {
+			a.pooled = pool.GetBytes(int(size))
+			*a.pooled, a.part = (*a.pooled)[:size], (*a.pooled)[:0:size]
 		}
 	}
 	return nil

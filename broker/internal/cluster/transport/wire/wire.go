@@ -2,7 +2,7 @@
 // docs/development/formats/peer.md describes it. The package has no socket, goroutine or clock.
 //
 // A message is encoded as a head and bodies. The bodies are its large byte strings, such as the data of entries. The sender
-// does not copy them, and the receiver gives each one its own memory, so that a body that is kept pins nothing else.
+// does not copy them, and the receiver gives each one that may be kept its own memory, so that it pins nothing else.
 package wire
 
 import (

@@ -91,6 +91,9 @@ func samples() (all []replication.Message) {
 	for i := range reflect.TypeFor[replication.Message]().NumField() {
 		if m := filled[replication.Message](); keepPointer(&m, i) {
 			m.Group = raftgroup.Message{}
+			if p := m.PeerMessage; p != nil {
+				p.Pooled = false // it concerns only the sender
+			}
 			all = append(all, m)
 		}
 	}
@@ -126,6 +129,9 @@ func decodeAll(stream ...[]byte) (all []replication.Message, err error) {
 		m, err := d.Next()
 		if err != nil {
 			return all, err
+		}
+		if p := m.PeerMessage; p != nil && p.Service.Borrows() {
+			p.Data = bytes.Clone(p.Data)
 		}
 		all = append(all, m)
 	}
@@ -171,6 +177,16 @@ func TestExample(t *testing.T) {
 func TestClassesInterleave(t *testing.T) {
 	large, small := peerMessage(replication.Events, bytes.Repeat([]byte("large"), 1<<20)), peerMessage(replication.Leases, []byte("small"))
 	expect(t, slices.Insert(frames(t, math.MaxInt, large), 3, frames(t, 2, small)...), small, large)
+}
+
+func TestOnlyBorrowedDataIsReused(t *testing.T) {
+	var stream [][]byte
+	var sent []replication.Message
+	for i, service := range slices.Repeat([]replication.Service{replication.Changes, replication.Events, replication.Calls}, 5) {
+		m := peerMessage(service, bytes.Repeat([]byte{byte(i)}, 2*minPooled))
+		stream, sent = append(stream, frames(t, minPooled/2, m)...), append(sent, m)
+	}
+	expect(t, stream, sent...)
 }
 
 func TestClassOf(t *testing.T) {

@@ -84,7 +84,7 @@ func (s *Shard) sendEnvelope(member uint64, e shardrpc.Envelope) {
 	case c.node.Member():
 		c.Post(s.Shard, e)
 	default:
-		c.node.SendPeerMessage(member, replication.Requests, e.Encode(s.Number()))
+		c.node.SendPooled(member, replication.Requests, e.Encode(s.Number()))
 	}
 }
 

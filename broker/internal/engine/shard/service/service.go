@@ -85,7 +85,7 @@ func (v *service) newOutlet(member uint64) *shardrpc.Outlet {
 	if member == n.Member() {
 		return v.server.local(s.Number(), v.term)
 	}
-	return shardrpc.NewOutlet(s.Number(), v.term, func(data []byte) { n.SendPeerMessage(member, replication.Events, data) })
+	return shardrpc.NewOutlet(s.Number(), v.term, func(data []byte) { n.SendPooled(member, replication.Events, data) })
 }
 
 // agentOf returns the agent of a process; nil if it has none.

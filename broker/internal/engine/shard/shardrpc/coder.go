@@ -2,10 +2,10 @@ package shardrpc
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 )
 
 var errMalformed = errors.New("a message between a shard and its client is malformed")
@@ -24,7 +24,16 @@ func reading(data []byte, ahead int64) coder {
 	return coder{Codec: codec.Reading(data, errMalformed), ahead: ahead}
 }
 
-func (c *coder) grow(n int) { c.Out = slices.Grow(c.Out, n) }
+// grow makes room for n more bytes of output, in pooled memory.
+func (c *coder) grow(n int) {
+	if cap(c.Out)-len(c.Out) >= n {
+		return
+	}
+	old := c.Out
+	if c.Out = append(*pool.GetBytes(len(old) + max(n, len(old))), old...); old != nil {
+		pool.PutBytes(new(old))
+	}
+}
 
 func number[T codec.Integer](c *coder, v *T) { codec.Number(&c.Codec, v) }
 

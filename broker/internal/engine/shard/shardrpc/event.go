@@ -105,7 +105,7 @@ type Outlet struct {
 	size   int               // of the last peer message
 }
 
-// NewOutlet returns an outlet to another node, which gets peer messages for ReceiveEvents.
+// NewOutlet returns an outlet to another node, which gets peer messages for ReceiveEvents. The data belongs to send.
 func NewOutlet(shard int, term uint64, send func(data []byte)) *Outlet {
 	return &Outlet{stamp: Stamp{Term: term}, shard: shard, send: send}
 }
