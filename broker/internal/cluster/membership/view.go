@@ -86,6 +86,16 @@ func (v *View) caughtUp(member uint64, group int) bool {
 	return member == id || slices.ContainsFunc(leader.Lags, func(l raftgroup.Lag) bool { return l.Member == member && l.Bytes <= MaxLag })
 }
 
+// AllCaughtUp reports whether every member responds, and has nearly all of every group's log.
+func (v *View) AllCaughtUp() bool {
+	for g := range v.Groups {
+		if slices.ContainsFunc(v.Roster.Members, func(m Member) bool { return !v.caughtUp(m.Number, g) }) {
+			return false
+		}
+	}
+	return true
+}
+
 func majority(voters []uint64, counts func(member uint64) bool) bool {
 	n := 0
 	for _, m := range voters {

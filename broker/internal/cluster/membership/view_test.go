@@ -97,3 +97,16 @@ func TestChangeOfLeaderIsNoShortage(t *testing.T) {
 		t.Error("one full member of three is a shortage while it hands over a leadership")
 	}
 }
+
+func TestAllCaughtUp(t *testing.T) {
+	for name, change := range map[string]func(*view){
+		"a member lags":      func(v *view) { v.lag(1, 2) },
+		"a member is silent": func(v *view) { v.silence(3) },
+	} {
+		v := newView(3, voters(1, 2, 3), 1, 2, 3)
+		before := v.AllCaughtUp()
+		if change(v); !before || v.AllCaughtUp() {
+			t.Errorf("%s: %t before, and %t afterwards", name, before, v.AllCaughtUp())
+		}
+	}
+}

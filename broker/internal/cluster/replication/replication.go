@@ -207,6 +207,9 @@ func (n *Node) Tick() {
 	n.view.Store(v)
 	n.o.Store.SetShortage(v.Shortage())
 	n.o.Store.SetFull(fullMembers(v))
+	if !v.AllCaughtUp() { // any node may lead when the member returns, and then reads its entries from the journal
+		n.o.Journal.ExpectReads()
+	}
 	n.sendHeartbeats(roster, own)
 	n.saveIdentity(roster)
 	n.act(v, own)

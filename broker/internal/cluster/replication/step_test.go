@@ -43,3 +43,34 @@ func TestLostLeaderIsReplacedAtOnce(t *testing.T) {
 		t.Errorf("after %d ticks", ticks)
 	}
 }
+
+// fillSegment proposes entries up to the end of the node's segment, and returns how many commits bypassed the page cache.
+func (n *node) fillSegment() (direct uint64) {
+	before := n.journal.Stats().Direct
+	for segment := n.journal.Newest(); n.journal.Newest() == segment; n.s.tick(1) {
+		for range 10 {
+			n.propose()
+		}
+	}
+	return n.journal.Stats().Direct - before
+}
+
+func TestEntriesForAnAbsentMemberAreWrittenThroughTheCache(t *testing.T) {
+	s := newStage(t)
+	all, n := s.nodes, s.nodes[0]
+	n.fillSegment()
+	if n.fillSegment() == 0 {
+		t.Error("entries that all members have go through the cache")
+	}
+	s.nodes = all[:2]
+	s.tick(15)
+	if direct := n.fillSegment() + n.fillSegment(); direct > 0 {
+		t.Errorf("%d commits bypass the cache while a member is absent", direct)
+	}
+	s.nodes = all
+	s.tick(30)
+	n.fillSegment()
+	if n.fillSegment() == 0 {
+		t.Error("the cache is still in use after the member has caught up")
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -135,8 +134,12 @@ func (s leadership) stepDown() {
 	})
 }
 
-// rebuildSlice is how many bytes of the log a rebuild applies before it serves its group again: less than a millisecond of work.
-const rebuildSlice = 64 << 10
+// A rebuild serves its group again when it has applied rebuildSlice bytes of the log, which is less than a millisecond of work. An entry
+// counts as at least minRebuildEntry bytes, because it may have to be read from the disk.
+const (
+	rebuildSlice    = 64 << 10
+	minRebuildEntry = 4 << 10
+)
 
 // rebuild builds the state anew from checkpoint and log. The layers above see only the result. The group goes on voting and storing
 // entries: a replica that is silent for a second has its node hand over all its leaderships, each of which needs a rebuild.
@@ -152,7 +155,7 @@ func (s leadership) rebuild() error {
 	left := 0
 	apply := func(e raftgroup.Entry) {
 		replica.Replay(e)
-		if left -= len(e.Data) + journal.RecordOverhead; left <= 0 {
+		if left -= max(len(e.Data), minRebuildEntry); left <= 0 {
 			left = rebuildSlice
 			s.ServeGroup()
 		}

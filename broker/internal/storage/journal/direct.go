@@ -56,6 +56,7 @@ func (w *writer) chooseWrites(next *segment, h header) {
 		return
 	}
 	d.file, d.kept = file, len(h.append(file.Buffer()[:0]))
+	next.uncached = newUncached(next.size)
 }
 
 // endDirect has the rest of the current segment written through the cache.

@@ -23,6 +23,8 @@ type segment struct {
 	records  int   // in the footer; 0 while the segment is written
 	written  bool  // of a spare: all of it was written once
 
+	uncached uncached // nil unless the segment began with direct writes
+
 	// Guarded by Journal.mu.
 
 	readers int  // reads that are under way

@@ -224,6 +224,7 @@ func (w *writer) write(durability Durability) error {
 		return w.fail(fmt.Errorf("write segment %d: %w", w.current.sequence, err))
 	case written: // all commits before it in the segment were direct too
 		w.j.counters.direct.Add(1)
+		w.current.uncached.mark(w.end, len(w.buf))
 	case durability == Always:
 		return w.sync()
 	default:

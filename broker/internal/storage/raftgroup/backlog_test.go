@@ -38,13 +38,3 @@ func TestBacklogIsWrittenThroughTheCache(t *testing.T) {
 		t.Errorf("%d commits of a backlog bypass the cache", n)
 	}
 }
-
-func TestEntriesForPeersAreWrittenThroughTheCache(t *testing.T) {
-	s := newStage(t, 3, raftgroup.Options{})
-	s.elect(1)
-	for range 3 {
-		if n := s.fillSegment(settled); n > 0 {
-			t.Errorf("%d commits bypass the cache", n)
-		}
-	}
-}

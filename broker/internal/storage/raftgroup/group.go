@@ -158,7 +158,7 @@ func (g *Group) Tick() {
 	if g.Pending() {
 		g.writes.waited++
 	}
-	g.notices.sent = 0
+	g.notices.sent, g.log.coldReads = 0, 0
 	g.reads.tick()
 	g.sender.tick()
 	g.receiver.tick()

@@ -34,6 +34,7 @@ type log struct {
 
 	recent      []*raftpb.Entry // the newest entries without a gap, up to last: those that are not applied, and more for peers
 	recentBytes int
+	coldReads   int // in this tick; see cold.go
 
 	wanted     uint64 // the index that a checkpoint must reach before a snapshot can be sent
 	damaged    uint64 // the newest applied entry that could not be read
@@ -74,13 +75,14 @@ func (l *log) term(i uint64) uint64 {
 
 // Snapshot describes the newest checkpoint; its data travel beside raft. It must have the entries that cannot be read.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
-	if l.damaged > l.checkpoint.Index {
+	if l.damaged > l.checkpoint.Index || l.isThrottled() {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.checkpoint.Index), Term: new(l.checkpoint.Term), ConfState: l.savedConf}}, nil
 }
 
 // Entries returns entries. An applied one that cannot be read counts as compacted, so that peers get a snapshot in its place.
+// So does an entry that must wait for the next tick. Snapshot is unavailable until then, so raft sends nothing, and asks again later.
 func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo < l.first || lo <= l.damaged {
 		return nil, raft.ErrCompacted
@@ -91,6 +93,12 @@ func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	var all []*raftpb.Entry
 	size := uint64(0)
 	for i := lo; i < hi; i++ {
+		if l.isThrottled() && i <= l.applied && !l.isRecent(i) {
+			if len(all) == 0 {
+				return nil, raft.ErrCompacted
+			}
+			break
+		}
 		e, err := l.entry(i)
 		if err != nil && i <= l.applied {
 			l.markDamaged(i)
@@ -118,13 +126,17 @@ func sizeOf(e *raftpb.Entry) int { return len(e.Data) + 24 }
 // memoryOf returns about how much memory an entry keeps alive: also its struct, its numbers, and the rest of the message that brought it.
 func memoryOf(e *raftpb.Entry) int { return len(e.Data) + 192 }
 
+// isRecent reports whether an entry up to last is in memory.
+func (l *log) isRecent(i uint64) bool { return i+uint64(len(l.recent)) > l.last }
+
 // entry returns an entry from first to last.
 func (l *log) entry(i uint64) (*raftpb.Entry, error) {
-	if n := uint64(len(l.recent)); i+n > l.last {
-		return l.recent[i+n-l.last-1], nil
+	if l.isRecent(i) {
+		return l.recent[i+uint64(len(l.recent))-l.last-1], nil
 	}
 	p := l.places.get(i)
 	l.steps.Add(1)
+	l.prefetch(i)
 	r, err := l.journal.Read(p.position(), nil)
 	if err != nil {
 		return nil, err

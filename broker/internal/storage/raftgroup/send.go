@@ -197,9 +197,9 @@ func (s *sender) handleCursor(from uint64, c Cursor) {
 	}
 }
 
-// serve sends the chunk at the receiver's cursor, as soon as the rate limit allows it.
+// serve sends the chunk at the receiver's cursor, as soon as the limits of rate and cold reads allow it.
 func (s *sender) serve(o *outgoing) {
-	if o.budget <= 0 {
+	if o.budget <= 0 || s.g.log.isThrottled() {
 		return
 	}
 	o.waiting = false
@@ -235,11 +235,12 @@ func (s *sender) addPieces(o *outgoing, c *Chunk, limit int) bool {
 		last := min(first+o.window-1, o.checkpoint.Index)
 		c.Next = last + 1
 		for _, m := range s.g.Entries.live(first, last, always) {
+			s.g.log.prefetch(m.Index)
 			data, err := s.g.Entries.readPieces(m.Index, m.pieces)
 			if errors.Is(err, ErrReleased) || err != nil && s.g.repairs.givesUp(m.Index, err) {
 				continue
 			}
-			if size += len(data) + journal.RecordOverhead; err != nil || size > limit && len(c.Pieces) > 0 {
+			if size += len(data) + journal.RecordOverhead; err != nil || (size > limit || s.g.log.isThrottled()) && len(c.Pieces) > 0 {
 				c.Next, o.window = m.Index, min(max(1, 2*(m.Index-first)), maxWindow)
 				return c.Next > c.At.Entry
 			}

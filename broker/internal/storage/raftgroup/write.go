@@ -86,9 +86,6 @@ func (ws *writes) writeEntries(entries []*raftpb.Entry) {
 		// A torn write may keep the hard state alone. Its commit index must not cover entries that these were to overwrite.
 		commit = min(commit, entries[0].GetIndex()-1)
 	}
-	if ws.g.HasPeers() { // a peer that returns gets them from the journal, and the owner must not wait long for that
-		ws.g.store.journal.ExpectReads()
-	}
 	if ws.mustWriteHardState() || ws.g.HasPeers() && commit > ws.hard.commit {
 		ws.addHardState(w, commit)
 		d = journal.Always
