@@ -110,6 +110,10 @@ bench-manual: ## One run of the benchmark, which writes its tables in docs/refer
 bench-compare: ## Report every figure that is more than 5 % worse than at the commit BASE
 	hack/bench-compare $(BASE)
 
+.PHONY: bench-targets
+bench-targets: ## Check the targets for clusters and durable messages, beside RabbitMQ and the commit cd1b7cc
+	hack/bench-compare cd1b7cc -targets -tolerance 0 -only . -modes standalone,one,three -peers turnstone,disk,rabbitmq -rounds 20 -length 2s -warm-up 1s
+
 .PHONY: bench-operator
 bench-operator: ## The operator over many objects and brokers; writes its section of docs/reference/benchmarks.md
 	hack/bench-operator -markdown docs/reference/benchmarks.md
