@@ -92,6 +92,7 @@ client_libraries() {
 
 step_downloads() { ## Go modules, client libraries, Helm, the linter and the packages of the local Kubernetes
   local name
+  go mod download   # or the linter would download the rest, at a priority at which that can time out
   go mod download -C test
   go mod download -C hack/localcluster/etcd
   go mod download -C hack/tools/controller-gen
