@@ -16,8 +16,11 @@ func (c *Client) Bans(ctx context.Context) (bans []object.BanSpec, err error) {
 	return bans, err
 }
 
-// Ban creates a ban, or replaces the ban of the same target.
-func (c *Client) Ban(ctx context.Context, ban object.BanSpec) error { return c.changeBan(ctx, ban, "") }
+// Ban creates a ban, or replaces the ban of the same target. An automatic ban thereby becomes an administrator's ban.
+func (c *Client) Ban(ctx context.Context, ban object.BanSpec) error {
+	ban.Automatic = false
+	return c.changeBan(ctx, ban, "")
+}
 
 // Unban deletes the ban of a target, if there is one.
 func (c *Client) Unban(ctx context.Context, t object.BanTarget) error {

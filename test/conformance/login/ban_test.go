@@ -112,7 +112,7 @@ func TestFlappingBansOnlyItsClient(t *testing.T) {
 		t.Errorf("another user with that client id gets %#x", code)
 	}
 	eventually(t, "the ban is shortened", func() bool { // a slow request would bring an expiry in the past
-		all[0].Expires = time.Now().Add(time.Second)
+		all[0].Expires = time.Now().Add(3 * time.Second) // it outlasts the requests of other nodes for this ban
 		return root.Ban(b.Soon(), all[0]) == nil
 	})
 	eventually(t, "the ban is deleted", func() bool { return len(bans()) == 0 })

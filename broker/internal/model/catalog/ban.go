@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -49,10 +50,23 @@ func (d *Draft) admitBan(o *object.Object) error {
 	switch s, before, now := Stored[object.BanSpec](o), d.get(o.Key), d.with.Now(); {
 	case s.Expired(now):
 		return fmt.Errorf("expires is in the past: choose a time after %s, or leave it out", now.UTC().Format(time.RFC3339))
-	case before != nil && s.Automatic && !Stored[object.BanSpec](before).Automatic:
-		return errors.New("an automatic ban does not replace an administrator's ban")
 	case before == nil && (d.bans >= maxBans || s.Automatic && d.bans >= maxBans/2):
 		return fmt.Errorf("the broker has %d bans and takes no more of this kind: delete some, or ban a network or a user instead", d.bans)
 	}
 	return nil
+}
+
+// keepsBan reports whether an object is a ban in force that an automatic ban would change. Each node asks for the bans of the clients that
+// it counts, and does not know what other nodes and administrators have done meanwhile.
+func (d *Draft) keepsBan(before, wanted *object.Object) bool {
+	return wanted.Kind == object.KindBan && Stored[object.BanSpec](wanted).Automatic &&
+		!Stored[object.BanSpec](before).Expired(d.with.Now()) && !bytes.Equal(before.Spec, wanted.Spec)
+}
+
+// banInForce returns the conflict with a ban that is kept.
+func banInForce(before *object.Object, wanted object.Object) object.Result {
+	return object.Result{
+		Key: before.Key, Outcome: object.Conflict, Reason: object.ReasonDiffers, Revision: before.Revision, Differences: differences(before, wanted),
+		Message: "an automatic ban does not replace a ban in force: leave out automatic",
+	}
 }

@@ -182,6 +182,9 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 	if before == nil || d.hidden(o.Key) {
 		return d.create(wanted, up)
 	}
+	if d.keepsBan(before, &wanted) {
+		return banInForce(before, wanted), nil
+	}
 	return d.update(before, wanted, c.Adopt)
 }
 

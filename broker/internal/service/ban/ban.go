@@ -28,7 +28,7 @@ const (
 
 // A Keeper keeps the bans of a hub. Its methods are safe for concurrent use.
 type Keeper struct {
-	// Banned counts the automatic bans that were stored, and Failed the others.
+	// Banned counts the automatic bans that were stored, and Failed those that could not be.
 	Banned, Failed atomic.Uint64
 
 	hub         *hub.Hub
@@ -99,18 +99,19 @@ func (k *Keeper) banWaiting(ctx context.Context) error {
 		changes = append(changes, object.Change{Object: o})
 	}
 	results, err := k.apply(ctx, changes)
-	stored := 0
+	k.Failed.Add(uint64(len(changes) - len(results)))
 	for _, r := range results {
-		if r.Reason != "" {
+		switch r.Outcome {
+		case object.Conflict: // another node or an administrator has banned the client
+		case object.Refused:
+			k.Failed.Add(1)
 			err = errors.New(r.Message)
-			continue
+		default:
+			k.Banned.Add(1)
+			k.actor.AutomaticBan(r.Name, c.BanTime())
+			k.logger.Warn("client is banned because it reconnects too often", "ban", r.Name, "for", c.BanTime())
 		}
-		stored++
-		k.actor.AutomaticBan(r.Name, c.BanTime())
-		k.logger.Warn("client is banned because it reconnects too often", "ban", r.Name, "for", c.BanTime())
 	}
-	k.Banned.Add(uint64(stored))
-	k.Failed.Add(uint64(len(changes) - stored))
 	return err
 }
 
