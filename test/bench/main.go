@@ -361,6 +361,7 @@ func turnstone(given string) (string, func(), error) {
 	clean := func() { os.RemoveAll(dir) } //nolint:errcheck // a temporary directory
 	binary := filepath.Join(dir, "turnstone")
 	build := exec.Command("go", "build", "-o", binary, "github.com/turnstone-mq/turnstone/broker")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		clean()
