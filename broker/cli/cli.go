@@ -19,6 +19,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/sysmon"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -231,6 +232,7 @@ func (f *flags) serve(b Build, stderr io.Writer) error {
 	if err != nil {
 		return manage.Usage(err)
 	}
+	defer sysmon.Slow()()
 	ctx, stop := signalled()
 	defer stop()
 	reload := make(chan os.Signal, 1)
