@@ -340,6 +340,7 @@ func (p *publisher) onSchedule() error {
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("precise timers: %w", err)
 	}
+	defer unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) //nolint:errcheck // the default, since a broker inherits the slack of the thread that starts it
 	every := time.Second / time.Duration(p.load.work.perSecond)
 	for due := time.Now(); ; due = due.Add(every) {
 		if wait := time.Until(due); wait > 0 {
