@@ -106,6 +106,7 @@ type Journal struct {
 	filled   sync.Cond // something was appended, or the journal was closed
 	idle     sync.Cond // a segment has no more readers
 	waiting  []request // guarded by mu, as all below
+	pairing  pairing   // guarded by mu
 	closed   bool
 	syncDue  bool          // an Interval is over
 	probe    chan struct{} // of Probe; nil when none waits
@@ -283,7 +284,8 @@ func (j *Journal) CommitOnce() bool {
 func (j *Journal) take(spare []request) (taken []request, due, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for j.answerProbeLocked(); len(j.waiting) == 0 && !j.syncDue; j.answerProbeLocked() {
+	j.pairing.endCommit(j.waiting)
+	for j.answerProbeLocked(); !j.syncDue && (len(j.waiting) == 0 || j.awaitsPairLocked()); j.answerProbeLocked() {
 		if j.closed {
 			return nil, false, false
 		}
@@ -292,6 +294,7 @@ func (j *Journal) take(spare []request) (taken []request, due, ok bool) {
 	due, j.syncDue = j.syncDue, false
 	taken = j.waiting
 	j.waiting = spare
+	j.pairing.beginCommit(taken)
 	return taken, due, true
 }
 
