@@ -227,6 +227,9 @@ func (b *bench) beside(works []work) error {
 				slices.Reverse(peers)
 			}
 			for _, p := range peers {
+				if b.targets && isShortRound(peers) {
+					p = p.shortened()
+				}
 				b.one(round, w, p)
 				if b.ctx.Err() != nil {
 					return errors.Join(b.ctx.Err(), b.report())

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 )
 
 // A target bounds a figure of Turnstone, usually as a multiple of another contender's figure in the same round.
@@ -70,10 +71,36 @@ const (
 	clearMargin = 1.1
 )
 
+// Single nodes of Turnstone start at once, and their targets are close. They get at least minQuickRounds, and others at most maxSlowRounds.
+const (
+	minQuickRounds = 20
+	maxSlowRounds  = 15
+)
+
+// isQuick reports whether the target compares two single nodes of Turnstone.
+func (t target) isQuick() bool { return t.of == oneMember.of(ours) || t.per == baseline }
+
+// shortRound is the warm-up and the length of a round that has only a cluster of one and a standalone node. The machine's speed changes
+// within seconds, so many short rounds resolve more than a few long ones. Beside three nodes, which are warm when their start ends, a short
+// round would be unfair to the standalone node.
+const shortRound = 500 * time.Millisecond
+
+func isShortRound(contenders []contender) bool {
+	return len(contenders) == 2 && !slices.ContainsFunc(contenders, func(c contender) bool { return c.name != ours && c.name != oneMember.of(ours) })
+}
+
+// shortened returns the contender for a short round.
+func (c contender) shortened() contender {
+	return contender{c.name, func(s *site) (figures, error) {
+		s.warmUp, s.length = min(s.warmUp, shortRound), min(s.length, shortRound)
+		return c.measure(s)
+	}}
+}
+
 // cleared reports whether the target is met so clearly that it needs no further rounds.
 func (t target) cleared(r *results) bool {
 	v := t.rounds(r)
-	if len(v) < clearRounds {
+	if len(v) < clearRounds || t.isQuick() && len(v) < minQuickRounds {
 		return false
 	}
 	ratio := estimateRatio(v)
@@ -84,7 +111,7 @@ func (t target) cleared(r *results) bool {
 // contender's targets get no further values. The rounds of two contenders therefore stay paired.
 func (r *results) neededForTargets(work, contender string) bool {
 	return slices.ContainsFunc(targets, func(t target) bool {
-		return t.work == work && (t.of == contender || t.per == contender) && !t.cleared(r)
+		return t.work == work && (t.of == contender || t.per == contender) && !t.cleared(r) && (t.isQuick() || len(t.rounds(r)) < maxSlowRounds)
 	})
 }
 

@@ -16,20 +16,24 @@ func TestTargetsNameExistingWorks(t *testing.T) {
 }
 
 func TestTargetGetsRoundsUntilItIsClearlyMet(t *testing.T) {
-	const maxRounds = 20
+	const maxRounds = 30
+	one, three := oneMember.of(ours), threeNodes.of(ours)
 	for name, c := range map[string]struct {
-		ratios []float64 // repeated; the target is 1.6
-		rounds int
+		contender string
+		ratios    []float64 // repeated; the targets are 0.95 and 0.5
+		rounds    int
 	}{
-		"by far":           {[]float64{1.8, 2}, clearRounds},
-		"narrowly":         {[]float64{1.62, 1.7}, minRounds},
-		"within the noise": {[]float64{1.3, 2}, maxRounds},
-		"missed":           {[]float64{1}, maxRounds},
+		"by far":           {three, []float64{0.6, 0.7}, clearRounds},
+		"narrowly":         {three, []float64{0.51, 0.53}, minRounds},
+		"within the noise": {three, []float64{0.4, 0.62}, maxSlowRounds},
+		"missed":           {three, []float64{0.3}, maxSlowRounds},
+		"quick, by far":    {one, []float64{1.1, 1.2}, minQuickRounds},
+		"quick, missed":    {one, []float64{0.9}, maxRounds},
 	} {
-		r, w, rounds := newResults(), work{name: "mqtt-qos1-sessions-256B"}, 0
-		for ; rounds < maxRounds && r.neededForTargets(w.name, baseline); rounds++ {
-			r.add(w, ours, figures{rate: c.ratios[rounds%len(c.ratios)]})
-			r.add(w, baseline, figures{rate: 1})
+		r, w, rounds := newResults(), work{name: "mqtt-churn"}, 0
+		for ; rounds < maxRounds && r.neededForTargets(w.name, c.contender); rounds++ {
+			r.add(w, c.contender, figures{cycles: c.ratios[rounds%len(c.ratios)], peak: 0.9})
+			r.add(w, ours, figures{cycles: 1, peak: 1})
 		}
 		if rounds != c.rounds {
 			t.Errorf("%s: %d rounds, want %d", name, rounds, c.rounds)
@@ -62,5 +66,17 @@ func TestInterruptedMeasurementIsNotRecorded(t *testing.T) {
 	}})
 	if len(b.results.Works) > 0 {
 		t.Errorf("recorded %v", b.results.Works[0].Peers)
+	}
+}
+
+func TestOnlyRoundsOfTheSingleModesAreShort(t *testing.T) {
+	single := []contender{{name: ours}, {name: oneMember.of(ours)}}
+	if !isShortRound(single) {
+		t.Error("a round of the single modes is long")
+	}
+	for _, long := range [][]contender{{single[0]}, {single[0], {name: baseline}}, {single[0], single[1], {name: threeNodes.of(ours)}}} {
+		if isShortRound(long) {
+			t.Errorf("a round of %v is short", long)
+		}
 	}
 }
