@@ -78,7 +78,7 @@ func main() {
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "time before it")
 	flag.BoolVar(&o.list, "list", false, "list the works")
 	flag.BoolVar(&o.growth, "growth", false, "run the works that measure how Turnstone's cost grows with their size, beside a bystander")
-	flag.BoolVar(&o.targets, "targets", false, "measure only what the project's targets need, until each is clearly met or -rounds end, and fail if one is missed")
+	flag.BoolVar(&o.targets, "targets", false, "measure only what the project's targets need, until each is clearly met or -rounds end (15 for clusters of three and other brokers), and fail if one is missed")
 	flag.IntVar(&o.nodes, "nodes", 1, "with -growth: 1 or 3 nodes")
 	flag.Parse()
 	if o.floor != "" {
