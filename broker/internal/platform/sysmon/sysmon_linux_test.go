@@ -31,7 +31,7 @@ func monitorSlack(t *testing.T) time.Duration {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer tasks.Close() //nolint:errcheck // it is only read
+	defer tasks.Close()                   //nolint:errcheck // it is only read
 	threads, err := tasks.Readdirnames(2) // in the order of their starts
 	if err != nil {
 		t.Fatal(err)
