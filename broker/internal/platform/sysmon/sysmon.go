@@ -24,6 +24,8 @@ const (
 	longSlack = 500 * time.Microsecond
 	// spareThreads is how many threads beyond one for each processor are started in advance. Threads that the monitor starts inherit its slack.
 	spareThreads = 8
+	// maxThreads limits the threads that are started in advance, because a container on a large host may allow few.
+	maxThreads = 24
 	// restoreInterval is how often one of the threads that are in use gets the usual slack.
 	restoreInterval = 250 * time.Millisecond
 )
@@ -38,7 +40,7 @@ func Slow() (stop func()) {
 	}
 	restore := func() { setSlack(usualSlack) }
 	restore()
-	onThreads(runtime.GOMAXPROCS(0)+spareThreads, restore)
+	onThreads(min(runtime.GOMAXPROCS(0)+spareThreads, maxThreads), restore)
 
 	var restorer crash.Group
 	stopped := make(chan struct{})

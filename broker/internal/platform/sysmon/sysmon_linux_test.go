@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"runtime"
+	"runtime/pprof"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,8 +20,11 @@ func begin(t *testing.T, processors int, d time.Duration) {
 	t.Helper()
 	before := runtime.GOMAXPROCS(processors)
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
+	if slack() == 0 {
+		t.Skip("the kernel has no timer slack")
+	}
 	if err := setSlackOfAll(d); err != nil {
-		t.Skipf("the kernel sets no timer slack: %v", err)
+		t.Fatal(err)
 	}
 }
 
@@ -80,6 +84,17 @@ func TestOtherThreadsGetTheirSlackBack(t *testing.T) {
 	}
 }
 
+func TestFewThreadsStartOnALargeHost(t *testing.T) {
+	const processors = 256
+	begin(t, processors, usualSlack)
+	threads := pprof.Lookup("threadcreate")
+	before := threads.Count()
+	Slow()()
+	if n := threads.Count() - before; n > processors/2 {
+		t.Errorf("%d threads were started", n)
+	}
+}
+
 func TestMissedThreadsGetItLater(t *testing.T) {
 	begin(t, 2, usualSlack)
 	defer Slow()()
@@ -98,7 +113,7 @@ func TestWithoutRoomForSignals(t *testing.T) {
 	if err := unix.Getrlimit(unix.RLIMIT_SIGPENDING, &before); err != nil {
 		t.Fatal(err)
 	}
-	if room := roomForSignals(); room < before.Cur/2 { // the other tests would be skipped
+	if room := roomForSignals(); room < before.Cur/2 {
 		t.Errorf("there is room for %d of %d signals", room, before.Cur)
 	}
 	if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &unix.Rlimit{Max: before.Max}); err != nil {
