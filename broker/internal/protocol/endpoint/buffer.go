@@ -236,25 +236,16 @@ func (b *Buffer) readNow(fd uintptr) bool {
 	return b.failed != syscall.EAGAIN || b.once
 }
 
-// readFirst reads into a buffer without memory. A peer that sends little gets a small buffer, which spares the counters that all
-// clients share. If that fills up, the rest is read too, so that a burst stays one batch.
+// readFirst reads into a buffer without memory. A few bytes move to a small buffer, which spares the counters that all clients share.
 func (b *Buffer) readFirst(fd uintptr) (int, error) {
-	if b.n >= smallBuffer/2 { // the peer is busy
-		b.borrow()
-		return socket.Read(fd, b.buf)
-	}
-	b.shrink()
-	n, err := socket.Read(fd, b.buf)
-	if n < smallBuffer {
-		return n, err
-	}
-	b.end = n
 	b.borrow()
-	b.end = 0                                                // the caller adds all bytes
-	if more, err := socket.Read(fd, b.buf[n:]); err == nil { // otherwise the next read fails
-		n += more
+	n, err := socket.Read(fd, b.buf)
+	if err == nil && n < smallBuffer && len(b.buf) > smallBuffer {
+		b.end = n
+		b.shrink()
+		b.end = 0 // the caller adds the bytes
 	}
-	return n, nil
+	return n, err
 }
 
 // Between frames an open connection has no buffer: it waits until there is something to read before it borrows one. A peer that has
