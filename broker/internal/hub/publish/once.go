@@ -17,10 +17,10 @@ func (p *Publisher) PublishOnce(r *Route, m *message.Message, a router.Attribute
 	if err := s.BeginPublish(); err != nil {
 		return 0, err
 	}
-	taken, id := s.State().Dedup(), record.MessageID{Packet: packet}
+	taken, id := &s.State().Unfinished, record.MessageID{Packet: packet}
 	if s.Resumable() {
 		p.onceFor = s
-		p.batch.BeginOnce(taken, id)
+		p.batch.BeginOnce(s.State().Dedup(), id)
 		routed, err = p.Publish(r, m, a, token)
 		p.batch.EndOnce(routed, err, token)
 		return routed, err

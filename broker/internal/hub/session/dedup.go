@@ -34,7 +34,7 @@ func (s *Session) endExchanges() {
 
 // HasPacketID reports whether a message of QoS 2 with a packet identifier was taken and its exchange is not yet known to be over.
 func (s *Session) HasPacketID(packet uint16) bool {
-	return s.state.Dedup().Knows(record.MessageID{Packet: packet})
+	return s.state.Unfinished.Knows(record.MessageID{Packet: packet})
 }
 
 // BeginPublish precedes a message of QoS 2. It fails if another connection has the session, or its user has no memory for the exchange.
@@ -49,6 +49,10 @@ func (s *Session) BeginPublish() error {
 // their identifiers may be used again: durably, if the session is durable. Messages that were never taken count as complete.
 // Done may be called before Complete returns; it must not block and must not call the hub.
 func (s *Session) Complete(packets []uint16, done func(error)) {
+	if !s.resumable {
+		done(s.IfCurrent(func() { s.state.Unfinished.DeletePackets(packets) }))
+		return
+	}
 	d, ids := s.state.Dedup(), make([]record.MessageID, len(packets))
 	for i, packet := range packets {
 		ids[i].Packet = packet

@@ -49,7 +49,7 @@ func (c *Client) admitSubscriptions(subs []state.Subscription, existed []bool) e
 
 // admitExchange returns an error if the client has many unfinished exchanges of QoS 2, and its user no memory for more.
 func (c *Client) admitExchange() error {
-	steps := int32(c.Dedup().Len() / exchangeStep)
+	steps := int32(c.Unfinished.Len() / exchangeStep)
 	before := c.exchangeSteps.Load()
 	if steps == before {
 		return nil

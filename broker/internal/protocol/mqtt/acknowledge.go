@@ -153,15 +153,16 @@ func (o *outgoing) settle() {
 // client forgets them, and would take a second PUBLISH for another message. They come in the order of the PUBRECs.
 // [MQTT5-4.3.3-4], [MQTT5-4.3.3-6], [MQTT-4.6.0-4]
 func (o *outgoing) release() {
-	due, tags := make([]ack, len(o.acked.released)), make([]uint64, 0, len(o.acked.released))
+	due := make([]ack, len(o.acked.released))
+	var tags []hub.Range
 	for i, r := range o.acked.released {
 		due[i] = ack{id: r.id, kind: packet.TypePubrel, reason: r.reason}
 		if r.tag != 0 {
-			tags = append(tags, r.tag)
+			tags = unacked.AppendRange(tags, hub.Range{From: r.tag, To: r.tag})
 		}
 	}
 	o.acked.released = o.acked.released[:0]
-	o.conn.session.Receive(func(err error) { o.conn.sendStored(due, err) }, rangesOf(tags)...)
+	o.conn.session.Receive(func(err error) { o.conn.sendStored(due, err) }, tags...)
 }
 
 // sendStored sends the acknowledgements that have waited for the hub to store something, or ends the connection if that failed.

@@ -334,8 +334,8 @@ func (in *incoming) handlePubrel(frame []byte) error {
 		return err
 	}
 	a := ack{id: p.PacketID, kind: packet.TypePubcomp}
-	if !in.conn.session.HasPacketID(p.PacketID) {
-		a.reason = in.conn.reason(packet.PacketIDNotFound)
+	if in.conn.version == packet.V5 && !in.conn.session.HasPacketID(p.PacketID) { // earlier versions have no reason codes
+		a.reason = packet.PacketIDNotFound
 	}
 	in.completed = append(in.completed, a)
 	return nil

@@ -175,6 +175,15 @@ func (s *Set[S]) Complete(list []record.MessageID, remove func(in S, ids []recor
 	}
 }
 
+// DeletePackets is Complete for packet identifiers that no shard has.
+func (s *Set[S]) DeletePackets(packets []uint16) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, packet := range packets {
+		s.messages.delete(record.MessageID{Packet: packet})
+	}
+}
+
 // A Message is the deduplication entry of a message that is being published; all its parts in a batch share it.
 type Message struct {
 	record.DedupKey
