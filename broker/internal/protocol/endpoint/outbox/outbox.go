@@ -188,7 +188,7 @@ const (
 	// maxLazy bounds the bytes that UncorkLazily leaves.
 	maxLazy = 256
 	// quiet is the time without a write after which the appending goroutine writes: with less, collecting is better.
-	quiet = 100 * time.Microsecond
+	quiet = 200 * time.Microsecond
 	// maxDirect bounds the bytes that an appending goroutine writes.
 	maxDirect = 64 << 10
 )
