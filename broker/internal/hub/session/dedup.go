@@ -46,7 +46,7 @@ func (s *Session) BeginPublish() error {
 }
 
 // Complete ends the exchange of messages of QoS 2 that their client released or that are refused, and calls done when
-// their identifiers may be used again: durably, if the session is durable. Messages that were never taken count as complete.
+// their identifiers may be used again: durably, if the session is resumable. Messages that were never taken count as complete.
 // Done may be called before Complete returns; it must not block and must not call the hub.
 func (s *Session) Complete(packets []uint16, done func(error)) {
 	if !s.resumable {

@@ -77,7 +77,7 @@ func (b *Buffer) moveTo(buf []byte) {
 	b.buf, b.end = buf, n
 }
 
-// shrink gives a buffer without memory a small one.
+// shrink moves the unread bytes to a small buffer, into which they must fit.
 func (b *Buffer) shrink() { b.moveTo(smallBuffers.Get().(*[smallBuffer]byte)[:]) }
 
 // Trim frees a large buffer whose bytes are all handled. A handler may call it before it waits.
@@ -236,7 +236,7 @@ func (b *Buffer) readNow(fd uintptr) bool {
 	return b.failed != syscall.EAGAIN || b.once
 }
 
-// readFirst reads into a buffer without memory. A few bytes move to a small buffer, which spares the counters that all clients share.
+// readFirst reads into a buffer without memory. A few bytes move to a small buffer, which spares writes to the counters that all clients share.
 func (b *Buffer) readFirst(fd uintptr) (int, error) {
 	b.borrow()
 	n, err := socket.Read(fd, b.buf)
