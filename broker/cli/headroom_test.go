@@ -23,8 +23,19 @@ func TestWorthCollecting(t *testing.T) {
 		{0, 107 << 20, 100 << 20, true},
 		{0, 10 << 20, 20 << 20, false},
 	} {
-		if got := worthCollecting(c.allocated, c.held, c.live); got != c.want {
+		h := heapHistory{quietLive: c.live}
+		if got := h.worthCollecting(c.allocated, c.held, c.live); got != c.want {
 			t.Errorf("%d allocated, %d held, %d live: %t", c.allocated, c.held, c.live, got)
+		}
+	}
+}
+
+// A burst that ends just after a collection seems to have left no garbage.
+func TestGrowthDuringBurstIsCollectedOnce(t *testing.T) {
+	h := heapHistory{quietLive: 2 << 20}
+	for second, want := range []bool{false, true, false} {
+		if got := h.worthCollecting(50<<20, 37<<20, 34<<20); got != want {
+			t.Errorf("second %d: %t", second, got)
 		}
 	}
 }

@@ -64,19 +64,16 @@ func percentFor(live uint64) int {
 // is quiet. The collector alone would let garbage lie until as much again was allocated, or for two minutes, and keep free
 // memory for a heap of that size: after a hundred thousand clients have connected, that is as much as they hold.
 func collectWhenQuiet() {
-	const allocated = 0
 	samples := []metrics.Sample{
-		allocated: {Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/heap/live:bytes"},
 	}
-	last := uint64(0)
+	var h heapHistory
 	for range time.Tick(time.Second) {
 		metrics.Read(samples)
-		now := samples[allocated].Value.Uint64()
-		if worthCollecting(now-last, samples[1].Value.Uint64()+samples[2].Value.Uint64(), samples[3].Value.Uint64()) {
+		if h.worthCollecting(samples[0].Value.Uint64(), samples[1].Value.Uint64()+samples[2].Value.Uint64(), samples[3].Value.Uint64()) {
 			debug.FreeOSMemory()
 		}
-		last = now
 	}
 }
 
@@ -85,10 +82,22 @@ const (
 	worth = 4 << 20 // bytes that are worth a collection
 )
 
-// worthCollecting: little was allocated in the last second, and of the memory that objects have or had, a seventeenth may be
-// garbage or is free.
-func worthCollecting(allocated, held, live uint64) bool {
-	return allocated < quiet && held > live+max(worth, live/16)
+// heapHistory is what collectWhenQuiet remembers from one second to the next.
+type heapHistory struct {
+	allocated uint64 // bytes since the start
+	quietLive uint64 // live bytes in the last quiet second
+}
+
+// worthCollecting reports whether little was allocated since the last call, and a seventeenth of the memory that objects have or had
+// may be garbage or is free. What a collection found alive during a burst may be garbage too.
+func (h *heapHistory) worthCollecting(allocated, held, live uint64) bool {
+	busy := allocated-h.allocated >= quiet
+	if h.allocated = allocated; busy {
+		return false
+	}
+	needed := min(live, h.quietLive)
+	h.quietLive = live
+	return held > needed+max(worth, needed/16)
 }
 
 // stayWithin has the collector run more often before the process needs so much memory; 0 is any. A GOMEMLIMIT of the user's takes
