@@ -36,8 +36,8 @@ func (q limits) full(m *message.Message) bool {
 
 // valueKey returns the key of a message in a last-value queue; zero for none, and for other queues.
 func (q limits) valueKey(m *message.Message) (key uint64) {
-	if q.keySource.Header != "" {
-		key, _ = q.host.store.key(q.keySource, m)
+	if q.keySource != nil && q.keySource.Header != "" {
+		key, _ = q.host.store.key(*q.keySource, m)
 	}
 	return key
 }

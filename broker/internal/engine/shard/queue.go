@@ -30,9 +30,9 @@ type Queue struct {
 	timer      *time.Timer // expires heads; nil when nothing expires
 
 	// The owner's: settings, which change with policies.
-	deadLetter DeadLetterExchange // nil when dead messages are dropped
-	keySource  arguments.KeySource
-	durability journal.Durability // of messages stored in it
+	deadLetter DeadLetterExchange   // nil when dead messages are dropped
+	keySource  *arguments.KeySource // nil for a queue without groups and last values
+	durability journal.Durability   // of messages stored in it
 
 	// The owner's: scheduled work, consumers and removal.
 	auto              bool          // immutable; it is deleted when its last consumer leaves

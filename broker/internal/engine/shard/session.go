@@ -17,11 +17,12 @@ func (q *Queue) SessionQueue() SessionQueue { return SessionQueue{q} }
 // messages; the queue's owner calls it. Attach returns false if the session has ended.
 func (q SessionQueue) Attach(c *Consumer, o ConsumerOptions, recheck func() bool) (there bool, err error) {
 	var received <-chan error
+	sink, limit := o.Sink, o.Limit // the step would otherwise carry a copy of all options
 	there = q.send(&leaderStep{func(_ *Queue, now int64) {
 		if recheck() {
 			markForRecheck(q.Queue, now)
 		}
-		c.add(q.Queue, o.Sink, queue.ConsumerOptions{Limit: o.Limit, Final: q.shard == nil})
+		c.add(q.Queue, sink, queue.ConsumerOptions{Limit: limit, Final: q.shard == nil})
 		received = q.awaitReceived(now)
 	}, func(why error) { err = why }}, wait)
 	if received != nil {

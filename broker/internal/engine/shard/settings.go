@@ -81,7 +81,10 @@ func (q *Queue) setSettings(now int64, s Settings) {
 }
 
 func (q *Queue) apply(s Settings) {
-	q.deadLetter, q.keySource, q.durability = s.DeadLetter, s.KeySource, s.Durability
+	q.deadLetter, q.keySource, q.durability = s.DeadLetter, nil, s.Durability
+	if s.KeySource != (arguments.KeySource{}) {
+		q.keySource = new(s.KeySource)
+	}
 	q.live.timeout.Store(s.Timeout)
 	q.expiry.Set(s.Expires)
 }

@@ -15,7 +15,12 @@ import (
 func (n *Node) HasLease() bool { return n.keeper != nil && n.keeper.Lease() != 0 }
 
 // AwaitLease precedes a look at the node's objects whose result a client gets. It returns at once on a standalone node.
-func (n *Node) AwaitLease(ctx context.Context) error { return n.AwaitLeaseUntil(ctx.Done()) }
+func (n *Node) AwaitLease(ctx context.Context) error {
+	if n.keeper == nil {
+		return nil // Done would allocate a channel
+	}
+	return n.AwaitLeaseUntil(ctx.Done())
+}
 
 // AwaitVisible follows such a look: it waits until every node with a lease has this node's revision.
 func (n *Node) AwaitVisible(ctx context.Context) error { return n.AwaitVisibleAt(ctx, 0) }

@@ -30,17 +30,19 @@ func (c *Consumer) Grant(upTo uint32, drain, ask bool) {
 	c.review()
 	if (ask || drain) && !c.credit.asked && !c.gone {
 		c.credit.asked = true
-		c.queue.Effects.asking = append(c.queue.Effects.asking, c)
+		rare := c.queue.Effects.addRare()
+		rare.asking = append(rare.asking, c)
 	}
 }
 
 // ReportCredit calls fn for each consumer that asked for the state of its credit, after all possible deliveries. A
 // consumer that drains gets the report later while its connection has no room, or while it has not examined all items.
 func (q *Queue) ReportCredit(fn func(*Consumer, Credit)) {
-	if len(q.Effects.asking) == 0 || q.OnHold {
+	rare := q.Effects.rare
+	if rare == nil || q.OnHold {
 		return
 	}
-	q.Effects.asking = slices.DeleteFunc(q.Effects.asking, func(c *Consumer) bool {
+	rare.asking = slices.DeleteFunc(rare.asking, func(c *Consumer) bool {
 		if c.gone {
 			return true
 		}

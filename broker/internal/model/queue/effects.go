@@ -5,7 +5,6 @@ import "slices"
 // Effects are the results of a queue's steps, until its owner takes them.
 type Effects struct {
 	touched  []*Consumer  // consumers with deliveries to take
-	asking   []*Consumer  // consumers for which ReportCredit must report the credit
 	gone     loan[Item]   // durable items that left for good
 	taken    loan[Item]   // gone, from Take until Release
 	rare     *rareEffects // nil while there are none
@@ -20,6 +19,7 @@ type rareEffects struct {
 	returned []Return // durable items that came back, for the log
 	received []Item   // durable items that were marked as received
 	dead     []Dead
+	asking   []*Consumer // consumers for which ReportCredit must report the credit
 }
 
 // addRare returns the rare effects for a change.
@@ -56,7 +56,7 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 // Release frees the memory of the effects that were taken, and the messages that they refer to.
 func (e *Effects) Release() {
 	e.taken.end(&itemLender)
-	if r := e.rare; r != nil && len(r.returned)+len(r.received)+len(r.dead) == 0 {
+	if r := e.rare; r != nil && len(r.returned)+len(r.received)+len(r.dead)+len(r.asking) == 0 {
 		e.rare = nil
 	}
 }

@@ -2,41 +2,40 @@ package syncs
 
 import "sync"
 
-// KeyLocks has a lock for each key that is in use. The zero value is ready for use.
+// KeyLocks has a lock for each key that is in use. Goroutines get a key in the order of their calls, and only those that must wait
+// allocate. The zero value is ready for use.
 type KeyLocks struct {
 	mu   sync.Mutex
-	held map[string]*keyLock
-}
-
-type keyLock struct {
-	free  chan struct{} // has an element while no goroutine holds the key
-	users int           // guarded by KeyLocks.mu
+	held map[string][]chan struct{} // guarded by mu; a channel for each goroutine that waits for the key
 }
 
 // Lock waits until no other goroutine holds the key.
 func (l *KeyLocks) Lock(key string) {
 	l.mu.Lock()
 	if l.held == nil {
-		l.held = make(map[string]*keyLock)
+		l.held = make(map[string][]chan struct{})
 	}
-	k := l.held[key]
-	if k == nil {
-		k = &keyLock{free: make(chan struct{}, 1)}
-		k.free <- struct{}{}
-		l.held[key] = k
+	waiting, held := l.held[key]
+	if !held {
+		l.held[key] = nil
+		l.mu.Unlock()
+		return
 	}
-	k.users++
+	given := make(chan struct{})
+	l.held[key] = append(waiting, given)
 	l.mu.Unlock()
-	<-k.free
+	<-given
 }
 
 // Unlock gives the key to the next goroutine that waits for it.
 func (l *KeyLocks) Unlock(key string) {
 	l.mu.Lock()
-	k := l.held[key]
-	if k.users--; k.users == 0 {
+	defer l.mu.Unlock()
+	waiting := l.held[key]
+	if len(waiting) == 0 {
 		delete(l.held, key)
+		return
 	}
-	l.mu.Unlock()
-	k.free <- struct{}{}
+	close(waiting[0])
+	l.held[key] = waiting[1:]
 }
