@@ -195,7 +195,7 @@ func (c *Client) attach(o OpenOptions) (*Session, error) {
 	}
 	var err error
 	held.consumer, err = c.Attach(client.ConsumerOptions{Tag: o.ClientID, Sink: o.Sink, Attachment: held, Origin: o.Origin, Limit: o.Limit}, func() bool {
-		return c.host.mayWithhold(o.Access)
+		return c.host.mayWithhold(held.access)
 	})
 	if err != nil {
 		return nil, err
@@ -273,10 +273,10 @@ func (s *Session) Settle(o queue.Outcome, ranges ...client.Range) {
 
 // Retained returns a page of the retained messages that match a filter; none when the user may no longer have them.
 func (s *Session) Retained(filter string, after retain.Cursor, limit int) (page []*message.Message, next retain.Cursor, more bool) {
-	if s.state.host.MaySubscribe(s.access, filter) != nil {
-		return nil, next, false
-	}
 	page, next, more = s.state.host.o.Host.Retained().Match(filter, after, limit)
+	if len(page) == 0 && !more || s.state.host.MaySubscribe(s.access, filter) != nil { // most filters match nothing
+		return nil, retain.Cursor{}, false
+	}
 	if s.state.filtered.Load() {
 		page = slices.DeleteFunc(page, func(m *message.Message) bool { return !s.state.mayHave(s.access, m.Topic()) })
 	}

@@ -2,6 +2,7 @@ package retain
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -14,6 +15,9 @@ type Cursor struct {
 
 // looksPerMatch bounds the work of a page: it ends after limit messages or limit × looksPerMatch compared topics.
 const looksPerMatch = 16
+
+// usualLimit is the limit up to which Match collects the items of a page on the stack.
+const usualLimit = 128
 
 // PageBytes is the size of its messages at which a page ends.
 const PageBytes = 1 << 20
@@ -36,37 +40,66 @@ func (s *Store) Match(filter string, after Cursor, limit int) (page []*message.M
 	if w.item() == nil { // spares the allocations of parse
 		return nil, Cursor{}, false
 	}
-	f := parse(filter)
-	for looks, size := limit*looksPerMatch, 0; ; looks-- {
-		it := w.item()
-		if it == nil {
-			return page, Cursor{}, false
+	var space [usualLimit]*item
+	found, rest := w.find(parse(filter), space[:0], limit)
+	page, taken := decodePage(found)
+	if taken < len(found) {
+		rest = found[taken]
+	}
+	if rest == nil {
+		return page, Cursor{}, false
+	}
+	return page, Cursor{from: rest.topic}, true
+}
+
+// decodePage returns the messages of the first items, up to PageBytes, and how many items those are. Staged removals have none.
+func decodePage(items []*item) (page []*message.Message, taken int) {
+	if len(items) == 0 {
+		return nil, 0
+	}
+	// The records lie all over the heap. In a loop this short, the processor fetches many of them at a time.
+	var touched byte
+	for _, it := range items {
+		touched |= it.record[0] | it.record[len(it.record)-1]
+	}
+	runtime.KeepAlive(touched)
+
+	page = make([]*message.Message, 0, len(items))
+	for size := 0; taken < len(items) && size < PageBytes; taken++ {
+		it, m := items[taken], new(message.Message)
+		if len(page) > 0 { // neighbouring topics often have the same publisher
+			m.Publisher = page[len(page)-1].Publisher
 		}
-		if len(page) == limit || size >= PageBytes || looks == 0 {
-			return page, Cursor{from: it.topic}, true
-		}
-		switch f.compare(it.topic) {
-		case matches:
-			m := new(message.Message)
-			if len(page) > 0 { // neighbouring topics often have the same publisher
-				m.Publisher = page[len(page)-1].Publisher
-			}
-			if omitted := it.record.decode(m, it.topic); len(m.Payload)+omitted > 0 {
-				page, size = append(page, m), size+m.Size()+omitted
-			}
-			w.pass(it.topic)
-		case beyond:
-			return page, Cursor{}, false
-		case before:
-			w.seek(string(f.seek))
+		if omitted := it.record.decode(m, it.topic); len(m.Payload)+omitted > 0 {
+			page, size = append(page, m), size+m.Size()+omitted
 		}
 	}
+	return page, taken
 }
 
 // walk goes through the topics of a store in their order. A staged message stands in the place of a stored one.
 type walk struct {
 	stored, staged *ordered
 	at, atStaged   position
+}
+
+// find appends up to limit items that match. Rest is the item at which to go on; nil if no other can match.
+func (w *walk) find(f *scan, found []*item, limit int) (_ []*item, rest *item) {
+	for looks := limit * looksPerMatch; ; looks-- {
+		it := w.item()
+		if it == nil || len(found) == limit || looks == 0 {
+			return found, it
+		}
+		switch f.compare(it.topic) {
+		case matches:
+			found = append(found, it)
+			w.pass(it.topic)
+		case beyond:
+			return found, nil
+		case before:
+			w.seek(string(f.seek))
+		}
+	}
 }
 
 // item is that of the next topic; nil at the end.
