@@ -188,7 +188,10 @@ const (
 	// maxLazy bounds the bytes that UncorkLazily leaves.
 	maxLazy = 256
 	// quiet is the time without a write after which the appending goroutine writes: with less, collecting is better.
-	quiet = 200 * time.Microsecond
+	quiet = 100 * time.Microsecond
+	// More than fewFrames bytes at once are a sign that more will follow, so they need longQuiet.
+	fewFrames = 2 << 10
+	longQuiet = 150 * time.Microsecond
 	// maxDirect bounds the bytes that an appending goroutine writes.
 	maxDirect = 64 << 10
 )
@@ -201,7 +204,7 @@ func (b *Outbox) direct() bool {
 		return false
 	}
 	now := time.Since(epoch)
-	if now-b.last < quiet {
+	if since := now - b.last; since < quiet || since < longQuiet && len(b.buf) > fewFrames {
 		return false
 	}
 	b.last = now
