@@ -81,6 +81,32 @@ func TestPublishedOnTwoConnections(t *testing.T) {
 	got.expect(t, "one", "two", "three")
 }
 
+// TestSeveralExchangesEndAtOnce: only the released identifiers stand for new messages. [MQTT5-4.3.3-12]
+func TestSeveralExchangesEndAtOnce(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		b := open(t, vfs.NewMemory(), small())
+		got := newSink()
+		to, _ := b.session("subscriber", clean, got)
+		b.subscribes(to, "t", 2)
+		from, _ := b.session("publisher", clean, newSink())
+		p := b.publisher(message.MQTT)
+		publish := func(prefix string) {
+			for packet := uint16(1); packet <= 3; packet++ {
+				p.once(from, packet, "t", fmt.Sprint(prefix, packet))
+			}
+			p.settle()
+		}
+		publish("old")
+		done := make(chan error, 1)
+		from.Complete([]uint16{3, 1}, func(err error) { done <- err })
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		publish("new")
+		got.expect(t, "old1", "old2", "old3", "new1", "new3")
+	}
+}
+
 // TestReceivedOnAnotherConnection: a client learns that the broker knows of its PUBREC when no power loss changes that, on
 // whatever connection. [MQTT5-4.3.3-4]
 func TestReceivedOnAnotherConnection(t *testing.T) {

@@ -4,6 +4,8 @@ package endpoint
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -44,5 +46,23 @@ func TestABurstIsReadInPartsWhileMemoryIsShort(t *testing.T) {
 	in, sent := arrive(t, account, 2*smallBuffer)
 	if !bytes.Equal(in.Unread(), sent[:smallBuffer]) || account.Used() != 0 {
 		t.Errorf("one read brought %d bytes, and counted %d", len(in.Unread()), account.Used())
+	}
+}
+
+func TestAReadThatFindsNothingKeepsNoMemory(t *testing.T) {
+	account := budget.New(func() int64 { return 1 << 30 }).Open(budget.Connections, "user")
+	near, far := pair(t)
+	in := &Buffer{conn: near, account: account}
+	if !in.canWait() {
+		t.Fatal("a TCP connection cannot wait without a buffer")
+	}
+	if ready, err := in.tryReceive(); ready || err != nil || in.buf != nil || account.Used() != 0 {
+		t.Errorf("ready: %t, %v, with a buffer of %d bytes and %d counted", ready, err, len(in.buf), account.Used())
+	}
+	if err := far.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := in.receive(); !errors.Is(err, io.EOF) || len(in.Unread()) != 0 || account.Used() != 0 {
+		t.Errorf("after the peer has closed: %v, with %d bytes unread and %d counted", err, len(in.Unread()), account.Used())
 	}
 }
