@@ -103,6 +103,7 @@ func (c *cursor) checkTopic(b []byte) {
 	ascii := true
 	for _, x := range b {
 		switch {
+		case x > '+' && x < utf8.RuneSelf: // one comparison for letters, digits and '/'
 		case x >= utf8.RuneSelf:
 			ascii = false
 		case x == '+' || x == '#':

@@ -84,7 +84,14 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 // awaitLease waits until the routes of a member of a cluster have every change whose client has its answer. Once is enough for a batch:
 // its messages were all sent before the first is routed. The broker's own publishers wait before they begin.
 func (p *Publisher) awaitLease() error {
-	if !p.batch.Empty() || p.access == internal {
+	if !p.batch.Empty() {
+		return nil
+	}
+	return p.awaitLeaseSlow()
+}
+
+func (p *Publisher) awaitLeaseSlow() error {
+	if p.access == internal {
 		return nil
 	}
 	if err := p.host.AwaitLease(p.batch.Ended); err != nil {
@@ -140,7 +147,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	for k := range r.to { // [MQTT-4.5.0-1]
 		routed += p.add(i, &r.to[k], token)
 	}
-	if ignored.MayBeInProperties(m.Properties) && a != nil {
+	if a != nil && ignored.MayBeInProperties(m.Properties) {
 		noteIgnored(r, a)
 	}
 	if m.Retain && m.Encoding == message.MQTT {

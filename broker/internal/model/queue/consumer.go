@@ -212,9 +212,15 @@ func (c *Consumer) takeFirst(now int64) (it Item, ok bool) {
 
 // Settle ends those deliveries of tags from to to that the consumer still holds, and returns how many there were.
 func (c *Consumer) Settle(from, to uint64, o Outcome) (n int) {
+	q := c.queue
 	c.held.each(from, to, func(it *Item) {
-		n++
-		c.back(it, o, nil)
+		if n++; o != Accept || q.groups != nil {
+			c.back(it, o, nil)
+			return
+		}
+		q.unacked-- // the commonest case of back
+		q.Effects.accepted++
+		q.leave(it)
 	})
 	c.review()
 	return n

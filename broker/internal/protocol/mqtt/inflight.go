@@ -43,7 +43,13 @@ const (
 
 func (f *inflight) add(item, tag uint64, state flightState) uint16 {
 	id := uint16((item-1)%maxPacketIDs) + 1 // [MQTT-2.3.1-1], [MQTT5-4.3.2-1], [MQTT5-4.3.3-1]
-	for f.waits(id) {                       // [MQTT-2.3.1-4]
+	if len(f.table) > 0 && len(f.apart)+len(f.queueDeliveries) == 0 {
+		if s := f.slot(id); s.tag == 0 { // the commonest case
+			s.tag, s.id, s.state = tag, id, state
+			return id
+		}
+	}
+	for f.waits(id) { // [MQTT-2.3.1-4]
 		if id++; id == 0 {
 			id = 1
 		}
