@@ -52,7 +52,7 @@ func (s *Store) Match(filter string, after Cursor, limit int) (page []*message.M
 	return page, Cursor{from: rest.topic}, true
 }
 
-// decodePage returns the messages of the first items, up to PageBytes, and how many items those are. Staged removals have none.
+// decodePage returns the messages of the first items, up to PageBytes, and how many items those are.
 func decodePage(items []*item) (page []*message.Message, taken int) {
 	if len(items) == 0 {
 		return nil, 0
@@ -92,7 +92,9 @@ func (w *walk) find(f *scan, found []*item, limit int) (_ []*item, rest *item) {
 		}
 		switch f.compare(it.topic) {
 		case matches:
-			found = append(found, it)
+			if removal := it == w.staged.at(w.atStaged) && len(it.record.message(it.topic).Payload) == 0; !removal {
+				found = append(found, it)
+			}
 			w.pass(it.topic)
 		case beyond:
 			return found, nil

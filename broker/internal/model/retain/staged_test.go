@@ -203,3 +203,14 @@ func TestAdmitRefusesExcess(t *testing.T) {
 		underway[v.topic]--
 	}
 }
+
+// Only the first page of a replay is in order with later messages, so removals must not use it up.
+func TestStagedRemovalsTakeNoRoomInAPage(t *testing.T) {
+	s := New()
+	s.Stage("a", withPayload("a", ""))
+	s.Stage("b", withPayload("b", ""))
+	s.Set("c", withPayload("c", "1"), Position{Index: 1})
+	if page, _, more := s.Match("#", Cursor{}, 2); len(page) != 1 || more {
+		t.Errorf("the first page has %d messages; more: %t", len(page), more)
+	}
+}
