@@ -225,3 +225,11 @@ func TestDrainOfAConsumerThatSelects(t *testing.T) {
 	}
 	q.expect(t, 4, Credit{Given: 10, Drained: 4, Available: 3*maxExamined - 6, Drain: true})
 }
+
+func TestAQuestionForCreditKeepsNoDeadMessages(t *testing.T) {
+	e := Effects{rare: &rareEffects{dead: make([]Dead, 1), asking: make([]*Consumer, 1)}}
+	e.Take(func(*Consumer, []Delivery) {})
+	if e.Release(); cap(e.rare.dead) > 0 || len(e.rare.asking) != 1 {
+		t.Errorf("%d dead items and %d questions remain", cap(e.rare.dead), len(e.rare.asking))
+	}
+}

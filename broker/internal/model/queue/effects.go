@@ -56,8 +56,10 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 // Release frees the memory of the effects that were taken, and the messages that they refer to.
 func (e *Effects) Release() {
 	e.taken.end(&itemLender)
-	if r := e.rare; r != nil && len(r.returned)+len(r.received)+len(r.dead)+len(r.asking) == 0 {
-		e.rare = nil
+	if r := e.rare; r != nil && len(r.returned)+len(r.received)+len(r.dead) == 0 {
+		if *r = (rareEffects{asking: r.asking}); len(r.asking) == 0 {
+			e.rare = nil
+		}
 	}
 }
 
