@@ -33,8 +33,14 @@ func TestWorthCollecting(t *testing.T) {
 // A burst that ends just after a collection seems to have left no garbage.
 func TestGrowthDuringBurstIsCollectedOnce(t *testing.T) {
 	h := heapHistory{quietLive: 2 << 20}
-	for second, want := range []bool{false, true, false} {
-		if got := h.worthCollecting(50<<20, 37<<20, 34<<20); got != want {
+	for second, c := range []struct {
+		allocated, held, live uint64 // in MiB
+		want                  bool
+	}{
+		{50, 37, 34, false}, {50, 37, 34, true}, {50, 35, 35, false},
+		{150, 110, 60, false}, {150, 110, 60, true}, {150, 100, 100, false},
+	} {
+		if got := h.worthCollecting(c.allocated<<20, c.held<<20, c.live<<20); got != c.want {
 			t.Errorf("second %d: %t", second, got)
 		}
 	}

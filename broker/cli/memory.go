@@ -86,18 +86,22 @@ const (
 type heapHistory struct {
 	allocated uint64 // bytes since the start
 	quietLive uint64 // live bytes in the last quiet second
+	collected bool   // the last call has asked for a collection
 }
 
 // worthCollecting reports whether little was allocated since the last call, and a seventeenth of the memory that objects have or had
 // may be garbage or is free. What a collection found alive during a burst may be garbage too.
 func (h *heapHistory) worthCollecting(allocated, held, live uint64) bool {
+	if h.collected {
+		h.quietLive, h.collected = live, false
+	}
 	busy := allocated-h.allocated >= quiet
 	if h.allocated = allocated; busy {
 		return false
 	}
 	needed := min(live, h.quietLive)
-	h.quietLive = live
-	return held > needed+max(worth, needed/16)
+	h.quietLive, h.collected = live, held > needed+max(worth, needed/16)
+	return h.collected
 }
 
 // stayWithin has the collector run more often before the process needs so much memory; 0 is any. A GOMEMLIMIT of the user's takes
