@@ -92,7 +92,11 @@ type state[T comparable] struct {
 	generation atomic.Uint64
 	account    *budget.Account // see CountIn
 
-	mu        sync.RWMutex
+	// Each Route writes to mu, so the fields that publishers only read stay out of its cache line.
+	_  [cacheLine]byte
+	mu sync.RWMutex
+	_  [cacheLine]byte
+
 	exchanges map[string]*exchange[T]   // guarded by mu, as is all that they refer to
 	targets   map[T]*endpoint[T]        // guarded by mu; those with at least one binding
 	ids       ids                       // guarded by mu; of all endpoints
@@ -102,6 +106,9 @@ type state[T comparable] struct {
 	posted  posted[T]
 	scratch sync.Pool // of *routing[T]
 }
+
+// cacheLine is the usual size of a processor's cache line.
+const cacheLine = 64
 
 // predeclared are the exchanges that every virtual host has. AMQP 0-9-1 §3.1.3.
 var predeclared = map[string]string{
