@@ -27,11 +27,14 @@ func (l *KeyLocks) Lock(key string) {
 	<-given
 }
 
-// Unlock gives the key to the next goroutine that waits for it.
+// Unlock gives the key to the next goroutine that waits for it. It panics if the key is not locked.
 func (l *KeyLocks) Unlock(key string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	waiting := l.held[key]
+	waiting, held := l.held[key]
+	if !held {
+		panic("syncs: unlock of a key that is not locked")
+	}
 	if len(waiting) == 0 {
 		delete(l.held, key)
 		return

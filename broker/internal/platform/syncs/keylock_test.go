@@ -41,3 +41,12 @@ func TestFreeKeyLockDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestUnlockOfAFreeKeyPanics(t *testing.T) {
+	defer func() {
+		if recover() == nil {
+			t.Error("Unlock returned")
+		}
+	}()
+	new(KeyLocks).Unlock("a")
+}
