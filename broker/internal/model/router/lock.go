@@ -20,11 +20,17 @@ type posted[T comparable] struct {
 // The change runs under the lock, in any goroutine, and must not block. It uses only the table that it is given.
 func (t *Table[T]) Post(change func(*Table[T])) {
 	p := &t.posted
+	if t.mu.TryLock() {
+		defer t.mu.Unlock()
+		t.applyPosted()
+		change(&p.view)
+		return
+	}
 	p.mu.Lock()
 	p.changes = append(p.changes, change)
 	p.any.Store(true)
 	p.mu.Unlock()
-	if !t.TryProbe() { // which applies the change if the lock is free
+	if !t.TryProbe() { // which applies the change if the lock is free by now
 		t.Refresh()
 	}
 }

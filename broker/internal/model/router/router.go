@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sys/cpu"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -93,9 +95,9 @@ type state[T comparable] struct {
 	account    *budget.Account // see CountIn
 
 	// Each Route writes to mu, so the fields that publishers only read stay out of its cache line.
-	_  [cacheLine]byte
+	_  cpu.CacheLinePad
 	mu sync.RWMutex
-	_  [cacheLine]byte
+	_  cpu.CacheLinePad
 
 	exchanges map[string]*exchange[T]   // guarded by mu, as is all that they refer to
 	targets   map[T]*endpoint[T]        // guarded by mu; those with at least one binding
@@ -106,9 +108,6 @@ type state[T comparable] struct {
 	posted  posted[T]
 	scratch sync.Pool // of *routing[T]
 }
-
-// cacheLine is the usual size of a processor's cache line.
-const cacheLine = 64
 
 // predeclared are the exchanges that every virtual host has. AMQP 0-9-1 §3.1.3.
 var predeclared = map[string]string{
