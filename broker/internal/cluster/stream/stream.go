@@ -13,6 +13,7 @@ package stream
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -114,7 +115,7 @@ func (s *Stream) sendRecord(r sent, done Done) {
 	if !finished {
 		s.appendLocked(kindRecord, r)
 		if done != nil {
-			s.waiters = append(s.waiters, waiter{s.next - 1, done})
+			s.waiters = push(s.waiters, waiter{s.next - 1, done})
 		}
 	}
 	s.mu.Unlock()
@@ -125,20 +126,29 @@ func (s *Stream) sendRecord(r sent, done Done) {
 
 func (s *Stream) appendLocked(k kind, r sent) {
 	header{kind: k, Leases: s.leases, number: s.next, ack: s.applied}.put(r.packet)
-	s.unacked, s.next, s.told = append(s.unacked, r), s.next+1, s.applied
+	s.unacked, s.next, s.told = push(s.unacked, r), s.next+1, s.applied
 	s.send(r.packet)
 }
 
-// Drain calls done when all records so far are acknowledged, perhaps before it returns.
-func (s *Stream) Drain(done func(error)) {
+// push appends to a slice that is consumed from its front. While that is short, append alone would allocate for nearly every element.
+func push[T any](s []T, v T) []T {
+	const room = 64
+	if len(s) == cap(s) {
+		s = slices.Grow(s, room)
+	}
+	return append(s, v)
+}
+
+// Drain calls done when all records so far are acknowledged, perhaps before it returns. Done must ignore its reply.
+func (s *Stream) Drain(done Done) {
 	s.mu.Lock()
 	waits := len(s.unacked) > 0
 	if waits {
-		s.waiters = append(s.waiters, waiter{s.next - 1, func(_ []byte, err error) { done(err) }})
+		s.waiters = push(s.waiters, waiter{s.next - 1, done})
 	}
 	s.mu.Unlock()
 	if !waits {
-		done(context.Cause(s.open))
+		done(nil, context.Cause(s.open))
 	}
 }
 

@@ -142,7 +142,7 @@ func TestSilentPeerBlocksSendersUntilClose(t *testing.T) {
 		if probes := e.packets.Load() - before - window; sent.Load() != window || probes > 10 || len(outcomes) > 0 {
 			t.Fatalf("%d records and %d further packets were sent, and %d have an outcome", sent.Load(), probes, len(outcomes))
 		}
-		e.Drain(func(err error) { outcomes <- err })
+		e.Drain(func(_ []byte, err error) { outcomes <- err })
 		why := errors.New("closed by the test")
 		e.Close(why)
 		for range records + 1 {

@@ -16,7 +16,7 @@ func (n *Node) HasLease() bool { return n.keeper != nil && n.keeper.Lease() != 0
 
 // AwaitLease precedes a look at the node's objects whose result a client gets. It returns at once on a standalone node.
 func (n *Node) AwaitLease(ctx context.Context) error {
-	if n.keeper == nil {
+	if n.keeper == nil || n.HasLease() {
 		return nil // Done would allocate a channel
 	}
 	return n.AwaitLeaseUntil(ctx.Done())

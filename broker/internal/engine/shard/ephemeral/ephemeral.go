@@ -19,10 +19,12 @@
 package ephemeral
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
@@ -164,7 +166,7 @@ func (n *Node) Tick() {
 
 // afterAll has each peer call a function, and calls done after the last, with the error of any. A peer whose lease has ended is no error:
 // it needs no changes, and its objects need no messages.
-func (v *view) afterAll(begin func(p *Peer, done func(error)), done func(error)) {
+func (v *view) afterAll(begin func(p *Peer, done stream.Done), done func(error)) {
 	if len(v.peers) == 0 {
 		done(nil)
 		return
@@ -174,7 +176,7 @@ func (v *view) afterAll(begin func(p *Peer, done func(error)), done func(error))
 		err     atomic.Pointer[error]
 	}
 	all.waiting.Store(int32(len(v.peers)))
-	peerDone := func(err error) {
+	peerDone := func(_ []byte, err error) {
 		if err != nil && !errors.Is(err, stream.ErrPeerEnded) {
 			all.err.Store(new(err))
 		}
@@ -198,12 +200,14 @@ func (v *view) await(ctx context.Context) error {
 		return nil
 	}
 	outcome := make(chan error, 1)
-	v.afterAll(func(p *Peer, done func(error)) { p.changes.Drain(done) }, func(err error) { outcome <- err })
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+	v.afterAll(func(p *Peer, done stream.Done) { p.changes.Drain(done) }, func(err error) { outcome <- err })
+	expiry := time.NewTimer(timeout)
+	defer expiry.Stop()
 	select {
 	case err := <-outcome:
 		return err
+	case <-expiry.C:
+		return errNotVisible
 	case <-ctx.Done():
 		return errNotVisible
 	}
@@ -218,12 +222,17 @@ func (n *Node) CatchUp(ctx context.Context) error {
 
 // Drain calls done when the peers have applied all changes so far, or their streams have ended. Done must not block.
 func (n *Node) Drain(done func()) {
-	n.view.Load().afterAll(func(p *Peer, done func(error)) { p.changes.Drain(done) }, func(error) { done() })
+	n.view.Load().afterAll(func(p *Peer, done stream.Done) { p.changes.Drain(done) }, func(error) { done() })
 }
 
 // broadcast sends a record about an object to all peers.
 func (v *view) broadcast(id uint64, r Record) {
-	for _, p := range v.peers {
-		p.send(id, r)
+	if len(v.peers) == 0 {
+		return
 	}
+	record := encode(id, r)
+	for _, p := range v.peers[1:] {
+		p.changes.Send(bytes.Clone(record), nil) // each stream writes its own header
+	}
+	v.peers[0].changes.Send(record, nil)
 }

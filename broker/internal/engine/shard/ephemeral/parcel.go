@@ -232,7 +232,7 @@ func decodeRefusals(reply []byte) (all []Refusal) {
 
 // DrainParcels calls done when the peers have applied all messages so far, or their streams have ended. Done must not block.
 func (n *Node) DrainParcels(done func()) {
-	n.view.Load().afterAll(func(p *Peer, done func(error)) { p.parcels.Drain(done) }, func(error) { done() })
+	n.view.Load().afterAll(func(p *Peer, done stream.Done) { p.parcels.Drain(done) }, func(error) { done() })
 }
 
 // An Inbox takes the messages from one peer. One goroutine calls it at a time, and it must not wait for another node or the disk.

@@ -102,7 +102,7 @@ func (p *Peer) sendSnapshot() {
 			continue
 		}
 		drained := make(chan error, 1)
-		if p.changes.Drain(func(err error) { drained <- err }); <-drained != nil {
+		if p.changes.Drain(func(_ []byte, err error) { drained <- err }); <-drained != nil {
 			return
 		}
 		pending = 0

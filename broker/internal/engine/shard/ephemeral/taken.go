@@ -97,11 +97,11 @@ func (n *Node) Forget(publisher uint64, ids []record.MessageID, done func(error)
 		done(ErrLeaseLost)
 		return
 	}
-	v.afterAll(func(p *Peer, done func(error)) {
+	v.afterAll(func(p *Peer, done stream.Done) {
 		completion := append(stream.NewRecord(1+len(ids)*destinationBytes), kindCompletion)
 		for _, id := range ids {
 			completion = appendKey(completion, record.DedupKey{Producer: publisher, MessageID: id})
 		}
-		p.parcels.Send(completion, func(_ []byte, err error) { done(err) })
+		p.parcels.Send(completion, done)
 	}, done)
 }
