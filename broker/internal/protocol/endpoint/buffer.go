@@ -238,6 +238,9 @@ func (b *Buffer) readNow(fd uintptr) bool {
 
 // readFirst reads into a buffer without memory. A few bytes move to a small buffer, which spares writes to the counters that all clients share.
 func (b *Buffer) readFirst(fd uintptr) (int, error) {
+	if b.n < shortRead {
+		return b.readShort(fd)
+	}
 	b.borrow()
 	n, err := socket.Read(fd, b.buf)
 	if err == nil && n < smallBuffer && len(b.buf) > smallBuffer {
@@ -246,6 +249,26 @@ func (b *Buffer) readFirst(fd uintptr) (int, error) {
 		b.end = 0 // the caller adds the bytes
 	}
 	return n, err
+}
+
+// shortRead is the size below which a read suggests that the next one fits into a small buffer.
+const shortRead = smallBuffer / 8
+
+// readShort is readFirst for a peer that sends single requests. It borrows a large buffer only if a small one is too short.
+func (b *Buffer) readShort(fd uintptr) (int, error) {
+	b.shrink()
+	n, err := socket.Read(fd, b.buf)
+	if n < smallBuffer {
+		return n, err
+	}
+	b.end = n
+	b.borrow()
+	b.end = 0 // the caller adds the bytes
+	if n < len(b.buf) {
+		more, _ := socket.Read(fd, b.buf[n:]) // the next read notices the end of the connection
+		n += more
+	}
+	return n, nil
 }
 
 // Between frames an open connection has no buffer: it waits until there is something to read before it borrows one. A peer that has

@@ -11,8 +11,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
-// arrive has a buffer without memory read once, after a peer has written so many bytes.
-func arrive(t *testing.T, account *budget.Account, size int) (in *Buffer, sent []byte) {
+// arrive has a buffer without memory read once, after a peer has written so many bytes. Previous is the size of the read before.
+func arrive(t *testing.T, account *budget.Account, previous int32, size int) (in *Buffer, sent []byte) {
 	t.Helper()
 	near, far := pair(t)
 	for i := range size {
@@ -21,7 +21,7 @@ func arrive(t *testing.T, account *budget.Account, size int) (in *Buffer, sent [
 	if _, err := far.Write(sent); err != nil { // loopback carries it in one segment
 		t.Fatal(err)
 	}
-	in = &Buffer{conn: near, account: account}
+	in = &Buffer{conn: near, account: account, n: previous}
 	if err := in.receive(); err != nil {
 		t.Fatal(err)
 	}
@@ -30,22 +30,26 @@ func arrive(t *testing.T, account *budget.Account, size int) (in *Buffer, sent [
 
 func TestOnlyABurstNeedsACountedBuffer(t *testing.T) {
 	for size, counted := range map[int]int64{1: 0, smallBuffer - 1: 0, smallBuffer: bufferSize, 8 * smallBuffer: bufferSize} {
-		account := budget.New(func() int64 { return 1 << 30 }).Open(budget.Connections, "user")
-		in, sent := arrive(t, account, size)
-		if !bytes.Equal(in.Unread(), sent) || account.Used() != counted {
-			t.Errorf("one read brought %d bytes of %d, and counted %d instead of %d", len(in.Unread()), size, account.Used(), counted)
-		}
-		if in.release(); account.Used() != 0 {
-			t.Errorf("%d bytes are counted after the release", account.Used())
+		for _, previous := range []int32{0, shortRead} {
+			account := budget.New(func() int64 { return 1 << 30 }).Open(budget.Connections, "user")
+			in, sent := arrive(t, account, previous, size)
+			if !bytes.Equal(in.Unread(), sent) || account.Used() != counted {
+				t.Errorf("one read brought %d bytes of %d, and counted %d instead of %d", len(in.Unread()), size, account.Used(), counted)
+			}
+			if in.release(); account.Used() != 0 {
+				t.Errorf("%d bytes are counted after the release", account.Used())
+			}
 		}
 	}
 }
 
 func TestABurstIsReadInPartsWhileMemoryIsShort(t *testing.T) {
 	account := budget.New(func() int64 { return bufferSize / 2 }).Open(budget.Connections, "user")
-	in, sent := arrive(t, account, 2*smallBuffer)
-	if !bytes.Equal(in.Unread(), sent[:smallBuffer]) || account.Used() != 0 {
-		t.Errorf("one read brought %d bytes, and counted %d", len(in.Unread()), account.Used())
+	for _, previous := range []int32{0, shortRead} {
+		in, sent := arrive(t, account, previous, 2*smallBuffer)
+		if !bytes.Equal(in.Unread(), sent[:smallBuffer]) || account.Used() != 0 {
+			t.Errorf("one read brought %d bytes, and counted %d", len(in.Unread()), account.Used())
+		}
 	}
 }
 
