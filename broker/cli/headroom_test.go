@@ -39,6 +39,7 @@ func TestGrowthDuringBurstIsCollectedOnce(t *testing.T) {
 	}{
 		{50, 37, 34, false}, {50, 37, 34, true}, {50, 35, 35, false},
 		{150, 110, 60, false}, {150, 110, 60, true}, {150, 100, 100, false},
+		{150, 110, 100, true}, {250, 137, 134, false}, {250, 137, 134, true}, // a burst begins just after a collection
 	} {
 		if got := h.worthCollecting(c.allocated<<20, c.held<<20, c.live<<20); got != c.want {
 			t.Errorf("second %d: %t", second, got)

@@ -92,12 +92,13 @@ type heapHistory struct {
 // worthCollecting reports whether little was allocated since the last call, and a seventeenth of the memory that objects have or had
 // may be garbage or is free. What a collection found alive during a burst may be garbage too.
 func (h *heapHistory) worthCollecting(allocated, held, live uint64) bool {
-	if h.collected {
-		h.quietLive, h.collected = live, false
-	}
 	busy := allocated-h.allocated >= quiet
 	if h.allocated = allocated; busy {
+		h.collected = false
 		return false
+	}
+	if h.collected {
+		h.quietLive = live
 	}
 	needed := min(live, h.quietLive)
 	h.quietLive, h.collected = live, held > needed+max(worth, needed/16)
