@@ -236,7 +236,7 @@ func (b *Buffer) readNow(fd uintptr) bool {
 	return b.failed != syscall.EAGAIN || b.once
 }
 
-// readFirst reads into a buffer without memory. A few bytes move to a small buffer, which spares writes to the counters that all clients share.
+// readFirst reads into a buffer without memory. A few bytes end up in a small buffer, which spares writes to the counters that all clients share.
 func (b *Buffer) readFirst(fd uintptr) (int, error) {
 	if b.n < shortRead {
 		return b.readShort(fd)
@@ -254,7 +254,7 @@ func (b *Buffer) readFirst(fd uintptr) (int, error) {
 // shortRead is the size below which a read suggests that the next one fits into a small buffer.
 const shortRead = smallBuffer / 8
 
-// readShort is readFirst for a peer that sends single requests. It borrows a large buffer only if a small one is too short.
+// readShort is readFirst for a peer that sends single requests. If the bytes fill a small buffer, it borrows memory and reads on.
 func (b *Buffer) readShort(fd uintptr) (int, error) {
 	b.shrink()
 	n, err := socket.Read(fd, b.buf)
