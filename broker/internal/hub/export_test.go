@@ -36,6 +36,9 @@ func (h *Hub) Groups() []raftgroup.Status {
 	return all
 }
 
+// FeignLease lets a node that has lost its lease take leaderships, as it may for a moment after the loss.
+func (h *Hub) FeignLease() { h.store.Replication().SetLeased(true) }
+
 // NoteDelay is replication.Node.NoteDelay.
 func (h *Hub) NoteDelay(d time.Duration) { h.store.Replication().NoteDelay(d) }
 

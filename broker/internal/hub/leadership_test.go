@@ -111,6 +111,7 @@ func TestNewLeaderWaitsForItsCatalogue(t *testing.T) {
 		check(t, err)
 		contents := want.Contents()
 
+		next.hub.FeignLease()
 		f.gatherAt(next)
 		eventually(t, "the next node leads a shard", func() bool { return next.hub.Groups()[1].Leads })
 		time.Sleep(5 * time.Second)
