@@ -1,6 +1,9 @@
 package membership
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // A Transfer moves the leadership of a group.
 type Transfer struct {
@@ -18,7 +21,7 @@ func (v *View) Handovers(member uint64) (all []Transfer) {
 		if id, _ := v.Leader(g); id != member {
 			continue
 		}
-		if to := v.successor(g, led); to != 0 {
+		if to := cmp.Or(v.successor(g, led), v.relay(g)); to != 0 {
 			all = append(all, Transfer{g, member, to})
 			led[to]++
 		}
@@ -81,13 +84,32 @@ func (v *View) leaderships() map[uint64]int {
 
 // successor returns the voter with the fewest leaderships among those that could lead a group in place of its leader; zero for none.
 func (v *View) successor(group int, led map[uint64]int) (best uint64) {
-	id, leader := v.Leader(group)
 	for _, r := range v.Reports {
-		m := r.Member
-		able := m != id && !r.Unfit && v.Roster.hasSlot(m) && slices.Contains(leader.Members.Voters, m) && v.caughtUp(m, group)
-		if able && (best == 0 || led[m] < led[best]) {
+		if m := r.Member; !r.Unfit && v.canSucceed(m, group) && (best == 0 || led[m] < led[best]) {
 			best = m
 		}
 	}
 	return best
+}
+
+// relay returns a voter with a wrong clock that can pass a leadership on to a voter which the leader does not hear; zero for none.
+// Only a leader without a lease needs one: its group would serve nobody for as long as the link is broken.
+func (v *View) relay(group int) uint64 {
+	id, leader := v.Leader(group)
+	silent := func(m uint64) bool { return v.report(m) == nil }
+	if !v.report(id).Unleased || !slices.ContainsFunc(leader.Members.Voters, silent) {
+		return 0
+	}
+	for _, r := range v.Reports {
+		if r.OnlySkewed && v.canSucceed(r.Member, group) {
+			return r.Member
+		}
+	}
+	return 0
+}
+
+// canSucceed reports whether a member is a voter that stays and has kept up with the leader of a group.
+func (v *View) canSucceed(member uint64, group int) bool {
+	id, leader := v.Leader(group)
+	return member != id && v.Roster.hasSlot(member) && slices.Contains(leader.Members.Voters, member) && v.caughtUp(member, group)
 }

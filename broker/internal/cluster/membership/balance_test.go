@@ -8,6 +8,7 @@ import (
 )
 
 func TestHandovers(t *testing.T) {
+	skew := func(v *view) { v.of(1).Unleased, v.of(2).Unfit, v.of(2).OnlySkewed = true, true, true }
 	for _, c := range []struct {
 		name   string
 		change func(*view)
@@ -19,6 +20,11 @@ func TestHandovers(t *testing.T) {
 		{"a voter lags", func(v *view) { v.lag(0, 2) }, []uint64{3, 2, 2, 3}},
 		{"a voter is leaving", func(v *view) { v.Roster.Wanted = v.Roster.Wanted[:2] }, []uint64{2, 2, 2, 2}},
 		{"no other voter responds", func(v *view) { v.silence(2, 3) }, nil},
+		{"a wrong clock is avoided", skew, []uint64{3, 3, 3, 3}},
+		{"it leads to a silent voter", func(v *view) { skew(v); v.silence(3) }, []uint64{2, 2, 2, 2}},
+		{"it leads to no fit voter", func(v *view) { skew(v); v.of(3).Unfit = true }, nil},
+		{"a member with a lease does without it", func(v *view) { skew(v); v.silence(3); v.of(1).Unleased = false }, nil},
+		{"its voter has another fault", func(v *view) { skew(v); v.silence(3); v.of(2).OnlySkewed = false }, nil},
 	} {
 		v := newView(3, voters(1, 2, 3), 1, 2, 3)
 		v.of(1).Unfit = true

@@ -16,8 +16,10 @@ type Report struct {
 	Full     bool          // its disk
 	// Unfit members should lead nothing: they drain, or have a full or hung disk, an ended replica, a wrong clock or no lease,
 	// or are stuck.
-	Unfit bool
-	Stuck bool // one of its components makes no progress
+	Unfit      bool
+	Stuck      bool // one of its components makes no progress
+	Unleased   bool // it has had no lease for a while
+	OnlySkewed bool // it is unfit for no other reason than its clock
 }
 
 // A Replica is the state of a member in one group.

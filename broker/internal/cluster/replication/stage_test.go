@@ -25,6 +25,7 @@ type stage struct {
 	processes uint64
 	queue     []letter
 	delivered []letter
+	cut       [2]string // the addresses at the ends of a broken link
 }
 
 type letter struct {
@@ -128,7 +129,11 @@ func (n *node) start(disk *vfstest.Crash) {
 	}
 	id.Cluster, id.Member = n.cluster, n.member
 	store := must(raftgroup.Open(raftgroup.Options{FS: disk, Dir: "log", Journal: n.journal, Seed: n.process}))
-	send := func(address string, m replication.Message) { n.s.queue = append(n.s.queue, letter{address, m}) }
+	send := func(address string, m replication.Message) {
+		if n.s.cut != [2]string{n.address, address} && n.s.cut != [2]string{address, n.address} {
+			n.s.queue = append(n.s.queue, letter{address, m})
+		}
+	}
 	n.Node = replication.New(replication.Options{
 		Endpoint: replication.Endpoint{Address: n.address, Process: n.process, Supports: n.supports, Send: send},
 		Identity: id, Journal: n.journal, Store: store, Now: func() int64 { return n.clock }, OnExpelled: func(err error) { n.expelled = err },

@@ -76,13 +76,17 @@ func (n *Node) report(roster membership.Roster) *membership.Report {
 	if !n.unleased.Load() {
 		n.leased = n.ticks
 	}
-	r.Unfit = r.Full || r.Stuck || n.draining.Load() || n.skewed() || n.ticks >= n.leased+uint64(unleasedTicks*n.Slowdown())
+	r.Unleased = n.ticks >= n.leased+uint64(unleasedTicks*n.Slowdown())
+	r.Unfit = r.Full || r.Stuck || r.Unleased || n.draining.Load()
 	for i, g := range groups {
 		own := g.replica(n.o.SteadyTicks)
 		r.Replicas[i], r.Unfit = own, r.Unfit || own.Stalled || own.Failed
 		if own.Leads {
 			n.verified.Store(true)
 		}
+	}
+	if !r.Unfit && n.skewed() {
+		r.Unfit, r.OnlySkewed = true, true
 	}
 	return r
 }

@@ -32,6 +32,27 @@ func TestSkewedClockLeadsNothing(t *testing.T) {
 	}
 }
 
+func TestLeadershipsPassABrokenLinkThroughASkewedNode(t *testing.T) {
+	s := newStage(t)
+	skewed, unleased, fit := s.nodes[0], s.nodes[1], s.nodes[2]
+	skewed.clock = 60_000
+	s.tick(30)
+	s.cut = [2]string{unleased.address, fit.address}
+	if s.tick(30); len(unleased.led()) == 0 {
+		t.Fatal("a node with a lease has handed over")
+	}
+	skewed.SetLeased(false)
+	s.tick(10)
+	unleased.SetLeased(false)
+	if s.tick(30); len(unleased.led()) == 0 {
+		t.Fatal("a node without a lease has passed a group on")
+	}
+	skewed.SetLeased(true)
+	if ticks := s.await("the fit node leads all groups", func() bool { return len(fit.led()) == groups }); ticks > 15 {
+		t.Errorf("after %d ticks", ticks)
+	}
+}
+
 func TestLostLeaderIsReplacedAtOnce(t *testing.T) {
 	s := newStage(t)
 	lost := s.nodes[0].address

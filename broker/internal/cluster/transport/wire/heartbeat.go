@@ -46,6 +46,10 @@ func (c *coder) report(r *membership.Report) {
 	if c.more() {
 		c.Bool(&r.Stuck)
 	}
+	if c.more() {
+		c.Bool(&r.Unleased)
+		c.Bool(&r.OnlySkewed)
+	}
 }
 
 func (c *coder) replica(r *membership.Replica) {

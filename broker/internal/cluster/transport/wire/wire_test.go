@@ -239,6 +239,19 @@ func TestReportOfAnOlderVersion(t *testing.T) {
 	}
 }
 
+func TestOptionalFlagsOfAReport(t *testing.T) {
+	for flags, want := range map[string]membership.Report{
+		"\x01": {Stuck: true}, "\x00\x01\x00": {Unleased: true}, "\x00\x00\x01": {OnlySkewed: true},
+	} {
+		const required = 6 // fields
+		c := coder{Codec: codec.Reading(append(make([]byte, required), flags...), ErrMalformed)}
+		var got membership.Report
+		if c.report(&got); c.Err() != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: decoded %+v, failed %v", flags, got, c.Err())
+		}
+	}
+}
+
 func TestMalformedInput(t *testing.T) {
 	badEntry := raftMessage(raftpb.MsgApp)
 	badEntry.Group.Raft.Entries = []*raftpb.Entry{{Type: raftpb.EntryType(3).Enum()}}
