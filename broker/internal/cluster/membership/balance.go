@@ -93,7 +93,7 @@ func (v *View) successor(group int, led map[uint64]int) (best uint64) {
 }
 
 // relay returns a voter with a wrong clock that can pass a leadership on to a voter which the leader does not hear; zero for none.
-// Only a leader without a lease needs one: its group would serve nobody for as long as the link is broken.
+// A relay is needed only if the leader has no lease: the group then cannot serve clients while the link is broken.
 func (v *View) relay(group int) uint64 {
 	id, leader := v.Leader(group)
 	silent := func(m uint64) bool { return v.report(m) == nil }
