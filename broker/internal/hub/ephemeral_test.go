@@ -240,6 +240,31 @@ func TestNewAndReturningMembersGetTheObjects(t *testing.T) {
 	})
 }
 
+// The other nodes may have fenced a lease that has run out, and confirmed messages that never arrive. No later message may overtake them.
+func TestHomeTakesMessagesOnlyUnderAValidLease(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		home, p := f.nodes[2], f.nodes[1].publisher(message.MQTT)
+		v := home.subscriber("c", "t", 1)
+		var process atomic.Uint64 // of the home, which gets no grants while the leader goes on renewing its lease
+		f.loses.Store(new(func(m replication.Message) bool {
+			if m.PeerMessage != nil && m.PeerMessage.From == home.hub.Node().Member() {
+				process.Store(m.Process)
+			}
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases && m.To == process.Load()
+		}))
+		eventually(f.T, "the lease runs out", func() bool { return !home.hub.Node().HasLease() })
+		p.send("amq.topic", "t", durable("m"))
+		p.Flush()
+		if time.Sleep(300 * time.Millisecond); p.AllConfirmed() {
+			f.Error("a node without a valid lease has taken the message")
+		}
+		f.loses.Store(nil)
+		if refused := p.await(); len(refused) > 0 || len(v.bodies) != 1 {
+			f.Errorf("after the renewal the session has %q: %v", v.bodies, refused)
+		}
+	})
+}
+
 // A node that has lost its lease cannot know whether its last messages have arrived.
 func TestUnconfirmedParcelsAreRefusedAfterALostLease(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {

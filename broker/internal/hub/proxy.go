@@ -47,6 +47,9 @@ func (h observer) hostAt(p ephemeral.Place) *VirtualHost {
 // NewInbox returns the inbox for the messages from a peer.
 func (h observer) NewInbox(from *ephemeral.Peer) ephemeral.Inbox { return batch.NewInbox(from) }
 
+// ValidLease is member.Node.ValidLease.
+func (h observer) ValidLease() uint64 { return h.node.ValidLease() }
+
 // Completed deletes the auto-delete exchanges that the leader of the metadata has kept while it lacked bindings of other nodes.
 func (h observer) Completed() {
 	for _, v := range h.VirtualHosts() {

@@ -52,3 +52,11 @@ func (s *Stream) Takes(packet []byte) bool {
 	h, ok := decodeHeader(packet)
 	return ok && h.Leases == s.leases
 }
+
+// RecordOf returns the record that a packet has for an Applier; nil if it has none.
+func RecordOf(packet []byte) []byte {
+	if len(packet) < headerBytes || kind(packet[0]) != kindRecord {
+		return nil
+	}
+	return packet[headerBytes:]
+}

@@ -12,7 +12,15 @@ import (
 )
 
 // HasLease reports whether the node is a member with a valid lease.
-func (n *Node) HasLease() bool { return n.keeper != nil && n.keeper.Lease() != 0 }
+func (n *Node) HasLease() bool { return n.ValidLease() != 0 }
+
+// ValidLease returns the number of the lease that the node may use now; zero for none.
+func (n *Node) ValidLease() uint64 {
+	if n.keeper == nil {
+		return 0
+	}
+	return n.keeper.Lease()
+}
 
 // AwaitLease precedes a look at the node's objects whose result a client gets. It returns at once on a standalone node.
 func (n *Node) AwaitLease(ctx context.Context) error {

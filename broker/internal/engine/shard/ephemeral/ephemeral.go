@@ -8,6 +8,8 @@
 //
 //   - An object belongs to a lease of its home. Its proxies end when that lease is fenced.
 //   - A node uses a new lease only when it has the objects of all other holders (Node.AwaitSnapshots).
+//   - A home takes messages only while its lease is valid. After the fence, senders confirm messages that have not arrived, and a later
+//     message from a sender that lacks the fence must not overtake them.
 //   - A client gets the answer to a change when the holders of all leases have applied it (Ref.AwaitVisible).
 //   - By then the home has all changes that those holders had made before. Two nodes that take the same name at once therefore
 //     notice it, and no log has to decide between them.
@@ -72,6 +74,8 @@ type Observer interface {
 	NewInbox(from *Peer) Inbox
 	// Completed is called when the node has got the objects of all peers.
 	Completed()
+	// ValidLease returns the number of the lease that the node may use now; zero for none. It must not block.
+	ValidLease() uint64
 }
 
 // A Node is one process's side of the protocol. Its methods are safe for concurrent use.
@@ -132,9 +136,14 @@ func (n *Node) ReceiveChanges(from replication.Process, data []byte) {
 
 // ReceiveParcels is the replication.Handler of replication.Parcels.
 func (n *Node) ReceiveParcels(from replication.Process, data []byte) {
-	if p := n.peerOf(from); p != nil && p.parcels.Takes(data) {
-		p.parcels.Push(data, isQuick)
+	p := n.peerOf(from)
+	if p == nil || !p.parcels.Takes(data) {
+		return
 	}
+	if fillsQueues(stream.RecordOf(data)) && n.observer.ValidLease() != p.own {
+		return // the stream repeats the packet until the lease is renewed or fenced
+	}
+	p.parcels.Push(data, isQuick)
 }
 
 func (n *Node) peerOf(from replication.Process) *Peer {

@@ -105,6 +105,11 @@ func isQuick(record []byte) bool {
 	return record[0] != kindOutcome && (record[0] != kindParcel || record[marksAt]&markSlow == 0)
 }
 
+// fillsQueues reports whether a record may put messages into the queues of ephemeral objects.
+func fillsQueues(record []byte) bool {
+	return len(record) > 0 && (record[0] == kindParcel || record[0] == kindOutcome)
+}
+
 // Bounds of the encoded fields, in bytes.
 const (
 	messageFieldsBytes = 64
