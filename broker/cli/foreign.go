@@ -133,7 +133,7 @@ func (f *flags) loadMosquitto(c config.Config, file string) (config.Config, erro
 		}
 	}
 	f.foreign = foreign{[]string{file}, imported.Skipped, imported.Translated, server.Declared{Owner: mosquittoOwner, Objects: imported.Objects}}
-	if slices.ContainsFunc(imported.Objects, func(o object.Object) bool { return o.Kind == object.KindUser && o.Name == f.first.Name }) {
+	if slices.ContainsFunc(slices.Concat(imported.Objects, imported.Dynamic), func(o object.Object) bool { return o.Kind == object.KindUser && o.Name == f.first.Name }) {
 		if !f.first.generated() {
 			return c, fmt.Errorf("%s has a user %q too: give the first user another name", file, f.first.Name)
 		}

@@ -63,6 +63,9 @@ func (m *mosquittoImport) run(path string) error {
 	if err != nil {
 		return manage.Usage(err)
 	}
+	if m.apply {
+		imported.Objects, imported.Config.MQTT.DynamicSecurityFile = append(imported.Objects, imported.Dynamic...), ""
+	}
 	users, err := definitions.Export(imported.Objects, "", m.version)
 	if err != nil {
 		return err
@@ -83,7 +86,7 @@ func (m *mosquittoImport) run(path string) error {
 			return err
 		}
 	}
-	return errors.Join(m.configure(imported.Config), m.show(report, len(imported.Objects)))
+	return errors.Join(m.configure(imported.Config), m.show(report, len(imported.Objects)+len(imported.Dynamic)))
 }
 
 // configure writes the configuration, or shows it.

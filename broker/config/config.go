@@ -200,6 +200,10 @@ type MQTT struct {
 	// Publish is how a message is answered that its client may not publish, or whose payload is too large, before MQTT 5, which has reason
 	// codes: "refuse" (the default), which closes the connection, or "drop", which acknowledges the message and drops it.
 	Publish string `json:"publish,omitempty" live:"true"`
+	// DynamicSecurity lets MQTT clients manage users and roles with the commands of Mosquitto's dynamic security.
+	DynamicSecurity bool `json:"dynamicSecurity,omitempty" live:"true"`
+	// DynamicSecurityFile is a dynamic-security.json of Mosquitto. The broker imports it once, and never writes it.
+	DynamicSecurityFile string `json:"dynamicSecurityFile,omitempty" hash:"set"`
 	// ServerReference is the server that MQTT 5 clients are sent to when the broker stops, such as "other.example:1883". Several are
 	// separated by spaces.
 	ServerReference string `json:"serverReference,omitempty" live:"true"`

@@ -58,6 +58,9 @@ type Change struct {
 	Object
 	Delete Deletion `json:"delete,omitempty"`
 	Adopt  Adoption `json:"adopt,omitempty"`
+	// IfRevision is the revision that the object must have; zero if it must not exist. A request with such a change is made as a whole or not
+	// at all. It may have users, permissions, roles and global parameters, and no deletion on a condition.
+	IfRevision *uint64 `json:"ifRevision,omitempty"`
 }
 
 // Outcome is the result of one change.
@@ -87,6 +90,7 @@ const (
 	ReasonProtected    Reason = "Protected"    // the default exchange, amq.*, the last administrator, a protected virtual host
 	ReasonOwned        Reason = "Owned"        // a conflict: another owner has it
 	ReasonDiffers      Reason = "Differs"      // a conflict: it has no owner, and differs from the wanted one
+	ReasonChanged      Reason = "Changed"      // an object does not have the revision that the request expects
 	ReasonUnavailable  Reason = "Unavailable"  // the broker cannot store it now, such as with a full disk
 )
 

@@ -224,6 +224,11 @@ type UserSpec struct {
 	Limits UserLimits `json:"limits,omitzero"`
 	// ClientIDs are patterns of the MQTT client ids that the user may have; none is any.
 	ClientIDs []string `json:"clientIds,omitempty"`
+	// Disabled refuses the user's logins and ends its connections. Its sessions stay, with their subscriptions suspended.
+	Disabled bool `json:"disabled,omitempty"`
+	// DisplayName and Description are for people.
+	DisplayName string `json:"displayName,omitempty"`
+	Description string `json:"description,omitempty"`
 }
 
 // PreviousPassword is a former password that stays valid for some time.
@@ -245,8 +250,10 @@ type PermissionSpec struct {
 	// TopicPermissions restrict single topic exchanges beside that; those that none of them names are not restricted by them.
 	TopicPermissions []TopicPermission `json:"topicPermissions,omitempty"`
 	// NoAccess means that the object only keeps TopicPermissions for a later permission: it does not let the user connect. A spec with
-	// an expression or a topic rule is stored without it.
+	// an expression, a topic rule or a role is stored without it.
 	NoAccess bool `json:"noAccess,omitempty"`
+	// Roles are roles that the user has beside the roles whose patterns match its name.
+	Roles []RoleAssignment `json:"roles,omitempty"`
 }
 
 // TopicPermission restricts the routing keys of one topic exchange by regular expressions, as in RabbitMQ: Write those that are

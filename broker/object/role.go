@@ -1,6 +1,7 @@
 package object
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,6 +23,25 @@ type RoleSpec struct {
 	// Topics are evaluated in their order, and the first that matches a topic decides. A role without any allows all topics
 	// of the exchanges that it opens.
 	Topics []RoleRule `json:"topics,omitempty"`
+	// NoWildcards denies every subscription with a wildcard that no earlier role has allowed.
+	NoWildcards bool `json:"noWildcards,omitempty"`
+	// Roles are further roles that the users of this role have. A role with nothing else is a group.
+	Roles []RoleAssignment `json:"roles,omitempty"`
+	// DisplayName and Description are for people.
+	DisplayName string `json:"displayName,omitempty"`
+	Description string `json:"description,omitempty"`
+}
+
+// A RoleAssignment names a role in the same virtual host. It has no effect while there is no such role.
+type RoleAssignment struct {
+	Name string `json:"name"`
+	// Priority orders assigned roles whose own priorities are equal: the highest comes first, then the smaller name.
+	Priority int `json:"priority,omitempty"`
+}
+
+// Compare orders assignments as they are evaluated.
+func (a RoleAssignment) Compare(o RoleAssignment) int {
+	return cmp.Or(cmp.Compare(o.Priority, a.Priority), cmp.Compare(a.Name, o.Name))
 }
 
 // RoleRule allows topics or, with Deny, forbids them. In Filter, %u stands for the user's name, %c for the MQTT client id,
@@ -31,7 +51,25 @@ type RoleRule struct {
 	Publish   bool   `json:"publish,omitempty"`
 	Subscribe bool   `json:"subscribe,omitempty"`
 	Deny      bool   `json:"deny,omitempty"`
+	// Receive concerns the messages of a subscription, and Unsubscribe its end. Both are allowed unless a rule denies them.
+	Receive     bool `json:"receive,omitempty"`
+	Unsubscribe bool `json:"unsubscribe,omitempty"`
+	// Match is how Filter is compared.
+	Match RuleMatch `json:"match,omitempty"`
+	// Priority moves the rule ahead of the role's rules with a lower priority.
+	Priority int `json:"priority,omitempty"`
 }
+
+// A RuleMatch is a way to compare a rule's filter. With the zero value, a rule allows the subscriptions that it covers, and denies the
+// subscriptions that it overlaps. With the other values, the prefix $share/GROUP/ counts as a part of a subscription.
+type RuleMatch string
+
+const (
+	// MatchExact matches only the subscription with the same text. Such rules come before all other rules of their role.
+	MatchExact RuleMatch = "exact"
+	// MatchCovering denies only the subscriptions that it covers, and its wildcards also match topics that begin with $.
+	MatchCovering RuleMatch = "covering"
+)
 
 // The attributes of a certificate that rules can name: the first of each in its subject or among its alternative names, and the
 // serial number in hexadecimal digits.
@@ -80,7 +118,7 @@ func (s *RoleSpec) Check() error {
 	if len(s.Topics) > maxRoleRules {
 		return fmt.Errorf("topics: %d rules are more than %d", len(s.Topics), maxRoleRules)
 	}
-	if s.Configure == "" && s.Write == "" && s.Read == "" && len(s.Topics) == 0 {
+	if s.Configure == "" && s.Write == "" && s.Read == "" && len(s.Topics)+len(s.Roles) == 0 && len(s.Users) > 0 {
 		return errors.New("topics: the role allows nothing: set topics, configure, write or read")
 	}
 	for i, r := range s.Topics {
@@ -92,8 +130,15 @@ func (s *RoleSpec) Check() error {
 }
 
 func (r RoleRule) check() error {
-	if !r.Publish && !r.Subscribe {
-		return errors.New(": has neither publish nor subscribe: set one of them, or both")
+	switch {
+	case !r.Publish && !r.Subscribe && !r.Receive && !r.Unsubscribe:
+		return errors.New(": has no action: set publish, subscribe, receive or unsubscribe")
+	case r.Match == MatchExact && (r.Publish || r.Receive):
+		return fmt.Errorf(".match: %s is only for subscribe and unsubscribe", MatchExact)
+	case r.Receive && HasCertificateAttribute(r.Filter): // the node of a publisher decides, which does not know the certificate
+		return errors.New(".filter: a rule for receive cannot name an attribute of the certificate: write %u or %c")
+	case r.Match != "" && r.Match != MatchExact && r.Match != MatchCovering:
+		return fmt.Errorf(".match: %.40q does not exist; there are %s and %s", r.Match, MatchExact, MatchCovering)
 	}
 	if len(r.Filter) > maxRoleFilter {
 		return fmt.Errorf(".filter: is %d bytes long, the maximum is %d", len(r.Filter), maxRoleFilter)

@@ -67,6 +67,9 @@ func (p *provisioner) generateUser(ctx context.Context) error {
 	if u.Name == "" || p.administrators() > 0 || !p.server.hub.Node().Alone() {
 		return nil
 	}
+	if p.server.options.Config.MQTT.DynamicSecurityFile != "" && p.server.hub.Authority().HasUser(u.Name) {
+		u.Name = "turnstone-" + u.Name // the imported client keeps its password
+	}
 	u.Password = rand.Text()
 	p.server.logger.Log(ctx, max(slog.LevelWarn, p.server.level.Level()), "first user is created with a generated password, which is shown only once", "user", u.Name, "password", u.Password)
 	return p.createUsers(ctx, []config.BootstrapUser{u})

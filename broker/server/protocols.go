@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -31,7 +33,13 @@ type frontEnds []listener.Route
 // startFrontEnds starts the front ends, which are shut down together.
 func (s *Server) startFrontEnds(context.Context) error {
 	s.bans = ban.New(s.hub, s.logger, s.audit.Load())
-	o := endpoint.Options{Hub: s.hub, Logger: s.logger, Version: s.options.Version, Audit: s.audit.Load(), OnLeave: s.bans.CountDisconnect}
+	s.security = dynsec.New(s.hub, func(ctx context.Context, by audit.Actor, user, reason string) error {
+		return s.management.Cluster.Disconnect(ctx, by, user, reason) // it is made before clients can connect
+	})
+	o := endpoint.Options{
+		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Audit: s.audit.Load(),
+		OnLeave: s.bans.CountDisconnect, OnSecurityRequest: s.security.Serve,
+	}
 	for _, p := range protocols {
 		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(o)})
 	}

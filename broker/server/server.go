@@ -18,6 +18,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
@@ -84,6 +85,7 @@ type Server struct {
 	directoryID string // also that of the cluster which the directory has founded
 	management  *management.Service
 	bans        *ban.Keeper
+	security    *dynsec.Service
 	admin       *httpapi.Server
 	api         switchHandler
 	metricsOnly switchHandler
@@ -235,6 +237,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.passwords.open,
 		s.provisioner.loadDefinitions,
 		s.provisioner.loadDeclared,
+		s.provisioner.loadDynamicSecurity,
 		s.provisioner.generateUser,
 		s.startFrontEnds,
 		s.watchOutages,

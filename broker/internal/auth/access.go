@@ -76,6 +76,8 @@ func (a *Access) enter() error {
 	switch s := a.authority.standingLocked(a.principal); {
 	case s.expired:
 		return a.denied(verbConnect, "", "the credential has expired")
+	case s.disabled:
+		return a.denied(verbConnect, "", "the user is disabled")
 	case !s.admitted:
 		return a.denied(verbConnect, "", "the user is gone")
 	case a.host == "":
@@ -175,7 +177,7 @@ func (a *Access) OverMQTT() *Access {
 // PublishTo reports whether the peer may publish to a topic exchange, by the topic, which is in MQTT form: the rules of its roles and of
 // its permission, if it has any, and the publishers of the topic policy that covers the topic.
 func (a *Access) PublishTo(exchange, topic string) error {
-	if err := a.onTopic(&publishing, exchange, topic); err != nil {
+	if err := a.onTopic(&publishing, exchange, "", topic); err != nil {
 		return err
 	}
 	if q := a.policyOf(topic); q != nil && !mayPass(q.publishers, a.principal.name) {
@@ -192,7 +194,15 @@ func (a *Access) Subscribe(filter string) error {
 // SubscribeTo reports whether the peer may subscribe to a topic exchange, or bind to it, with a filter, which is in MQTT form: every topic
 // that it matches must be allowed. An asterisk that is a whole level, and # before the end, count for the wildcards that they are in AMQP.
 func (a *Access) SubscribeTo(exchange, filter string) error {
-	if err := a.onTopic(&subscribing, exchange, filter); err != nil {
+	if err := a.mayRequest(exchange, "", filter); err != nil {
+		return err
+	}
+	return a.receive(exchange, filter)
+}
+
+// mayRequest is SubscribeTo without the rules for receiving. Share is the beginning $share/GROUP/ of a shared subscription.
+func (a *Access) mayRequest(exchange, share, filter string) error {
+	if err := a.onTopic(&subscribing, exchange, share, filter); err != nil {
 		return err
 	}
 	for q := range a.policiesOn(filter) {
@@ -206,7 +216,7 @@ func (a *Access) SubscribeTo(exchange, filter string) error {
 // PublishAll reports whether the peer may publish to a topic exchange with every topic that a filter in MQTT form matches. It is asked
 // when the peer has messages of others passed on, whose topics it does not choose.
 func (a *Access) PublishAll(exchange, filter string) error {
-	if err := a.onTopic(&publishingAll, exchange, filter); err != nil {
+	if err := a.onTopic(&publishingAll, exchange, "", filter); err != nil {
 		return err
 	}
 	for q := range a.policiesOn(filter) {

@@ -12,6 +12,7 @@ package auth
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,6 +59,7 @@ type user struct {
 	identity Identity
 	tags     []string
 	storedPassword
+	disabled  bool
 	keptGuest bool // see KeptGuest
 	// previous is the former password, which is valid until previousUntil; nil if there is none.
 	previous      *storedPassword
@@ -146,6 +148,12 @@ func (a *Authority) find(name string) (u *user, none bool) {
 	return a.users[name], a.hasNoUsersLocked()
 }
 
+// HasUser reports whether the catalogue has a user.
+func (a *Authority) HasUser(name string) bool {
+	u, _ := a.find(name)
+	return u != nil
+}
+
 // Update applies a change of the catalogue. Changes come in the order of their revisions.
 func (a *Authority) Update(c catalog.Change) {
 	o := cmp.Or(c.After, c.Before)
@@ -194,7 +202,7 @@ func newUser(o *object.Object, before *user) *user {
 	s := catalog.Stored[object.UserSpec](o)
 	u := &user{name: o.Name, id: o.ID, identity: newIdentity(o.ID, o.Name), tags: s.Tags, limits: s.Limits, clients: newClientPatterns(s.ClientIDs, o.Name)}
 	u.storedPassword = storedPassword{hash: s.PasswordHash, scram: s.Scram, isDefault: isDefaultHash(o.Name, s.PasswordHash)}
-	u.keptGuest = isKeptGuest(o.Name, s.PasswordHash)
+	u.disabled, u.keptGuest = s.Disabled, isKeptGuest(o.Name, s.PasswordHash)
 	if p := s.Previous; p != nil {
 		u.previous, u.previousUntil = &storedPassword{hash: p.Hash, scram: p.Scram, isDefault: isDefaultHash(o.Name, p.Hash)}, time.Unix(p.Until, 0)
 	}
@@ -220,18 +228,21 @@ type permission struct {
 	roles     []*role     // that the user has, in the order in which they are evaluated
 	own       *permission // the user's alone, if there are roles; nil if it has none
 	certified bool        // some rule of the roles asks for the client's certificate
+	withholds bool        // some rule of the roles denies receiving
 }
 
 type rule struct {
-	filter             template
-	publish, subscribe bool
+	filter               template
+	publish, subscribe   bool
+	receive, unsubscribe bool // only in roles
 }
 
 func newPermission(o *object.Object) *permission {
 	s := catalog.Stored[object.PermissionSpec](o)
+	slices.SortFunc(s.Roles, object.RoleAssignment.Compare)
 	p := &permission{spec: s, expressions: newExpressions(s.Configure, s.Write, s.Read)}
 	for _, t := range s.Topics {
-		p.topics = append(p.topics, rule{newTemplate(t.Filter), t.Publish, t.Subscribe})
+		p.topics = append(p.topics, rule{filter: newTemplate(t.Filter), publish: t.Publish, subscribe: t.Subscribe})
 	}
 	for _, t := range s.TopicPermissions {
 		p.keys = append(p.keys, keyRule{t.Exchange, newKeyExpression(t.Write, o.Name, o.VirtualHost), newKeyExpression(t.Read, o.Name, o.VirtualHost)})
@@ -305,10 +316,12 @@ func (d *Denied) Error() string {
 }
 
 const (
-	verbConnect   = "connect to"
-	verbConfigure = "configure"
-	verbWrite     = "write to"
-	verbRead      = "read from"
-	verbPublish   = "publish to"
-	verbSubscribe = "subscribe to"
+	verbConnect     = "connect to"
+	verbConfigure   = "configure"
+	verbWrite       = "write to"
+	verbRead        = "read from"
+	verbPublish     = "publish to"
+	verbSubscribe   = "subscribe to"
+	verbReceive     = "receive from"
+	verbUnsubscribe = "unsubscribe from"
 )

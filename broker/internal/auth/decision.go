@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -39,7 +41,7 @@ func (a *Authority) Inquire(user, host, clientID string) *Inquiry {
 	p := a.principalBehind(user)
 	i := &Inquiry{Access: &Access{authority: a, principal: p, host: host, clientID: clientID}}
 	switch {
-	case a.admits(p):
+	case a.admits(p), a.standing(p).disabled:
 		i.Refused = i.Access.enter()
 	case user == "":
 		i.Refused = ErrAnonymous
@@ -122,8 +124,15 @@ func (i *Inquiry) Publish(exchange, topic string) {
 
 // Subscribe asks as Publish does.
 func (i *Inquiry) Subscribe(exchange, filter string) {
-	i.ask(i.Access.SubscribeTo(exchange, filter), func(p *permission) string {
+	refused, withheld := i.Access.mayRequest(exchange, "", filter), i.Access.receive(exchange, filter)
+	if !i.Access.mqtt { // a binding cannot withhold messages
+		refused = cmp.Or(refused, withheld)
+	}
+	i.ask(refused, func(p *permission) string {
 		text := i.byTopic(p, &subscribing, exchange, filter)
+		if d, ok := errors.AsType[*Denied](withheld); ok {
+			text += "; some or all of its messages are not delivered: " + d.Why
+		}
 		for q := range i.Access.policiesOn(filter) {
 			if len(q.subscribers) > 0 {
 				text += fmt.Sprintf("; topic policy '%s' names the user among its subscribers", q.name)
@@ -186,7 +195,7 @@ func (p *permission) byName(field, name string, pick func(expressions) expressio
 }
 
 func (i *Inquiry) byTopic(p *permission, q *question, exchange, subject string) string {
-	if verdict, role := i.Access.byRoles(p, q, exchange, subject); verdict == allows {
+	if verdict, role := i.Access.byRoles(p, q, exchange, "", subject); verdict == allows {
 		return fmt.Sprintf("topic rule of role '%s' covers '%s'", role.name, subject)
 	}
 	if p.opens(q, exchange) {

@@ -127,7 +127,7 @@ func (i Identity) User() string {
 
 // AccessOf returns the permissions of an identity with a client id while no such client is connected; nil when the identity is unknown or
 // can no longer log in. An owner whose login has expired can log in again, so it has an access, which allows nothing. The same holds for
-// an external user without the terms of a login. The access is Presuming.
+// a disabled user, and for an external user without the terms of a login. The access is Presuming.
 func (a *Authority) AccessOf(i Identity, host, clientID string) *Access {
 	p, home := i.principal()
 	switch source, expires, text, ok := i.terms(); {
@@ -138,7 +138,7 @@ func (a *Authority) AccessOf(i Identity, host, clientID string) *Access {
 	case p.kind == external:
 		p.login = newLogin(home, terms{rights: noRights})
 	}
-	if s := a.standing(p); !s.admitted && !s.expired {
+	if s := a.standing(p); !s.admitted && !s.expired && !s.disabled {
 		return nil
 	}
 	return &Access{authority: a, principal: p, host: host, clientID: clientID, away: true, presumes: true}

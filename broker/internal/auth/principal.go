@@ -77,6 +77,7 @@ func (a *Authority) principalBehind(name string) Principal {
 type standing struct {
 	admitted bool     // the rule by which the principal came in still holds
 	expired  bool     // that rule would hold, but the credential has expired
+	disabled bool     // that rule would hold, but the user is disabled
 	user     *user    // whose limits and client ids apply; nil for none
 	tags     []string // must not be changed
 	// grantee is the name whose permissions and roles apply, unless the principal is unrestricted.
@@ -90,6 +91,9 @@ var guestTags = []string{catalog.TagAdministrator}
 
 func (a *Authority) standingLocked(p Principal) standing {
 	s := a.standingByKindLocked(p)
+	if s.admitted && s.user != nil && s.user.disabled {
+		s.admitted, s.disabled = false, true
+	}
 	if p.login == nil {
 		return s
 	}
@@ -115,12 +119,13 @@ func (a *Authority) standingByKindLocked(p Principal) standing {
 		return standing{admitted: a.admitsBearers() && a.users[p.name] == nil && catalog.CheckName(p.name) == nil, grantee: p.name}
 	case theGuest:
 		u := a.users[GuestName]
-		kept, reaches := u != nil && u.keptGuest, p.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways
+		kept, reaches := u != nil && u.keptGuest && !u.disabled, p.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways
 		return standing{admitted: (kept || a.hasNoUsersLocked()) && reaches, tags: guestTags, grantee: GuestName, unrestricted: !kept}
 	case anonymous:
 		u, rule := a.users[anonymousName], a.config().Auth.Anonymous
 		admitted := p.login != nil || rule == "always" || rule == "loopback" && p.loopback && a.hasNoUsersLocked()
-		return standing{admitted: admitted, user: u, grantee: anonymousName, unrestricted: u == nil}
+		mqtt := &a.config().MQTT // dynamic security allows nothing by default, also before its file is imported
+		return standing{admitted: admitted, user: u, grantee: anonymousName, unrestricted: u == nil && !mqtt.DynamicSecurity && mqtt.DynamicSecurityFile == ""}
 	}
 	return standing{}
 }

@@ -155,7 +155,7 @@ func (r *rights) rolesIn(host string, all *roles) (of []*role) {
 	if len(r.Topics) > 0 && slices.Contains(r.TopicHosts, host) {
 		own := &role{name: credentialRole, expressions: nothing.expressions}
 		for _, t := range r.Topics {
-			added := roleRule{rule: rule{newTemplate(t.Filter), t.Publish, t.Subscribe}, deny: t.Deny}
+			added := roleRule{rule: rule{filter: newTemplate(t.Filter), publish: t.Publish, subscribe: t.Subscribe}, deny: t.Deny}
 			if t.Exact {
 				added.exact = t.Filter
 			}
@@ -163,14 +163,16 @@ func (r *rights) rolesIn(host string, all *roles) (of []*role) {
 		}
 		of = append(of, own)
 	}
-	if all != nil {
-		for _, role := range all.list {
-			if _, has := slices.BinarySearch(r.Roles, role.name); has || r.Member != "" && slices.ContainsFunc(role.users, r.isNamedBy) {
-				of = append(of, role)
-			}
+	if all == nil {
+		return of
+	}
+	var granted []*role
+	for _, role := range all.list {
+		if _, has := slices.BinarySearch(r.Roles, role.name); has || r.Member != "" && slices.ContainsFunc(role.users, r.isNamedBy) {
+			granted = append(granted, role)
 		}
 	}
-	return of
+	return append(of, all.resolve(nil, granted)...)
 }
 
 // isNamedBy reports whether a pattern in the users of a role applies.

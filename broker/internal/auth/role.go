@@ -3,7 +3,7 @@ package auth
 import (
 	"cmp"
 	"slices"
-	"sync"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -12,23 +12,46 @@ import (
 // role is an object.RoleSpec ready to be asked.
 type role struct {
 	expressions
-	name     string
-	priority int
-	users    clientPatterns // of names
-	rules    []roleRule
+	name        string
+	priority    int
+	users       clientPatterns // of names
+	rules       []roleRule
+	includes    []object.RoleAssignment // in the order of their evaluation
+	noWildcards bool
 }
 
 type roleRule struct {
 	rule
-	deny  bool
-	exact string // the only topic or filter that it matches; empty for a rule that matches by its template
+	deny     bool
+	exact    string // the only topic or filter that it matches; empty for a rule that matches by its template
+	verbatim bool   // it judges a subscription as a whole, with the prefix $share/GROUP/
 }
 
 func newRole(o *object.Object) *role {
 	s := catalog.Stored[object.RoleSpec](o)
 	r := &role{name: o.Name, priority: s.Priority, users: newPatterns(s.Users), expressions: newExpressions(s.Configure, s.Write, s.Read)}
+	r.includes, r.noWildcards = slices.SortedFunc(slices.Values(s.Roles), object.RoleAssignment.Compare), s.NoWildcards
+	slices.SortStableFunc(s.Topics, func(a, b object.RoleRule) int { return cmp.Compare(b.Priority, a.Priority) })
+	var others []roleRule
 	for _, t := range s.Topics {
-		r.rules = append(r.rules, roleRule{rule: rule{parseTemplate(t.Filter, true), t.Publish, t.Subscribe}, deny: t.Deny})
+		if t.Match == object.MatchExact {
+			r.rules = append(r.rules, newRoleRule(t))
+		} else {
+			others = append(others, newRoleRule(t))
+		}
+	}
+	r.rules = append(r.rules, others...)
+	return r
+}
+
+func newRoleRule(t object.RoleRule) roleRule {
+	r := roleRule{
+		rule: rule{filter: parseTemplate(t.Filter, true), publish: t.Publish, subscribe: t.Subscribe, receive: t.Receive, unsubscribe: t.Unsubscribe},
+		deny: t.Deny, verbatim: t.Match != "",
+	}
+	r.filter.covering = t.Match == object.MatchCovering
+	if t.Match == object.MatchExact {
+		r.exact = t.Filter
 	}
 	return r
 }
@@ -43,64 +66,6 @@ func (r *role) is(name string) bool { return r.name == name }
 // permits reports whether some topic rule allows the action in question.
 func (r *role) permits(q *question) bool {
 	return slices.ContainsFunc(r.rules, func(r roleRule) bool { return !r.deny && q.asks(r.rule) })
-}
-
-// roles are those of a virtual host. The list is immutable: a role that changes makes new roles.
-type roles struct {
-	list     []*role // in the order of compare
-	exchange string  // of MQTT
-
-	mu     sync.Mutex
-	byUser map[string]*permission // guarded by mu; the combined permissions of users that were looked up
-}
-
-func (a *Authority) setRole(host string, c catalog.Change) {
-	var list []*role
-	if before := a.roles[host]; before != nil {
-		list = before.list
-	}
-	list = changed(list, c, newRole)
-	set(a.roles, host, &roles{list: list, exchange: a.config().MQTT.Exchange, byUser: make(map[string]*permission)}, len(list) > 0)
-}
-
-// grantedLocked returns the combined permission of a user's own one and its roles in a virtual host; nil if it has neither.
-func (a *Authority) grantedLocked(host, user string) *permission {
-	own := a.permissions[permissionKey{host, user}]
-	if r := a.roles[host]; r != nil {
-		return r.with(own, user)
-	}
-	return own
-}
-
-// with adds the roles that a user has to its own permission, which may be nil. The result is the same until one of them changes.
-func (r *roles) with(own *permission, user string) *permission {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if p, ok := r.byUser[user]; ok && (p == own || p != nil && p.own == own && len(p.roles) > 0) {
-		return p
-	}
-	p := own
-	if of := r.of(user); len(of) > 0 {
-		p = combine(r.exchange, own, of)
-	}
-	r.byUser[user] = p
-	return p
-}
-
-func (r *roles) of(user string) (out []*role) {
-	for _, role := range r.list {
-		if len(role.users) > 0 && role.users.admit(user) {
-			out = append(out, role)
-		}
-	}
-	return out
-}
-
-// forget drops the combined permission of a deleted user.
-func (r *roles) forget(user string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.byUser, user)
 }
 
 // combine makes the permission of a user with roles. Topic rules open the exchange of MQTT, and nothing beside it.
@@ -125,6 +90,7 @@ func combine(exchange string, own *permission, of []*role) *permission {
 			read = append(read, mqtt)
 		}
 		p.certified = p.certified || slices.ContainsFunc(role.rules, func(r roleRule) bool { return r.filter.certificate })
+		p.withholds = p.withholds || slices.ContainsFunc(role.rules, func(r roleRule) bool { return r.receive && r.deny })
 	}
 	p.configure, p.write, p.read = oneOf(configure), oneOf(write), oneOf(read)
 	return p
@@ -151,15 +117,22 @@ const (
 // byRoles evaluates the topic rules of the roles in their order. The first that matches a topic decides. For a filter, a
 // rule that allows all of it decides, and one that denies some of it. A role allows topics on the exchange of MQTT and on
 // those that the role opens.
-func (a *Access) byRoles(p *permission, q *question, exchange, subject string) (verdict, *role) {
+func (a *Access) byRoles(p *permission, q *question, exchange, share, subject string) (verdict, *role) {
 	n, mqtt := a.placeholders(), exchange == a.authority.config().MQTT.Exchange
 	for _, role := range p.roles {
+		if role.noWildcards && q == &subscribing && n.hasWildcard(subject) {
+			return denies, role
+		}
 		for _, r := range role.rules {
+			subject := subject
+			if r.verbatim {
+				subject = share + subject
+			}
 			switch {
 			case !q.asks(r.rule), r.exact != "" && r.exact != subject:
 			case r.exact != "" && r.deny:
 				return denies, role
-			case r.exact != "" && mqtt:
+			case r.exact != "" && mqtt && (n.mqtt || q == &publishing || !strings.Contains(subject, "*")): // a wildcard in a binding
 				return allows, role
 			case r.deny && !(r.filter.certificate && n.away) && q.touches(r.filter, subject, n):
 				return denies, role

@@ -166,3 +166,51 @@ func TestAsterisk(t *testing.T) {
 		}
 	}
 }
+
+func TestAssignedRoles(t *testing.T) {
+	w := newWorld(t)
+	w.user("ann", "ann")
+	w.permit("ann", object.PermissionSpec{Roles: []object.RoleAssignment{{Name: "own"}, {Name: "group", Priority: 1}, {Name: "missing"}}})
+	w.role("own", object.RoleSpec{Topics: []object.RoleRule{publish("a"), deny(publish("b"))}})
+	w.role("group", object.RoleSpec{Roles: []object.RoleAssignment{{Name: "included", Priority: 9}}})
+	w.role("included", object.RoleSpec{Roles: []object.RoleAssignment{{Name: "group"}}, NoWildcards: true, Topics: []object.RoleRule{publish("#"), listen("#")}})
+	ann := w.as("ann", "c")
+	w.may(ann, "publish a", "!publish b", "publish c", "subscribe a", "!subscribe +")
+
+	before := ann.Rules()
+	w.role("other", object.RoleSpec{})
+	if ann.Rules() != before {
+		t.Error("the role of other users has changed the rules")
+	}
+	w.role("guard", object.RoleSpec{Users: []string{"*"}, Priority: 1, Topics: []object.RoleRule{deny(publish("a"))}})
+	w.may(ann, "!publish a")
+}
+
+func TestBindingCannotWithhold(t *testing.T) {
+	w := newWorld(t)
+	w.user("ann", "ann")
+	w.role("r", object.RoleSpec{Users: []string{"ann"}, Topics: []object.RoleRule{
+		listen("a/#"), {Filter: "a/secret", Receive: true, Deny: true}, {Filter: "b/*", Subscribe: true, Match: object.MatchExact},
+	}})
+	ann := w.as("ann", "c")
+	for filter, binds := range map[string]bool{"a/b": true, "a/#": false, "a/*": false, "b/*": false} {
+		w.may(ann, "partly "+filter)
+		if err := ann.SubscribeTo("amq.topic", filter); (err == nil) != binds {
+			t.Errorf("a binding with %s: %v", filter, err)
+		}
+	}
+}
+
+func TestDisabledUserKeepsItsSessions(t *testing.T) {
+	w := newWorld(t)
+	w.user("ann", "ann")
+	w.permit("ann", anything)
+	ann := w.as("ann", "c")
+	w.apply(wish(t, object.KindUser, "", "ann", object.UserSpec{Disabled: true, Tags: []string{"monitoring"}}))
+	if _, err := w.login(Credentials{User: "ann", Password: "ann", AdminAPI: true}); err == nil || !ann.Revoked() || len(ann.Tags()) > 0 {
+		t.Errorf("the user still has access; its login ends with %v", err)
+	}
+	if away := ann.authority.AccessOf(ann.Owner(), "/", "c"); away == nil || !away.NeedsFilter("#") {
+		t.Error("its session is free for other users, or takes messages")
+	}
+}

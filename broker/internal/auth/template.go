@@ -14,6 +14,7 @@ type template struct {
 	dynamic     bool // some level has a placeholder
 	client      bool // some level has the client id
 	certificate bool // some level has an attribute of the certificate
+	covering    bool // see object.MatchCovering
 }
 
 // placeholders are the values of those in filters.
@@ -105,7 +106,7 @@ func (t template) spans(clientID string) bool { return t.client && strings.Conta
 // matches reports whether the filter matches a topic name.
 func (t template) matches(topic string, n placeholders) bool {
 	levels, ok := t.expand(n)
-	if !ok || hidden(levels, topic) {
+	if !ok || t.hides(levels, topic) {
 		return false
 	}
 	for {
@@ -123,15 +124,15 @@ func (t template) matches(topic string, n placeholders) bool {
 	}
 }
 
-// hidden: filters that begin with a wildcard do not match topics that begin with $. [MQTT-4.7.2-1]
-func hidden(levels []level, topic string) bool {
-	return strings.HasPrefix(topic, "$") && (levels[0].kind == one || levels[0].kind == all)
+// hides reports whether a topic begins with $, and the filter with a wildcard that does not match such topics. [MQTT-4.7.2-1]
+func (t template) hides(levels []level, topic string) bool {
+	return !t.covering && strings.HasPrefix(topic, "$") && (levels[0].kind == one || levels[0].kind == all)
 }
 
 // covers reports whether the filter matches every topic that another filter matches.
 func (t template) covers(filter string, n placeholders) bool {
 	levels, ok := t.expand(n)
-	if !ok || hidden(levels, filter) {
+	if !ok || t.hides(levels, filter) {
 		return false
 	}
 	for {
@@ -155,7 +156,7 @@ func (t template) covers(filter string, n placeholders) bool {
 // overlaps reports whether some topic is matched by both filters. It may return true too often, never false.
 func (t template) overlaps(filter string, n placeholders) bool {
 	levels, ok := t.expand(n)
-	if !ok || hidden(levels, filter) {
+	if !ok || t.hides(levels, filter) {
 		return false
 	}
 	for {
@@ -175,8 +176,26 @@ func (t template) overlaps(filter string, n placeholders) bool {
 	}
 }
 
+// restricts reports whether a denial of the filter applies to a subscription.
+func (t template) restricts(subscription string, n placeholders) bool {
+	if t.covering {
+		return t.covers(subscription, n)
+	}
+	return t.overlaps(subscription, n)
+}
+
 // wild reports whether a level of a subscription is a wildcard for one level, in MQTT or in AMQP.
 func wild(text string) bool { return text == "+" || text == "*" }
 
 // wild reports whether a level of the filter in question is a wildcard for one level.
 func (n placeholders) wild(text string) bool { return text == "+" || text == "*" && !n.mqtt }
+
+// hasWildcard reports whether the filter in question has a wildcard.
+func (n placeholders) hasWildcard(filter string) bool {
+	for text := range strings.SplitSeq(filter, "/") {
+		if text == "#" || n.wild(text) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,11 +1,6 @@
 package auth
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/turnstone-mq/turnstone/broker/config"
-)
+import "slices"
 
 // question is an operation on a topic, or on all topics that a filter matches.
 type question struct {
@@ -14,7 +9,7 @@ type question struct {
 	asks   func(r rule) bool // whether a rule applies to the operation
 	// within reports whether a template matches the topic, or everything that the filter matches.
 	within func(t template, subject string, n placeholders) bool
-	// touches reports whether a template matches the topic, or something that the filter matches.
+	// touches reports whether a rule with a template denies the topic or the filter.
 	touches func(t template, subject string, n placeholders) bool
 	// opener is that of the expressions over exchanges that opens them for it.
 	opener func(e expressions) expression
@@ -33,9 +28,16 @@ var (
 		key:    func(k *keyRule, filter, clientID string) bool { return k.write.allowsAll(filter, clientID) },
 	}
 	subscribing = question{
-		verb: verbSubscribe, action: ActionSubscribe, asks: func(r rule) bool { return r.subscribe }, within: template.covers, touches: template.overlaps,
+		verb: verbSubscribe, action: ActionSubscribe, asks: func(r rule) bool { return r.subscribe }, within: template.covers, touches: template.restricts,
 		opener: func(e expressions) expression { return e.read },
 		key:    func(k *keyRule, filter, clientID string) bool { return k.read.allows(keyOf(filter), clientID) },
+	}
+	// Only roles answer these two.
+	receiving = question{
+		verb: verbReceive, asks: func(r rule) bool { return r.receive }, within: template.covers, touches: template.overlaps, opener: subscribing.opener,
+	}
+	unsubscribing = question{
+		verb: verbUnsubscribe, asks: func(r rule) bool { return r.unsubscribe }, within: template.covers, touches: template.restricts, opener: subscribing.opener,
 	}
 )
 
@@ -46,13 +48,13 @@ func (q *question) allows(r rule, subject string, n placeholders) bool {
 }
 
 // onTopic asks the roles of the peer, whose first rule that matches decides, and then its permission or its server.
-func (a *Access) onTopic(q *question, exchange, subject string) error {
+func (a *Access) onTopic(q *question, exchange, share, subject string) error {
 	p := a.permission()
 	if p == nil {
 		return a.denied(q.verb, subject, "")
 	}
 	if len(p.roles) > 0 || p.rights.isDelegated() {
-		switch v, by := a.byRoles(p, q, exchange, subject); {
+		switch v, by := a.byRoles(p, q, exchange, share, subject); {
 		case v == denies:
 			return a.denied(q.verb, subject, "role '"+by.name+"' denies it")
 		case v == allows || p.opens(q, exchange):
@@ -83,45 +85,4 @@ func (a *Access) onTopic(q *question, exchange, subject string) error {
 func (a *Access) allowing(p *permission, q *question, subject string) int {
 	n := a.placeholders()
 	return slices.IndexFunc(p.topics, func(r rule) bool { return q.allows(r, subject, n) })
-}
-
-// Filters reports whether subscriptions deliver only the messages that the peer may read, instead of being refused. A server cannot be asked
-// about each message, so that is never so with delegated rights.
-func (a *Access) Filters() bool {
-	return a.authority.config().MQTT.Subscribe == config.SubscribeFilter && !a.IsDelegated()
-}
-
-// SubscribePartly is Subscribe for a subscription of MQTT whose caller filters out messages that the peer may not read.
-// With mqtt.subscribe: filter, a peer may have one with wildcards as long as it may read some of its topics.
-func (a *Access) SubscribePartly(filter string) error {
-	err := a.Subscribe(filter)
-	if err == nil || !a.Filters() || !strings.ContainsAny(filter, "+#") || !a.OverMQTT().something(filter) {
-		return err
-	}
-	return nil
-}
-
-// something reports whether the peer may read a topic that a filter matches, as far as can be determined without knowing
-// the topics.
-func (a *Access) something(filter string) bool {
-	p, n := a.permission(), a.placeholders()
-	if p == nil {
-		return false
-	}
-	overlaps := func(r rule) bool { return r.subscribe && !r.filter.spans(n.client) && r.filter.overlaps(filter, n) }
-	for _, r := range p.roles {
-		if slices.ContainsFunc(r.rules, func(r roleRule) bool { return !r.deny && overlaps(r.rule) }) {
-			return true
-		}
-	}
-	exchange := a.authority.config().MQTT.Exchange
-	if len(p.roles) > 0 {
-		if p.opens(&subscribing, exchange) {
-			return true
-		}
-		if p = p.own; p == nil || !p.read(exchange) {
-			return false
-		}
-	}
-	return len(p.topics) == 0 || slices.ContainsFunc(p.topics, overlaps)
 }

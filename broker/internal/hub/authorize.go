@@ -60,6 +60,11 @@ func (h inquiry) resourceOf(q AuthorizationRequest) auth.Resource {
 
 func (h inquiry) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name string) {
 	name = q.Target
+	if q.Exchange == "" && name == topic.SecurityRequests && h.Configuration().MQTT.DynamicSecurity {
+		i.Refuse(i.Access.ManageSecurity())
+		i.Allow("the user is an administrator, or a rule of its roles names $CONTROL")
+		return name
+	}
 	if q.Exchange == "" {
 		q.Exchange = h.Config().MQTT.Exchange
 		name = h.decideName(i, name, topic.CheckName, i.Access.RenameTopic)
@@ -72,7 +77,7 @@ func (h inquiry) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name st
 	}
 	i.Write(auth.OnExchange, q.Exchange)
 	byTopic := h.decideExchange(i, q, true)
-	if err := publish.CheckReserved(h.mappingIn(q.VirtualHost), name); err != nil {
+	if err := publish.CheckReserved(h.Configuration(), h.mappingIn(q.VirtualHost), name); err != nil {
 		i.Refuse(err)
 	}
 	if byTopic {

@@ -23,7 +23,7 @@ func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) e
 	if err := access.Write(auth.OnExchange, exchange); err != nil {
 		return err
 	}
-	if err := publish.CheckReserved(v.TopicMapping(), filter); err != nil {
+	if err := publish.CheckReserved(v.hub.Configuration(), v.TopicMapping(), filter); err != nil {
 		return err
 	}
 	// An exchange that does not exist yet may become a topic exchange.

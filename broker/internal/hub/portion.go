@@ -3,10 +3,12 @@ package hub
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -22,6 +24,9 @@ const (
 
 // applyInPortions applies a request of any size, and returns the result of each change.
 func (h editor) applyInPortions(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+	if catalog.IsAtomic(r.Changes) {
+		return h.applyAtomically(ctx, r)
+	}
 	a := catalog.Arrange(r.Changes)
 	portions := [][]int{a.Order}
 	if h.metadata.Weight(a.Changes...) > maxWhole && !r.DryRun { // a later portion of a dry run would miss the objects of the earlier ones
@@ -45,6 +50,27 @@ func (h editor) applyInPortions(ctx context.Context, r metadata.Request) ([]obje
 		ctx, done = context.WithoutCancel(ctx), done+len(portion)
 	}
 	return a.Results, nil
+}
+
+// atomicKinds are the kinds whose changes the catalogue decides alone, without the locks of queues and names.
+var atomicKinds = []object.Kind{object.KindUser, object.KindPermission, object.KindRole, object.KindGlobalParameter}
+
+// applyAtomically applies a request that must not be cut.
+func (h editor) applyAtomically(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+	isUnfit := func(c object.Change) bool {
+		return !slices.Contains(atomicKinds, c.Kind) || c.Delete != "" && c.Delete != object.DeleteAlways
+	}
+	if len(r.Changes) > maxWhole || slices.ContainsFunc(r.Changes, isUnfit) {
+		return nil, errcode.Errorf(errcode.Invalid, "a request with ifRevision may have %d changes of the kinds %v, and no deletion on a condition", maxWhole, atomicKinds)
+	}
+	if h.node.AwaitsLevel(feature.Parameters) { // an older leader would ignore the revisions
+		return nil, errcode.Errorf(errcode.Unavailable, "the request needs feature level %d: upgrade all members first", feature.Parameters)
+	}
+	r.Changes = slices.Clone(r.Changes)
+	for i := range r.Changes {
+		r.Changes[i].ID = 0 // as in applyInPortions
+	}
+	return h.transport.apply(ctx, r)
 }
 
 func (h editor) applyPortion(ctx context.Context, r metadata.Request) ([]object.Result, error) {

@@ -14,7 +14,7 @@ import (
 
 // The memory of declared objects is counted in VirtualHost.objects, by those who hold it: an object of the catalogue when it is
 // installed, a queue while it has its name, and exchanges and bindings by the router. Global parameters and bans are in Hub.parameters.
-// Users, and virtual hosts themselves, are not counted: only administrators make them.
+// Users, and virtual hosts themselves, are not counted: only administrators make them. A client of dynamic security counts with its permission.
 
 // The memory of the parts of objects, in bytes. TestObjectsCountAsMuchAsTheyHold compares them with the heap.
 const (

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -288,9 +289,19 @@ func (s *Service) close(ctx context.Context, c *Caller, which client.ConnectionS
 		return client.Closed{}, errcode.Errorf(errcode.Invalid, "reason must be UTF-8 without NUL")
 	}
 	reason = cmp.Or(strings.ToValidUTF8(reason[:min(len(reason), maxReason)], ""), endpoint.ErrForced.Error())
-	closed, err := s.Cluster.closeEverywhere(ctx, closeRequest{Close: which, Reason: reason, By: c.User()})
+	return s.Cluster.closeAs(ctx, c.actor, closeRequest{Close: which, Reason: reason, By: c.User()})
+}
+
+// Disconnect closes the connections of a user on all nodes. It checks no caller.
+func (cl *Cluster) Disconnect(ctx context.Context, by audit.Actor, user, reason string) error {
+	_, err := cl.closeAs(ctx, by, closeRequest{Close: client.ConnectionSelector{User: user}, Reason: reason, By: by.User})
+	return err
+}
+
+func (cl *Cluster) closeAs(ctx context.Context, by audit.Actor, r closeRequest) (client.Closed, error) {
+	closed, err := cl.closeEverywhere(ctx, r)
 	if closed.Connections > 0 {
-		c.actor.Change("connections closed", "selector", which, "connections", closed.Connections, "reason", reason)
+		by.Change("connections closed", "selector", r.Close, "connections", closed.Connections, "reason", r.Reason)
 	}
 	return closed, err
 }

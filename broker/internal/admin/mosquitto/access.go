@@ -88,7 +88,7 @@ func (i *importer) admitAnonymous() {
 	}
 	if !admitted {
 		i.out.Config.Auth.Anonymous = "never"
-		if i.anonymous == nil && len(i.passwordFiles) == 0 {
+		if i.anonymous == nil && len(i.passwordFiles)+len(i.securityPlugins) == 0 {
 			i.translate(i.name(), "it does not say allow_anonymous, so that clients without a user name are refused, as by Mosquitto 2; Mosquitto 1 admitted them")
 		}
 		return
@@ -101,7 +101,7 @@ func (i *importer) admitAnonymous() {
 		return
 	}
 	i.out.Config.Auth.Anonymous = "always"
-	if len(i.passwordFiles) == 0 {
+	if len(i.passwordFiles) == 0 && !i.out.Config.MQTT.DynamicSecurity {
 		i.out.Config.Auth.UnknownUsers = config.UnknownUsersAnonymous
 		if len(i.accessFiles) > 0 {
 			i.translate("allow_anonymous", "without a password_file, a client with the name of no user has the rights of one without a name, and %%u does not stand for its name")

@@ -193,6 +193,8 @@ func (i *importer) admitBearers(option string) {
 	switch {
 	case !i.out.Config.TLS.RequireClientCert:
 		return // no client is asked for a certificate
+	case i.out.Config.MQTT.DynamicSecurity:
+		restriction = "dynamic security"
 	case len(i.clientIDPrefixes) > 0:
 		restriction = "clientid_prefixes"
 	case i.perListener && len(i.listeners) > 1 && len(i.accessFiles) > 0:

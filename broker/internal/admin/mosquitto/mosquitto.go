@@ -21,6 +21,8 @@ type Imported struct {
 	Config config.Config
 	// Objects are users, their permissions and topic policies, in the order in which they can be applied.
 	Objects []object.Object
+	// Dynamic are the objects in the file of dynamic security. Clients change them, so they must be imported only once.
+	Dynamic []object.Object
 	// Skipped are the options that were not imported, Translated those with another form of the same meaning; both with the
 	// line.
 	Skipped, Translated []client.Skipped
@@ -44,6 +46,9 @@ func Import(path string) (*Imported, error) {
 	for _, b := range i.bridges {
 		i.skip(b.at+b.address, "this broker opens no outgoing connections: configure the bridge on the other broker, or keep a Mosquitto that bridges to both")
 	}
+	if err := i.dynamicSecurity(); err != nil {
+		return nil, err
+	}
 	i.listen()
 	if err := i.access(); err != nil {
 		return nil, err
@@ -63,17 +68,19 @@ type importer struct {
 	open      []*listener // those that admit clients without a name, if others do not
 	bridges   []bridge
 
-	anonymous                    *bool // nil unless it is set
-	passwordFiles, accessFiles   []directive
-	clientIDPrefixes             []directive
-	lostRestriction              string // an option that restricts clients and is not imported; empty for none
-	lostTopicRules               string // such an option that may restrict topics
-	filePlugin                   bool   // the last plug-in reads a password or ACL file
-	perListener                  bool   // per_listener_settings
-	nameIsClientID               bool   // use_username_as_clientid
-	retain                       bool   // is not available
-	users                        map[string]*user
-	anonymousRules, patternRules []rule
+	anonymous                      *bool // nil unless it is set
+	passwordFiles, accessFiles     []directive
+	clientIDPrefixes               []directive
+	lostRestriction                string // an option that restricts clients and is not imported; empty for none
+	lostTopicRules                 string // such an option that may restrict topics
+	filePlugin                     bool   // the last plug-in reads a password or ACL file
+	securityPlugin                 bool   // the last plug-in is dynamic security
+	securityPlugins, securityFiles []directive
+	perListener                    bool // per_listener_settings
+	nameIsClientID                 bool // use_username_as_clientid
+	retain                         bool // is not available
+	users                          map[string]*user
+	anonymousRules, patternRules   []rule
 }
 
 // A bridge is a connection to another broker.

@@ -264,7 +264,9 @@ func (i *importer) pluginOption(d directive) bool {
 	switch d.name {
 	case "plugin", "global_plugin", "auth_plugin", "plugin_load":
 		i.filePlugin = strings.Contains(d.value, "mosquitto_password_file.") || strings.Contains(d.value, "mosquitto_acl_file.")
-		if !i.filePlugin {
+		if i.securityPlugin = strings.Contains(d.value, "mosquitto_dynamic_security."); i.securityPlugin {
+			i.securityPlugins = append(i.securityPlugins, d)
+		} else if !i.filePlugin {
 			i.lostRestriction, i.lostTopicRules = d.name, d.name
 			i.skip(d.String(), "there are no plug-ins: users and rights that come from it are not imported")
 		}
@@ -276,6 +278,10 @@ func (i *importer) pluginOption(d directive) bool {
 	case "plugin_opt_password_file":
 		if i.filePlugin {
 			i.passwordFiles = append(i.passwordFiles, d)
+		}
+	case "plugin_opt_config_file", "auth_opt_config_file":
+		if i.securityPlugin {
+			i.securityFiles = append(i.securityFiles, d)
 		}
 	case "plugin_opt_acl_file":
 		if i.filePlugin {

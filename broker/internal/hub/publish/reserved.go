@@ -3,6 +3,7 @@ package publish
 import (
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -15,11 +16,14 @@ const sysTopics = "$SYS/"
 func mayBeReserved(name string) bool { return strings.HasPrefix(name, "$") }
 
 // CheckReserved refuses a topic to which only the broker publishes, and others with the same routing key.
-func CheckReserved(m topic.Mapping, name string) error {
+func CheckReserved(c *config.Config, m topic.Mapping, name string) error {
 	if !mayBeReserved(name) {
 		return nil
 	}
 	t := m.Topic(m.Key(name))
+	if c.MQTT.DynamicSecurity && (t == topic.SecurityRequests || t == topic.SecurityResponses) {
+		return errcode.Errorf(errcode.Refused, "'%s' is reserved for dynamic security, which takes only plain publishes of MQTT", name)
+	}
 	if !strings.HasPrefix(t, sysTopics) && !strings.HasPrefix(t, events.Prefix) {
 		return nil
 	}

@@ -203,7 +203,7 @@ func (p *Publisher) allowed(r *Route) error {
 		return nil
 	}
 	name := p.topicOf(r)
-	if err := CheckReserved(p.host.Mapping(), name); err != nil {
+	if err := CheckReserved(p.host.Node.Configuration(), p.host.Mapping(), name); err != nil {
 		return err
 	}
 	r.Limits = p.access.PublishLimits(name)

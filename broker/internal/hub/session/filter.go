@@ -8,16 +8,16 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 
-// With mqtt.subscribe: filter, a session can have subscriptions that match more than its user may read. Its messages are
+// A session can have subscriptions that match more than its user may read; see auth.Access.NeedsFilter. Its messages are
 // filtered when routes are made, so that forbidden ones reach neither its queue nor its connection, and a message costs nothing.
 // Routes are made anew when permissions change. A session whose user may read all that it subscribes to is not filtered.
 // Members of a shared subscription are chosen for each message, so filtered ones are asked for each.
 
 // exceeds reports whether one of the filters matches more than a client may read, although it may have the subscription.
 func (c *Client) exceeds(access *auth.Access, filters []string) bool {
-	return access != nil && access.Filters() && slices.ContainsFunc(filters, func(f string) bool {
-		kind, rest, err := topic.Parse(f)
-		return err == nil && kind != topic.OfQueue && access.Subscribe(rest) != nil
+	return access != nil && slices.ContainsFunc(filters, func(f string) bool {
+		kind, _, err := topic.Parse(f)
+		return err == nil && kind != topic.OfQueue && access.NeedsFilter(f)
 	})
 }
 
@@ -31,7 +31,10 @@ func (c *Client) Takes(name string) bool {
 		return c.mayHave(current.access, name)
 	}
 	access := c.host.o.Authority.AccessOf(c.Identity(), c.host.o.Host.Name(), c.ClientID())
-	return access == nil || c.mayHave(access, name)
+	if access == nil {
+		return c.Queue().RemoteHolder() == 0
+	}
+	return c.mayHave(access, name)
 }
 
 // takers returns the members of a shared subscription that may have a message.

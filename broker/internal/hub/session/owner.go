@@ -39,5 +39,5 @@ func (r *Registry) MaySubscribe(access *auth.Access, filter string) error {
 	if err := access.Read(auth.OnExchange, r.o.Config().MQTT.Exchange); err != nil {
 		return err
 	}
-	return access.SubscribePartly(rest)
+	return access.SubscribePartly(filter)
 }

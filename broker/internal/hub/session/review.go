@@ -22,6 +22,9 @@ func (c *Client) follow() {
 		c.Recheck()
 		return
 	}
+	if access == nil && c.Queue().RemoteHolder() != 0 { // the same holds for a connection to another node
+		return
+	}
 	if current != nil {
 		access = current.access // the connection's access includes the client's certificate
 	}
@@ -52,9 +55,9 @@ func (c *Client) mayHave(access *auth.Access, name string) bool {
 	if access.Subscribe(name) == nil {
 		return true
 	}
-	return slices.ContainsFunc(c.Filters(), func(f string) bool {
+	return !access.Withholds(name) && slices.ContainsFunc(c.Filters(), func(f string) bool {
 		kind, filter, err := topic.Parse(f)
-		return err == nil && kind != topic.OfQueue && topic.Match(filter, name) && access.Subscribe(filter) == nil
+		return err == nil && kind != topic.OfQueue && topic.Match(filter, name) && access.Delivers(f, name)
 	})
 }
 

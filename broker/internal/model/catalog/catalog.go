@@ -185,8 +185,12 @@ func Stored[T any](o *object.Object) T {
 }
 
 func administrates(o *object.Object) bool {
-	return o.Kind == object.KindUser && slices.Contains(Stored[object.UserSpec](o).Tags, TagAdministrator)
+	if o.Kind != object.KindUser {
+		return false
+	}
+	u := Stored[object.UserSpec](o)
+	return !u.Disabled && slices.Contains(u.Tags, TagAdministrator)
 }
 
-// Administrators returns how many users have the tag administrator.
+// Administrators returns how many enabled users have the tag administrator.
 func (s *State) Administrators() int { return len(s.admins) }

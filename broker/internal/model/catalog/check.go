@@ -30,6 +30,7 @@ const (
 	longestName      = 255 // bytes; AMQP 0-9-1 short strings hold no more
 	longestUserEntry = 1024
 	longestRef       = 1024
+	maxAssignments   = 1000
 	maxTags          = 32
 	generatedQueue   = "amq.gen-"
 )
@@ -72,6 +73,15 @@ func CheckName(name string) error {
 		return fmt.Errorf("%q must be UTF-8 without NUL", name)
 	}
 	return nil
+}
+
+// Check returns an object with its spec in the stored form, or a rule that it breaks in every catalogue.
+func Check(o object.Object) (object.Object, error) {
+	_, err := checkKey(o.Key, "")
+	if err = cmp.Or(err, CheckForm(object.Change{Object: o})); err != nil {
+		return o, err
+	}
+	return check(o, KeepUnknown)
 }
 
 // check validates an object's spec and returns the object with the spec in its stored form.
@@ -188,6 +198,30 @@ func checkUser(s *object.UserSpec) error {
 	if err := s.Limits.Check(); err != nil {
 		return fmt.Errorf("limits.%w", err)
 	}
+	return checkTexts(s.DisplayName, s.Description)
+}
+
+func checkTexts(displayName, description string) error {
+	if len(displayName) > longestUserEntry || len(description) > longestUserEntry {
+		return fmt.Errorf("displayName and description must not be longer than %d bytes", longestUserEntry)
+	}
+	return nil
+}
+
+func checkAssignments(roles []object.RoleAssignment) error {
+	if len(roles) > maxAssignments {
+		return fmt.Errorf("roles: there are %d, the maximum is %d", len(roles), maxAssignments)
+	}
+	seen := make(map[string]bool, len(roles))
+	for i, r := range roles {
+		if err := CheckName(r.Name); err != nil {
+			return fmt.Errorf("roles[%d].name: %w", i, err)
+		}
+		if seen[r.Name] {
+			return fmt.Errorf("roles[%d].name: %q is named twice: name it once", i, r.Name)
+		}
+		seen[r.Name] = true
+	}
 	return nil
 }
 
@@ -208,10 +242,10 @@ func checkScram(s *object.UserSpec) error {
 }
 
 func checkPermission(s *object.PermissionSpec) error {
-	if s.Configure != "" || s.Write != "" || s.Read != "" || len(s.Topics) > 0 {
+	if s.Configure != "" || s.Write != "" || s.Read != "" || len(s.Topics)+len(s.Roles) > 0 {
 		s.NoAccess = false // a program that edits the expressions may not know the field
 	}
-	if err := checkAccess("", s.Configure, s.Write, s.Read); err != nil {
+	if err := cmp.Or(checkAccess("", s.Configure, s.Write, s.Read), checkAssignments(s.Roles)); err != nil {
 		return err
 	}
 	for i, t := range s.Topics {
@@ -241,7 +275,7 @@ func checkRole(s *object.RoleSpec) error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	if err := checkAccess("", s.Configure, s.Write, s.Read); err != nil {
+	if err := cmp.Or(checkAccess("", s.Configure, s.Write, s.Read), checkAssignments(s.Roles), checkTexts(s.DisplayName, s.Description)); err != nil {
 		return err
 	}
 	if s.Users == nil {

@@ -3,6 +3,7 @@ package catalog
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -21,13 +22,25 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"
 		}
+	case object.KindUser:
+		if hasField(o, "disabled", "displayName", "description") {
+			return feature.Parameters, "disabled, displayName or description of a user"
+		}
 	case object.KindPermission:
-		if bytes.Contains(o.Spec, []byte(`"noAccess"`)) && Stored[object.PermissionSpec](o).NoAccess { // a checkpoint need not decode them all
+		if hasField(o, "noAccess") {
 			return feature.Parameters, "a topic permission without a permission"
 		}
+		if hasField(o, "roles") {
+			return feature.Parameters, "the roles of a permission"
+		}
 	case object.KindRole:
-		if len(Stored[object.RoleSpec](o).Users) == 0 { // older versions would give it to every user
+		switch s := Stored[object.RoleSpec](o); {
+		case len(s.Users) == 0: // older versions would give it to every user
 			return feature.Parameters, "a role without users"
+		case hasField(o, "roles", "noWildcards", "displayName", "description"):
+			return feature.Parameters, "roles, noWildcards, displayName or description of a role"
+		case slices.ContainsFunc(s.Topics, func(r object.RoleRule) bool { return r.Receive || r.Unsubscribe || r.Match != "" || r.Priority != 0 }):
+			return feature.Parameters, "receive, unsubscribe, match or priority of a topic rule"
 		}
 	case object.KindOperatorPolicy:
 		if Stored[object.PolicySpec](o).Definition["overflow"] != nil {
@@ -35,6 +48,12 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		}
 	}
 	return feature.Base, ""
+}
+
+// hasField reports whether a stored spec without tables has a field with one of the names. It spares a checkpoint the decoding of all specs.
+// The quotes inside a text are escaped, so no text is taken for a field.
+func hasField(o *object.Object, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(o.Spec, []byte(`"`+name+`":`)) })
 }
 
 // Allow sets the highest feature level that wanted objects may need; without it, that is feature.Supported.

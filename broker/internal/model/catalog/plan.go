@@ -98,9 +98,16 @@ func (d *Draft) Admit(a Admission) { d.admit = a }
 
 // Plan adds a list of changes to the draft; see State.Plan. No list may create what an earlier one has deleted. After an error the
 // draft has the previous lists, and perhaps a part of this one: it must not be used any more.
-func (d *Draft) Plan(owner string, changes []object.Change) (_ []object.Result, err error) {
+func (d *Draft) Plan(owner string, changes []object.Change) ([]object.Result, error) {
 	d.owner = owner
 	a := Arrange(changes)
+	if IsAtomic(changes) {
+		return d.planAtomically(a)
+	}
+	return d.planEach(a)
+}
+
+func (d *Draft) planEach(a Arrangement) (_ []object.Result, err error) {
 	for _, i := range a.Order {
 		if c := a.Changes[i]; c.Delete != "" {
 			a.Results[i] = d.remove(c)
@@ -276,6 +283,9 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 		}
 	}
 	if administrates(before) && !administrates(&wanted) && len(d.admins) == 1 {
+		if Stored[object.UserSpec](&wanted).Disabled {
+			return refused(wanted.Key, object.ReasonProtected, "user %q is the last administrator and cannot be disabled: create another one first", wanted.Name), nil
+		}
 		return refused(wanted.Key, object.ReasonProtected, "user %q is the last administrator and must keep the tag %q: create another one first", wanted.Name, TagAdministrator), nil
 	}
 	if d.locksOut(before, &wanted) {
@@ -313,9 +323,9 @@ func (d *Draft) changedInPlace(before *object.Object, wanted object.Object) *obj
 	return &changed
 }
 
-// locksOut reports whether a change removes the password of the last administrator that has one.
+// locksOut reports whether a change disables the last administrator with a password, or removes that password.
 func (d *Draft) locksOut(before, wanted *object.Object) bool {
-	if !administrates(before) || !hasPassword(before) || hasPassword(wanted) {
+	if !administrates(before) || !hasPassword(before) || hasPassword(wanted) && !Stored[object.UserSpec](wanted).Disabled {
 		return false
 	}
 	for name := range d.admins {

@@ -24,7 +24,7 @@ import (
 //	restart             by way of a snapshot
 //	clock SECONDS       the current time, in seconds since 1970
 //
-// VHOST is left out for kinds that live in none. After each apply the same commands, applied to another state, must give
+// A change may end with if=REVISION. VHOST is left out for kinds that live in none. After each apply the same commands, applied to another state, must give
 // the same snapshot.
 func TestScenarios(t *testing.T) {
 	golden.Scenarios(t, func(t *testing.T) func(string) string {
@@ -179,6 +179,12 @@ func (r *scenario) agree(p Plan) {
 func (r *scenario) parse(line string) object.Change {
 	verb, rest, _ := strings.Cut(line, " ")
 	var c object.Change
+	if before, revision, ok := strings.Cut(rest, " if="); ok {
+		rest, c.IfRevision = before, new(uint64)
+		if _, err := fmt.Sscan(revision, c.IfRevision); err != nil {
+			r.t.Fatal(err)
+		}
+	}
 	if before, how, ok := strings.Cut(rest, " adopt="); ok {
 		rest, c.Adopt = before, object.Adoption(how)
 	}

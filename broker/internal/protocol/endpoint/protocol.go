@@ -50,6 +50,8 @@ type Options struct {
 	Audit   *audit.Log // may be nil
 	// OnLeave is called when a client with a client id has ended its connection. It may be nil, and must not block.
 	OnLeave func(clientID, user string, peer netip.Addr)
+	// OnSecurityRequest runs the commands of dynamic security, and returns when they have ended. It is needed for mqtt.dynamicSecurity.
+	OnSecurityRequest func(Request)
 }
 
 // A FrontEnd is a protocol while the broker runs. It implements Serve and Counters, and embeds an *Endpoint for the other methods.

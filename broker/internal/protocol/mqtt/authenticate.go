@@ -264,8 +264,8 @@ func splitUser(name string) (vhost, user string, placed bool) {
 // credentials returns the credentials in CONNECT and the client's certificate.
 func (l *login) credentials(p *packet.Connect) auth.Credentials {
 	vhost, user, placed := splitUser(string(p.Username))
-	if placed && l.conn.endpoint.Hub.Config().Auth.UnknownUsers == config.UnknownUsersAnonymous {
-		if _, err := l.conn.endpoint.Hub.VirtualHost(vhost); err != nil { // any name will do, also a MAC address
+	if h := l.conn.endpoint.Hub; placed && (h.Config().Auth.UnknownUsers == config.UnknownUsersAnonymous || h.Authority().HasUser(string(p.Username))) {
+		if _, err := h.VirtualHost(vhost); err != nil { // the colon belongs to the name, as in a MAC address
 			vhost, user = defaultVirtualHost, string(p.Username)
 		}
 	}

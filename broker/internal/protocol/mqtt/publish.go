@@ -39,6 +39,9 @@ func (in *incoming) handlePublish(frame []byte) error {
 			return err
 		}
 	}
+	if in.isSecurityRequest(p) {
+		return in.handleSecurityRequest(*p, *m)
+	}
 	routed := 0
 	wait, topic, err := cutDelay(p.Topic)
 	if p.Topic = topic; err == nil {

@@ -250,7 +250,17 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 	if err := p.Decode(frame, sub.conn.version); err != nil {
 		return err
 	}
-	p.Filters = sub.renamedAll(p.Filters)
+	reasons := make([]packet.ReasonCode, len(p.Filters)) // [MQTT5-3.11.3-1]
+	asked := sub.renamedAll(p.Filters)
+	p.Filters = p.Filters[:0]
+	for i, f := range asked {
+		if err := sub.conn.Access.Unsubscribe(f); err != nil {
+			sub.conn.AuditRefusal(err)
+			reasons[i] = packet.NotAuthorized
+		} else {
+			p.Filters = append(p.Filters, f)
+		}
+	}
 	existed, err := sub.conn.session.Unsubscribe(context.Background(), p.Filters) // [MQTT-3.10.4-1], [MQTT-3.10.4-2]
 	if err != nil {
 		return fmt.Errorf("unsubscribe: %w", err)
@@ -265,13 +275,16 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 	ack := packet.Unsuback{PacketID: p.PacketID} // [MQTT-2.3.1-7]
 	if sub.conn.version == packet.V5 {
 		sub.conn.outgoing.leave(p.Filters)
-		for _, was := range existed {
-			reason := packet.NoSubscriptionExisted // [MQTT5-3.11.3-2]
-			if was {
-				reason = packet.Success
+		for i, reason := range reasons {
+			if reason == packet.NotAuthorized {
+				continue
 			}
-			ack.Reasons = append(ack.Reasons, reason) // [MQTT5-3.11.3-1]
+			if !existed[0] {
+				reasons[i] = packet.NoSubscriptionExisted // [MQTT5-3.11.3-2]
+			}
+			existed = existed[1:]
 		}
+		ack.Reasons = reasons
 	}
 	sub.conn.Out.Cork()
 	sub.conn.send(ack.Append) // [MQTT-3.10.4-4], [MQTT-3.10.4-5], [MQTT-3.10.4-6]

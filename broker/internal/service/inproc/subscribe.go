@@ -41,12 +41,13 @@ func (c *Client) Filter(text string) (Filter, error) {
 	return Filter{c, renamed}, nil
 }
 
-// readable returns a function that reports whether a subscriber gets a message. With mqtt.subscribe: filter, a user may subscribe to
-// more than it may read.
+// readable returns a function that reports whether a subscriber gets a message. A user may subscribe to more than it may read.
 func (f Filter) readable() func(*message.Message) bool {
 	access := f.client.access.Presuming()
 	all := access.Subscribe(f.text) == nil
-	return func(m *message.Message) bool { return all || access.Subscribe(m.Topic()) == nil }
+	return func(m *message.Message) bool {
+		return all || access.Subscribe(m.Topic()) == nil || access.Delivers(f.text, m.Topic())
+	}
 }
 
 // Retained returns the retained messages that a subscriber gets, in the order of their topics. Each loop reads them again. Large

@@ -1,0 +1,167 @@
+package dynsec
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// test/conformance/mqtt compares the commands and the rights with Mosquitto. These tests are about what Mosquitto does not have.
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// A broker has the user manager, who may send commands and has no tag.
+type broker struct {
+	*Service
+	t       testing.TB
+	manager *auth.Access
+}
+
+func start(t testing.TB) *broker {
+	c := config.Default()
+	c.MQTT.DynamicSecurity, c.Auth.Anonymous = true, "always"
+	h := must(hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)}))
+	t.Cleanup(func() { must(0, h.Close(context.Background())) })
+	b := &broker{Service: New(h, func(context.Context, audit.Actor, string, string) error { return nil }), t: t}
+	b.put("test", userKey("manager"), `{"password": "pw"}`)
+	b.put("test", roleKey("managers"), `{"users": ["manager"], "priority": 1, "topics": [{"filter": "$CONTROL/#", "publish": true}]}`)
+	b.manager = must(h.Authority().Authenticate(t.Context(), auth.Credentials{User: "manager", Password: "pw", VirtualHost: "/"}))
+	return b
+}
+
+func (b *broker) put(owner string, k object.Key, spec string) {
+	b.t.Helper()
+	change := object.Change{Object: object.Object{Key: k, Spec: []byte(spec)}}
+	if r := must(b.hub.Apply(b.t.Context(), owner, []object.Change{change}, hub.ApplyOptions{}))[0]; r.Reason != "" {
+		b.t.Fatal(r.Message)
+	}
+}
+
+// ask returns the response to some commands, and the memory that stays counted.
+func (b *broker) ask(commands string) (response string, leaked int64) {
+	account := b.hub.Budget().Open(budget.Objects, "test")
+	defer account.Close()
+	b.Serve(endpoint.Request{Access: b.manager, Account: account, Payload: []byte(`{"commands": [` + commands + `]}`), Respond: func(p []byte) { response = string(p) }})
+	return response, account.Used()
+}
+
+func (b *broker) expect(command, fields, want string) {
+	b.t.Helper()
+	got, leaked := b.ask(fmt.Sprintf(`{"command": %q, %s}`, command, fields))
+	if !strings.Contains(got, want) || want == "" && strings.Contains(got, "error") || leaked != 0 {
+		b.t.Errorf("%s %.200s: %.300s, want %q; %d bytes stay counted", command, fields, got, want, leaked)
+	}
+}
+
+func TestManagerStaysInItsVirtualHost(t *testing.T) {
+	b := start(t)
+	b.put("", userKey("root"), `{"tags": ["administrator"]}`)
+	b.put("", object.Key{Kind: object.KindVirtualHost, Name: "shop"}, `{}`)
+	b.put("", object.Key{Kind: object.KindRole, VirtualHost: "shop", Name: "tills"}, `{"users": ["till-*"], "read": ".*"}`)
+	b.expect("setClientPassword", `"username": "root", "password": "x"`, "needs the tag")
+	b.expect("addClientRole", `"username": "root", "rolename": "managers"`, "needs the tag")
+	b.expect("createClient", `"username": "till-1"`, "needs the tag")
+	b.expect("getRole", `"rolename": "tills"`, "Role not found")
+	b.expect("deleteRole", `"rolename": "managers"`, "belongs to")
+	b.expect("createClient", `"username": "anonymous"`, "reserved")
+	b.expect("createRole", `"rolename": "group:g"`, "reserved")
+}
+
+func TestAnonymousClientsBeginWithoutRights(t *testing.T) {
+	if _, err := start(t).hub.Authority().Authenticate(t.Context(), auth.Credentials{Anonymous: true, VirtualHost: "/"}); err == nil {
+		t.Error("an anonymous client is admitted before it has a group")
+	}
+}
+
+func TestRulesOfTheAdminAPIAreNotWeakened(t *testing.T) {
+	b := start(t)
+	b.put("", roleKey("r"), `{"read": ".*", "topics": [{"filter": "a", "publish": true, "subscribe": true, "deny": true}]}`)
+	b.expect("modifyRole", `"rolename": "r", "acls": [{"acltype": "subscribePattern", "topic": "a"}]`, "")
+	o, _ := b.hub.Catalog().Get(roleKey("r"))
+	if got := specOf[object.RoleSpec](o).Topics; !slices.Equal(got, []object.RoleRule{{Filter: "a", Subscribe: true, Deny: true}}) {
+		t.Errorf("the rules are %+v", got)
+	}
+	b.expect("removeRoleACL", `"rolename": "r", "acltype": "subscribePattern", "topic": "a"`, "would allow all topics")
+}
+
+func TestLimits(t *testing.T) {
+	b := start(t)
+	b.expect("createRole", `"rolename": "`+strings.Repeat("r", maxRequestBytes)+`"`, "send fewer commands")
+	b.expect("listRoles", strings.Repeat(`"a": 1}, {`, maxCommands), "commands, the maximum is")
+}
+
+func TestImportContinuesAndEnds(t *testing.T) {
+	const n = 3 * batchSize
+	text := `{"roles": [{"rolename": "r"}, {"rolename": "s"}], "clients": [{"username": "manager"}`
+	for i := range n {
+		text += fmt.Sprintf(`, {"username": "%d", "roles": [{"rolename": "r"}]}`, i)
+	}
+	b, objects := start(t), must(parse([]byte(text+"]}")))
+	for _, o := range objects[:4] { // an interrupted import has made them
+		b.put("", o.Key, string(o.Spec))
+	}
+	if kept := must(Import(t.Context(), b.hub, audit.Actor{}, objects)); !slices.Equal(kept, []string{"manager"}) {
+		t.Errorf("the import has left out %q", kept)
+	}
+	b.expect("deleteRole", `"rolename": "r"`, "")
+	b.expect("deleteClient", `"username": "0"`, "")
+	must(Import(t.Context(), b.hub, audit.Actor{}, objects))
+	b.expect("listClients", `"count": 0`, fmt.Sprintf(`"totalCount":%d}`, n))
+	b.expect("getClient", `"username": "99"`, `"roles":[]`)
+}
+
+const sampleFile = `{"clients": [{"username": "ann", "encoded_password": "$7$1000$c2FsdA==$c3Vt", "roles": [{"rolename": "r"}, {"rolename": "lost"}]}],
+"roles": [{"rolename": "r", "allowwildcardsubs": false, "acls": [{"acltype": "subscribePattern", "topic": "a", "priority": 1e1}]}]}`
+
+func TestFile(t *testing.T) {
+	clean := must(parse([]byte(sampleFile)))
+	for _, part := range []string{`"$mosquitto$7$1000$c2FsdA==$c3Vt"`, `"priority":10}],"noWildcards":true`, `[{"name":"r","priority":-1},{"name":"defaults:"}]`} {
+		if text := string(encode(clean)); !strings.Contains(text, part) {
+			t.Errorf("%s lacks %s", text, part)
+		}
+	}
+	if saved := must(parse([]byte("\ufeff" + strings.ReplaceAll(sampleFile, "\n", " // edited\r\n")))); !reflect.DeepEqual(saved, clean) {
+		t.Errorf("an edited file gives %s", encode(saved))
+	}
+	for _, test := range [][3]string{
+		{"subscribePattern", "subscribe", "roles[0]: Unknown acltype"},
+		{"1e1", `"high"`, "roles[0]: Invalid/missing priority"},
+		{`"ann"`, `"ann", "clientid": "*"`, "clients[0]: a client id"},
+		{`"ann"`, `"ann"}, {"username": "ann"`, "listed twice"},
+		{sampleFile, `{"users": []}`, "no file of dynamic security"},
+	} {
+		if _, err := parse([]byte(strings.Replace(sampleFile, test[0], test[1], 1))); err == nil || !strings.Contains(err.Error(), test[2]) {
+			t.Errorf("with %s: %v", test[1], err)
+		}
+	}
+}
+
+func FuzzCommands(f *testing.F) {
+	for name := range commands {
+		f.Add(`{"command": "` + name + `", "username": "u", "rolename": "r", "groupname": "g", "acltype": "subscribeLiteral", "topic": "#", "acls": [], "roles": []}`)
+	}
+	b := start(f)
+	f.Fuzz(func(t *testing.T, commands string) {
+		if response, leaked := b.ask(commands); !strings.HasPrefix(response, `{"responses":[`) || leaked != 0 {
+			t.Errorf("the response is %s, and %d bytes stay counted", response, leaked)
+		}
+	})
+}
