@@ -51,6 +51,9 @@ func Beyond(file []byte) ([]client.Skipped, error) {
 		if len(p.Topics) > 0 {
 			say(fmt.Sprintf("topic rules of %q in %q", p.User, p.VirtualHost), "the user may use every topic: write topic permissions there before clients connect")
 		}
+		if len(p.Roles) > 0 {
+			say(fmt.Sprintf("roles of %q in %q", p.User, p.VirtualHost), "they neither allow nor deny anything: the user has the rights of its permission")
+		}
 	}
 	for _, p := range r.Policies {
 		p.beyond(say)
@@ -123,6 +126,12 @@ func (q *queue) argumentsAmong(names []string) []string {
 
 // beyond reports the settings of a user that RabbitMQ does not import.
 func (u *user) beyond(say func(subject, format string, args ...any)) {
+	if u.Disabled {
+		say(fmt.Sprintf("disabled user %q", u.Name), "the user is enabled there: remove it and its permissions from the file")
+	}
+	if u.DisplayName != "" || u.Description != "" {
+		say(fmt.Sprintf("display name and description of user %q", u.Name), "they are not stored")
+	}
 	if u.OwnHash != "" {
 		say(fmt.Sprintf("password of user %q", u.Name), "its hash uses an unsupported algorithm: the user has no password until you set one")
 	}

@@ -62,12 +62,15 @@ type user struct {
 	Password  string `json:"password,omitempty"`
 	// The following fields are this broker's own; RabbitMQ ignores them. OwnHash is a hash of an algorithm that RabbitMQ
 	// does not have: in the field for its own hashes, RabbitMQ would refuse the file.
-	OwnHash   string             `json:"turnstone_password_hash,omitempty"`
-	Scram     []string           `json:"turnstone_scram,omitempty"`
-	ClientIDs []string           `json:"turnstone_client_ids,omitempty"`
-	OwnLimits *object.UserLimits `json:"turnstone_limits,omitempty"`
-	Tags      Tags               `json:"tags"`
-	Limits    Pairs              `json:"limits,omitzero"`
+	OwnHash     string             `json:"turnstone_password_hash,omitempty"`
+	Scram       []string           `json:"turnstone_scram,omitempty"`
+	ClientIDs   []string           `json:"turnstone_client_ids,omitempty"`
+	OwnLimits   *object.UserLimits `json:"turnstone_limits,omitempty"`
+	Disabled    bool               `json:"turnstone_disabled,omitempty"`
+	DisplayName string             `json:"turnstone_display_name,omitempty"`
+	Description string             `json:"turnstone_description,omitempty"`
+	Tags        Tags               `json:"tags"`
+	Limits      Pairs              `json:"limits,omitzero"`
 }
 
 type virtualHost struct {
@@ -114,8 +117,9 @@ type permission struct {
 	Configure   string `json:"configure"`
 	Write       string `json:"write"`
 	Read        string `json:"read"`
-	// Topics are this broker's own; RabbitMQ passes them over.
-	Topics []object.TopicRule `json:"turnstone_topics,omitempty"`
+	// Topics and Roles are this broker's own; RabbitMQ passes them over.
+	Topics []object.TopicRule      `json:"turnstone_topics,omitempty"`
+	Roles  []object.RoleAssignment `json:"turnstone_roles,omitempty"`
 }
 
 type topicPermission struct {

@@ -66,7 +66,9 @@ func (d *document) put(o object.Object, one bool) error {
 		}
 		return put(o, func(s object.PermissionSpec) {
 			if !s.NoAccess {
-				d.Permissions = append(d.Permissions, permission{User: o.Name, VirtualHost: in, Configure: s.Configure, Write: s.Write, Read: s.Read, Topics: s.Topics})
+				d.Permissions = append(d.Permissions, permission{
+					User: o.Name, VirtualHost: in, Configure: s.Configure, Write: s.Write, Read: s.Read, Topics: s.Topics, Roles: s.Roles,
+				})
 			}
 			for _, t := range s.TopicPermissions {
 				d.TopicPermissions = append(d.TopicPermissions, topicPermission{User: o.Name, VirtualHost: in, Exchange: t.Exchange, Write: t.Write, Read: t.Read})
@@ -165,6 +167,7 @@ func (d *document) putParameter(component, vhost, name string, value any) {
 
 func userOf(name string, s object.UserSpec) user {
 	u := user{Name: name, Tags: append(Tags{}, s.Tags...), Scram: s.Scram, ClientIDs: s.ClientIDs, Limits: Pairs{}}
+	u.Disabled, u.DisplayName, u.Description = s.Disabled, s.DisplayName, s.Description
 	u.Limits.set(maxConnections, s.Limits.MaxConnections, s.Limits.NoConnections)
 	if s.Limits != (object.UserLimits{MaxConnections: s.Limits.MaxConnections, NoConnections: s.Limits.NoConnections}) {
 		u.OwnLimits = &s.Limits

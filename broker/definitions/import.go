@@ -171,7 +171,7 @@ func (i *importer) permissions(d *document) {
 		at := fmt.Sprintf("permissions[%d] of %q in %q", n, p.User, p.VirtualHost)
 		spec := object.PermissionSpec{
 			Configure: i.expression(at+" configure", p.Configure, ""), Write: i.expression(at+" write", p.Write, ""), Read: i.expression(at+" read", p.Read, ""),
-			Topics: p.Topics, TopicPermissions: topics[keyOf(p.VirtualHost, p.User)],
+			Topics: p.Topics, Roles: p.Roles, TopicPermissions: topics[keyOf(p.VirtualHost, p.User)],
 		}
 		i.add(at, object.KindPermission, p.VirtualHost, p.User, spec)
 	}
@@ -278,6 +278,7 @@ const impersonator = "impersonator"
 
 func (i *importer) user(at string, u user) {
 	spec := object.UserSpec{Password: u.Password, ClientIDs: u.ClientIDs, PasswordHash: u.OwnHash, NoPassword: u.Password == "" && u.Hash == "" && u.OwnHash == ""}
+	spec.Disabled, spec.DisplayName, spec.Description = u.Disabled, u.DisplayName, u.Description
 	if spec.Tags = u.Tags; slices.Contains(u.Tags, impersonator) {
 		i.translate(at+" tag "+impersonator, "it is stored without effect: the user-id of a message must be the user's own")
 	}

@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -10,9 +11,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// Keep leaves present settings that only this broker has, and a file of RabbitMQ therefore cannot include: topic rules,
-// client ids, rates, events, and how topics become routing keys. Virtual hosts that the file creates have RabbitMQ's
-// mapping of topics, on which its bindings rely; so has the default one while unused reports that nothing is in it.
+// Keep leaves present settings that only this broker has, and a file of RabbitMQ therefore cannot include: topic rules, assigned roles,
+// whether a user is disabled, its texts and client ids, rates, events, and how topics become routing keys. Virtual hosts that the file creates
+// have RabbitMQ's mapping of topics, on which its bindings rely; so has the default one while unused reports that nothing is in it.
 //
 // A virtual host into which definitions go takes only their limits, if it is present.
 func (i *Imported) Keep(present []object.Object, unused func(vhost string) bool) {
@@ -45,11 +46,16 @@ func (i *Imported) Keep(present []object.Object, unused func(vhost string) bool)
 		case object.KindUser:
 			keep(o, p, func(spec, was *object.UserSpec) {
 				spec.ClientIDs = was.ClientIDs
+				spec.Disabled = spec.Disabled || was.Disabled
+				spec.DisplayName, spec.Description = cmp.Or(spec.DisplayName, was.DisplayName), cmp.Or(spec.Description, was.Description)
 				spec.Limits.Client, spec.Limits.User, spec.Limits.OnExcess = was.Limits.Client, was.Limits.User, was.Limits.OnExcess
 			})
 		case object.KindPermission:
 			keep(o, p, func(spec, was *object.PermissionSpec) {
 				spec.Topics = was.Topics
+				if spec.Roles == nil { // a file without a product may still have this broker's fields
+					spec.Roles = was.Roles
+				}
 				spec.TopicPermissions = withTopicPermissions(was.TopicPermissions, spec.TopicPermissions...) // RabbitMQ's import removes none
 			})
 		}

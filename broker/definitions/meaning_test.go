@@ -183,3 +183,29 @@ func TestLimitWithDecimalPoint(t *testing.T) {
 	_, got := load(t, catalog.New(), nil, `{"vhosts": [{"name": "v", "limits": {"max-connections": 5.0}}]}`, "")
 	wantParts(t, got, `"maxConnections":5`, "skipped 0.")
 }
+
+func TestDisabledUsersAndAssignedRolesStay(t *testing.T) {
+	const role = `{"users":[],"topics":[{"filter":"a","deny":true,"receive":true,"unsubscribe":true,"match":"covering","priority":2}],"noWildcards":true}`
+	const user, assigned = `"disabled":true,"displayName":"Pump","description":"Hall 2"`, `"roles":[{"name":"deaf","priority":3}]`
+	present := []object.Object{
+		{Key: object.Key{Kind: object.KindUser, Name: "pump"}, Spec: []byte("{" + user + "}")},
+		{Key: object.Key{Kind: object.KindPermission, VirtualHost: "/", Name: "pump"}, Spec: []byte("{" + assigned + "}")},
+		{Key: object.Key{Kind: object.KindRole, VirtualHost: "/", Name: "deaf"}, Spec: []byte(role)},
+	}
+	file, err := Export(present, "", "1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text := load(t, catalog.New(), nil, string(file), "")
+	wantParts(t, text, user, assigned)
+	wantParts(t, strings.Join(strings.Fields(text), ""), role)
+
+	_, text = load(t, catalog.New(), present, `{"users": [{"name": "pump"}], "permissions": [{"user": "pump", "vhost": "/", "read": ".*"}]}`, "")
+	wantParts(t, text, user, assigned)
+
+	beyond, err := Beyond(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, fmt.Sprint(beyond), `disabled user "pump"`, `roles of "pump"`)
+}
