@@ -82,7 +82,7 @@ func (u *userToAdd) add(ctx context.Context, c *client.Client, stdout io.Writer)
 	if u.administrator && !slices.Contains(spec.Tags, catalog.TagAdministrator) {
 		spec.Tags = append(spec.Tags, catalog.TagAdministrator)
 	}
-	changes, err := manage.UserChanges(u.name, spec, u.vhost, !found || u.grant)
+	changes, err := manage.UserChanges(ctx, c, u.name, spec, u.vhost, !found || u.grant)
 	if err != nil {
 		return err
 	}

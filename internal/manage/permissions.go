@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -15,7 +17,7 @@ import (
 type permission = entry[object.PermissionSpec]
 
 var permissionTable = layout[permission]{
-	columns: "VHOST USER=name CONFIGURE WRITE READ PUBLISH SUBSCRIBE", key: "USER",
+	columns: "VHOST USER=name CONFIGURE WRITE READ PUBLISH SUBSCRIBE ROLES", key: "USER",
 	row: func(p permission) []any {
 		var publish, subscribe []string
 		for _, rule := range p.Spec.Topics {
@@ -26,7 +28,7 @@ var permissionTable = layout[permission]{
 				subscribe = append(subscribe, rule.Filter)
 			}
 		}
-		return []any{p.VirtualHost, p.Name, p.Spec.Configure, p.Spec.Write, p.Spec.Read, publish, subscribe}
+		return []any{p.VirtualHost, p.Name, p.Spec.Configure, p.Spec.Write, p.Spec.Read, publish, subscribe, assignedNames(p.Spec.Roles)}
 	},
 }
 
@@ -52,17 +54,18 @@ func permissionsOf(ctx context.Context, c *call, q client.Query, yield func(perm
 
 func setPermission() verb {
 	var e edit
-	var publish, subscribe []string
+	var publish, subscribe, roles []string
 	var allTopics bool
 	return verb{
 		use: "set USER CONFIGURE WRITE READ", short: "Set the permission of a user in a virtual host", complete: []completer{userNames},
 		long: "CONFIGURE, WRITE and READ are regular expressions over the names of queues and exchanges; '' allows none.\n" +
-			"--publish and --subscribe replace the topic rules, which otherwise stay as they are.",
+			"--publish and --subscribe replace the topic rules, and --roles the assigned roles. Otherwise they stay as they are.",
 		example: "  turnstone permissions set app '^app\\.' '.*' '.*' --vhost shop\n  turnstone permissions set sensor '.*' '.*' '.*' --publish 'plant/%c/#'",
 		flags: func(set *pflag.FlagSet) {
 			set.StringArrayVar(&publish, "publish", nil, "allow publishing to the topics of `FILTER`; repeatable")
 			set.StringArrayVar(&subscribe, "subscribe", nil, "allow subscribing to the topics of `FILTER`; repeatable")
 			set.BoolVar(&allTopics, "all-topics", false, "remove the topic rules")
+			set.StringSliceVar(&roles, "roles", nil, "`LIST` of the roles to assign, each NAME or NAME=PRIORITY; '' assigns none")
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
@@ -75,6 +78,11 @@ func setPermission() verb {
 				return err
 			}
 			spec.Configure, spec.Write, spec.Read, spec.NoAccess = args[1], args[2], args[3], false
+			if c.given("roles") {
+				if spec.Roles, err = parseAssignments(roles); err != nil {
+					return err
+				}
+			}
 			if allTopics || hasRules {
 				spec.Topics = nil
 			}
@@ -87,6 +95,32 @@ func setPermission() verb {
 			return e.put(ctx, c, c.key(object.KindPermission, args[0]), spec)
 		},
 	}
+}
+
+// assignedNames returns assigned roles as --roles takes them, in the order of their evaluation.
+func assignedNames(roles []object.RoleAssignment) (names []string) {
+	for _, r := range slices.SortedFunc(slices.Values(roles), object.RoleAssignment.Compare) {
+		if r.Priority != 0 || strings.Contains(r.Name, "=") {
+			r.Name += "=" + strconv.Itoa(r.Priority)
+		}
+		names = append(names, r.Name)
+	}
+	return names
+}
+
+// parseAssignments is the inverse of assignedNames.
+func parseAssignments(names []string) (roles []object.RoleAssignment, err error) {
+	for _, name := range names {
+		r := object.RoleAssignment{Name: name}
+		if i := strings.LastIndexByte(name, '='); i >= 0 {
+			r.Name = name[:i]
+			if r.Priority, err = strconv.Atoi(name[i+1:]); err != nil {
+				return nil, Usagef("--roles: the priority in %q is not an integer", name)
+			}
+		}
+		roles = append(roles, r)
+	}
+	return roles, nil
 }
 
 func checkPermission() verb {

@@ -14,10 +14,10 @@ func roles() verb {
 	return rules[object.RoleSpec]{
 		kind: object.KindRole, noun: "role", plural: "roles", example: `pumps '{"users": ["pump-*"], "topics": [{"filter": "plant/%u/#", "publish": true}]}'`,
 		table: layout[entry[object.RoleSpec]]{
-			columns: "VHOST NAME USERS PRIORITY CONFIGURE WRITE READ TOPIC-RULES", key: "NAME",
+			columns: "VHOST NAME USERS PRIORITY CONFIGURE WRITE READ TOPIC-RULES ROLES", key: "NAME",
 			row: func(r entry[object.RoleSpec]) []any {
 				s := r.Spec
-				return []any{r.VirtualHost, r.Name, strings.Join(s.Users, ","), s.Priority, s.Configure, s.Write, s.Read, len(s.Topics)}
+				return []any{r.VirtualHost, r.Name, strings.Join(s.Users, ","), s.Priority, s.Configure, s.Write, s.Read, len(s.Topics), assignedNames(s.Roles)}
 			},
 		},
 	}.subject()

@@ -21,8 +21,8 @@ const (
 )
 
 var userTable = layout[entry[object.UserSpec]]{
-	columns: "NAME TAGS OWNER", key: "NAME",
-	row: func(u entry[object.UserSpec]) []any { return []any{u.Name, u.Spec.Tags, u.Owner} },
+	columns: "NAME TAGS OWNER DISABLED", key: "NAME",
+	row: func(u entry[object.UserSpec]) []any { return []any{u.Name, u.Spec.Tags, u.Owner, u.Spec.Disabled} },
 }
 
 func users() verb {
@@ -36,7 +36,8 @@ func users() verb {
 // LookupUser returns the spec of a user without its password, so that applying the spec keeps the password.
 func LookupUser(ctx context.Context, c *client.Client, name string) (_ object.UserSpec, found bool, err error) {
 	spec, found, err := Lookup[object.UserSpec](ctx, c, object.Key{Kind: object.KindUser, Name: name})
-	return object.UserSpec{Tags: spec.Tags, Limits: spec.Limits, ClientIDs: spec.ClientIDs}, found, err
+	spec.PasswordHash, spec.Scram, spec.Previous = "", nil, nil
+	return spec, found, err
 }
 
 // user is LookupUser for a user that must exist.
@@ -49,12 +50,17 @@ func (c *call) user(ctx context.Context, name string) (object.UserSpec, error) {
 }
 
 // UserChanges returns the change that creates or updates a user and, with grant, the change that gives the user a whole virtual host.
-func UserChanges(name string, spec object.UserSpec, vhost string, grant bool) ([]object.Change, error) {
+// The user keeps its assigned roles there.
+func UserChanges(ctx context.Context, c *client.Client, name string, spec object.UserSpec, vhost string, grant bool) ([]object.Change, error) {
 	user, err := object.New(object.KindUser, "", name, spec)
 	if err != nil || !grant {
 		return []object.Change{{Object: user}}, err
 	}
-	access, err := object.New(object.KindPermission, vhost, name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+	present, _, err := Lookup[object.PermissionSpec](ctx, c, object.Key{Kind: object.KindPermission, VirtualHost: vhost, Name: name})
+	if err != nil {
+		return nil, err
+	}
+	access, err := object.New(object.KindPermission, vhost, name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*", Roles: present.Roles})
 	return []object.Change{{Object: user}, {Object: access}}, err
 }
 
@@ -86,7 +92,8 @@ func showUser() verb {
 				return err
 			}
 			return cmp.Or(c.describe(map[string]any{"name": args[0], "spec": spec, "permissions": granted},
-				field{"Name", args[0]}, field{"Tags", spec.Tags}, field{"Client IDs", spec.ClientIDs},
+				field{"Name", args[0]}, field{"Display name", spec.DisplayName}, field{"Description", spec.Description},
+				field{"State", enabled(map[string]bool{"disabled": spec.Disabled})}, field{"Tags", spec.Tags}, field{"Client IDs", spec.ClientIDs},
 				field{"Connection limit", limitText(spec.Limits.MaxConnections, spec.Limits.NoConnections)},
 			), permissionTable.section(c.printer, "Permissions", granted))
 		},
@@ -159,7 +166,7 @@ func addUser() verb {
 			if spec.Password, err = password.read(c, args); err != nil {
 				return err
 			}
-			changes, err := UserChanges(args[0], spec, c.vhost(), grant)
+			changes, err := UserChanges(ctx, c.Client, args[0], spec, c.vhost(), grant)
 			if err != nil {
 				return err
 			}
@@ -213,17 +220,22 @@ func setUser() verb {
 	var e edit
 	var tags []string
 	var maxConnections int
+	var disabled bool
+	var displayName, description string
 	return verb{
-		use: "set USER", short: "Change the tags or the connection limit of a user", complete: []completer{userNames},
-		example: "  turnstone users set alice --tags monitoring,policymaker\n  turnstone users set alice --tags ''",
+		use: "set USER", short: "Change the settings of a user, or disable it", complete: []completer{userNames},
+		example: "  turnstone users set alice --tags monitoring,policymaker\n  turnstone users set alice --tags ''\n  turnstone users set alice --disabled",
 		flags: func(set *pflag.FlagSet) {
 			set.StringSliceVar(&tags, "tags", nil, tagsHelp)
 			set.IntVar(&maxConnections, "max-connections", -1, "allow `N` connections; -1 is unlimited")
+			set.BoolVar(&disabled, "disabled", false, "refuse the user's logins and close its connections; --disabled=false enables it")
+			set.StringVar(&displayName, "display-name", "", "`NAME` for people to read")
+			set.StringVar(&description, "description", "", "`TEXT` that describes the user")
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
-			if !c.given("tags") && !c.given("max-connections") {
-				return Usagef("nothing to change: give --tags or --max-connections")
+			if !slices.ContainsFunc([]string{"tags", "max-connections", "disabled", "display-name", "description"}, c.given) {
+				return Usagef("nothing to change: give --tags, --max-connections, --disabled, --display-name or --description")
 			}
 			spec, err := c.user(ctx, args[0])
 			if err != nil {
@@ -231,6 +243,15 @@ func setUser() verb {
 			}
 			if c.given("tags") {
 				spec.Tags = tags
+			}
+			if c.given("disabled") {
+				spec.Disabled = disabled
+			}
+			if c.given("display-name") {
+				spec.DisplayName = displayName
+			}
+			if c.given("description") {
+				spec.Description = description
 			}
 			if c.given("max-connections") {
 				spec.Limits.MaxConnections, spec.Limits.NoConnections = limit(maxConnections)
