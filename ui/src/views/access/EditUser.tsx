@@ -1,7 +1,7 @@
 import { createObject, saveObject, type Stored } from "../../api/objects";
 import { tags, type Tag } from "../../app/context";
 import { Action } from "../../components/Action";
-import { Flags } from "../../components/Badge";
+import { Badge, Flags } from "../../components/Badge";
 import { Owned } from "../../components/Consequences";
 import { CheckField, JsonField, NameField, TextField } from "../../components/fields";
 import { navigate } from "../../lib/route";
@@ -18,6 +18,10 @@ export function Tags({ user }: { user: Stored<"User"> }) {
   return <Flags of={Object.fromEntries((user.spec.tags ?? []).map((tag) => [tag, true]))} />;
 }
 
+export function State({ user }: { user: Stored<"User"> }) {
+  return user.spec.disabled ? <Badge tone="warn">disabled</Badge> : <span class="muted">enabled</span>;
+}
+
 /** EditUser changes a user, or creates one. */
 export function EditUser({ user }: { user?: Stored<"User"> }) {
   async function run(values: Values) {
@@ -29,6 +33,9 @@ export function EditUser({ user }: { user?: Stored<"User"> }) {
       ...(password && { password, noPassword: undefined }),
       tags: [...tags.filter((tag) => values.flag(tag)), ...otherTags],
       limits: values.object("limits"),
+      disabled: values.flag("disabled") || undefined,
+      displayName: values.name("displayName") || undefined,
+      description: values.name("description") || undefined,
     };
     await (user ? saveObject : createObject)({ kind: "User", name }, spec);
     navigate("user", { name });
@@ -63,6 +70,15 @@ export function EditUser({ user }: { user?: Stored<"User"> }) {
         ))}
       </fieldset>
       <JsonField label="Limits" name="limits" initial={user?.spec.limits} placeholder='{"maxConnections": 10}' />
+      <div class="row">
+        <NameField label="Display name" name="displayName" initial={user?.spec.displayName} />
+        <NameField label="Description" name="description" initial={user?.spec.description} />
+      </div>
+      <CheckField
+        label="Disabled: cannot log in, and loses its connections"
+        name="disabled"
+        initial={user?.spec.disabled}
+      />
     </Action>
   );
 }

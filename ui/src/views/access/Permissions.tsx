@@ -6,7 +6,7 @@ import { DeleteObject, Owned } from "../../components/Consequences";
 import { JsonField, NameField, VhostField } from "../../components/fields";
 import { Table } from "../../components/Table";
 import type { Values } from "../../lib/values";
-import { Patterns, TopicRules } from "./rules";
+import { AssignedRoles, Patterns, RolesField, TopicRules } from "./rules";
 
 type Permission = Stored<"Permission">;
 
@@ -26,6 +26,7 @@ export function Permissions({ user, permissions }: { user: string; permissions: 
             cell: (p) => (p.spec.noAccess ? <span class="muted">no access</span> : <Patterns {...p.spec} />),
           },
           { title: "Topic rules", secondary: true, cell: (p) => <TopicRules {...p.spec} /> },
+          { title: "Assigned roles", secondary: true, cell: (p) => <AssignedRoles {...p.spec} /> },
           editable && {
             title: "Actions",
             kind: "actions",
@@ -54,11 +55,12 @@ function EditPermission({ user, permission }: { user: string; permission?: Permi
     if (!permission && (await findObjects(key)).length > 0)
       throw new Error("The user has a permission in this virtual host already. Edit that one.");
     await saveObject(key, {
+      ...spec, // the broker drops noAccess when the permission allows something
       configure: values.name("configure"),
       write: values.name("write"),
       read: values.name("read"),
-      noAccess: spec.noAccess, // the broker drops it when the permission allows something
       topics: values.array("topics"),
+      roles: values.array("roles"),
       topicPermissions: values.array("topicPermissions"),
     });
     return "Saved the permission.";
@@ -91,6 +93,7 @@ function EditPermission({ user, permission }: { user: string; permission?: Permi
         initial={spec.topicPermissions}
         placeholder='[{"exchange": "amq.topic", "write": "^plant", "read": ".*"}]'
       />
+      <RolesField roles={spec.roles} />
     </Action>
   );
 }

@@ -4,12 +4,12 @@ import { Action } from "../../components/Action";
 import { Card } from "../../components/Card";
 import { useVhostColumn } from "../../components/columns";
 import { DeleteObject, Owned } from "../../components/Consequences";
-import { JsonField, NameField, NumberField, VhostField } from "../../components/fields";
+import { CheckField, JsonField, NameField, NumberField, VhostField } from "../../components/fields";
 import { Heading } from "../../components/Heading";
 import { List } from "../../components/List";
-import { Code } from "../../components/Text";
+import { Code, Text } from "../../components/Text";
 import type { Values } from "../../lib/values";
-import { Patterns, TopicRules } from "./rules";
+import { AssignedRoles, Patterns, RolesField, TopicRules } from "./rules";
 
 type Role = Stored<"Role">;
 
@@ -17,7 +17,10 @@ export function Roles() {
   const editable = useApp().has("administrator");
   return (
     <>
-      <Heading title="Roles" note="A role gives its rights to all users whose names match.">
+      <Heading
+        title="Roles"
+        note="A role gives its rights to all users whose names match, and to the users it is assigned to."
+      >
         {editable && <EditRole />}
       </Heading>
       <Card>
@@ -27,11 +30,25 @@ export function Roles() {
           identify={(r) => [r.vhost, r.name]}
           empty="There are no roles."
           columns={[
-            { title: "Name", sort: "name", cell: (r) => r.name },
+            {
+              title: "Name",
+              sort: "name",
+              cell: (r) => (
+                <>
+                  <Text value={r.name} />
+                  {r.spec.displayName && (
+                    <div class="muted">
+                      <Text value={r.spec.displayName} />
+                    </div>
+                  )}
+                </>
+              ),
+            },
             useVhostColumn(),
             { title: "Users", cell: (r) => <Code value={r.spec.users.join(", ")} /> },
             { title: "Queues and exchanges", secondary: true, cell: (r) => <Patterns {...r.spec} /> },
             { title: "Topic rules", secondary: true, cell: (r) => <TopicRules {...r.spec} /> },
+            { title: "Assigned roles", secondary: true, cell: (r) => <AssignedRoles {...r.spec} /> },
             { title: "Priority", kind: "number", secondary: true, cell: (r) => r.spec.priority ?? 0 },
             editable && {
               title: "Actions",
@@ -57,12 +74,17 @@ function EditRole({ role }: { role?: Role }) {
     await (role ? saveObject : createObject)(
       { kind: "Role", vhost: role?.vhost ?? values.text("vhost"), name },
       {
+        ...role?.spec,
         users: values.array<string>("users") ?? [],
         priority: values.number("priority"),
         configure: values.name("configure"),
         write: values.name("write"),
         read: values.name("read"),
         topics: values.array("topics"),
+        roles: values.array("roles"),
+        noWildcards: values.flag("noWildcards") || undefined,
+        displayName: values.name("displayName") || undefined,
+        description: values.name("description") || undefined,
       },
     );
     return `Saved role “${name}”.`;
@@ -87,7 +109,7 @@ function EditRole({ role }: { role?: Role }) {
         name="users"
         initial={role?.spec.users}
         placeholder='["pump-*"]'
-        hint="A JSON array of names, in which * stands for any text. A role that only login sources grant needs none."
+        hint="A JSON array of names, in which * stands for any text. A role that is only assigned, or granted by login sources, needs none."
       />
       <p class="muted">Regular expressions for the names of queues and exchanges. An empty one allows nothing.</p>
       <div class="row">
@@ -102,7 +124,13 @@ function EditRole({ role }: { role?: Role }) {
         placeholder='[{"filter": "plant/%u/#", "publish": true, "subscribe": true}]'
         hint="The first rule that matches a topic decides. Add deny to forbid it."
       />
+      <CheckField label="Deny subscriptions with wildcards" name="noWildcards" initial={role?.spec.noWildcards} />
       <NumberField label="Priority" name="priority" initial={role?.spec.priority ?? 0} />
+      <RolesField roles={role?.spec.roles} />
+      <div class="row">
+        <NameField label="Display name" name="displayName" initial={role?.spec.displayName} />
+        <NameField label="Description" name="description" initial={role?.spec.description} />
+      </div>
     </Action>
   );
 }

@@ -8,7 +8,7 @@ import { Loaded } from "../../components/Loaded";
 import { usePoll } from "../../lib/poll";
 import { navigate } from "../../lib/route";
 import { Question } from "./AccessCheck";
-import { EditUser, Tags } from "./EditUser";
+import { EditUser, State, Tags } from "./EditUser";
 import { Permissions } from "./Permissions";
 
 export function User() {
@@ -43,6 +43,9 @@ export function User() {
             <Card title="Settings">
               <Facts
                 of={{
+                  "Display name": user.spec.displayName,
+                  Description: user.spec.description,
+                  State: <State user={user} />,
                   Tags: <Tags user={user} />,
                   Limits: <Pairs of={user.spec.limits} />,
                   "Client IDs": user.spec.clientIds?.join(", "),

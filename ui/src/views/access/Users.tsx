@@ -5,7 +5,7 @@ import { Heading } from "../../components/Heading";
 import { List } from "../../components/List";
 import { None, Text } from "../../components/Text";
 import { href } from "../../lib/route";
-import { EditUser, Tags } from "./EditUser";
+import { EditUser, State, Tags } from "./EditUser";
 
 export function Users() {
   return (
@@ -31,6 +31,7 @@ export function Users() {
             },
             { title: "Tags", cell: (user) => <Tags user={user} /> },
             { title: "Owner", sort: "owner", secondary: true, cell: (user) => user.owner ?? <None /> },
+            { title: "State", cell: (user) => <State user={user} /> },
           ]}
         />
       </Card>
