@@ -119,6 +119,9 @@ type MQTTConfiguration struct {
 	// ServerMoved permanently redirects all clients, connected and new, to serverReference.
 	// +optional
 	ServerMoved bool `json:"serverMoved,omitempty"`
+	// DynamicSecurity lets MQTT clients manage users and roles with the commands of Mosquitto's dynamic security.
+	// +optional
+	DynamicSecurity bool `json:"dynamicSecurity,omitempty"`
 }
 
 // AMQPConfiguration is proposed to AMQP clients when they connect.

@@ -57,6 +57,13 @@ type PermissionSpec struct {
 	// +listMapKey=exchange
 	// +optional
 	TopicPermissions []TopicPermission `json:"topicPermissions,omitempty"`
+	// Roles are roles that the user has beside the roles whose patterns match its name.
+	// In the virtual host "/", a restricted namespace may set them only if it may have administrators.
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=map
+	// +listMapKey=name
+	// +optional
+	Roles []RoleAssignment `json:"roles,omitempty"`
 	// DeletionPolicy is the action in the broker when this object is deleted.
 	// +kubebuilder:default=Delete
 	// +kubebuilder:validation:Enum=Retain;Delete

@@ -8,7 +8,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="self.brokerRef == oldSelf.brokerRef",message="brokerRef cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="self.vhost == oldSelf.vhost",message="vhost cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="(has(self.name) ? [self.name] : []) == (has(oldSelf.name) ? [oldSelf.name] : [])",message="name cannot be changed: delete and recreate the object"
-// +kubebuilder:validation:XValidation:rule="has(self.topics) && size(self.topics) > 0 || has(self.configure) || has(self.write) || has(self.read)",message="the role allows nothing: set topics, configure, write or read"
+// +kubebuilder:validation:XValidation:rule="has(self.topics) && size(self.topics) > 0 || has(self.configure) || has(self.write) || has(self.read) || has(self.roles) && size(self.roles) > 0 || !(has(self.users) && size(self.users) > 0 || has(self.serviceAccounts) && size(self.serviceAccounts) > 0)",message="the role allows nothing: set topics, configure, write or read"
 type RoleSpec struct {
 	// BrokerRef names the broker.
 	BrokerRef  BrokerReference `json:"brokerRef"`
@@ -27,7 +27,7 @@ type RoleSpec struct {
 	// +optional
 	Name string `json:"name,omitempty"`
 	// Users are the names in the broker of the users that have the role; * stands for any text, so that sensor-* is every user whose
-	// name begins so. A role that only the grants of login sources give needs none.
+	// name begins so. A role that only Permissions, other Roles or the grants of login sources give needs none.
 	// +optional
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MinLength=1
@@ -62,6 +62,26 @@ type RoleSpec struct {
 	// +listType=atomic
 	// +optional
 	Topics []RoleRule `json:"topics,omitempty"`
+	// NoWildcards denies every subscription with a wildcard that no earlier role has allowed.
+	// +optional
+	NoWildcards bool `json:"noWildcards,omitempty"`
+	// Roles are further roles that the users of this role have. A role with nothing else is a group.
+	// In the virtual host "/", a restricted namespace may set them only if it may have administrators.
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=map
+	// +listMapKey=name
+	// +optional
+	Roles []RoleAssignment `json:"roles,omitempty"`
+	// DisplayName is a name for people to read.
+	// +kubebuilder:validation:MaxLength=1024
+	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 1024",message="displayName must be at most 1024 bytes of UTF-8"
+	// +optional
+	DisplayName string `json:"displayName,omitempty"`
+	// Description of the role, for people.
+	// +kubebuilder:validation:MaxLength=4096
+	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 4096",message="description must be at most 4096 bytes of UTF-8"
+	// +optional
+	Description string `json:"description,omitempty"`
 	// DeletionPolicy is the action in the broker when this object is deleted.
 	// +kubebuilder:default=Delete
 	// +kubebuilder:validation:Enum=Retain;Delete
@@ -83,7 +103,8 @@ type ServiceAccountReference struct {
 }
 
 // RoleRule allows topics, or denies them.
-// +kubebuilder:validation:XValidation:rule="(has(self.publish) && self.publish) || (has(self.subscribe) && self.subscribe)",message="a topic rule must have an action: set publish or subscribe"
+// +kubebuilder:validation:XValidation:rule="(has(self.publish) && self.publish) || (has(self.subscribe) && self.subscribe) || (has(self.receive) && self.receive) || (has(self.unsubscribe) && self.unsubscribe)",message="a topic rule must have an action: set publish, subscribe, receive or unsubscribe"
+// +kubebuilder:validation:XValidation:rule="!has(self.match) || self.match != 'exact' || !(has(self.publish) && self.publish || has(self.receive) && self.receive)",message="match exact is only for subscribe and unsubscribe"
 type RoleRule struct {
 	// Filter is an MQTT topic filter. %u stands for the user's name, %c for the MQTT client id, and {certificate.common-name} for that
 	// name in the client's certificate; likewise organization, organizational-unit, serial-number, dns-name, email and uri.
@@ -98,6 +119,32 @@ type RoleRule struct {
 	// Deny forbids the topics instead of allowing them.
 	// +optional
 	Deny bool `json:"deny,omitempty"`
+	// Receive concerns a subscription's messages, which are delivered unless a rule denies them.
+	// +optional
+	Receive bool `json:"receive,omitempty"`
+	// Unsubscribe concerns the end of a subscription, which is allowed unless a rule denies it.
+	// +optional
+	Unsubscribe bool `json:"unsubscribe,omitempty"`
+	// Match is how the filter is compared. Unset, a rule allows the subscriptions that it covers, and denies the subscriptions that it
+	// overlaps. With exact, it matches only the subscription with the same text, and comes before the role's other rules. With covering, it
+	// denies only the subscriptions that it covers, and its wildcards also match topics that begin with $.
+	// +kubebuilder:validation:Enum=exact;covering
+	// +optional
+	Match string `json:"match,omitempty"`
+	// Priority moves the rule ahead of the role's rules with a lower priority.
+	// +optional
+	Priority int64 `json:"priority,omitempty"`
+}
+
+// RoleAssignment names a role in the same virtual host. It has no effect while there is no such role.
+type RoleAssignment struct {
+	// Name of the role in the broker.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Name string `json:"name"`
+	// Priority orders assigned roles whose own priorities are equal: the highest comes first, then the smaller name.
+	// +optional
+	Priority int64 `json:"priority,omitempty"`
 }
 
 // RoleStatus is the observed state of a Role.

@@ -75,7 +75,8 @@ var _ = DescribeTable("an object that breaks a rule is refused with the rule's s
 	Entry(nil, "Binding", "nosource", "{brokerRef: {name: b}, destination: q}", "spec.source: Required value"),
 	Entry(nil, "Role", "nothing", "{brokerRef: {name: b}, users: ['*']}", "the role allows nothing: set topics, configure, write or read"),
 	Entry(nil, "Role", "nameless", "{brokerRef: {name: b}, users: [''], read: a}", "should be at least 1 chars long"),
-	Entry(nil, "Role", "mute", "{brokerRef: {name: b}, users: ['*'], topics: [{filter: a, deny: true}]}", "a topic rule must have an action: set publish or subscribe"),
+	Entry(nil, "Role", "mute", "{brokerRef: {name: b}, users: ['*'], topics: [{filter: a, deny: true}]}", "a topic rule must have an action: set publish, subscribe, receive or unsubscribe"),
+	Entry(nil, "Role", "exact", "{brokerRef: {name: b}, topics: [{filter: a, publish: true, match: exact}]}", "match exact is only for subscribe and unsubscribe"),
 	Entry(nil, "TopicPolicy", "nothing", "{brokerRef: {name: b}}", "filter, queues or autoSubscribe must be set: the policy would cover nothing"),
 	Entry(nil, "TopicPolicy", "nofilter", "{brokerRef: {name: b}, queues: {pattern: a}, maxQoS: 1}", "publishers, subscribers, rewrite and the limits of messages need a filter to select the topics"),
 	Entry(nil, "TopicPolicy", "norename", "{brokerRef: {name: b}, filter: a/#, rewrite: {to: b}}", "a rewrite must rename something: set publish or subscribe"),
@@ -232,6 +233,8 @@ var _ = Describe("defaults", func() {
 	It("leave room for filters and patterns that are right", func(ctx SpecContext) {
 		for i, o := range []*unstructured.Unstructured{
 			object("Permission", "right", `{brokerRef: {name: b}, user: a, read: '^(a|b)[[:alpha:]]\d{2}$', topics: [{filter: '#', publish: true}, {filter: '+', publish: true}, {filter: '/+/a//%u/%c-x/#', subscribe: true}, {filter: '$SYS/#', subscribe: true}]}`),
+			object("Role", "empty", `{brokerRef: {name: b}}`),
+			object("Role", "group", `{brokerRef: {name: b}, users: [a], roles: [{name: empty, priority: -1}]}`),
 			object("Role", "right", `{brokerRef: {name: b}, users: ['dev-*'], topics: [{filter: '{certificate.common-name}/%c/#', publish: true, deny: true}]}`),
 			object("TopicPolicy", "right", `{brokerRef: {name: b}, filter: 'a/+/#', maxQoS: 1, autoSubscribe: [{filter: '$share/g/a/+'}, {filter: '$exclusive/a'}, {filter: '$queue/work'}, {filter: '+/%c'}]}`),
 			object("Queue", "right", `{brokerRef: {name: b, namespace: other}, ownershipPolicy: Shared, adopt: true}`),

@@ -69,6 +69,19 @@ type UserSpec struct {
 	// Limits of the user's connections and of their traffic.
 	// +optional
 	Limits *UserLimits `json:"limits,omitempty"`
+	// Disabled refuses the user's logins and ends its connections. Its MQTT sessions stay.
+	// +optional
+	Disabled bool `json:"disabled,omitempty"`
+	// DisplayName is a name for people to read.
+	// +kubebuilder:validation:MaxLength=1024
+	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 1024",message="displayName must be at most 1024 bytes of UTF-8"
+	// +optional
+	DisplayName string `json:"displayName,omitempty"`
+	// Description of the user, for people.
+	// +kubebuilder:validation:MaxLength=4096
+	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 4096",message="description must be at most 4096 bytes of UTF-8"
+	// +optional
+	Description string `json:"description,omitempty"`
 	// DeletionPolicy is the action in the broker when this object is deleted: DeleteIfUnused waits until the user has no
 	// connections.
 	// +kubebuilder:default=Delete

@@ -114,6 +114,23 @@ spec:
                 - Delete
                 - DeleteIfUnused
                 type: string
+              description:
+                description: Description of the user, for people.
+                maxLength: 4096
+                type: string
+                x-kubernetes-validations:
+                - message: description must be at most 4096 bytes of UTF-8
+                  rule: size(bytes(self)) <= 4096
+              disabled:
+                description: Disabled refuses the user's logins and ends its connections. Its MQTT sessions stay.
+                type: boolean
+              displayName:
+                description: DisplayName is a name for people to read.
+                maxLength: 1024
+                type: string
+                x-kubernetes-validations:
+                - message: displayName must be at most 1024 bytes of UTF-8
+                  rule: size(bytes(self)) <= 1024
               driftPolicy:
                 default: Correct
                 description: 'DriftPolicy is the reaction to a change or deletion made directly in the broker: Correct reverts it, Report only sets the condition Drifted with the differences, Ignore does nothing.'

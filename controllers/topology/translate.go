@@ -55,6 +55,7 @@ func virtualHost(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 func user(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1alpha1.User).Spec
 	spec := object.UserSpec{Tags: slices.Sorted(slices.Values(s.Tags)), ClientIDs: slices.Sorted(slices.Values(s.ClientIDs))}
+	spec.Disabled, spec.DisplayName, spec.Description = s.Disabled, s.DisplayName, s.Description
 	if l := s.Limits; l != nil {
 		spec.Limits = object.UserLimits{
 			MaxConnections: int(l.MaxConnections), NoConnections: l.NoConnections, Client: rateOf(l.Client), User: rateOf(l.User), OnExcess: object.OnExcess(l.OnExcess),
@@ -83,7 +84,7 @@ func permission(o v1alpha1.Topology, sc *scope) (object.Object, error) {
 		}
 		name = u.NameInBroker()
 	}
-	spec := object.PermissionSpec{Configure: p.Spec.Configure, Write: p.Spec.Write, Read: p.Spec.Read}
+	spec := object.PermissionSpec{Configure: p.Spec.Configure, Write: p.Spec.Write, Read: p.Spec.Read, Roles: assignments(p.Spec.Roles)}
 	for _, r := range p.Spec.Topics {
 		spec.Topics = append(spec.Topics, object.TopicRule{Filter: r.Filter, Publish: r.Publish, Subscribe: r.Subscribe})
 	}

@@ -167,10 +167,11 @@ func builtIn(o object.Object) bool {
 		s, err := object.Decode[object.VirtualHostSpec](o)
 		return err == nil && o.Name == "/" && o.Owner == "" && s.Description == "" && s.MaxConnections == 0 && s.MaxQueues == 0 && len(s.Events) == 0 && s.DefaultQueueType == "" && s.TopicMapping == ""
 	case object.KindUser:
-		return firstUser(o.Name)
+		s, err := object.Decode[object.UserSpec](o)
+		return err == nil && firstUser(o.Name) && !s.Disabled
 	case object.KindPermission:
 		s, err := object.Decode[object.PermissionSpec](o)
-		return err == nil && firstUser(o.Name) && o.VirtualHost == "/" && s.Configure == ".*" && s.Write == ".*" && s.Read == ".*" && len(s.Topics) == 0
+		return err == nil && firstUser(o.Name) && o.VirtualHost == "/" && s.Configure == ".*" && s.Write == ".*" && s.Read == ".*" && len(s.Topics)+len(s.Roles) == 0
 	}
 	return false
 }

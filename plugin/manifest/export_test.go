@@ -46,13 +46,17 @@ func sample(t *testing.T) []object.Object {
 		make2(t, object.KindUser, "", "app", object.UserSpec{PasswordHash: "$argon2id$x", Tags: []string{"monitoring"}, ClientIDs: []string{"%u", "plant-*"}, Limits: object.UserLimits{
 			MaxConnections: 7, NoConnections: true, Client: object.Rate{MessagesPerSecond: 10, ConnectsPerSecond: -1}, User: object.Rate{BytesPerSecond: 1 << 20}, OnExcess: object.Drop,
 		}}),
-		make2(t, object.KindUser, "", "___", object.UserSpec{}),
+		make2(t, object.KindUser, "", "___", object.UserSpec{Disabled: true, DisplayName: "Pump", Description: "Hall 2"}),
 		make2(t, object.KindPermission, "/", "admin", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}),
 		make2(t, object.KindPermission, "/", "app", object.PermissionSpec{Read: "^a", Topics: []object.TopicRule{{Filter: "a/%u/#", Publish: true}}, TopicPermissions: []object.TopicPermission{{Exchange: "events", Write: "^a", Read: "^b"}}}),
-		make2(t, object.KindPermission, "Tenant A", "app", object.PermissionSpec{Configure: "^$", Write: ".*"}),
+		make2(t, object.KindPermission, "Tenant A", "app", object.PermissionSpec{Configure: "^$", Write: ".*", Roles: []object.RoleAssignment{{Name: "b", Priority: -1}, {Name: "a"}}}),
 		make2(t, object.KindRole, "/", "devices", object.RoleSpec{
 			Users: []string{"dev-*"}, Priority: 2, Configure: "^dev", Write: "^dev", Read: "^dev",
 			Topics: []object.RoleRule{{Filter: "dev/%u/secret", Publish: true, Subscribe: true, Deny: true}, {Filter: "dev/%u/#", Publish: true}},
+		}),
+		make2(t, object.KindRole, "/", "group:pumps", object.RoleSpec{
+			Users: []string{}, NoWildcards: true, Roles: []object.RoleAssignment{{Name: "devices", Priority: 4}}, DisplayName: "Pumps", Description: "All halls",
+			Topics: []object.RoleRule{{Filter: "dev/#", Receive: true, Unsubscribe: true, Deny: true, Match: object.MatchCovering, Priority: 5}},
 		}),
 		make2(t, object.KindTopicPolicy, "/", "plant", object.TopicPolicySpec{
 			Priority: 3, Filter: "plant/#", Publishers: []string{"app"}, Subscribers: []string{"app"}, MaxQoS: &qos, RetainAllowed: &no, MessageExpirySeconds: 60,

@@ -58,6 +58,7 @@ func virtualHost(_ object.Object, s object.VirtualHostSpec) (v1alpha1.Topology, 
 
 func user(_ object.Object, s object.UserSpec) (v1alpha1.Topology, error) {
 	out := &v1alpha1.User{Spec: v1alpha1.UserSpec{Tags: s.Tags, ClientIDs: s.ClientIDs}}
+	out.Spec.Disabled, out.Spec.DisplayName, out.Spec.Description = s.Disabled, s.DisplayName, s.Description
 	if s.Limits == (object.UserLimits{}) {
 		return out, nil
 	}
@@ -109,6 +110,7 @@ func permission(o object.Object, s object.PermissionSpec) (v1alpha1.Topology, er
 		return nil, fmt.Errorf("user %q has only topic permissions there, and a Permission would let it connect", o.Name)
 	}
 	out := &v1alpha1.Permission{Spec: v1alpha1.PermissionSpec{VHost: o.VirtualHost, User: o.Name, Configure: s.Configure, Write: s.Write, Read: s.Read}}
+	out.Spec.Roles = assignments(s.Roles)
 	for _, t := range s.Topics {
 		out.Spec.Topics = append(out.Spec.Topics, v1alpha1.TopicRule{Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe})
 	}
@@ -121,11 +123,22 @@ func permission(o object.Object, s object.PermissionSpec) (v1alpha1.Topology, er
 func role(o object.Object, s object.RoleSpec) (v1alpha1.Topology, error) {
 	out := &v1alpha1.Role{Spec: v1alpha1.RoleSpec{
 		VHost: o.VirtualHost, Users: s.Users, Priority: int32(s.Priority), Configure: s.Configure, Write: s.Write, Read: s.Read,
+		NoWildcards: s.NoWildcards, Roles: assignments(s.Roles), DisplayName: s.DisplayName, Description: s.Description,
 	}}
 	for _, t := range s.Topics {
-		out.Spec.Topics = append(out.Spec.Topics, v1alpha1.RoleRule{Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe, Deny: t.Deny})
+		out.Spec.Topics = append(out.Spec.Topics, v1alpha1.RoleRule{
+			Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe, Deny: t.Deny,
+			Receive: t.Receive, Unsubscribe: t.Unsubscribe, Match: string(t.Match), Priority: int64(t.Priority),
+		})
 	}
 	return out, nil
+}
+
+func assignments(roles []object.RoleAssignment) (out []v1alpha1.RoleAssignment) {
+	for _, r := range roles {
+		out = append(out, v1alpha1.RoleAssignment{Name: r.Name, Priority: int64(r.Priority)})
+	}
+	return out
 }
 
 func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1alpha1.Topology, error) {

@@ -160,6 +160,32 @@ spec:
                 x-kubernetes-validations:
                 - message: read must be a regular expression in RE2 syntax
                   rule: '''''.matches(self) ? true : true'
+              roles:
+                description: |-
+                  Roles are roles that the user has beside the roles whose patterns match its name.
+                  In the virtual host "/", a restricted namespace may set them only if it may have administrators.
+                items:
+                  description: RoleAssignment names a role in the same virtual host.
+                    It has no effect while there is no such role.
+                  properties:
+                    name:
+                      description: Name of the role in the broker.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    priority:
+                      description: 'Priority orders assigned roles whose own priorities
+                        are equal: the highest comes first, then the smaller name.'
+                      format: int64
+                      type: integer
+                  required:
+                  - name
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               topicPermissions:
                 description: TopicPermissions restrict single topic exchanges beside
                   that, as those of RabbitMQ do.

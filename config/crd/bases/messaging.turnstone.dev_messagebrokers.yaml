@@ -1003,6 +1003,9 @@ spec:
                   mqtt:
                     description: MQTT holds the MQTT settings.
                     properties:
+                      dynamicSecurity:
+                        description: DynamicSecurity lets MQTT clients manage users and roles with the commands of Mosquitto's dynamic security.
+                        type: boolean
                       exchange:
                         description: Exchange is the topic exchange through which MQTT publishes and subscribes. Changing it restarts the pod.
                         maxLength: 255

@@ -132,6 +132,20 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              description:
+                description: Description of the role, for people.
+                maxLength: 4096
+                type: string
+                x-kubernetes-validations:
+                - message: description must be at most 4096 bytes of UTF-8
+                  rule: size(bytes(self)) <= 4096
+              displayName:
+                description: DisplayName is a name for people to read.
+                maxLength: 1024
+                type: string
+                x-kubernetes-validations:
+                - message: displayName must be at most 1024 bytes of UTF-8
+                  rule: size(bytes(self)) <= 1024
               driftPolicy:
                 default: Correct
                 description: |-
@@ -150,6 +164,10 @@ spec:
                 x-kubernetes-validations:
                 - message: name must be at most 255 bytes of UTF-8 without NUL
                   rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+              noWildcards:
+                description: NoWildcards denies every subscription with a wildcard
+                  that no earlier role has allowed.
+                type: boolean
               ownershipPolicy:
                 default: Exclusive
                 description: |-
@@ -173,6 +191,32 @@ spec:
                 x-kubernetes-validations:
                 - message: read must be a regular expression in RE2 syntax
                   rule: '''''.matches(self) ? true : true'
+              roles:
+                description: |-
+                  Roles are further roles that the users of this role have. A role with nothing else is a group.
+                  In the virtual host "/", a restricted namespace may set them only if it may have administrators.
+                items:
+                  description: RoleAssignment names a role in the same virtual host.
+                    It has no effect while there is no such role.
+                  properties:
+                    name:
+                      description: Name of the role in the broker.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    priority:
+                      description: 'Priority orders assigned roles whose own priorities
+                        are equal: the highest comes first, then the smaller name.'
+                      format: int64
+                      type: integer
+                  required:
+                  - name
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               serviceAccounts:
                 description: ServiceAccounts have the role, with or without a User.
                   Their pods log in with their tokens.
@@ -217,24 +261,51 @@ spec:
                           level, # the whole last one, and NUL is invalid'
                         rule: "self.matches('^(#|([^/+#]*|[+])(/([^/+#]*|[+]))*(/#)?)$')
                           && !self.contains('\0')"
+                    match:
+                      description: |-
+                        Match is how the filter is compared. Unset, a rule allows the subscriptions that it covers, and denies the subscriptions that it
+                        overlaps. With exact, it matches only the subscription with the same text, and comes before the role's other rules. With covering, it
+                        denies only the subscriptions that it covers, and its wildcards also match topics that begin with $.
+                      enum:
+                      - exact
+                      - covering
+                      type: string
+                    priority:
+                      description: Priority moves the rule ahead of the role's rules
+                        with a lower priority.
+                      format: int64
+                      type: integer
                     publish:
                       type: boolean
+                    receive:
+                      description: Receive concerns a subscription's messages, which
+                        are delivered unless a rule denies them.
+                      type: boolean
                     subscribe:
+                      type: boolean
+                    unsubscribe:
+                      description: Unsubscribe concerns the end of a subscription,
+                        which is allowed unless a rule denies it.
                       type: boolean
                   required:
                   - filter
                   type: object
                   x-kubernetes-validations:
-                  - message: 'a topic rule must have an action: set publish or subscribe'
+                  - message: 'a topic rule must have an action: set publish, subscribe,
+                      receive or unsubscribe'
                     rule: (has(self.publish) && self.publish) || (has(self.subscribe)
-                      && self.subscribe)
+                      && self.subscribe) || (has(self.receive) && self.receive) ||
+                      (has(self.unsubscribe) && self.unsubscribe)
+                  - message: match exact is only for subscribe and unsubscribe
+                    rule: '!has(self.match) || self.match != ''exact'' || !(has(self.publish)
+                      && self.publish || has(self.receive) && self.receive)'
                 maxItems: 256
                 type: array
                 x-kubernetes-list-type: atomic
               users:
                 description: |-
                   Users are the names in the broker of the users that have the role; * stands for any text, so that sensor-* is every user whose
-                  name begins so. A role that only the grants of login sources give needs none.
+                  name begins so. A role that only Permissions, other Roles or the grants of login sources give needs none.
                 items:
                   maxLength: 255
                   minLength: 1
@@ -272,7 +343,9 @@ spec:
                 : [])'
             - message: 'the role allows nothing: set topics, configure, write or read'
               rule: has(self.topics) && size(self.topics) > 0 || has(self.configure)
-                || has(self.write) || has(self.read)
+                || has(self.write) || has(self.read) || has(self.roles) && size(self.roles)
+                > 0 || !(has(self.users) && size(self.users) > 0 || has(self.serviceAccounts)
+                && size(self.serviceAccounts) > 0)
           status:
             default:
               observedGeneration: -1

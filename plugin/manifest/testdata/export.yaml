@@ -27,6 +27,9 @@ metadata:
 spec:
   brokerRef:
     name: broker
+  description: Hall 2
+  disabled: true
+  displayName: Pump
   name: ___
 ---
 apiVersion: messaging.turnstone.dev/v1alpha1
@@ -78,6 +81,10 @@ spec:
   brokerRef:
     name: broker
   configure: ^$
+  roles:
+  - name: b
+    priority: -1
+  - name: a
   userRef:
     name: app
   vhost: Tenant A
@@ -104,6 +111,29 @@ spec:
   - dev-*
   vhost: /
   write: ^dev
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Role
+metadata:
+  name: group-pumps
+spec:
+  brokerRef:
+    name: broker
+  description: All halls
+  displayName: Pumps
+  name: group:pumps
+  noWildcards: true
+  roles:
+  - name: devices
+    priority: 4
+  topics:
+  - deny: true
+    filter: dev/#
+    match: covering
+    priority: 5
+    receive: true
+    unsubscribe: true
+  vhost: /
 ---
 apiVersion: messaging.turnstone.dev/v1alpha1
 kind: TopicPolicy
