@@ -88,7 +88,26 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 	if vhost := hostOf(o); !v.covers(vhost) {
 		return fmt.Sprintf("virtual host %q is not among those that this namespace may use (%s): %s", vhost, strings.ReplaceAll(v.hosts, separator, ", "), remedy)
 	}
+	if !v.administrators && hostOf(o) == object.DefaultVirtualHost && mayGrantControl(o) {
+		return fmt.Sprintf(`in virtual host "/", assigned roles and rules for %s can give the right to manage users, which is for namespaces with administrators: %s`, controlLevel, remedy)
+	}
 	return ""
+}
+
+// controlLevel is the first level of the topics of dynamic security. Only a role's rule that names it allows the commands.
+const controlLevel = "$CONTROL"
+
+// mayGrantControl reports whether an object allows publishing below controlLevel, or assigns roles, any of which might.
+func mayGrantControl(o v1alpha1.Topology) bool {
+	switch o := o.(type) {
+	case *v1alpha1.Permission:
+		return len(o.Spec.Roles) > 0
+	case *v1alpha1.Role:
+		return len(o.Spec.Roles) > 0 || slices.ContainsFunc(o.Spec.Topics, func(r v1alpha1.RoleRule) bool {
+			return r.Publish && !r.Deny && strings.HasPrefix(r.Filter, controlLevel+"/")
+		})
+	}
+	return false
 }
 
 // hostOf returns the virtual host that an object represents or is in; a User has none.
