@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/mosquitto"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitmq"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
@@ -63,8 +64,10 @@ func (m *mosquittoImport) run(path string) error {
 	if err != nil {
 		return manage.Usage(err)
 	}
-	if m.apply {
-		imported.Objects, imported.Config.MQTT.DynamicSecurityFile = append(imported.Objects, imported.Dynamic...), ""
+	if m.apply && len(imported.Dynamic) > 0 {
+		if err := m.broker.call(func(ctx context.Context, c *client.Client) error { return addDynamic(ctx, c, imported) }); err != nil {
+			return err
+		}
 	}
 	users, err := definitions.Export(imported.Objects, "", m.version)
 	if err != nil {
@@ -87,6 +90,32 @@ func (m *mosquittoImport) run(path string) error {
 		}
 	}
 	return errors.Join(m.configure(imported.Config), m.show(report, len(imported.Objects)+len(imported.Dynamic)))
+}
+
+// addDynamic adds the objects of dynamic security to the objects for a running broker. It spares the broker's users with tags: the file
+// often has a client with the name of the administrator.
+func addDynamic(ctx context.Context, c *client.Client, imported *mosquitto.Imported) error {
+	type user struct {
+		Name string
+		Spec object.UserSpec
+	}
+	tagged := make(map[string]bool)
+	err := client.Each(ctx, c, "objects", client.Query{Kind: object.KindUser}, func(u user) error {
+		tagged[u.Name] = len(u.Spec.Tags) > 0
+		return nil
+	})
+	for _, o := range imported.Dynamic {
+		switch {
+		case o.Kind == object.KindRole || !tagged[o.Name]:
+			imported.Objects = append(imported.Objects, o)
+		case o.Kind == object.KindUser:
+			imported.Skipped = append(imported.Skipped, client.Skipped{
+				What: fmt.Sprintf("client %q", o.Name), Why: "the broker has a user of that name with a tag: use that user, or rename the client in the file",
+			})
+		}
+	}
+	imported.Config.MQTT.DynamicSecurityFile = ""
+	return err
 }
 
 // configure writes the configuration, or shows it.

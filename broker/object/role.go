@@ -118,7 +118,7 @@ func (s *RoleSpec) Check() error {
 	if len(s.Topics) > maxRoleRules {
 		return fmt.Errorf("topics: %d rules are more than %d", len(s.Topics), maxRoleRules)
 	}
-	if s.Configure == "" && s.Write == "" && s.Read == "" && len(s.Topics)+len(s.Roles) == 0 && len(s.Users) > 0 {
+	if s.Configure == "" && s.Write == "" && s.Read == "" && len(s.Topics)+len(s.Roles) == 0 && !s.NoWildcards && len(s.Users) > 0 {
 		return errors.New("topics: the role allows nothing: set topics, configure, write or read")
 	}
 	for i, r := range s.Topics {

@@ -139,7 +139,7 @@ func (p *provisioner) loadDynamicSecurity(ctx context.Context) error {
 		for _, user := range kept {
 			s.logger.Warn("client was not imported: a user of its name exists", "file", name, "user", user)
 		}
-		s.logger.Info("dynamic security was imported; later changes of the file have no effect", "file", name)
+		s.logger.Info("dynamic security was imported, and will not be imported again", "file", name)
 		return nil
 	})
 }

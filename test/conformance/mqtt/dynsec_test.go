@@ -282,6 +282,17 @@ func TestDynamicSecurityInOperation(t *testing.T) {
 		args = append([]string{"-h", host, "-p", port, "-u", "admin", "-P", "secret", "dynsec"}, args...)
 		return string(process.Must(exec.CommandContext(p.Soon(), "mosquitto_ctrl", args...).CombinedOutput()))
 	}
+	turnstone := func(args ...string) string {
+		out, _ := process.Command(append(args, "--url", "http://"+p.Address("http"), "--user", "root:secret")...).CombinedOutput()
+		t.Logf("%s", out)
+		return string(out)
+	}
+	peer.manager().mustCommand(`createClient "username": "root"`)
+	expect(turnstone("import", "mosquitto", configuration, "--apply", "--folder", t.TempDir()), `"root"`)
+	expect(s.as("root").publish("t", "x"), "PUBACK accepts")
+
+	ctrl("setDefaultACLAccess", "unsubscribe", "deny")
+	expect(s.manager().command("getDefaultACLAccess"), `"unsubscribe","allow":false`)
 	expect(ctrl("getClient", "own"), "wide (priority: 9)")
 	expect(ctrl("setClientPassword", "root", "stolen"), "needs the tag administrator")
 
@@ -299,7 +310,7 @@ func TestDynamicSecurityInOperation(t *testing.T) {
 	expect(own.next(), "a/b=kept")
 	ctrl("setClientPassword", "own", "other")
 	expect(own.next(), "DISCONNECT 0x98")
-	ctrl("disableClient", "plain")
+	s.manager().mustCommand(`disableClient "username": "plain"`, `enableClient "username": "plain"`)
 	expect(plain.next(), "DISCONNECT")
 
 	// Until its connection ends, a deleted client gets no denied message from any node.
@@ -312,7 +323,7 @@ func TestDynamicSecurityInOperation(t *testing.T) {
 	for _, o := range doomed {
 		expect(o.subscribe("a/+", 0)+o.next(), "a/b=kept")
 	}
-	ctrl("deleteClient", "gone")
+	turnstone("users", "delete", "gone")
 	for _, f := range feeders {
 		f.publish("a/secret", "x")
 	}

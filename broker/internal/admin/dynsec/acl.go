@@ -45,6 +45,7 @@ type acl struct {
 	ACLType, Topic field[string]
 	Priority       field[float64]
 	Allow          field[bool]
+	Access         field[string] // mosquitto_ctrl 2.0.11 sends "allow" or "deny" here for the default access
 }
 
 func (a acl) rule() (object.RoleRule, error) {

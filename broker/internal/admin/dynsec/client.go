@@ -106,6 +106,7 @@ func deleteClient(e *edit, a *arguments) error {
 	if users, _ := e.hub.Catalog().Users(); users == 1 {
 		return errors.New("a broker without users admits guest as an administrator: create another client first")
 	}
+	e.outdatedLogins = a.Username.value
 	e.delete(userKey(a.Username.value))
 	return nil
 }
@@ -115,6 +116,7 @@ func enableClient(e *edit, a *arguments) error {
 }
 
 func disableClient(e *edit, a *arguments) error {
+	e.outdatedLogins = a.Username.value
 	return e.changeClient(a, func(u *object.UserSpec) error { u.Disabled = true; return nil })
 }
 

@@ -34,6 +34,9 @@ func setDefaultAccess(e *edit, a *arguments) error {
 	}
 	return e.changeRole(defaultsRole, func(defaults *object.RoleSpec) error {
 		for _, entry := range a.ACLs.value {
+			if word := entry.Access.value; !entry.Allow.set {
+				entry.Allow = field[bool]{value: word == "allow", set: word == "allow" || word == "deny"}
+			}
 			t, err := findType(defaultTypes, entry.ACLType)
 			if err = cmp.Or(err, entry.Allow.required("allow")); err != nil {
 				return err

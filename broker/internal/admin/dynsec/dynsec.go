@@ -181,7 +181,7 @@ func (c *call) admit(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-const credentialsChanged = "the password or the client id of the user has changed"
+const credentialsChanged = "the login of the user has changed"
 
 // endLogins disconnects a user, unless the name is empty. The caller gets its response first.
 func (c *call) endLogins(ctx context.Context, user string) error {

@@ -142,9 +142,9 @@ func TestFile(t *testing.T) {
 		t.Errorf("an edited file gives %s", encode(saved))
 	}
 	for _, test := range [][3]string{
-		{"subscribePattern", "subscribe", "roles[0]: Unknown acltype"},
-		{"1e1", `"high"`, "roles[0]: Invalid/missing priority"},
-		{`"ann"`, `"ann", "clientid": "*"`, "clients[0]: a client id"},
+		{"subscribePattern", "subscribe", `roles[0] "r": Unknown acltype`},
+		{"1e1", `"high"`, "Invalid/missing priority"},
+		{`"ann"`, `"ann", "clientid": "*"`, `clients[0] "ann": a client id`},
 		{`"ann"`, `"ann"}, {"username": "ann"`, "listed twice"},
 		{sampleFile, `{"users": []}`, "no file of dynamic security"},
 	} {

@@ -94,10 +94,13 @@ func (c *converter) convert(f *file) error {
 	return cmp.Or(c.user(anonymousUser, object.UserSpec{}, anonymous), each("clients", f.Clients, c.client))
 }
 
-func each[T any](list string, entries []T, convert func(*T) error) error {
+// name returns the name of an entry of the file.
+func (n names) name() string { return cmp.Or(n.Username.value, n.Rolename.value, n.Groupname.value) }
+
+func each[T interface{ name() string }](list string, entries []T, convert func(*T) error) error {
 	for i := range entries {
 		if err := convert(&entries[i]); err != nil {
-			return fmt.Errorf("%s[%d]: %w", list, i, err)
+			return fmt.Errorf("%s[%d] %.100q: %w", list, i, entries[i].name(), err)
 		}
 	}
 	return nil
