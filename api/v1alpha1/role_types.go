@@ -78,8 +78,8 @@ type RoleSpec struct {
 	// +optional
 	DisplayName string `json:"displayName,omitempty"`
 	// Description of the role, for people.
-	// +kubebuilder:validation:MaxLength=4096
-	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 4096",message="description must be at most 4096 bytes of UTF-8"
+	// +kubebuilder:validation:MaxLength=1024
+	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 1024",message="description must be at most 1024 bytes of UTF-8"
 	// +optional
 	Description string `json:"description,omitempty"`
 	// DeletionPolicy is the action in the broker when this object is deleted.
@@ -105,6 +105,7 @@ type ServiceAccountReference struct {
 // RoleRule allows topics, or denies them.
 // +kubebuilder:validation:XValidation:rule="(has(self.publish) && self.publish) || (has(self.subscribe) && self.subscribe) || (has(self.receive) && self.receive) || (has(self.unsubscribe) && self.unsubscribe)",message="a topic rule must have an action: set publish, subscribe, receive or unsubscribe"
 // +kubebuilder:validation:XValidation:rule="!has(self.match) || self.match != 'exact' || !(has(self.publish) && self.publish || has(self.receive) && self.receive)",message="match exact is only for subscribe and unsubscribe"
+// +kubebuilder:validation:XValidation:rule="!has(self.receive) || !self.receive || !self.filter.contains('{certificate.')",message="a rule for receive cannot name an attribute of the certificate: write %u or %c"
 type RoleRule struct {
 	// Filter is an MQTT topic filter. %u stands for the user's name, %c for the MQTT client id, and {certificate.common-name} for that
 	// name in the client's certificate; likewise organization, organizational-unit, serial-number, dns-name, email and uri.

@@ -78,8 +78,8 @@ type UserSpec struct {
 	// +optional
 	DisplayName string `json:"displayName,omitempty"`
 	// Description of the user, for people.
-	// +kubebuilder:validation:MaxLength=4096
-	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 4096",message="description must be at most 4096 bytes of UTF-8"
+	// +kubebuilder:validation:MaxLength=1024
+	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 1024",message="description must be at most 1024 bytes of UTF-8"
 	// +optional
 	Description string `json:"description,omitempty"`
 	// DeletionPolicy is the action in the broker when this object is deleted: DeleteIfUnused waits until the user has no

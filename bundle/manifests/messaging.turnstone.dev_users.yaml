@@ -116,11 +116,11 @@ spec:
                 type: string
               description:
                 description: Description of the user, for people.
-                maxLength: 4096
+                maxLength: 1024
                 type: string
                 x-kubernetes-validations:
-                - message: description must be at most 4096 bytes of UTF-8
-                  rule: size(bytes(self)) <= 4096
+                - message: description must be at most 1024 bytes of UTF-8
+                  rule: size(bytes(self)) <= 1024
               disabled:
                 description: Disabled refuses the user's logins and ends its connections. Its MQTT sessions stay.
                 type: boolean

@@ -134,11 +134,11 @@ spec:
                 type: string
               description:
                 description: Description of the role, for people.
-                maxLength: 4096
+                maxLength: 1024
                 type: string
                 x-kubernetes-validations:
-                - message: description must be at most 4096 bytes of UTF-8
-                  rule: size(bytes(self)) <= 4096
+                - message: description must be at most 1024 bytes of UTF-8
+                  rule: size(bytes(self)) <= 1024
               displayName:
                 description: DisplayName is a name for people to read.
                 maxLength: 1024
@@ -299,6 +299,9 @@ spec:
                   - message: match exact is only for subscribe and unsubscribe
                     rule: '!has(self.match) || self.match != ''exact'' || !(has(self.publish)
                       && self.publish || has(self.receive) && self.receive)'
+                  - message: 'a rule for receive cannot name an attribute of the certificate:
+                      write %u or %c'
+                    rule: '!has(self.receive) || !self.receive || !self.filter.contains(''{certificate.'')'
                 maxItems: 256
                 type: array
                 x-kubernetes-list-type: atomic
