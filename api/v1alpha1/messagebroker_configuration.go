@@ -42,6 +42,15 @@ type Configuration struct {
 	// ProxyProtocol lists which load balancers and proxies pass client addresses by the PROXY protocol. Changing it restarts the pod.
 	// +optional
 	ProxyProtocol *ProxyProtocol `json:"proxyProtocol,omitempty"`
+	// Audit configures the audit log. Changing it restarts the pod.
+	// +optional
+	Audit *Audit `json:"audit,omitempty"`
+	// Flapping bans MQTT clients that reconnect too often.
+	// +optional
+	Flapping *Flapping `json:"flapping,omitempty"`
+	// PageLogin lets the web page log in at an identity provider.
+	// +optional
+	PageLogin *PageLogin `json:"pageLogin,omitempty"`
 	// MQTT holds the MQTT settings.
 	// +optional
 	MQTT *MQTTConfiguration `json:"mqtt,omitempty"`
@@ -70,6 +79,33 @@ type ProxyProtocol struct {
 	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",message="must be a network such as 10.0.0.0/8 or fd00::/8"
 	// +listType=set
 	TrustedNetworks []string `json:"trustedNetworks"`
+}
+
+// Audit configures the audit log.
+type Audit struct {
+	// Stdout writes the records to the pod's log.
+	Stdout bool `json:"stdout,omitempty"`
+	// Categories to record; unset, all.
+	// +kubebuilder:validation:items:Enum=logins;refusals;changes
+	Categories []string `json:"categories,omitempty"`
+	// UnknownNames records unknown user names, which may be passwords.
+	UnknownNames bool `json:"unknownNames,omitempty"`
+}
+
+// Flapping configures the automatic bans of MQTT clients.
+type Flapping struct {
+	// MaxDisconnects of a client in a window.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1000000
+	MaxDisconnects int `json:"maxDisconnects"`
+	// WindowSeconds of counting; unset, 60.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=86400
+	WindowSeconds int `json:"windowSeconds,omitempty"`
+	// BanSeconds that a ban lasts; unset, 300.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2592000
+	BanSeconds int `json:"banSeconds,omitempty"`
 }
 
 // MQTTConfiguration holds the MQTT settings.

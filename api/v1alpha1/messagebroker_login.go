@@ -203,6 +203,22 @@ type ClientTLS struct {
 	ServerName string `json:"serverName,omitempty"`
 }
 
+// PageLogin is the web page's client at an identity provider.
+type PageLogin struct {
+	// Source names a login source of the kind token.
+	Source string `json:"source"`
+	// ClientID at the source's issuer.
+	ClientID string `json:"clientID"`
+	// ClientSecretRef has a confidential client's secret.
+	ClientSecretRef *SecretKeyReference `json:"clientSecretRef,omitempty"`
+	// Scopes to ask for; unset, openid.
+	Scopes []string `json:"scopes,omitempty"`
+	// Audience to ask for.
+	Audience string `json:"audience,omitempty"`
+	// IDToken uses the ID token, not the access token.
+	IDToken bool `json:"idToken,omitempty"`
+}
+
 // SecretKeyReference names a key of a Secret in the namespace.
 type SecretKeyReference struct {
 	Name string `json:"name"`

@@ -757,6 +757,25 @@ spec:
                   anonymous:
                     description: Anonymous admits clients without a name.
                     type: boolean
+                  audit:
+                    description: Audit configures the audit log. Changing it restarts the pod.
+                    properties:
+                      categories:
+                        description: Categories to record; unset, all.
+                        items:
+                          enum:
+                          - logins
+                          - refusals
+                          - changes
+                          type: string
+                        type: array
+                      stdout:
+                        description: Stdout writes the records to the pod's log.
+                        type: boolean
+                      unknownNames:
+                        description: UnknownNames records unknown user names, which may be passwords.
+                        type: boolean
+                    type: object
                   defaultPasswords:
                     description: DefaultPasswords, such as guest/guest, are accepted from loopback addresses only, or always.
                     enum:
@@ -779,6 +798,35 @@ spec:
                     - interval
                     - none
                     type: string
+                  flapping:
+                    description: Flapping bans MQTT clients that reconnect too often.
+                    properties:
+                      banSeconds:
+                        description: BanSeconds that a ban lasts; unset, 300.
+                        maximum: 2592000
+                        minimum: 0
+                        pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at most 2592000s
+                          rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''2592000s''))'
+                      maxDisconnects:
+                        description: MaxDisconnects of a client in a window.
+                        maximum: 1000000
+                        minimum: 1
+                        type: integer
+                      windowSeconds:
+                        description: WindowSeconds of counting; unset, 60.
+                        maximum: 86400
+                        minimum: 0
+                        pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at most 86400s
+                          rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''86400s''))'
+                    required:
+                    - maxDisconnects
+                    type: object
                   limits:
                     description: Limits bound the resources that clients can use.
                     properties:
@@ -1070,6 +1118,41 @@ spec:
                     x-kubernetes-validations:
                     - message: serverMoved needs serverReference
                       rule: '!has(self.serverMoved) || !self.serverMoved || has(self.serverReference)'
+                  pageLogin:
+                    description: PageLogin lets the web page log in at an identity provider.
+                    properties:
+                      audience:
+                        description: Audience to ask for.
+                        type: string
+                      clientID:
+                        description: ClientID at the source's issuer.
+                        type: string
+                      clientSecretRef:
+                        description: ClientSecretRef has a confidential client's secret.
+                        properties:
+                          key:
+                            type: string
+                          name:
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      idToken:
+                        description: IDToken uses the ID token, not the access token.
+                        type: boolean
+                      scopes:
+                        description: Scopes to ask for; unset, openid.
+                        items:
+                          type: string
+                        type: array
+                      source:
+                        description: Source names a login source of the kind token.
+                        type: string
+                    required:
+                    - clientID
+                    - source
+                    type: object
                   proxyProtocol:
                     description: ProxyProtocol lists which load balancers and proxies pass client addresses by the PROXY protocol. Changing it restarts the pod.
                     properties:

@@ -62,5 +62,5 @@ func (s *scope) readIssuer(ctx context.Context, before *corev1.ConfigMap) {
 	}
 	s.issuer = resource.IssuerIn(before)
 	s.noteLogin(&trouble{condition.IssuerUnavailable, fmt.Sprintf("cannot read the keys of service accounts from the API server: %v; "+
-		"the operator needs the ClusterRole system:service-account-issuer-discovery", err), false, pollInterval}, s.issuer.Keys != "")
+		"the operator needs the ClusterRole system:service-account-issuer-discovery", err), false, pollInterval}, s.issuer.Keys != "", admitsNoClient)
 }

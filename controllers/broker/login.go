@@ -44,8 +44,12 @@ func loginFiles(ctx context.Context, s *scope) (wait, error) {
 			}
 			no = &trouble{condition.SecretUnusable, err.Error(), true, pollInterval}
 		}
-		no.message = fmt.Sprintf("login source %q, %s: %s", f.Source, f.Field, no.message)
-		s.noteLogin(no, f.Keep(wanted, former))
+		field, loss := f.Field, "the web page cannot log in at the identity provider"
+		if f.Source != "" {
+			field, loss = fmt.Sprintf("login source %q, %s", f.Source, f.Field), admitsNoClient
+		}
+		no.message = field + ": " + no.message
+		s.noteLogin(no, f.Keep(wanted, former), loss)
 	}
 	if len(files) > 0 && s.notes[condition.LoginSourcesReady] == nil && slices.ContainsFunc(s.pods, lacksLoginFiles) {
 		s.note(condition.LoginSourcesReady, metav1.ConditionFalse, condition.Restart, "login sources with Secrets work when the pods have restarted with their volume")
@@ -54,12 +58,14 @@ func loginFiles(ctx context.Context, s *scope) (wait, error) {
 	return wait{}, s.apply(ctx, wanted)
 }
 
-// noteLogin reports a problem of a login source. The broker stays Ready if the source still works.
-func (s *scope) noteLogin(no *trouble, works bool) {
+const admitsNoClient = "the source admits no client"
+
+// noteLogin reports a problem of a login source. The broker stays Ready if the source still works; otherwise loss says what fails.
+func (s *scope) noteLogin(no *trouble, works bool, loss string) {
 	if works {
 		no.message += "; until then, the former content stays in use"
 	} else {
-		no.message += "; until then, the source admits no client"
+		no.message += "; until then, " + loss
 		s.hold(no)
 	}
 	if s.notes[condition.LoginSourcesReady] == nil || s.held == no {
@@ -113,6 +119,9 @@ func refreshLoginFiles(ctx context.Context, s *scope) (wait, error) {
 func loginFilesOf(c config.Config) (names []string) {
 	for _, source := range c.Auth.Sources {
 		names = append(names, source.Files()...)
+	}
+	if name := c.Auth.PageLogin.ClientSecretFile; name != "" {
+		names = append(names, name)
 	}
 	return names
 }

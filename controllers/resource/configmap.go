@@ -159,7 +159,15 @@ func choose(c *config.Config, u *v1alpha1.Configuration) error {
 	if err := overlay(&c.Limits, u.Limits); err != nil {
 		return fmt.Errorf("configuration.limits: %w", err)
 	}
-	return nil
+	if err := overlay(&c.Audit, u.Audit); err != nil {
+		return fmt.Errorf("configuration.audit: %w", err)
+	}
+	if err := overlay(&c.Auth.Flapping, u.Flapping); err != nil {
+		return fmt.Errorf("configuration.flapping: %w", err)
+	}
+	var files loginFiles
+	c.Auth.PageLogin, files = convertPageLogin(u)
+	return files.checkNames()
 }
 
 // overlay sets the fields of to that are set in from; the two have the same JSON names, which a test compares.

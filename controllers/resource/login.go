@@ -41,10 +41,8 @@ func LoginSources(b *v1alpha1.MessageBroker, issuer Issuer) (chain []config.Logi
 // loginSource converts one entry of the spec. An error begins with the entry's field.
 func loginSource(b *v1alpha1.MessageBroker, given v1alpha1.LoginSource, issuer Issuer) ([]config.LoginSource, error) {
 	s, files := convertSource(given)
-	for _, f := range files {
-		if err := f.checkNames(); err != nil {
-			return nil, err
-		}
+	if err := files.checkNames(); err != nil {
+		return nil, err
 	}
 	for _, name := range s.Listeners {
 		if !slices.ContainsFunc(portsOf(b), func(p port) bool { return p.name == name }) {
@@ -94,6 +92,17 @@ func convertSource(given v1alpha1.LoginSource) (s config.LoginSource, files logi
 		}
 	}
 	return s, files
+}
+
+// convertPageLogin returns the web page's login with a file in place of its Secret, and that file.
+func convertPageLogin(u *v1alpha1.Configuration) (p config.PageLogin, files loginFiles) {
+	if u == nil || u.PageLogin == nil {
+		return p, nil
+	}
+	given := u.PageLogin
+	p = config.PageLogin{Source: given.Source, ClientID: given.ClientID, Scopes: slices.Clone(given.Scopes), Audience: given.Audience, IDToken: given.IDToken}
+	p.ClientSecretFile = files.add("configuration.pageLogin.clientSecretRef", given.ClientSecretRef, checkLine)
+	return p, files
 }
 
 // asksServer reports whether the broker connects to a server for a source.

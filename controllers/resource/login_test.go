@@ -2,7 +2,9 @@ package resource
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )
@@ -56,6 +59,36 @@ configuration: {additional: {audit: {stdout: true}, auth: {flapping: {maxDisconn
 	}
 	if c, err := Config(b, sources...); err != nil || c.Auth.PageLogin.ClientID != "page" || !c.Audit.Stdout || c.Auth.Flapping.MaxDisconnects != 9 {
 		t.Errorf("got %+v and %+v: %v", c.Auth, c.Audit, err)
+	}
+}
+
+// Equal configurations mean that moving keys from additional to their fields restarts no pod.
+func TestLoginFieldsEqualTheirKeys(t *testing.T) {
+	const (
+		audit = "audit: {stdout: true, categories: [refusals], unknownNames: true}"
+		auth  = "flapping: {maxDisconnects: 9, windowSeconds: 30, banSeconds: 1d}, pageLogin: {source: company, clientID: a, scopes: [openid], audience: b, idToken: true"
+	)
+	fields, keys := broker(), broker()
+	if err := errors.Join(
+		yaml.Unmarshal([]byte("{"+audit+", "+auth+", clientSecretRef: {name: page, key: secret}}}"), &fields.Spec.Configuration),
+		yaml.Unmarshal([]byte("additional: {"+audit+", auth: {"+auth+", clientSecretFile: "+loginDir+"/page_secret}}}"), &keys.Spec.Configuration),
+	); err != nil {
+		t.Fatal(err)
+	}
+	source := config.LoginSource{Name: "company", Token: &config.TokenSource{Issuer: "https://login.example", Audiences: []string{"a"}}}
+	want, err := Config(keys, source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Config(fields, source); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v: %v", got, want, err)
+	}
+	if files := LoginFiles(fields); len(files) != 1 || files[0].Secret != "page" || len(LoginFiles(keys)) > 0 {
+		t.Errorf("the fields need the files %v, and the keys %v", files, LoginFiles(keys))
+	}
+	fields.Spec.Configuration.PageLogin.ClientSecretRef.Key = "../password"
+	if _, err := Config(fields, source); err == nil || !strings.Contains(err.Error(), "pageLogin.clientSecretRef") {
+		t.Errorf("a key with a path: %v", err)
 	}
 }
 

@@ -54,13 +54,13 @@ func MountsLoginFiles(p *corev1.PodSpec) bool {
 
 // A LoginFile is what one field of a login source reads from a Secret: one key, or a certificate with its private key.
 type LoginFile struct {
-	Source, Field string
+	Source, Field string // Source is empty for the web page's login
 	Secret        string
 	keys          []string
 	check         func(content []byte) error // of all keys, joined
 }
 
-// LoginFiles returns the files of all login sources.
+// LoginFiles returns the files of all login sources, and of the web page's login.
 func LoginFiles(b *v1alpha1.MessageBroker) (all []LoginFile) {
 	for _, given := range b.Spec.LoginSources {
 		_, files := convertSource(given)
@@ -69,7 +69,8 @@ func LoginFiles(b *v1alpha1.MessageBroker) (all []LoginFile) {
 			all = append(all, f)
 		}
 	}
-	return all
+	_, page := convertPageLogin(b.Spec.Configuration)
+	return append(all, page...)
 }
 
 // nameOf returns the key in the LoginSecret for a key of the user's Secret, whose name has no underscore.
@@ -79,13 +80,6 @@ func (f LoginFile) nameOf(key string) string {
 		return fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 	}
 	return name
-}
-
-func (f LoginFile) checkNames() error {
-	if len(validation.IsDNS1123Subdomain(f.Secret))+len(validation.IsConfigMapKey(f.keys[0])) > 0 {
-		return fmt.Errorf("%s: no Secret can have the name %q and the key %q: correct them", f.Field, f.Secret, f.keys[0])
-	}
-	return nil
 }
 
 // Copy copies the file from the user's Secret to the LoginSecret, unless it is missing or has the wrong form.
@@ -145,6 +139,15 @@ func (l *loginFiles) addTLS(field string, given *v1alpha1.ClientTLS, to *config.
 		*l = append(*l, f)
 		to.CertFile, to.KeyFile = loginDir+"/"+f.nameOf(corev1.TLSCertKey), loginDir+"/"+f.nameOf(corev1.TLSPrivateKeyKey)
 	}
+}
+
+func (l *loginFiles) checkNames() error {
+	for _, f := range *l {
+		if len(validation.IsDNS1123Subdomain(f.Secret))+len(validation.IsConfigMapKey(f.keys[0])) > 0 {
+			return fmt.Errorf("%s: no Secret can have the name %q and the key %q: correct them", f.Field, f.Secret, f.keys[0])
+		}
+	}
+	return nil
 }
 
 func checkAuthorities(content []byte) error {

@@ -145,14 +145,14 @@ func value(v reflect.Value) string {
 }
 
 // renamed are the fields of a MessageBroker that have another name than their key.
-var renamed = map[string]string{"log.level": "logLevel", "tls.minVersion": "minTLSVersion"}
+var renamed = map[string]string{"log.level": "logLevel", "tls.minVersion": "minTLSVersion", "auth.pageLogin.clientSecretFile": "pageLogin.clientSecretRef"}
 
 // fieldOf returns the field below spec.configuration for a key.
 func fieldOf(configuration apiextensionsv1.JSONSchemaProps, key string) string {
 	if resource.DecidesKey(key) {
 		return "set by the operator"
 	}
-	names := []string{key, key[strings.LastIndex(key, ".")+1:]}
+	names := []string{key, strings.TrimPrefix(key, "auth."), key[strings.LastIndex(key, ".")+1:]}
 	if name, ok := renamed[key]; ok {
 		names = []string{name}
 	}
