@@ -9,6 +9,7 @@ import (
 // logins applies the settings about how clients log in.
 func (i *importer) logins() {
 	i.backends()
+	i.pageLogin()
 	i.certificateLogin(i.mechanisms())
 	i.anonymousLogin()
 	for _, r := range switches {

@@ -114,6 +114,15 @@ func TestPasswordOfTheDirectory(t *testing.T) {
 	}
 }
 
+func TestSecretOfThePage(t *testing.T) {
+	s := sourceOf(t, "auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = mq\nauth_oauth2.issuer = https://login.example.org\n"+
+		"management.oauth_enabled = true\nmanagement.oauth_client_id = page\nmanagement.oauth_client_secret = hidden\n")
+	s.Copied = true
+	if got := describe(t, s); strings.Contains(got, "hidden") || strings.Count(got, clientSecretFile) != 2 {
+		t.Errorf("the printed configuration and its report must name a file instead: %s", got)
+	}
+}
+
 func TestNoFileIsReadUnlessNamed(t *testing.T) {
 	s := sourceOf(t, "heartbeat = 5\n")
 	t.Chdir(s.Dir)

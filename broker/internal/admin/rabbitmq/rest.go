@@ -39,7 +39,7 @@ var harmless = []rule{
 	{"credential_validator.", "there are no rules for passwords"},
 	{"auth_ldap.", noBackend}, {"auth_http.", noBackend}, {"auth_oauth2.", noBackend}, {"auth_backend_", noBackend},
 	{"auth_cache.", "only cache_ttl applies, to a cached backend ldap or http; refusals are remembered for a few seconds"},
-	{"management.oauth_", "the web page's login is not imported: see auth.sources"}, {"trust_store.", "the plug-in is not enabled"},
+	{pagePrefix, "auth.pageLogin has one client at one provider, without this setting"}, {"trust_store.", "the plug-in is not enabled"},
 	{"anonymous_login_pass", noAnonymous}, {"mqtt.default_", noAnonymous}, {"amqp1_0.", "AMQP 1.0 is built in, without this setting"},
 	{"track_auth_attempt_source", "the log has the address of each failed login"},
 	{"ssl_cert_login_", "certificates replace no password"},
