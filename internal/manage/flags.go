@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -36,6 +38,26 @@ func (c Choice[T]) Choices() (texts []string) {
 		texts = append(texts, string(v))
 	}
 	return texts
+}
+
+// durationFlag is a duration that may begin with days of 24 hours. It has the syntax of v1alpha1.Duration.Parse, which the broker
+// may not import.
+type durationFlag struct{ to *time.Duration }
+
+func (f durationFlag) String() string { return "" }
+func (f durationFlag) Type() string   { return "duration" }
+
+func (f durationFlag) Set(s string) (err error) {
+	if days, rest, ok := strings.Cut(s, "d"); ok {
+		const hoursPerDay = 24
+		if n, err := strconv.ParseUint(days, 10, 32); err == nil {
+			s = fmt.Sprintf("%dh0s%s", n*hoursPerDay, rest)
+		}
+	}
+	if *f.to, err = time.ParseDuration(s); err != nil {
+		return errors.New("want a duration such as 90s, 1h30m or 7d")
+	}
+	return nil
 }
 
 // argumentsFlag is a repeatable flag that takes NAME=VALUE or a JSON object. A value is JSON if it is valid as such, and
