@@ -102,7 +102,7 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 		}
 		return manage.Usagef("name a command, such as serve, status or queues (see %s --help)", cmd.CommandPath())
 	}
-	root.AddCommand(serve(b, stderr), checkConfig(stdout), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
+	root.AddCommand(serve(b, stderr), checkConfig(stdout, stderr), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
 		checkDataCommand(stdout, stderr), peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
 	root.AddGroup(&cobra.Group{ID: "broker", Title: "Run and maintain a broker:"}, &cobra.Group{ID: "manage", Title: "Manage a running broker:"})
 	for _, c := range root.Commands() {
@@ -149,27 +149,6 @@ func showVersion(b Build, stdout io.Writer) *cobra.Command {
 			return err
 		},
 	}
-}
-
-func checkConfig(stdout io.Writer) *cobra.Command {
-	var f flags
-	cmd := &cobra.Command{
-		Use: "check-config FILE", Short: "Validate a configuration file", Args: cobra.ExactArgs(1),
-		Long: "Validate a configuration file. If flags of serve complete the file, give them here too.",
-		RunE: func(_ *cobra.Command, args []string) error {
-			c, err := config.LoadWith(args[0], f.override)
-			if err == nil {
-				err = f.override(c).Validate()
-			}
-			if err != nil {
-				return manage.Usage(err)
-			}
-			_, err = fmt.Fprintf(stdout, "%s is valid\n", args[0])
-			return err
-		},
-	}
-	f.define(cmd)
-	return cmd
 }
 
 // flags are the values of serve's flags; an empty one is not set.

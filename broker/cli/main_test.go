@@ -222,6 +222,8 @@ func TestCommandLine(t *testing.T) {
 	good := write("good.yaml", "dataDir: /data\nlimits: {connections: 5}\n")
 	wrong := write("wrong.yaml", "listeners: ['udp://:1']\nlog: {level: loud}\n")
 	typo := write("typo.yaml", "data_dir: /data\n")
+	lacking := write("lacking.yaml", "tls: {certFile: none.crt, keyFile: none.key}\n"+
+		"auth: {sources: [{name: a, token: {audiences: [b], keys: [{secretFile: none.secret}]}}]}\n")
 	file := write("file", "")
 	for _, c := range []struct {
 		args   []string
@@ -232,6 +234,7 @@ func TestCommandLine(t *testing.T) {
 		{[]string{"version"}, 0, "turnstone 1.2.3 (commit abc)\n", nil},
 		{[]string{"--version"}, 0, "turnstone 1.2.3 (commit abc)\n", nil},
 		{[]string{"check-config", good}, 0, good + " is valid\n", nil},
+		{[]string{"check-config", lacking}, 0, lacking + " is valid\n", []string{`warning: login source "a": open none.secret`, "tls.keyFile: open none.key"}},
 		{[]string{"check-config", wrong}, 2, "", []string{wrong, "scheme must be one of", `log.level: "loud" is not one of`}},
 		{[]string{"check-config", typo}, 2, "", []string{`unknown field "data_dir"`}},
 		{[]string{"check-config", dir + "/none"}, 2, "", []string{"read configuration", "no such file"}},
