@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 // actorOf returns the sender of a request, without its user.
@@ -36,10 +37,30 @@ func AuditError(r *http.Request, c *management.Caller, err error) error {
 	switch status := StatusOf(err); {
 	case status == http.StatusForbidden && by.Log.TakesRefusal(peerOf(r)):
 		by.Refusal("operation refused", err, "request", request, "vhost", vhost)
-	case status == http.StatusServiceUnavailable && !reads(r) && !(r.Method == http.MethodPost && strings.HasSuffix(request, "/publish")):
+	case status == http.StatusServiceUnavailable && asksForChange(r) && !precedesChange(err):
 		by.Change("request unconfirmed", "request", request, "vhost", vhost, "name", r.URL.Query().Get("name"))
 	}
 	return err
+}
+
+// asksForChange reports whether a request asks for an administrative change. It lists the exceptions, so that a new route is recorded.
+func asksForChange(r *http.Request) bool {
+	if r.Method != http.MethodPost {
+		return !reads(r)
+	}
+	switch path := r.URL.Path; path {
+	case "/v1/authorize", "/v1/route", "/v1/policy/preview", "/v1/publish", loginPath, codePath:
+		return false
+	case "/v1/apply", "/v1/definitions":
+		return r.URL.Query().Get("dryRun") != "true"
+	default:
+		return !strings.HasPrefix(path, "/api/exchanges/") || !strings.HasSuffix(path, "/publish")
+	}
+}
+
+// precedesChange reports whether an error has kept a request from acting: its rights could not be checked, or it got no memory.
+func precedesChange(err error) bool {
+	return errors.Is(err, auth.ErrBusy) || errors.Is(err, budget.ErrExhausted)
 }
 
 // audited calls the handler of an admitted request.
