@@ -8,7 +8,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="self.brokerRef == oldSelf.brokerRef",message="brokerRef cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="self.vhost == oldSelf.vhost",message="vhost cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="(has(self.name) ? [self.name] : []) == (has(oldSelf.name) ? [oldSelf.name] : [])",message="name cannot be changed: delete and recreate the object"
-// +kubebuilder:validation:XValidation:rule="has(self.topics) && size(self.topics) > 0 || has(self.configure) || has(self.write) || has(self.read) || has(self.roles) && size(self.roles) > 0 || !(has(self.users) && size(self.users) > 0 || has(self.serviceAccounts) && size(self.serviceAccounts) > 0)",message="the role allows nothing: set topics, configure, write or read"
+// +kubebuilder:validation:XValidation:rule="has(self.topics) && size(self.topics) > 0 || has(self.configure) || has(self.write) || has(self.read) || has(self.roles) && size(self.roles) > 0 || has(self.noWildcards) && self.noWildcards || !(has(self.users) && size(self.users) > 0 || has(self.serviceAccounts) && size(self.serviceAccounts) > 0)",message="the role allows nothing: set topics, configure, write or read"
 type RoleSpec struct {
 	// BrokerRef names the broker.
 	BrokerRef  BrokerReference `json:"brokerRef"`

@@ -347,8 +347,9 @@ spec:
             - message: 'the role allows nothing: set topics, configure, write or read'
               rule: has(self.topics) && size(self.topics) > 0 || has(self.configure)
                 || has(self.write) || has(self.read) || has(self.roles) && size(self.roles)
-                > 0 || !(has(self.users) && size(self.users) > 0 || has(self.serviceAccounts)
-                && size(self.serviceAccounts) > 0)
+                > 0 || has(self.noWildcards) && self.noWildcards || !(has(self.users)
+                && size(self.users) > 0 || has(self.serviceAccounts) && size(self.serviceAccounts)
+                > 0)
           status:
             default:
               observedGeneration: -1
