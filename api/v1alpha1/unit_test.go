@@ -52,7 +52,10 @@ func unitFields() (all []unitField) {
 
 // with returns a valid object but for the value of the field.
 func (f unitField) with(value any) *unstructured.Unstructured {
-	spec := map[string]string{"MessageBroker": "{}", "TopicPolicy": "{brokerRef: {name: b}, filter: a, queues: {pattern: a, maxLength: 1}}"}[f.kind]
+	spec := map[string]string{
+		"MessageBroker": "{configuration: {flapping: {maxDisconnects: 1}}}",
+		"TopicPolicy":   "{brokerRef: {name: b}, filter: a, queues: {pattern: a, maxLength: 1}}",
+	}[f.kind]
 	if spec == "" {
 		spec = "{brokerRef: {name: b}}"
 	}
