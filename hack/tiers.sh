@@ -200,8 +200,8 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
 }
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
-  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt} -args -conformance.cluster -test.run \
-    '^Test(ConfirmedSurvivesKill|Blocked|Transaction|EveryDirection|Durable|ExactlyOnceOverReconnectsAndRestarts|SharedSubscription)$'
+  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt,login} -args -conformance.cluster -test.run \
+    '^Test(ConfirmedSurvivesKill|Blocked|Transaction|EveryDirection|Durable|ExactlyOnceOverReconnectsAndRestarts|SharedSubscription|CertificatePlaceholders.*)$'
 }
 step_cluster-clients-long() { ## all of them
   client_libraries

@@ -243,6 +243,12 @@ func (a *Access) SubscribesFreely() bool {
 	return a.permission().ignoresTopics() && !slices.ContainsFunc(a.policies(), func(q *policy) bool { return len(q.subscribers) > 0 })
 }
 
+// DependsOnCertificate reports whether a role of the peer has a placeholder for an attribute of its certificate.
+func (a *Access) DependsOnCertificate() bool {
+	p := a.permission()
+	return p != nil && p.certified
+}
+
 // Rules identify all rules that decide about the subscriptions of a peer: as long as they are equal, so are the decisions.
 // The zero Rules belong to no peer.
 type Rules struct {

@@ -3,6 +3,10 @@ package login_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"fmt"
+	"net"
+	"net/http"
 	"net/url"
 	"testing"
 
@@ -44,5 +48,55 @@ func TestCertificatesAndListeners(t *testing.T) {
 	}
 	if _, code := b.connect(&paho.Connect{CleanStart: true}); code != success {
 		t.Errorf("an anonymous client on the listener for it: %#x", code)
+	}
+}
+
+// Only the node of a client knows its certificate. The messages that other nodes route must obey the certificate's placeholders too.
+func TestCertificatePlaceholdersHoldForMessagesOfAllNodes(t *testing.T) {
+	a := newAuthority(t)
+	certFile, keyFile := writePair(t, a.forLoopback())
+	b := start(t, `
+  - {name: devices, certificate: {name: common-name}, grants: [{match: {common-name: "*"}, roles: [unit]}]}
+  - {name: users, internal: {}}
+mqtt: {subscribe: filter}`, "--tls-cert", certFile, "--tls-key", keyFile, "--tls-client-ca", a.file)
+	const role = `{"changes": [{"kind": "Role", "vhost": "/", "name": "unit",
+		"spec": {"topics": [{"filter": "+/{certificate.organizational-unit}", "subscribe": true}]}}]}`
+	if status, body := b.request(http.MethodPost, "/v1/apply", asRoot, role); status != http.StatusOK {
+		t.Fatalf("apply: %d %s", status, body)
+	}
+	over := func(socket net.Conn, p *paho.Connect) *device {
+		t.Cleanup(func() { socket.Close() }) //nolint:errcheck // the broker may have closed it
+		d, code := connectOver(b.Soon(), socket, p)
+		if code != success {
+			t.Fatalf("the login ends with %#x", code)
+		}
+		return d
+	}
+	connect := func(id, unit string, expiry uint32, filter string) *device {
+		secure := a.trust()
+		secure.Certificates = []tls.Certificate{a.issue(&x509.Certificate{Subject: pkix.Name{CommonName: id, OrganizationalUnit: []string{unit}}})}
+		d := over(process.Must(tls.Dial("tcp", b.Address("mqtts"), secure)), &paho.Connect{ClientID: id, Properties: &paho.ConnectProperties{SessionExpiryInterval: &expiry}})
+		check(t, b.subscribe(d, filter))
+		return d
+	}
+	connect("moved", "south", 60, "moved/south") // the next connection suspends this subscription
+	devices := map[string]*device{
+		"clean":      connect("clean", "north", 0, "clean/#"),
+		"persistent": connect("persistent", "north", 60, "persistent/#"),
+		"shared":     connect("shared", "north", 0, "$share/g/shared/#"),
+		"moved":      connect("moved", "north", 60, "moved/north"),
+	}
+	for _, address := range b.NodeAddresses("mqtt") {
+		publisher := over(process.Must(net.Dial("tcp", address)), &paho.Connect{CleanStart: true, Username: "root", Password: []byte("secret")})
+		for id, d := range devices {
+			for qos := range byte(2) {
+				for _, unit := range []string{"south", "north"} {
+					process.Must(publisher.Publish(b.Soon(), &paho.Publish{Topic: id + "/" + unit, QoS: qos, Payload: []byte(unit)}))
+				}
+				for what := fmt.Sprintf("QoS %d for %s", qos, id); process.Receive(t, what, d.messages) != "north"; {
+					t.Errorf("%s: got the message of another unit through %s", what, address)
+				}
+			}
+		}
 	}
 }

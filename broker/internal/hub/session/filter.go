@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 
@@ -44,4 +45,19 @@ func takers(members []member, m *message.Message) []member {
 		return members
 	}
 	return slices.DeleteFunc(slices.Clone(members), refuses)
+}
+
+// screenIfNeeded has the connection's deliveries checked if other nodes may route forbidden messages for some filters.
+// Those nodes do not know the client's certificate, and route whatever some certificate would allow.
+func (s *Session) screenIfNeeded(filters func() []string) {
+	if s.InCluster() && s.access.DependsOnCertificate() && !s.state.readable(s.access, filters()) {
+		s.consumer.Screen()
+	}
+}
+
+// permitted returns a copy of the deliveries without those that the client may not have.
+func (s *Session) permitted(ds []queue.Delivery) []queue.Delivery {
+	allowed := slices.DeleteFunc(slices.Clone(ds), func(d queue.Delivery) bool { return !s.state.mayHave(s.access, d.Message.Topic()) })
+	s.state.host.o.Stats.Withheld.Add(uint64(len(ds) - len(allowed)))
+	return allowed
 }

@@ -12,12 +12,11 @@ func (c *Client) continues(access *auth.Access) bool {
 	if owner.Peer() == access.Identity() {
 		return true
 	}
-	return !access.IsDelegated() && c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID()) == nil && c.readable(access)
+	return !access.IsDelegated() && c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID()) == nil && c.readable(access, c.Filters())
 }
 
-// readable reports whether a client may read all that the subscriptions of the session match.
-func (c *Client) readable(access *auth.Access) bool {
-	filters := c.Filters()
+// readable reports whether a client may read all that the filters match.
+func (c *Client) readable(access *auth.Access, filters []string) bool {
 	for _, f := range filters {
 		if c.host.MaySubscribe(access, f) != nil {
 			return false

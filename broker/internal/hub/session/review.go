@@ -33,6 +33,7 @@ func (c *Client) follow() {
 		c.sweepSoon()
 		return
 	}
+	current.screenIfNeeded(c.Filters)
 	if c.host.mayWithhold(access) {
 		c.Recheck()
 	}
@@ -112,14 +113,14 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 	allowed = ds[:0]
 	for _, d := range ds {
 		switch {
-		case !q.Rechecks(&d), d.Received, reads && held.state.mayHave(held.access, d.Message.Topic()):
+		case !q.Rechecks(&d) && !c.IsScreened(), d.Received, reads && held.state.mayHave(held.access, d.Message.Topic()):
 			allowed = append(allowed, d)
 		case d.QoS == 2 && d.Returned:
 			d.Received = true
 			allowed = append(allowed, d)
 		default:
 			tags = append(tags, client.Range{From: d.Tag, To: d.Tag})
-			if d.Has(queue.Shared) {
+			if d.Has(queue.Shared) && q.Rechecks(&d) { // screened members on two nodes would pass a new message back and forth
 				d.Message = d.Message.Clone() // it is valid only during the call
 				shared = append(shared, d)
 			}

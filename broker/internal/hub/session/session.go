@@ -174,6 +174,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 	s.followsWill, s.resumable = hadWill, old != nil || o.Expiry > 0
 	changed, _ := st.review(o.Access) // Suspended returns the denied subscriptions
 	if changed && old != nil && r.mayWithhold(o.Access) {
+		s.screenIfNeeded(st.Filters)
 		st.Recheck() // for messages that came between attach and review
 	}
 	if old != nil && st.SubscriptionCount() > 0 {
@@ -200,6 +201,7 @@ func (c *Client) attach(o OpenOptions) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
+	held.screenIfNeeded(c.Filters)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopEndLocked()
@@ -233,6 +235,11 @@ func (c *Client) DeliverNow(ds []queue.Delivery) {
 	if c.current == nil {
 		c.host.o.Stats.Dropped.Add(uint64(len(ds)))
 		return
+	}
+	if c.current.consumer.IsScreened() {
+		if ds = c.current.permitted(ds); len(ds) == 0 {
+			return
+		}
 	}
 	if !c.current.sink.Deliver(c.current.consumer, ds) {
 		c.full.Store(true)

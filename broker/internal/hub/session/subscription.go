@@ -51,12 +51,13 @@ func (s *Session) Subscribe(ctx context.Context, subs []state.Subscription) (exi
 	if err := s.subscribeShared(ctx, subs); err != nil {
 		return nil, err
 	}
-	if err := st.Alter(ctx, subs, nil); err != nil {
-		return nil, err
-	}
 	filters := make([]string, len(subs))
 	for i, sub := range subs {
 		filters[i] = sub.Filter
+	}
+	s.screenIfNeeded(func() []string { return filters })
+	if err := st.Alter(ctx, subs, nil); err != nil {
+		return nil, err
 	}
 	if failed, err := st.enforce(s.access, filters); err != nil {
 		err = errors.Join(err, st.Alter(ctx, nil, failed))

@@ -2,6 +2,7 @@ package client
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
@@ -84,7 +85,15 @@ type Consumer struct {
 	// It has one of these links, by the transport of its queue.
 	local  *shard.Consumer
 	remote *shardrpc.Consumer
+
+	screened atomic.Bool
 }
+
+// Screen passes all further deliveries of a session's consumer through Hooks.Withhold.
+func (c *Consumer) Screen() { c.screened.Store(true) }
+
+// IsScreened reports whether Screen was called.
+func (c *Consumer) IsScreened() bool { return c.screened.Load() }
 
 func (c *Consumer) link() link {
 	if c.remote != nil {
@@ -271,7 +280,7 @@ type linkSink struct {
 
 func (l *linkSink) Deliver(ds []queue.Delivery) bool {
 	q := l.consumer.queue
-	if q.IsSession() && len(ds) > 0 && q.Rechecks(&ds[0]) {
+	if q.IsSession() && len(ds) > 0 && (q.Rechecks(&ds[0]) || l.consumer.IsScreened()) {
 		ds = q.Hooks().Withhold(q, l.consumer, ds)
 	}
 	if len(ds) == 0 {
