@@ -166,17 +166,21 @@ func TestHungDiskAndStoppedProcessAreNotStuck(t *testing.T) {
 func TestMemberNamesItsHungDisk(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t)
-	hung, other := nodes[0], nodes[1]
+	hung, other, queues := nodes[0], nodes[1], 0
+	declare := func() { // only a new queue is a write for every member
+		queues++
+		other.request(http.MethodPut, "/api/queues/%2F/q"+fmt.Sprint(queues), `{"durable": true}`)
+	}
 	hung.inject("hang")
 	other.await("a member that waits for its disk", func() bool {
-		other.request(http.MethodPut, "/api/queues/%2F/q", `{"durable": true}`) // a write for every member
+		declare()
 		return strings.Contains(other.members()[0].Obstacle, "its disk")
 	})
 	hung.await("/readyz names the disk", func() bool {
 		if _, p := hung.check("/readyz"); strings.Contains(p, "disk does not answer") {
 			return true
 		}
-		other.request(http.MethodPut, "/api/queues/%2F/q", `{"durable": true}`) // the first may have failed, and a member that misses no change serves
+		declare() // a member that misses no change serves
 		return false
 	})
 }
