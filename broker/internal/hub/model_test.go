@@ -318,7 +318,7 @@ func (m *model) finish() {
 	m.checkArrivals()
 	m.checkRetained()
 	m.deleteScriptQueues()
-	time.Sleep(20 * time.Second) // transactions are forgotten, the log is compacted
+	time.Sleep(40 * time.Second) // aborted transactions are kept for 30 seconds; meanwhile the log is compacted
 	for _, n := range m.nodes {
 		m.checkAccounts(n)
 		n.hub.Storage().Checkpoint() // logs the digests
