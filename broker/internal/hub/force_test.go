@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -87,6 +88,35 @@ func TestForceNewClusterAgain(t *testing.T) {
 			f.drain(survivor)
 			f.checkLedger()
 			survivor.close()
+		}
+	})
+}
+
+// The leader may have delivered a message that the survivor had stored, but not applied, at its orderly stop.
+func TestForcedClusterFlagsUnappliedMessagesAsRedelivered(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		leader, survivor := f.nodes[0], f.nodes[1]
+		f.lead(leader)
+		leader.queue("q", durableSpec)
+		before, after, p := newSink(), newSink(), leader.publisher(message.MQTT)
+		leader.consume("q", before, hub.ConsumerOptions{})
+		f.network.SetLatency(10 * time.Millisecond)
+		p.send("", "q", durable("m"))
+		p.Flush()
+		time.Sleep(15 * time.Millisecond) // the followers have the entry, and the leader lacks their responses
+		f.isolate(survivor.number)
+		before.expect(f.T, "m")
+		survivor.close()
+		f.powerOff(leader)
+		f.powerOff(f.nodes[2])
+		f.nodes = f.nodes[1:2]
+		_, err := force(survivor.disk)
+		check(f.T, err)
+		n := f.replace(survivor, survivor.disk)
+		n.enter()
+		n.consume("q", after, hub.ConsumerOptions{})
+		if after.expect(f.T, "m"); !after.deliveries()[0].Returned {
+			f.Error("the second delivery lacks the redelivered flag")
 		}
 	})
 }

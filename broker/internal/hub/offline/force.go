@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -24,6 +25,11 @@ func ForceNewCluster(o hub.Options, clusterID string, voterSlot membership.Voter
 	var tails []raftgroup.Tail
 	err = withParts(o, func(h *hub.Parts) (err error) {
 		member, tails, err = replication.ForceNewCluster(h.Store.Journal(), h.Store.Groups(), clusterID)
+		if err != nil {
+			return err
+		}
+		marker := node.NewShutdownMarker(o.FS, o.Dir)
+		_, err = marker.Take() // other members may have delivered any message, also those of entries that were not applied here
 		return err
 	})
 	if err != nil {
