@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// roles are those of a virtual host. The list is immutable: a role that changes makes new roles.
+// roles holds the roles of a virtual host. Its list is immutable: a change of a role replaces the whole value.
 type roles struct {
 	list     []*role // in the order of compare
 	exchange string  // of MQTT
@@ -43,7 +43,7 @@ func (a *Authority) setRole(host string, c catalog.Change) {
 	set(a.roles, host, after, len(after.list) > 0)
 }
 
-// grantedLocked returns the combined permission of a user's own one and its roles in a virtual host; nil if it has neither.
+// grantedLocked returns the combined permission of a user's own permission and its roles in a virtual host; nil if it has neither.
 func (a *Authority) grantedLocked(host, user string) *permission {
 	own := a.permissions[permissionKey{host, user}]
 	if r := a.roles[host]; r != nil {

@@ -28,7 +28,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// A broker has the user manager, who may send commands and has no tag.
+// A broker is a Service under test. Its user "manager" may send commands and has no tag.
 type broker struct {
 	*Service
 	t       testing.TB
