@@ -67,7 +67,7 @@ func holder(group []*entry) *entry {
 // claims returns the strength of an object's claim to its resource, the higher the better.
 func (e *entry) claims() int {
 	switch {
-	case e.forbidden:
+	case e.forbidden, e.leaving:
 		return 0
 	case e.deleting:
 		return 1

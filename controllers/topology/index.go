@@ -78,6 +78,7 @@ type record struct {
 	resend         bool  // the user was changed in the broker: its password may be another
 	outageReported bool  // its status reports that the broker does not exist, is unreachable or is paused
 	taken          bool  // a reconcile is handling it
+	leaving        bool  // the operator has asked to remove its finalizer, so it may be gone before the watch says so
 }
 
 // traits are values that many records share, and that are in memory once.
@@ -339,10 +340,26 @@ func (x *index) update(r, fresh *record) {
 		if r.id.kind == uint8(userKind) {
 			m.userChanged(userKey(r.namespace.Value(), r.name))
 		}
+		r.leaving = false
 		delete(m.retries, r)
 		m.touch(r)
 		x.wake(m.key)
 	}
+}
+
+// markLeaving records that an object's finalizer is about to be removed. The mark also stays after a failed call, which may
+// have taken effect.
+func (x *index) markLeaving(r *record) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r.leaving = true
+}
+
+// isLeaving reports whether markLeaving was called since the object last changed.
+func (x *index) isLeaving(r *record) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return r.leaving
 }
 
 // wrote adds an object that the operator itself wrote, before the watch returns it; a version that the watch

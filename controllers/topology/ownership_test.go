@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -143,6 +144,35 @@ var _ = Describe("Ownership", func() {
 		Expect(b.has(object.KindPolicy, "common")).To(ContainSubstring(`"max-length":6`))
 		remove(ctx, other)
 		expectGone(ctx, other)
+		Expect(b.has(object.KindPolicy, "common")).To(Equal("nothing"))
+	})
+
+	It("keeps the last object while the broker is silent and the operator has not seen the first one go", func(ctx SpecContext) {
+		b, writes := newBroker(ctx), &refusals{}
+		startOperator(writes.between)
+		first, last := newPolicy(b.namespace, "first", "common", "5"), newPolicy(b.namespace, "last", "common", "5")
+		for _, p := range []*v1alpha1.Policy{first, last} {
+			p.Spec.Management = shared
+			create(ctx, p)
+			expectReason(ctx, condition.Synced, p)
+		}
+
+		// To the operator, a refused removal of the finalizer looks like a removal whose response and event are late.
+		var asked atomic.Bool
+		writes.of(func(sub string, o client.Object) bool {
+			removes := sub == "" && o.GetName() == first.Name
+			asked.CompareAndSwap(false, removes)
+			return removes
+		})
+		b.breaks(true)
+		remove(ctx, first)
+		Eventually(asked.Load, waitTimeout).Should(BeTrue())
+		remove(ctx, last)
+		Consistently(gone(ctx, last), "1s").Should(BeFalse(), "no other object is sure to delete the broker's resource")
+
+		change(ctx, first, func(p *v1alpha1.Policy) { p.Finalizers = nil })
+		b.breaks(false)
+		expectGone(ctx, first, last)
 		Expect(b.has(object.KindPolicy, "common")).To(Equal("nothing"))
 	})
 

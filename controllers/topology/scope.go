@@ -60,6 +60,7 @@ type entry struct {
 	state      condition.State
 	decided    bool // state is final for this reconcile
 	deleting   bool
+	leaving    bool   // an earlier reconcile has released it: it may be gone already
 	released   bool   // its finalizer can be removed
 	postponed  bool   // it has no status yet: the next reconcile handles it
 	failed     error  // error of a call of the Kubernetes API: it is tried again
@@ -98,7 +99,7 @@ func (r *Reconciler) loadDirty(ctx context.Context, s *scope) {
 		}
 		s.entries = append(s.entries, &entry{
 			kind: kinds[record.id.kind], object: o, before: o.DeepCopyObject().(client.Object), deleting: !o.GetDeletionTimestamp().IsZero(), record: record,
-			planned: isPlanned(o),
+			planned: isPlanned(o), leaving: r.index.isLeaving(record),
 		})
 	}
 }

@@ -42,6 +42,7 @@ func (r *Reconciler) removeFinalizers(ctx context.Context, s *scope) {
 		if !e.released || !controllerutil.ContainsFinalizer(e.object, Finalizer) {
 			return nil
 		}
+		r.index.markLeaving(e.record)
 		return client.IgnoreNotFound(r.editFinalizer(ctx, e, controllerutil.RemoveFinalizer))
 	})
 }
