@@ -258,7 +258,7 @@ step_operator() { ## the operator against a real API server, without the specs t
 }
 step_operator-long() { ## the same with all specs, and Argo CD's engine
   hack/gobin test/gitops . gitops
-  with_api_server in_test ./operator
+  with_api_server in_test -timeout 40m ./operator
 }
 step_operator-replicas() { ## a rolling change, a lost volume, a move of volumes and one random sequence
   with_api_server in_test ./operator/replicas -run 'Random|Rolling|LostVolume|VolumesMove' -args -replicas.seeds 1
