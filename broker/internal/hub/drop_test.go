@@ -3,7 +3,9 @@ package hub_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -301,4 +303,40 @@ func TestDeletedVirtualHostEndsItsSessions(t *testing.T) {
 			s.mu.Unlock()
 		}
 	})
+}
+
+// A broker may stop while it still ends the sessions of a deleted virtual host. Their timers must not outlive it.
+func TestSessionsOfADeletedVirtualHostEndWithTheBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &closedLog{T: t}
+		logger := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		h, err := hub.Open(hub.Options{Config: small(), FS: vfs.NewMemory(), Dir: "data", Incarnation: "test", Formats: bodyFormats{}, Logger: logger})
+		check(t, err)
+		b := &bench{T: t, hub: h}
+		b.tenant("")
+		v, err := h.VirtualHost("tenant")
+		check(t, err)
+		access := b.login("guest", "", "tenant")
+		for i := range 200 {
+			_, _, err := v.OpenSession(t.Context(), hub.SessionOptions{ClientID: fmt.Sprint(i), Expiry: hub.NeverExpires, Access: access, Sink: newSink(), Origin: h.NewOrigin(), Limit: 1})
+			check(t, err)
+		}
+		b.tenant(object.DeleteAlways)
+		b.close()
+		log.closed.Store(true)
+		time.Sleep(time.Minute)
+	})
+}
+
+// closedLog fails the test, and ends the goroutine, that logs after the broker was closed.
+type closedLog struct {
+	*testing.T
+	closed atomic.Bool
+}
+
+func (l *closedLog) Write(line []byte) (int, error) {
+	if l.closed.Load() {
+		l.Fatalf("the closed broker logs: %s", line)
+	}
+	return len(line), nil
 }

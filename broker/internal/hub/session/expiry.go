@@ -37,7 +37,7 @@ func (c *Client) endLater() {
 }
 
 func (c *Client) endAfterLocked(wait time.Duration) {
-	if c.host.stopped.Load() {
+	if c.host.stopping() {
 		return
 	}
 	c.stopEndLocked()

@@ -65,7 +65,7 @@ func (l *lapses) watch(c *Client) {
 
 func (l *lapses) lapse(c *Client) {
 	switch {
-	case c.host.stopped.Load():
+	case c.host.stopping():
 	case time.Now().Before(c.Identity().Expires()): // the login was renewed, or the clock was set back
 		l.watch(c)
 	default:

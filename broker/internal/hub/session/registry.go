@@ -151,6 +151,9 @@ func (r *Registry) Stop() {
 	}
 }
 
+// stopping reports whether no timer or sweep may begin. The registry of a deleted virtual host gets no call of Stop.
+func (r *Registry) stopping() bool { return r.stopped.Load() || r.o.Host.Store().Stopping() }
+
 // Review reviews the subscriptions of all sessions after permissions have changed.
 func (r *Registry) Review() {
 	for _, s := range r.list() {

@@ -28,7 +28,6 @@ type sweeper struct {
 	waiting []*Client        // guarded by mu
 	listed  map[*Client]bool // guarded by mu; those that wait or are being swept
 	workers int              // guarded by mu
-	stopped bool             // guarded by mu
 }
 
 // followHolder starts or stops the expiry when the holder of the session has changed; with changed, also if it seems the same.
@@ -67,7 +66,7 @@ func (c *Client) sweepSoon() {
 func (w *sweeper) add(c *Client) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped || w.listed[c] {
+	if w.registry.stopping() || w.listed[c] {
 		return
 	}
 	if w.listed == nil {
@@ -83,7 +82,7 @@ func (w *sweeper) add(c *Client) {
 func (w *sweeper) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stopped, w.waiting = true, nil
+	w.waiting = nil
 }
 
 func (w *sweeper) work() {

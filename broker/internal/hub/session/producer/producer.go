@@ -117,7 +117,7 @@ func (p *Producer) startExpiry(anew bool) {
 }
 
 func (p *Producer) expireLocked(after time.Duration) {
-	if !p.registry.stopped.Load() {
+	if r := p.registry; !r.stopped.Load() && !r.host.Store().Stopping() { // a deleted virtual host gets no call of Stop
 		var timer *time.Timer
 		timer = crash.AfterFunc(after, func() { p.expire(&timer) })
 		p.ending = timer
