@@ -55,8 +55,11 @@ func (s *Session) Subscribe(ctx context.Context, subs []state.Subscription) (exi
 	for i, sub := range subs {
 		filters[i] = sub.Filter
 	}
-	s.screenIfNeeded(func() []string { return filters })
-	if err := st.Alter(ctx, subs, nil); err != nil {
+	added := func() []string { return filters }
+	s.screenIfNeeded(added)
+	err = st.Alter(ctx, subs, nil)
+	s.screenIfNeeded(added) // a review during Alter has not seen these filters
+	if err != nil {
 		return nil, err
 	}
 	if failed, err := st.enforce(s.access, filters); err != nil {
