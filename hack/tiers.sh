@@ -175,7 +175,7 @@ step_race-long() { ## the race detector on all packages with goroutines
   # State machines, codecs and generators have none. The race detector would only slow their random tests down.
   local sequential='internal/(model/(queue|catalog|topic)|platform/schedule|cluster/sim)|mqtt/packet|amqp091/frame|amqp10/frame' concurrent
   mapfile -t concurrent < <(go list ./broker/... ./internal/... | grep -vE "^$product/broker/($sequential)$")
-  with_race -run=. "${concurrent[@]}"
+  with_race -run=. -timeout 1h "${concurrent[@]}"
 }
 step_simulator() { ## simulated clusters, for two minutes
   in_product ./broker/internal/cluster/sim -run Invariants -sim.time=2m
