@@ -3,6 +3,7 @@ package hub_test
 import (
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -67,8 +68,11 @@ func TestForceNewCluster(t *testing.T) {
 func TestForceNewClusterAgain(t *testing.T) {
 	withSeeds(t, func(f *failover) {
 		survivor, disk := f.loseMajority()
+		var mu sync.Mutex // the journal syncs its spare segments beside its writes
 		var disks []*vfstest.Crash
 		disk.Before = func(op vfstest.Op, _ string) {
+			mu.Lock()
+			defer mu.Unlock()
 			if op == vfstest.OpSync {
 				disks = append(disks, disk.PowerLoss(f.rng.Uint64()))
 			}

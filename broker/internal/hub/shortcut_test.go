@@ -44,16 +44,23 @@ func (c *caster) cast(count int, as func(body string) message.Message) {
 
 func (c *caster) passed() uint64 { return c.node.hub.Stats().ByShortcut.Load() }
 
-// openShortcut publishes until a message takes the shortcut. It ends after a tenth of a second without a use.
+// openShortcut publishes until the consumer has taken a message from a shortcut. That ends after a tenth of a second without a use.
 func (c *caster) openShortcut() {
 	c.Helper()
-	time.Sleep(time.Second) // for the count of the consumers
-	c.cast(200, text)
-	before := c.passed()
-	if c.cast(1, text); c.passed() == before {
-		c.Fatal("the publisher has no shortcut")
+	for range 5 {
+		time.Sleep(time.Second) // for the count of the consumers
+		c.cast(200, text)
+		// The first message may reach the consumer before the permit. It is then refused, and the second goes to the queue.
+		before := c.passed()
+		for range 2 {
+			c.cast(1, text)
+			time.Sleep(10 * time.Millisecond)
+		}
+		if c.passed() == before+2 {
+			return
+		}
 	}
-	time.Sleep(10 * time.Millisecond)
+	c.Fatal("the publisher has no shortcut")
 }
 
 // withShortcut runs a test with a shortcut from node 1 to a consumer on node 2. Node 0 leads.
@@ -143,7 +150,8 @@ func TestShortcutLosesNothingWithALease(t *testing.T) {
 					got = append(got, fmt.Sprint(body, " ", d.Returned))
 				}
 			}
-			if want := []string{"000201 true", "000202 true", "000203 false", "000204 false"}; !slices.Equal(got, want) {
+			sent := p.sent[first:]
+			if want := []string{sent[0] + " true", sent[1] + " true", sent[2] + " false", sent[3] + " false"}; !slices.Equal(got, want) {
 				f.Errorf("after the silence of node %d the consumer has %q, want %q", silent, got, want)
 			}
 		})
