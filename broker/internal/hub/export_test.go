@@ -36,6 +36,9 @@ func (h *Hub) Groups() []raftgroup.Status {
 	return all
 }
 
+// Process returns the number that the node's messages have as their sender.
+func (h *Hub) Process() uint64 { return h.store.Replication().Self().ID }
+
 // FeignLease lets a node that has lost its lease take leaderships, as it may for a moment after the loss.
 func (h *Hub) FeignLease() { h.store.Replication().SetLeased(true) }
 

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -99,6 +100,31 @@ func TestCutOfTheLeaderEndsNoOtherLease(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			if f.awaitLeases(); ended.Load() > 0 {
 				f.Fatalf("after a cut of %v, %d other members have lost their leases", cut, ended.Load())
+			}
+		}
+	})
+}
+
+// TestMuteLeaderEndsNoOtherLease: for about a second no member hears the metadata's leader, which still hears one of them. Its connection
+// to the other needs a second more to recover, as it may with the back-off of TCP.
+func TestMuteLeaderEndsNoOtherLease(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		for range 20 {
+			leader := f.leaderOf(0)
+			late, process := f.nodes[(leader.number+1)%len(f.nodes)], leader.hub.Process()
+			var ended atomic.Bool
+			_, err := late.exclusive("", func() { ended.Store(true) })
+			check(f.T, err)
+			time.Sleep(time.Duration(f.rng.IntN(1000)) * time.Millisecond) // between the renewals
+			f.loses.Store(new(func(m replication.Message) bool { return m.Process == process }))
+			f.network.Cut(address(leader.number), address(late.number))
+			time.Sleep(1200 * time.Millisecond)
+			f.loses.Store(nil)
+			time.Sleep(time.Second)
+			f.heal()
+			time.Sleep(3 * time.Second)
+			if f.awaitLeases(); ended.Load() {
+				f.Fatal("a member that never lost the majority has lost its lease")
 			}
 		}
 	})

@@ -45,6 +45,15 @@ func TestLeaseIsExcusedOnceBetweenGrants(t *testing.T) {
 	e.expectRecords(time.Second+leaseTimeout, Lease{one, 1, Ended, 0})
 }
 
+func TestStallsAddOneTimeout(t *testing.T) {
+	e := newExtendedLease(t, 0)
+	e.expectGrant(0, 0)
+	e.grantor.NoteStall(e.leases, time.Second)
+	e.grantor.NoteStall(e.leases, 2*leaseTimeout-1)
+	e.expectRecords(2*leaseTimeout - 1)
+	e.expectRecords(2*leaseTimeout, Lease{one, 1, Ended, 0})
+}
+
 func TestExtensionIsListedBeforeItIsGranted(t *testing.T) {
 	e := newExtendedLease(t, 0)
 	e.want(3, 0)

@@ -88,6 +88,16 @@ func (g *Grantor) Excuse(leases Leases, now time.Duration) {
 	}
 }
 
+// NoteStall keeps each lease for two timeouts after its last grant, because this leader gets no confirmation of its term. It may still hear
+// the members, if only its own messages are lost.
+func (g *Grantor) NoteStall(leases Leases, now time.Duration) {
+	g.follow(leases, now)
+	for i := range g.timers {
+		t := &g.timers[i]
+		t.respect(0, t.renewed+leaseTimeout)
+	}
+}
+
 // Extend sets the extension that the grants of a process should have. Tick proposes it, and a longer one takes effect when it is listed.
 func (g *Grantor) Extend(p Process, e Extension, leases Leases, now time.Duration) {
 	g.follow(leases, now)

@@ -23,7 +23,11 @@ type office struct {
 	released    map[uint64]uint64       // by member: the process that has released its lease
 	surrendered map[uint64]uint64       // by member: the number of the lease that it has surrendered
 	pollAfter   time.Duration           // when to look for fences again; zero while no lease waits for them
+	unconfirmed time.Duration           // when the first request after the last confirmation came; zero for none
 }
+
+// stallTimeout is for how long requests may wait without any confirmation before the grantor is told.
+const stallTimeout = 500 * time.Millisecond
 
 type waiting struct {
 	request visibility.Request
@@ -57,11 +61,15 @@ func (o *office) fencePoll() <-chan time.Time {
 
 // confirm begins the ReadIndex that a grant needs.
 func (o *office) confirm(r visibility.Request) {
+	if o.unconfirmed == 0 {
+		o.unconfirmed = o.loop.now()
+	}
 	o.loop.o.Metadata.ConfirmTerm(o.term, func() { syncs.Offer(o.confirmed, r) })
 }
 
 // grant answers a confirmed request, or keeps it until the leases change.
 func (o *office) grant(r visibility.Request) {
+	o.unconfirmed = 0
 	if !o.offer(r) {
 		o.waiting[r.Member] = waiting{r, o.loop.now()}
 	}
@@ -93,6 +101,9 @@ func (o *office) step(leasesChanged bool) {
 	}
 	if 2*len(l.silent()) > len(l.peers) {
 		o.grantor.Excuse(l.leases, l.now())
+	}
+	if o.unconfirmed != 0 && l.now()-o.unconfirmed >= stallTimeout {
+		o.grantor.NoteStall(l.leases, l.now())
 	}
 	for _, lease := range l.leases {
 		o.allowForSlowdown(lease.Process)
