@@ -104,6 +104,7 @@ func TestFlappingBansOnlyItsClient(t *testing.T) {
 		}
 		return code == banned
 	})
+	eventually(t, "the ban is listed", func() bool { return len(bans()) > 0 }) // one node may refuse the client before another has the ban
 	all := bans()
 	if len(all) != 1 || all[0].Name() != "client=pump,user=anonymous,network=127.0.0.1/32" || !all[0].Automatic {
 		t.Fatalf("the bans are %+v", all)
