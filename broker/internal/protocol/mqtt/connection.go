@@ -38,6 +38,7 @@ type connection struct {
 
 	// Owned by the reader.
 	inRun        bool      // the last packet changed subscriptions, and so does the next; see subscriber.change
+	runLoad      runLoad   // since the reader last offered to yield within a run
 	login        *login    // nil unless CONNECT has named an authentication method
 	incoming     *incoming // nil while the client has published nothing
 	will         *will

@@ -41,7 +41,10 @@ func (sub subscriber) change(frame []byte, handle func(subscriber, []byte) error
 	} else {
 		sub.conn.Out.Uncork()
 	}
-	sub.conn.In.Yield()
+	sub.conn.runLoad.addPacket(len(frame))
+	if sub.conn.runLoad.takeTurn() || !sub.conn.inRun {
+		sub.conn.In.Yield()
+	}
 	return err
 }
 
@@ -95,7 +98,9 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	sub.conn.Out.Cork()       // the client may publish when it reads SUBACK, and such messages must not be replayed
 	sub.conn.send(ack.Append) // [MQTT-3.8.4-1], [MQTT-3.8.4-4]
 	sub.conn.queues.resume()
+	begin := time.Now()
 	sub.conn.replay.start(replayed)
+	sub.conn.runLoad.add(time.Since(begin)) // this work depends on the retained messages, not on the packet
 	return nil
 }
 
