@@ -6,7 +6,8 @@
 //
 //   - The log alone determines the holder of a claim (Table). A node holds it once its own replica shows that; the replica then has all that
 //     earlier holders have written to the shard.
-//   - The requests of a holder name its lease, and no shard takes one behind the fence of that lease.
+//   - The requests of a holder name its lease, and no shard takes one behind the fence of that lease. What it sends past the logs
+//     leaves only on the streams of that lease.
 //   - A release is written when all requests of the holder have their outcomes. So none takes effect after the next holder has begun.
 //   - A process has at most one Claim of a name at a time, even if it has lost it.
 //
@@ -81,7 +82,7 @@ func (c *Claim) Use(shard int) {
 // Uses reports whether Use may have been called for a shard.
 func (c *Claim) Uses(shard int) bool { return c.used.Load()&(1<<(shard%64)) != 0 }
 
-// UseParcels records that the holder sends messages to the ephemeral objects of other nodes. The receiver may be nil.
+// UseParcels records that the holder sends messages or completions to the ephemeral objects of other nodes. The receiver may be nil.
 func (c *Claim) UseParcels() {
 	if c != nil && !c.UsesParcels() {
 		c.parcels.Store(true)

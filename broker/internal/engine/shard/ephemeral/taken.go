@@ -88,14 +88,17 @@ func (t *Taken) RemoveOf(publishers map[uint64]bool) {
 
 // Forget removes the keys of a publisher's messages on all nodes, and then calls done, which must not block. A node that has continued
 // the publisher cannot know which homes have them.
-func (n *Node) Forget(publisher uint64, ids []record.MessageID, done func(error)) {
-	for _, id := range ids {
-		n.taken.Remove(record.DedupKey{Producer: publisher, MessageID: id})
-	}
+//
+// Forget fails with ErrLeaseLost unless the node still has the lease. Another node may have continued the publisher otherwise, and the keys
+// may stand for later messages.
+func (n *Node) Forget(lease, publisher uint64, ids []record.MessageID, done func(error)) {
 	v := n.view.Load()
-	if v.lease == 0 {
+	if v.lease == 0 || v.lease != lease {
 		done(ErrLeaseLost)
 		return
+	}
+	for _, id := range ids {
+		n.taken.Remove(record.DedupKey{Producer: publisher, MessageID: id})
 	}
 	v.afterAll(func(p *Peer, done stream.Done) {
 		completion := append(stream.NewRecord(1+len(ids)*destinationBytes), kindCompletion)

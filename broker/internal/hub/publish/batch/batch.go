@@ -283,6 +283,7 @@ func (b *Batch) Submit() {
 		b.retainFirst()
 	}
 	b.host.DelayTransient(b.transientDelays)
+	b.fenceUnlogged()
 	b.submitLocal(b.host.Store().Now())
 	b.submitShortcuts()
 	var f *submission

@@ -43,7 +43,8 @@ func (b *Batch) ForgetMoved() (forget func()) {
 		for i, key := range keys {
 			ids[i] = key.MessageID
 		}
-		b.host.Store().Ephemerals().Forget(keys[0].Producer, ids, func(error) {})
+		homes := b.host.Store().Ephemerals()
+		homes.Forget(homes.Lease(), keys[0].Producer, ids, func(error) {}) // under any lease: no later message has these keys
 	}
 }
 

@@ -41,6 +41,29 @@ func (b *Batch) homeEntries(p *ephemeral.Peer) *shardEntries {
 	return r.homes[len(r.homes)-1]
 }
 
+// fenceUnlogged refuses the messages with tokens that pass no log, if the lease of the batch's claim has ended. The shards refuse the
+// others. A batch can wait for long after its first message, and then have destinations of the node's next lease.
+func (b *Batch) fenceUnlogged() {
+	if b.Claim == nil {
+		return
+	}
+	if homes := b.host.Store().Ephemerals(); homes == nil || homes.Lease() == b.Claim.Lease() {
+		return
+	}
+	refuse := func(it entry) bool {
+		b.Refuse(it.token, nil, client.ErrClaimLost)
+		return it.token != 0
+	}
+	for _, to := range b.local {
+		to.items = slices.DeleteFunc(to.items, refuse)
+	}
+	for _, to := range b.homes {
+		to.items = slices.DeleteFunc(to.items, refuse)
+	}
+	b.homes = slices.DeleteFunc(b.homes, func(h *shardEntries) bool { return len(h.items) == 0 })
+	b.once.offered = nil
+}
+
 // submitRemote sends the batch's messages for proxies. The confirmation of f waits for them, unless f is nil. A connection waits
 // while a home has no memory, except in a transaction, which holds room in other queues.
 func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
