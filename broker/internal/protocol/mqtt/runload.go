@@ -17,7 +17,9 @@ const (
 // addPacket counts the work for a packet of a size.
 func (l *runLoad) addPacket(size int) { l.add(time.Duration(1+size/bytesPerUnit) * loadUnit) }
 
-// add counts work that was measured.
+// addSince counts the work since a time. It is for work that depends on the session or on retained messages, and not on the packet.
+func (l *runLoad) addSince(begin time.Time) { l.add(time.Since(begin)) }
+
 func (l *runLoad) add(work time.Duration) {
 	*l = runLoad(min(int64(*l)+int64(work/loadUnit), unitsPerTurn))
 }

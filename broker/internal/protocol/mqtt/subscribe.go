@@ -97,10 +97,10 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	}
 	sub.conn.Out.Cork()       // the client may publish when it reads SUBACK, and such messages must not be replayed
 	sub.conn.send(ack.Append) // [MQTT-3.8.4-1], [MQTT-3.8.4-4]
-	sub.conn.queues.resume()
 	begin := time.Now()
+	sub.conn.queues.resume()
 	sub.conn.replay.start(replayed)
-	sub.conn.runLoad.add(time.Since(begin)) // this work depends on the retained messages, not on the packet
+	sub.conn.runLoad.addSince(begin)
 	return nil
 }
 
@@ -143,20 +143,14 @@ func (sub subscriber) renamed(filter string) (string, error) {
 // renamedAll returns the filters of UNSUBSCRIBE as topic policies rename them. A filter of a subscription that is older
 // than the policy stays as it is.
 func (sub subscriber) renamedAll(filters []string) []string {
-	var has map[string]bool
+	has := sub.conn.session.Subscribes
 	out := slices.Clone(filters)
 	for i, f := range filters {
 		renamed, err := sub.renamed(f)
 		if err != nil || renamed == f {
 			continue
 		}
-		if has == nil {
-			has = make(map[string]bool)
-			for _, s := range sub.conn.session.Subscriptions() {
-				has[s.Filter] = true
-			}
-		}
-		if has[renamed] || !has[f] {
+		if has(renamed) || !has(f) {
 			out[i] = renamed
 		}
 	}
@@ -194,6 +188,7 @@ func (sub subscriber) subscribe(granted []grantedSubscription) (replayed []hub.S
 	}
 	existed, err := sub.conn.session.Subscribe(context.Background(), subs) // [MQTT-3.8.4-3], [MQTT5-3.8.4-4]
 	if err != nil {
+		defer sub.conn.runLoad.addSince(time.Now())
 		if sub.abandon(granted); sub.conn.version == packet.V5 {
 			sub.conn.outgoing.follow(sub.conn.session.Subscriptions())
 			sub.conn.outgoing.leave(slices.DeleteFunc(filtersOf(subs), sub.conn.session.Subscribes))
