@@ -7,9 +7,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// These tests are about what the former holder of a claim does to clean sessions, whose messages pass no log and so no fence.
+// These tests are about what a node that has lost its lease does to clean sessions, whose messages pass no log and so no fence.
 
 // linger is visit for a connection that is slow to end: it does not yield.
 func (n *failoverNode) linger(client string) *visitor {
@@ -60,15 +62,16 @@ func TestLateCompletionOfAFormerHolder(t *testing.T) {
 	})
 }
 
-// TestLateBatchOfAFormerHolder: a batch begins under one lease, and gets a further message under the next. The client has completed that
-// message elsewhere by then.
+// TestLateBatchOfAFormerHolder: a batch begins under one lease, and goes on under the next. The client has completed its message elsewhere
+// by then.
 func TestLateBatchOfAFormerHolder(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		other := f.nodes[0].subscriber("a", "t", 2)
+		f.nodes[2].subscriber("b", "t", 2)
 		first := f.nodes[2].linger("c")
 		defer first.end()
 		late := first.publisher(f.nodes[2])
-		late.once(first.Session, 1, "unheard", "begins the batch")
+		late.once(first.Session, 1, "t", "once")
 		f.isolate(2)
 
 		second := f.nodes[1].visit("c", hub.NeverExpires, nil)
@@ -76,19 +79,69 @@ func TestLateBatchOfAFormerHolder(t *testing.T) {
 		f.awaitLeases()
 		own := f.nodes[2].subscriber("d", "t", 2)
 		p := second.publisher(f.nodes[1])
-		p.once(second.Session, 2, "t", "once")
+		p.once(second.Session, 1, "t", "once")
 		p.settle()
-		check(f.T, <-release(second.Session, 2))
+		check(f.T, <-release(second.Session, 1))
 
-		late.once(first.Session, 2, "t", "once")
+		if _, err := late.Route([]byte("amq.topic"), []byte("t")); !errors.Is(err, hub.ErrClaimLost) {
+			f.Errorf("a further message is routed with the error %v", err)
+		}
 		late.Flush()
-		if refused := late.await(); len(refused) != 2 || !errors.Is(refused[1].Err, hub.ErrClaimLost) {
+		if refused := late.await(); len(refused) != 1 || !errors.Is(refused[0].Err, hub.ErrClaimLost) {
 			f.Errorf("refused: %v", refused)
 		}
-		p.once(second.Session, 2, "t", "next")
+		p.once(second.Session, 1, "t", "next")
 		p.settle()
 		other.expect(f.T, "once", "next")
 		own.expect(f.T, "once", "next")
+	})
+}
+
+// denyLease loses a node's requests for a lease. The node still hears the logs.
+func (f *failover) denyLease(n *failoverNode) {
+	process := n.hub.Process()
+	f.loses.Store(new(func(m replication.Message) bool {
+		return m.Process == process && m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases
+	}))
+}
+
+// TestBatchOutlastsItsLease: a node without a lease has no proxies, so it would confirm a message that their objects do not get.
+func TestBatchOutlastsItsLease(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		f.lead(f.nodes[0])
+		f.nodes[1].subscriber("a", "t", 1)
+		p := f.nodes[2].publisher(message.MQTT)
+		p.send("amq.topic", "unheard", durable("begins the batch"))
+		f.denyLease(f.nodes[2])
+		time.Sleep(5 * time.Second)
+		if _, err := p.Route([]byte("amq.topic"), []byte("t")); errcode.CodeOf(err) != errcode.Unavailable {
+			f.Errorf("a further message is routed with the error %v", err)
+		}
+		f.loses.Store(nil)
+		f.awaitLeases()
+	})
+}
+
+// TestDueMessagesOfAFormerLeader: a leader takes due messages, and waits for a lease. Its successor has moved them when it gets one.
+func TestDueMessagesOfAFormerLeader(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		stays := f.leaderOf(0)
+		former := f.nodes[(stays.number+1)%len(f.nodes)]
+		f.moveQueue("t", former)
+		v := stays.subscriber("a", "t", 1)
+		p := stays.publisher(message.MQTT)
+		var want []string
+		for due := 500 * time.Millisecond; due < 4*time.Second; due += 50 * time.Millisecond {
+			want = append(want, due.String())
+			p.later(due, "amq.topic", "t", durable(due.String()))
+		}
+		p.settle()
+		f.denyLease(former)
+		time.Sleep(8 * time.Second)
+		f.loses.Store(nil)
+		f.awaitLeases()
+		time.Sleep(time.Second)
+		v.expect(f.T, want...)
 	})
 }
 

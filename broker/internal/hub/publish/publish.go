@@ -24,8 +24,9 @@ type Publisher struct {
 	origin   uint64
 	encoding message.Encoding
 
-	routes  cache
-	counted int // bytes in the account of the batch; see memory.go
+	routes   cache
+	leasedAt uint64 // the generation of the router when awaitLease last found a lease
+	counted  int    // bytes in the account of the batch; see memory.go
 
 	batch       batch.Batch
 	picker      session.Picker
@@ -82,9 +83,10 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 }
 
 // awaitLease waits until the routes of a member of a cluster have every change whose client has its answer. Once is enough for a batch:
-// its messages were all sent before the first is routed. The broker's own publishers wait before they begin.
+// its messages were all sent before the first is routed. But a batch can outlast the lease, whose end takes the proxies out of the router.
+// The broker's own publishers wait before they begin.
 func (p *Publisher) awaitLease() error {
-	if !p.batch.Empty() {
+	if !p.batch.Empty() && p.leasedAt == p.host.Router.Generation() {
 		return nil
 	}
 	return p.awaitLeaseSlow()
@@ -94,10 +96,15 @@ func (p *Publisher) awaitLeaseSlow() error {
 	if p.access == internal {
 		return nil
 	}
+	generation := p.host.Router.Generation()
 	if err := p.host.AwaitLease(p.batch.Ended); err != nil {
 		return err
 	}
-	return p.batch.Claim.Err()
+	if err := p.batch.Claim.Err(); err != nil {
+		return err
+	}
+	p.leasedAt = generation
+	return nil
 }
 
 // Claim returns the claim under which p publishes.
@@ -138,7 +145,10 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 		p.batch.Stage(i, token) // before the bindings are read: a new subscriber gets the message in either way
 	}
 	if r.perMessage || m.Retain && r.version.router != p.host.Router.Generation() {
-		if err := p.find(r, a); err != nil {
+		if err = p.awaitLease(); err == nil { // Admit or a rate may have made the publisher wait
+			err = p.find(r, a)
+		}
+		if err != nil {
 			p.batch.RemoveLast()
 			return 0, err
 		}

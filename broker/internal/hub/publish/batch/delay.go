@@ -47,7 +47,13 @@ func (b *Batch) delayShard(key string) *client.Shard {
 // Move moves due messages from their shard to the durable queues that they go to, as one transaction. Submit handles
 // the rest of the batch.
 func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
+	if err := from.CheckLeader(); err != nil { // a successor may have moved them while this node waited for its lease
+		return err
+	}
 	if err := b.RetainAll(); err != nil {
+		return err
+	}
+	if err := from.CheckLeader(); err != nil { // or for the retained messages
 		return err
 	}
 	forget := b.ForgetMoved()

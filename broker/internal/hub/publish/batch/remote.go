@@ -42,7 +42,7 @@ func (b *Batch) homeEntries(p *ephemeral.Peer) *shardEntries {
 }
 
 // fenceUnlogged refuses the messages with tokens that pass no log, if the lease of the batch's claim has ended. The shards refuse the
-// others. A batch can wait for long after its first message, and then have destinations of the node's next lease.
+// others. Their keys would stay in the node's ephemeral.Taken otherwise, and hide later messages from the objects of its next lease.
 func (b *Batch) fenceUnlogged() {
 	if b.Claim == nil {
 		return
