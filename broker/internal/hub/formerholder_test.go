@@ -29,7 +29,8 @@ func (n *failoverNode) linger(client string) *visitor {
 	return v
 }
 
-// TestLateCompletionOfAFormerHolder: a node handles a PUBREL under its next lease. The packet identifier is that of another message by then.
+// TestLateCompletionOfAFormerHolder: a node loses its lease, and handles an old PUBREL only under the next one. The client has used the
+// packet identifier for another message by then, which clean sessions must still get only once.
 func TestLateCompletionOfAFormerHolder(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		others := []*visitor{f.nodes[0].subscriber("a", "t", 2), f.nodes[1].subscriber("b", "t", 2)}

@@ -41,8 +41,9 @@ func (b *Batch) homeEntries(p *ephemeral.Peer) *shardEntries {
 	return r.homes[len(r.homes)-1]
 }
 
-// fenceUnlogged refuses the messages with tokens that pass no log, if the lease of the batch's claim has ended. The shards refuse the
-// others. Their keys would stay in the node's ephemeral.Taken otherwise, and hide later messages from the objects of its next lease.
+// fenceUnlogged refuses the messages that have tokens and pass no log, if the lease of the batch's claim has ended. If they were delivered,
+// their keys would stay in the node's ephemeral.Taken and hide later messages from the objects of its next lease. Messages that pass a
+// log are refused by their shards.
 func (b *Batch) fenceUnlogged() {
 	if b.Claim == nil {
 		return
