@@ -77,6 +77,10 @@ func TestMalformed(t *testing.T) {
 		{"properties cut short", join(publish, contentHeader(0, 0x80, 0, 9)), false, frame.SyntaxError, "short string is cut short", frame.BasicPublishID},
 		{"properties that do not exist", join(publish, contentHeader(0, 0, 3)), false, frame.SyntaxError, "properties that do not exist", frame.BasicPublishID},
 		{"immediate", method(1, &frame.BasicPublish{Immediate: true}), false, frame.NotImplemented, "immediate=true", frame.BasicPublishID},
+		{"immediate after another message", join(
+			frame.AppendContent(method(1, &frame.BasicPublish{}), 1, nil, nil, frame.MinMax),
+			frame.AppendContent(method(1, &frame.BasicPublish{Immediate: true}), 1, nil, nil, frame.MinMax),
+		), false, frame.NotImplemented, "immediate=true", frame.BasicPublishID},
 		{"prefetch size", method(1, &frame.BasicQos{PrefetchSize: 1}), false, frame.NotImplemented, "prefetch_size!=0 (1)", frame.BasicQosID},
 		{"recover without requeue", method(1, &frame.BasicRecover{}), false, frame.NotImplemented, "requeue=false", frame.BasicRecoverID},
 		{"exchange type", method(1, &frame.ExchangeDeclare{Exchange: "x", Type: "x-later"}), true, frame.PreconditionFailed, "unknown exchange type 'x-later'; there are direct, fanout, headers, topic, x-consistent-hash", frame.ExchangeDeclareID},

@@ -64,7 +64,7 @@ func (c *content) next() string {
 	return "body"
 }
 
-// handleBasicPublish takes a basic.publish, whose content follows. One that equals the last takes publishWhole instead.
+// handleBasicPublish takes a basic.publish, whose content follows. One that arrives with all its content usually takes publishWhole.
 func (in *incoming) handleBasicPublish(f frame.Frame) error {
 	if err := in.last.decode(f); err != nil {
 		return err
