@@ -20,7 +20,7 @@ import (
 // An Enqueue is a message on its way to one queue. The shard keeps the message, unless that is in an Arena.
 type Enqueue struct {
 	Message *message.Message
-	Queue   *Queue         // nil: the message is delayed, or only recorded for deduplication
+	Queue   *Queue         // nil: the message is delayed or only recorded for deduplication, or a forwarded item's queue is gone
 	QoS     uint8          // with the flags of a delivery, see record.NewItem
 	Share   uint32         // with Dedup: the shared subscription by which it comes, see record.DedupShare; zero for none
 	Dedup   *dedup.Message // nil: the message needs no deduplication
@@ -138,7 +138,7 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 		it := &items[i]
 		q := it.Queue
 		if q == nil || !q.log.TakesMessages() {
-			if it.QoS&record.FlagShared != 0 { // another member can get the message when the publisher repeats it
+			if it.QoS&record.FlagShared != 0 { // another member can get the message
 				a.reply.Refuse(q, it.Token, ErrMemberLeft)
 			}
 			continue // the queue was deleted after the message was routed: as if it had not been there

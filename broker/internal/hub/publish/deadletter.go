@@ -218,6 +218,7 @@ func (d *deadLetter) report(letters []deadletter.Letter) {
 func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e message.Encoding, confirmed func(batch.Confirmation)) *Publisher {
 	p := d.host.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: confirmed})
 	p.batch.ReportEachRefusal()
+	p.batch.Rerouter = nil // a refused dead letter stays pending, and must know which queues have it
 	for i := range letters {
 		if dead[i].Message == nil {
 			continue

@@ -74,7 +74,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 		batch: batch.New(h.State, o.Confirmed),
 	}
 	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account
-	p.batch.OnBlock, p.batch.ReportsUnretained = o.OnBlock, o.ReportsUnretained
+	p.batch.OnBlock, p.batch.ReportsUnretained, p.batch.Rerouter = o.OnBlock, o.ReportsUnretained, h
 	p.batch.OnLate = func(i int32, share *client.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
 		p.picker.Done()

@@ -30,6 +30,16 @@ type Group struct {
 	sticky  atomic.Pointer[Client]
 }
 
+// Current returns the queue of the group that has g's name now, which is another if g has ended; nil if there is none.
+func (g *Group) Current() *client.Queue {
+	g.host.sharing.Lock()
+	defer g.host.sharing.Unlock()
+	if current := g.host.groups[g.share]; current != nil {
+		return current.queue
+	}
+	return nil
+}
+
 // share makes a session a member of a shared subscription, or changes its options.
 func (r *Registry) share(exchange, share string, s *Client, o router.Options) error {
 	r.sharing.Lock()
@@ -65,8 +75,8 @@ func (r *Registry) unshare(share string, s *Client) {
 	}
 }
 
-// listShared returns the messages from an ID on that came by shared subscriptions, oldest first, and the ID after the last. A message of
-// QoS 2 that was delivered, or may have been, is left out: it is not given to another client. [MQTT5-4.8.2-5]
+// listShared is ListShared with the oldest message first. A message of QoS 2 that was delivered, or may have been, is left out: it is not
+// given to another client. [MQTT5-4.8.2-5]
 func (c *Client) listShared(from uint64) (left []queue.Delivery, next uint64) {
 	left, next = c.ListShared(from)
 	slices.SortFunc(left, func(a, b queue.Delivery) int { return cmp.Compare(a.ID, b.ID) })

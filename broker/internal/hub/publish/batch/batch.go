@@ -28,6 +28,8 @@ type Batch struct {
 	// OnLate routes a message of a shared subscription again, because the member that it went to has just left;
 	// share is the subscription's queue.
 	OnLate func(message int32, share *client.Queue, token uint64)
+	// Rerouter gets such messages after Submit, if the member's queue was in a shard. Without one they are refused.
+	Rerouter Rerouter
 	// Blockage gets the alarm for which Wait waits; it may be nil.
 	Blockage *counters.Blockage
 	// OnBlock is called before Submit waits for the memory of another node, which may take long. It may be nil.
@@ -296,9 +298,11 @@ func (b *Batch) Submit() {
 	for _, s := range b.shard {
 		p := b.newPart(f, s.items) // before the messages are copied
 		if s.shard.TakesArenas() {
-			s.shard.EnqueueArena(b.fillArena(s.items), p)
+			arena := b.fillArena(s.items)
+			s.shard.EnqueueArena(arena, b.catchStrays(p, s.items, arena.Items()))
 		} else {
-			s.shard.Enqueue(b.Claim, b.keep(s.items), p)
+			items := b.keep(s.items)
+			s.shard.Enqueue(b.Claim, items, b.catchStrays(p, s.items, items))
 		}
 		s.items = s.items[:0]
 	}
