@@ -3,6 +3,8 @@ package hub_test
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,4 +123,75 @@ func TestStrayIsConfirmedWhenItIsDurable(t *testing.T) {
 			t.Errorf("refused: %v; %d bytes are still counted", refused, b.hub.Storage().MemoryBytes()-used)
 		}
 	})
+}
+
+func TestTransactionWithAStrayFails(t *testing.T) {
+	inEachMode(t, func(b *bench, join joiner) {
+		_, leave := join("g", "leaving")
+		p := b.publisher(message.AMQP091)
+		p.send("amq.topic", "t", durable("stray"))
+		check(b.T, p.Hold())
+		join("g", "successor")
+		leave()
+		if err := p.Commit(nil); !errors.Is(err, shard.ErrMemberLeft) {
+			b.Errorf("the commit returned %v", err)
+		}
+	})
+}
+
+// The log must not record that the group has a message which it has refused.
+func TestRepeatedStrayOfQoS2ArrivesOnce(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		_, leave := f.nodes[2].joinShare("g", "leaving")
+		v := f.nodes[1].visit("publisher", 60, nil)
+		p := v.publisher(f.nodes[1])
+		p.once(v.Session, 1, "t", "stray")
+		got, _ := f.nodes[2].joinShare("g", "successor")
+		leave()
+		p.settle()
+		for range 2 {
+			p.once(v.Session, 1, "t", "stray")
+			p.settle()
+		}
+		if r := p.await(); len(r) != 1 || r[0].Token != 1 || !errors.Is(r[0].Err, shard.ErrMemberLeft) {
+			f.Errorf("refused: %v", r)
+		}
+		time.Sleep(time.Second)
+		got.expect(f.T, "stray")
+	})
+}
+
+// The member's session ends while its shard has the prepared message and a later one.
+func TestPreparedMessageOutlivesItsMember(t *testing.T) {
+	for _, leader := range []string{"same leader", "new leader"} {
+		t.Run(leader, func(t *testing.T) {
+			withTransfer(t, func(x *transfer) {
+				_, leave := x.coordinator.joinShare("g", x.source) // its queue is in the participant's shard
+				p, later := x.client.publisher(message.AMQP091), x.coordinator.publisher(message.AMQP091)
+				p.put(x.target, durable("put"))
+				p.send("amq.topic", "t", durable("prepared"))
+				later.send("amq.topic", "t", durable("later"))
+				got, _ := x.coordinator.joinShare("g", "successor")
+				x.loseRequests(x.target)
+				var running sync.WaitGroup
+				running.Go(func() {
+					if err := p.Commit(nil); err != nil {
+						x.Error(err)
+					}
+				})
+				time.Sleep(time.Second)
+				if later.settle(); leader == "new leader" {
+					x.lead(x.coordinator)
+				}
+				running.Go(leave)
+				time.Sleep(time.Second)
+				x.loses.Store(nil)
+				running.Wait()
+				time.Sleep(time.Second)
+				if all := slices.Sorted(slices.Values(got.all())); !slices.Equal(all, []string{"later", "prepared"}) {
+					x.Errorf("the other member has %q", all)
+				}
+			})
+		})
+	}
 }

@@ -41,7 +41,7 @@ func (a *enqueueAction) deduplicate(s *Shard, now int64, items []Enqueue) []Enqu
 // writeShares writes which shared subscriptions get a message that is published once.
 func (a *enqueueAction) writeShares(s *Shard, now int64, items []Enqueue) {
 	for _, it := range items {
-		if it.Share != 0 && (it.Queue == nil || accepts(it)) {
+		if it.Share != 0 && !memberHasLeft(it) {
 			a.shares = append(a.shares, record.DedupShare{DedupKey: it.Dedup.DedupKey, Share: it.Share})
 			s.WriteRecord(now, s.store.Durability(), &a.shares[len(a.shares)-1])
 		}

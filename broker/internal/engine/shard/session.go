@@ -41,8 +41,8 @@ func (q SessionQueue) RecheckAndWait() { q.send(localStep(markForRecheck), wait)
 
 func markForRecheck(q *Queue, _ int64) { q.recheckBelow.Store(max(q.log.LastID+1, q.Items().NextID())) }
 
-// ListShared returns the messages from an ID on that came by shared subscriptions and can go to another client, and the ID of the
-// next message.
+// ListShared returns the messages from an ID on that came by shared subscriptions and can go to another client, and the lowest ID that
+// a further message can have. A prepared transaction can add a message before some of the listed ones.
 func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint64) {
 	q.send(localStep(func(q *Queue, _ int64) {
 		next = q.Items().NextID()
@@ -53,6 +53,9 @@ func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint6
 		})
 		if q.shard == nil {
 			return
+		}
+		if id := q.shard.Replica.Transactions.FirstPrepared(&q.log); id != 0 {
+			next = min(next, id)
 		}
 		if err := q.shard.load(q, left); err != nil {
 			q.shard.damaged(err)
@@ -80,8 +83,9 @@ func (q SessionQueue) SettleForwarded(listed []queue.Delivery) {
 // End makes the queue take no more messages, as the end of its session is written. It fails if the queue may have messages of shared
 // subscriptions from an ID on; zero is no such condition.
 func (q SessionQueue) End(forwarded uint64) bool {
-	left := forwarded != 0 && q.inFlight > 0
+	left := false
 	if forwarded != 0 {
+		left = q.inFlight > 0 || q.shard.Replica.Transactions.FirstPrepared(&q.log) != 0 // inFlight lacks the parts of earlier leaders
 		q.Items().Each(func(it *queue.Item) { left = left || it.ID >= forwarded && it.IsTransferable() })
 	}
 	q.log.Ending = !left

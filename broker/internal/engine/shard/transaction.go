@@ -134,19 +134,21 @@ func (o *PartOp) checkLeader(s *Shard) error {
 	return err
 }
 
-// Admit checks whether the shard can write the part, and whether the queues have room.
+// Admit checks whether the shard can write the part, and whether the queues have room. It removes the items without a queue, which a
+// forwarded part has for queues that were deleted meanwhile.
 func (o *PartOp) Admit(s *Shard) error {
 	if err := o.checkLeader(s); err != nil {
 		return err
 	}
+	if !o.Part.IgnoreLimits && slices.ContainsFunc(o.Part.Items, memberHasLeft) {
+		return ErrMemberLeft // the next attempt chooses another member
+	}
+	o.Part.Items = slices.DeleteFunc(o.Part.Items, func(it Enqueue) bool { return it.Queue == nil })
 	if o.Part.IgnoreLimits {
 		return nil
 	}
 	if o.Part.IsMove {
 		return o.admitMove()
-	}
-	if slices.ContainsFunc(o.Part.Items, func(it Enqueue) bool { return needsMember(it) && !accepts(it) }) {
-		return ErrMemberLeft
 	}
 	room := 0 // how many items fit
 	for ; room < len(o.Part.Items); room++ {
@@ -169,9 +171,6 @@ func (o *PartOp) Admit(s *Shard) error {
 // admitMove leaves out messages that full queues refuse.
 func (o *PartOp) admitMove() error {
 	for _, it := range o.Part.Items {
-		if !accepts(it) && it.QoS&record.FlagShared != 0 {
-			return ErrMemberLeft // another member may have it
-		}
 		if it.Queue.sealed { // the move is tried again when the outcome is known
 			return errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", it.Queue.name)
 		}
@@ -255,12 +254,15 @@ func (o *PartOp) eachMessage(s *Shard, fn func([]Enqueue)) {
 }
 
 // accepts reports whether the queue takes messages; a deleted queue counts as one that never existed.
-func accepts(it Enqueue) bool { return it.Queue.log.TakesMessages() }
+func accepts(it Enqueue) bool { return it.Queue != nil && it.Queue.log.TakesMessages() }
 
 // needsMember reports whether a message comes by a shared subscription with QoS 1 or 2, so that it must not end with its session.
 func needsMember(it Enqueue) bool {
 	return it.QoS&record.FlagShared != 0 && it.QoS != record.FlagShared
 }
+
+// memberHasLeft reports whether a message needs another member of its shared subscription.
+func memberHasLeft(it Enqueue) bool { return needsMember(it) && !accepts(it) }
 
 func (o *PartOp) writeEnqueues(s *Shard, now int64, p *state.Part) {
 	for _, it := range o.Part.Items {

@@ -3,10 +3,14 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // In a cluster a persistent session is in the log of a shard, so every node has it, with its subscriptions in the router. So is a clean
@@ -100,11 +104,15 @@ func (c *Client) endReplicated(ctx context.Context) error {
 	}
 	for from := uint64(0); ; {
 		left, next := c.listShared(from)
+		left = slices.DeleteFunc(left, func(d queue.Delivery) bool { return d.ID >= next }) // the next round lists them again
 		if err := c.forward(shares, left); err != nil {
 			return err
 		}
 		if err := c.WriteEndAfter(ctx, next); !errors.Is(err, client.ErrUnforwarded) {
 			return err
+		}
+		if next == from && !syncs.Sleep(retryForwarding, c.host.o.Done) { // a transaction has no outcome yet
+			return errcode.ErrClosed
 		}
 		from = next
 	}

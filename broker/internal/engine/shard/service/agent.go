@@ -109,13 +109,7 @@ func (a *agent) part(now int64, r *shardrpc.Part) {
 	if r.Prepares {
 		o.Prepare = &state.Part{ID: r.ID, Coordinator: r.Coordinator}
 	}
-	for _, it := range a.itemsOf(&r.Enqueue) {
-		if it.Delay != nil {
-			o.Part.Delays = append(o.Part.Delays, it)
-		} else if it.Queue != nil {
-			o.Part.Items = append(o.Part.Items, it)
-		}
-	}
+	o.Part.Add(a.itemsOf(&r.Enqueue))
 	release, err := a.locate(r, o)
 	if err == nil && (r.Coordinator < 0 || r.Coordinator >= len(s.Store().Shards()) || len(r.Reject) > 0 && s.Level() < feature.Claims) {
 		err = shard.ErrAborted

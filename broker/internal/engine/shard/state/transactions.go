@@ -61,6 +61,18 @@ func (ts *Transactions) IsAborted(id record.TransactionID) bool {
 	return ts.Aborting[id] || ts.Aborted[id]
 }
 
+// FirstPrepared returns the lowest ID of the transferable items that prepared parts have for a queue; zero for none.
+func (ts *Transactions) FirstPrepared(q *Queue) (id uint64) {
+	for _, p := range ts.Prepared {
+		for i := range p.Enqueues {
+			if e := &p.Enqueues[i]; e.Queue == q && e.Item.IsTransferable() && (id == 0 || e.Item.ID < id) {
+				id = e.Item.ID
+			}
+		}
+	}
+	return id
+}
+
 // EachSettlement calls fn for the durable settled items of each queue, and again where they change between accepted and rejected.
 func (p *Part) EachSettlement(fn func(q *Queue, items []queue.Item, rejected bool)) {
 	for i := 0; i < len(p.Settled); {
