@@ -33,7 +33,12 @@ func TestMain(m *testing.M) {
 // TestInvariants takes clusters from one node to three, five, three and one.
 func TestInvariants(t *testing.T) {
 	total, seed, failures := sim.Report{}, *first, 0
-	for began := time.Now(); failures < 10 && (*runTime == 0 && seed < *first+*seeds || time.Since(began) < *runTime); seed++ {
+	for began := time.Now(); failures < 10; seed++ {
+		runs := seed - *first
+		requested := *runTime == 0 && runs < *seeds || time.Since(began) < *runTime
+		if !requested && (runs >= maxSeedsForEvents || len(missingEvents(total, runs)) == 0) {
+			break
+		}
 		o := sim.Options{Seed: seed}
 		if *long {
 			o.Sizes = three
@@ -54,11 +59,21 @@ func TestInvariants(t *testing.T) {
 	for _, event := range slices.Sorted(maps.Keys(total)) {
 		t.Logf("%10d %s", total[event], event)
 	}
-	for _, event := range []string{"installed a snapshot", "dropped proposals", "rebuilt states", "expulsions", "raised levels", "reads", "passed barriers", "fenced requests"} {
-		if total[event] == 0 && seed-*first >= 100 && !*routing {
-			t.Errorf("the runs did too little: no %s", event)
-		}
+	if missing := missingEvents(total, seed-*first); len(missing) > 0 {
+		t.Errorf("the runs did too little: no %q", missing)
 	}
+}
+
+// maxSeedsForEvents bounds the seeds that TestInvariants tries while an event is missing. Two hundred seeds in a row can lack a fenced request.
+const maxSeedsForEvents = 2000
+
+// missingEvents returns the events that a hundred or more runs must have, and that their report lacks.
+func missingEvents(total sim.Report, runs uint64) []string {
+	if runs < 100 || *routing {
+		return nil
+	}
+	required := []string{"installed a snapshot", "dropped proposals", "rebuilt states", "expulsions", "raised levels", "reads", "passed barriers", "fenced requests"}
+	return slices.DeleteFunc(required, func(event string) bool { return total[event] > 0 })
 }
 
 func TestSeedDecidesTheRun(t *testing.T) {
