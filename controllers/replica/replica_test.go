@@ -170,6 +170,11 @@ func TestNextRestart(t *testing.T) {
 		"old leaseless, old down, old terminating": "",
 		"old, old, old, old down, down":            "",
 		"old, old down, old, ok, down":             "delete 1",
+		// A pod that is being removed restarts only if the cluster does not serve without it.
+		"old unready, unready leaving, old down leaving":    "delete 2",
+		"old, old down leaving, leaving":                    "",
+		"old, old down unlisted, leaving":                   "",
+		"old leaseless, old down leaving, old down leaving": "delete 2",
 	} {
 		got := ""
 		if next, due := podsOf(t, pods).NextRestart(); due {

@@ -1,6 +1,10 @@
 package replica
 
-import "slices"
+import (
+	"slices"
+
+	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+)
 
 // maxLagBytes is how far the other members may be behind when a pod restarts. Their clients wait until they have the rest.
 const maxLagBytes = 16 << 20
@@ -19,7 +23,7 @@ func (ps Pods) NextRestart() (Restart, bool) {
 		return Restart{}, false
 	}
 	for i, p := range slices.Backward(ps) {
-		if p.Exists && p.Outdated && !p.LosesVolume && ps.isDown(i) && !ps.doubtsTemplate() {
+		if p.Exists && p.Outdated && !p.LosesVolume && ps.isDown(i) && !ps.isUnneeded(i) && !ps.doubtsTemplate() {
 			return Restart{Ordinal: i, Direct: true}, true
 		}
 	}
@@ -68,6 +72,12 @@ func (ps Pods) Fallback() (ordinal int, needed bool) {
 // isDown reports whether a pod is of no use to clients or to the cluster. Its process may run, as with a template that cuts it off.
 func (ps Pods) isDown(ordinal int) bool {
 	return !ps[ordinal].Ready && !ps[ordinal].hasLease() && !ps.Member(ordinal).Responds
+}
+
+// isUnneeded reports whether the cluster serves clients, and does not want a pod as a member.
+func (ps Pods) isUnneeded(ordinal int) bool {
+	state := ps.Member(ordinal).State
+	return ps.HasQuorum() && slices.ContainsFunc(ps, Pod.Serves) && (state == "" || state == admin.MemberLeaving)
 }
 
 // doubtsTemplate reports whether the current template was tried, and works in no pod. An outdated pod that is down may return by
