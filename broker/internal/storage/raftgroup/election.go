@@ -171,6 +171,7 @@ func (g *Group) Leader() uint64 { return g.election.leader }
 func (g *Group) TransferLeader(to uint64) {
 	if g.failed == nil && g.election.role == raft.StateLeader && !g.solo.on && slices.Contains(g.members.current.Voters, to) {
 		defer g.endIfUnreadable()
+		g.resends.allowAppend(to)
 		g.raw.TransferLeader(to)
 	}
 }

@@ -80,6 +80,7 @@ type Group struct {
 	writes       writes
 	reads        reads
 	notices      notices
+	resends      resends
 	hold         hold
 	retention    retention
 	sender       sender
@@ -112,6 +113,7 @@ func (s *Store) newGroup(o GroupOptions) *Group {
 		log:      log{group: o.ID, journal: s.journal, shares: make(shares), hard: &raftpb.HardState{}},
 		election: election{g: g, random: rand.New(rand.NewPCG(s.seed, uint64(o.ID)))},
 		writes:   writes{g: g, durability: journal.None},
+		resends:  resends{last: make(map[flow]sentPart)},
 		members:  membership{g: g}, proposals: proposals{g: g}, reads: reads{g: g}, retention: retention{g: g}, solo: solo{g: g},
 		sender: sender{g: g}, receiver: receiver{g: g}, repairs: repairs{g: g}, verification: verification{g: g},
 	}
@@ -159,6 +161,7 @@ func (g *Group) Tick() {
 		g.writes.waited++
 	}
 	g.notices.sent, g.log.coldReads = 0, 0
+	g.resends.tick()
 	g.reads.tick()
 	g.sender.tick()
 	g.receiver.tick()

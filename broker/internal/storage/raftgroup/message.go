@@ -31,8 +31,11 @@ type Message struct {
 type EntryID struct{ Index, Term uint64 }
 
 func (g *Group) send(to uint64, m Message) {
-	if g.options.Send != nil { // a node whose peers are not configured may still have them in its log
-		m.Group, m.From, m.To = g.id, g.options.Replica, to
+	if g.options.Send == nil { // a node whose peers are not configured may still have them in its log
+		return
+	}
+	m.Group, m.From, m.To = g.id, g.options.Replica, to
+	if g.resends.admit(&m) {
 		g.options.Send(m)
 	}
 }
