@@ -10,7 +10,7 @@ import (
 // Raft repeats its first append to a lagging follower for each response to a heartbeat, and each read causes a heartbeat. Requests for
 // chunks and repairs are repeated every few ticks. Without a limit the copies would pile up, and delay the entries of all groups.
 
-// maxResendTicks is the longest pause between two copies of a message.
+// maxResendTicks is the longest pause, during which no copy of a message is sent.
 const maxResendTicks = electionTicks
 
 // resends limits how often a replica sends the same data to a peer. The pause begins with one tick, and doubles with each copy.

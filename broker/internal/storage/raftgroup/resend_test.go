@@ -1,6 +1,7 @@
 package raftgroup_test
 
 import (
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -35,7 +36,7 @@ func TestReadsDoNotResendEntries(t *testing.T) {
 
 func TestResendsOfAnAppendBackOff(t *testing.T) {
 	s := probeInVain(t)
-	s.expectBackOff()
+	s.expectResends(1, 3, 7, 15, 25, 35)
 	s.heal()
 	if ticks := s.awaitCopy(3); ticks > electionTicks {
 		t.Errorf("the member has caught up after %d ticks", ticks)
@@ -45,12 +46,12 @@ func TestResendsOfAnAppendBackOff(t *testing.T) {
 func TestLostEntriesAreResentWithTheNextHeartbeat(t *testing.T) {
 	s := probeInVain(t)
 	s.heal()
-	if ticks := s.awaitCopy(3); ticks > 2 {
+	if ticks := s.awaitCopy(3); ticks > 1 {
 		t.Errorf("the member has caught up after %d ticks", ticks)
 	}
 }
 
-func TestTransferResendsEntriesAtOnce(t *testing.T) {
+func TestTransferEndsThePauseOfResends(t *testing.T) {
 	s := probeInVain(t)
 	s.tick(16) // the longest pause has just begun
 	s.heal()
@@ -63,7 +64,7 @@ func TestTransferResendsEntriesAtOnce(t *testing.T) {
 func TestResendsOfAChunkBackOff(t *testing.T) {
 	s := leaveBehind(t, raftgroup.Options{})
 	s.lost, s.loses = nil, func(m raftgroup.Message) bool { return isChunk(m) && len(m.Chunk.Pieces) > 0 }
-	s.expectBackOff()
+	s.expectResends(3, 9, 21, 33)
 	s.heal()
 	s.awaitCopy(3)
 }
@@ -80,16 +81,24 @@ func TestResendsOfARepairBackOff(t *testing.T) {
 	if _, err := r.read(index); err == nil {
 		t.Fatal("the damaged entry can be read")
 	}
-	s.expectBackOff()
+	s.expectResends(3, 9, 21, 33)
 	s.heal()
 	s.await("the entry is repaired", func() bool { return len(r.machine.repaired) > 0 })
 }
 
-// expectBackOff checks that a message which is always lost is sent about once in an election timeout.
-func (s *stage) expectBackOff() {
+// expectResends checks how many ticks after the first lost message its copies are lost.
+func (s *stage) expectResends(want ...int) {
 	s.Helper()
-	s.tick(10 * electionTicks)
-	if len(s.lost) < 5 || len(s.lost) > 15 {
-		s.Errorf("the message was sent %d times in ten election timeouts", len(s.lost))
+	s.await("the first message is lost", func() bool { return len(s.lost) > 0 })
+	var got []int
+	for tick := 1; tick <= slices.Max(want); tick++ {
+		s.lost = nil
+		s.tick(1)
+		for range s.lost {
+			got = append(got, tick)
+		}
+	}
+	if !slices.Equal(got, want) {
+		s.Errorf("copies were sent after %v ticks, want %v", got, want)
 	}
 }
