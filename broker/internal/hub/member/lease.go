@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata/liveness"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -68,14 +67,13 @@ func (n *Node) AwaitWhileLeased(done <-chan struct{}) {
 		<-done
 		return
 	}
-	timeout := time.NewTimer(liveness.Timeout)
-	defer timeout.Stop()
+	expired := n.timeout.Begin()
 	for changed := n.keeper.Changed(); n.keeper.Lease() != 0; changed = n.keeper.Changed() {
 		select {
 		case <-changed:
 		case <-done:
 			return
-		case <-timeout.C:
+		case <-expired:
 			return
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 )
 
@@ -35,6 +36,7 @@ type Node struct {
 	relay   *metarpc.Relay
 	usage   *quota.Tracker
 	scatter *scatter.Node
+	timeout *syncs.Timeout // of AwaitWhileLeased
 }
 
 // Options of New.
@@ -55,6 +57,7 @@ func New(o Options) *Node {
 	n.keeper = liveness.New(liveness.Options{
 		Peers: peers, Metadata: n.metadata, Shards: n.store, Logger: n.store.Logger(), Running: n.store.Running(), Closing: n.closing,
 	})
+	n.timeout = syncs.NewTimeout(liveness.Timeout)
 	n.relay = metarpc.New(metarpc.Options{Peers: peers, Metadata: n.metadata, Keeper: n.keeper, AwaitDropped: n.store.AwaitDropped, Closing: n.closing})
 	n.usage = quota.New(quota.Options{
 		Version: o.Version, Authority: o.Authority, Peers: n.livePeers, Leases: n.metadata.Leases, Lease: n.keeper.Lease,

@@ -1,5 +1,5 @@
-// Package syncs adds to package sync a mutex for each name, a condition variable that can be part of a select, and the common
-// forms of select.
+// Package syncs adds to package sync a mutex for each name, a condition variable that can be part of a select, a timeout
+// that many waits share, and the common forms of select.
 package syncs
 
 import "time"

@@ -26,7 +26,6 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
@@ -87,8 +86,9 @@ type Node struct {
 	clock    atomic.Uint64 // the highest id that the node has seen; see Ref.ID
 	tickets  atomic.Uint64 // the last Ticket
 	taken    Taken
-	changed  syncs.Signal // of view, and of the peers' snapshots
-	decided  syncs.Signal // a queue was confirmed, or has ended before
+	changed  syncs.Signal   // of view, and of the peers' snapshots
+	decided  syncs.Signal   // a queue was confirmed, or has ended before
+	timeout  *syncs.Timeout // of await
 
 	following sync.Mutex // held while view is replaced
 	view      atomic.Pointer[view]
@@ -111,7 +111,7 @@ type view struct {
 // Follow, Tick and Close.
 func New(o Options) *Node {
 	n := &Node{
-		o: o, self: visibility.Process(o.Peers.Self()),
+		o: o, self: visibility.Process(o.Peers.Self()), timeout: syncs.NewTimeout(timeout),
 		last: make(map[uint64]*Peer), losses: make(map[uint64]countedLease), objects: make(map[uint64]*Ref),
 	}
 	n.view.Store(new(view))
@@ -203,19 +203,17 @@ func (v *view) afterAll(begin func(p *Peer, done stream.Done), done func(error))
 	}
 }
 
-// await waits until the peers have applied all changes so far.
-func (v *view) await(ctx context.Context) error {
+// await waits until the peers of a view have applied all changes so far.
+func (n *Node) await(ctx context.Context, v *view) error {
 	if len(v.peers) == 0 {
 		return nil
 	}
 	outcome := make(chan error, 1)
 	v.afterAll(func(p *Peer, done stream.Done) { p.changes.Drain(done) }, func(err error) { outcome <- err })
-	expiry := time.NewTimer(timeout)
-	defer expiry.Stop()
 	select {
 	case err := <-outcome:
 		return err
-	case <-expiry.C:
+	case <-n.timeout.Begin():
 		return errNotVisible
 	case <-ctx.Done():
 		return errNotVisible
@@ -226,7 +224,7 @@ func (v *view) await(ctx context.Context) error {
 func (n *Node) CatchUp(ctx context.Context) error {
 	v := n.view.Load()
 	v.broadcast(0, &question{})
-	return v.await(ctx)
+	return n.await(ctx, v)
 }
 
 // Drain calls done when the peers have applied all changes so far, or their streams have ended. Done must not block.

@@ -127,7 +127,7 @@ func (r *Ref) AwaitVisible(ctx context.Context) error {
 	if v.lease != r.lease || v.lease == 0 {
 		return ErrLeaseLost
 	}
-	return v.await(ctx)
+	return r.node.await(ctx, v)
 }
 
 // Objected reports, after AwaitVisible, whether a peer has objected to the object's name; see Observer.Begin.
