@@ -18,12 +18,10 @@ func (s *Stream) Run(apply Applier) {
 	s.signalLocked(kindMissing, 0) // the peer may have begun earlier, and its first records were dropped
 	s.mu.Unlock()
 	for spare := [][]byte(nil); ; {
-		select {
-		case <-s.ready:
-			spare = s.receiveAll(spare)
-		case <-s.Closed():
+		if <-s.ready; syncs.Closed(s.Closed()) {
 			return
 		}
+		spare = s.receiveAll(spare)
 	}
 }
 

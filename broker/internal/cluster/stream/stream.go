@@ -34,7 +34,7 @@ type Stream struct {
 	room   *semaphore.Weighted
 	open   context.Context // ends with Close, whose reason is its cause
 	close  context.CancelCauseFunc
-	ready  chan struct{} // has a value after a packet that Run has not seen
+	ready  chan struct{} // has a value after a packet that Run has not seen, and after Close
 
 	apply    Applier    // guarded by applying; nil unless Run runs
 	applying sync.Mutex // held while packets are handled
@@ -184,7 +184,10 @@ func (s *Stream) Push(packet []byte, isQuick func(record []byte) bool) {
 }
 
 // Close has Run return. The records without an acknowledgement fail with the reason.
-func (s *Stream) Close(why error) { s.close(why) }
+func (s *Stream) Close(why error) {
+	s.close(why)
+	syncs.Offer(s.ready, struct{}{})
+}
 
 // Closed returns a channel that Close closes.
 func (s *Stream) Closed() <-chan struct{} { return s.open.Done() }

@@ -44,6 +44,7 @@ func (c *connection) close(cause error) {
 	c.closing.Do(func() {
 		c.cause = cause
 		close(c.closed)
+		c.queue.wake()
 		_ = c.socket.Close() // messages may be lost
 	})
 }

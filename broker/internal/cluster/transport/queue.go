@@ -19,7 +19,7 @@ var errOverflow = errors.New("the peer takes messages more slowly than this node
 // When wire.Log is full, its new messages are dropped: many groups that catch up at once can fill it on a sound connection, and raft repeats
 // them. A full wire.Direct drops too: QoS 0 may be lost, and streams repeat. When another class is full, the queue drops everything and the connection ends.
 type queue struct {
-	ready chan struct{} // has a value after the first message that the writer has not seen
+	ready chan struct{} // has a value after wake, until the writer has seen it
 
 	mu      sync.Mutex
 	waiting [wire.Classes]batch
@@ -50,9 +50,12 @@ func (q *queue) push(m *replication.Message) {
 	}
 	q.mu.Unlock()
 	if wakes {
-		syncs.Offer(q.ready, struct{}{})
+		q.wake()
 	}
 }
+
+// wake has the writer look for work.
+func (q *queue) wake() { syncs.Offer(q.ready, struct{}{}) }
 
 // maxSpare is the capacity of the largest batch that is used again.
 const maxSpare = 4 << 10

@@ -3,11 +3,13 @@ package transport
 import (
 	"bufio"
 	"runtime"
-	"time"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 const (
@@ -44,23 +46,30 @@ func newWriter(c *connection, p *peer) *writer {
 	return w
 }
 
-func (w *writer) run() (err error) {
-	ping := time.NewTicker(pingInterval)
+// run writes until the connection is closed. Pings and the end wake it as messages do, because a select with a timer would cost more
+// than a small message.
+func (w *writer) run() error {
+	var pingDue atomic.Bool
+	ping := crash.AfterFunc(pingInterval, func() {
+		pingDue.Store(true)
+		w.c.queue.wake()
+	})
 	defer ping.Stop()
-	for err == nil {
-		select {
-		case <-w.c.queue.ready:
-			runtime.Gosched() // goroutines that are ready to run add their messages to the same write
-			err = w.drain()
-		case <-ping.C:
-			if _, err = w.records.Write(wire.AppendPing(w.records.AvailableBuffer())); err == nil {
-				err = w.flush()
-			}
-		case <-w.c.closed:
+	for {
+		if <-w.c.queue.ready; syncs.Closed(w.c.closed) {
 			return nil
 		}
+		if pingDue.Swap(false) {
+			ping.Reset(pingInterval)
+			if _, err := w.records.Write(wire.AppendPing(w.records.AvailableBuffer())); err != nil {
+				return err
+			}
+		}
+		runtime.Gosched() // goroutines that are ready to run add their messages to the same write
+		if err := w.drain(); err != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // drain writes until the queue is empty.
