@@ -2,6 +2,7 @@ package ephemeral
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
@@ -63,20 +64,40 @@ var errMalformed = errors.New("a record about clean sessions or exclusive queues
 // usualRecordBytes is a size that most records do not exceed.
 const usualRecordBytes = 120
 
+// A coder is a codec with room for a usual record. Coders are pooled, because a codec that a Record gets is on the heap.
+type coder struct {
+	codec.Codec
+	room [usualRecordBytes]byte
+}
+
+var coders = sync.Pool{New: func() any { return new(coder) }}
+
+func getCoder() *coder { return coders.Get().(*coder) }
+
+func (c *coder) release() {
+	c.Codec = codec.Codec{}
+	coders.Put(c)
+}
+
+// encode returns a record for a stream, without spare capacity.
 func encode(id uint64, r Record) []byte {
-	c := codec.Codec{Out: codec.AppendNumbers(append(stream.NewRecord(usualRecordBytes), byte(r.kind())), id)}
-	r.code(&c)
-	return c.Out
+	c := getCoder()
+	defer c.release()
+	c.Out = codec.AppendNumbers(append(c.room[:0], byte(r.kind())), id)
+	r.code(&c.Codec)
+	return append(stream.NewRecord(len(c.Out)), c.Out...)
 }
 
 func decode(data []byte) (id uint64, r Record, err error) {
-	c := codec.Reading(data, errMalformed)
+	c := getCoder()
+	defer c.release()
+	c.Codec = codec.Reading(data, errMalformed)
 	k, id := c.In.Byte(), c.In.Uvarint()
 	if int(k) >= len(newRecord) || newRecord[k] == nil {
 		return 0, nil, errMalformed
 	}
 	r = newRecord[k]()
-	r.code(&c)
+	r.code(&c.Codec)
 	return id, r, c.Err()
 }
 
