@@ -112,7 +112,7 @@ bench-compare: ## Report every figure that is more than 5 % worse than at the co
 
 .PHONY: bench-targets
 bench-targets: ## Check the targets for clusters and durable messages, beside RabbitMQ and the commit cd1b7cc
-	hack/bench-compare cd1b7cc -targets -tolerance 0 -only . -modes standalone,one,three -peers turnstone,disk,rabbitmq -rounds 60 -length 2s -warm-up 1s
+	hack/bench-compare cd1b7cc -targets -tolerance 0 -only . -modes standalone,one,three -peers turnstone,disk,rabbitmq -rounds 120 -length 2s -warm-up 1s
 
 .PHONY: bench-operator
 bench-operator: ## The operator over many objects and brokers; writes its section of docs/reference/benchmarks.md

@@ -74,7 +74,7 @@ const (
 // Single nodes of Turnstone start at once, and their targets are close. They get at least minQuickRounds, and others at most maxSlowRounds.
 const (
 	minQuickRounds = 20
-	maxSlowRounds  = 15
+	maxSlowRounds  = 30
 )
 
 // isQuick reports whether the target compares two single nodes of Turnstone.

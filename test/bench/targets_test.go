@@ -16,7 +16,7 @@ func TestTargetsNameExistingWorks(t *testing.T) {
 }
 
 func TestTargetGetsRoundsUntilItIsClearlyMet(t *testing.T) {
-	const maxRounds = 30
+	const maxRounds = 2 * maxSlowRounds
 	one, three := oneMember.of(ours), threeNodes.of(ours)
 	for name, c := range map[string]struct {
 		contender string
