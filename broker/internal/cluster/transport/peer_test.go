@@ -133,6 +133,20 @@ func TestSimultaneousDial(t *testing.T) {
 	}
 }
 
+func TestCloseDoesNotWaitForAPing(t *testing.T) {
+	withPipes(t, func(t *testing.T, n *pipeNetwork) {
+		a, _ := n.start("a:1")
+		b, _ := n.start("b:1")
+		connect(t, a, b)
+		elapse(pingInterval / 2)
+		began := time.Now()
+		check(t, a.Close())
+		if took := time.Since(began); took > 0 {
+			t.Errorf("closing an idle connection took %v", took)
+		}
+	})
+}
+
 func TestCutHeals(t *testing.T) {
 	for name, mutes := range map[string][2]bool{"from the dialler": {true, false}, "to the dialler": {false, true}, "both": {true, true}} {
 		t.Run(name, func(t *testing.T) {

@@ -46,8 +46,8 @@ func newWriter(c *connection, p *peer) *writer {
 	return w
 }
 
-// run writes until the connection is closed. Pings and the end wake it as messages do, because a select with a timer would cost more
-// than a small message.
+// run writes until the connection is closed. The ping timer and close wake it through the queue, because a select with a timer would
+// cost more than a small message.
 func (w *writer) run() error {
 	var pingDue atomic.Bool
 	ping := crash.AfterFunc(pingInterval, func() {

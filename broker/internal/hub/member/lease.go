@@ -62,6 +62,7 @@ func (n *Node) AwaitRevision(ctx context.Context, revision uint64) (bool, error)
 }
 
 // AwaitWhileLeased waits until done is closed, but not while the node lacks a lease: then it may take long, and would delay a stop.
+// It gives up after liveness.Timeout.
 func (n *Node) AwaitWhileLeased(done <-chan struct{}) {
 	if n.keeper == nil {
 		<-done

@@ -8,27 +8,28 @@ import (
 )
 
 // A Timeout bounds waits that are frequent and nearly always short. The waits that begin at about the same time share a timer, because
-// setting and stopping a timer costs more than the rest of such a wait. Its methods are safe for concurrent use.
+// setting and stopping a timer costs more than the rest of such a wait. The timers are never stopped: they run out by themselves.
+// Its methods are safe for concurrent use.
 type Timeout struct {
 	length time.Duration
 
 	mu      sync.Mutex
-	expired chan struct{} // guarded by mu; for the waits that begin before its timer starts; may be nil
+	expired chan struct{} // guarded by mu; shared by new waits until startTimer runs; nil if there are none
 }
 
-// maxTimers is how many timers a Timeout has running at once. They need not be stopped.
-const maxTimers = 100
+// timersPerLength is how many timers a Timeout starts within its length, at most.
+const timersPerLength = 100
 
 // NewTimeout returns a Timeout for waits of a length.
 func NewTimeout(length time.Duration) *Timeout { return &Timeout{length: length} }
 
-// Begin begins a wait. It returns a channel that is closed when the length has passed, or up to a hundredth later.
+// Begin begins a wait. It returns a channel that is closed when the length has passed, or up to a hundredth of the length later.
 func (t *Timeout) Begin() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.expired == nil {
 		t.expired = make(chan struct{})
-		crash.AfterFunc(t.length/maxTimers, t.startTimer)
+		crash.AfterFunc(t.length/timersPerLength, t.startTimer)
 	}
 	return t.expired
 }

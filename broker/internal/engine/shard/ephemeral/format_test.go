@@ -53,6 +53,20 @@ func TestRecordsKeepTheirFormat(t *testing.T) {
 	}
 }
 
+func TestEncodedRecordsShareNoMemory(t *testing.T) {
+	var records []Record
+	var encoded [][]byte
+	for length := range 2 * usualRecordBytes {
+		r := &Queue{Name: strings.Repeat("q", length)}
+		records, encoded = append(records, r), append(encoded, encode(4097, r))
+	}
+	for i, want := range records {
+		if _, got, err := decode(body(encoded[i])); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%+v is read as %+v: %v", want, got, err)
+		}
+	}
+}
+
 func FuzzRecord(f *testing.F) {
 	for _, e := range examples {
 		f.Add(body(encode(4097, e.Record)))
