@@ -34,19 +34,25 @@ func (m *member) request(method, path string) string {
 	return string(body)
 }
 
+// sumSeries adds up each series over some nodes.
+func sumSeries(nodes ...*member) map[string]float64 {
+	sums := map[string]float64{}
+	for _, m := range nodes {
+		for line := range strings.Lines(m.request("GET", "/metrics") + m.request("GET", "/metrics/queues") + m.request("GET", "/metrics/detailed?family=queue_coarse_metrics")) {
+			series, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+			if value, err := strconv.ParseFloat(text, 64); err == nil {
+				sums[series] += value
+			}
+		}
+	}
+	return sums
+}
+
 // awaitSums waits until the series of some nodes add up to the wanted values.
 func awaitSums(t *testing.T, want map[string]float64, nodes ...*member) {
 	t.Helper()
 	poll(t, func() error {
-		sums := map[string]float64{}
-		for _, m := range nodes {
-			for line := range strings.Lines(m.request("GET", "/metrics") + m.request("GET", "/metrics/queues") + m.request("GET", "/metrics/detailed?family=queue_coarse_metrics")) {
-				series, text, _ := strings.Cut(strings.TrimSpace(line), " ")
-				if value, err := strconv.ParseFloat(text, 64); err == nil {
-					sums[series] += value
-				}
-			}
-		}
+		sums := sumSeries(nodes...)
 		var wrong []string
 		for series, value := range want {
 			if got, there := sums[series]; !there || got != value {
@@ -75,21 +81,37 @@ func TestMonitoringOfACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 4 {
-		a.expect(0, "published", "pub", "--queue", "orders", "hello")
+	publishTwo := func() {
+		for range 2 {
+			a.expect(0, "published", "pub", "--queue", "orders", "hello")
+		}
 	}
-	if _, ok, err := ch.Get("orders", false); !ok || ch.Ack(1, false) != nil {
-		t.Fatal(ok, err)
-	}
+	publishTwo()
 	totals := map[string]float64{
 		"turnstone_queues": 1, "turnstone_queue_messages_ready": 2, "rabbitmq_queue_messages_ready": 2, "turnstone_cluster_leaderships": 3,
 		`turnstone_queue_ready{queue="orders",vhost="/"}`: 2, `rabbitmq_detailed_queue_messages_ready{vhost="/",queue="orders"}`: 2,
 		"turnstone_cluster_groups_leaderless": 0, "turnstone_cluster_groups_behind": 0, "turnstone_cluster_lag_bytes": 0,
 	}
-	awaitSums(t, totals, a, b, c)
+	// A young cluster still balances its leaderships, and a new leader counts again what its predecessor had not committed. So the
+	// round is repeated until it has counted exactly one discard and one acknowledgement.
+	poll(t, func() error {
+		before := sumSeries(a, b, c)
+		publishTwo()
+		if d, ok, err := ch.Get("orders", false); !ok || d.Ack(false) != nil {
+			t.Fatal(ok, err)
+		}
+		awaitSums(t, totals, a, b, c)
+		after := sumSeries(a, b, c)
+		for _, series := range []string{"turnstone_messages_overflowed_total", "rabbitmq_global_messages_acknowledged_total"} {
+			if growth := after[series] - before[series]; growth != 1 {
+				return fmt.Errorf("%s has grown by %v, want 1", series, growth)
+			}
+		}
+		return nil
+	})
 	awaitSums(t, map[string]float64{
-		"turnstone_messages_overflowed_total": 1, "rabbitmq_global_messages_acknowledged_total": 1, "turnstone_cluster_lease": 3,
-		"turnstone_cluster_members_responding": 9, `turnstone_peer_responds{member="c"}`: 2, `turnstone_clock_skew_seconds{member="c"}`: 0,
+		"turnstone_cluster_lease": 3, "turnstone_cluster_members_responding": 9,
+		`turnstone_peer_responds{member="c"}`: 2, `turnstone_clock_skew_seconds{member="c"}`: 0,
 	}, a, b, c)
 	if m := a.awaitMembers(`"clients":1`).Members[1]; m.Name != "b" || m.Clients != 1 || m.Version == "" {
 		t.Errorf("the second member is %+v", m)
