@@ -196,6 +196,9 @@ func (s *session) connect(l *life) (err error) {
 	asked := time.Now()
 	reader, present, err := l.mqtt(s.rng, &packets.Connect{ClientID: s.name, CleanStart: clean, Properties: &packets.Properties{SessionExpiryInterval: some(expiry), ReceiveMaximum: some[uint16](1 << 15)}})
 	if err != nil {
+		if s.away != nil && time.Now().After(s.away.from) {
+			s.unsure = true // the session may have expired, and this CONNECT may have begun another
+		}
 		return err
 	}
 	if old != nil {
