@@ -90,6 +90,12 @@ func (h *HTTPSource) DecidesRights() bool {
 	return h.RabbitMQ != nil && h.RabbitMQ.ResourceURL != "" || h.EMQX != nil && h.EMQX.Authorization != nil
 }
 
+// AsksAboutQoSOrRetain reports whether the questions about topics have the QoS or the retain flag.
+func (h *HTTPSource) AsksAboutQoSOrRetain() bool {
+	return h.EMQX != nil && h.EMQX.Authorization != nil &&
+		slices.ContainsFunc(h.EMQX.Authorization.Placeholders(), func(name string) bool { return name == "qos" || name == "retain" })
+}
+
 func (s *LoginSource) validateHTTP(errs *problems) {
 	h := s.HTTP
 	errs.addIf((h.RabbitMQ == nil) == (h.EMQX == nil), "http: needs either rabbitmq or emqx, for the dialect of the service")
@@ -122,7 +128,7 @@ func (s *LoginSource) validateHTTP(errs *problems) {
 		h.validateRequest(errs, "http.emqx.authentication", &e.Authentication, "password")
 		errs.addIf(e.UserPlaceholder() == "", `http.emqx.authentication.body: must name the client, as in {username: "${username}", password: "${password}"}`)
 		if e.Authorization != nil {
-			h.validateRequest(errs, "http.emqx.authorization", e.Authorization, "topic", "action", "access")
+			h.validateRequest(errs, "http.emqx.authorization", e.Authorization, "topic", "action", "access", "qos", "retain")
 		}
 	}
 }

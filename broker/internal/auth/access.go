@@ -20,7 +20,7 @@ type Access struct {
 	away       bool          // the peer is not connected
 	mqtt       bool          // see OverMQTT
 	presumes   bool          // see Presuming
-	qos        uint8         // see WithQoS
+	modes      Modes         // see InMode
 	hasAccount bool          // see Account
 	account    *rate.Limiter // of the user
 }

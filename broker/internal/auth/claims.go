@@ -64,6 +64,7 @@ type TopicRule struct {
 	Publish   bool   `json:"p,omitempty"`
 	Subscribe bool   `json:"s,omitempty"`
 	Deny      bool   `json:"d,omitempty"`
+	Modes     Modes  `json:"m,omitempty"` // in which it applies
 }
 
 // ErrNextSource is the answer of an Authenticator to credentials of another kind than it verifies.

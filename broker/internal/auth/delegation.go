@@ -71,7 +71,7 @@ type Check struct {
 	OfMQTT      bool   // the resource is the exchange of MQTT
 	// Topic and Key are the subject of ActionPublish and ActionSubscribe, in the forms of MQTT and of AMQP.
 	Topic, Key string
-	QoS        uint8 // of an MQTT client's subscription
+	Modes      Modes // of the message or the subscription, in each of which it must be allowed
 }
 
 // IsDelegated reports whether a server decides about the peer's rights. That stays so for the whole login.
@@ -89,16 +89,6 @@ func (a *Access) Presuming() *Access {
 	}
 	c := *a
 	c.presumes = true
-	return &c
-}
-
-// WithQoS returns the access for a question about a subscription with a QoS.
-func (a *Access) WithQoS(qos uint8) *Access {
-	if !a.IsDelegated() {
-		return a
-	}
-	c := *a
-	c.qos = qos
 	return &c
 }
 
@@ -143,7 +133,7 @@ func (a *Access) askAboutTopic(q *question, exchange, subject string) error {
 	}
 	a.authority.mu.RUnlock()
 
-	c := Check{Action: q.action, Resource: OnExchange, Name: resourceName(exchange), Topic: subject, Key: mapping.Key(subject), QoS: a.qos}
+	c := Check{Action: q.action, Resource: OnExchange, Name: resourceName(exchange), Topic: subject, Key: mapping.Key(subject), Modes: a.modes}
 	switch {
 	case q != &subscribing:
 	case a.mqtt:

@@ -15,7 +15,8 @@ import (
 // rights share them. Roles are kept as names, so a change of a role applies at once.
 type rights struct {
 	storedRights
-	text string // storedRights in JSON
+	text   string // storedRights in JSON
+	byMode bool   // some of the Topics apply only in some modes
 
 	mu     sync.Mutex
 	byHost map[string]compiledRights // guarded by mu
@@ -95,6 +96,7 @@ func (t *rightsTable) of(text string) *rights {
 	if json.Unmarshal([]byte(text), &r.storedRights) != nil {
 		return noRights
 	}
+	r.byMode = slices.ContainsFunc(r.Topics, func(t TopicRule) bool { return t.Modes != 0 })
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -155,7 +157,7 @@ func (r *rights) rolesIn(host string, all *roles) (of []*role) {
 	if len(r.Topics) > 0 && slices.Contains(r.TopicHosts, host) {
 		own := &role{name: credentialRole, expressions: nothing.expressions}
 		for _, t := range r.Topics {
-			added := roleRule{rule: rule{filter: newTemplate(t.Filter), publish: t.Publish, subscribe: t.Subscribe}, deny: t.Deny}
+			added := roleRule{rule: rule{filter: newTemplate(t.Filter), publish: t.Publish, subscribe: t.Subscribe}, deny: t.Deny, modes: t.Modes}
 			if t.Exact {
 				added.exact = t.Filter
 			}

@@ -191,3 +191,20 @@ func TestUnusedRightsAreFreed(t *testing.T) {
 		t.Errorf("the table has %d entries", size())
 	}
 }
+
+func TestOperationWithoutAModeNeedsAllModes(t *testing.T) {
+	inBubble(t, func(w *world) {
+		a := w.bearing(Claims{Topics: []TopicRule{
+			{Filter: "+", Publish: true, Modes: Unretained}, {Filter: "both", Publish: true, Modes: Retained},
+			{Filter: "denied", Publish: true, Deny: true, Modes: ModeOf(2, true)}, {Filter: "denied", Publish: true},
+		}})
+		earlier := w.AccessOf("external/idp/ann\x00idp\x000\x00"+`{"t":[{"f":"a","p":true}],"h":["/"]}`, "/", "c1")
+		decisions(t, map[string]error{
+			"rules that cover all modes":  a.Publish("both"),
+			"no rule for some modes":      a.Publish("some"),
+			"no denial of one mode":       a.Publish("denied"),
+			"a mode beside a denial":      a.InMode(ModeOf(1, true)).Publish("denied"),
+			"a stored rule without modes": earlier.InMode(ModeOf(2, true)).Publish("a"),
+		})
+	})
+}

@@ -23,6 +23,7 @@ type role struct {
 type roleRule struct {
 	rule
 	deny     bool
+	modes    Modes  // in which it applies
 	exact    string // the only topic or filter that it matches; empty for a rule that matches by its template
 	verbatim bool   // it judges a subscription as a whole, with the prefix $share/GROUP/
 }
@@ -116,9 +117,10 @@ const (
 
 // byRoles evaluates the topic rules of the roles in their order. The first that matches a topic decides. For a filter, a
 // rule that allows all of it decides, and one that denies some of it. A role allows topics on the exchange of MQTT and on
-// those that the role opens.
+// those that the role opens. An operation with several modes is allowed when the first rule for each mode allows it.
 func (a *Access) byRoles(p *permission, q *question, exchange, share, subject string) (verdict, *role) {
 	n, mqtt := a.placeholders(), exchange == a.authority.config().MQTT.Exchange
+	open := a.modes.orAll() // no rule has allowed these yet
 	for _, role := range p.roles {
 		if role.noWildcards && q == &subscribing && n.hasWildcard(subject) {
 			return denies, role
@@ -129,14 +131,17 @@ func (a *Access) byRoles(p *permission, q *question, exchange, share, subject st
 				subject = share + subject
 			}
 			switch {
-			case !q.asks(r.rule), r.exact != "" && r.exact != subject:
+			case !q.asks(r.rule), r.modes.orAll()&open == 0, r.exact != "" && r.exact != subject:
 			case r.exact != "" && r.deny:
 				return denies, role
 			case r.exact != "" && mqtt && (n.mqtt || q == &publishing || !strings.Contains(subject, "*")): // a wildcard in a binding
-				return allows, role
+				open &^= r.modes.orAll()
 			case r.deny && !(r.filter.certificate && n.away) && q.touches(r.filter, subject, n):
 				return denies, role
 			case !r.deny && q.allows(r.rule, subject, n) && (mqtt || role.opens(q, exchange)):
+				open &^= r.modes.orAll()
+			}
+			if open == 0 {
 				return allows, role
 			}
 		}

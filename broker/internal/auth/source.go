@@ -22,6 +22,7 @@ type LoginSource struct {
 	directory     *directory    // nil unless the authenticator is a Directory
 	authorizer    Authorizer    // nil unless the authenticator is one
 	checks        lookups       // of the authorizer; apart from the logins, which no client's topics may displace
+	byMode        bool          // the authorizer's questions have the mode
 	counts        *SourceCounts
 }
 
@@ -37,6 +38,7 @@ type SourceCounts struct {
 // NewLoginSource returns the source of a valid configuration. The counts may have been used by a former source of the same name.
 func NewLoginSource(c config.LoginSource, authenticator Authenticator, counts *SourceCounts) *LoginSource {
 	s := &LoginSource{config: c, authenticator: authenticator, counts: counts, checks: lookups{cacheTime: c.CacheTime()}}
+	s.byMode = c.HTTP != nil && c.HTTP.AsksAboutQoSOrRetain()
 	s.authorizer, _ = authenticator.(Authorizer)
 	if d, ok := authenticator.(Directory); ok {
 		s.directory = &directory{lookups: lookups{cacheTime: c.CacheTime()}, source: s, server: d}

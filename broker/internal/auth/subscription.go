@@ -101,7 +101,9 @@ func (a *Access) something(filter string) bool {
 		if r.noWildcards {
 			return false
 		}
-		if slices.ContainsFunc(r.rules, func(r roleRule) bool { return !r.deny && !r.verbatim && overlaps(r.rule) }) {
+		if slices.ContainsFunc(r.rules, func(r roleRule) bool {
+			return !r.deny && !r.verbatim && r.modes.orAll()&a.modes.orAll() != 0 && overlaps(r.rule)
+		}) {
 			return true
 		}
 	}

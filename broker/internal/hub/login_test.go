@@ -18,6 +18,7 @@ import (
 )
 
 // plainTokens is a login source whose tokens are a lifetime in seconds, and the topics that their user may read and write.
+// A topic that ends with @1 needs QoS 1.
 type plainTokens struct{}
 
 func (plainTokens) Authenticate(_ context.Context, c auth.Credentials) (auth.Claims, error) {
@@ -28,7 +29,11 @@ func (plainTokens) Authenticate(_ context.Context, c auth.Credentials) (auth.Cla
 	}
 	claims := auth.Claims{User: c.User, Expires: time.Now().Add(time.Duration(seconds) * time.Second)}
 	for _, topic := range words[1:] {
-		claims.Topics = append(claims.Topics, auth.TopicRule{Filter: topic, Publish: true, Subscribe: true})
+		rule := auth.TopicRule{Filter: topic, Publish: true, Subscribe: true}
+		if filter, ok := strings.CutSuffix(topic, "@1"); ok {
+			rule.Filter, rule.Modes = filter, auth.ModeOf(1, false)
+		}
+		claims.Topics = append(claims.Topics, rule)
 	}
 	return claims, nil
 }
@@ -90,6 +95,52 @@ func TestAbsentSessionLosesItsRightsWithItsToken(t *testing.T) {
 			f.Error("another user has got the session of an expired token")
 		}
 	})
+}
+
+func TestEveryNodeJudgesASubscriptionByItsQoS(t *testing.T) {
+	for filter, policy := range map[string]string{"a": config.Default().MQTT.Subscribe, "+": config.SubscribeFilter} {
+		withMembers(t, 3, func(f *failover) {
+			for _, n := range f.nodes {
+				c := n.hub.Config()
+				c.MQTT.Subscribe = policy
+				n.hub.Reconfigure(c)
+			}
+			f.takeTokens()
+			for qos, want := range []int{1: 3, 2: 0} {
+				s, _ := f.nodes[1].bearing("ann", "60 a@1").session("device", false, newSink())
+				f.nodes[1].subscribes(s, filter, uint8(qos))
+				check(f.T, leave(s))
+				for _, n := range f.nodes {
+					n.tell("a", "")
+					n.tell("b", "")
+				}
+				got := newSink()
+				s, _ = f.nodes[2].bearing("ann", "60 a@1").session("device", false, got)
+				if !slices.Equal(got.all(), slices.Repeat([]string{"a"}, want)) {
+					f.Errorf("%s with QoS %d has got %q", filter, qos, got.all())
+				}
+				check(f.T, leave(s))
+			}
+		})
+	}
+}
+
+func TestPublisherKeepsItsAnswersForEachMode(t *testing.T) {
+	ann := open(t, vfs.NewMemory(), small()).bearing("ann", "60 a@1")
+	p := ann.host.NewPublisher(hub.PublisherOptions{Access: ann.access, Encoding: message.MQTT, HasModes: true})
+	r, err := p.Route([]byte("amq.topic"), []byte("a"))
+	check(t, err)
+	if n := testing.AllocsPerRun(100, func() {
+		if p.Permit(r, 1, false) != nil || p.Permit(r, 1, true) == nil {
+			t.Error("the mode does not decide")
+		}
+	}); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+	check(t, ann.access.Renew(ann.bearing("ann", "60 b@1").access))
+	if r, err = p.RouteAgain(r); err == nil && p.Permit(r, 1, false) == nil {
+		t.Error("an answer outlasts its token")
+	}
 }
 
 func TestExpiryOfASessionSurvivesARestart(t *testing.T) {

@@ -35,7 +35,7 @@ func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 		return false
 	}
 	spec, ok := v.router.Exchange(m.Exchange)
-	return !ok || spec.RoutesAs() != object.ExchangeTopic || access.PublishTo(m.Exchange, m.Topic()) == nil
+	return !ok || spec.RoutesAs() != object.ExchangeTopic || access.InMode(auth.ModeOf(m.QoS, m.Retain)).PublishTo(m.Exchange, m.Topic()) == nil
 }
 
 // KeepWill keeps the will of a client until Release.

@@ -13,8 +13,8 @@ import (
 // ReadACL returns the rules in a decoded acl of EMQX, which may be nil. That is a list of rules, or an object with the lists pub, sub
 // and all, which denies all other topics. An acl that cannot be read is an error, because it may have been meant to deny something.
 //
-// Rules here do not depend on a message's QoS or retain flag, nor on other placeholders than the user's name and the client id. A rule
-// with such a condition allows nothing, and denies as if the condition held.
+// Rules here depend on no other fields than qos and retain, and on no other placeholders than the user's name and the client id. A rule
+// with another condition allows nothing, and denies as if the condition held.
 func ReadACL(acl any) (rules []auth.TopicRule, err error) {
 	switch acl := acl.(type) {
 	case nil:
@@ -61,26 +61,60 @@ func appendListed(rules []auth.TopicRule, fields map[string]any) ([]auth.TopicRu
 	case topics == nil:
 		return nil, errors.New("topic is missing")
 	}
-	if rule.Deny = permission == "deny"; !rule.Deny && hasCondition(fields) {
-		return rules, nil
+	rule.Deny = permission == "deny"
+	byQoS, byRetain, err := modesOf(fields, rule.Publish)
+	if err != nil || byQoS == 0 || !rule.Deny && hasOtherCondition(fields) {
+		return rules, err
+	}
+	if rule.Publish && rule.Subscribe && byRetain != auth.AllModes { // the flag does not concern subscriptions
+		if rules, err = appendRules(rules, auth.TopicRule{Publish: true, Deny: rule.Deny, Modes: byQoS & byRetain}, topics); err != nil {
+			return nil, err
+		}
+		rule.Publish, byRetain = false, auth.AllModes
+	}
+	if modes := byQoS & byRetain; modes != auth.AllModes {
+		rule.Modes = modes
 	}
 	return appendRules(rules, rule, topics)
 }
 
-// hasCondition reports whether a rule is only for some messages or some clients.
-func hasCondition(fields map[string]any) bool {
-	for name, value := range fields {
-		switch name {
-		case "permission", "action", "topic", "topics":
-		case "qos":
-			levels := strings.Join(appendTexts(nil, value), ",")
-			if slices.ContainsFunc([]string{"0", "1", "2"}, func(qos string) bool { return !strings.Contains(levels, qos) }) {
-				return true
-			}
-		default:
-			if name != "retain" || value != "all" {
-				return true
-			}
+// modesOf returns the modes that a rule's qos admits, and the modes that its retain admits.
+func modesOf(fields map[string]any, publishes bool) (byQoS, byRetain auth.Modes, err error) {
+	var levels []any
+	switch qos := fields["qos"].(type) {
+	case nil:
+		byQoS = auth.AllModes
+	case []any:
+		levels = qos
+	default:
+		for level := range strings.SplitSeq(fmt.Sprint(qos), ",") {
+			levels = append(levels, level)
+		}
+	}
+	for _, level := range levels {
+		qos := slices.Index([]string{"0", "1", "2"}, fmt.Sprint(level))
+		if qos < 0 {
+			return 0, 0, errors.New("qos must be 0, 1 or 2, or a list of them")
+		}
+		byQoS |= auth.ModeOf(uint8(qos), false) | auth.ModeOf(uint8(qos), true)
+	}
+	if !publishes || fields["retain"] == nil {
+		return byQoS, auth.AllModes, nil
+	}
+	byRetain, known := retainModes[fmt.Sprint(fields["retain"])]
+	if !known {
+		return 0, 0, errors.New("retain must be true, false or all")
+	}
+	return byQoS, byRetain, nil
+}
+
+var retainModes = map[string]auth.Modes{"true": auth.Retained, "1": auth.Retained, "false": auth.Unretained, "0": auth.Unretained, "all": auth.AllModes}
+
+// hasOtherCondition reports whether a rule has an unknown field, which may restrict it to some clients.
+func hasOtherCondition(fields map[string]any) bool {
+	for name := range fields {
+		if !slices.Contains([]string{"permission", "action", "topic", "topics", "qos", "retain"}, name) {
+			return true
 		}
 	}
 	return false

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -25,13 +26,14 @@ type emqx struct {
 	config config.EMQXService
 	naming string   // the placeholder with the user's name
 	hosts  []string // in which the service's answers apply
+	byMode bool     // the questions about topics have the mode
 }
 
 // superuser is the memo of a login that may use every topic.
 const superuser = "superuser"
 
 func newEMQX(s *service, c config.LoginSource) *emqx {
-	e := &emqx{service: s, config: *c.HTTP.EMQX, naming: c.HTTP.EMQX.UserPlaceholder(), hosts: c.VirtualHosts}
+	e := &emqx{service: s, config: *c.HTTP.EMQX, naming: c.HTTP.EMQX.UserPlaceholder(), hosts: c.VirtualHosts, byMode: c.HTTP.AsksAboutQoSOrRetain()}
 	if len(e.hosts) == 0 {
 		e.hosts = []string{object.DefaultVirtualHost}
 	}
@@ -193,8 +195,20 @@ func (e *emqx) Questions(c auth.Check) (questions [][]string, ok bool) {
 	}
 	values := placeholdersOf(c.Client)
 	values["topic"], values["action"], values["access"] = c.Topic, string(c.Action), access
-	question := render(e.config.Authorization, values)
-	return [][]string{question}, question != nil
+	for qos, retain := range c.Modes.All() {
+		values["qos"], values["retain"] = strconv.Itoa(int(qos)), strconv.FormatBool(retain && c.Action == auth.ActionPublish)
+		question := render(e.config.Authorization, values)
+		if question == nil {
+			return nil, false
+		}
+		if !slices.ContainsFunc(questions, func(q []string) bool { return slices.Equal(q, question) }) {
+			questions = append(questions, question)
+		}
+		if !e.byMode {
+			break
+		}
+	}
+	return questions, true
 }
 
 // Authorize implements auth.Authorizer. No source follows, so "ignore" refuses.

@@ -91,7 +91,11 @@ func (r *rabbitMQ) aboutSessionQueue(c auth.Check) (questions [][]string) {
 	if c.Client.ID == "" {
 		return nil
 	}
-	name := fmt.Sprintf("mqtt-subscription-%sqos%d", c.Client.ID, min(c.QoS, 1))
+	qos := 0
+	if c.Modes == auth.ModeOf(1, false) || c.Modes == auth.ModeOf(2, false) {
+		qos = 1
+	}
+	name := fmt.Sprintf("mqtt-subscription-%sqos%d", c.Client.ID, qos)
 	for _, permission := range []auth.Action{auth.ActionConfigure, auth.ActionWrite, auth.ActionRead} {
 		questions = append(questions, r.aboutResource(c, auth.OnQueue, name, permission))
 	}

@@ -23,6 +23,7 @@ type Publisher struct {
 	access   *auth.Access
 	origin   uint64
 	encoding message.Encoding
+	hasModes bool // see Options
 
 	routes   cache
 	leasedAt uint64 // the generation of the router when awaitLease last found a lease
@@ -46,6 +47,8 @@ type Options struct {
 	Access   *auth.Access
 	Origin   uint64 // of Hub.NewOrigin
 	Encoding message.Encoding
+	// HasModes promises a call of Permit for each message. Without it, a topic must be allowed with every QoS and retain flag.
+	HasModes bool
 	// Confirmed is called with rising tokens, by the goroutine that calls Submit or by a shard's. It must not block and
 	// must not call the hub.
 	Confirmed func(batch.Confirmation)
@@ -70,7 +73,7 @@ var internal = new(auth.Access)
 // NewPublisher makes a publisher in the virtual host.
 func (h *Host) NewPublisher(o Options) *Publisher {
 	p := &Publisher{
-		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, rateLimiter: o.RateLimiter,
+		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, hasModes: o.HasModes, rateLimiter: o.RateLimiter,
 		batch: batch.New(h.State, o.Confirmed),
 	}
 	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account

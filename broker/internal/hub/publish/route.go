@@ -35,6 +35,9 @@ type Route struct {
 	meter      *throttle.Meter // rate of the topic policy; nil if it has none
 	perMessage bool            // matched again for each message, by attributes or at random
 	cached     bool
+	unproven   auth.Modes // in which the topic is not known to be allowed; see Permit
+	refused    auth.Modes // the last mode that was refused
+	refusal    error      // of that mode
 	to         []destination
 }
 
@@ -56,6 +59,7 @@ type source struct {
 	delays, byTopic bool // the exchange's type
 	perMessage      bool // see Route
 	unrestricted    bool // no topic rule or policy applies to the publisher
+	byMode          bool // Permit checks the topics
 }
 
 // invalidate has the next use of the route resolve it.
@@ -129,6 +133,7 @@ func (p *Publisher) resolve(r *Route, now version) {
 		p.examine(r.source, now)
 	}
 	r.version, r.to = now, r.to[:0]
+	r.unproven, r.refused, r.refusal = 0, 0, nil
 	if r.Key, r.err = p.rename(r); r.err != nil {
 		return
 	}
@@ -148,6 +153,7 @@ func (p *Publisher) examine(s *source, now version) {
 	s.delays, s.byTopic = spec.Type == object.ExchangeDelayed, spec.RoutesAs() == object.ExchangeTopic
 	s.perMessage = !p.host.Router.Cacheable(s.name)
 	s.unrestricted = p.access == internal || p.access.PublishesFreely()
+	s.byMode = p.hasModes && p.access.DependsOnMode()
 }
 
 // rename returns the topic of a route as topic policies rename it. Keys of AMQP are not renamed.
@@ -208,9 +214,37 @@ func (p *Publisher) allowed(r *Route) error {
 	}
 	r.Limits = p.access.PublishLimits(name)
 	r.meter = p.rateLimiter.PolicyMeter(&r.Limits)
-	if r.source.byTopic {
+	switch {
+	case !r.source.byTopic:
+	case r.source.byMode:
+		r.unproven = auth.AllModes
+	default:
 		return p.access.PublishTo(r.Exchange, name)
 	}
+	return nil
+}
+
+// Permit returns why the publisher may not use a route for a message with a QoS and a retain flag. The route keeps the answer.
+func (p *Publisher) Permit(r *Route, qos uint8, retain bool) error {
+	if r.unproven == 0 {
+		return nil
+	}
+	return p.permitSlow(r, qos, retain)
+}
+
+func (p *Publisher) permitSlow(r *Route, qos uint8, retain bool) error {
+	mode := auth.ModeOf(qos, retain && !r.Limits.RetainForbidden) // as a stored will has it
+	switch {
+	case r.unproven&mode == 0:
+		return nil
+	case r.refused == mode:
+		return r.refusal
+	}
+	if err := p.access.InMode(mode).PublishTo(r.Exchange, p.topicOf(r)); err != nil {
+		r.refused, r.refusal = mode, err
+		return err
+	}
+	r.unproven &^= mode
 	return nil
 }
 

@@ -18,7 +18,7 @@ import (
 func (c *Client) exceeds(access *auth.Access, filters []string) bool {
 	return access != nil && slices.ContainsFunc(filters, func(f string) bool {
 		kind, _, err := topic.Parse(f)
-		return err == nil && kind != topic.OfQueue && access.NeedsFilter(f)
+		return err == nil && kind != topic.OfQueue && c.asSubscribed(access, f).NeedsFilter(f)
 	})
 }
 

@@ -18,11 +18,27 @@ func (c *Client) continues(access *auth.Access) bool {
 // readable reports whether a client may read all that the filters match.
 func (c *Client) readable(access *auth.Access, filters []string) bool {
 	for _, f := range filters {
-		if c.host.MaySubscribe(access, f) != nil {
+		if c.host.MaySubscribe(c.asSubscribed(access, f), f) != nil {
 			return false
 		}
 	}
 	return !c.exceeds(access, filters)
+}
+
+// asSubscribed returns the access for a question about a subscription of the session, with its QoS. An exclusive subscription may be
+// named without its prefix.
+func (c *Client) asSubscribed(access *auth.Access, filter string) *auth.Access {
+	if !access.DependsOnMode() {
+		return access
+	}
+	o, ok := c.Subscription(filter)
+	if !ok {
+		o, ok = c.Subscription(topic.ExclusivePrefix + filter)
+	}
+	if !ok {
+		return access
+	}
+	return access.WithQoS(o.QoS)
 }
 
 // MaySubscribe returns why a client may not have a subscription of MQTT; nil when it may, perhaps for only a part of

@@ -51,14 +51,18 @@ func (c *Client) connection() *Session {
 
 // mayHave reports whether a client may receive a message that waits in the session's queue: it must be allowed to subscribe to
 // the topic, or to a filter of the session that matches the topic. The expressions of a topic permission can allow a
-// filter and not each of its topics.
+// filter and not each of its topics. A rule for some QoS needs a matching subscription with that QoS.
 func (c *Client) mayHave(access *auth.Access, name string) bool {
 	if access.Subscribe(name) == nil {
 		return true
 	}
 	return !access.Withholds(name) && slices.ContainsFunc(c.Filters(), func(f string) bool {
 		kind, filter, err := topic.Parse(f)
-		return err == nil && kind != topic.OfQueue && topic.Match(filter, name) && access.Delivers(f, name)
+		if err != nil || kind == topic.OfQueue || !topic.Match(filter, name) {
+			return false
+		}
+		withQoS := c.asSubscribed(access, f)
+		return withQoS.Delivers(f, name) || withQoS != access && withQoS.Subscribe(name) == nil
 	})
 }
 

@@ -281,7 +281,7 @@ func (s *Session) Settle(o queue.Outcome, ranges ...client.Range) {
 // Retained returns a page of the retained messages that match a filter; none when the user may no longer have them.
 func (s *Session) Retained(filter string, after retain.Cursor, limit int) (page []*message.Message, next retain.Cursor, more bool) {
 	page, next, more = s.state.host.o.Host.Retained().Match(filter, after, limit)
-	if len(page) == 0 && !more || s.state.host.MaySubscribe(s.access, filter) != nil { // most filters match nothing
+	if len(page) == 0 && !more || s.state.host.MaySubscribe(s.state.asSubscribed(s.access, filter), filter) != nil { // most filters match nothing
 		return nil, retain.Cursor{}, false
 	}
 	if s.state.filtered.Load() {

@@ -143,7 +143,7 @@ func (c *Client) review(access *auth.Access) (changed bool, denied error) {
 		_, suspended := e.suspended[sub.Filter]
 		var err error
 		if access != nil {
-			err = c.host.MaySubscribe(access, sub.Filter)
+			err = c.host.MaySubscribe(access.WithQoS(sub.QoS), sub.Filter)
 		}
 		switch {
 		case err != nil && !suspended:
@@ -195,7 +195,7 @@ func (c *Client) installOne(access *auth.Access, filter string) error {
 	if err := c.reserve(filter); err != nil {
 		return err
 	}
-	if access != nil && c.host.MaySubscribe(access, filter) != nil {
+	if access != nil && c.host.MaySubscribe(access.WithQoS(o.QoS), filter) != nil {
 		c.suspend(filter)
 		return nil
 	}

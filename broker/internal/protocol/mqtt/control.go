@@ -50,7 +50,7 @@ func (in *incoming) handleSecurityRequest(request packet.Publish, empty message.
 func (c *connection) sendSecurityResponse(payload []byte) {
 	c.submit()
 	delivers := func(s hub.Subscription) bool {
-		return topic.Match(s.Filter, topic.SecurityResponses) && c.Access.Delivers(s.Filter, topic.SecurityResponses)
+		return topic.Match(s.Filter, topic.SecurityResponses) && c.Access.WithQoS(s.QoS).Delivers(s.Filter, topic.SecurityResponses)
 	}
 	if !slices.ContainsFunc(c.session.Subscriptions(), delivers) {
 		return

@@ -96,7 +96,8 @@ func (c *connection) publishing() *incoming {
 func newIncoming(c *connection) *incoming {
 	in := &incoming{conn: c, exchange: []byte(c.endpoint.Hub.Configuration().MQTT.Exchange)}
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
-		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, Confirmed: in.confirmed, Ended: c.End.Done(), Blockage: &c.Blockage, Account: c.Account(),
+		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, HasModes: true,
+		Confirmed: in.confirmed, Ended: c.End.Done(), Blockage: &c.Blockage, Account: c.Account(),
 		ReportsUnretained: c.version == packet.V5, // older versions could only be disconnected, and would repeat the message
 		OnBlock:           c.releaseOutput,
 		RateLimiter:       c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: in.mayDrop, Blockage: &c.Blockage}),
@@ -188,6 +189,9 @@ func (in *incoming) check(p *packet.Publish, m *message.Message) error {
 // route hands the message to the publisher, with a delay if wait is positive.
 func (in *incoming) route(p *packet.Publish, m *message.Message, wait time.Duration) (routed int, err error) {
 	route, err := in.find(p.Topic)
+	if err == nil {
+		err = in.publisher.Permit(route, p.QoS, p.Retain)
+	}
 	if err != nil {
 		return 0, err
 	}

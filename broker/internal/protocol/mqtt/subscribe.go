@@ -233,7 +233,8 @@ func (sub subscriber) allowed(s packet.Subscription) (refused, err error) {
 	case kind == topic.OfQueue:
 		return sub.conn.queues.consume(s.Filter, rest, s.QoS), nil
 	}
-	if err := sub.conn.Host.MaySubscribe(sub.conn.Access.WithQoS(s.QoS), s.Filter); err != nil {
+	granted := min(s.QoS, sub.conn.Access.SubscribeLimits(rest).MaxQoS) // by which the session's reviews judge it
+	if err := sub.conn.Host.MaySubscribe(sub.conn.Access.WithQoS(granted), s.Filter); err != nil {
 		if !sub.conn.Access.Filters() || kind == topic.Exclusive { // its reservation would lock out the clients that may read
 			return err, nil
 		}

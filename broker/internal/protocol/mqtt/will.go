@@ -108,7 +108,7 @@ func (c *connection) releaseWill() {
 // shrinkWill frees the parts of the will that the session keeps.
 func (c *connection) shrinkWill() {
 	if c.will != nil && c.session.HasWill() {
-		c.will = &will{Will: packet.Will{Topic: c.will.Topic}}
+		c.will = &will{Will: packet.Will{Topic: c.will.Topic, QoS: c.will.QoS, Retain: c.will.Retain}}
 	}
 }
 
@@ -133,14 +133,13 @@ func (c *connection) triggerWill() {
 		return
 	}
 	c.will = nil
-	in := c.publishing()
 	if !c.session.HasWill() {
 		c.publishWill(w)
 		return
 	}
 	var err error
 	if !c.Access.IsDelegated() { // see loggedWill
-		_, err = in.publisher.Route(in.exchange, []byte(w.Topic))
+		_, err = c.routeWill(w)
 	}
 	if err == nil || errcode.CodeOf(err) == errcode.Unavailable || c.Access.Expired(time.Now()) { // the leader of the session checks the permission, too
 		err = c.session.TriggerWill()
@@ -160,10 +159,19 @@ func (c *connection) logLostWill(text string, w *will, err error) {
 	}
 }
 
-// composeWill returns the message of a will, without its expiry.
-func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) {
+// routeWill returns the route of a will, or why the client may not publish the will.
+func (c *connection) routeWill(w *will) (*hub.Route, error) {
 	in := c.publishing()
 	route, err := in.publisher.Route(in.exchange, []byte(w.Topic))
+	if err != nil {
+		return nil, err
+	}
+	return route, in.publisher.Permit(route, w.QoS, w.Retain)
+}
+
+// composeWill returns the message of a will, without its expiry.
+func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) {
+	route, err := c.routeWill(w)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -176,9 +184,9 @@ func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) 
 
 // publishWill publishes the will without rate limits, and returns when its queues have it. The reader has ended.
 func (c *connection) publishWill(w *will) {
-	in, stored := c.incoming, make(chan struct{})
+	in, stored := c.publishing(), make(chan struct{})
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
-		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, Confirmed: func(hub.Confirmation) { close(stored) },
+		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Confirmed: func(hub.Confirmation) { close(stored) },
 	})
 	route, m, err := c.composeWill(w)
 	if err == nil {
