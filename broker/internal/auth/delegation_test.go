@@ -203,3 +203,14 @@ func TestOneUserCannotSilenceTheServerForOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestRenewalCannotChangeWhoDecides(t *testing.T) {
+	inBubble(t, func(w *world) {
+		own := w.bearing(Claims{}, staff...)
+		w.chain(link{config.LoginSource{Name: "idp"}, new(judge)})
+		delegated := w.mustLogin(as("ann", "right"))
+		if !errors.Is(own.Renew(delegated), ErrCredentials) || !errors.Is(delegated.Renew(own), ErrCredentials) || own.IsDelegated() || !delegated.IsDelegated() {
+			t.Error("the renewal is not refused")
+		}
+	})
+}

@@ -100,7 +100,9 @@ var ErrOtherUser = OpenRefusal("the new credentials belong to another user")
 // Renew gives the peer the rights and the expiry of a later login of the same user. One goroutine calls it at a time.
 //
 // Consumers and bindings are checked only when they begin. So if the later login may lack a right, the expiry stays as it is for good:
-// nothing that the earlier credential has allowed outlasts that credential. Delegated rights cannot be compared, so they are not renewed.
+// nothing that the earlier credential has allowed outlasts that credential.
+//
+// Delegated rights cannot be compared. The caller has instead checked all that the peer has with the later access, which asks the server.
 func (a *Access) Renew(later *Access) error {
 	if !a.Same(later) {
 		return ErrOtherUser
@@ -110,7 +112,12 @@ func (a *Access) Renew(later *Access) error {
 		return nil
 	}
 	old, next := l.terms.Load(), *later.principal.login.terms.Load()
-	if old.rights.isDelegated() || next.rights.isDelegated() {
+	if old.rights.isDelegated() != next.rights.isDelegated() {
+		return OpenRefusal("the login source decides about the user's rights in another way now: connect again")
+	}
+	if next.rights.isDelegated() {
+		l.terms.Store(&next)
+		l.revision.Add(1)
 		return nil
 	}
 	next.final = old.final || old.expires != 0 && !next.rights.includes(old.rights)

@@ -70,6 +70,15 @@ func (b broker) connectAsRoot() *device {
 	return d
 }
 
+// dropCache returns when all nodes have dropped the answers of their sources.
+func (b broker) dropCache() {
+	for _, address := range b.NodeAddresses("http") {
+		if status, body := b.requestAt(address, http.MethodDelete, "/v1/login-cache", asRoot, ""); status >= http.StatusMultipleChoices {
+			b.Fatalf("drop the cache: %d %s", status, body)
+		}
+	}
+}
+
 func (b broker) connectWithSession() (*device, byte) {
 	return b.connect(&paho.Connect{ClientID: "d", Username: "ann", Password: []byte("right"), Properties: &paho.ConnectProperties{SessionExpiryInterval: new(uint32(600))}})
 }
@@ -216,4 +225,36 @@ func TestFailedLoginDoesNotReviveSubscriptions(t *testing.T) {
 	if ack := process.Must(root.Publish(b.Soon(), &paho.Publish{Topic: "t", QoS: 1})); ack.ReasonCode != noMatchingSubscribers {
 		t.Error("the subscription is in force")
 	}
+}
+
+func TestRenewalAsksTheWebServiceAgain(t *testing.T) {
+	s := startWebService(t)
+	b := start(t, strings.Replace(s.source(60), "name: web", "name: web, maxLoginSeconds: 5", 1))
+	plain := []byte("\x00ann\x00right")
+	connect := func(filter, will string) *device {
+		d, _ := b.connect(&paho.Connect{
+			CleanStart: true, Properties: &paho.ConnectProperties{AuthMethod: "PLAIN", AuthData: plain}, WillMessage: &paho.WillMessage{Topic: will},
+		})
+		check(t, b.subscribe(d, filter))
+		return d
+	}
+	renews := func(d *device) bool {
+		const reauthenticate = 0x19
+		answer, err := d.Authenticate(b.Soon(), &paho.Auth{ReasonCode: reauthenticate, Properties: &paho.AuthProperties{AuthMethod: "PLAIN", AuthData: plain}})
+		return err == nil && answer.Success
+	}
+	renewing, refused, lapsing := connect("kept", "will"), []*device{connect("lost", "will"), connect("kept", "lost")}, connect("kept", "will")
+	s.forbidden.Store("lost")
+	b.dropCache()
+	for i, d := range refused {
+		if renews(d) {
+			t.Fatalf("client %d renews a right that it has lost", i)
+		}
+		if code := process.Receive(t, "DISCONNECT", d.disconnects); code != notAuthorized {
+			t.Errorf("client %d gets %#x", i, code)
+		}
+	}
+	eventually(t, "a later login has expired", func() bool { return !renews(renewing) || len(lapsing.disconnects) > 0 })
+	b.publish(b.connectAsRoot(), "kept")
+	b.expectMessage(renewing, "kept")
 }

@@ -181,14 +181,19 @@ func (l *login) renew(ctx context.Context, later *auth.Access) error {
 	if later.LoginSource() == "" {
 		return nil
 	}
-	if err := c.Renew(later); err != nil {
+	err := c.confirmRenewal(later)
+	if err == nil {
+		err = c.Renew(later)
+	}
+	if err != nil {
+		c.AuditRefusedLogin(l.exchange.Named(), err)
 		return err
 	}
 	if c.queues.lost() {
 		return endpoint.ErrRevoked
 	}
 	ctx = context.WithoutCancel(ctx) // the owner in the log must be known
-	err := c.session.Renew(ctx)
+	err = c.session.Renew(ctx)
 	if err == nil && c.kept != nil {
 		err = c.kept.Renew(ctx, c.Access)
 	}

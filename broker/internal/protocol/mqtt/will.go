@@ -139,7 +139,7 @@ func (c *connection) triggerWill() {
 	}
 	var err error
 	if !c.Access.IsDelegated() { // see loggedWill
-		_, err = c.routeWill(w)
+		_, err = c.routeWill(c.publishing().publisher, w)
 	}
 	if err == nil || errcode.CodeOf(err) == errcode.Unavailable || c.Access.Expired(time.Now()) { // the leader of the session checks the permission, too
 		err = c.session.TriggerWill()
@@ -159,19 +159,18 @@ func (c *connection) logLostWill(text string, w *will, err error) {
 	}
 }
 
-// routeWill returns the route of a will, or why the client may not publish the will.
-func (c *connection) routeWill(w *will) (*hub.Route, error) {
-	in := c.publishing()
-	route, err := in.publisher.Route(in.exchange, []byte(w.Topic))
+// routeWill returns the route of a will, or why a publisher may not publish the will.
+func (c *connection) routeWill(p *hub.Publisher, w *will) (*hub.Route, error) {
+	route, err := p.Route(c.publishing().exchange, []byte(w.Topic))
 	if err != nil {
 		return nil, err
 	}
-	return route, in.publisher.Permit(route, w.QoS, w.Retain)
+	return route, p.Permit(route, w.QoS, w.Retain)
 }
 
 // composeWill returns the message of a will, without its expiry.
 func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) {
-	route, err := c.routeWill(w)
+	route, err := c.routeWill(c.publishing().publisher, w)
 	if err != nil {
 		return nil, nil, err
 	}
