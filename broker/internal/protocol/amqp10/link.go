@@ -126,11 +126,15 @@ func (s *session) handleDetach(f *frame.Frame) error {
 		s.conn.Account().Add(-handleBytes)
 		detachSent := l.detached || l.isGone()
 		l.leave(detachCause(&p))
+		reply := frame.Detach{Handle: p.Handle, Closed: p.Closed}
+		if p.Closed {
+			reply.Error = l.leaveShared()
+		}
 		if l.hub != nil {
 			l.hub.Queue().AwaitRemoval()
 		}
 		if !detachSent {
-			s.send(&frame.Detach{Handle: p.Handle, Closed: p.Closed})
+			s.send(&reply)
 		}
 		return nil
 	}

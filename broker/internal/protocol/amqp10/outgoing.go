@@ -330,7 +330,6 @@ func (l *outgoing) endWith(e *fault.Error, how terminus.Cause) {
 
 // leave ends the link on our side.
 func (l *outgoing) leave(how terminus.Cause) {
-	defer l.leaveShared(how == terminus.Closed)
 	s, t := l.session, l.terminus
 	if s.conn.links.outgoing.Get(l.name) == l {
 		s.conn.links.outgoing.Delete(l.name)

@@ -1,9 +1,11 @@
 package amqp10
 
 import (
+	"errors"
 	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 )
@@ -55,14 +57,25 @@ func (l *outgoing) holdNothing(source *frame.Source) error {
 	return l.setLifetime(&frame.Source{ExpiryPolicy: frame.ExpireLinkDetach}, source, nodeShared)
 }
 
-// leaveShared ends a shared subscription that lasts when its last link is closed.
-func (l *outgoing) leaveShared(closed bool) {
-	if !closed || l.shared == "" {
-		return
+// leaveShared ends a shared subscription that lasts when its last link is closed. It returns the error for the peer if that has
+// failed. A user who may not delete the queue only leaves the subscription.
+func (l *outgoing) leaveShared() *frame.Error {
+	if l.shared == "" {
+		return nil
 	}
-	if err := l.subscriber().LeaveShared(l.shared); err != nil {
-		l.session.conn.Log(slog.LevelDebug, "cannot delete queue of shared subscription", "queue", l.shared, "error", err)
+	err := l.subscriber().LeaveShared(l.shared)
+	if err == nil {
+		return nil
 	}
+	c := l.session.conn
+	if errors.As(err, new(*auth.Denied)) {
+		c.Log(slog.LevelDebug, "queue of shared subscription stays", "queue", l.shared, "error", err)
+		return nil
+	}
+	c.Log(slog.LevelWarn, "cannot delete queue of shared subscription", "queue", l.shared, "error", auth.Reason(err)) // some clients ignore the error
+	c.endpoint.stats.LinkErrors.Add(1)
+	e := fault.From(err)
+	return fault.Link(e.Condition, "cannot end shared subscription %.100q: %s", l.name, e.Text).Wire()
 }
 
 // recoverSubscription attaches a link without a source to the durable or shared subscription of its name.
