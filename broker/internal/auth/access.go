@@ -253,11 +253,11 @@ func (a *Access) DependsOnCertificate() bool {
 // The zero Rules belong to no peer.
 type Rules struct {
 	known       bool
-	partly      bool // see SubscribePartly
+	partly      bool       // see SubscribePartly
+	away        bool       // if the permission asks for the certificate
+	certificate Attributes // likewise
 	permission  *permission
 	policies    *policyList
-	certificate Attributes // if the permission asks for them
-	away        bool       // likewise
 }
 
 // Rules returns the rules in force for the peer, which can be nil.

@@ -14,7 +14,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // plainTokens is a login source whose tokens are a lifetime in seconds, and the topics that their user may read and write.
@@ -159,6 +162,60 @@ func TestExpiryOfASessionSurvivesARestart(t *testing.T) {
 		if b.bearing("ann", "60 t").session("device", false, got); !slices.Equal(got.all(), []string{"t in time"}) {
 			t.Errorf("got %q", got.all())
 		}
+	})
+}
+
+func TestResumedSessionNeedsMemoryForLargerRights(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	s, _ := b.bearing("ann", "60 a").session("device", false, newSink())
+	check(t, leave(s))
+	account := b.hub.Budget().Open(budget.Sessions, "ann")
+	defer account.Close()
+	account.Add(b.hub.Budget().Limit())
+	for _, c := range []struct {
+		token string
+		want  error
+	}{{"60 a b", budget.ErrExhausted}, {"60 b", nil}} {
+		o := hub.SessionOptions{ClientID: "device", Expiry: hub.NeverExpires, Access: b.bearing("ann", c.token).access, Sink: newSink(), Account: account}
+		if _, present, err := b.host.OpenSession(t.Context(), o); !errors.Is(err, c.want) || present != (err == nil) {
+			t.Errorf("with the token %q, present: %t; %v", c.token, present, err)
+		}
+	}
+}
+
+func TestAbsentSessionReadsItsRightsOnce(t *testing.T) {
+	c := small()
+	c.MQTT.Subscribe = config.SubscribeFilter
+	b := open(t, vfs.NewMemory(), c)
+	for _, topic := range []string{"a", "b"} {
+		s, _ := b.bearing("ann", "60 "+topic).session("device", false, newSink())
+		b.subscribes(s, "+", 1)
+		session := b.host.Sessions().Lookup("device")
+		check(t, leave(s))
+		if n := testing.AllocsPerRun(100, func() {
+			if !session.Takes(topic) {
+				t.Errorf("the session does not take %s", topic)
+			}
+		}); n > 0 {
+			t.Errorf("%v allocations", n)
+		}
+	}
+}
+
+func TestClusterBelowLevelFourRefusesSessionsOfSources(t *testing.T) {
+	defer func() { feature.Readable = feature.Supported }()
+	feature.Readable = feature.Claims
+	synctest.Test(t, func(t *testing.T) {
+		f := newCluster(t, 1, func(text string) { t.Error(text) })
+		f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds)}
+		f.nodes[0].enter()
+		f.resizeInOrder(3, func() {})
+		ann := f.nodes[0].bearing("ann", "60 a")
+		_, _, err := ann.host.OpenSession(t.Context(), hub.SessionOptions{ClientID: "device", Access: ann.access, Sink: newSink()})
+		if err == nil || !strings.Contains(err.Error(), "upgrade them first") {
+			t.Errorf("got %v", err)
+		}
+		f.nodes[0].session("device", true, newSink()) // the client id is free for other users
 	})
 }
 

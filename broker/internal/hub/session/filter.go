@@ -31,11 +31,30 @@ func (c *Client) Takes(name string) bool {
 	if current := c.connection(); current != nil {
 		return c.mayHave(current.access, name)
 	}
-	access := c.host.o.Authority.AccessOf(c.Identity(), c.host.o.Host.Name(), c.ClientID())
+	access := c.absentAccess()
 	if access == nil {
 		return c.Queue().RemoteHolder() == 0
 	}
 	return c.mayHave(access, name)
+}
+
+// An absentOwner is a result of ownerAccess, with what it depends on. It is immutable.
+type absentOwner struct {
+	identity   auth.Identity
+	generation uint64 // of the authority
+	access     *auth.Access
+}
+
+// absentAccess is ownerAccess with a cache: publishers ask for each new topic, and for each message of a shared subscription.
+func (c *Client) absentAccess() *auth.Access {
+	authority := c.host.o.Authority
+	identity, generation := c.Identity(), authority.Generation()
+	known := c.absent.Load()
+	if known == nil || known.identity != identity || known.generation != generation {
+		known = &absentOwner{identity, generation, authority.AccessOf(identity, c.host.o.Host.Name(), c.ClientID())}
+		c.absent.Store(known)
+	}
+	return known.access
 }
 
 // takers returns the members of a shared subscription that may have a message.

@@ -35,7 +35,8 @@ type Client struct {
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
 	strands  atomic.Bool // a shared subscription was suspended; see forwardStranded
 
-	exchangeSteps atomic.Int32 // see memory.go
+	exchangeSteps atomic.Int32                // see memory.go
+	absent        atomic.Pointer[absentOwner] // see absentAccess
 
 	mu      sync.Mutex
 	current *Session        // guarded by mu; nil while no connection is attached
@@ -88,7 +89,7 @@ type OpenOptions struct {
 	Access *auth.Access
 	Sink   Sink
 	Origin uint64
-	// Account is the connection's. A new session is refused if its user has no memory for it.
+	// Account is the connection's. A new session, or larger rights for an old one, are refused if the user has no memory for them.
 	Account *budget.Account
 	// Yield is Sink.Displaced in a cluster: the connection must end, and call Release. See client.ClaimOptions.
 	Yield func(lost bool)
@@ -164,7 +165,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 		if r.isEphemeral(o) {
 			o.Sink = companionSink{o.Sink}
 		}
-	} else if err := errors.Join(st.SetOwner(ctx, o.Access.Owner()), st.SetExpiry(ctx, o.Expiry)); err != nil {
+	} else if err := st.update(ctx, o); err != nil {
 		return nil, false, err
 	}
 	st.countMemory()
@@ -189,6 +190,17 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 	return s, old != nil, nil
 }
 
+// update gives a session the owner and the expiry of the connection that continues it.
+func (c *Client) update(ctx context.Context, o OpenOptions) error {
+	owner := o.Access.Owner()
+	if more := owner.MemoryBytes() - c.Identity().MemoryBytes(); more > 0 {
+		if err := o.Account.Check(int64(more), "the rights of a session"); err != nil {
+			return err
+		}
+	}
+	return errors.Join(c.SetOwner(ctx, owner), c.SetExpiry(ctx, o.Expiry))
+}
+
 func (c *Client) attach(o OpenOptions) (*Session, error) {
 	held := &Session{state: c, sink: o.Sink, access: o.Access}
 	if c.Claim() != nil {
@@ -206,6 +218,7 @@ func (c *Client) attach(o OpenOptions) (*Session, error) {
 	defer c.mu.Unlock()
 	c.stopEndLocked()
 	c.attached.Store(true)
+	c.absent.Store(nil)
 	c.current = held
 	return held, nil
 }
