@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +17,7 @@ func checkConfig(stdout, stderr io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check-config FILE", Short: "Validate a configuration file", Args: cobra.ExactArgs(1),
 		Long: "Validate a configuration file. If flags of serve complete the file, give them here too.\n" +
-			"Certificates, keys and secrets whose files cannot be read get a warning.",
+			"Certificates, keys and secrets whose files cannot be read get a warning,\nand so do login sources for listeners that do not exist.",
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, err := config.LoadWith(args[0], f.override)
 			if err == nil {
@@ -25,7 +26,7 @@ func checkConfig(stdout, stderr io.Writer) *cobra.Command {
 			if err != nil {
 				return manage.Usage(err)
 			}
-			for _, problem := range unreadableFiles(f.override(c)) {
+			for _, problem := range append(unreadableFiles(f.override(c)), missingListeners(f.override(c))...) {
 				if _, err := fmt.Fprintln(stderr, "warning:", problem); err != nil {
 					return err
 				}
@@ -36,6 +37,18 @@ func checkConfig(stdout, stderr io.Writer) *cobra.Command {
 	}
 	f.define(cmd)
 	return cmd
+}
+
+// missingListeners returns an error for each scheme that a login source names and no listener has. Flags of serve may add such a listener.
+func missingListeners(c config.Config) (problems []error) {
+	for _, s := range c.Auth.Sources {
+		for _, name := range s.Listeners {
+			if one := (config.LoginSource{Listeners: []string{name}}); !slices.ContainsFunc(c.Listeners, one.ServesListener) {
+				problems = append(problems, fmt.Errorf("login source %q: listeners: no listener has the scheme %s", s.Name, name))
+			}
+		}
+	}
+	return problems
 }
 
 // unreadableFiles returns an error for each certificate, key and secret that cannot be read. They do not make a configuration invalid,

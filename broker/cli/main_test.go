@@ -224,6 +224,7 @@ func TestCommandLine(t *testing.T) {
 	typo := write("typo.yaml", "data_dir: /data\n")
 	lacking := write("lacking.yaml", "tls: {certFile: none.crt, keyFile: none.key}\n"+
 		"auth: {sources: [{name: a, token: {audiences: [b], keys: [{secretFile: none.secret}]}}]}\n")
+	unheard := write("unheard.yaml", "listeners: ['mqtt://:1']\nauth: {sources: [{name: a, anonymous: {}, listeners: [mqtt, mqtts]}]}\n")
 	file := write("file", "")
 	for _, c := range []struct {
 		args   []string
@@ -235,6 +236,7 @@ func TestCommandLine(t *testing.T) {
 		{[]string{"--version"}, 0, "turnstone 1.2.3 (commit abc)\n", nil},
 		{[]string{"check-config", good}, 0, good + " is valid\n", nil},
 		{[]string{"check-config", lacking}, 0, lacking + " is valid\n", []string{`warning: login source "a": open none.secret`, "tls.keyFile: open none.key"}},
+		{[]string{"check-config", unheard}, 0, unheard + " is valid\n", []string{`warning: login source "a": listeners: no listener has the scheme mqtts`}},
 		{[]string{"check-config", wrong}, 2, "", []string{wrong, "scheme must be one of", `log.level: "loud" is not one of`}},
 		{[]string{"check-config", typo}, 2, "", []string{`unknown field "data_dir"`}},
 		{[]string{"check-config", dir + "/none"}, 2, "", []string{"read configuration", "no such file"}},
