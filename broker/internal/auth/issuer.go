@@ -22,10 +22,10 @@ type Endpoints struct {
 
 // Issuer returns the issuer of a login source; nil if the source has none, or cannot be used.
 func (a *Authority) Issuer(source string) Issuer {
-	for _, s := range a.LoginSources() {
-		if i, ok := s.authenticator.(Issuer); ok && s.Name() == source {
-			return i
-		}
+	s := a.loginSource(source)
+	if s == nil {
+		return nil
 	}
-	return nil
+	i, _ := s.authenticator.(Issuer)
+	return i
 }

@@ -1,7 +1,6 @@
 package token
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,13 +19,9 @@ func (s *Source) Discover(ctx context.Context) (e auth.Endpoints, err error) {
 	if s.issuer == nil {
 		return e, errors.New("the source has only keys in files: set token.discoveryURL")
 	}
-	location := cmp.Or(s.config.DiscoveryURL, strings.TrimSuffix(s.config.Issuer, "/")+"/.well-known/openid-configuration")
-	body, err := s.issuer.get(ctx, location)
-	if err == nil {
-		err = json.Unmarshal(body, &e)
-	}
+	location, err := s.issuer.fetchMetadata(ctx, &e)
 	if err != nil {
-		return e, fmt.Errorf("fetch the issuer's metadata: %w", err)
+		return e, err
 	}
 	for _, endpoint := range []string{e.Authorization, e.Token} {
 		u, err := url.Parse(endpoint)

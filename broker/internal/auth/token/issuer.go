@@ -1,6 +1,7 @@
 package token
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -161,22 +162,29 @@ func (i *issuer) fetchKeys(ctx context.Context) ([]jose.JSONWebKey, error) {
 	return keys, nil
 }
 
-// discover returns the location of the keys. OpenID Connect Discovery 1.0 §4
-func (i *issuer) discover(ctx context.Context) (string, error) {
-	location := i.config.DiscoveryURL
-	if location == "" {
-		location = strings.TrimSuffix(i.config.Issuer, "/") + "/.well-known/openid-configuration"
-	}
+// fetchMetadata decodes the issuer's metadata into a value, and returns their location. OpenID Connect Discovery 1.0 §4
+func (i *issuer) fetchMetadata(ctx context.Context, into any) (location string, err error) {
+	location = cmp.Or(i.config.DiscoveryURL, strings.TrimSuffix(i.config.Issuer, "/")+"/.well-known/openid-configuration")
 	body, err := i.get(ctx, location)
 	if err != nil {
 		return "", fmt.Errorf("fetch the issuer's metadata: %w", err)
 	}
+	if err := json.Unmarshal(body, into); err != nil {
+		return "", fmt.Errorf("%s is no JSON object with an issuer's metadata: %w", location, err)
+	}
+	return location, nil
+}
+
+// discover returns the location of the keys.
+func (i *issuer) discover(ctx context.Context) (string, error) {
 	var metadata struct {
 		Issuer string `json:"issuer"`
 		Keys   string `json:"jwks_uri"`
 	}
-	switch err := json.Unmarshal(body, &metadata); {
-	case err != nil || metadata.Keys == "":
+	switch location, err := i.fetchMetadata(ctx, &metadata); {
+	case err != nil:
+		return "", err
+	case metadata.Keys == "":
 		return "", fmt.Errorf("%s is no JSON object with jwks_uri", location)
 	case i.config.DiscoveryURL == "" && metadata.Issuer != i.config.Issuer: // §4.3
 		return "", fmt.Errorf("%s names the issuer %.200q: write token.issuer like that, or set token.discoveryURL", location, metadata.Issuer)
