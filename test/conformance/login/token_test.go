@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -243,5 +244,23 @@ func TestAdministratorNeedsNoSource(t *testing.T) {
 	}
 	if _, err := b.dial091("ann", "secret"); err == nil || b.total("turnstone_authentication_failures_total") != 0 {
 		t.Errorf("AMQP 0-9-1: %v; no attempt may count as a wrong password", err)
+	}
+}
+
+func TestIssuerWithClientCertificates(t *testing.T) {
+	p := startProvider(t)
+	a, keys := p.authority, httptest.NewUnstartedServer(http.HandlerFunc(p.JWKS))
+	keys.TLS = &tls.Config{Certificates: []tls.Certificate{a.forLoopback()}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: a.trust().RootCAs}
+	keys.StartTLS()
+	t.Cleanup(keys.Close)
+	certFile, keyFile := writePair(t, a.forLoopback())
+	b := start(t, fmt.Sprintf(`
+  - {name: without, listeners: [amqp], token: {issuer: %q, keysURL: %q, audiences: [broker], tls: {caFile: %q}}}
+  - {name: with, listeners: [mqtt], token: {issuer: %[1]q, keysURL: %q, audiences: [broker], tls: {caFile: %q, certFile: %q, keyFile: %q}}}`,
+		p.Issuer(), keys.URL, a.file, certFile, keyFile))
+	token := p.token("ann", time.Hour, "read:*/*")
+	b.expectLogin("ann", token, success)
+	if _, err := b.dial091("ann", token); err == nil {
+		t.Error("the issuer gives its keys to a source without a certificate")
 	}
 }
