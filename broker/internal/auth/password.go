@@ -185,33 +185,58 @@ func rabbit(sum func([]byte) []byte) func(encoded, password string) bool {
 	}
 }
 
-// verifyMosquitto verifies 6$SALT$SUM, where the sum is SHA-512 of password and salt, and 7$ITERATIONS$SALT$SUM, which is PBKDF2 with
+// A mosquittoHash is 6$SALT$SUM, where the sum is SHA-512 of password and salt, or 7$ITERATIONS$SALT$SUM, which is PBKDF2 with
 // HMAC-SHA-512. Salt and sum are in base64.
-func verifyMosquitto(encoded, password string) bool {
+type mosquittoHash struct {
+	iterations int // zero in the first form
+	salt, sum  []byte
+}
+
+func parseMosquitto(encoded string) (h mosquittoHash, err error) {
 	part := strings.Split(encoded, "$")
-	// Mosquitto's passwords have no zero byte. HMAC pads its key with them, so that a default password followed by one would match.
-	if len(part) < 3 || strings.Contains(password, "\x00") {
-		return false
-	}
-	salt, err := base64.StdEncoding.DecodeString(part[len(part)-2])
-	if err != nil {
-		return false
-	}
-	want, err := base64.StdEncoding.DecodeString(part[len(part)-1])
-	if err != nil || len(want) != sha512.Size {
-		return false
-	}
 	switch {
 	case part[0] == "6" && len(part) == 3:
-		sum := sha512.Sum512(append([]byte(password), salt...))
-		return subtle.ConstantTimeCompare(sum[:], want) == 1
 	case part[0] == "7" && len(part) == 4:
-		iterations, err := strconv.Atoi(part[1])
-		if err != nil || iterations < 1 || iterations > object.MaxMosquittoIterations {
-			return false
+		if h.iterations, err = strconv.Atoi(part[1]); err != nil || h.iterations < 1 || h.iterations > object.MaxMosquittoIterations {
+			return h, fmt.Errorf("the iterations are no number from 1 to %d", object.MaxMosquittoIterations)
 		}
-		sum, err := pbkdf2.Key(sha512.New, password, salt, iterations, sha512.Size)
-		return err == nil && subtle.ConstantTimeCompare(sum, want) == 1
+	default:
+		return h, errors.New("the hash has neither the form $6$SALT$SUM nor $7$ITERATIONS$SALT$SUM")
 	}
-	return false
+	if h.salt, err = base64.StdEncoding.DecodeString(part[len(part)-2]); err != nil {
+		return h, errors.New("the salt is not in base64")
+	}
+	if h.sum, err = base64.StdEncoding.DecodeString(part[len(part)-1]); err != nil || len(h.sum) != sha512.Size {
+		return h, fmt.Errorf("the hash is not %d bytes in base64", sha512.Size)
+	}
+	return h, nil
+}
+
+func verifyMosquitto(encoded, password string) bool {
+	h, err := parseMosquitto(encoded)
+	// Mosquitto's passwords have no zero byte. HMAC pads its key with them, so that a default password followed by one would match.
+	if err != nil || strings.Contains(password, "\x00") {
+		return false
+	}
+	if h.iterations == 0 {
+		sum := sha512.Sum512(append([]byte(password), h.salt...))
+		return subtle.ConstantTimeCompare(sum[:], h.sum) == 1
+	}
+	sum, err := pbkdf2.Key(sha512.New, password, h.salt, h.iterations, sha512.Size)
+	return err == nil && subtle.ConstantTimeCompare(sum, h.sum) == 1
+}
+
+// ImportMosquittoHash returns the stored form of a hash in Mosquitto's files, or an error if no password could match it.
+func ImportMosquittoHash(hash string) (stored string, err error) {
+	if strings.HasPrefix(hash, object.HashArgon2id) {
+		_, err = parse(hash)
+	} else {
+		hash = strings.TrimPrefix(hash, "$")
+		_, err = parseMosquitto(hash)
+		hash = object.HashMosquitto + hash
+	}
+	if err != nil {
+		return "", err
+	}
+	return hash, nil
 }

@@ -128,18 +128,27 @@ func TestImportContinuesAndEnds(t *testing.T) {
 	b.expect("getClient", `"username": "99"`, `"roles":[]`)
 }
 
-const sampleFile = `{"clients": [{"username": "ann", "encoded_password": "$7$1000$c2FsdA==$c3Vt", "roles": [{"rolename": "r"}, {"rolename": "lost"}]}],
+const sampleSum = "c3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3VtIQ=="
+
+const sampleFile = `{"clients": [{"username": "ann", "encoded_password": "$7$1000$c2FsdA==$` + sampleSum + `", "roles": [{"rolename": "r"}, {"rolename": "lost"}]}],
 "roles": [{"rolename": "r", "allowwildcardsubs": false, "acls": [{"acltype": "subscribePattern", "topic": "a", "priority": 1e1}]}]}`
 
 func TestFile(t *testing.T) {
 	clean := must(parse([]byte(sampleFile)))
-	for _, part := range []string{`"$mosquitto$7$1000$c2FsdA==$c3Vt"`, `"priority":10}],"noWildcards":true`, `[{"name":"r","priority":-1},{"name":"defaults:"}]`} {
+	for _, part := range []string{`"$mosquitto$7$1000$c2FsdA==$` + sampleSum, `"priority":10}],"noWildcards":true`, `[{"name":"r","priority":-1},{"name":"defaults:"}]`} {
 		if text := string(encode(clean)); !strings.Contains(text, part) {
 			t.Errorf("%s lacks %s", text, part)
 		}
 	}
 	if saved := must(parse([]byte("\ufeff" + strings.ReplaceAll(sampleFile, "\n", " // edited\r\n")))); !reflect.DeepEqual(saved, clean) {
 		t.Errorf("an edited file gives %s", encode(saved))
+	}
+	wide := []byte("\xff\xfe")
+	for _, c := range []byte(sampleFile) {
+		wide = append(wide, c, 0)
+	}
+	if saved := must(parse(wide)); !reflect.DeepEqual(saved, clean) {
+		t.Errorf("a file in UTF-16 gives %s", encode(saved))
 	}
 	for _, test := range [][3]string{
 		{"subscribePattern", "subscribe", `roles[0] "r": Unknown acltype`},
@@ -150,6 +159,32 @@ func TestFile(t *testing.T) {
 	} {
 		if _, err := parse([]byte(strings.Replace(sampleFile, test[0], test[1], 1))); err == nil || !strings.Contains(err.Error(), test[2]) {
 			t.Errorf("with %s: %v", test[1], err)
+		}
+	}
+}
+
+func TestDamagedPasswordsNameTheirClient(t *testing.T) {
+	const whole, damaged = true, false
+	argon2id := must(auth.Hash("pw"))
+	for fields, want := range map[string]bool{
+		`"disabled": true`: whole,
+		`"password": "SUM", "salt": "c2FsdA==", "iterations": 101`:     whole,
+		`"password": "c3Vt", "salt": "c2FsdA==", "iterations": 101`:    damaged,
+		`"password": "SUM", "salt": "c2Fsd", "iterations": 101`:        damaged,
+		`"password": "SUM", "salt": "", "iterations": 101`:             damaged,
+		`"password": "SUM", "salt": "c2FsdA==", "iterations": "101"`:   damaged,
+		`"password": "SUM", "salt": "c2FsdA==", "iterations": 1000001`: damaged,
+		`"salt": "c2FsdA==", "iterations": 101`:                        damaged,
+		`"password": "not hashed"`:                                     damaged,
+		`"encoded_password": "$6$c2FsdA==$SUM"`:                        whole,
+		`"encoded_password": "$7$c2FsdA==$SUM"`:                        damaged,
+		`"encoded_password": 7`:                                        damaged,
+		`"encoded_password": "` + argon2id + `"`:                       whole,
+		`"encoded_password": "` + argon2id[:60] + `"`:                  damaged,
+	} {
+		_, err := parse([]byte(`{"clients": [{"username": "ann", ` + strings.Replace(fields, "SUM", sampleSum, 1) + `}]}`))
+		if (err == nil) != want || err != nil && !strings.Contains(err.Error(), `clients[0] "ann": its password`) {
+			t.Errorf("%s: %v", fields, err)
 		}
 	}
 }

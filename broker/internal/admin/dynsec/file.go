@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
@@ -25,22 +25,24 @@ type fileClient struct {
 	arguments
 	Disabled bool
 	// Mosquitto 2.0 writes the hash as the password, with these two.
-	Salt       string
-	Iterations int
-	Encoded    string `json:"encoded_password"` // from Mosquitto 2.1 on
+	Salt       field[string]
+	Iterations field[int]
+	Encoded    field[string] `json:"encoded_password"` // from Mosquitto 2.1 on
 }
 
 // hash returns the stored form of the client's password; empty if it has none.
-func (c *fileClient) hash() string {
+func (c *fileClient) hash() (string, error) {
 	switch {
-	case strings.HasPrefix(c.Encoded, object.HashArgon2id):
-		return c.Encoded
-	case c.Encoded != "":
-		return object.HashMosquitto + strings.TrimPrefix(c.Encoded, "$")
-	case c.Password.set && c.Salt != "" && c.Iterations > 0:
-		return fmt.Sprintf("%s7$%d$%s$%s", object.HashMosquitto, c.Iterations, c.Salt, c.Password.value)
+	case c.Encoded.value != "":
+		return auth.ImportMosquittoHash(c.Encoded.value)
+	case c.Encoded.invalid:
+		return "", errors.New("encoded_password is no text")
+	case c.Password.value == "" && c.Salt.value == "":
+		return "", nil
+	case c.Password.value == "" || c.Salt.value == "":
+		return "", errors.New("a hash needs password, salt and iterations")
 	}
-	return ""
+	return auth.ImportMosquittoHash(fmt.Sprintf("$7$%d$%s$%s", c.Iterations.value, c.Salt.value, c.Password.value))
 }
 
 // ReadFile returns the objects of a dynamic-security.json: the roles, and then each user followed by its permission. An entry that
@@ -163,7 +165,11 @@ func (c *converter) group(a *arguments) error {
 }
 
 func (c *converter) client(f *fileClient) error {
-	name, spec := f.Username.value, object.UserSpec{Disabled: f.Disabled, PasswordHash: f.hash()}
+	hash, err := f.hash()
+	if err != nil {
+		return fmt.Errorf("its password is damaged: %w: restore it, or remove password, salt and encoded_password from the entry", err)
+	}
+	name, spec := f.Username.value, object.UserSpec{Disabled: f.Disabled, PasswordHash: hash}
 	if name == anonymousUser {
 		return errAnonymous
 	}

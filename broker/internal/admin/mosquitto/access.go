@@ -2,15 +2,13 @@ package mosquitto
 
 import (
 	"cmp"
-	"crypto/sha512"
-	"encoding/base64"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -266,12 +264,9 @@ func (i *importer) passwords(lines []line) error {
 		}
 		u.password, u.hash = true, ""
 		switch {
-		case strings.HasPrefix(hash, object.HashArgon2id):
-			u.hash = hash
-		case strings.HasPrefix(hash, "$6$") || strings.HasPrefix(hash, "$7$"):
-			if isWholeHash(hash) {
-				u.hash = object.HashMosquitto + hash[1:]
-			} else {
+		case strings.HasPrefix(hash, object.HashArgon2id), strings.HasPrefix(hash, "$6$"), strings.HasPrefix(hash, "$7$"):
+			var err error
+			if u.hash, err = auth.ImportMosquittoHash(hash); err != nil {
 				i.skip(l.at, "the hash is cut off or damaged: user %q has no password until you set one", name)
 			}
 		case strings.HasPrefix(hash, "$"):
@@ -281,25 +276,6 @@ func (i *importer) passwords(lines []line) error {
 		}
 	}
 	return nil
-}
-
-// isWholeHash reports whether a hash is $6$SALT$SUM or $7$ITERATIONS$SALT$SUM, with a salt and a sum of SHA-512 in base64.
-func isWholeHash(hash string) bool {
-	parts := strings.Split(hash, "$")[2:]
-	if strings.HasPrefix(hash, "$7$") {
-		if n, err := strconv.Atoi(parts[0]); err != nil || n < 1 {
-			return false
-		}
-		parts = parts[1:]
-	}
-	if len(parts) != 2 {
-		return false
-	}
-	if _, err := base64.StdEncoding.DecodeString(parts[0]); err != nil {
-		return false
-	}
-	sum, err := base64.StdEncoding.DecodeString(parts[1])
-	return err == nil && len(sum) == sha512.Size
 }
 
 // rule allows topics, or denies them if neither read nor write is set.

@@ -148,6 +148,15 @@ func TestListeners(t *testing.T) {
 	}
 }
 
+func TestHashesThatNoPasswordMatches(t *testing.T) {
+	for name, hash := range map[string]string{
+		"cut off":    "$argon2id$v=19$m=47104,t=1,p=1$c2FsdA$c3Vt",
+		"too costly": "$7$1000001$c2FsdA==$" + strings.Repeat("A", 86) + "==",
+	} {
+		importCase{"listener 1883\npassword_file file", "ann:" + hash, `user "ann" has no password`, "passwordHash"}.run(t, name)
+	}
+}
+
 // TestAccessFiles: no line that is misread gives a user the rights of another one, or drops a denial.
 func TestAccessFiles(t *testing.T) {
 	const conf = "listener 1883\nacl_file file"
