@@ -1,6 +1,9 @@
 package hub
 
-import "github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
 
 // ProposeCommand writes a command of the catalogue into the log without any check, as older versions could.
 func (h *Hub) ProposeCommand(command string) (err error) {
@@ -22,3 +25,10 @@ func (h *Hub) HoldChanges(fn func()) { h.metadata.Exclusively(fn) }
 
 // ChangeSteps returns a measure of the work of installing changes.
 func (h *Hub) ChangeSteps() uint64 { return h.metadata.ChangeSteps() }
+
+// NewDraft returns a draft of an empty catalogue, with the hub's check of the memory.
+func (h *Hub) NewDraft() *catalog.Draft {
+	d := catalog.New().Draft(catalog.Passwords{})
+	d.Admit(runtime{h}.Admission())
+	return d
+}

@@ -134,17 +134,16 @@ func (xs *Exchanges) admitBinding(b Binding, q *Queue) error {
 
 // Admission returns the check of the memory that the objects of one draft need together.
 func (r runtime) Admission() catalog.Admission {
-	var planned int64
-	return func(before, wanted *object.Object) error {
+	return func(before, wanted *object.Object, planned int64) (int64, error) {
 		if wanted.Kind == object.KindUser || wanted.Kind == object.KindVirtualHost {
-			return nil
+			return 0, nil
 		}
 		if wanted.Kind == object.KindBan && !catalog.Stored[object.BanSpec](wanted).Automatic {
-			return nil // its clients may be what has filled the budget
+			return 0, nil // its clients may be what has filled the budget
 		}
 		growth := totalSize(wanted) - totalSize(before)
 		if growth <= 0 {
-			return nil
+			return 0, nil
 		}
 		var objects *budget.Account
 		if !wanted.Kind.InVirtualHost() {
@@ -155,10 +154,6 @@ func (r runtime) Admission() catalog.Admission {
 			objects = r.Budget().Open(budget.Objects, wanted.VirtualHost)
 			defer objects.Close()
 		}
-		err := r.checkRoom(objects, planned+growth)
-		if err == nil {
-			planned += growth
-		}
-		return err
+		return growth, r.checkRoom(objects, planned+growth)
 	}
 }

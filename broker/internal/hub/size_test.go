@@ -101,3 +101,17 @@ func TestFullBudgetRefusesOnlyNewObjects(t *testing.T) {
 		t.Errorf("one request has taken %d bytes: %v, %v", used, results[0], err)
 	}
 }
+
+func TestRefusedAtomicRequestLeavesItsMemoryToTheNext(t *testing.T) {
+	c := small()
+	c.Limits.MemoryBudgetBytes = 512 << 10
+	d := open(t, vfs.NewMemory(), c).hub.NewDraft()
+	tooMany := append(wishes(1000, object.KindRole, "/", "role-#", "{}"), wish(object.KindVirtualHost, "", "/", "{}"))
+	tooMany[0].IfRevision = new(uint64)
+	if r, err := d.Plan("", tooMany); err != nil || !strings.Contains(r[0].Message, "memoryBudgetBytes") {
+		t.Fatal(r[0], err)
+	}
+	if r, err := d.Plan("", tooMany[990:]); err != nil || r[0].Outcome != object.Created {
+		t.Error(r[0], err)
+	}
+}

@@ -48,6 +48,7 @@ type Draft struct {
 	explain   bool // results have the differences, field by field
 	reserve   func(object.Key) bool
 	admit     Admission
+	admitted  int64 // bytes of the planned objects
 	strict    Strictness
 }
 
@@ -70,7 +71,7 @@ func (s *State) Draft(with Passwords) *Draft {
 		changed:   make(map[object.Key]*object.Object),
 		lifetimes: make(map[object.Key]*Lifetime),
 		created:   make(map[object.Key][]object.Key),
-		admit:     func(_, _ *object.Object) error { return nil },
+		admit:     func(_, _ *object.Object, _ int64) (int64, error) { return 0, nil },
 		queues:    maps.Clone(s.queues),
 		admins:    maps.Clone(s.admins),
 		globals:   s.Count(object.KindGlobalParameter),
@@ -90,11 +91,21 @@ func (d *Draft) Strict(s Strictness) { d.strict = s }
 // a client has a transient one of the name, and the object is refused.
 func (d *Draft) Reserve(reserve func(object.Key) bool) { d.reserve = reserve }
 
-// An Admission returns why there is no room for an object that a draft creates or changes. Before is nil for a new one.
-type Admission func(before, wanted *object.Object) error
+// An Admission returns how many bytes an object adds that a draft creates or changes, or why there is no room for them beside the bytes
+// that the draft has planned. Before is nil for a new object.
+type Admission func(before, wanted *object.Object, planned int64) (growth int64, err error)
 
 // Admit sets the admission; without it, there is room for every object.
 func (d *Draft) Admit(a Admission) { d.admit = a }
+
+// takeMemory counts the growth of an object, if there is room for it.
+func (d *Draft) takeMemory(before, wanted *object.Object) error {
+	growth, err := d.admit(before, wanted, d.admitted)
+	if err == nil {
+		d.admitted += growth
+	}
+	return err
+}
 
 // Plan adds a list of changes to the draft; see State.Plan. No list may create what an earlier one has deleted. After an error the
 // draft has the previous lists, and perhaps a part of this one: it must not be used any more.
@@ -221,7 +232,7 @@ func (d *Draft) create(o object.Object, up []object.Key) (object.Result, error) 
 	if named := o.Kind == object.KindExchange || o.Kind == object.KindQueue; named && (d.hidden(o.Key) || d.reserve != nil && !d.reserve(o.Key)) {
 		return taken(o.Key), nil
 	}
-	if err := d.admit(nil, &o); err != nil {
+	if err := d.takeMemory(nil, &o); err != nil {
 		return refused(o.Key, object.ReasonUnavailable, "%v", err), nil
 	}
 	if o.Kind == object.KindUser {
@@ -294,7 +305,7 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 	if string(before.Spec) == string(wanted.Spec) && !adopted && before.Ref == wanted.Ref {
 		return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil
 	}
-	if err := d.admit(before, &wanted); err != nil {
+	if err := d.takeMemory(before, &wanted); err != nil {
 		return refused(wanted.Key, object.ReasonUnavailable, "%v", err), nil
 	}
 	d.put(wanted, d.lifetime(wanted.Key))
