@@ -90,23 +90,26 @@ func (e *edit) changeRole(name string, change func(*object.RoleSpec) error) erro
 	return err
 }
 
-// delete deletes a role or group after its assignments, so that a repetition completes an interrupted command.
 func (c class) delete(e *edit, a *arguments) error {
 	found, err := c.find(e, a.names)
-	if err != nil {
-		return err
+	if err == nil {
+		e.deleteRole(found.Name)
 	}
-	for _, user := range e.holders(object.KindPermission, found.Name) {
-		e.setAssignments(user, without(e.assignments(user), found.Name))
+	return err
+}
+
+// deleteRole deletes a Role after its assignments, so that a repetition completes an interrupted command.
+func (e *edit) deleteRole(role string) {
+	for _, user := range e.holders(object.KindPermission, role) {
+		e.setAssignments(user, without(e.assignments(user), role))
 	}
-	for _, name := range e.holders(object.KindRole, found.Name) {
-		if spec := specOf[object.RoleSpec](e.get(roleKey(name))); name != found.Name {
-			spec.Roles = without(spec.Roles, found.Name)
+	for _, name := range e.holders(object.KindRole, role) {
+		if spec := specOf[object.RoleSpec](e.get(roleKey(name))); name != role {
+			spec.Roles = without(spec.Roles, role)
 			e.put(roleKey(name), spec)
 		}
 	}
-	e.delete(roleKey(found.Name))
-	return nil
+	e.delete(roleKey(role))
 }
 
 // holders returns the names of the permissions or roles that are assigned a role.

@@ -103,11 +103,8 @@ func deleteClient(e *edit, a *arguments) error {
 	if err := cmp.Or(e.findClient(a.names), e.mayChange(permissionKey(a.Username.value))); err != nil {
 		return err
 	}
-	if users, _ := e.hub.Catalog().Users(); users == 1 {
-		return errors.New("a broker without users admits guest as an administrator: create another client first")
-	}
 	e.outdatedLogins = a.Username.value
-	e.delete(userKey(a.Username.value))
+	e.delete(userKey(a.Username.value)) // the catalogue keeps the last user
 	return nil
 }
 

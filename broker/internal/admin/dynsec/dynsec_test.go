@@ -2,11 +2,13 @@ package dynsec
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -100,6 +102,44 @@ func TestRulesOfTheAdminAPIAreNotWeakened(t *testing.T) {
 		t.Errorf("the rules are %+v", got)
 	}
 	b.expect("removeRoleACL", `"rolename": "r", "acltype": "subscribePattern", "topic": "a"`, "would allow all topics")
+}
+
+// race runs a command, and calls a function between its reads and its changes, as another node could.
+func (b *broker) race(first command, fields string, meanwhile func()) error {
+	var a arguments
+	must(0, json.Unmarshal([]byte("{"+fields+"}"), &a))
+	account := b.hub.Budget().Open(budget.Objects, "test")
+	defer account.Close()
+	meanwhile = sync.OnceFunc(meanwhile)
+	c := &call{Service: b.Service, Request: endpoint.Request{Access: b.manager, Account: account}}
+	_, err := c.execute(b.t.Context(), func(e *edit, a *arguments) error { defer meanwhile(); return first(e, a) }, &a)
+	return err
+}
+
+func TestDeletedRoleKeepsNoHolder(t *testing.T) {
+	const fields = `"username": "ann", "rolename": "r", "groupname": "g"`
+	b := start(t)
+	b.expect("createClient", fields, "")
+	b.expect("createGroup", fields, "")
+	for _, order := range [][2]string{
+		{"addClientRole", "deleteRole"}, {"deleteRole", "addClientRole"}, {"addGroupRole", "deleteRole"}, {"deleteRole", "addGroupRole"},
+	} {
+		b.expect("createRole", fields, "")
+		must(0, b.race(commands[order[0]], fields, func() { b.expect(order[1], fields, "") }))
+		if got, _ := b.ask(`{"command": "getClient", ` + fields + `}, {"command": "getGroup", ` + fields + `}`); strings.Contains(got, "rolename") {
+			t.Fatalf("%s: %s", order, got)
+		}
+	}
+}
+
+func TestLastUserStays(t *testing.T) {
+	b := start(t)
+	b.expect("createClient", `"username": "ann"`, "")
+	other := object.Change{Object: object.Object{Key: userKey("manager")}, Delete: object.DeleteAlways}
+	err := b.race(deleteClient, `"username": "ann"`, func() { must(b.hub.Apply(t.Context(), "test", []object.Change{other}, hub.ApplyOptions{})) })
+	if users, _ := b.hub.Catalog().Users(); users != 1 || err == nil {
+		t.Errorf("%d users are left: %v", users, err)
+	}
 }
 
 func TestLimits(t *testing.T) {

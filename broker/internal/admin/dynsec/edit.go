@@ -47,12 +47,14 @@ func (c *call) execute(ctx context.Context, run command, a *arguments) (*edit, e
 		if c.hub.Configuration().MQTT.DynamicSecurityFile != "" && !HasImported(c.hub) {
 			return nil, errors.New("mqtt.dynamicSecurityFile is not imported yet: try again, or see the broker's log")
 		}
-		e := &edit{hub: c.hub, caller: c.Access, read: make(map[object.Key]object.Object)}
+		e := c.newEdit()
 		if err := run(e, a); err != nil {
 			return nil, err
 		}
 		switch err := e.commit(ctx, c.Actor); {
 		case errors.Is(err, errChanged):
+		case err == nil && len(e.changes) > 0:
+			return e, c.unassignDeleted(ctx, e)
 		case err == nil || errcode.CodeOf(err) == errcode.Unavailable:
 			return e, err
 		default:
@@ -60,6 +62,41 @@ func (c *call) execute(ctx context.Context, run command, a *arguments) (*edit, e
 		}
 	}
 	return nil, errChanged
+}
+
+func (c *call) newEdit() *edit {
+	return &edit{hub: c.hub, caller: c.Access, read: make(map[object.Key]object.Object)}
+}
+
+// unassignDeleted removes the assignments of the roles that a finished edit has found, and that are gone now. One node may assign a role
+// while another node deletes it, and the two change different objects. The node that finishes last sees both changes here. Otherwise a
+// later role of the same name would begin with a holder.
+func (c *call) unassignDeleted(ctx context.Context, done *edit) error {
+	for k, found := range done.read {
+		if k.Kind != object.KindRole || k.Name == defaultsRole || found.Revision == 0 {
+			continue
+		}
+		if err := c.unassignIfDeleted(ctx, k.Name); err != nil {
+			return fmt.Errorf("the change is made, but the deleted %s may still be assigned: %w", k, err)
+		}
+	}
+	return nil
+}
+
+func (c *call) unassignIfDeleted(ctx context.Context, role string) error {
+	for range maxAttempts {
+		e := c.newEdit()
+		if e.exists(roleKey(role)) {
+			return nil
+		}
+		if e.deleteRole(role); len(e.changes) == 1 { // it has no holders
+			return nil
+		}
+		if err := e.commit(ctx, c.Actor); !errors.Is(err, errChanged) {
+			return err
+		}
+	}
+	return errChanged
 }
 
 func userKey(name string) object.Key { return object.Key{Kind: object.KindUser, Name: name} }

@@ -27,6 +27,10 @@ func (d *Draft) planAtomically(a Arrangement) ([]object.Result, error) {
 	if i := slices.IndexFunc(results, func(r object.Result) bool { return r.Reason != "" }); i >= 0 {
 		return a.refuseAll(results[i]), nil
 	}
+	if trial.users == 0 && d.users > 0 { // no revision could express that another user must remain
+		last := a.Changes[slices.IndexFunc(a.Changes, func(c object.Change) bool { return c.Kind == object.KindUser })].Key
+		return a.refuseAll(refused(last, object.ReasonProtected, "a broker without users admits guest as an administrator: create another user first")), nil
+	}
 	*d = trial
 	return results, nil
 }

@@ -100,6 +100,7 @@ func (d *Draft) cascade(k object.Key) {
 	switch o.Kind {
 	case object.KindUser:
 		delete(d.admins, o.Name)
+		d.users--
 	case object.KindGlobalParameter:
 		d.globals--
 	case object.KindBan:

@@ -41,6 +41,7 @@ type Draft struct {
 	admins    map[string]struct{}
 	globals   int           // count of global parameters
 	bans      int           // count
+	users     int           // count
 	allowed   feature.Level // see Allow
 	needed    feature.Level // see Level
 	steps     []step
@@ -76,6 +77,7 @@ func (s *State) Draft(with Passwords) *Draft {
 		admins:    maps.Clone(s.admins),
 		globals:   s.Count(object.KindGlobalParameter),
 		bans:      s.Count(object.KindBan),
+		users:     s.Count(object.KindUser),
 		allowed:   feature.Supported,
 		revision:  s.revision,
 	}
@@ -399,6 +401,9 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	}
 	if o.Kind == object.KindBan && d.get(o.Key) == nil {
 		d.bans++
+	}
+	if o.Kind == object.KindUser && d.get(o.Key) == nil {
+		d.users++
 	}
 	level, _ := LevelOf(&o)
 	d.needed = max(d.needed, level)
