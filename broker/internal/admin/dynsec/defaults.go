@@ -22,10 +22,27 @@ var defaultTypes = []aclType{
 
 func (t aclType) setDefault(defaults *object.RoleSpec, allow bool) {
 	defaults.Priority, defaults.Description = math.MinInt32, "The default access of dynamic security."
-	defaults.Topics = slices.DeleteFunc(defaults.Topics, func(r object.RoleRule) bool { return r == t.rule })
+	rules := append(t.exceptions(), t.rule)
+	defaults.Topics = slices.DeleteFunc(defaults.Topics, func(r object.RoleRule) bool { return slices.Contains(rules, r) })
 	if allow != t.rule.Deny {
-		defaults.Topics = append(defaults.Topics, t.rule)
+		defaults.Topics = append(defaults.Topics, rules...)
 	}
+}
+
+// exceptions returns the denials that precede the rule of a default type. As in Mosquitto, only a role opens a topic below $CONTROL.
+func (t aclType) exceptions() []object.RoleRule {
+	deny := func(filter string) object.RoleRule {
+		r := t.rule
+		r.Filter, r.Deny = filter, true
+		return r
+	}
+	switch {
+	case t.rule.Publish:
+		return []object.RoleRule{deny("$CONTROL/#")}
+	case t.rule.Subscribe:
+		return []object.RoleRule{deny("$CONTROL/#"), deny("$share/+/$CONTROL/#")}
+	}
+	return nil
 }
 
 func setDefaultAccess(e *edit, a *arguments) error {

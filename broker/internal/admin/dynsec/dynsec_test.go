@@ -142,6 +142,28 @@ func TestLastUserStays(t *testing.T) {
 	}
 }
 
+func TestDefaultAccessEndsAtControlTopics(t *testing.T) {
+	b := start(t)
+	b.expect("setDefaultACLAccess", `"acls": [{"acltype": "publishClientSend", "allow": true}, {"acltype": "subscribe", "allow": true}]`, "")
+	b.expect("createRole", `"rolename": "r", "acls": [{"acltype": "subscribePattern", "topic": "$CONTROL/own", "allow": true}]`, "")
+	b.expect("createClient", `"username": "ann", "roles": [{"rolename": "r"}]`, "")
+	ann := b.hub.Authority().Inquire("ann", "/", "c").Access
+	for filter, want := range map[string]bool{
+		"#": true, "$SYS/#": true, "$share/g/a": true, "$CONTROL/own": true, "$CONTROL/#": false, "$CONTROL/a/v1": false, "$share/g/$CONTROL/a": false,
+	} {
+		if err := ann.SubscribePartly(filter); (err == nil) != want {
+			t.Errorf("subscription to %s: %v", filter, err)
+		}
+	}
+	if other, control := ann.PublishTo("amq.topic", "$x/a"), ann.PublishTo("amq.topic", "$CONTROL/a/v1"); other != nil || control == nil {
+		t.Errorf("publishing gives %v, and below $CONTROL %v", other, control)
+	}
+	b.expect("setDefaultACLAccess", `"acls": [{"acltype": "publishClientSend", "allow": false}, {"acltype": "subscribe", "allow": false}]`, "")
+	if o, _ := b.hub.Catalog().Get(roleKey(defaultsRole)); len(specOf[object.RoleSpec](o).Topics) > 0 {
+		t.Errorf("rules are left: %s", o.Spec)
+	}
+}
+
 func TestLimits(t *testing.T) {
 	b := start(t)
 	b.expect("createRole", `"rolename": "`+strings.Repeat("r", maxRequestBytes)+`"`, "send fewer commands")
