@@ -3,6 +3,7 @@ package auth
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"fmt"
 	"math/big"
 	"strings"
 	"testing"
@@ -212,5 +213,27 @@ func TestDisabledUserKeepsItsSessions(t *testing.T) {
 	}
 	if away := ann.authority.AccessOf(ann.Owner(), "/", "c"); away == nil || !away.NeedsFilter("#") {
 		t.Error("its session is free for other users, or takes messages")
+	}
+}
+
+func TestChangeOfARoleDoesNotIndexAllRoles(t *testing.T) {
+	allocations := func(roles int) float64 {
+		w := newWorld(t)
+		w.user("ann", "right")
+		var all []object.Change
+		for i := range roles {
+			all = append(all, wish(t, object.KindRole, "/", fmt.Sprint("r", i), object.RoleSpec{Read: ".*"}))
+		}
+		w.apply(all...)
+		return testing.AllocsPerRun(20, func() {
+			roles++
+			w.apply(wish(t, object.KindRole, "/", "r0", object.RoleSpec{Read: ".*", Users: []string{"ann"}, Priority: roles}))
+			if w.Inquire("ann", "/", "").Refused != nil {
+				t.Fatal("ann lacks her role")
+			}
+		})
+	}
+	if few, many := allocations(10), allocations(10_000); many > few+15 {
+		t.Errorf("%v allocations with few roles, and %v with many", few, many)
 	}
 }

@@ -9,14 +9,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// roles holds the roles of a virtual host. Its list is immutable: a change of a role replaces the whole value.
+// roles holds the roles of a virtual host. A change of a role replaces the whole value, which is used only under Authority.mu.
 type roles struct {
-	list     []*role // in the order of compare
-	exchange string  // of MQTT
-
-	indexing  sync.Once // at the first lookup, because a large apply makes new roles for each of its roles
-	byName    map[string]*role
-	withUsers []*role // in the order of list
+	list      []*role          // in the order of compare
+	withUsers []*role          // in the same order
+	byName    map[string]*role // the next value takes it over
+	exchange  string           // of MQTT
 
 	version uint64 // grows with each change
 	*combinations
@@ -37,9 +35,21 @@ type combination struct {
 func (a *Authority) setRole(host string, c catalog.Change) {
 	before := a.roles[host]
 	if before == nil {
-		before = &roles{combinations: &combinations{byUser: make(map[string]combination)}}
+		before = &roles{byName: make(map[string]*role), combinations: &combinations{byUser: make(map[string]combination)}}
 	}
-	after := &roles{list: changed(before.list, c, newRole), exchange: a.config().MQTT.Exchange, version: before.version + 1, combinations: before.combinations}
+	var added *role
+	if c.After != nil {
+		added = newRole(c.After)
+	}
+	name, compiled, ofUsers := c.Object().Name, func(*object.Object) *role { return added }, c
+	if added == nil || len(added.users) == 0 {
+		ofUsers.After = nil
+	}
+	after := &roles{
+		list: changed(before.list, c, compiled), withUsers: changed(before.withUsers, ofUsers, compiled), byName: before.byName,
+		exchange: a.config().MQTT.Exchange, version: before.version + 1, combinations: before.combinations,
+	}
+	set(after.byName, name, added, added != nil)
 	set(a.roles, host, after, len(after.list) > 0)
 }
 
@@ -70,18 +80,8 @@ func (r *roles) with(own *permission, user string) *permission {
 	return c.combined
 }
 
-func (r *roles) index() {
-	r.byName = make(map[string]*role, len(r.list))
-	for _, role := range r.list {
-		if r.byName[role.name] = role; len(role.users) > 0 {
-			r.withUsers = append(r.withUsers, role)
-		}
-	}
-}
-
 // matching returns the roles whose patterns match the name of a user.
 func (r *roles) matching(user string) (out []*role) {
-	r.indexing.Do(r.index)
 	for _, role := range r.withUsers {
 		if role.users.admit(user) {
 			out = append(out, role)
@@ -93,7 +93,6 @@ func (r *roles) matching(user string) (out []*role) {
 // resolve returns all roles of a user in the order of their evaluation. The priorities of the roles decide first. Among equals, the assigned
 // roles come before the others, and the roles that they include follow, level by level. A role counts once, so cycles do no harm.
 func (r *roles) resolve(assigned []object.RoleAssignment, others []*role) (all []*role) {
-	r.indexing.Do(r.index)
 	seen := make(map[*role]bool)
 	add := func(name string) {
 		if role := r.byName[name]; role != nil && !seen[role] {
