@@ -34,6 +34,7 @@ func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, 
 type Catalog interface {
 	Get(k object.Key) (object.Object, bool)
 	List(owner string, kind object.Kind) ([]object.Object, uint64)
+	In(vhost string, kind object.Kind) []*object.Object
 	Select(owner string, kind object.Kind, buckets map[int]bool) ([]object.Object, uint64)
 	Digests(owner string) (map[object.Kind]catalog.Digest, uint64, error)
 	BucketDigests(owner string, kind object.Kind) ([]catalog.Digest, uint64, error)

@@ -120,6 +120,7 @@ func (e *edit) holders(kind object.Kind, role string) (found []string) {
 			found = append(found, o.Name)
 		}
 	}
+	slices.Sort(found)
 	return found
 }
 

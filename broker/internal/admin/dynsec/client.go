@@ -161,6 +161,6 @@ func getClient(e *edit, a *arguments) error {
 }
 
 func listClients(e *edit, a *arguments) error {
-	e.data = list(a, "clients", e.all(object.KindUser), clientName, e.describeClient)
+	list(e, a, "clients", object.KindUser, clientName, e.describeClient)
 	return nil
 }

@@ -115,20 +115,24 @@ type texts struct {
 	Description string `json:"textdescription,omitempty"`
 }
 
-// list returns the data of a list command: a page of the names that nameOf finds among objects, or of their descriptions.
-func list[T any](a *arguments, plural string, all []object.Object, nameOf func(string) (string, bool), describe func(object.Object) T) map[string]any {
-	all = slices.DeleteFunc(all, func(o object.Object) bool { _, is := nameOf(o.Name); return !is })
+// list sets the data of a list command: a page of the names that nameOf finds among the objects of a kind, or of their descriptions.
+func list[T any](e *edit, a *arguments, plural string, kind object.Kind, nameOf func(string) (string, bool), describe func(object.Object) T) {
+	all := slices.DeleteFunc(e.all(kind), func(o *object.Object) bool { _, is := nameOf(o.Name); return !is })
+	slices.SortFunc(all, func(a, b *object.Object) int { return strings.Compare(a.Name, b.Name) })
 	page := all[min(max(a.Offset.value, 0), len(all)):]
 	if count := a.Count.or(-1); count >= 0 {
 		page = page[:min(count, len(page))]
 	}
-	items := make([]any, len(page))
-	for i, o := range page {
-		if a.Verbose.value {
-			items[i] = describe(o)
-		} else {
-			items[i], _ = nameOf(o.Name)
+	items, size := []json.RawMessage{}, 0
+	for _, o := range page {
+		var item any
+		if item, _ = nameOf(o.Name); a.Verbose.value {
+			item = describe(*o)
+		}
+		text := encode(item)
+		if items, size = append(items, text), size+len(text); !e.take(len(text)) || size > maxResponseBytes { // the command fails
+			break
 		}
 	}
-	return map[string]any{"totalCount": len(all), plural: items}
+	e.data = map[string]any{"totalCount": len(all), plural: items}
 }

@@ -26,6 +26,8 @@ const (
 	maxRequestBytes  = 1 << 20
 	maxResponseBytes = 16 << 20
 	maxCommands      = 1000
+	// maxListed is how many objects the queries of a request may go through. A page of a list goes through all objects of its kind.
+	maxListed = 1_000_000
 	// decodedFactor estimates the memory of a decoded request, as a multiple of its text.
 	decodedFactor = 32
 )
@@ -68,6 +70,7 @@ type call struct {
 	endpoint.Request
 	responses     []response
 	responseBytes int
+	listed        int   // objects
 	counted       int64 // bytes in the connection's account
 	ownLoginEnds  bool  // a command has changed the caller's credentials
 }
@@ -152,6 +155,9 @@ func (c *call) run(ctx context.Context, text json.RawMessage) (response, error) 
 	if c.responseBytes > maxResponseBytes {
 		return r, errors.New("the command has not run, because the response is full: send it again")
 	}
+	if c.listed > maxListed {
+		return r, fmt.Errorf("the command has not run, because the request's lists have gone through %d objects: send it again", c.listed)
+	}
 
 	select {
 	case c.turn <- struct{}{}:
@@ -159,11 +165,15 @@ func (c *call) run(ctx context.Context, text json.RawMessage) (response, error) 
 	case <-c.Ended:
 		return r, context.Canceled
 	}
+	before := c.counted
 	e, err := c.execute(ctx, command, &a)
+	working := c.counted - before
+	defer func() { c.Account.Add(-working); c.counted -= working }()
 	if e == nil {
 		return r, err
 	}
 	if e.data != nil {
+		c.listed += e.listed
 		r.Data, err = c.admit(encode(e.data))
 		return r, err
 	}

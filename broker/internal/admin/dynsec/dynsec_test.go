@@ -82,6 +82,10 @@ func TestManagerStaysInItsVirtualHost(t *testing.T) {
 	b.expect("addClientRole", `"username": "root", "rolename": "managers"`, "needs the tag")
 	b.expect("createClient", `"username": "till-1"`, "needs the tag")
 	b.expect("getRole", `"rolename": "tills"`, "Role not found")
+	for i := range 3 { // until the other virtual host has more roles than the default one has objects
+		b.put("", object.Key{Kind: object.KindRole, VirtualHost: "shop", Name: fmt.Sprint(i)}, `{"read": ".*"}`)
+		b.expect("listRoles", `"offset": 0`, `"roles":["managers"]`)
+	}
 	b.expect("deleteRole", `"rolename": "managers"`, "belongs to")
 	b.expect("createClient", `"username": "anonymous"`, "reserved")
 	b.expect("createRole", `"rolename": "group:g"`, "reserved")
@@ -168,6 +172,24 @@ func TestLimits(t *testing.T) {
 	b := start(t)
 	b.expect("createRole", `"rolename": "`+strings.Repeat("r", maxRequestBytes)+`"`, "send fewer commands")
 	b.expect("listRoles", strings.Repeat(`"a": 1}, {`, maxCommands), "commands, the maximum is")
+}
+
+func TestListingsAreCounted(t *testing.T) {
+	const n = 3000
+	b := start(t)
+	b.fill(n)
+	const listing = `{"command": "listClients", "count": 0}`
+	if got, _ := b.ask(listing + strings.Repeat(","+listing, maxCommands-1)); !strings.Contains(got, "has not run") {
+		t.Errorf("a request reads %d objects", n*maxCommands)
+	}
+	full := b.hub.Budget().Open(budget.Objects, "test")
+	defer full.Close()
+	for full.TryTake(8 << 10) {
+	}
+	b.expect("getClient", `"username": "c1"`, "")
+	b.expect("listClients", `"count": 0`, "memory")
+	b.expect("deleteRole", `"rolename": "r1"`, "memory")
+	b.expect("getClient", `"username": "c1"`, `"r1"`)
 }
 
 func TestImportContinuesAndEnds(t *testing.T) {

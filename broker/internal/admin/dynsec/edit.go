@@ -1,6 +1,7 @@
 package dynsec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ const (
 	maxAttempts = 50
 	// batchSize is how many changes are made as a whole. Only the commands that change many holders of a role have more.
 	batchSize = 100
+	// listedBytes is the memory of an object in a list: its pointer, and its name in the result.
+	listedBytes = 32
 )
 
 // An edit is one attempt at a command. Each of its changes expects the revision that it has read, so no concurrent change is lost.
@@ -28,6 +31,10 @@ type edit struct {
 	caller  *auth.Access
 	read    map[object.Key]object.Object // the zero Object for a missing one
 	changes []object.Change
+
+	count     func(bytes int) error
+	exhausted error // the edit has missed objects for lack of memory, so it must not be committed
+	listed    int   // objects
 
 	data           map[string]any // of the response; nil for none
 	outdatedLogins string         // the user to disconnect after the changes; empty for none
@@ -48,8 +55,8 @@ func (c *call) execute(ctx context.Context, run command, a *arguments) (*edit, e
 			return nil, errors.New("mqtt.dynamicSecurityFile is not imported yet: try again, or see the broker's log")
 		}
 		e := c.newEdit()
-		if err := run(e, a); err != nil {
-			return nil, err
+		if err := run(e, a); err != nil || e.exhausted != nil {
+			return nil, cmp.Or(e.exhausted, err)
 		}
 		switch err := e.commit(ctx, c.Actor); {
 		case errors.Is(err, errChanged):
@@ -65,7 +72,7 @@ func (c *call) execute(ctx context.Context, run command, a *arguments) (*edit, e
 }
 
 func (c *call) newEdit() *edit {
-	return &edit{hub: c.hub, caller: c.Access, read: make(map[object.Key]object.Object)}
+	return &edit{hub: c.hub, caller: c.Access, count: c.count, read: make(map[object.Key]object.Object)}
 }
 
 // unassignDeleted removes the assignments of the roles that a finished edit has found, and that are gone now. One node may assign a role
@@ -89,8 +96,8 @@ func (c *call) unassignIfDeleted(ctx context.Context, role string) error {
 		if e.exists(roleKey(role)) {
 			return nil
 		}
-		if e.deleteRole(role); len(e.changes) == 1 { // it has no holders
-			return nil
+		if e.deleteRole(role); len(e.changes) == 1 || e.exhausted != nil { // one change: it has no holders
+			return e.exhausted
 		}
 		if err := e.commit(ctx, c.Actor); !errors.Is(err, errChanged) {
 			return err
@@ -129,10 +136,21 @@ func specOf[T any](o object.Object) (spec T) {
 	return catalog.Stored[T](&o)
 }
 
-// all returns the objects of a kind that are in no other virtual host, in the order of their names.
-func (e *edit) all(kind object.Kind) []object.Object {
-	all, _ := e.hub.Catalog().List("", kind)
-	return slices.DeleteFunc(all, func(o object.Object) bool { return kind.InVirtualHost() && o.VirtualHost != object.DefaultVirtualHost })
+// all returns the objects of a kind that are in no other virtual host, in no order; none if there is no memory for them.
+func (e *edit) all(kind object.Kind) []*object.Object {
+	all := e.hub.Catalog().In(object.DefaultVirtualHost, kind)
+	if e.listed += len(all); !e.take(listedBytes * len(all)) {
+		return nil
+	}
+	return all
+}
+
+// take counts memory until the command ends, and reports whether the edit may go on.
+func (e *edit) take(bytes int) bool {
+	if e.exhausted == nil {
+		e.exhausted = e.count(bytes)
+	}
+	return e.exhausted == nil
 }
 
 func (e *edit) put(k object.Key, spec any) {

@@ -123,7 +123,7 @@ func getGroup(e *edit, a *arguments) error {
 
 func listGroups(e *edit, a *arguments) error {
 	members := sync.OnceValue(e.members)
-	e.data = list(a, "groups", e.all(object.KindRole), groups.nameOf, func(o object.Object) groupData { return describeGroup(o, members()[o.Name]) })
+	list(e, a, "groups", object.KindRole, groups.nameOf, func(o object.Object) groupData { return describeGroup(o, members()[o.Name]) })
 	return nil
 }
 
@@ -131,11 +131,14 @@ func listGroups(e *edit, a *arguments) error {
 func (e *edit) members() map[string][]string {
 	users := make(map[string][]string)
 	for _, o := range e.all(object.KindPermission) {
-		for _, a := range specOf[object.PermissionSpec](o).Roles {
-			if groups.has(a) {
+		for _, a := range specOf[object.PermissionSpec](*o).Roles {
+			if groups.has(a) && e.take(listedBytes) {
 				users[a.Name] = append(users[a.Name], o.Name)
 			}
 		}
+	}
+	for _, names := range users {
+		slices.Sort(names)
 	}
 	return users
 }

@@ -105,6 +105,6 @@ func getRole(e *edit, a *arguments) error {
 }
 
 func listRoles(e *edit, a *arguments) error {
-	e.data = list(a, "roles", e.all(object.KindRole), roles.nameOf, describeRole)
+	list(e, a, "roles", object.KindRole, roles.nameOf, describeRole)
 	return nil
 }

@@ -216,6 +216,13 @@ func (s *Store) List(owner string, kind object.Kind) ([]object.Object, uint64) {
 	return v.List(owner), v.Revision
 }
 
+// In is catalog.State.In.
+func (s *Store) In(vhost string, kind object.Kind) []*object.Object {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.state.In(vhost, kind)
+}
+
 // Select returns an owner's objects of one kind that are in some of its buckets.
 func (s *Store) Select(owner string, kind object.Kind, buckets map[int]bool) ([]object.Object, uint64) {
 	v := s.view(kind)

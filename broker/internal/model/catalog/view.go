@@ -36,6 +36,27 @@ func (s *State) View(kind object.Kind) View {
 // List is View.List for the objects of a kind.
 func (s *State) List(owner string, kind object.Kind) []object.Object { return s.View(kind).List(owner) }
 
+// In returns the objects of a kind that are in no other virtual host, in no order and without transient ones. They must not be modified.
+func (s *State) In(vhost string, kind object.Kind) []*object.Object {
+	ofKind, ofHost := s.byKind[kind], s.children[object.Key{Kind: object.KindVirtualHost, Name: vhost}]
+	if kind.InVirtualHost() && len(ofHost) < len(ofKind) {
+		found := make([]*object.Object, 0, len(ofHost))
+		for k := range ofHost {
+			if k.Kind == kind && s.transient[k] == nil {
+				found = append(found, s.objects[k])
+			}
+		}
+		return found
+	}
+	found := make([]*object.Object, 0, len(ofKind))
+	for o, life := range ofKind {
+		if life == nil && (!kind.InVirtualHost() || o.VirtualHost == vhost) {
+			found = append(found, o)
+		}
+	}
+	return found
+}
+
 // Count returns how many objects of a kind there are, transient ones included.
 func (s *State) Count(kind object.Kind) int { return len(s.byKind[kind]) }
 
