@@ -9,7 +9,8 @@ import { Code, Text } from "../../components/Text";
 import { sentence } from "../../lib/text";
 import type { Values } from "../../lib/values";
 
-const actions = ["publish", "subscribe", "configure", "write", "read"] as const;
+const onTopics = ["publish", "subscribe", "receive", "unsubscribe"] as const;
+const actions = [...onTopics, "configure", "write", "read"] as const;
 
 export function AccessCheck() {
   return (
@@ -76,7 +77,7 @@ export function Question({ user }: { user?: string }) {
           label="Action"
           name="action"
           options={actions}
-          onSelect={(action) => setTopical(action === "publish" || action === "subscribe")}
+          onSelect={(action) => setTopical(onTopics.some((a) => a === action))}
         />
         <NameField label={topical ? "Topic or key" : "Queue or exchange"} name="target" required />
         {topical && <NameField label="MQTT client ID" name="clientID" placeholder="Optional" />}
