@@ -14,7 +14,7 @@ import (
 )
 
 // verbs are the operations whose permission can be checked.
-var verbs = []string{"publish", "subscribe", "configure", "read", "write"}
+var verbs = []string{"publish", "subscribe", "receive", "unsubscribe", "configure", "read", "write"}
 
 func (p *plugin) canICommand() *cobra.Command {
 	var output format
@@ -22,11 +22,11 @@ func (p *plugin) canICommand() *cobra.Command {
 	var quiet, anonymous bool
 	var q admin.Question
 	c := &cobra.Command{
-		Use:   "can-i publish|subscribe|configure|read|write TARGET (--as USER | --anonymous) [flags]",
+		Use:   "can-i publish|subscribe|receive|unsubscribe|configure|read|write TARGET (--as USER | --anonymous) [flags]",
 		Short: "Ask a broker whether a user may do something, and by which rule",
 		Long: "Ask a broker whether a user may do something, and by which rule. The broker decides as if the user tried, without doing it: TARGET is an\n" +
-			"MQTT topic or filter for publish and subscribe, with --exchange a routing or binding key of AMQP, and for the others the name of an\n" +
-			"exchange or queue. Exit code 0 when the answer is yes, 1 when it is no.",
+			"MQTT topic or filter for publish, subscribe, receive and unsubscribe, with --exchange a routing or binding key of AMQP, and for the\n" +
+			"others the name of an exchange or queue. Exit code 0 when the answer is yes, 1 when it is no.",
 		Example:           "  kubectl turnstone can-i publish sensors/1 --as app\n  kubectl turnstone can-i read orders --as app --vhost tenant -b broker",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: first(words(verbs...)),

@@ -128,9 +128,9 @@ func checkPermission() verb {
 	var credentialFile string
 	return verb{
 		use: "check USER ACTION TARGET", short: "Ask whether a user may do something, and why",
-		long:     "ACTION is configure, write or read with a queue or an exchange, or publish or subscribe with a topic. The exit code is 1 for no.",
+		long:     "ACTION is configure, write or read with a queue or an exchange, or publish, subscribe, receive or unsubscribe with a topic.\nThe exit code is 1 for no.",
 		example:  "  turnstone permissions check sensor publish plant/7/temp --client-id 7",
-		complete: []completer{userNames, words("configure", "write", "read", "publish", "subscribe")},
+		complete: []completer{userNames, words("configure", "write", "read", "publish", "subscribe", "receive", "unsubscribe")},
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&q.ClientID, "client-id", "", "`ID` of the MQTT client")
 			set.StringVar(&q.Exchange, "exchange", "", "TARGET is a routing or binding key of `EXCHANGE`")

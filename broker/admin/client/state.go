@@ -133,8 +133,8 @@ type Question struct {
 	User        string `json:"user"`
 	VirtualHost string `json:"vhost,omitempty"` // "/" when it is empty
 	ClientID    string `json:"clientID,omitempty"`
-	// Action is configure, write or read, of which Target names an exchange or a queue, or publish or subscribe, for which
-	// Target is a topic or filter of MQTT.
+	// Action is configure, write or read, of which Target names an exchange or a queue, or publish, subscribe, receive or
+	// unsubscribe, for which Target is a topic or filter of MQTT.
 	Action string `json:"action"`
 	Target string `json:"target"`
 	// Exchange makes Target the routing or binding key that an AMQP client uses with this exchange.

@@ -17,10 +17,13 @@ const (
 	ActionRead      Action = "read"
 	ActionPublish   Action = "publish"
 	ActionSubscribe Action = "subscribe"
+	// Only roles restrict these two.
+	ActionReceive     Action = "receive"
+	ActionUnsubscribe Action = "unsubscribe"
 )
 
 // Actions lists them.
-var Actions = []Action{ActionConfigure, ActionWrite, ActionRead, ActionPublish, ActionSubscribe}
+var Actions = []Action{ActionConfigure, ActionWrite, ActionRead, ActionPublish, ActionSubscribe, ActionReceive, ActionUnsubscribe}
 
 // Decision is whether a user may do something: the checks one after the other, each with the rule that allows it, and why
 // the last one is refused, nil when all is allowed.
@@ -139,6 +142,29 @@ func (i *Inquiry) Subscribe(exchange, filter string) {
 			}
 		}
 		return text
+	})
+}
+
+// Receive asks whether a subscription of MQTT would deliver a topic, as far as the rules for receiving decide.
+func (i *Inquiry) Receive(topic string) {
+	i.unlessDenied(&receiving, "", topic, fmt.Sprintf("no role denies '%s' to a client that may subscribe to it", topic))
+}
+
+// Unsubscribe asks whether the peer may end a subscription of MQTT.
+func (i *Inquiry) Unsubscribe(subscription string) {
+	share, filter := cutShare(subscription)
+	i.unlessDenied(&unsubscribing, share, filter, fmt.Sprintf("no role denies ending a subscription to '%s'", filter))
+}
+
+// unlessDenied asks a question that only roles answer. Otherwise describes the decision if no rule matches.
+func (i *Inquiry) unlessDenied(q *question, share, subject, otherwise string) {
+	a := i.Access.OverMQTT()
+	p, exchange := cmp.Or(a.permission(), nothing), a.authority.config().MQTT.Exchange
+	i.ask(a.unlessDenied(p, q, exchange, share, subject), func(p *permission) string {
+		if v, by := a.byRoles(p, q, exchange, share, subject); v == allows {
+			return fmt.Sprintf("topic rule of role '%s' covers '%s'", by.name, subject)
+		}
+		return otherwise
 	})
 }
 

@@ -2,6 +2,7 @@ package hub
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
@@ -41,6 +42,11 @@ func (h *Hub) Authorize(q AuthorizationRequest) (d auth.Decision, renamed string
 		renamed = inquiry{h}.decidePublish(i, q)
 	case auth.ActionSubscribe:
 		renamed = inquiry{h}.decideSubscribe(i, q)
+	case auth.ActionReceive: // a message has been renamed before it is delivered
+		renamed = inquiry{h}.decideName(i, q.Target, topic.CheckName, func(name string) (string, error) { return name, nil })
+		i.Receive(renamed)
+	case auth.ActionUnsubscribe:
+		renamed = inquiry{h}.decideUnsubscribe(i, q)
 	}
 	return i.Decision, renamed
 }
@@ -108,6 +114,21 @@ func (h inquiry) decideSubscribe(i *auth.Inquiry, q AuthorizationRequest) (filte
 		i.Subscribe(q.Exchange, rest)
 	}
 	return rest
+}
+
+func (h inquiry) decideUnsubscribe(i *auth.Inquiry, q AuthorizationRequest) (filter string) {
+	kind, rest, err := topic.Parse(q.Target)
+	if err != nil {
+		i.Refuse(errcode.Errorf(errcode.BadTopic, "filter '%s' %v", q.Target, err))
+		return q.Target
+	}
+	if kind == topic.OfQueue {
+		i.Unsubscribe(q.Target)
+		return q.Target
+	}
+	filter = h.decideName(i, rest, topic.CheckFilter, i.Access.RenameFilter)
+	i.Unsubscribe(strings.TrimSuffix(q.Target, rest) + filter)
+	return filter
 }
 
 // mappingIn returns the mapping of a virtual host; the default if it does not exist, which is refused anyway.

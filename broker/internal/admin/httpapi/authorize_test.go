@@ -22,6 +22,10 @@ func TestAuthorize(t *testing.T) {
 	a.want(t, object.KindTopicPolicy, "/", "who", object.TopicPolicySpec{Filter: "jobs/secret", Publishers: []string{"root"}})
 	a.want(t, object.KindTopicPolicy, "/", "old", object.TopicPolicySpec{Filter: "old/#", Rewrite: &object.TopicRewrite{To: "jobs/{#}", Publish: true, Subscribe: true}})
 	a.want(t, object.KindExchange, "/", "inside", object.ExchangeSpec{Type: "topic", Durable: true, Internal: true})
+	a.want(t, object.KindUser, "", "kept", object.UserSpec{PasswordHash: passwordHash()})
+	a.want(t, object.KindRole, "/", "kept", object.RoleSpec{Users: []string{"kept"}, Topics: []object.RoleRule{
+		{Filter: "jobs/open", Receive: true, Unsubscribe: true}, {Filter: "jobs/#", Receive: true, Unsubscribe: true, Deny: true}, {Filter: "#", Subscribe: true},
+	}})
 	const write, read = "permission write '^amq\\.topic$' matches 'amq.topic'", "permission read '^(amq\\.topic|app-.*)$' matches "
 	for _, c := range []struct {
 		question client.Question
@@ -47,6 +51,13 @@ func TestAuthorize(t *testing.T) {
 		{client.Question{User: "app", Action: "subscribe", Target: "#"}, "!user 'app' may not subscribe to '#' in vhost '/': no topic rule of its permission allows all of it"},
 		{client.Question{User: "app", Action: "subscribe", Target: "$queue/app-q"}, read + "'app-q'"},
 		{client.Question{User: "app", Action: "subscribe", Target: "$share//a"}, "!filter '$share//a' has no share name"},
+		{client.Question{User: "kept", Action: "receive", Target: "jobs/open"}, "topic rule of role 'kept' covers 'jobs/open'"},
+		{client.Question{User: "kept", Action: "receive", Target: "jobs/a"}, "!user 'kept' may not receive from 'jobs/a' in vhost '/': role 'kept' denies it"},
+		{client.Question{User: "kept", Action: "receive", Target: "a"}, "no role denies 'a' to a client that may subscribe to it"},
+		{client.Question{User: "kept", Action: "receive", Target: "a/#"}, "!'a/#' "},
+		{client.Question{User: "kept", Action: "unsubscribe", Target: "$share/g/jobs/open"}, "topic rule of role 'kept' covers 'jobs/open'"},
+		{client.Question{User: "kept", Action: "unsubscribe", Target: "$share/g/old/a"}, "!user 'kept' may not unsubscribe from 'jobs/a' in vhost '/': role 'kept' denies it"},
+		{client.Question{User: "app", Action: "unsubscribe", Target: "#"}, "no role denies ending a subscription to '#'"},
 		{client.Question{User: "app", Action: "read", Target: "q", VirtualHost: "other"}, "!user 'app' may not connect to vhost 'other': it does not exist"},
 		{client.Question{User: "lost", Action: "read", Target: "q"}, "!user 'lost' may not connect to vhost '/': no permission there"},
 		{client.Question{User: "nobody", Action: "read", Target: "q"}, "!user 'nobody' may not connect to vhost '/': there is no such user"},
@@ -68,7 +79,7 @@ func TestAuthorize(t *testing.T) {
 		}
 	}
 	for body, want := range map[string]string{
-		`{"user":"app","action":"fly","target":"q"}`:                `{"error":"action \"fly\" is not one of [configure write read publish subscribe]"}`,
+		`{"user":"app","action":"fly","target":"q"}`:                `{"error":"action \"fly\" is not one of [configure write read publish subscribe receive unsubscribe]"}`,
 		`{"user":"app","action":"publish","target":""}`:             `{"error":"target is empty: name the topic, exchange or queue"}`,
 		`{"user":"app","action":"read","target":"","exchange":"x"}`: `{"error":"exchange goes with publish and subscribe: target names what read is about"}`,
 		`{"usr":"app"}`: `{"error":"body: json: unknown field \"usr\""}`,
