@@ -96,7 +96,7 @@ func New(config func() *config.Config) *Authority {
 	a := &Authority{
 		config:        config,
 		throttle:      newThrottle(),
-		bans:          Bans{byKey: make(map[banKey]object.BanSpec), shapes: make(map[banShape]int)},
+		bans:          Bans{byKey: make(map[banKey]object.BanSpec), shapes: make(map[banShape]shapeUse)},
 		guestKeys:     guestKeys{made: make(map[string]object.ScramKeys)},
 		clients:       clients{by: make(map[clientKey]*rate.Limiter)},
 		guest:         rate.NewLimiter(),

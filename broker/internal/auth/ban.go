@@ -27,7 +27,13 @@ type Bans struct {
 
 	mu     sync.RWMutex // guards the fields below
 	byKey  map[banKey]object.BanSpec
-	shapes map[banShape]int // count of bans
+	shapes map[banShape]shapeUse
+}
+
+// A shapeUse describes the bans of one shape.
+type shapeUse struct {
+	count      int
+	generation uint64 // that the last manual ban began
 }
 
 // A banKey is a parsed object.BanTarget.
@@ -73,11 +79,12 @@ func (b *Bans) update(c catalog.Change) {
 	defer b.mu.Unlock()
 	before := len(b.byKey)
 	set(b.byKey, key, spec, c.After != nil)
-	n := b.shapes[key.shape()] + len(b.byKey) - before
-	set(b.shapes, key.shape(), n, n > 0)
+	use := b.shapes[key.shape()]
+	use.count += len(b.byKey) - before
 	if c.After != nil && !spec.Automatic { // no client may cause a check of all connections
-		b.generation.Add(1)
+		use.generation = b.generation.Add(1)
 	}
+	set(b.shapes, key.shape(), use, use.count > 0)
 }
 
 // Generation changes when open connections must be checked again.
@@ -107,9 +114,18 @@ func (b *Bans) Expired(now time.Time) (names []string) {
 
 // Check returns ErrBanned, with the ban as its Reason, if a ban matches a peer. Zero values match nothing.
 func (b *Bans) Check(clientID, user string, peer netip.Addr) error {
+	return b.CheckFrom(0, clientID, user, peer)
+}
+
+// CheckFrom is Check for a peer that has passed the bans before a generation. It skips the shapes that have got no ban since, of which a
+// list of networks has dozens.
+func (b *Bans) CheckFrom(generation uint64, clientID, user string, peer netip.Addr) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	for shape := range b.shapes {
+	for shape, use := range b.shapes {
+		if use.generation < generation {
+			continue
+		}
 		if s, ok := b.byKey[shape.keyOf(clientID, user, peer)]; ok && !s.Expired(time.Now()) {
 			return &Failure{Err: ErrBanned, Why: "ban '" + s.Name() + "': " + cmp.Or(s.Reason, "no reason was given")}
 		}

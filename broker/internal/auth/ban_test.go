@@ -1,7 +1,9 @@
 package auth
 
 import (
+	"cmp"
 	"errors"
+	"math/rand/v2"
 	"net/netip"
 	"testing"
 	"time"
@@ -39,6 +41,37 @@ func TestBansMatchAllTheirFields(t *testing.T) {
 	}
 	if len(w.bans.byKey)+len(w.bans.shapes) > 0 {
 		t.Errorf("the index keeps %v and %v", w.bans.byKey, w.bans.shapes)
+	}
+}
+
+// TestBansAgainstAList compares the index with a list that is searched from end to end.
+func TestBansAgainstAList(t *testing.T) {
+	const seed = 1
+	random, w := rand.New(rand.NewPCG(seed, 0)), newWorld(t)
+	pick := func(of ...string) string { return of[random.IntN(len(of))] }
+	list := make(map[object.BanTarget]uint64) // the generation of each ban
+	for step := range 2000 {
+		target := object.BanTarget{ClientID: pick("", "a", "b"), User: pick("", "a", "b"), Network: pick("", "10.0.0.0/8", "10.0.0.1/32", "11.0.0.0/8", "a00::/8")}
+		switch {
+		case target == object.BanTarget{}:
+		case random.IntN(4) > 0:
+			w.remove(object.KindBan, "", target.Name())
+			delete(list, target)
+		default:
+			w.ban(target)
+			list[target] = cmp.Or(list[target], w.Bans().Generation())
+		}
+		id, user, peer := pick("", "a", "c"), pick("b", "c"), netip.MustParseAddr(pick("10.0.0.1", "10.0.0.2", "12.0.0.1", "a00::1"))
+		var newest uint64 // of the bans that match
+		for b, generation := range list {
+			if cmp.Or(b.ClientID, id) == id && cmp.Or(b.User, user) == user && (b.Network == "" || netip.MustParsePrefix(b.Network).Contains(peer)) {
+				newest = max(newest, generation)
+			}
+		}
+		all, recent, none := w.Bans().Check(id, user, peer), w.Bans().CheckFrom(newest, id, user, peer), w.Bans().CheckFrom(w.Bans().Generation()+1, id, user, peer)
+		if banned := newest > 0; (all != nil) != banned || (recent != nil) != banned || none != nil || w.Bans().Count() != len(list) {
+			t.Fatalf("seed %d, step %d: %q, %q and %v get %v, %v and %v from %v", seed, step, id, user, peer, all, recent, none, list)
+		}
 	}
 }
 

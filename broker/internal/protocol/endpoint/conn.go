@@ -162,7 +162,7 @@ func (c *Conn) Open(silenceTimeout, beatInterval int32) {
 	c.endpoint.live.Add(1)
 	c.live.Store(true)
 	c.auditLogin("login")
-	c.stopIfBanned() // since its login, while the tick skipped it
+	c.stopIfBanned(0) // since its login, while the tick skipped it
 }
 
 // Live reports whether the connection is open and listed. Other goroutines may then read the fields that the login has set.

@@ -1,6 +1,10 @@
 package endpoint
 
-import "time"
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+)
 
 // A heartbeat tracks the traffic of one connection for a caller that checks it at equal intervals. Times are in intervals.
 type heartbeat struct {
@@ -59,8 +63,8 @@ func (e *Endpoint) tick(generation uint64) {
 		now := time.Now()
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
 		if latest := e.Hub.Authority().Bans().Generation(); latest != bans {
+			e.stopBanned(bans + 1)
 			bans = latest
-			e.eachLive((*Conn).stopIfBanned)
 		}
 	}
 }
@@ -88,8 +92,19 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	c.handler.Tick(revised)
 }
 
-func (c *Conn) stopIfBanned() {
-	if err := c.Access.CheckBans(c.Credentials()); err != nil {
+// stopBanned ends the connections that the bans from a generation on match. That may take long, so it does not hold the lock for which
+// new connections wait.
+func (e *Endpoint) stopBanned(generation uint64) {
+	live := make([]*Conn, 0, e.Count())
+	e.eachLive(func(c *Conn) { live = append(live, c) })
+	for _, c := range live {
+		c.visit(func(c *Conn) { c.stopIfBanned(generation) })
+	}
+}
+
+// stopIfBanned checks the bans from a generation on; zero means all.
+func (c *Conn) stopIfBanned(generation uint64) {
+	if err := c.endpoint.Hub.Authority().Bans().CheckFrom(generation, c.Access.ClientID(), auth.NameInBans(c.Access.User()), c.Peer()); err != nil {
 		c.dismiss(ErrBanned, err)
 	}
 }

@@ -1,8 +1,11 @@
 package endpoint
 
 import (
+	"errors"
 	"io"
+	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,6 +65,54 @@ func TestSilence(t *testing.T) {
 		got, err := io.ReadAll(p.client)
 		if took := time.Since(began); string(got) != "♥♥" || err != nil || p.cause != errSilent || took != 6*time.Second {
 			t.Errorf("got %q, %v; ended by %v after %v", got, err, p.cause, took)
+		}
+	})
+}
+
+// A watchedConn calls a function whenever it is asked for its peer.
+type watchedConn struct {
+	net.Conn
+	onAsked func()
+}
+
+func (c watchedConn) RemoteAddr() net.Addr {
+	c.onAsked()
+	return c.Conn.RemoteAddr()
+}
+
+// TestBansAreCheckedOnceAndWithoutTheLock: clients connect and leave while the open connections are compared with new bans.
+func TestBansAreCheckedOnceAndWithoutTheLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := start(t)
+		var asked, locked atomic.Int32
+		client, server := net.Pipe()
+		p := &peer{client: client}
+		go e.Run(p, watchedConn{server, func() { // ends with Shutdown at the latest
+			if asked.Add(1); e.mu.TryLock() {
+				e.mu.Unlock()
+			} else {
+				locked.Add(1)
+			}
+		}}, "", func() {})
+		p.send("open")
+		ban := func(users ...string) {
+			var changes []object.Change
+			for _, user := range users {
+				changes = append(changes, object.Change{Object: object.Object{Key: object.Key{Kind: object.KindBan}, Spec: []byte(`{"user": "` + user + `"}`)}})
+			}
+			if _, err := e.Hub.Apply(t.Context(), "", changes, hub.ApplyOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			synctest.Wait()
+		}
+		asked.Store(0)
+		locked.Store(0)
+		if ban("a", "b", "c"); asked.Load() != 1 || locked.Load() != 0 || p.End.Begun() {
+			t.Errorf("%d checks, %d of them under the lock", asked.Load(), locked.Load())
+		}
+		if ban("guest"); !errors.Is(p.cause, ErrBanned) {
+			t.Errorf("the banned connection ends with %v", p.cause)
 		}
 	})
 }

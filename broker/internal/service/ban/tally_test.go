@@ -1,6 +1,7 @@
 package ban
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
@@ -26,5 +27,30 @@ func TestTally(t *testing.T) {
 		if counts.add(object.BanTarget{ClientID: "a", User: strconv.Itoa(i)}, c, now) || len(counts.counts) > maxCounted {
 			t.Fatalf("user %d is banned, or %d clients are counted", i, len(counts.counts))
 		}
+	}
+}
+
+// TestTallyAgainstAList compares a tally with the list of the disconnects in the current window.
+func TestTallyAgainstAList(t *testing.T) {
+	const seed = 1
+	random, c, now := rand.New(rand.NewPCG(seed, 0)), config.Flapping{MaxDisconnects: 3}, time.Now()
+	var counts tally
+	var list []object.BanTarget
+	var began time.Time
+	for step := range 5000 {
+		client := object.BanTarget{ClientID: strconv.Itoa(random.IntN(3)), User: strconv.Itoa(random.IntN(2))}
+		others := slices.DeleteFunc(slices.Clone(list), func(b object.BanTarget) bool { return b == client })
+		if now = now.Add(time.Duration(random.IntN(3)) * time.Second); random.IntN(8) == 0 {
+			counts.forget(client)
+			list = others
+			continue
+		}
+		if now.Sub(began) >= c.Window() {
+			began, list, others = now, nil, nil
+		}
+		if earlier := len(list) - len(others); counts.add(client, c, now) != (earlier == c.MaxDisconnects) {
+			t.Fatalf("seed %d, step %d: wrong answer for %v after %d disconnects", seed, step, client, earlier)
+		}
+		list = append(list, client)
 	}
 }
