@@ -86,7 +86,7 @@ type Audit struct {
 	// Stdout writes the records to the pod's log.
 	Stdout bool `json:"stdout,omitempty"`
 	// Categories to record; unset, all.
-	// +kubebuilder:validation:items:Enum=logins;refusals;changes
+	// +kubebuilder:validation:items:Enum=logins;refusals;changes;topology
 	Categories []string `json:"categories,omitempty"`
 	// UnknownNames records unknown user names, which may be passwords.
 	UnknownNames bool `json:"unknownNames,omitempty"`

@@ -8,7 +8,7 @@ type Audit struct {
 	Directory string `json:"directory,omitempty" hash:"set"`
 	// Stdout writes the audit log to standard output instead.
 	Stdout bool `json:"stdout,omitempty" hash:"set"`
-	// Categories are the records that are written: logins, refusals and changes. An empty list means all.
+	// Categories are the records that are written: logins, refusals, changes and topology. An empty list means all.
 	Categories []string `json:"categories,omitempty" hash:"set"`
 	// FileBytes is the size at which a file is rotated. 0 is the default of 32 MiB.
 	FileBytes int64 `json:"fileBytes,omitempty" hash:"set"`
@@ -23,6 +23,7 @@ const (
 	AuditLogins   = "logins"
 	AuditRefusals = "refusals"
 	AuditChanges  = "changes"
+	AuditTopology = "topology"
 )
 
 // Enabled reports whether there is an audit log.
@@ -39,7 +40,7 @@ func (a Audit) validate(errs *problems) {
 	errs.addIf(len(a.Categories) > 0 && !a.Enabled(), "audit.categories: needs audit.directory or audit.stdout")
 	errs.addIf(a.UnknownNames && !a.Has(AuditRefusals), "audit.unknownNames: needs an audit log with the category refusals")
 	for _, c := range a.Categories {
-		if all := []string{AuditLogins, AuditRefusals, AuditChanges}; !slices.Contains(all, c) {
+		if all := []string{AuditLogins, AuditRefusals, AuditChanges, AuditTopology}; !slices.Contains(all, c) {
 			errs.add("audit.categories: %q is not one of %v", c, all)
 		}
 	}

@@ -23,7 +23,17 @@ type Access struct {
 	modes      Modes         // see InMode
 	hasAccount bool          // see Account
 	account    *rate.Limiter // of the user
+	recorder   Recorder
 }
+
+// A Recorder writes an event into the audit log, in the name of a peer. The details are pairs of a name and a value.
+type Recorder func(event string, details ...any)
+
+// SetRecorder sets the result of Recorder. It must be called before the access is shared.
+func (a *Access) SetRecorder(r Recorder) { a.recorder = r }
+
+// Recorder returns the recorder for the peer's changes of exchanges, queues and bindings; nil if they are not recorded.
+func (a *Access) Recorder() Recorder { return a.recorder }
 
 // User returns the peer's name, empty for an anonymous peer.
 func (a *Access) User() string { return a.principal.name }

@@ -50,7 +50,7 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 		return err
 	}
 	if declared {
-		if err := xs.hub.editor().declare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec()); err != nil {
+		if err := xs.hub.editor().declare(ctx, xs.bindingRecorder(access, b, q), object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec()); err != nil {
 			return err
 		}
 		if _, there := xs.host.router.Exchange(b.Source); !there && !xs.host.router.KeepsAbandoned() { // the exchange was deleted meanwhile with its last transient binding
@@ -91,7 +91,7 @@ func (xs *Exchanges) Unbind(ctx context.Context, access *auth.Access, b Binding)
 		return err
 	}
 	if declared {
-		return xs.hub.editor().undeclare(ctx, object.KindBinding, xs.host.Name(), b.spec().Name(), object.DeleteAlways)
+		return xs.hub.editor().undeclare(ctx, xs.bindingRecorder(access, b, q), object.KindBinding, xs.host.Name(), b.spec().Name(), object.DeleteAlways)
 	}
 	if b.ToExchange {
 		xs.host.router.UnbindExchange(b.Source, b.Destination, b.Key, b.Arguments)

@@ -60,7 +60,7 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 		if err := qs.host.admit(object.KindQueue, d.Name, d.Spec.Arguments); err != nil {
 			return nil, err
 		}
-		if q, err := qs.make(ctx, d); q != nil || err != nil {
+		if q, err := qs.make(ctx, access.Recorder(), d); q != nil || err != nil {
 			return q, err
 		}
 	}
@@ -115,16 +115,18 @@ func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDecl
 }
 
 // make makes a queue unless there is one of its name. If it returns neither a queue nor an error, the caller looks for it.
-func (qs *Queues) make(ctx context.Context, d QueueDeclaration) (*Queue, error) {
+func (qs *Queues) make(ctx context.Context, record auth.Recorder, d QueueDeclaration) (*Queue, error) {
 	durable := d.Spec.Durable && !d.Exclusive
 	if durable {
 		d.Spec.Arguments = catalog.WithDefaultType(d.Spec, qs.hub.hostSpec(qs.host.Name()).DefaultQueueType)
+	} else {
+		record = nil
 	}
 	if node := qs.hub.store.Ephemerals(); node != nil && d.Exclusive {
 		return qs.makeEphemeral(ctx, node, d)
 	}
 	if qs.hub.node.Catalogues(durable) {
-		return qs.makeInCatalogue(ctx, d)
+		return qs.makeInCatalogue(ctx, record, d)
 	}
 	return qs.makeUnannounced(d)
 }
@@ -174,7 +176,7 @@ func (qs *Queues) makeInMemory(d QueueDeclaration, announce func(*Queue)) (*Queu
 }
 
 // makeInCatalogue is make for a queue that is an object of the catalogue.
-func (qs *Queues) makeInCatalogue(ctx context.Context, d QueueDeclaration) (*Queue, error) {
+func (qs *Queues) makeInCatalogue(ctx context.Context, record auth.Recorder, d QueueDeclaration) (*Queue, error) {
 	o, err := object.New(object.KindQueue, qs.host.Name(), d.Name, d.Spec)
 	if err != nil {
 		return nil, err
@@ -187,6 +189,7 @@ func (qs *Queues) makeInCatalogue(ctx context.Context, d QueueDeclaration) (*Que
 		qs.mu.Unlock()
 	}
 	results, err := qs.hub.node.Submit(ctx, r)
+	recordChange(record, object.Change{Object: o}, results, err)
 	switch {
 	case err != nil:
 		return nil, err

@@ -53,7 +53,7 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 		return err
 	}
 	if xs.hub.node.Catalogues(d.Spec.Durable) {
-		err := xs.hub.editor().declare(ctx, object.KindExchange, xs.host.Name(), d.Name, d.Spec)
+		err := xs.hub.editor().declare(ctx, recorderIf(d.Spec.Durable, access), object.KindExchange, xs.host.Name(), d.Name, d.Spec)
 		if err == nil || xs.host.IsOutage(err) {
 			return err
 		}
@@ -141,7 +141,7 @@ func (xs *Exchanges) Delete(ctx context.Context, access *auth.Access, name strin
 		return errcode.Errorf(errcode.Precondition, "exchange '%s' in vhost '%s' in use", name, xs.host.Name())
 	}
 	if xs.hub.node.Catalogues(spec.Durable) {
-		return xs.hub.editor().undeclare(ctx, object.KindExchange, xs.host.Name(), name, deletionOf(ifUnused, false))
+		return xs.hub.editor().undeclare(ctx, recorderIf(spec.Durable, access), object.KindExchange, xs.host.Name(), name, deletionOf(ifUnused, false))
 	}
 	defer xs.unbound()
 	return routerError(xs.host.router.Delete(name, ifUnused))

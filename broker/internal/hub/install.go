@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -222,17 +223,17 @@ func (xs *Exchanges) installBinding(c catalog.Change, o *object.Object) error {
 }
 
 // declare applies one declaration of a client; the object then has no owner.
-func (h editor) declare(ctx context.Context, kind object.Kind, vhost, name string, spec any) error {
+func (h editor) declare(ctx context.Context, record auth.Recorder, kind object.Kind, vhost, name string, spec any) error {
 	o, err := object.New(kind, vhost, name, spec)
 	if err != nil {
 		return err
 	}
-	return h.applyOne(ctx, object.Change{Object: o})
+	return h.applyOne(ctx, record, object.Change{Object: o})
 }
 
 // undeclare deletes one object for a client.
-func (h editor) undeclare(ctx context.Context, kind object.Kind, vhost, name string, d object.Deletion) error {
-	return h.applyOne(ctx, deletion(kind, vhost, name, d))
+func (h editor) undeclare(ctx context.Context, record auth.Recorder, kind object.Kind, vhost, name string, d object.Deletion) error {
+	return h.applyOne(ctx, record, deletion(kind, vhost, name, d))
 }
 
 func deletion(kind object.Kind, vhost, name string, d object.Deletion) object.Change {
@@ -243,7 +244,7 @@ func deletion(kind object.Kind, vhost, name string, d object.Deletion) object.Ch
 // undeclareQueue deletes the object of a queue, but not a later one of the same name. The queue is locked, unless there is no condition.
 func (h editor) undeclareQueue(ctx context.Context, q *Queue, c shard.Condition) error {
 	if c == (shard.Condition{}) {
-		return h.applyOne(ctx, deletionOfQueue(q))
+		return outcome(h.applyForClient(ctx, deletionOfQueue(q)))
 	}
 	return outcome(h.submitIf(ctx, h.clientRequest(deletionOfQueue(q)), []premise{{queue: q, condition: c}}))
 }
@@ -254,8 +255,10 @@ func deletionOfQueue(q *Queue) object.Change {
 	return c
 }
 
-func (h editor) applyOne(ctx context.Context, c object.Change) error {
-	return outcome(h.applyForClient(ctx, c))
+func (h editor) applyOne(ctx context.Context, record auth.Recorder, c object.Change) error {
+	results, err := h.applyForClient(ctx, c)
+	recordChange(record, c, results, err)
+	return outcome(results, err)
 }
 
 func (h editor) applyForClient(ctx context.Context, changes ...object.Change) ([]object.Result, error) {

@@ -22,7 +22,23 @@ func (qs *Queues) Delete(ctx context.Context, access *auth.Access, name string, 
 	if err != nil {
 		return 0, err
 	}
-	return qs.lockAndDelete(ctx, q, ifUnused, ifEmpty)
+	return qs.lockAndDelete(ctx, queueRecorder(access, q), q, ifUnused, ifEmpty)
+}
+
+// Purge removes the ready messages of a queue for a client, and returns their number.
+func (qs *Queues) Purge(access *auth.Access, name string, origin uint64) (messages int, err error) {
+	if err := access.Read(auth.OnQueue, name); err != nil {
+		return 0, err
+	}
+	q, err := qs.Get(name, origin)
+	if err != nil {
+		return 0, err
+	}
+	messages, err = q.Purge()
+	if record := queueRecorder(access, q); record != nil {
+		recordAttempt(record, err, "queue purged", "queue", name, "messages", messages)
+	}
+	return messages, err
 }
 
 // Expire deletes a queue whose client has not returned to this node in time.
@@ -30,7 +46,7 @@ func (qs *Queues) Expire(ctx context.Context, access *auth.Access, name string, 
 	return qs.hub.transport.expire(ctx, qs, access, name, origin)
 }
 
-func (qs *Queues) lockAndDelete(ctx context.Context, q *Queue, ifUnused, ifEmpty bool) (messages int, err error) {
+func (qs *Queues) lockAndDelete(ctx context.Context, record auth.Recorder, q *Queue, ifUnused, ifEmpty bool) (messages int, err error) {
 	c := shard.Condition{Unused: ifUnused}
 	if ifEmpty {
 		c.Without = shard.WaitingMessages
@@ -47,6 +63,9 @@ func (qs *Queues) lockAndDelete(ctx context.Context, q *Queue, ifUnused, ifEmpty
 		case f.Mine:
 			if err = qs.deleteLocked(ctx, q, c); err != nil {
 				q.UnlockDeletion()
+			}
+			if record != nil {
+				recordAttempt(record, err, "queue deleted", "queue", q.Name(), "messages", messages)
 			}
 			return messages, err
 		}

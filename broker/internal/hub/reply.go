@@ -15,7 +15,7 @@ const ReplyTo = catalog.ReplyTo
 // ConsumeReplies makes a queue for replies and its only consumer; the queue ends with the consumer. Its name, which
 // cannot be guessed, is the permission to publish to it.
 func (qs *Queues) ConsumeReplies(o client.ConsumerOptions) (*client.Consumer, error) {
-	return qs.consumeReplies(o, func(d QueueDeclaration) (*Queue, error) { return qs.make(context.Background(), d) })
+	return qs.consumeReplies(o, func(d QueueDeclaration) (*Queue, error) { return qs.make(context.Background(), nil, d) })
 }
 
 // ConsumeLocalReplies is ConsumeReplies for replies that only this node publishes.

@@ -767,6 +767,7 @@ spec:
                           - logins
                           - refusals
                           - changes
+                          - topology
                           type: string
                         type: array
                       stdout:

@@ -111,6 +111,56 @@ func TestAuditLog(t *testing.T) {
 	t.Log(log)
 }
 
+func TestAuditLogHasTheTopologyOfAMQPClients(t *testing.T) {
+	dir := t.TempDir()
+	b := start(t, startProvider(t).source("idp")+fmt.Sprintf("\naudit: {directory: %q}", dir))
+	channel := process.Must(process.Must(b.dial091("root", "secret")).Channel())
+	for _, name := range []string{"kept", "transient", "exclusive"} {
+		durable, exclusive := name != "transient", name == "exclusive"
+		for range 2 { // a repetition changes nothing
+			process.Must(channel.QueueDeclare(name, durable, false, exclusive, false, nil))
+			check(t, channel.ExchangeDeclare("x-"+name, "direct", durable && !exclusive, false, false, false, nil))
+			check(t, channel.QueueBind(name, "k", "amq.direct", false, nil))
+			check(t, channel.ExchangeBind("x-"+name, "k", "amq.direct", false, nil))
+		}
+		process.Must(channel.QueuePurge(name, false))
+		for range 2 {
+			check(t, channel.QueueUnbind(name, "k", "amq.direct", nil))
+		}
+		for range 2 {
+			process.Must(channel.QueueDelete(name, false, false, false))
+			check(t, channel.ExchangeDelete("x-"+name, false, false))
+		}
+	}
+	session := process.Must(process.Must(b.dialPlain10("root", "secret")).NewSession(b.Soon(), nil))
+	durable := &amqp.ReceiverOptions{Name: "lasting", SourceDurability: amqp.DurabilityUnsettledState, SourceExpiryPolicy: amqp.ExpiryPolicyNever}
+	check(t, process.Must(session.NewReceiver(b.Soon(), "/exchanges/amq.topic/t", durable)).Close(b.Soon()))
+	b.request(http.MethodPut, "/v1/queue?name=by-http", asRoot, `{"durable": true}`)
+	b.Stop()
+
+	log := string(process.Must(os.ReadFile(filepath.Join(dir, "topology.jsonl"))))
+	const client = "category=topology,user=root,source=internal,address=127.,vhost=/,"
+	records := []string{
+		"via=amqp091,event=queue created,queue=kept,spec=durable:true",
+		"via=amqp091,event=exchange created,exchange=x-kept,spec=direct",
+		"via=amqp091,event=binding created,spec=destination:kept",
+		"via=amqp091,event=binding created,spec=destination:x-kept",
+		"via=amqp091,event=queue purged,queue=kept,messages=0",
+		"via=amqp091,event=binding deleted,spec=destination:kept",
+		"via=amqp091,event=queue deleted,queue=kept,messages=0",
+		"via=amqp091,event=exchange deleted,exchange=x-kept",
+		"via=amqp10,event=queue created,queue=lasting",
+		"via=amqp10,event=binding created,spec=amq.topic",
+		"via=amqp10,event=queue deleted,queue=lasting",
+	}
+	for _, want := range records {
+		expectRecord(t, log, client+want)
+	}
+	if strings.Count(log, `"via":`) != len(records) {
+		t.Errorf("want %d records of clients in\n%s", len(records), log)
+	}
+}
+
 // expectRecord looks for a record whose fields contain some texts, given as FIELD=TEXT with commas between.
 func expectRecord(t *testing.T, log, want string) {
 	t.Helper()

@@ -69,6 +69,18 @@ func (a Actor) Change(event string, details ...any) {
 	a.Log.stream(config.AuditChanges).add(a, event, details...)
 }
 
+// Topology returns the recorder for a connection's changes of exchanges, queues and bindings; nil if that category is not written. Clients
+// can cause any number of these records, so they are not among the changes.
+func (a Actor) Topology(vhost string, connection uint64) auth.Recorder {
+	s := a.Log.stream(config.AuditTopology)
+	if s == nil {
+		return nil
+	}
+	return func(event string, details ...any) {
+		s.add(a, event, append([]any{"vhost", vhost, "connection", connection}, details...)...)
+	}
+}
+
 // Applied records the changes of the catalogue that have taken effect. After an error, any of them may have.
 func (a Actor) Applied(changes []object.Change, results []object.Result, err error) {
 	if a.Log.stream(config.AuditChanges) == nil {

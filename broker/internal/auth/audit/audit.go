@@ -1,5 +1,5 @@
-// Package audit writes the audit log: JSON lines about logins, refusals and administrative changes. Package server opens the Log, and
-// the front ends and package management record through an Actor. docs/operate/audit.md has the format.
+// Package audit writes the audit log: JSON lines about logins, refusals, administrative changes and the topology that clients change.
+// Package server opens the Log, and the front ends and package management record through an Actor. docs/operate/audit.md has the format.
 //
 // A caller only appends to a buffer, and never waits for the output. Each category has its own buffer, writer and files, so the records
 // that strangers can cause never displace a change. A record that finds no room is counted, and its category later says how many it lacks.
@@ -50,7 +50,7 @@ func Open(o Options) (*Log, error) {
 		return nil, nil
 	}
 	l := &Log{streams: make(map[string]*stream), stop: make(chan struct{})}
-	for _, category := range []string{config.AuditLogins, config.AuditRefusals, config.AuditChanges} {
+	for _, category := range []string{config.AuditLogins, config.AuditRefusals, config.AuditChanges, config.AuditTopology} {
 		if !c.Has(category) {
 			continue
 		}

@@ -105,14 +105,7 @@ func (ch *channel) purge(m *frame.QueuePurge) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.conn.Access.Read(auth.OnQueue, name); err != nil {
-		return err
-	}
-	q, err := ch.conn.Host.Queues.Get(name, ch.conn.Origin)
-	if err != nil {
-		return err
-	}
-	n, err := q.Purge()
+	n, err := ch.conn.Host.Queues.Purge(ch.conn.Access, name, ch.conn.Origin)
 	return ch.answer(err, m.NoWait, &frame.QueuePurgeOk{MessageCount: uint32(n)})
 }
 

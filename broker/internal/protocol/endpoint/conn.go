@@ -150,6 +150,9 @@ func (c *Conn) Enter(access *auth.Access, size int) error {
 	if access.IsDelegated() {
 		access.AskUntil(c.End.Done())
 	}
+	if c.endpoint.Audit != nil && access.ClientID() == "" { // MQTT clients declare nothing
+		access.SetRecorder(c.actor(access).Topology(host.Name(), c.Origin))
+	}
 	c.Access, c.Host = access, host
 	return c.resumeReads()
 }

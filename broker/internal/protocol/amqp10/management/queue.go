@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -44,14 +43,7 @@ func counted(n int, err error) reply {
 }
 
 func (mn Node) purge(name string) reply {
-	if err := mn.Access.Read(auth.OnQueue, name); err != nil {
-		return refusal(err)
-	}
-	q, err := mn.Host.Queues.Get(name, mn.Origin)
-	if err != nil {
-		return refusal(err)
-	}
-	return counted(q.Purge())
+	return counted(mn.Host.Queues.Purge(mn.Access, name, mn.Origin))
 }
 
 func (mn Node) declareQueue(name string, fields frame.Map) reply {
