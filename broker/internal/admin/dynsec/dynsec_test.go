@@ -253,6 +253,7 @@ func TestDamagedPasswordsNameTheirClient(t *testing.T) {
 	for fields, want := range map[string]bool{
 		`"disabled": true`: whole,
 		`"password": "SUM", "salt": "c2FsdA==", "iterations": 101`:     whole,
+		`"password": "SUM", "salt": "c2FsdA==", "iterations": 101.0`:   whole,
 		`"password": "c3Vt", "salt": "c2FsdA==", "iterations": 101`:    damaged,
 		`"password": "SUM", "salt": "c2Fsd", "iterations": 101`:        damaged,
 		`"password": "SUM", "salt": "", "iterations": 101`:             damaged,

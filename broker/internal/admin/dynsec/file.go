@@ -26,7 +26,7 @@ type fileClient struct {
 	Disabled bool
 	// Mosquitto 2.0 writes the hash as the password, with these two.
 	Salt       field[string]
-	Iterations field[int]
+	Iterations field[float64]
 	Encoded    field[string] `json:"encoded_password"` // from Mosquitto 2.1 on
 }
 
@@ -42,7 +42,7 @@ func (c *fileClient) hash() (string, error) {
 	case c.Password.value == "" || c.Salt.value == "":
 		return "", errors.New("a hash needs password, salt and iterations")
 	}
-	return auth.ImportMosquittoHash(fmt.Sprintf("$7$%d$%s$%s", c.Iterations.value, c.Salt.value, c.Password.value))
+	return auth.ImportMosquittoHash(fmt.Sprintf("$7$%.0f$%s$%s", c.Iterations.value, c.Salt.value, c.Password.value))
 }
 
 // ReadFile returns the objects of a dynamic-security.json: the roles, and then each user followed by its permission. An entry that
