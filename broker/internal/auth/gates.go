@@ -19,11 +19,24 @@ type gate struct {
 	inside  int
 	waiting list.List // of chan struct{}, which is closed to admit the waiter
 	newest  bool      // is admitted next
+	ahead   list.List // the same, of those that go before all in waiting
 }
 
 // enter waits until fewer than room others are inside the gate of a key, and reports whether it has entered. It gives up when ctx
 // ends or needless is closed. A caller that has entered calls leave.
 func (gs *gates[K]) enter(ctx context.Context, key K, room int, needless <-chan struct{}) bool {
+	return gs.enterAs(ctx, key, room, needless, newcomer)
+}
+
+// A precedence is a waiter's place at a gate.
+type precedence bool
+
+const (
+	newcomer precedence = false
+	returner precedence = true // continues work that it has begun, and goes before all newcomers
+)
+
+func (gs *gates[K]) enterAs(ctx context.Context, key K, room int, needless <-chan struct{}, as precedence) bool {
 	gs.mu.Lock()
 	if gs.byKey == nil {
 		gs.byKey = make(map[K]*gate)
@@ -38,8 +51,11 @@ func (gs *gates[K]) enter(ctx context.Context, key K, room int, needless <-chan 
 		gs.mu.Unlock()
 		return true
 	}
-	admitted := make(chan struct{})
-	place := g.waiting.PushBack(admitted)
+	admitted, line := make(chan struct{}), &g.waiting
+	if as == returner {
+		line = &g.ahead
+	}
+	place := line.PushBack(admitted)
 	gs.mu.Unlock()
 	select {
 	case <-admitted:
@@ -53,7 +69,7 @@ func (gs *gates[K]) enter(ctx context.Context, key K, room int, needless <-chan 
 	case <-admitted: // at the same moment
 		gs.leaveLocked(key)
 	default:
-		g.waiting.Remove(place)
+		line.Remove(place)
 	}
 	return false
 }
@@ -67,6 +83,10 @@ func (gs *gates[K]) leave(key K) {
 
 func (gs *gates[K]) leaveLocked(key K) {
 	g := gs.byKey[key]
+	if next := g.ahead.Front(); next != nil {
+		close(g.ahead.Remove(next).(chan struct{}))
+		return
+	}
 	next := g.waiting.Front()
 	if next == nil {
 		if g.inside--; g.inside == 0 {

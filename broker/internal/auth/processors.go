@@ -21,11 +21,22 @@ func (a *Authority) Processors() *Processors { return &a.verifier.processors }
 
 // Enter waits for a peer's turn, and fails with ErrBusy when ctx ends. The caller calls Leave before it waits for anything.
 func (p *Processors) Enter(ctx context.Context, peer netip.Addr) error {
+	return p.enter(ctx, peer, newcomer)
+}
+
+// Return is Enter for a further step of the same handshake. It goes before new handshakes, so that in a crowd the work of the first step is
+// not lost to a timeout. A caller uses it only a few times for each Enter.
+func (p *Processors) Return(ctx context.Context, peer netip.Addr) error {
+	return p.enter(ctx, peer, returner)
+}
+
+func (p *Processors) enter(ctx context.Context, peer netip.Addr, as precedence) error {
+	runtime.Gosched() // wakes a thread for the free processor: none polls the network while the last poller's thread works
 	address, room := peerOf(peer), max(1, runtime.GOMAXPROCS(0)-1)
-	if !p.addresses.enter(ctx, address, room, nil) {
+	if !p.addresses.enterAs(ctx, address, room, nil, as) {
 		return errBusy(ctx)
 	}
-	if !p.all.enter(ctx, struct{}{}, room, nil) {
+	if !p.all.enterAs(ctx, struct{}{}, room, nil, as) {
 		p.addresses.leave(address)
 		return errBusy(ctx)
 	}

@@ -34,3 +34,35 @@ func TestAddressesTakeTurnsAtTheProcessors(t *testing.T) {
 		}
 	})
 }
+
+func TestBegunHandshakesGoBeforeNewOnes(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // which gives one turn
+	for name, addressOf := range map[string]func(i byte) netip.Addr{
+		"one address":    func(byte) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, 1}) },
+		"many addresses": func(i byte) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, i}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var p Processors
+			var crowd sync.WaitGroup
+			var order []byte
+			for i := range byte(6) {
+				enter := p.Enter
+				if i == 3 {
+					enter = p.Return
+				}
+				crowd.Go(func() {
+					if err := enter(t.Context(), addressOf(i)); err != nil {
+						t.Error(err)
+					}
+					defer p.Leave(addressOf(i))
+					order = append(order, i)
+					time.Sleep(time.Millisecond)
+				})
+				synctest.Wait()
+			}
+			if crowd.Wait(); order[1] != 3 {
+				t.Errorf("%s: the order is %v", name, order)
+			}
+		})
+	}
+}

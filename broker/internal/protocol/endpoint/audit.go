@@ -10,6 +10,7 @@ import (
 
 // Authenticate is auth.Authority.Authenticate with a record of a refusal in the audit log. Open records the login.
 func (c *Conn) Authenticate(ctx context.Context, sent auth.Credentials) (*auth.Access, error) {
+	c.GiveWay()
 	access, err := c.endpoint.Hub.Authority().Authenticate(ctx, sent)
 	c.AuditRefusedLogin(sent, err)
 	return access, err
@@ -17,6 +18,7 @@ func (c *Conn) Authenticate(ctx context.Context, sent auth.Credentials) (*auth.A
 
 // Step is auth.Exchange.Step with a record of a refusal in the audit log.
 func (c *Conn) Step(ctx context.Context, e *auth.Exchange, in []byte) ([]byte, *auth.Access, error) {
+	c.GiveWay()
 	out, access, err := e.Step(ctx, in)
 	c.AuditRefusedLogin(e.Named(), err)
 	return out, access, err

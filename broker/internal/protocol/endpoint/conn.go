@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/crowd"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -136,6 +137,9 @@ func (c *Conn) Listener() string {
 	return c.Config.Listeners[c.listener-1]
 }
 
+// GiveWay lets the open connections go first. A login calls it before a step that a whole crowd of logins may take at the same moment.
+func (c *Conn) GiveWay() { c.endpoint.logins.Wait() }
+
 // Enter connects an authenticated user to the virtual host of an access, and ends the deadline of the login. Size is ParkedBytes or
 // ReaderBytes, plus what the connection keeps of its handshake.
 func (c *Conn) Enter(access *auth.Access, size int) error {
@@ -162,6 +166,7 @@ func (c *Conn) Enter(access *auth.Access, size int) error {
 func (c *Conn) Open(silenceTimeout, beatInterval int32) {
 	c.opened, c.silenceTimeout, c.beatInterval = true, silenceTimeout, beatInterval
 	c.Heard()
+	crowd.Leave()
 	c.endpoint.live.Add(1)
 	c.live.Store(true)
 	c.auditLogin("login")
@@ -228,6 +233,9 @@ func (c *Conn) serve() {
 	if parked { // the connection is not this goroutine's any more
 		return
 	}
+	if !c.opened {
+		crowd.Leave()
+	}
 	if c.End.Begun() {
 		err = c.End.Cause()
 	}
@@ -278,6 +286,7 @@ func (c *Conn) run() (parked bool, err error) {
 }
 
 func (c *Conn) beginLogin() error {
+	crowd.Join()
 	if err := c.openAccount(budget.Unauthenticated, ReaderBytes); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/crowd"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -33,6 +34,8 @@ type Endpoint struct {
 	seconds atomic.Uint32          // since the start, as of the last tick
 	outage  atomic.Pointer[outage] // nil while the node can serve
 
+	logins *crowd.Line // see Conn.GiveWay
+
 	pollerOnce sync.Once
 	poller     *poller // see openPoller
 	polling    crash.Group
@@ -43,7 +46,7 @@ type Endpoint struct {
 
 // New returns an endpoint without connections. The caller must call Start, and later Shutdown.
 func New(o Options, w Wire) *Endpoint {
-	return &Endpoint{Options: o, wire: w, began: time.Now(), open: make(map[*Conn]struct{}), stopping: make(chan struct{})}
+	return &Endpoint{Options: o, wire: w, began: time.Now(), open: make(map[*Conn]struct{}), logins: crowd.NewLine(), stopping: make(chan struct{})}
 }
 
 // Start begins the checks of every second.

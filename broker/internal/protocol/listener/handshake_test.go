@@ -11,11 +11,12 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
-// servingTLS returns a site with a listener of a secure scheme, and that listener's address.
-func servingTLS(t *testing.T, scheme string) (*site, string) {
-	s, _ := withHub(t, 10)
+// serveTLS starts a listener of a secure scheme, and returns its address.
+func (s *site) serveTLS(t *testing.T, scheme string) string {
 	leaf, key := newAuthority(t).issue(&x509.Certificate{SerialNumber: big.NewInt(2)})
 	s.Certificates.current.Store(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw}, PrivateKey: key}}})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -28,7 +29,7 @@ func servingTLS(t *testing.T, scheme string) (*site, string) {
 			t.Error(err)
 		}
 	})
-	return s, l.Addr().String()
+	return l.Addr().String()
 }
 
 // A mute is a client that says nothing after its hello, and leaves its socket open.
@@ -48,7 +49,8 @@ func (m *mute) Write(p []byte) (int, error) {
 func TestHandshakesTakeTurns(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // which gives one turn
 	for _, scheme := range []string{"mqtts", "wss"} {
-		s, address := servingTLS(t, scheme)
+		s, _ := withHub(t, 10)
+		address := s.serveTLS(t, scheme)
 		shake := func(timeout time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
@@ -67,5 +69,53 @@ func TestHandshakesTakeTurns(t *testing.T) {
 				t.Errorf("%s: a client that is gone or silent keeps its turn: %v", scheme, err)
 			}
 		}
+	}
+}
+
+// A stuck is a front end that uses no socket until it is closed, as one does that waits for a login source.
+type stuck struct {
+	endpoint.FrontEnd
+	served chan struct{}
+	closed <-chan struct{}
+}
+
+func (s stuck) Serve(conn net.Conn, _ string, ended func()) {
+	defer ended()
+	s.served <- struct{}{}
+	<-s.closed
+	conn.Close() //nolint:errcheck // the test is over
+}
+
+func TestClientCertificateIsVerifiedInATurn(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // which gives one turn
+	s, _ := withHub(t, 10)
+	login := stuck{served: make(chan struct{}), closed: t.Context().Done()}
+	s.routes[0].FrontEnd = login
+	address := s.serveTLS(t, "mqtts")
+	isFree := func() bool {
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		processors := s.hub.Authority().Processors()
+		if processors.Enter(ended, netip.Addr{}) != nil {
+			return false
+		}
+		processors.Leave(netip.Addr{})
+		return true
+	}
+	settings := s.Certificates.current.Load().Clone()
+	settings.ClientAuth, settings.SessionTicketsDisabled = tls.RequireAnyClientCert, true // a ticket's write would end the turn
+	settings.VerifyPeerCertificate = func([][]byte, [][]*x509.Certificate) error {
+		if isFree() {
+			t.Error("the turn is free while a certificate is verified")
+		}
+		return nil
+	}
+	s.Certificates.current.Store(settings)
+
+	if err := tls.Client(dial(t, address), &tls.Config{InsecureSkipVerify: true, Certificates: settings.Certificates}).Handshake(); err != nil {
+		t.Fatal(err)
+	}
+	if <-login.served; !isFree() {
+		t.Error("the turn lasts into the login")
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/crowd"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -117,9 +118,7 @@ func removeStale(ctx context.Context, path string) {
 // are in their TLS handshake.
 func (s *Set) ServeClients(ctx context.Context, name string, l net.Listener) (stop func() error) {
 	scheme, _, _ := strings.Cut(name, "://")
-	if s.AcceptPause != nil {
-		l = pausingListener{l, s.AcceptPause}
-	}
+	l = pausingListener{l, s.AcceptPause, crowd.NewLine()}
 	if scheme == "ws" || scheme == "wss" {
 		return s.ServeRequests(scheme, l, s.webSocket(name), "http/1.1")
 	}
@@ -132,14 +131,19 @@ func (s *Set) ServeClients(ctx context.Context, name string, l net.Listener) (st
 	return l.Close
 }
 
-// A pausingListener leaves connections in the kernel's backlog during a pause, where they cost no processor time.
+// A pausingListener leaves connections in the kernel's backlog, where they cost no processor time: during a pause, and while the open
+// connections have their turn.
 type pausingListener struct {
 	net.Listener
-	pause func() time.Duration
+	pause func() time.Duration // may be nil
+	line  *crowd.Line
 }
 
 func (l pausingListener) Accept() (net.Conn, error) {
-	time.Sleep(l.pause())
+	if l.pause != nil {
+		time.Sleep(l.pause())
+	}
+	l.line.Wait()
 	return l.Listener.Accept()
 }
 
@@ -225,9 +229,12 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to endpo
 		account.Add(endpoint.WrappedBytes)
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		conn = &pacedConn{Conn: conn}
-		secured := tls.Server(conn, p.secure)
-		if err := secured.HandshakeContext(ctx); err != nil {
+		socket := &pacedConn{Conn: conn}
+		conn = socket
+		secured := tls.Server(socket, p.secure)
+		err := secured.HandshakeContext(ctx)
+		socket.endTurn() // the login may have come with the handshake's last bytes
+		if err != nil {
 			p.HandshakeFailures.Add(1)
 			p.Logger.Log(context.Background(), turnedAway(err), "TLS handshake failed", "peer", conn.RemoteAddr(), "error", err)
 			return nil, nil

@@ -200,6 +200,7 @@ func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Conn
 		l.conn.AuditRefusal(err)
 		return err
 	}
+	l.conn.GiveWay()            // one commit, or one answer of another node, opens many sessions
 	if l.conn.incoming != nil { // for its will
 		l.conn.incoming.publisher.SetClaim(l.conn.session.Claim())
 	}

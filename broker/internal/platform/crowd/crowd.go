@@ -1,0 +1,33 @@
+// Package crowd keeps a crowd of clients that log in at once from delaying the open connections. Listeners and endpoints lead the steps of
+// logins through a Line, and count them with Join. The command serve postpones garbage collections while there is a crowd.
+package crowd
+
+import "sync/atomic"
+
+// minSize is how many logins in progress are a crowd.
+const minSize = 128
+
+// The count is that of the process, as the garbage collector is.
+var (
+	size     atomic.Int64
+	gathered = make(chan struct{}, 1) // if it is full, the earlier signal stands for both
+)
+
+// Join counts a login until Leave.
+func Join() {
+	if size.Add(1) == minSize {
+		select {
+		case gathered <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Leave undoes Join.
+func Leave() { size.Add(-1) }
+
+// Present reports whether there is a crowd.
+func Present() bool { return size.Load() >= minSize }
+
+// Gathered returns a channel that gets a value when the logins become a crowd. It is for one receiver.
+func Gathered() <-chan struct{} { return gathered }
