@@ -220,9 +220,9 @@ func (f *flags) serve(b Build, stderr io.Writer) error {
 	if c.Audit.Stdout {
 		signal.Ignore(syscall.SIGPIPE) // or a reader of the audit log that ends would end the broker
 	}
+	stayWithin(config.ProcessMemory())
 	keepHeadroom()
 	sampleLess()
-	stayWithin(config.ProcessMemory())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	o := server.Options{

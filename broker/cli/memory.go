@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"math"
 	"os"
 	"runtime"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/crowd"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -21,16 +24,25 @@ const headroom = 14 << 20
 // normalPercent is Go's own: the heap may grow by as much as is alive.
 const normalPercent = 100
 
-// keepHeadroom adjusts the collector after each of its runs, as long as the process lives. It leaves a GOGC of the user's
-// alone.
+// While a crowd logs in, the headroom is maxCrowdHeadroom, or an eighth of the memory if that is less. A collection would free little,
+// scan the stacks of all that wait, and hold the open connections up for milliseconds.
+const (
+	maxCrowdHeadroom = 256 << 20
+	crowdInterval    = 2 * time.Second // between two looks whether the crowd is gone
+)
+
+// keepHeadroom adjusts the collector, as long as the process lives. It leaves a GOGC of the user's alone. Call it after stayWithin.
 func keepHeadroom() {
 	present := debug.SetGCPercent(normalPercent)
 	if present != normalPercent {
 		debug.SetGCPercent(present)
 		return
 	}
-	adjust(normalPercent)
-	crash.Go(collectWhenQuiet) // as long as the process lives
+	memory := min(debug.SetMemoryLimit(ask), cmp.Or(cgroup.MachineMemory(), math.MaxInt64))
+	collected := make(chan struct{}, 1)
+	signalCollections(collected)
+	crash.Go(func() { adjust(collected, max(headroom, min(maxCrowdHeadroom, uint64(memory/8)))) }) // as long as the process lives
+	crash.Go(collectWhenQuiet)                                                                     // likewise
 }
 
 // sampleLess has heap profiles take a sample for every 4 MiB that are allocated, unless GODEBUG names a rate. Go's default of
@@ -41,23 +53,47 @@ func sampleLess() {
 	}
 }
 
-// adjust sets the percentage that gives the headroom for the present live heap, and runs again after the next collection.
-func adjust(present int) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	wanted := percentFor(live[0].Value.Uint64())
-	if wanted*10 < present*9 || wanted*10 > present*11 { // setting it stops the world, if only for a moment
-		debug.SetGCPercent(wanted)
-		present = wanted
+// signalCollections fills a channel now, and after each collection.
+func signalCollections(to chan<- struct{}) {
+	select {
+	case to <- struct{}{}:
+	default:
 	}
 	collected := new([64]byte) // large enough not to share its memory with others
-	runtime.AddCleanup(collected, adjust, present)
+	runtime.AddCleanup(collected, signalCollections, to)
 }
 
-// percentFor returns the percentage that lets so many live bytes grow by headroom, or by as much again.
-func percentFor(live uint64) int {
+// adjust sets the percentage that gives the headroom for the live heap: after each collection, and when a crowd comes or is gone.
+func adjust(collected <-chan struct{}, crowdHeadroom uint64) {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
+	var nextLook <-chan time.Time // nil without a crowd
+	for present := normalPercent; ; {
+		select {
+		case <-collected:
+		case <-crowd.Gathered():
+			nextLook = time.After(crowdInterval)
+		case <-nextLook:
+			if nextLook = nil; crowd.Present() {
+				nextLook = time.After(crowdInterval)
+			}
+		}
+		metrics.Read(samples)
+		live, stacks := samples[0].Value.Uint64(), samples[1].Value.Uint64()
+		wanted := percentFor(live, headroom)
+		if nextLook != nil {
+			wanted = max(wanted, percentFor(live+stacks, crowdHeadroom)) // the percentage applies to the stacks too
+		}
+		if wanted*10 < present*9 || wanted*10 > present*11 { // setting it stops the world, if only for a moment
+			debug.SetGCPercent(wanted)
+			present = wanted
+		}
+	}
+}
+
+// percentFor returns the percentage that lets so many live bytes grow by room, or by as much again.
+func percentFor(live, room uint64) int {
 	const minimum = 4 << 20 // Go multiplies its least heap, of this size, by the percentage
-	return int(max(normalPercent, headroom*100/max(live, minimum)))
+	return int(max(normalPercent, room*100/max(live, minimum)))
 }
 
 // collectWhenQuiet collects the garbage of a burst, and returns it to the system with earlier free memory, once the broker
@@ -105,10 +141,12 @@ func (h *heapHistory) worthCollecting(allocated, held, live uint64) bool {
 	return h.collected
 }
 
+// ask has debug.SetMemoryLimit only return the limit.
+const ask = -1
+
 // stayWithin has the collector run more often before the process needs so much memory; 0 is any. A GOMEMLIMIT of the user's takes
 // its place.
 func stayWithin(bytes int64) {
-	const ask = -1
 	if bytes > 0 && debug.SetMemoryLimit(ask) == math.MaxInt64 {
 		debug.SetMemoryLimit(bytes)
 	}
