@@ -17,13 +17,13 @@ import (
 
 // startWithCertificates runs a broker that gives the role staff to the workloads of the namespace shop, and admits anonymous clients
 // without TLS.
-func startWithCertificates(t *testing.T, a *authority) broker {
+func startWithCertificates(t *testing.T, a *authority, args ...string) broker {
 	certFile, keyFile := writePair(t, a.forLoopback())
 	return start(t, `
   - name: mesh
     certificate: {name: uri}
     grants: [{match: {uri: "spiffe://example.org/ns/shop/*"}, roles: [staff]}]
-  - {name: inside, anonymous: {}, listeners: [mqtt]}`, "--tls-cert", certFile, "--tls-key", keyFile, "--tls-client-ca", a.file)
+  - {name: inside, anonymous: {}, listeners: [mqtt]}`, append(args, "--tls-cert", certFile, "--tls-key", keyFile, "--tls-client-ca", a.file)...)
 }
 
 // workload returns the TLS settings of a client with a SPIFFE id.

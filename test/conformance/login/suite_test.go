@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,8 +29,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if address := os.Getenv(bystanderVariable); address != "" {
-		beBystander(address)
+	if arguments := os.Getenv(bystanderVariable); arguments != "" {
+		beBystander(arguments)
 		return
 	}
 	os.Exit(process.Main(m))
@@ -44,7 +45,7 @@ type broker struct{ *process.Process }
 func start(t *testing.T, sources string, args ...string) broker {
 	t.Helper()
 	schemes := []string{"mqtt", "amqp", "http"}
-	if len(args) > 0 {
+	if slices.Contains(args, "--tls-cert") {
 		schemes = append(schemes, "mqtts")
 	}
 	args = append(args, "--user", "root:secret", "--config", writeFile(t, "turnstone.yaml", "auth:\n  sources:\n"+strings.TrimLeft(sources, "\n")+"\n"))
