@@ -3,16 +3,22 @@ package operator_test
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -174,6 +180,71 @@ var _ = Describe("Login sources", func() {
 		Expect(p.admits("password")).To(Equal(unavailable))
 		Expect(readiness(newBenchOn(api, b.pods).settle(ctx, o))).To(isReady)
 		Expect(secretOf(ctx, o, "broker-login-files").Data).To(BeEmpty())
+		Expect(template(ctx, o)).To(Equal(before))
+	})
+
+	It("send a web service the header that is in their Secret, through the NetworkPolicy", func(ctx SpecContext) {
+		var header atomic.Value
+		service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			header.Store(r.Header.Get("Authorization"))
+			fmt.Fprint(w, "allow")
+		}))
+		DeferCleanup(service.Close)
+		b := newBench(api)
+		o, p := b.serving(ctx)
+		before, policy := template(ctx, o), &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}}
+		change(ctx, o, withSources(v1alpha1.LoginSource{Name: "devices", HTTP: &v1alpha1.HTTPSource{
+			RabbitMQ: &v1alpha1.RabbitMQService{UserURL: service.URL},
+			Headers:  []v1alpha1.HTTPHeader{{Name: "Authorization", ValueSecretRef: &v1alpha1.SecretKeyReference{Name: "devices", Key: "header"}}},
+		}}))
+		for _, value := range []string{"Bearer first", "Bearer second"} {
+			write(ctx, o.Namespace, "devices", map[string][]byte{"header": []byte(value + "\n")})
+			p.sync(ctx, b.settle(ctx, o))
+			Eventually(func() any { p.admits("password"); return header.Load() }).Should(Equal(value))
+		}
+		Expect(template(ctx, o)).To(Equal(before))
+		Expect(reread(ctx, policy).Spec.Egress).To(HaveLen(2), "names, the service")
+
+		change(ctx, o, withSources())
+		b.settle(ctx, o)
+		Expect(reread(ctx, policy).Spec.Egress).To(BeEmpty())
+	})
+
+	It("give the identity provider the page's secret that is in its Secret", func(ctx SpecContext) {
+		var secret atomic.Value
+		provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if _, sent, ok := r.BasicAuth(); ok {
+				secret.Store(sent)
+			}
+			fmt.Fprintf(w, `{"issuer": %[1]q, "jwks_uri": %[1]q, "authorization_endpoint": %[1]q, "token_endpoint": %[1]q}`, "http://"+r.Host)
+		}))
+		DeferCleanup(provider.Close)
+		b := newBench(api)
+		o, p := b.serving(ctx)
+		before := template(ctx, o)
+		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
+			s.LoginSources = []v1alpha1.LoginSource{{Name: "company", Token: &v1alpha1.TokenSource{Issuer: provider.URL, AllowHTTP: true, Audiences: []string{"mq"}}}}
+			s.Configuration = &v1alpha1.Configuration{PageLogin: &v1alpha1.PageLogin{
+				Source: "company", ClientID: "page", ClientSecretRef: &v1alpha1.SecretKeyReference{Name: "page", Key: "secret"},
+			}}
+		})
+		Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(because(metav1.ConditionFalse, condition.SecretNotFound))
+		browser := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+		redeem := func() (any, error) {
+			answer, err := browser.Post("https://"+p.admin+"/v1/login-code", "application/json", strings.NewReader(`{"code": "c", "verifier": "v"}`))
+			if err != nil {
+				return nil, err
+			}
+			return secret.Load(), answer.Body.Close()
+		}
+		for _, value := range []string{"first", "second"} {
+			annotations := reread(ctx, firstPod(o)).Annotations
+			write(ctx, o.Namespace, "page", map[string][]byte{"secret": []byte(value)})
+			Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(BeZero())
+			Expect(reread(ctx, firstPod(o)).Annotations).NotTo(Equal(annotations))
+			p.sync(ctx, o)
+			Eventually(redeem).Should(Equal(value))
+		}
 		Expect(template(ctx, o)).To(Equal(before))
 	})
 

@@ -228,6 +228,9 @@ func (p *pod) local(c brokerconfig.Config) brokerconfig.Config {
 	Expect(err).NotTo(HaveOccurred())
 	c.Auth.Sources = nil
 	Expect(json.Unmarshal([]byte(strings.ReplaceAll(string(sources), `"/etc/`, `"`+p.root+"/etc/")), &c.Auth.Sources)).To(Succeed())
+	if file := &c.Auth.PageLogin.ClientSecretFile; *file != "" {
+		*file = filepath.Join(p.root, *file)
+	}
 	c.Auth.BootstrapUsers = slices.Clone(c.Auth.BootstrapUsers)
 	for i := range c.Auth.BootstrapUsers {
 		c.Auth.BootstrapUsers[i].PasswordFile = filepath.Join(p.root, c.Auth.BootstrapUsers[i].PasswordFile)
