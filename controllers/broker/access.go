@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -15,13 +16,9 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
-// access applies the pods' ServiceAccount, PodDisruptionBudget and NetworkPolicy, and warns of namespaces with full control.
+// access applies the pods' ServiceAccount, PodDisruptionBudget and NetworkPolicy, and warns of namespaces with too much control.
 func access(ctx context.Context, s *scope) (wait, error) {
-	s.clear(condition.NamespacesRestricted)
-	if a := s.broker.Spec.AllowedNamespaces; a != nil && (len(a.Names) > 0 || a.Selector != nil) {
-		s.note(condition.NamespacesRestricted, metav1.ConditionFalse, condition.FullControl,
-			"anyone who can create Users in the namespaces of spec.allowedNamespaces.names and selector controls the whole broker; those of spec.allowedNamespaces.restricted have the virtual hosts that you name")
-	}
+	s.noteNamespaces()
 	if a := s.broker.Spec.ServiceAccount; a == nil || a.Name == "" {
 		if err := s.apply(ctx, resource.ServiceAccount(s.broker)); err != nil {
 			return wait{}, err
@@ -43,6 +40,36 @@ func access(ctx context.Context, s *scope) (wait, error) {
 		return wait{}, s.apply(ctx, resource.PeersPolicy(b))
 	}
 	return wait{}, s.close(ctx, resource.PeersPolicy(b))
+}
+
+// noteNamespaces warns of other namespaces that can reach beyond their virtual hosts.
+func (s *scope) noteNamespaces() {
+	s.clear(condition.NamespacesRestricted)
+	switch a := s.broker.Spec.AllowedNamespaces; {
+	case a == nil:
+	case len(a.Names) > 0 || a.Selector != nil:
+		s.note(condition.NamespacesRestricted, metav1.ConditionFalse, condition.FullControl,
+			"anyone who can create Users in the namespaces of spec.allowedNamespaces.names and selector controls the whole broker; those of spec.allowedNamespaces.restricted have the virtual hosts that you name")
+	case len(a.Restricted) > 0:
+		if hazards := sharedUserNames(s.broker.Spec.LoginSources); len(hazards) > 0 {
+			s.note(condition.NamespacesRestricted, metav1.ConditionFalse, condition.UserNamesShared, "a User of a restricted namespace can "+strings.Join(hazards, "; it can "))
+		}
+	}
+}
+
+// sharedUserNames returns what a User can do to the users of each login source by its name, and the remedy.
+func sharedUserNames(sources []v1alpha1.LoginSource) (hazards []string) {
+	for _, source := range sources {
+		asksAboutPasswords := source.LDAP != nil || source.HTTP != nil
+		switch {
+		case source.InternalUsers:
+		case source.UserPrefix == "" && (asksAboutPasswords || source.Token != nil || source.Certificate != nil):
+			hazards = append(hazards, fmt.Sprintf("take the name of a user of login source %q: give the source a userPrefix", source.Name))
+		case asksAboutPasswords: // the broker looks for an internal user under the name that the client sends, which lacks the prefix
+			hazards = append(hazards, fmt.Sprintf("lock out the user of login source %q who logs in with the User's name: limit the names of Users by an admission policy", source.Name))
+		}
+	}
+	return hazards
 }
 
 // keepBudget applies the PodDisruptionBudget, or removes it if the spec wants none. The broker runs without a refused budget.

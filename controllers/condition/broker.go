@@ -60,6 +60,7 @@ const (
 	EveryPort                = "EveryPort"                // a load balancer or the nodes expose all ports
 	EveryPeer                = "EveryPeer"                // all pods and networks may connect to the admin port
 	FullControl              = "FullControl"              // there are namespaces that control the whole broker
+	UserNamesShared          = "UserNamesShared"          // the Users of restricted namespaces can lock out the users of a login source
 	OwnerDecides             = "OwnerDecides"             // the broker keeps its image until its owner changes the spec
 	Queued                   = "Queued"                   // another broker is upgraded first
 	Upgrading                = "Upgrading"                // the pod restarts with another image

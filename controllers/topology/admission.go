@@ -32,6 +32,8 @@ type verdict struct {
 	// hosts are the patterns of the virtual hosts that a restricted namespace may use, separated by separator.
 	hosts          string
 	administrators bool // it may have administrators although it is restricted
+	// userPrefixes begin the names of the login sources' users, and are separated by separator.
+	userPrefixes string
 	// serviceAccounts means that the broker admits them. It restricts nothing, but its change concerns the namespace's objects too.
 	serviceAccounts bool
 }
@@ -52,7 +54,7 @@ func (v verdict) covers(vhost string) bool {
 	return false
 }
 
-// separator separates the patterns of a verdict: no name of a virtual host has it.
+// separator separates the patterns and prefixes of a verdict: no name of a virtual host or a user has it.
 const separator = "\x00"
 
 // privilegedTags reach beyond the virtual hosts of a restricted namespace. A policymaker may write policies wherever it
@@ -73,6 +75,11 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 		}
 		if strings.HasPrefix(u.Spec.Name, v1alpha1.ServiceAccountPrefix) {
 			return "a User here may not take the name of a service account, whose roles it would get: name one of this namespace in spec.serviceAccountName"
+		}
+		for prefix := range strings.SplitSeq(v.userPrefixes, separator) {
+			if prefix != "" && u.Spec.ServiceAccountName == "" && strings.HasPrefix(u.NameInBroker(), prefix) {
+				return fmt.Sprintf("a User here may not have a name that begins with %q, the userPrefix of a login source, whose user it would lock out: replace it by a User with another name", prefix)
+			}
 		}
 		if u.Spec.Adopt {
 			return fmt.Sprintf("a User here may not adopt one that exists: %s", remedy)
@@ -289,7 +296,18 @@ func (r *Reconciler) permissionsOf(ctx context.Context, b *v1alpha1.MessageBroke
 		return refuse(remedy), nil
 	}
 	slices.Sort(hosts)
-	return verdict{hosts: strings.Join(slices.Compact(hosts), separator), administrators: administrators}, nil
+	return verdict{hosts: strings.Join(slices.Compact(hosts), separator), administrators: administrators, userPrefixes: userPrefixesOf(b)}, nil
+}
+
+// userPrefixesOf returns the userPrefixes of a verdict. A source with internalUsers has no users of its own: it needs Users with its prefix.
+func userPrefixesOf(b *v1alpha1.MessageBroker) string {
+	var prefixes []string
+	for _, source := range b.Spec.LoginSources {
+		if source.UserPrefix != "" && !source.InternalUsers {
+			prefixes = append(prefixes, source.UserPrefix)
+		}
+	}
+	return strings.Join(prefixes, separator)
 }
 
 // chooses reports whether a namespace is named or selected, and if not, how to change that.

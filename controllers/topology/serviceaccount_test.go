@@ -3,6 +3,8 @@ package topology
 import (
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 )
 
@@ -13,5 +15,29 @@ func TestRestrictedNamespacesHaveOnlyTheirOwnServiceAccounts(t *testing.T) {
 	}
 	if restricted.refuses(&v1alpha1.User{Spec: v1alpha1.UserSpec{Name: v1alpha1.ServiceAccountUser("other", "app")}}) == "" {
 		t.Error("a User may take the name of another namespace's service account")
+	}
+}
+
+func TestRestrictedNamespacesCannotUseTheUserPrefixOfASource(t *testing.T) {
+	b := &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: "home"}, Spec: v1alpha1.MessageBrokerSpec{
+		AllowedNamespaces: &v1alpha1.AllowedNamespaces{Restricted: []v1alpha1.RestrictedNamespaces{{Names: []string{"team"}, VirtualHosts: []string{"team"}}}},
+		LoginSources:      []v1alpha1.LoginSource{{}, {UserPrefix: "corp-"}, {UserPrefix: "sys"}, {UserPrefix: "own-", InternalUsers: true}},
+	}}
+	for _, c := range []struct {
+		namespace, name string
+		spec            v1alpha1.UserSpec
+		refused         bool
+	}{
+		{namespace: "team", name: "corp-ann", refused: true},
+		{namespace: "team", name: "app", spec: v1alpha1.UserSpec{Name: "sysadmin"}, refused: true},
+		{namespace: "team", name: "corp-app", spec: v1alpha1.UserSpec{ServiceAccountName: "app"}},
+		{namespace: "team", name: "own-ann"},
+		{namespace: "team", name: "ann"},
+		{namespace: "home", name: "corp-ann"},
+	} {
+		v, err := (&Reconciler{}).allows(t.Context(), b, c.namespace)
+		if why := v.refuses(&v1alpha1.User{ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: c.name}, Spec: c.spec}); err != nil || (why != "") != c.refused {
+			t.Errorf("User %s/%s: refusal %q, want one: %t; error %v", c.namespace, c.name, why, c.refused, err)
+		}
 	}
 }

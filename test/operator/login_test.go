@@ -248,6 +248,29 @@ var _ = Describe("Login sources", func() {
 		Expect(template(ctx, o)).To(Equal(before))
 	})
 
+	It("warn of restricted namespaces that can take the names of their users", func(ctx SpecContext) {
+		b := newBench(api)
+		o := newBroker(ctx, newNamespace(ctx), withSources(v1alpha1.LoginSource{Name: "company", Token: &v1alpha1.TokenSource{Issuer: "https://" + closedport.Address(), AnyAudience: true}}))
+		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(BeZero())
+		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
+			s.AllowedNamespaces = &v1alpha1.AllowedNamespaces{Restricted: []v1alpha1.RestrictedNamespaces{{Names: []string{"shop"}, VirtualHosts: []string{"shop"}}}}
+		})
+		warns := because(metav1.ConditionFalse, condition.UserNamesShared)
+		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(And(warns, HaveField("Message", ContainSubstring(`"company"`))))
+
+		By("giving the source a prefix, which service accounts do not need")
+		b.Issuer = func(context.Context) (resource.Issuer, error) { return resource.Issuer{Name: "test", Keys: "{}"}, nil }
+		company := o.Spec.LoginSources[0]
+		company.UserPrefix = "corp-"
+		change(ctx, o, withSources(company, accounts, tokens))
+		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(BeZero())
+
+		By("adding a directory, whose clients send their names without the prefix")
+		directory := &v1alpha1.LDAPSource{Servers: []string{"ldap://" + closedport.Address()}, UserDN: "cn=%u"}
+		change(ctx, o, withSources(company, v1alpha1.LoginSource{Name: "directory", UserPrefix: "corp-", LDAP: directory}))
+		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(And(warns, HaveField("Message", ContainSubstring(`"directory"`))))
+	})
+
 	It("restart the pods of an older operator only for their first Secret", func(ctx SpecContext) {
 		b := newBench(api)
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
