@@ -41,6 +41,9 @@ func IssuerIn(m *corev1.ConfigMap) Issuer {
 	return Issuer{Name: m.Data[keyIssuer], Keys: m.Data[keyIssuerKeys]}
 }
 
+// unknownIssuer stands for the name of the zero Issuer, since a broker may read the keys' file before the configuration that comes with it.
+const unknownIssuer = "urn:turnstone:unknown-issuer"
+
 // usersSuffix ends the name of the source for the service accounts that have a User.
 const usersSuffix = "-users"
 
@@ -51,8 +54,9 @@ func serviceAccountSources(b *v1alpha1.MessageBroker, s config.LoginSource, give
 	if len(given.Audiences) == 0 {
 		s.Token.Audiences = []string{Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})}
 	}
+	copied := []config.TokenKey{{File: configDir + "/" + keyIssuerKeys}}
 	if given.KeysURL == "" {
-		s.Token.Keys = []config.TokenKey{{File: configDir + "/" + keyIssuerKeys}}
+		s.Token.Keys = copied
 	}
 	switch errs := s.Check(); {
 	case s.UserPrefix != "":
@@ -65,6 +69,10 @@ func serviceAccountSources(b *v1alpha1.MessageBroker, s config.LoginSource, give
 		return nil, errors.New(strings.Replace(errs[0].Error(), "token.", "serviceAccounts.", 1))
 	case slices.Contains(given.Audiences, issuer.Name):
 		return nil, fmt.Errorf("serviceAccounts.audiences: clients would give the broker their access to the API server: remove %q", issuer.Name)
+	}
+	if issuer.Name == "" {
+		// An empty issuer would admit every iss, and the audiences are not checked yet. The keys' file comes only with the issuer.
+		s.Token.Issuer, s.Token.KeysURL, s.Token.Keys = unknownIssuer, "", copied
 	}
 	users := s
 	users.Name, users.InternalUsers, users.Grants = s.Name+usersSuffix, true, nil

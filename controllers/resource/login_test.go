@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
@@ -44,6 +45,20 @@ func TestScenarios(t *testing.T) {
 			return out.String()
 		}
 	})
+}
+
+func TestServiceAccountsNeedTheIssuer(t *testing.T) {
+	b := broker()
+	b.Spec.LoginSources = []v1alpha1.LoginSource{{Name: "pods", ServiceAccounts: &v1alpha1.ServiceAccountSource{KeysURL: "https://k.example"}}}
+	sources, err := LoginSources(b, Issuer{})
+	if err != nil || len(sources) != 2 {
+		t.Fatalf("got %d sources: %v", len(sources), err)
+	}
+	for _, s := range sources {
+		if s.AsksServer() || s.Token.Issuer == "" {
+			t.Errorf("source %q would admit tokens without checking their issuer: %+v", s.Name, *s.Token)
+		}
+	}
 }
 
 func TestAdditionalKeysCanNameASource(t *testing.T) {
