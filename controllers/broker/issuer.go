@@ -30,8 +30,11 @@ func fetchIssuer(ctx context.Context, c rest.Interface) (resource.Issuer, error)
 		Keys   []json.RawMessage
 	}
 	get := func(path string) ([]byte, error) {
-		body, err := c.Get().AbsPath(path).DoRaw(ctx)
-		if err == nil {
+		result := c.Get().AbsPath(path).Do(ctx)
+		body, err := result.Raw()
+		if err != nil {
+			err = result.Error() // with the API server's message in place of "unknown"
+		} else {
 			err = json.Unmarshal(body, &found)
 		}
 		if err != nil {
@@ -61,6 +64,6 @@ func (s *scope) readIssuer(ctx context.Context, before *corev1.ConfigMap) {
 		return
 	}
 	s.issuer = resource.IssuerIn(before)
-	s.noteLogin(&trouble{condition.IssuerUnavailable, fmt.Sprintf("cannot read the keys of service accounts from the API server: %v; "+
+	s.noteLogin(&trouble{condition.IssuerUnavailable, fmt.Sprintf("cannot read the issuer and the keys of service accounts from the API server: %v; "+
 		"the operator needs the ClusterRole system:service-account-issuer-discovery", err), false, pollInterval}, s.issuer.Keys != "", admitsNoClient)
 }
