@@ -3,6 +3,7 @@ package resource
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -67,7 +68,11 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 	c.Auth.Sources = sources
 	checked := c
 	checked.Limits.MemoryBytes = cmp.Or(c.Limits.MemoryBytes, unlimited)
-	return c, checked.Validate()
+	err = checked.Validate()
+	if u := b.Spec.Configuration; err != nil && u != nil && u.PageLogin != nil {
+		err = errors.New(pageLoginFields.Replace(err.Error()))
+	}
+	return c, err
 }
 
 // decided are the keys that other parts of the spec determine, or on which the operator relies.

@@ -18,6 +18,9 @@ import (
 var loginFields = strings.NewReplacer("bindPasswordFile", "bindPasswordSecretRef", "valueFile", "valueSecretRef",
 	"file or secretFile", "publicKeySecretRef or sharedSecretRef")
 
+// pageLoginFields does the same for the web page's login.
+var pageLoginFields = strings.NewReplacer("auth.pageLogin", "configuration.pageLogin", "auth.sources", "loginSources")
+
 // LoginSources returns the broker's auth.sources, given the issuer of service accounts. It fails if the broker would refuse them.
 func LoginSources(b *v1alpha1.MessageBroker, issuer Issuer) (chain []config.LoginSource, err error) {
 	for n, given := range b.Spec.LoginSources {

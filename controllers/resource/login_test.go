@@ -107,6 +107,15 @@ func TestLoginFieldsEqualTheirKeys(t *testing.T) {
 	}
 }
 
+func TestErrorsOfPageLoginNameItsFields(t *testing.T) {
+	b := broker()
+	b.Spec.Configuration = &v1alpha1.Configuration{PageLogin: &v1alpha1.PageLogin{Source: "compny", ClientID: "page"}}
+	const want = `configuration.pageLogin.source: "compny" is no entry of loginSources with the key token`
+	if _, err := Config(b); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
 func TestLoginFilesAreChecked(t *testing.T) {
 	pair, err := certificate.NewAuthority("test", time.Now())
 	if err != nil {
