@@ -116,6 +116,14 @@ func TestErrorsOfPageLoginNameItsFields(t *testing.T) {
 	}
 }
 
+func TestAMisspeltKeyShowsTheKeysOfTheSecret(t *testing.T) {
+	f := LoginFile{Secret: "s", keys: []string{"pasword"}}
+	const want = `key "pasword" is not in Secret "s", which has ["ca.crt" "password"]: add the key, or correct its name`
+	if err := f.Copy(LoginSecret(broker()), &corev1.Secret{Data: map[string][]byte{"password": {'a'}, "ca.crt": {'b'}}}); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
 func TestLoginFilesAreChecked(t *testing.T) {
 	pair, err := certificate.NewAuthority("test", time.Now())
 	if err != nil {

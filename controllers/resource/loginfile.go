@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"unicode"
 
@@ -86,7 +87,10 @@ func (f LoginFile) nameOf(key string) string {
 func (f LoginFile) Copy(to, from *corev1.Secret) error {
 	var contents [][]byte
 	for _, key := range f.keys {
-		content := from.Data[key]
+		content, has := from.Data[key]
+		if !has && len(from.Data) > 0 {
+			return fmt.Errorf("key %q is not in Secret %q, which has %q: add the key, or correct its name", key, f.Secret, slices.Sorted(maps.Keys(from.Data)))
+		}
 		if text, err := textfile.Decode(content); err == nil {
 			content = bytes.TrimRight(text, "\r\n")
 		}
