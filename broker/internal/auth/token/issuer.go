@@ -169,8 +169,14 @@ func (i *issuer) fetchMetadata(ctx context.Context, into any) (location string, 
 	if err != nil {
 		return "", fmt.Errorf("fetch the issuer's metadata: %w", err)
 	}
-	if err := json.Unmarshal(body, into); err != nil {
+	var named struct {
+		Issuer string `json:"issuer"`
+	}
+	if err := cmp.Or(json.Unmarshal(body, &named), json.Unmarshal(body, into)); err != nil {
 		return "", fmt.Errorf("%s is no JSON object with an issuer's metadata: %w", location, err)
+	}
+	if i.config.DiscoveryURL == "" && named.Issuer != i.config.Issuer { // §4.3
+		return "", fmt.Errorf("%s names the issuer %.200q: write token.issuer like that, or set token.discoveryURL", location, named.Issuer)
 	}
 	return location, nil
 }
@@ -178,16 +184,13 @@ func (i *issuer) fetchMetadata(ctx context.Context, into any) (location string, 
 // discover returns the location of the keys.
 func (i *issuer) discover(ctx context.Context) (string, error) {
 	var metadata struct {
-		Issuer string `json:"issuer"`
-		Keys   string `json:"jwks_uri"`
+		Keys string `json:"jwks_uri"`
 	}
 	switch location, err := i.fetchMetadata(ctx, &metadata); {
 	case err != nil:
 		return "", err
 	case metadata.Keys == "":
 		return "", fmt.Errorf("%s is no JSON object with jwks_uri", location)
-	case i.config.DiscoveryURL == "" && metadata.Issuer != i.config.Issuer: // §4.3
-		return "", fmt.Errorf("%s names the issuer %.200q: write token.issuer like that, or set token.discoveryURL", location, metadata.Issuer)
 	}
 	return metadata.Keys, nil
 }

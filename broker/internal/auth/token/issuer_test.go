@@ -165,3 +165,17 @@ func TestTokenWithoutATurnIsNotJudged(t *testing.T) {
 		expect(t, "afterwards", s, sign(key, nil), "yes: ann")
 	})
 }
+
+func TestEndpointsOfAnotherIssuer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, s := newProvider()
+		p.broken.Store(new(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `{"issuer": "https://other.example", "authorization_endpoint": "https://other.example/a", "token_endpoint": "https://other.example/t"}`)
+		})))
+		if _, err := s.Discover(t.Context()); err == nil || !strings.Contains(err.Error(), "names the issuer") {
+			t.Errorf("the error is %v", err)
+		}
+		s.issuer.config.DiscoveryURL = issuerURL + "/metadata"
+		must(s.Discover(t.Context()))
+	})
+}
