@@ -16,6 +16,7 @@ type Credentials struct {
 	Certificate *x509.Certificate
 	Anonymous   bool // the peer gave no name
 	AdminAPI    bool // the peer calls an HTTP API
+	Connected   bool // the peer has an open connection, to which no automatic ban applies
 	// passwordOnly is set by a mechanism in which the peer has chosen to prove a password, and may not come in otherwise.
 	passwordOnly bool
 	Peer         netip.Addr // for loopback rules and for counting failures

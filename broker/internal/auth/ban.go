@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,8 @@ import (
 )
 
 // A login meets the bans twice: with the name that the peer has sent, before any password is hashed or source is asked, and then with the
-// name that it has proved. No ban keeps an internal administrator from the admin API, so there is always a way to lift a ban.
+// name that it has proved. The login of a source keeps both names for later bans. No ban keeps an internal administrator from the admin
+// API, so there is always a way to lift a ban.
 
 // ErrBanned is the error of a banned peer. It is also ErrCredentials.
 var ErrBanned error = openReason("client is banned")
@@ -114,19 +116,19 @@ func (b *Bans) Expired(now time.Time) (names []string) {
 
 // Check returns ErrBanned, with the ban as its Reason, if a ban matches a peer. Zero values match nothing.
 func (b *Bans) Check(clientID, user string, peer netip.Addr) error {
-	return b.CheckFrom(0, clientID, user, peer)
+	return b.check(0, user, Credentials{ClientID: clientID, Peer: peer})
 }
 
-// CheckFrom is Check for a peer that has passed the bans before a generation. It skips the shapes that have got no ban since, of which a
-// list of networks has dozens.
-func (b *Bans) CheckFrom(generation uint64, clientID, user string, peer netip.Addr) error {
+// check is Check for a peer that has passed the bans before a generation. It skips the shapes that have got no ban since, of which a
+// list of networks has dozens. From has the peer's ClientID, Peer and Connected.
+func (b *Bans) check(generation uint64, user string, from Credentials) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	for shape, use := range b.shapes {
 		if use.generation < generation {
 			continue
 		}
-		if s, ok := b.byKey[shape.keyOf(clientID, user, peer)]; ok && !s.Expired(time.Now()) {
+		if s, ok := b.byKey[shape.keyOf(from.ClientID, user, from.Peer)]; ok && !(s.Automatic && from.Connected) && !s.Expired(time.Now()) {
 			return &Failure{Err: ErrBanned, Why: "ban '" + s.Name() + "': " + cmp.Or(s.Reason, "no reason was given")}
 		}
 	}
@@ -136,9 +138,39 @@ func (b *Bans) CheckFrom(generation uint64, clientID, user string, peer netip.Ad
 // NameInBans returns the name by which bans know a user, whose own name is empty if it is anonymous.
 func NameInBans(user string) string { return cmp.Or(user, anonymousName) }
 
-// CheckBans is Bans.Check for an authenticated peer. From has its Peer and AdminAPI.
-func (a *Access) CheckBans(from Credentials) error {
-	err := a.authority.bans.Check(a.clientID, NameInBans(a.User()), from.Peer)
+// aliasesOf returns the names, beside its own, by which bans know the user of a login source: the name that the peer has sent, and that name
+// in lower case if the source ignores case.
+func aliasesOf(user, sent string, caseless bool) (aliases []string) {
+	if catalog.CheckName(sent) != nil { // no ban has such a name, which may be as long as a packet
+		return nil
+	}
+	if sent != user {
+		aliases = append(aliases, strings.Clone(sent)) // it may be a part of a text with the password
+	}
+	if lower := strings.ToLower(sent); caseless && lower != sent && lower != user {
+		aliases = append(aliases, lower)
+	}
+	return aliases
+}
+
+// aliases returns the result of aliasesOf for the peer's login.
+func (a *Access) aliases() []string {
+	if l := a.principal.login; l != nil {
+		return l.aliases
+	}
+	return nil
+}
+
+// CheckBans is Bans.Check for all names of an authenticated peer. From has its Peer, AdminAPI and Connected.
+func (a *Access) CheckBans(from Credentials) error { return a.CheckBansFrom(0, from) }
+
+// CheckBansFrom is CheckBans for a peer that has passed the bans before a generation.
+func (a *Access) CheckBansFrom(generation uint64, from Credentials) error {
+	from.ClientID = a.clientID
+	err := a.authority.bans.check(generation, NameInBans(a.User()), from)
+	for _, alias := range a.aliases() {
+		err = cmp.Or(err, a.authority.bans.check(generation, alias, from))
+	}
 	if err != nil && a.authority.isExempt(a.principal, from) {
 		return nil
 	}
@@ -147,8 +179,11 @@ func (a *Access) CheckBans(from Credentials) error {
 
 // IsTarget reports whether a ban of a target would fail CheckBans.
 func (a *Access) IsTarget(t object.BanTarget, from Credentials) bool {
-	key := banKeyOf(t)
-	return key != banKey{} && key == key.shape().keyOf(a.clientID, NameInBans(a.User()), from.Peer) && !a.authority.isExempt(a.principal, from)
+	key, name := banKeyOf(t), NameInBans(a.User())
+	if slices.Contains(a.aliases(), t.User) {
+		name = t.User
+	}
+	return key != banKey{} && key == key.shape().keyOf(a.clientID, name, from.Peer) && !a.authority.isExempt(a.principal, from)
 }
 
 // isExempt reports whether no ban applies to a principal.
@@ -159,7 +194,7 @@ func (a *Authority) isExempt(p Principal, from Credentials) bool {
 // identifyUnlessBanned is identify for a peer that may be banned. The error does not tell a banned peer who the administrators are.
 func (a *Authority) identifyUnlessBanned(ctx context.Context, c Credentials) (Principal, error) {
 	name := a.claimedName(c)
-	banned := a.bans.Check(c.ClientID, name, c.Peer)
+	banned := a.bans.check(0, name, c)
 	if banned == nil {
 		return a.identify(ctx, c)
 	}

@@ -32,7 +32,7 @@ func BenchmarkBans(b *testing.B) {
 		})
 		b.Run("CheckNewest/"+name, func(b *testing.B) {
 			for b.Loop() {
-				w.Bans().CheckFrom(w.Bans().Generation(), "client-12345", "user", remote)
+				w.bans.check(w.Bans().Generation(), "user", Credentials{ClientID: "client-12345", Peer: remote, Connected: true})
 			}
 		})
 		b.Run("Expired/"+name, func(b *testing.B) {

@@ -68,7 +68,8 @@ func TestBansAgainstAList(t *testing.T) {
 				newest = max(newest, generation)
 			}
 		}
-		all, recent, none := w.Bans().Check(id, user, peer), w.Bans().CheckFrom(newest, id, user, peer), w.Bans().CheckFrom(w.Bans().Generation()+1, id, user, peer)
+		from := Credentials{ClientID: id, Peer: peer, Connected: true}
+		all, recent, none := w.Bans().Check(id, user, peer), w.bans.check(newest, user, from), w.bans.check(w.Bans().Generation()+1, user, from)
 		if banned := newest > 0; (all != nil) != banned || (recent != nil) != banned || none != nil || w.Bans().Count() != len(list) {
 			t.Fatalf("seed %d, step %d: %q, %q and %v get %v, %v and %v from %v", seed, step, id, user, peer, all, recent, none, list)
 		}
@@ -112,4 +113,22 @@ func TestNoBanLocksAdministratorsOut(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
+}
+
+func TestBanOfASentNameReachesItsLogin(t *testing.T) {
+	inBubble(t, func(w *world) {
+		w.chain(link{config.LoginSource{Name: "dir", UserPrefix: "dir:", Grants: staff}, new(people)})
+		for _, names := range [][2]string{{"ann", "ann"}, {"BOB", "bob"}, {"Eve", "Eve"}, {"joe", "dir:joe"}} {
+			sent, target := as(names[0], "right"), object.BanTarget{User: names[1]}
+			access := w.mustLogin(sent)
+			if !access.IsTarget(target, sent) {
+				t.Errorf("%s can ban itself as %s", sent.User, target.User)
+			}
+			if w.ban(target); access.CheckBans(sent) == nil {
+				t.Errorf("the login of %s outlasts a ban of %s", sent.User, target.User)
+			}
+			w.expectFrom(sent, "noisy")
+		}
+		w.expectFrom(as("sue", "right"), "dir/dir:sue")
+	})
 }

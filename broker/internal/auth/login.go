@@ -11,6 +11,7 @@ import (
 type login struct {
 	source   string
 	barred   []string // virtual hosts whose own sources have refused the peer before it named one
+	aliases  []string // the other names by which bans know the peer; see aliasesOf
 	terms    atomic.Pointer[terms]
 	revision atomic.Uint64 // see Access.Revision
 
@@ -88,6 +89,7 @@ func (a *Access) MemoryBytes() int {
 // Reauthenticate is Authenticate for a peer that shows a new token. Where has the peer's address and listener.
 func (a *Authority) Reauthenticate(ctx context.Context, peer *Access, where Credentials, token string) (*Access, error) {
 	where.Password, where.Token, where.VirtualHost, where.ClientID = token, true, peer.host, peer.clientID
+	where.Connected = true
 	if source := a.config().Auth.Source(peer.LoginSource()); source != nil {
 		where.User = strings.TrimPrefix(peer.User(), source.UserPrefix) // for %u in the source's settings
 	}

@@ -230,7 +230,7 @@ func storedOf(k object.ScramKeys) scram.StoredCredentials {
 func (s *scramSteps) lookUp(name string) (scram.StoredCredentials, error) {
 	a := s.authority
 	if s.credentials, s.refused = s.naming(name); s.refused == nil {
-		s.refused = a.bans.Check(s.credentials.ClientID, s.credentials.User, s.credentials.Peer)
+		s.refused = a.bans.check(0, s.credentials.User, s.credentials)
 	}
 	if s.refused != nil {
 		return scram.StoredCredentials{}, s.refused

@@ -72,6 +72,7 @@ type answer struct {
 	user     string
 	rights   *rights // nil with internalUsers
 	memo     string
+	caseless bool      // the source ignores the case of names
 	expires  time.Time // of the credential
 	outdated time.Time // when the server must be asked again
 	err      error     // as of Authenticator.Authenticate
@@ -96,6 +97,7 @@ func (s *LoginSource) identify(ctx context.Context, t *attempt) (p Principal, er
 	}
 	switch {
 	case err == nil:
+		p.login.aliases = aliasesOf(p.name, t.authority.claimedName(t.Credentials), found.caseless)
 		s.counts.Admitted.Add(1)
 	case err == ErrNextSource:
 	case errors.Is(err, ErrNextSource):
@@ -143,7 +145,7 @@ func (s *LoginSource) answerOf(a *Authority, claims Claims, c Credentials) answe
 	if s.config.InternalUsers && claims.IgnoreCase && strings.EqualFold(name, c.User) {
 		name = c.User // as the catalogue spells it
 	}
-	found := answer{user: s.config.UserPrefix + name, memo: claims.Memo, expires: claims.Expires}
+	found := answer{user: s.config.UserPrefix + name, memo: claims.Memo, caseless: claims.IgnoreCase, expires: claims.Expires}
 	if err := errors.Join(catalog.CheckName(name), catalog.CheckName(found.user)); err != nil {
 		return answer{err: Refusal("the user's name must have 1 to 255 bytes of UTF-8 without NUL, and is %.*q", maxLogged, found.user)}
 	}

@@ -118,3 +118,27 @@ func TestFlappingBansOnlyItsClient(t *testing.T) {
 	})
 	eventually(t, "the ban is deleted", func() bool { return len(bans()) == 0 })
 }
+
+func TestOnlyManualBansCloseConnections(t *testing.T) {
+	p := startProvider(t)
+	b := start(t, p.source("idp")+"\n    userPrefix: idp-")
+	root, token := b.adminAs("root", "secret"), p.token("ann", time.Hour, "read:*/*")
+	pump, _ := b.connect(&paho.Connect{CleanStart: true, ClientID: "pump", Properties: &paho.ConnectProperties{AuthMethod: "OAUTHBEARER", AuthData: oauthBearer(token)}})
+	b.request(http.MethodPost, "/v1/apply", asRoot,
+		`{"changes": [{"kind": "Ban", "spec": {"clientID": "pump", "user": "idp-ann", "automatic": true, "expires": "2100-01-01T00:00:00Z"}}]}`)
+	if _, code := b.connect(&paho.Connect{CleanStart: true, ClientID: "pump", Password: []byte(token)}); code != banned {
+		t.Fatalf("a new connection gets %#x", code)
+	}
+	for _, user := range []string{"idp-ann", "sent"} { // the second check of the connections begins when the first has ended
+		d, _ := b.connect(&paho.Connect{CleanStart: true, ClientID: user, Username: "sent", Password: []byte(token)})
+		check(t, root.Ban(b.Soon(), object.BanSpec{BanTarget: object.BanTarget{ClientID: user, User: user}}))
+		process.Receive(t, "DISCONNECT after a ban of "+user, d.disconnects)
+		check(t, b.subscribe(pump, "t"))
+	}
+	const reauthenticate = 0x19
+	renewal := &paho.Auth{ReasonCode: reauthenticate, Properties: &paho.AuthProperties{AuthMethod: "OAUTHBEARER", AuthData: oauthBearer(token)}}
+	if answer, err := pump.Authenticate(b.Soon(), renewal); err != nil || !answer.Success {
+		t.Errorf("the renewal ends with %+v and %v", answer, err)
+	}
+	check(t, b.subscribe(pump, "t"))
+}

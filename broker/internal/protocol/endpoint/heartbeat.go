@@ -102,9 +102,9 @@ func (e *Endpoint) stopBanned(generation uint64) {
 	}
 }
 
-// stopIfBanned checks the bans from a generation on; zero means all.
+// stopIfBanned checks the manual bans from a generation on; zero means all.
 func (c *Conn) stopIfBanned(generation uint64) {
-	if err := c.endpoint.Hub.Authority().Bans().CheckFrom(generation, c.Access.ClientID(), auth.NameInBans(c.Access.User()), c.Peer()); err != nil {
+	if err := c.Access.CheckBansFrom(generation, auth.Credentials{Peer: c.Peer(), Connected: true}); err != nil {
 		c.dismiss(ErrBanned, err)
 	}
 }
