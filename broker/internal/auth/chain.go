@@ -169,6 +169,14 @@ func (a *Authority) checkListener(p Principal, c Credentials) error {
 	return refuse(p.name, "auth.sources has no internal users on listener "+c.Listener)
 }
 
+// MayUse reports whether the peer could have logged in at a listener.
+func (a *Access) MayUse(listener string) bool {
+	if s := a.authority.standing(a.principal).source; s != nil {
+		return s.ServesListener(listener)
+	}
+	return a.authority.checkListener(a.principal, Credentials{Listener: listener}) == nil
+}
+
 // DropCache forgets the cached answers and keys of all login sources. The other nodes of a cluster follow.
 func (a *Authority) DropCache() {
 	a.AdoptCacheDrop(max(a.LastCacheDrop()+1, uint64(time.Now().UnixMilli())))

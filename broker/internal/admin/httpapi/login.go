@@ -103,7 +103,7 @@ func (s *Server) identify(r *http.Request) (*management.Caller, error) {
 		return management.Local(), nil
 	}
 	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
-		if c, err := s.Management.Logins.Resume(cookie.Value); err == nil || r.Header.Get("Authorization") == "" {
+		if c, err := s.Management.Logins.Resume(cookie.Value, listenerOf(r)); err == nil || r.Header.Get("Authorization") == "" {
 			return c, err
 		}
 	}

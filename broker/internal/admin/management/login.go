@@ -67,12 +67,13 @@ func (l *Logins) Begin(c *Caller) (token string, _ *Caller, err error) {
 	return token, in, nil
 }
 
-// Resume returns the caller of a token, and renews its idle time. The error is ErrLoginEnded.
-func (l *Logins) Resume(token string) (*Caller, error) {
+// Resume returns the caller of a token, and renews its idle time. The error is ErrLoginEnded, also at a listener that does not admit
+// the user.
+func (l *Logins) Resume(token, listener string) (*Caller, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.callers[keyOf(token)]
-	if c == nil {
+	if c == nil || c.access != nil && !c.access.MayUse(listener) {
 		return nil, ErrLoginEnded
 	}
 	if err := c.Check(); err != nil {
