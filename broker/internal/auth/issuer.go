@@ -2,7 +2,10 @@ package auth
 
 import (
 	"context"
+	"errors"
+	"net/netip"
 	"net/url"
+	"time"
 )
 
 // An Issuer is an Authenticator whose server gives tokens to the users of a browser. Package pagelogin calls it.
@@ -28,4 +31,25 @@ func (a *Authority) Issuer(source string) Issuer {
 	}
 	i, _ := s.authenticator.(Issuer)
 	return i
+}
+
+// AskIssuer calls a function that asks the issuer of a login source for a peer, within the source's timeout. Peers take turns as at a
+// directory, and a refusal counts as a wrong password. The context bounds the waits: see ErrBusy.
+func (a *Authority) AskIssuer(ctx context.Context, source string, peer netip.Addr, ask func(context.Context) error) error {
+	s, from, asker := a.loginSource(source), Credentials{Peer: peer}, Source{Address: peerOf(peer)}
+	if s == nil {
+		return errSourceFailed
+	}
+	if _, err := a.throttle.await(ctx, from, a.config().Limits.AuthFailuresPerMin); err != nil {
+		return err
+	}
+	if !s.pageLogins.enter(ctx, asker) {
+		return errBusy(ctx)
+	}
+	defer s.pageLogins.leave(asker)
+	err := s.inTime(ctx, ask)
+	if errors.Is(err, ErrCredentials) {
+		a.throttle.failed(from, nil, Proof{}, time.Now())
+	}
+	return err
 }

@@ -16,8 +16,7 @@ type lookups struct {
 	cacheTime time.Duration
 
 	questions gates[Proof]
-	askers    gates[Source]
-	slots     gates[struct{}]
+	turns     turns
 
 	mu sync.Mutex
 	// A stranger can cause any number of refusals, which must not displace the users.
@@ -47,6 +46,29 @@ const (
 	maxPause          = 8 * time.Second
 )
 
+// turns bound the questions that a server has at a time, and the share of each asker.
+type turns struct {
+	askers gates[Source]
+	slots  gates[struct{}]
+}
+
+// enter waits for an asker's turn until ctx ends, and reports whether it has come. The caller then calls leave.
+func (t *turns) enter(ctx context.Context, asker Source) bool {
+	if !t.askers.enter(ctx, asker, maxLookupsOfOne, nil) {
+		return false
+	}
+	if !t.slots.enter(ctx, struct{}{}, MaxLookups, nil) {
+		t.askers.leave(asker)
+		return false
+	}
+	return true
+}
+
+func (t *turns) leave(asker Source) {
+	t.slots.leave(struct{}{})
+	t.askers.leave(asker)
+}
+
 // sign returns a key for a question, from which its password cannot be guessed.
 func (s *Secret) sign(question []string) Proof {
 	m := hmac.New(sha256.New, s.Key[:])
@@ -65,15 +87,10 @@ func (l *lookups) askOnce(ctx context.Context, asker Source, key Proof, ask func
 	if found, ok := l.cached(key); ok {
 		return found
 	}
-	all := struct{}{}
-	if !l.askers.enter(ctx, asker, maxLookupsOfOne, nil) {
+	if !l.turns.enter(ctx, asker) {
 		return answer{err: errBusy(ctx)}
 	}
-	defer l.askers.leave(asker)
-	if !l.slots.enter(ctx, all, MaxLookups, nil) {
-		return answer{err: errBusy(ctx)}
-	}
-	defer l.slots.leave(all)
+	defer l.turns.leave(asker)
 
 	drops, err := l.begin(asker)
 	if err != nil {

@@ -22,6 +22,7 @@ type LoginSource struct {
 	directory     *directory    // nil unless the authenticator is a Directory
 	authorizer    Authorizer    // nil unless the authenticator is one
 	checks        lookups       // of the authorizer; apart from the logins, which no client's topics may displace
+	pageLogins    turns         // of the authenticator, if it is an Issuer
 	byMode        bool          // the authorizer's questions have the mode
 	counts        *SourceCounts
 }

@@ -29,7 +29,7 @@ func (s *Server) beginProviderLogin(w http.ResponseWriter, r *http.Request) erro
 	if err := s.decodeForProvider(r, &in); err != nil {
 		return err
 	}
-	out, err := s.pageLogin.Begin(r.Context(), listenerOf(r), in.RedirectURI)
+	out, err := s.pageLogin.Begin(r.Context(), listenerOf(r), peerOf(r), in.RedirectURI)
 	if err != nil {
 		return s.refuseLogin(r, auth.Credentials{}, err)
 	}
@@ -41,7 +41,7 @@ func (s *Server) loginByCode(w http.ResponseWriter, r *http.Request) error {
 	if err := s.decodeForProvider(r, &in); err != nil {
 		return err
 	}
-	token, err := s.pageLogin.Redeem(r.Context(), listenerOf(r), in)
+	token, err := s.pageLogin.Redeem(r.Context(), listenerOf(r), peerOf(r), in)
 	if err != nil {
 		return s.refuseLogin(r, auth.Credentials{}, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -26,15 +27,11 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
-// maxCalls is how many logins may wait for the issuer. Further ones fail.
-const maxCalls = 16
-
 // A Flow serves the logins of one broker. It is safe for concurrent use.
 type Flow struct {
 	Authority *auth.Authority
 	Config    func() *config.Config
 
-	calls      atomic.Int32
 	discovered atomic.Pointer[provider]
 }
 
@@ -55,8 +52,8 @@ func (f *Flow) Source(listener string) *config.LoginSource {
 }
 
 // Begin returns where the browser logs in. The issuer checks that redirectURI belongs to the client.
-func (f *Flow) Begin(ctx context.Context, listener, redirectURI string) (out client.LoginRedirect, err error) {
-	err = f.call(ctx, listener, func(_ context.Context, p *provider, c config.PageLogin) error {
+func (f *Flow) Begin(ctx context.Context, listener string, peer netip.Addr, redirectURI string) (out client.LoginRedirect, err error) {
+	err = f.call(ctx, listener, peer, func(_ context.Context, p *provider, c config.PageLogin) error {
 		target, err := url.Parse(p.endpoints.Authorization)
 		if err != nil {
 			return err
@@ -80,19 +77,23 @@ func (f *Flow) Begin(ctx context.Context, listener, redirectURI string) (out cli
 }
 
 // Redeem returns the token for a code. The issuer's refusal is auth.ErrCredentials.
-func (f *Flow) Redeem(ctx context.Context, listener string, code client.LoginCode) (token string, err error) {
+func (f *Flow) Redeem(ctx context.Context, listener string, peer netip.Addr, code client.LoginCode) (token string, err error) {
 	if code.Code == "" || code.Verifier == "" { // without a verifier, a stolen code of a login without PKCE would do
 		return "", errcode.Errorf(errcode.Invalid, "code and verifier must not be empty")
 	}
-	err = f.call(ctx, listener, func(ctx context.Context, p *provider, c config.PageLogin) error {
+	err = f.call(ctx, listener, peer, func(ctx context.Context, p *provider, c config.PageLogin) error {
 		secret, err := readSecret(c.ClientSecretFile)
 		if err != nil {
 			return fmt.Errorf("auth.pageLogin.clientSecretFile: %w", err)
 		}
-		access, id, err := p.RequestTokens(ctx, p.endpoints, url.Values{
-			"grant_type": {"authorization_code"}, "client_id": {c.ClientID},
-			"code": {code.Code}, "code_verifier": {code.Verifier}, "redirect_uri": {code.RedirectURI},
-		}, secret)
+		var access, id string
+		err = f.Authority.AskIssuer(ctx, c.Source, peer, func(ctx context.Context) (err error) {
+			access, id, err = p.RequestTokens(ctx, p.endpoints, url.Values{
+				"grant_type": {"authorization_code"}, "client_id": {c.ClientID},
+				"code": {code.Code}, "code_verifier": {code.Verifier}, "redirect_uri": {code.RedirectURI},
+			}, secret)
+			return err
+		})
 		if token = access; c.IDToken {
 			token = id
 		}
@@ -117,19 +118,15 @@ func readSecret(file string) (string, error) {
 
 var errUnavailable = errcode.Errorf(errcode.Unavailable, "the identity provider cannot be used now: try again, or see the broker's log")
 
-// call runs a step of a login within the bounds of the source. Only auth.Reason has the details of a failure.
-func (f *Flow) call(ctx context.Context, listener string, step func(context.Context, *provider, config.PageLogin) error) error {
+// call runs a step of a login within the time that a login has. Only auth.Reason has the details of a failure.
+func (f *Flow) call(ctx context.Context, listener string, peer netip.Addr, step func(context.Context, *provider, config.PageLogin) error) error {
 	c, source := f.Config().Auth.PageLogin, f.Source(listener)
 	if source == nil || source.Name != c.Source {
 		return errcode.Errorf(errcode.NotFound, "this listener has no identity provider: set auth.pageLogin")
 	}
-	defer f.calls.Add(-1)
-	if f.calls.Add(1) > maxCalls {
-		return &auth.Failure{Err: errUnavailable, Why: fmt.Sprintf("%d other logins wait for the issuer", maxCalls)}
-	}
-	ctx, cancel := context.WithTimeout(ctx, source.Timeout())
+	ctx, cancel := context.WithTimeout(ctx, f.Config().Limits.ConnectTimeout())
 	defer cancel()
-	p, err := f.discover(ctx, source)
+	p, err := f.discover(ctx, source, peer)
 	if err == nil {
 		err = step(ctx, p, c)
 	}
@@ -139,7 +136,7 @@ func (f *Flow) call(ctx context.Context, listener string, step func(context.Cont
 	return err
 }
 
-func (f *Flow) discover(ctx context.Context, source *config.LoginSource) (*provider, error) {
+func (f *Flow) discover(ctx context.Context, source *config.LoginSource, peer netip.Addr) (*provider, error) {
 	issuer := f.Authority.Issuer(source.Name)
 	if issuer == nil {
 		return nil, errors.New("its settings or files cannot be used")
@@ -147,7 +144,11 @@ func (f *Flow) discover(ctx context.Context, source *config.LoginSource) (*provi
 	if p := f.discovered.Load(); p != nil && p.Issuer == issuer && time.Now().Before(p.until) {
 		return p, nil
 	}
-	endpoints, err := issuer.Discover(ctx)
+	var endpoints auth.Endpoints
+	err := f.Authority.AskIssuer(ctx, source.Name, peer, func(ctx context.Context) (err error) {
+		endpoints, err = issuer.Discover(ctx)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
