@@ -63,6 +63,9 @@ func peerOf(a netip.Addr) netip.Addr {
 	return p.Addr()
 }
 
+// HostOf returns the Source.Address of a peer.
+func HostOf(peer netip.Addr) netip.Addr { return peerOf(peer) }
+
 func sourceOf(c Credentials) Source {
 	sum := sha256.Sum256([]byte(c.User))
 	return Source{peerOf(c.Peer), max(1, binary.LittleEndian.Uint64(sum[:]))}

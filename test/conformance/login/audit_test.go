@@ -161,6 +161,39 @@ func TestAuditLogHasTheTopologyOfAMQPClients(t *testing.T) {
 	}
 }
 
+func TestAuditLogKeepsOrdinaryUsersOutOfTheChanges(t *testing.T) {
+	p, dir := startProvider(t), t.TempDir()
+	b := start(t, p.source("idp")+fmt.Sprintf("\naudit: {directory: %q}", dir))
+	ann := bearer(p.token("ann", time.Hour, "configure:*/jobs", "read:*/jobs", "tag:management"))
+	b.request(http.MethodPut, "/v1/queue?name=jobs", ann, `{"durable": true}`)
+	b.request(http.MethodDelete, "/v1/queue/messages?name=jobs", ann, "")
+	b.Stop()
+
+	if log := string(process.Must(os.ReadFile(filepath.Join(dir, "changes.jsonl")))); strings.Contains(log, `"ann"`) {
+		t.Errorf("the changes are\n%s", log)
+	}
+	log := string(process.Must(os.ReadFile(filepath.Join(dir, "topology.jsonl"))))
+	expectRecord(t, log, "event=queue created,user=ann,via=http")
+	expectRecord(t, log, "event=queue purged,user=ann,via=http")
+}
+
+func TestAuditLogHasCheckedCredentials(t *testing.T) {
+	p, dir := startProvider(t), t.TempDir()
+	b := start(t, p.source("idp")+fmt.Sprintf("\naudit: {directory: %q}", dir))
+	for user, password := range map[string]string{"": p.token("ann", time.Hour, "read:*/*"), "root": "Swordfish-7", "Swordfish-8": "root"} {
+		b.request(http.MethodPost, "/v1/authorize", asRoot, fmt.Sprintf(`{"user": %q, "password": %q, "action": "read", "target": "jobs"}`, user, password))
+	}
+	b.Stop()
+
+	log := string(process.Must(os.ReadFile(filepath.Join(dir, "logins.jsonl")))) + string(process.Must(os.ReadFile(filepath.Join(dir, "refusals.jsonl"))))
+	expectRecord(t, log, "category=logins,event=credential accepted,user=root,name=ann,nameSource=idp")
+	expectRecord(t, log, "category=refusals,event=credential refused,user=root,name=root,rule=password is wrong")
+	expectRecord(t, log, "event=credential refused,user=root,name=[hidden]")
+	if strings.Contains(log, "Swordfish") {
+		t.Errorf("a password is in\n%s", log)
+	}
+}
+
 // expectRecord looks for a record whose fields contain some texts, given as FIELD=TEXT with commas between.
 func expectRecord(t *testing.T, log, want string) {
 	t.Helper()

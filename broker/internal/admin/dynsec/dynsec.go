@@ -18,6 +18,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
@@ -167,6 +168,9 @@ func (c *call) run(ctx context.Context, text json.RawMessage) (response, error) 
 	}
 	before := c.counted
 	e, err := c.execute(ctx, command, &a)
+	if errcode.CodeOf(err) == errcode.Refused && c.Actor.Log.TakesRefusal(c.Actor.Peer()) {
+		c.Actor.Refusal("operation refused", err, "vhost", c.Access.VirtualHost(), "client", c.Access.ClientID(), "request", name)
+	}
 	working := c.counted - before
 	defer func() { c.Account.Add(-working); c.counted -= working }()
 	if e == nil {

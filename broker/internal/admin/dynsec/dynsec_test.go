@@ -35,6 +35,7 @@ type broker struct {
 	*Service
 	t       testing.TB
 	manager *auth.Access
+	actor   audit.Actor
 }
 
 func start(t testing.TB) *broker {
@@ -61,7 +62,7 @@ func (b *broker) put(owner string, k object.Key, spec string) {
 func (b *broker) ask(commands string) (response string, leaked int64) {
 	account := b.hub.Budget().Open(budget.Objects, "test")
 	defer account.Close()
-	b.Serve(endpoint.Request{Access: b.manager, Account: account, Payload: []byte(`{"commands": [` + commands + `]}`), Respond: func(p []byte) { response = string(p) }})
+	b.Serve(endpoint.Request{Access: b.manager, Actor: b.actor, Account: account, Payload: []byte(`{"commands": [` + commands + `]}`), Respond: func(p []byte) { response = string(p) }})
 	return response, account.Used()
 }
 
@@ -89,6 +90,19 @@ func TestManagerStaysInItsVirtualHost(t *testing.T) {
 	b.expect("deleteRole", `"rolename": "managers"`, "belongs to")
 	b.expect("createClient", `"username": "anonymous"`, "reserved")
 	b.expect("createRole", `"rolename": "group:g"`, "reserved")
+}
+
+func TestLackOfTheTagIsRecorded(t *testing.T) {
+	b, out := start(t), new(strings.Builder)
+	c := config.Audit{Stdout: true, Categories: []string{config.AuditRefusals}}
+	b.actor.Log = must(audit.Open(audit.Options{Config: c, Stdout: out, Logger: slog.New(slog.DiscardHandler)}))
+	b.put("", userKey("root"), `{"tags": ["administrator"]}`)
+	b.expect("setClientPassword", `"username": "root", "password": "x"`, "needs the tag")
+	b.expect("getRole", `"rolename": "tills"`, "Role not found")
+	b.actor.Log.Close()
+	if log := out.String(); strings.Count(log, "operation refused") != 1 || !strings.Contains(log, `"request":"setClientPassword"`) {
+		t.Error(log)
+	}
 }
 
 func TestAnonymousClientsBeginWithoutRights(t *testing.T) {

@@ -183,7 +183,7 @@ func (e *edit) mayChange(k object.Key) error {
 		return fmt.Errorf("%s belongs to %q: change it there", k, o.Owner)
 	case k.Kind == object.KindRole || slices.Contains(e.caller.Tags(), catalog.TagAdministrator):
 	case len(specOf[object.UserSpec](e.get(userKey(k.Name))).Tags) > 0 || k.Kind == object.KindUser && e.hub.Authority().HasRightsOutside(object.DefaultVirtualHost, k.Name):
-		return fmt.Errorf("%s has a tag or rights in another vhost, so changing it needs the tag %s", userKey(k.Name), catalog.TagAdministrator)
+		return errcode.Errorf(errcode.Refused, "%s has a tag or rights in another vhost, so changing it needs the tag %s", userKey(k.Name), catalog.TagAdministrator)
 	}
 	return nil
 }

@@ -38,6 +38,7 @@ func (s *Server) authorize(r *request, q client.Question) (out client.Decision, 
 		ctx, cancel := context.WithTimeout(r.http.Context(), s.Hub.Limits().ConnectTimeout())
 		defer cancel()
 		ask.Login, d.Refused = s.Hub.Authority().Authenticate(ctx, sent)
+		r.caller.Audit().CheckedCredential(s.Hub.Authority(), sent, ask.Login, d.Refused)
 	}
 	if d.Refused == nil {
 		d, out.Topic = s.Hub.Authorize(ask)

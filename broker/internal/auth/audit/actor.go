@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"net/netip"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -20,6 +21,8 @@ type Actor struct {
 	Via      string // a protocol, or the part of the broker that acts without a user
 	Address  string
 	Listener string
+	// Ordinary is set for a caller of the admin API who is no administrator. It can do what clients can, and as often.
+	Ordinary bool
 }
 
 // As returns the actor with the user and the source of an access, unless that is nil.
@@ -28,6 +31,12 @@ func (a Actor) As(access *auth.Access) Actor {
 		a.User, a.Source = access.User(), cmp.Or(access.LoginSource(), "internal")
 	}
 	return a
+}
+
+// Peer returns the actor's address without its port; zero if it has none.
+func (a Actor) Peer() netip.Addr {
+	address, _ := netip.ParseAddrPort(a.Address)
+	return address.Addr()
 }
 
 // Login records an event of the category logins.
@@ -46,7 +55,18 @@ func (a Actor) Visit() {
 func (a Actor) RefusedLogin(authority *auth.Authority, sent auth.Credentials, err error) {
 	shown, rule := authority.Redact(sent, err, Hidden)
 	a.User = cmp.Or(a.User, shown.User)
-	a.Log.stream(config.AuditRefusals).add(a, "login refused", "vhost", shown.VirtualHost, "client", shown.ClientID, "rule", rule)
+	a.refuse("login refused", "vhost", shown.VirtualHost, "client", shown.ClientID, "rule", rule)
+}
+
+// CheckedCredential records that the actor has had the credentials of a peer verified. Access and err are the result.
+func (a Actor) CheckedCredential(authority *auth.Authority, sent auth.Credentials, access *auth.Access, err error) {
+	if err == nil {
+		owner := Actor{}.As(access)
+		a.Login("credential accepted", "name", owner.User, "nameSource", owner.Source, "vhost", access.VirtualHost())
+	} else if a.Log.TakesRefusal(a.Peer()) {
+		shown, rule := authority.Redact(sent, err, Hidden)
+		a.refuse("credential refused", "name", shown.User, "vhost", shown.VirtualHost, "rule", rule)
+	}
 }
 
 // Refusal records that an authenticated peer was refused something. It follows Log.TakesRefusal.
@@ -56,7 +76,14 @@ func (a Actor) Refusal(event string, err error, details ...any) {
 		rule = cmp.Or(d.Hidden, d.Why, "no permission, role or scope allows it")
 		details = append(details, "action", d.Verb, "name", d.Resource)
 	}
-	a.Log.stream(config.AuditRefusals).add(a, event, append(details, "rule", rule)...)
+	a.refuse(event, append(details, "rule", rule)...)
+}
+
+// refuse records a refusal, whose size counts in the quota.
+func (a Actor) refuse(event string, details ...any) {
+	if bytes := a.Log.stream(config.AuditRefusals).add(a, event, details...); bytes > refusalBytes {
+		a.Log.refusals.charge(a.Peer(), bytes)
+	}
 }
 
 // AutomaticBan records the ban of a client that reconnects too often. Clients cause such bans, so they count among the refusals.
@@ -64,9 +91,13 @@ func (a Actor) AutomaticBan(name string, lasts time.Duration) {
 	a.Log.stream(config.AuditRefusals).add(a, "client banned", "name", name, "seconds", lasts.Seconds(), "rule", "auth.flapping")
 }
 
-// Change records an administrative action.
+// Change records an administrative action. The action of an Ordinary actor belongs to the topology.
 func (a Actor) Change(event string, details ...any) {
-	a.Log.stream(config.AuditChanges).add(a, event, details...)
+	category := config.AuditChanges
+	if a.Ordinary {
+		category = config.AuditTopology
+	}
+	a.Log.stream(category).add(a, event, details...)
 }
 
 // Topology returns the recorder for a connection's changes of exchanges, queues and bindings; nil if that category is not written. Clients
@@ -86,6 +117,7 @@ func (a Actor) Applied(changes []object.Change, results []object.Result, err err
 	if a.Log.stream(config.AuditChanges) == nil {
 		return
 	}
+	a.Ordinary = false // no client can change a policy
 	for i, c := range changes {
 		if err != nil {
 			a.Change("object change unconfirmed", append(detailsOf(c), "delete", string(c.Delete))...)

@@ -91,6 +91,24 @@ func TestFloodOnAHungOutput(t *testing.T) {
 	})
 }
 
+func TestQuotaCountsTheBytesOfAHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		out := new(disk)
+		a := open(t, config.Audit{Stdout: true, Categories: []string{config.AuditRefusals}}, out)
+		peer := netip.MustParseAddr("2001:db8::")
+		for range maxRefusals {
+			peer = peer.Next()
+			if a.Address = netip.AddrPortFrom(peer, 1).String(); a.Log.TakesRefusal(peer) {
+				a.Refusal("refused", errors.New(filler), "client", filler)
+			}
+		}
+		other := a.Log.TakesRefusal(netip.MustParseAddr("2001:db8:0:1::"))
+		if a.Log.Close(); !other || out.Len() > 55<<10 {
+			t.Errorf("one host has written %d bytes; room for another: %v", out.Len(), other)
+		}
+	})
+}
+
 func TestRecordsOutlastAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &disk{size: 150}
@@ -148,10 +166,12 @@ func TestValues(t *testing.T) {
 		{"keyJournalOfTheWholeCompany.events", `"keyJournalOfTheWholeCompany.events"`},
 		{map[string]string{"uri": "amqp://ann:secret@host"}, `{"uri":"amqp:[hidden]host"}`},
 		{filler + "x", fmt.Sprintf(`"%s…"`, filler)},
+		{strings.Repeat("<", maxTextBytes), `"` + strings.Repeat(`\u003c`, maxTextBytes/6) + `…"`},
+		{"\n" + filler[3:] + "é", `"\n` + filler[3:] + `…"`},
 		{make([]int, maxValueBytes), `"[too long]"`},
 	} {
 		if got := string(encodeValue(c.value)); got != c.want {
-			t.Errorf("value %d: %s", i, got)
+			t.Errorf("value %d has %d bytes: %.100s", i, len(got), got)
 		}
 	}
 }

@@ -6,12 +6,15 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
 // The refusals that are recorded in a second. One address must not hide the refusals of the others.
 const (
 	maxRefusals           = 1000
 	maxRefusalsPerAddress = 100
+	// refusalBytes is the size of a usual record. A longer one counts as several.
+	refusalBytes = 512
 )
 
 // A quota counts the refusals of the current second.
@@ -19,7 +22,7 @@ type quota struct {
 	mu        sync.Mutex // guards all fields
 	second    int64
 	all       int
-	byAddress map[netip.Addr]int
+	byAddress map[netip.Addr]int // by auth.HostOf
 }
 
 func (q *quota) take(peer netip.Addr) bool {
@@ -28,12 +31,25 @@ func (q *quota) take(peer netip.Addr) bool {
 	if now := time.Now().Unix(); now != q.second {
 		q.second, q.all, q.byAddress = now, 0, make(map[netip.Addr]int)
 	}
-	if q.all >= maxRefusals || q.byAddress[peer] >= maxRefusalsPerAddress {
+	if q.all >= maxRefusals || q.byAddress[auth.HostOf(peer)] >= maxRefusalsPerAddress {
 		return false
 	}
-	q.all++
-	q.byAddress[peer]++
+	q.addLocked(peer, 1)
 	return true
+}
+
+// charge counts the size of a record that take has counted as one.
+func (q *quota) charge(peer netip.Addr, bytes int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.byAddress != nil {
+		q.addLocked(peer, (bytes-1)/refusalBytes)
+	}
+}
+
+func (q *quota) addLocked(peer netip.Addr, n int) {
+	q.all += n
+	q.byAddress[auth.HostOf(peer)] += n
 }
 
 // TakesRefusal reports whether a refusal of a peer is to be recorded, and counts it as lost if there are too many. Callers ask before they

@@ -6,10 +6,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 const (
-	maxTextBytes  = 1024
+	maxTextBytes  = 1024    // with its escapes
 	maxValueBytes = 8 << 10 // of a spec or a list, as JSON
 )
 
@@ -49,7 +50,7 @@ func encodeValue(value any) []byte {
 			text = text[:maxTextBytes] + "…"
 		}
 		encoded, _ := json.Marshal(WithoutSecrets(text)) // every text has an encoding
-		return encoded
+		return cutText(encoded)
 	}
 	encoded, err := json.Marshal(value)
 	if len(encoded) > maxValueBytes {
@@ -59,4 +60,16 @@ func encodeValue(value any) []byte {
 		return encodeValue(Hidden)
 	}
 	return encoded
+}
+
+// cutText shortens a JSON string to maxTextBytes. It cuts neither an escape nor a character in two.
+func cutText(encoded []byte) []byte {
+	if len(encoded) <= maxTextBytes+len(`""`) {
+		return encoded
+	}
+	for end := len(`"`) + maxTextBytes; ; end-- {
+		if cut := append(encoded[:end], `…"`...); utf8.Valid(cut) && json.Valid(cut) {
+			return cut
+		}
+	}
 }

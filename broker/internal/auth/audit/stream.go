@@ -57,11 +57,16 @@ func newStream(category string, o Options) *stream {
 	}
 }
 
-// add appends a record, or counts it as lost. A nil stream does nothing.
-func (s *stream) add(by Actor, event string, details ...any) {
-	if s != nil && !s.offer(s.encode(by, event, details...)) {
+// add appends a record, or counts it as lost, and returns its size. A nil stream does nothing.
+func (s *stream) add(by Actor, event string, details ...any) (bytes int) {
+	if s == nil {
+		return 0
+	}
+	line := s.encode(by, event, details...)
+	if !s.offer(line) {
 		s.lose()
 	}
+	return len(line)
 }
 
 func (s *stream) offer(line []byte) bool {
