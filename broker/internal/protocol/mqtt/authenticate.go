@@ -246,7 +246,9 @@ func (l *login) sameNaming(name string) (auth.Credentials, error) {
 	if !placed {
 		vhost = l.conn.Access.VirtualHost()
 	}
-	return l.named(vhost, user), nil
+	c := l.named(vhost, user)
+	c.Connected = true
+	return c, nil
 }
 
 func (l *login) named(vhost, user string) auth.Credentials {
