@@ -94,6 +94,8 @@ type TokenSource struct {
 	ScopeClaims []string `json:"scopeClaims,omitempty"`
 	// ScopeAliases replace a scope by others.
 	ScopeAliases map[string][]string `json:"scopeAliases,omitempty"`
+	// IgnoreACL ignores the claim acl.
+	IgnoreACL bool `json:"ignoreACL,omitempty"`
 }
 
 // TokenKey verifies tokens.

@@ -84,6 +84,8 @@ type TokenSource struct {
 	ScopeClaims []string `json:"scopeClaims,omitempty"`
 	// ScopeAliases has the scopes for which a scope stands.
 	ScopeAliases map[string][]string `json:"scopeAliases,omitempty"`
+	// IgnoreACL is for an issuer whose claim acl does not have topic rules for this broker.
+	IgnoreACL bool `json:"ignoreACL,omitempty"`
 }
 
 // A TokenKey is a key that verifies tokens. It has File or SecretFile.

@@ -1563,6 +1563,9 @@ spec:
                         discoveryURL:
                           description: DiscoveryURL is the issuer's metadata.
                           type: string
+                        ignoreACL:
+                          description: IgnoreACL ignores the claim acl.
+                          type: boolean
                         issuer:
                           description: Issuer is the claim iss, and the base of the keys' discovery.
                           type: string

@@ -14,6 +14,7 @@ import (
 type backend struct {
 	*importer
 	member
+	earlier   []member // in its chain
 	obstacles []string // why the member cannot be converted, each with a remedy
 	providers []string // the sections of the providers of tokens that are in use
 }
@@ -25,6 +26,9 @@ func (b *backend) obstruct(format string, args ...any) {
 // hasRights reports whether the backend that identifies a client also decides about its rights.
 func (m member) hasRights() bool { return m.authn == m.authz }
 
+// hasForeignRights reports whether the rights come from a second backend that is not internal. No login source can do that.
+func (m member) hasForeignRights() bool { return !m.hasRights() && m.authz != backendInternal }
+
 // quotedValue matches a value in an error of package config.
 var quotedValue = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
@@ -32,8 +36,11 @@ var quotedValue = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 func (b *backend) sources() (sources []config.LoginSource) {
 	convert := map[string]func() []config.LoginSource{backendOAuth2: b.oauth2, backendHTTP: b.http, backendLDAP: b.ldap}[b.authn]
 	switch plugin := "rabbitmq_auth_backend_" + b.authn; {
-	case !b.hasRights() && b.authz != backendInternal:
+	case b.hasForeignRights():
 		b.obstruct("rights come from the backend that identifies a client, or from internal: name one of these as authz")
+		return nil
+	case slices.ContainsFunc(b.earlier, func(m member) bool { return m.authn == b.authn && m.hasForeignRights() }):
+		b.obstruct("an earlier entry gives the same users the rights of another backend: change or remove that entry")
 		return nil
 	case convert == nil:
 		b.obstruct("the backend has no counterpart: use internal, oauth2, http or ldap")

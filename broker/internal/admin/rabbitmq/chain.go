@@ -63,12 +63,18 @@ func (i *importer) confineInternal(schemes []string) {
 // and a chain that has only such members is an error.
 func (i *importer) chain(key string, schemes []string) (internal bool) {
 	members := i.members(key)
-	isInternal := func(m member) bool { return m.authn == backendInternal && m.authz == backendInternal }
-	internal = len(members) == 0 || slices.ContainsFunc(members, isInternal)
+	first := slices.IndexFunc(members, func(m member) bool { return m.authn == backendInternal })
+	internal = len(members) == 0 || first >= 0 && members[first].hasRights()
 	works := internal
 	var lost []*backend
-	for _, m := range slices.DeleteFunc(members, isInternal) {
-		b := &backend{importer: i, member: m}
+	for n, m := range members {
+		if internal && m.authn == backendInternal {
+			if !m.hasRights() {
+				i.skip(m.at, "the entry has no effect: an earlier entry admits the internal users")
+			}
+			continue
+		}
+		b := &backend{importer: i, member: m, earlier: members[:n]}
 		sources := b.sources()
 		if len(b.obstacles) > 0 {
 			lost = append(lost, b)

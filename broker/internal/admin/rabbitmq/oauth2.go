@@ -57,8 +57,11 @@ func (b *backend) resourceServer(section, id string) config.LoginSource {
 		provider += ".oauth_providers." + s.value
 	}
 	t := b.provider(provider)
-	t.Audiences = []string{id}
-	t.UserClaims = append(inherited("preferred_username_claims").values(), "sub", "client_id")
+	t.Audiences, t.IgnoreACL = []string{id}, true
+	// RabbitMQ calls a user "unknown" whose token has no preferred claim. A better name is harmless unless the rights follow from it.
+	if t.UserClaims = inherited("preferred_username_claims").values(); len(t.UserClaims) == 0 || b.hasRights() {
+		t.UserClaims = append(t.UserClaims, "sub", "client_id")
+	}
 	t.ScopeClaims = strings.Fields(strings.Join(inherited("additional_scopes_key").values(), " "))
 	t.ScopeAliases = scopeAliases(inherited("scope_aliases"))
 	for _, s := range inherited("scope_prefix") {

@@ -60,8 +60,12 @@ func (s *Source) scopeTexts(claims claimSet, prefix string) (texts []string) {
 			given = append(given, wordsOf(value)...)
 			byAudience, _ := value.(map[string]any) // such scopes have no prefix
 			for _, audience := range s.config.Audiences {
+				implied := prefix
+				if s.config.ScopePrefix != nil { // as in RabbitMQ, where another scope_prefix then drops them
+					implied = audience + "."
+				}
 				for _, word := range wordsOf(byAudience[audience]) {
-					given = append(given, prefix+word)
+					given = append(given, implied+word)
 				}
 			}
 		}

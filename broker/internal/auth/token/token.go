@@ -138,8 +138,10 @@ func (s *Source) interpret(claims claimSet, sent string, now time.Time) (out aut
 	if out.User, err = s.userOf(claims, sent); err != nil {
 		return out, err
 	}
-	if out.Topics, err = ReadACL(claims["acl"]); err != nil {
-		return out, auth.OpenRefusal("the token's claim acl: %v", err)
+	if !s.config.IgnoreACL {
+		if out.Topics, err = ReadACL(claims["acl"]); err != nil {
+			return out, auth.OpenRefusal("the token's claim acl: %v", err)
+		}
 	}
 	out.Scopes, out.Tags = s.scopesOf(claims)
 	out.Attribute = claims.texts

@@ -199,6 +199,8 @@ func TestScopes(t *testing.T) {
 		{config.TokenSource{ScopePrefix: new("")}, fields{"scope": "configure:v/q"}, `[{configure ["v"] ["q"] ["" ""]}] []`},
 		{extra, fields{"roles": []string{"admin"}}, `[{read ["" ""] ["" ""] ["" ""]}] [administrator]`},
 		{extra, fields{"roles": fields{"broker": "tag:management", "other": "tag:administrator"}}, `[] [management]`},
+		{config.TokenSource{ScopePrefix: new("api://"), ScopeClaims: []string{"p"}}, fields{"p": fields{"broker": []string{"tag:administrator"}}}, `[] []`},
+		{config.TokenSource{ScopePrefix: new("broker."), ScopeClaims: []string{"p"}}, fields{"p": fields{"broker": "tag:management"}}, `[] [management]`},
 		{extra, fields{"authorization": fields{"permissions": []fields{{"scopes": []string{"broker.tag:policymaker"}}}}}, `[] [policymaker]`},
 	} {
 		claims := must(ask(withKey(key, c.config), sign(key, c.claims)))
@@ -242,6 +244,17 @@ func TestACL(t *testing.T) {
 		}
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("%s:\n got %s\nwant %s", acl, got, want)
+		}
+	}
+}
+
+func TestIgnoredACL(t *testing.T) {
+	key := newKey("")
+	var c config.TokenSource
+	must(0, json.Unmarshal([]byte(`{"ignoreACL": true}`), &c))
+	for _, acl := range []any{fields{"all": []string{"#"}}, fields{"doors": 1}, "staff"} {
+		if claims, err := ask(withKey(key, c), sign(key, fields{"acl": acl})); err != nil || claims.Topics != nil {
+			t.Errorf("%v gives %v and the error %v", acl, claims.Topics, err)
 		}
 	}
 }
