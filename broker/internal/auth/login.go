@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
 // A login is what a configured login source has given to one peer. All copies of the peer's Access share it, so that a renewal reaches them.
@@ -46,6 +48,14 @@ func (t *terms) hasExpired(now time.Time) bool { return t.expires != 0 && now.Un
 
 // LoginSource returns the name of the entry of auth.sources that has admitted the peer; empty if the broker has done so itself.
 func (a *Access) LoginSource() string { return a.principal.login.sourceName() }
+
+// ExternalSource returns the settings of the source whose own user the peer is; nil for any other peer, and if the source is gone.
+func (a *Access) ExternalSource() *config.LoginSource {
+	if a.principal.kind != external {
+		return nil
+	}
+	return a.authority.config().Auth.Source(a.LoginSource())
+}
 
 // Expired reports whether the peer's credential has expired. Its connection should end. Generation does not change for that.
 func (a *Access) Expired(now time.Time) bool {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -91,6 +92,14 @@ func (c *Caller) User() string {
 		return ""
 	}
 	return c.access.User()
+}
+
+// ExternalSource is auth.Access.ExternalSource.
+func (c *Caller) ExternalSource() *config.LoginSource {
+	if c.access == nil {
+		return nil
+	}
+	return c.access.ExternalSource()
 }
 
 // Tags returns the user's tags.

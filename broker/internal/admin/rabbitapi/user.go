@@ -21,7 +21,17 @@ func userOf(u entry[object.UserSpec]) fields {
 }
 
 func whoami(r *request) error {
-	return r.reply(fields{"name": r.caller.User(), "tags": r.caller.Tags(), "auth_backend": "rabbit_auth_backend_internal", "is_internal_user": true})
+	source, backend := r.caller.ExternalSource(), "internal"
+	switch {
+	case source == nil:
+	case source.Token != nil:
+		backend = "oauth2"
+	case source.LDAP != nil:
+		backend = "ldap"
+	case source.HTTP != nil:
+		backend = "http"
+	}
+	return r.reply(fields{"name": r.caller.User(), "tags": r.caller.Tags(), "auth_backend": "rabbit_auth_backend_" + backend, "is_internal_user": source == nil})
 }
 
 func (c *catalogue) usersWithoutPermissions(r *request) ([]entry[object.UserSpec], error) {
