@@ -38,7 +38,7 @@ func (d *directory) lookUp(ctx context.Context, t *attempt) answer {
 			return answer{err: err}
 		}
 	}
-	found := d.askOnce(ctx, Source{Address: peerOf(t.Peer)}, key, func() answer {
+	found := d.askOnce(ctx, Source{Address: HostOf(t.Peer)}, key, func() answer {
 		d.source.counts.Lookups.Add(1)
 		return d.source.ask(ctx, a, t.Credentials)
 	})

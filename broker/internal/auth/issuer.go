@@ -36,7 +36,7 @@ func (a *Authority) Issuer(source string) Issuer {
 // AskIssuer calls a function that asks the issuer of a login source for a peer, within the source's timeout. Peers take turns as at a
 // directory, and a refusal counts as a wrong password. The context bounds the waits: see ErrBusy.
 func (a *Authority) AskIssuer(ctx context.Context, source string, peer netip.Addr, ask func(context.Context) error) error {
-	s, from, asker := a.loginSource(source), Credentials{Peer: peer}, Source{Address: peerOf(peer)}
+	s, from, asker := a.loginSource(source), Credentials{Peer: peer}, Source{Address: HostOf(peer)}
 	if s == nil {
 		return errSourceFailed
 	}

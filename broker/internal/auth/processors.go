@@ -32,7 +32,7 @@ func (p *Processors) Return(ctx context.Context, peer netip.Addr) error {
 
 func (p *Processors) enter(ctx context.Context, peer netip.Addr, as precedence) error {
 	runtime.Gosched() // wakes a thread for the free processor: none polls the network while the last poller's thread works
-	address, room := peerOf(peer), max(1, runtime.GOMAXPROCS(0)-1)
+	address, room := HostOf(peer), max(1, runtime.GOMAXPROCS(0)-1)
 	if !p.addresses.enterAs(ctx, address, room, nil, as) {
 		return errBusy(ctx)
 	}
@@ -46,5 +46,5 @@ func (p *Processors) enter(ctx context.Context, peer netip.Addr, as precedence) 
 // Leave ends a turn.
 func (p *Processors) Leave(peer netip.Addr) {
 	p.all.leave(struct{}{})
-	p.addresses.leave(peerOf(peer))
+	p.addresses.leave(HostOf(peer))
 }

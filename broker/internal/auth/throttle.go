@@ -53,7 +53,8 @@ func newThrottle() throttle {
 	return throttle{failures: make(map[Source]*failures)}
 }
 
-func peerOf(a netip.Addr) netip.Addr {
+// HostOf returns the Source.Address of a peer.
+func HostOf(a netip.Addr) netip.Addr {
 	a = a.Unmap()
 	bits := a.BitLen()
 	if a.Is6() {
@@ -63,12 +64,9 @@ func peerOf(a netip.Addr) netip.Addr {
 	return p.Addr()
 }
 
-// HostOf returns the Source.Address of a peer.
-func HostOf(peer netip.Addr) netip.Addr { return peerOf(peer) }
-
 func sourceOf(c Credentials) Source {
 	sum := sha256.Sum256([]byte(c.User))
-	return Source{peerOf(c.Peer), max(1, binary.LittleEndian.Uint64(sum[:]))}
+	return Source{HostOf(c.Peer), max(1, binary.LittleEndian.Uint64(sum[:]))}
 }
 
 // delay returns how long an attempt has to wait.

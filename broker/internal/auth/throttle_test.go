@@ -171,7 +171,7 @@ func TestThrottleIsBounded(t *testing.T) {
 		t.Errorf("%d sources are kept, more than %d", n, maxSources)
 	}
 	a, b := netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("2001:db8::ffff:2")
-	if peerOf(a) != peerOf(b) || peerOf(a) == peerOf(netip.MustParseAddr("2001:db8:0:1::1")) {
+	if HostOf(a) != HostOf(b) || HostOf(a) == HostOf(netip.MustParseAddr("2001:db8:0:1::1")) {
 		t.Error("IPv6 addresses do not count by /64")
 	}
 }

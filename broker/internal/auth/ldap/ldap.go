@@ -186,7 +186,7 @@ func isRefusedBind(err error) bool {
 func (l *lookup) bindForSearch() error {
 	request := &goldap.SimpleBindRequest{Username: l.config.BindDN, Password: l.bindPassword, AllowEmptyPassword: l.config.BindDN == ""}
 	if _, err := l.conn.SimpleBind(request); err != nil {
-		return fmt.Errorf("bind as ldap.bindDN %q: %w", l.config.BindDN, err)
+		return fmt.Errorf("bind as ldap.bindDN %q with its configured password: %w", l.config.BindDN, err)
 	}
 	return nil
 }
