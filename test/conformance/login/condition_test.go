@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/eclipse/paho.golang/paho"
@@ -11,6 +12,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
+
+// withWill is the reason of a DISCONNECT that has the will published.
+const withWill = 0x04
 
 // TestConditionsOnQoSAndRetain gives the same rights by an acl and by a service: QoS 1 without the retain flag.
 func TestConditionsOnQoSAndRetain(t *testing.T) {
@@ -56,7 +60,6 @@ func TestConditionsOnQoSAndRetain(t *testing.T) {
 			b.expectMessage(d, "1 false")
 		}
 
-		const withWill = 0x04
 		for _, expiry := range []uint32{0, 600} {
 			for i, w := range []paho.WillMessage{{QoS: 0}, {QoS: 1, Retain: true}, {QoS: 1}} {
 				w.Topic, w.Payload = user, fmt.Append(nil, "will ", w.QoS, w.Retain)
@@ -71,4 +74,22 @@ func TestConditionsOnQoSAndRetain(t *testing.T) {
 			t.Errorf("%s publishes without a QoS", user)
 		}
 	}
+
+	// While a policy drops the retain flag, the service is not asked about it.
+	apply := func(change string) {
+		if status, body := b.request(http.MethodPost, "/v1/apply", asRoot, `{"changes": [{"kind": "TopicPolicy", "vhost": "/", "name": "p", `+change+`}]}`); status != http.StatusOK || strings.Contains(body, "refused") {
+			t.Fatalf("apply: %d %s", status, body)
+		}
+	}
+	apply(`"spec": {"filter": "will", "retainAllowed": false}`)
+	d, _ := b.connect(&paho.Connect{CleanStart: true, Username: "asked", Password: []byte("any"), WillMessage: &paho.WillMessage{Topic: "will", QoS: 1, Retain: true, Payload: []byte("will")}})
+	apply(`"delete": "Always"`)
+	check(t, b.subscribe(root, "will"))
+	check(t, d.Disconnect(&paho.Disconnect{ReasonCode: withWill}))
+	b.expectMessage(root, "will")
+	check(t, b.subscribe(root, "will"))
+	b.publish(root, "will")
+	check(t, b.subscribe(root, "asked"))
+	b.expectMessage(root, "will")
+	b.expectMessage(root, "retained") // and not the will once more
 }

@@ -71,6 +71,9 @@ func (c *connection) loggedWill() (*hub.Will, error) {
 	if errors.Is(err, auth.ErrBusy) {
 		return nil, err
 	}
+	if err == nil && route.Limits.RetainForbidden && c.Access.IsDelegated() {
+		w.Retain = false // the server was not asked about it, and the policy may end before the connection
+	}
 	if err == nil && logged {
 		m.Owned = true // the will's bytes are its own
 		kept, err = c.incoming.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
