@@ -16,10 +16,11 @@ type gates[K comparable] struct {
 }
 
 type gate struct {
-	inside  int
-	waiting list.List // of chan struct{}, which is closed to admit the waiter
-	newest  bool      // is admitted next
-	ahead   list.List // the same, of those that go before all in waiting
+	inside    int
+	waiting   list.List // of chan struct{}, which is closed to admit the waiter
+	newest    bool      // is admitted next
+	ahead     list.List // like waiting, of the returners
+	overtakes int       // returners that were admitted since the last newcomer
 }
 
 // enter waits until fewer than room others are inside the gate of a key, and reports whether it has entered. It gives up when ctx
@@ -33,8 +34,11 @@ type precedence bool
 
 const (
 	newcomer precedence = false
-	returner precedence = true // continues work that it has begun, and goes before all newcomers
+	returner precedence = true // continues work that it has begun, and goes before the newcomers
 )
+
+// maxOvertakes is how many returners in a row go before a newcomer.
+const maxOvertakes = 4
 
 func (gs *gates[K]) enterAs(ctx context.Context, key K, room int, needless <-chan struct{}, as precedence) bool {
 	gs.mu.Lock()
@@ -83,10 +87,12 @@ func (gs *gates[K]) leave(key K) {
 
 func (gs *gates[K]) leaveLocked(key K) {
 	g := gs.byKey[key]
-	if next := g.ahead.Front(); next != nil {
+	if next := g.ahead.Front(); next != nil && (g.overtakes < maxOvertakes || g.waiting.Len() == 0) {
+		g.overtakes++
 		close(g.ahead.Remove(next).(chan struct{}))
 		return
 	}
+	g.overtakes = 0
 	next := g.waiting.Front()
 	if next == nil {
 		if g.inside--; g.inside == 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"runtime"
+	"time"
 )
 
 // Processors bound the public-key cryptography that peers cause before their login: TLS handshakes and the signatures of tokens. One
@@ -19,32 +20,49 @@ type Processors struct {
 // Processors returns the broker's Processors.
 func (a *Authority) Processors() *Processors { return &a.verifier.processors }
 
+// A Turn is a peer's place at the Processors.
+type Turn struct {
+	processors *Processors
+	address    netip.Addr
+	overrun    *time.Timer // gives the place up for other addresses; nil for never
+}
+
+// maxReturnTime is how long other addresses wait for the turn of a Return. The client chooses its certificates, and so can make their
+// verification take a hundred signatures.
+const maxReturnTime = 3 * time.Millisecond
+
 // Enter waits for a peer's turn, and fails with ErrBusy when ctx ends. The caller calls Leave before it waits for anything.
-func (p *Processors) Enter(ctx context.Context, peer netip.Addr) error {
+func (p *Processors) Enter(ctx context.Context, peer netip.Addr) (*Turn, error) {
 	return p.enter(ctx, peer, newcomer)
 }
 
 // Return is Enter for a further step of the same handshake. It goes before new handshakes, so that in a crowd the work of the first step is
-// not lost to a timeout. A caller uses it only a few times for each Enter.
-func (p *Processors) Return(ctx context.Context, peer netip.Addr) error {
-	return p.enter(ctx, peer, returner)
+// not lost to a timeout.
+func (p *Processors) Return(ctx context.Context, peer netip.Addr) (*Turn, error) {
+	t, err := p.enter(ctx, peer, returner)
+	if err == nil {
+		t.overrun = time.AfterFunc(maxReturnTime, func() { p.all.leave(struct{}{}) })
+	}
+	return t, err
 }
 
-func (p *Processors) enter(ctx context.Context, peer netip.Addr, as precedence) error {
+func (p *Processors) enter(ctx context.Context, peer netip.Addr, as precedence) (*Turn, error) {
 	runtime.Gosched() // wakes a thread for the free processor: none polls the network while the last poller's thread works
 	address, room := HostOf(peer), max(1, runtime.GOMAXPROCS(0)-1)
 	if !p.addresses.enterAs(ctx, address, room, nil, as) {
-		return errBusy(ctx)
+		return nil, errBusy(ctx)
 	}
 	if !p.all.enterAs(ctx, struct{}{}, room, nil, as) {
 		p.addresses.leave(address)
-		return errBusy(ctx)
+		return nil, errBusy(ctx)
 	}
-	return nil
+	return &Turn{processors: p, address: address}, nil
 }
 
-// Leave ends a turn.
-func (p *Processors) Leave(peer netip.Addr) {
-	p.all.leave(struct{}{})
-	p.addresses.leave(HostOf(peer))
+// Leave ends the turn. It is called once.
+func (t *Turn) Leave() {
+	if t.overrun == nil || t.overrun.Stop() {
+		t.processors.all.leave(struct{}{})
+	}
+	t.processors.addresses.leave(t.address)
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"net/netip"
 	"runtime"
 	"sync"
@@ -9,24 +10,27 @@ import (
 	"time"
 )
 
+// workInTurn takes some time at the Processors, for one of 256 addresses.
+func workInTurn(t *testing.T, enter func(context.Context, netip.Addr) (*Turn, error), address byte, d time.Duration) {
+	turn, err := enter(t.Context(), netip.AddrFrom4([4]byte{192, 0, 2, address}))
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	defer turn.Leave()
+	time.Sleep(d)
+}
+
 func TestAddressesTakeTurnsAtTheProcessors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Processors
-		work := func(address string) {
-			peer := netip.MustParseAddr(address)
-			if err := p.Enter(t.Context(), peer); err != nil {
-				t.Error(err)
-			}
-			defer p.Leave(peer)
-			time.Sleep(time.Millisecond)
-		}
 		var crowd sync.WaitGroup
 		began := time.Now()
 		for range 100 * max(1, runtime.GOMAXPROCS(0)-1) {
-			crowd.Go(func() { work("192.0.2.1") })
+			crowd.Go(func() { workInTurn(t, p.Enter, 1, time.Millisecond) })
 		}
 		synctest.Wait()
-		if work("192.0.2.2"); time.Since(began) > 2*time.Millisecond {
+		if workInTurn(t, p.Enter, 2, time.Millisecond); time.Since(began) > 2*time.Millisecond {
 			t.Errorf("another address has waited for %v", time.Since(began))
 		}
 		if crowd.Wait(); time.Since(began) != 101*time.Millisecond {
@@ -36,33 +40,39 @@ func TestAddressesTakeTurnsAtTheProcessors(t *testing.T) {
 }
 
 func TestBegunHandshakesGoBeforeNewOnes(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // which gives one turn
-	for name, addressOf := range map[string]func(i byte) netip.Addr{
-		"one address":    func(byte) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, 1}) },
-		"many addresses": func(i byte) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, i}) },
-	} {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))           // which gives one turn
+	for addresses, own := range map[byte]byte{1: 0, 10: 10} { // behind a crowd of its own address, and of others
 		synctest.Test(t, func(t *testing.T) {
 			var p Processors
 			var crowd sync.WaitGroup
-			var order []byte
-			for i := range byte(6) {
-				enter := p.Enter
-				if i == 3 {
-					enter = p.Return
-				}
-				crowd.Go(func() {
-					if err := enter(t.Context(), addressOf(i)); err != nil {
-						t.Error(err)
-					}
-					defer p.Leave(addressOf(i))
-					order = append(order, i)
-					time.Sleep(time.Millisecond)
-				})
-				synctest.Wait()
+			began := time.Now()
+			for i := range byte(10) {
+				crowd.Go(func() { workInTurn(t, p.Enter, i%addresses, time.Millisecond) })
 			}
-			if crowd.Wait(); order[1] != 3 {
-				t.Errorf("%s: the order is %v", name, order)
+			synctest.Wait()
+			if workInTurn(t, p.Return, own, time.Millisecond); time.Since(began) > 2*time.Millisecond {
+				t.Errorf("behind %d addresses, the handshake has taken %v", addresses, time.Since(began))
 			}
+			crowd.Wait()
 		})
 	}
+}
+
+func TestCostlyCertificatesDoNotStopNewHandshakes(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // which gives one turn
+	synctest.Test(t, func(t *testing.T) {
+		var p Processors
+		var crowd sync.WaitGroup
+		began := time.Now()
+		for address := range byte(100) {
+			crowd.Go(func() { workInTurn(t, p.Return, address, time.Second) })
+		}
+		synctest.Wait()
+		if workInTurn(t, p.Enter, 100, 0); time.Since(began) > (1+maxOvertakes)*maxReturnTime {
+			t.Errorf("a new handshake has waited for %v", time.Since(began))
+		}
+		if crowd.Wait(); len(p.all.byKey)+len(p.addresses.byKey) > 0 {
+			t.Error("a place was not given back")
+		}
+	})
 }

@@ -157,11 +157,12 @@ func TestTokenWithoutATurnIsNotJudged(t *testing.T) {
 		s := withKey(key, config.TokenSource{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		for s.processors.Enter(ctx, netip.Addr{}) == nil {
-			continue
+		var last *auth.Turn
+		for turn, err := s.processors.Enter(ctx, netip.Addr{}); err == nil; turn, err = s.processors.Enter(ctx, netip.Addr{}) {
+			last = turn
 		}
 		expect(t, "while the processors are taken", s, sign(key, nil), "failed: too busy")
-		s.processors.Leave(netip.Addr{})
+		last.Leave()
 		expect(t, "afterwards", s, sign(key, nil), "yes: ann")
 	})
 }

@@ -87,10 +87,11 @@ func (s *Source) verify(ctx context.Context, signed *jose.JSONWebSignature, peer
 		if len(keys) == 0 || busy != nil {
 			return false
 		}
-		if busy = s.processors.Enter(ctx, peer); busy != nil {
+		var turn *auth.Turn
+		if turn, busy = s.processors.Enter(ctx, peer); busy != nil {
 			return false
 		}
-		defer s.processors.Leave(peer)
+		defer turn.Leave()
 		return isSignedByAny(signed, keys)
 	}
 	if isSignedBy(s.keys) {

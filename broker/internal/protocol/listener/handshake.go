@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -17,20 +18,17 @@ import (
 // cryptography, and a slow client cannot keep it.
 type pacedConn struct {
 	net.Conn
-	turn      atomic.Pointer[auth.Processors] // nil outside a turn
-	handshake *handshake                      // owned by the reader; nil before the hello, and when no further turn is needed
+	turn      atomic.Pointer[auth.Turn] // nil outside a turn
+	closed    atomic.Bool
+	handshake *handshake // owned by the reader; nil before the hello, and when no further turn is needed
 }
 
-// A handshake is what the turns after the first one need.
+// A handshake is what the turns of a pacedConn need.
 type handshake struct {
 	ctx        context.Context
 	deadline   time.Time // net/http sets none on its context
 	processors *auth.Processors
-	turns      int
 }
-
-// maxReturns is how many turns of a handshake go before new handshakes. A client that sends its bytes one by one waits like those.
-const maxReturns = 8
 
 // paced has the handshakes of a configuration from Certificates.server wait for their turns. Its sockets must have a pacedConn.
 func (s *Set) paced(c *tls.Config) *tls.Config {
@@ -44,7 +42,7 @@ func (s *Set) paced(c *tls.Config) *tls.Config {
 		socket.handshake = &handshake{
 			ctx: hello.Context(), deadline: time.Now().Add(s.hub.Limits().ConnectTimeout()), processors: s.hub.Authority().Processors(),
 		}
-		if err := socket.beginTurn(); err != nil {
+		if err := socket.beginTurn(socket.handshake.processors.Enter); err != nil {
 			return nil, err
 		}
 		own, err := configure(hello)
@@ -66,27 +64,25 @@ func (c *pacedConn) lastStep(verify func(tls.ConnectionState) error) func(tls.Co
 	}
 }
 
-func (c *pacedConn) beginTurn() error {
-	h := c.handshake
-	ctx, cancel := context.WithDeadline(h.ctx, h.deadline)
+func (c *pacedConn) beginTurn(enter func(context.Context, netip.Addr) (*auth.Turn, error)) error {
+	ctx, cancel := context.WithDeadline(c.handshake.ctx, c.handshake.deadline)
 	defer cancel()
-	enter := h.processors.Enter
-	if h.turns > 0 && h.turns <= maxReturns {
-		enter = h.processors.Return
-	}
-	h.turns++
 	crowd.Join()
 	defer crowd.Leave()
-	if err := enter(ctx, endpoint.Peer(c.Conn)); err != nil {
+	turn, err := enter(ctx, endpoint.Peer(c.Conn))
+	if err != nil {
 		return err
 	}
-	c.turn.Store(h.processors)
+	if c.turn.Store(turn); c.closed.Load() { // a tls.Conn closes its socket only once
+		c.endTurn()
+		return net.ErrClosed
+	}
 	return nil
 }
 
 func (c *pacedConn) endTurn() {
-	if p := c.turn.Load(); p != nil && c.turn.CompareAndSwap(p, nil) {
-		p.Leave(endpoint.Peer(c.Conn))
+	if turn := c.turn.Load(); turn != nil && c.turn.CompareAndSwap(turn, nil) {
+		turn.Leave()
 	}
 }
 
@@ -94,7 +90,7 @@ func (c *pacedConn) Read(p []byte) (int, error) {
 	c.endTurn()
 	n, err := c.Conn.Read(p)
 	if err == nil && c.handshake != nil {
-		if err := c.beginTurn(); err != nil {
+		if err := c.beginTurn(c.handshake.processors.Return); err != nil {
 			return 0, err
 		}
 	}
@@ -107,6 +103,7 @@ func (c *pacedConn) Write(p []byte) (int, error) {
 }
 
 func (c *pacedConn) Close() error {
+	c.closed.Store(true)
 	c.endTurn()
 	return c.Conn.Close()
 }

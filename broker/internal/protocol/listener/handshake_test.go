@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
@@ -56,14 +57,14 @@ func TestHandshakesTakeTurns(t *testing.T) {
 			defer cancel()
 			return tls.Client(&mute{Conn: dial(t, address)}, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx)
 		}
-		processors := s.hub.Authority().Processors()
-		if err := processors.Enter(t.Context(), netip.Addr{}); err != nil {
+		turn, err := s.hub.Authority().Processors().Enter(t.Context(), netip.Addr{})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := shake(100 * time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%s: without a turn, a handshake ends with %v", scheme, err)
 		}
-		processors.Leave(netip.Addr{})
+		turn.Leave()
 		for range 3 {
 			if err := shake(s.hub.Limits().ConnectTimeout() / 2); err != nil {
 				t.Errorf("%s: a client that is gone or silent keeps its turn: %v", scheme, err)
@@ -95,12 +96,11 @@ func TestClientCertificateIsVerifiedInATurn(t *testing.T) {
 	isFree := func() bool {
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		processors := s.hub.Authority().Processors()
-		if processors.Enter(ended, netip.Addr{}) != nil {
-			return false
+		turn, err := s.hub.Authority().Processors().Enter(ended, netip.MustParseAddrPort(address).Addr())
+		if err == nil {
+			turn.Leave()
 		}
-		processors.Leave(netip.Addr{})
-		return true
+		return err == nil
 	}
 	settings := s.Certificates.current.Load().Clone()
 	settings.ClientAuth, settings.SessionTicketsDisabled = tls.RequireAnyClientCert, true // a ticket's write would end the turn
@@ -117,5 +117,18 @@ func TestClientCertificateIsVerifiedInATurn(t *testing.T) {
 	}
 	if <-login.served; !isFree() {
 		t.Error("the turn lasts into the login")
+	}
+}
+
+func TestClosedSocketGivesItsTurnBack(t *testing.T) {
+	near, _ := net.Pipe()
+	processors := new(auth.Processors)
+	socket := &pacedConn{Conn: near, handshake: &handshake{ctx: t.Context(), deadline: time.Now().Add(testTimeout)}}
+	err := socket.beginTurn(func(ctx context.Context, peer netip.Addr) (*auth.Turn, error) {
+		socket.Close() //nolint:errcheck // a pipe
+		return processors.Enter(ctx, peer)
+	})
+	if err == nil || socket.turn.Load() != nil {
+		t.Errorf("a socket that was closed while it waited keeps its turn; the error is %v", err)
 	}
 }
