@@ -222,6 +222,9 @@ func (p *permission) byName(field, name string, pick func(expressions) expressio
 
 func (i *Inquiry) byTopic(p *permission, q *question, exchange, subject string) string {
 	if verdict, role := i.Access.byRoles(p, q, exchange, "", subject); verdict == allows {
+		if role.name == credentialRole {
+			return fmt.Sprintf("a rule in the acl of the credential covers '%s'", subject)
+		}
 		return fmt.Sprintf("topic rule of role '%s' covers '%s'", role.name, subject)
 	}
 	if p.opens(q, exchange) {

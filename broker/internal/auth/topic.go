@@ -1,6 +1,11 @@
 package auth
 
-import "slices"
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+	"strings"
+)
 
 // question is an operation on a topic, or on all topics that a filter matches.
 type question struct {
@@ -55,6 +60,8 @@ func (a *Access) onTopic(q *question, exchange, share, subject string) error {
 	}
 	if len(p.roles) > 0 || p.rights.isDelegated() {
 		switch v, by := a.byRoles(p, q, exchange, share, subject); {
+		case v == denies && by.name == credentialRole:
+			return a.denied(q.verb, subject, "the acl of its credential denies it"+a.describeMode(by, q, subject, v))
 		case v == denies:
 			return a.denied(q.verb, subject, "role '"+by.name+"' denies it")
 		case v == allows || p.opens(q, exchange):
@@ -62,7 +69,7 @@ func (a *Access) onTopic(q *question, exchange, share, subject string) error {
 		case p.rights.isDelegated():
 			return a.askAboutTopic(q, exchange, subject)
 		case p.own == nil || !q.opener(p.own.expressions)(resourceName(exchange)):
-			return a.denied(q.verb, subject, "no topic rule of its roles allows all of it")
+			return a.denied(q.verb, subject, a.whyNoRule(p, q, subject))
 		}
 		p = p.own
 	}
@@ -79,6 +86,51 @@ func (a *Access) onTopic(q *question, exchange, share, subject string) error {
 		return a.denied(q.verb, subject, "no topic rule of its permission allows all of it")
 	}
 	return nil
+}
+
+// whyNoRule returns the reason of a refusal about which the roles of a permission are silent.
+func (a *Access) whyNoRule(p *permission, q *question, subject string) string {
+	acl, where := p.roles[0], "the acl of its credential"
+	if acl.name != credentialRole {
+		return "no topic rule of its roles allows all of it"
+	}
+	if len(p.roles) > 1 {
+		where += " or in its roles"
+	}
+	return "no rule in " + where + " allows all of it" + a.describeMode(acl, q, subject, silent)
+}
+
+// describeMode returns the end of a refusal: the QoS and the retain flag of the operation, each only if a rule of the acl for the subject
+// depends on it. An operation without a mode needs all modes, and is denied by any.
+func (a *Access) describeMode(acl *role, q *question, subject string, v verdict) string {
+	n, byQoS, byRetain := a.placeholders(), false, false
+	for _, r := range acl.rules {
+		if r.modes == 0 || !q.asks(r.rule) || r.exact != "" && r.exact != subject {
+			continue
+		}
+		if r.exact != "" || q.within(r.filter, subject, n) || r.deny && q.touches(r.filter, subject, n) {
+			unretained, retained := r.modes&Unretained, r.modes>>qosLevels
+			byQoS, byRetain = byQoS || unretained|retained != Unretained, byRetain || unretained != retained
+		}
+	}
+	qos, flag := "with every QoS", "with both retain flags"
+	switch {
+	case bits.OnesCount8(uint8(a.modes)) == 1:
+		qos, flag = fmt.Sprintf("with QoS %d", bits.TrailingZeros8(uint8(a.modes))%qosLevels), "without the retain flag"
+		if a.modes&Retained != 0 {
+			flag = "with the retain flag"
+		}
+	case v == denies:
+		qos, flag = "with some QoS", "with one of the retain flags"
+	}
+	var parts []string
+	if byQoS {
+		parts = append(parts, " "+qos)
+	}
+	if byRetain {
+		parts = append(parts, " "+flag)
+	}
+	return strings.Join(parts, " and")
 }
 
 // allowing returns the place of the first topic rule of a permission that allows something, -1 when none does.
