@@ -481,3 +481,14 @@ func TestBearerMessages(t *testing.T) {
 		w.expectFrom(Credentials{User: "root", Password: "root's", Token: true}, "no login source takes this token")
 	})
 }
+
+func TestPatternsAreInTheFormOfTheirSource(t *testing.T) {
+	inBubble(t, func(w *world) {
+		claims := Claims{User: "ann", Attribute: func(string) []string { return []string{"cn=ann,dc=org"} }}
+		claims.NormalizePattern = func(_, pattern string) string { return strings.ReplaceAll(pattern, " ", "") }
+		grants := []config.Grant{{Match: config.Match{"group": "cn=*, dc=org"}, Roles: []string{"staff"}}}
+		w.chain(link{config.LoginSource{Name: "dir", Require: config.Match{"dn": "cn=%u, *"}, Grants: grants}, tokens{"t": claims}})
+		w.expectFrom(as("ann", "t"), "dir/ann")
+		w.expectFrom(as("a nn", "t"), "does not match require")
+	})
+}

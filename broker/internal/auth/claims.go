@@ -34,6 +34,8 @@ type Claims struct {
 	Attribute func(name string) []string
 	// IgnoreCase has those patterns match whatever the case.
 	IgnoreCase bool
+	// NormalizePattern returns a pattern in the form that the values of its attribute have. It may be nil.
+	NormalizePattern func(attribute, pattern string) string
 
 	// The credential may carry rights of its own.
 	Tags   []string

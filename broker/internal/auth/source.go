@@ -199,6 +199,9 @@ func (c *Claims) match(patterns config.Match, sent *Credentials) (failing string
 		if sent != nil && lacks(pattern, placeholders{user: sent.User, client: sent.ClientID}) {
 			return attribute, false
 		}
+		if c.NormalizePattern != nil {
+			pattern = c.NormalizePattern(attribute, pattern)
+		}
 		parts := strings.Split(pattern, "*")
 		for i := range parts {
 			if sent != nil {

@@ -65,6 +65,38 @@ func normalize(dn string) string {
 	return strings.Join(names, ",")
 }
 
+// normalizePattern implements auth.Claims.NormalizePattern. A pattern as a whole may be no DN, so it is normalized between its separators.
+func normalizePattern(attribute, pattern string) string {
+	if attribute != "dn" && attribute != "group" || !strings.Contains(pattern, "=") { // a user's dn may be a name such as CORP\ann
+		return pattern
+	}
+	var done strings.Builder
+	begin := 0
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '\\':
+			i++
+		case ',', '+':
+			done.WriteString(normalizePair(pattern[begin:i]) + pattern[i:i+1])
+			begin = i + 1
+		}
+	}
+	return done.String() + normalizePair(pattern[begin:])
+}
+
+// normalizePair normalizes a type with its value in a pattern. A wildcard may stand for the type.
+func normalizePair(pair string) string {
+	someType := ""
+	if !strings.Contains(pair, "=") {
+		someType = "cn="
+	}
+	normal := strings.TrimPrefix(normalize(someType+pair), someType)
+	if strings.Count(normal, "*") != strings.Count(pair, "*") { // \2a must not become a wildcard
+		return pair
+	}
+	return normal
+}
+
 // firstValue returns the value with which a DN begins, such as ops for cn=ops,ou=groups.
 func firstValue(dn string) string {
 	parsed, err := goldap.ParseDN(dn)

@@ -131,7 +131,8 @@ func (l *lookup) logIn(password string) (auth.Claims, error) {
 	for _, dn := range groups {
 		attributes["groupName"] = append(attributes["groupName"], firstValue(dn))
 	}
-	return auth.Claims{User: name, IgnoreCase: true, Attribute: func(name string) []string { return attributes[name] }}, nil
+	attribute := func(name string) []string { return attributes[name] }
+	return auth.Claims{User: name, IgnoreCase: true, Attribute: attribute, NormalizePattern: normalizePattern}, nil
 }
 
 // verify binds as the user, and returns the user's entry. It leaves the connection ready to search for groups.

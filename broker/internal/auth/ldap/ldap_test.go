@@ -122,3 +122,25 @@ func TestDNsAreNormalized(t *testing.T) {
 		t.Errorf("%q, with the name %q", normalize(dn), firstValue(dn))
 	}
 }
+
+func TestPatternsAreNormalized(t *testing.T) {
+	for pattern, want := range map[string]string{
+		`CN=shop, OU=groups, DC=org`: `CN=shop,OU=groups,DC=org`,
+		`cn = shop * , ou=groups`:    `cn=shop *,ou=groups`,
+		`*, ou=groups, *`:            `*,ou=groups,*`,
+		`cn=*ou=groups, dc=org`:      `cn=*ou=groups,dc=org`,
+		`uid=%u + sn=*, dc=org`:      `uid=%u+sn=*,dc=org`,
+		`cn=Ops\, EU, ou=*`:          `cn=Ops\, EU,ou=*`,
+		`*\2C EU, ou=*`:              `*\, EU,ou=*`,
+		`cn=a\\, ou=b\ , dc=c`:       `cn=a\\,ou=b\ ,dc=c`,
+		`cn=\2a, ou=*`:               `cn=\2a,ou=*`,
+		`CORP\ab*`:                   `CORP\ab*`,
+	} {
+		if got := normalizePattern("group", pattern); got != want || normalizePattern("dn", pattern) != want {
+			t.Errorf("%s is %s; want %s", pattern, got, want)
+		}
+	}
+	if got := normalizePattern("groupName", "a=b, c"); got != "a=b, c" {
+		t.Errorf("a name is no DN: %s", got)
+	}
+}
