@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"cmp"
 	"context"
 	"regexp"
 	"slices"
@@ -152,10 +151,20 @@ func checkPermission() verb {
 			if d.Login != "" {
 				login = d.Login + "; "
 			}
-			if !d.Allowed {
-				return cmp.Or[error](c.report(d, "no: %s", login+d.Why), &ExitError{Code: exitNegative})
+			if d.Allowed {
+				err = c.report(d, "yes: %s", login+strings.Join(d.Rules, "; "))
+			} else {
+				err = c.report(d, "no: %s", login+d.Why)
 			}
-			return c.report(d, "yes: %s", login+strings.Join(d.Rules, "; "))
+			for _, note := range d.Notes {
+				if err == nil && c.format != formatJSON {
+					err = c.line("  %s", note)
+				}
+			}
+			if err == nil && !d.Allowed {
+				return &ExitError{Code: exitNegative}
+			}
+			return err
 		},
 	}
 }

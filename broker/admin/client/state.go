@@ -156,6 +156,8 @@ type Decision struct {
 	Topic string `json:"topic,omitempty"`
 	// Login says which login source has admitted the user, and with which roles.
 	Login string `json:"login,omitempty"`
+	// Notes say what the login sources have seen in the question's password or token, and which roles and scopes give nothing.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Authorize asks whether a user may do something.

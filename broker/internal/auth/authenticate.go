@@ -26,6 +26,8 @@ type Credentials struct {
 	ClientID    string // of MQTT
 	// PathHost is the virtual host in the path of a request to RabbitMQ's HTTP API. A web service is told of it, and it restricts nothing.
 	PathHost string
+	// Notes is nil unless an administrator checks the credentials.
+	Notes *Notes
 }
 
 // showsCertificate reports whether a peer has a certificate and no password.

@@ -29,7 +29,7 @@ func (d *directory) lookUp(ctx context.Context, t *attempt) answer {
 		question = append(question, t.ClientID)
 	}
 	key, limit := a.secret.Load().sign(question), a.config().Limits.AuthFailuresPerMin
-	if found, ok := d.cached(key); ok && found.err == nil && !a.throttle.suspects(t.Credentials, limit, time.Now()) {
+	if found, ok := d.cached(key); ok && found.err == nil && t.Notes == nil && !a.throttle.suspects(t.Credentials, limit, time.Now()) {
 		return found
 	}
 	if !t.waited {
@@ -38,10 +38,19 @@ func (d *directory) lookUp(ctx context.Context, t *attempt) answer {
 			return answer{err: err}
 		}
 	}
-	found := d.askOnce(ctx, Source{Address: HostOf(t.Peer)}, key, func() answer {
+	var found answer
+	asker, ask := Source{Address: HostOf(t.Peer)}, func() answer {
 		d.source.counts.Lookups.Add(1)
 		return d.source.ask(ctx, a, t.Credentials)
-	})
+	}
+	if t.Notes == nil {
+		found = d.askOnce(ctx, asker, key, ask)
+	} else if found = d.askAgain(ctx, asker, key, ask); found.err != nil { // the cache has no attributes to note
+		if cached, ok := d.cached(key); ok && cached.err == nil { // a client would get that answer
+			t.Notes.add("source '%s' admits the user only by a cached answer; now it says: %s", d.source.Name(), Reason(found.err))
+			found = cached
+		}
+	}
 	if t.guessed = t.guessed || !isFailure(found.err); found.err == nil && t.late {
 		a.throttle.succeeded(t.Credentials, time.Now())
 	}

@@ -87,6 +87,11 @@ func (l *lookups) askOnce(ctx context.Context, asker Source, key Proof, ask func
 	if found, ok := l.cached(key); ok {
 		return found
 	}
+	return l.askAgain(ctx, asker, key, ask)
+}
+
+// askAgain calls ask in the asker's turn, whatever the cache has, and caches the answer.
+func (l *lookups) askAgain(ctx context.Context, asker Source, key Proof, ask func() answer) answer {
 	if !l.turns.enter(ctx, asker) {
 		return answer{err: errBusy(ctx)}
 	}

@@ -150,6 +150,9 @@ func (s *LoginSource) answerOf(a *Authority, claims Claims, c Credentials) answe
 	if err := errors.Join(catalog.CheckName(name), catalog.CheckName(found.user)); err != nil {
 		return answer{err: Refusal("the user's name must have 1 to 255 bytes of UTF-8 without NUL, and is %.*q", maxLogged, found.user)}
 	}
+	if c.Notes != nil {
+		s.noteAttributes(c.Notes, &claims)
+	}
 	if attribute, ok := claims.match(s.config.Require, &c); !ok {
 		return answer{err: Refusal("%s of user %q does not match require", attribute, found.user)}
 	}
@@ -164,6 +167,9 @@ func (s *LoginSource) answerOf(a *Authority, claims Claims, c Credentials) answe
 		}
 	}
 	r.Roles, r.Tags = sortedSet(r.Roles), sortedSet(r.Tags)
+	if c.Notes != nil {
+		a.noteUnused(c.Notes, &r, c.VirtualHost)
+	}
 	if prefix := s.config.RoleUsersPrefix; prefix != "" {
 		r.Member, r.MemberPrefix = found.user, prefix
 	}
@@ -209,15 +215,18 @@ func (c *Claims) match(patterns config.Match, sent *Credentials) (failing string
 			}
 			parts[i] = fold(parts[i])
 		}
-		values := []string{c.User}
-		if attribute != "user" {
-			values = c.Attribute(attribute)
-		}
-		if !slices.ContainsFunc(values, func(value string) bool { return matchesParts(parts, fold(value)) }) {
+		if !slices.ContainsFunc(c.valuesOf(attribute), func(value string) bool { return matchesParts(parts, fold(value)) }) {
 			return attribute, false
 		}
 	}
 	return "", true
+}
+
+func (c *Claims) valuesOf(attribute string) []string {
+	if attribute == "user" {
+		return []string{c.User}
+	}
+	return c.Attribute(attribute)
 }
 
 // principalOf returns the principal for a yes.

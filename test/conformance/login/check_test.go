@@ -19,6 +19,7 @@ func TestCheckNamesSourceAndRule(t *testing.T) {
 	for _, c := range []struct{ question, credential, want string }{
 		{"any read q", p.token("ann", time.Hour, "read:*/q"), "yes: source 'idp' admits 'ann' without a role; a read scope of the token matches 'q'"},
 		{"any read q", p.token("ann", time.Hour), "no permission there: source 'idp' admits 'ann' without a role"},
+		{"any read q", p.token("ann", time.Hour, "read:q"), "\n  ignored scopes with an unknown action, tag or claim, or without the form VHOST/NAME"},
 		{"bob read staff", "right", "yes: source 'web' admits 'bob' with the roles 'staff'; read of role 'staff' matches 'staff'"},
 		{"bob read q", "right", "the source allows read for 'q'"},
 		{"bob read q", "wrong", `no: user "bob": source "web": the service answers deny`},

@@ -37,7 +37,9 @@ func (s *Server) authorize(r *request, q client.Question) (out client.Decision, 
 		}
 		ctx, cancel := context.WithTimeout(r.http.Context(), s.Hub.Limits().ConnectTimeout())
 		defer cancel()
+		sent.Notes = new(auth.Notes)
 		ask.Login, d.Refused = s.Hub.Authority().Authenticate(ctx, sent)
+		out.Notes = sent.Notes.Lines
 		r.caller.Audit().CheckedCredential(s.Hub.Authority(), sent, ask.Login, d.Refused)
 	}
 	if d.Refused == nil {

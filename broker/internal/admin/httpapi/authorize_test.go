@@ -1,10 +1,14 @@
 package httpapi
 
 import (
+	"context"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -107,5 +111,24 @@ func TestAuthorizeGuest(t *testing.T) {
 	d, err = a.client(t, "eye").Authorize(t.Context(), question)
 	if err != nil || d.Allowed || !strings.HasSuffix(d.Why, "there is no such user") {
 		t.Errorf("with a user: %+v, %v", d, err)
+	}
+}
+
+// shopper is a login source that knows the password "token".
+type shopper struct{}
+
+func (shopper) Authenticate(_ context.Context, c auth.Credentials) (auth.Claims, error) {
+	if c.Password != "token" {
+		return auth.Claims{}, auth.ErrNextSource
+	}
+	return auth.Claims{User: "bob", Attribute: func(string) []string { return []string{"/shop"} }}, nil
+}
+
+func TestRefusedCredentialHasNotes(t *testing.T) {
+	a, source := newAPI(t), config.LoginSource{Name: "idp", Require: config.Match{"groups": "shop"}}
+	a.hub.Authority().SetLoginSources([]*auth.LoginSource{auth.NewLoginSource(source, shopper{}, new(auth.SourceCounts))})
+	d, err := a.client(t, "root").Authorize(t.Context(), client.Question{User: "bob", Password: "token", Action: "read", Target: "q"})
+	if err != nil || d.Allowed || !slices.Equal(d.Notes, []string{`source 'idp' sees groups: "/shop"`}) {
+		t.Errorf("%+v: %v", d, err)
 	}
 }

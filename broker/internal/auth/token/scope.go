@@ -1,6 +1,7 @@
 package token
 
 import (
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -21,7 +22,11 @@ func (s *Source) scopesOf(claims claimSet) (scopes []auth.Scope, tags []string) 
 	if !ok {
 		return nil, nil
 	}
-	for _, text := range s.scopeTexts(claims, prefix) {
+	return readScopes(s.scopeTexts(claims, prefix), prefix, claims)
+}
+
+func readScopes(texts []string, prefix string, claims claimSet) (scopes []auth.Scope, tags []string) {
+	for _, text := range texts {
 		text, ok := strings.CutPrefix(text, prefix)
 		if !ok {
 			continue
@@ -38,6 +43,26 @@ func (s *Source) scopesOf(claims claimSet) (scopes []auth.Scope, tags []string) 
 		}
 	}
 	return scopes, tags
+}
+
+// noteIgnoredScopes notes the scopes from which scopesOf takes no right.
+func (s *Source) noteIgnoredScopes(n *auth.Notes, claims claimSet) {
+	prefix, reads := s.scopePrefix()
+	texts := s.scopeTexts(claims, prefix)
+	if !reads {
+		n.List("ignored scopes, since the source has neither audiences nor scopePrefix", texts)
+		return
+	}
+	var foreign, unreadable []string
+	for _, text := range texts {
+		if !strings.HasPrefix(text, prefix) {
+			foreign = append(foreign, text)
+		} else if scopes, tags := readScopes([]string{text}, prefix, claims); len(scopes)+len(tags) == 0 {
+			unreadable = append(unreadable, text)
+		}
+	}
+	n.List(fmt.Sprintf("ignored scopes without the prefix %q", prefix), foreign)
+	n.List("ignored scopes with an unknown action, tag or claim, or without the form VHOST/NAME (the vhost / is %2F)", unreadable)
 }
 
 // scopePrefix returns the beginning of the scopes for this broker, and whether the source reads scopes.
@@ -85,7 +110,7 @@ func (s *Source) scopeTexts(claims claimSet, prefix string) (texts []string) {
 func parseScope(action auth.Action, text string, claims claimSet) (_ auth.Scope, ok bool) {
 	const keyField = 2
 	patterns, fields := [...]auth.Pattern{keyField: auth.AnyText}, strings.Split(text, "/")
-	if len(fields) < 2 || len(fields) > len(patterns) {
+	if len(fields) < 2 || len(fields) > len(patterns) || fields[0] == "" { // no virtual host has the empty name
 		return auth.Scope{}, false
 	}
 	for i, field := range fields {

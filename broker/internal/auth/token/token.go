@@ -77,7 +77,11 @@ func (s *Source) Authenticate(ctx context.Context, c auth.Credentials) (auth.Cla
 	if err := s.verify(ctx, signed, c.Peer); err != nil {
 		return auth.Claims{}, err
 	}
-	return s.interpret(claims, c.User, time.Now())
+	out, err := s.interpret(claims, c.User, time.Now())
+	if err == nil && c.Notes != nil {
+		s.noteIgnoredScopes(c.Notes, claims)
+	}
+	return out, err
 }
 
 // verify checks the signature of a token. If no known key has made it, the issuer may have a new key.

@@ -31,6 +31,7 @@ export function Question({ user }: { user?: string }) {
       rules = [],
       topic,
       login,
+      notes = [],
     } = await api.post("/v1/authorize", {
       user: user ?? values.name("user"),
       vhost: values.text("vhost"),
@@ -41,6 +42,7 @@ export function Question({ user }: { user?: string }) {
       password: values.text("credential") || undefined,
       listener: values.text("listener") || undefined,
     });
+    const lines = [...rules, ...notes];
     return (
       <Notice tone={allowed ? "good" : "warn"}>
         <p>
@@ -51,11 +53,11 @@ export function Question({ user }: { user?: string }) {
             <Text value={sentence(login)} />
           </p>
         )}
-        {rules.length > 0 && (
+        {lines.length > 0 && (
           <ul>
-            {rules.map((rule) => (
+            {lines.map((line) => (
               <li>
-                <Text value={sentence(rule)} />
+                <Text value={sentence(line)} />
               </li>
             ))}
           </ul>
