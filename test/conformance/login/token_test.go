@@ -205,6 +205,22 @@ func TestTokensExpireUnlessRenewed(t *testing.T) {
 	eventually(t, "only the MQTT clients are connected", func() bool { return b.total("turnstone_connections") == 2 })
 }
 
+// A session that has been without a connection notices the expiry itself, and suspends its subscriptions.
+func TestResumedSessionEndsAsExpired(t *testing.T) {
+	p := startProvider(t)
+	b := start(t, p.source("idp"))
+	token, expiry := p.token("ann", 4*time.Second, "read:*/*"), uint32(60)
+	connect := &paho.Connect{ClientID: "c", Username: "ann", Password: []byte(token), Properties: &paho.ConnectProperties{SessionExpiryInterval: &expiry}}
+	d, _ := b.connect(connect)
+	check(t, b.subscribe(d, "t"))
+	check(t, d.Disconnect(&paho.Disconnect{}))
+	eventually(t, "the client is away", func() bool { return b.total("turnstone_connections") == 0 })
+	d, _ = b.connect(connect)
+	if code := process.Receive(t, "DISCONNECT", d.disconnects); code != maximumConnectTime {
+		t.Errorf("DISCONNECT has %#x", code)
+	}
+}
+
 func TestSecretFileRotates(t *testing.T) {
 	secrets := []string{strings.Repeat("a", 32), strings.Repeat("b", 32)}
 	file := writeFile(t, "secret", secrets[0]+"\n")

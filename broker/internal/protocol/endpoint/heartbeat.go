@@ -72,10 +72,7 @@ func (e *Endpoint) tick(generation uint64) {
 // tick ends the connection if its user's access has expired or is revoked, or its peer is silent, and sends a heartbeat if one is due.
 // Time in which the broker does not read is not the peer's silence.
 func (c *Conn) tick(revised bool, now time.Time) {
-	switch {
-	case c.Access.Expired(now):
-		c.dismiss(ErrExpired, ErrExpired)
-	case revised && c.Access.Revoked():
+	if !c.StopIfExpired(now) && revised && c.Access.Revoked() {
 		c.dismiss(ErrRevoked, ErrRevoked)
 	}
 	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read
@@ -90,6 +87,15 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	}
 	c.Access.Tick(now)
 	c.handler.Tick(revised)
+}
+
+// StopIfExpired ends the connection of a peer whose credential has expired, and reports whether it has.
+func (c *Conn) StopIfExpired(now time.Time) bool {
+	expired := c.Access.Expired(now)
+	if expired {
+		c.dismiss(ErrExpired, ErrExpired)
+	}
+	return expired
 }
 
 // stopBanned ends the connections that the bans from a generation on match. That may take long, so it does not hold the lock for which

@@ -10,6 +10,7 @@ import (
 	"math"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -427,11 +428,13 @@ func (c *connection) yield(lost bool) {
 // any more; and that of one whose subscription to a queue must end. Others continue with their allowed subscriptions.
 func (c *connection) Denied(why error) {
 	defer crash.ContainCallback(c)
-	if c.version == packet.V5 || c.queues.lost() {
+	switch {
+	case c.StopIfExpired(time.Now()): // the session may notice an expiry before the next tick
+	case c.version == packet.V5 || c.queues.lost():
 		c.Stop(fmt.Errorf("subscription is suspended: %w", why))
-		return
+	default:
+		c.log(slog.LevelInfo, "subscription is suspended", why)
 	}
-	c.log(slog.LevelInfo, "subscription is suspended", why)
 }
 
 // Withheld returns the credit of n withheld deliveries to the connection's flow.
