@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -98,6 +100,32 @@ func TestAbsentSessionLosesItsRightsWithItsToken(t *testing.T) {
 			f.Error("another user has got the session of an expired token")
 		}
 	})
+}
+
+func TestReviewDoesNotBringBackFormerRights(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	readers := []*bench{b.bearing("ann", "600 t"), b.bearing("ann", "600 other")}
+	s, _ := readers[0].session("device", false, newSink())
+	b.subscribes(s, "t", 1)
+	for round := 1; round <= 10; round++ {
+		check(t, leave(s))
+		var resumed atomic.Bool
+		var begun, reviews sync.WaitGroup
+		for range 4 { // the runtime interrupts some of them in the middle of a review
+			begun.Add(1)
+			reviews.Go(func() { // ends when the session is resumed
+				for begun.Done(); !resumed.Load(); {
+					hub.Review(b.host)
+				}
+			})
+		}
+		begun.Wait()
+		s, _ = readers[round%2].session("device", false, newSink())
+		resumed.Store(true)
+		if reviews.Wait(); len(s.Suspended()) != round%2 {
+			t.Fatalf("round %d: %q are suspended", round, s.Suspended())
+		}
+	}
 }
 
 func TestEveryNodeJudgesASubscriptionByItsQoS(t *testing.T) {

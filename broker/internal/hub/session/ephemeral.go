@@ -60,7 +60,7 @@ func (r *Registry) openEphemeral(ctx context.Context, o OpenOptions, held *clien
 	}
 	r.addEphemeral(c)
 	c.countMemory()
-	c.review(o.Access) //nolint:errcheck // it has no subscriptions
+	c.review(o.Access)
 	ref.Begin(homeSession{c}, c.record())
 	if err = ref.AwaitVisible(ctx); err == nil && r.o.Host.Deleted() {
 		err = r.o.Host.ErrDeleted()

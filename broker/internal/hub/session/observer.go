@@ -10,9 +10,7 @@ var _ client.SessionObserver = (*Registry)(nil)
 // SessionChanged takes over a session of the log, and updates the router for some of its filters.
 func (r *Registry) SessionChanged(saved *state.Session, filters []string) {
 	c := r.clientOf(saved)
-	if c.connection() == nil { // otherwise Open and Review do it, with the connection's access
-		c.review(c.ownerAccess()) //nolint:errcheck // there is no connection to tell
-	}
+	c.reviewIfAbsent()
 	c.install(filters)
 	c.followHolder(false)
 }

@@ -34,13 +34,13 @@ func (p proxy) Apply(record ephemeral.Record) {
 	case *ephemeral.Owner:
 		p.RememberOwner(r.Identity)
 		p.countMemory()
-		p.review(p.ownerAccess()) //nolint:errcheck // there is no connection to tell
+		p.reviewIfAbsent()
 	case *ephemeral.Subscriptions:
 		added, filters := make(map[string]router.Options, len(r.Added)), r.Removed
 		for _, sub := range r.Added {
 			added[sub.Filter], filters = sub.Options, append(filters, sub.Filter)
 		}
-		p.review(p.ownerAccess()) //nolint:errcheck // there is no connection to tell
+		p.reviewIfAbsent()
 		p.Remember(added, r.Removed)
 		p.install(filters)
 	}

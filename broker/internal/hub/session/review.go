@@ -16,30 +16,44 @@ import (
 
 // follow reviews the session for its owner, and notifies its connection.
 func (c *Client) follow() {
-	current, owner := c.connection(), c.Identity()
-	access := c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID())
-	if access == nil && current != nil { // the connection is about to be closed, and must gain nothing until then
+	current, found := c.reviewForOwner()
+	switch {
+	case found.closing && current != nil:
 		c.Recheck()
-		return
+	case found.closing:
+	case !found.changed || current == nil:
+		c.sweepSoon()
+	default:
+		current.screenIfNeeded(c.Filters)
+		if c.host.mayWithhold(current.access) {
+			c.Recheck()
+		}
+		if found.denied != nil {
+			current.sink.Denied(found.denied)
+		}
 	}
-	if access == nil && c.Queue().RemoteHolder() != 0 { // the same holds for a connection to another node
-		return
+}
+
+// A finding is the result of reviewForOwner.
+type finding struct {
+	closing bool // the user is gone, and its connection to any node must gain nothing until it is closed
+	changed bool
+	denied  error
+}
+
+// reviewForOwner reviews the session for its owner, and returns its connection at that moment; nil for none.
+func (c *Client) reviewForOwner() (current *Session, found finding) {
+	c.enforcement.mu.Lock()
+	defer c.enforcement.mu.Unlock()
+	current, access := c.connection(), c.ownerAccess()
+	if access == nil && (current != nil || c.Queue().RemoteHolder() != 0) {
+		return current, finding{closing: true}
 	}
 	if current != nil {
 		access = current.access // the connection's access includes the client's certificate
 	}
-	changed, denied := c.review(access)
-	if !changed || current == nil {
-		c.sweepSoon()
-		return
-	}
-	current.screenIfNeeded(c.Filters)
-	if c.host.mayWithhold(access) {
-		c.Recheck()
-	}
-	if denied != nil {
-		current.sink.Denied(denied)
-	}
+	found.changed, found.denied = c.reviewLocked(access)
+	return current, found
 }
 
 // connection returns the connection that is attached; nil for none.

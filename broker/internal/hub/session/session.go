@@ -173,8 +173,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 		return nil, false, err
 	}
 	s.followsWill, s.resumable = hadWill, old != nil || o.Expiry > 0
-	changed, _ := st.review(o.Access) // Suspended returns the denied subscriptions
-	if changed && old != nil && r.mayWithhold(o.Access) {
+	if st.review(o.Access) && old != nil && r.mayWithhold(o.Access) {
 		s.screenIfNeeded(st.Filters)
 		st.Recheck() // for messages that came between attach and review
 	}

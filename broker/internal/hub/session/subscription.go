@@ -17,7 +17,8 @@ import (
 // A subscription of a session is in force, that is, in the router, while the session's user may have it. One that the user may no
 // longer have is suspended: it stays with the session, without messages, and is in force again when the permission is restored.
 
-// enforcement has the state of a session's subscriptions: in force or suspended.
+// enforcement has the state of a session's subscriptions: in force or suspended. A goroutine that does not act for the session's connection
+// reads the owner and the connection with mu held. Otherwise it could apply the rights of a former login after those of the present one.
 type enforcement struct {
 	mu        sync.Mutex          // held while the router is updated for the session's subscriptions
 	suspended map[string]struct{} // guarded by mu; nil for none
@@ -123,14 +124,28 @@ func (c *Client) enforce(access *auth.Access, filters []string) (failed []string
 	return nil, nil
 }
 
-// review updates the router for the permissions of the session's user. It reports whether the rules have changed since
+// review updates the router for the access of a new connection, and reports whether the rules have changed since the last time.
+func (c *Client) review(access *auth.Access) (changed bool) {
+	c.enforcement.mu.Lock()
+	defer c.enforcement.mu.Unlock()
+	changed, _ = c.reviewLocked(access) // Suspended returns the denied subscriptions
+	return changed
+}
+
+// reviewIfAbsent updates the router for the owner of a session that has no connection to this node.
+func (c *Client) reviewIfAbsent() {
+	c.enforcement.mu.Lock()
+	defer c.enforcement.mu.Unlock()
+	if c.connection() == nil { // otherwise Open and Review do it, with the connection's access
+		c.reviewLocked(c.ownerAccess()) //nolint:errcheck // there is no connection to tell
+	}
+}
+
+// reviewLocked updates the router for the permissions of the session's user. It reports whether the rules have changed since
 // the last time, and returns why a subscription was newly suspended; nil if none was. Access is nil when the user no
 // longer exists: then all subscriptions are in force, and the session waits for a user who may have all of them.
-func (c *Client) review(access *auth.Access) (changed bool, denied error) {
-	e := &c.enforcement
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	rules := access.Rules()
+func (c *Client) reviewLocked(access *auth.Access) (changed bool, denied error) {
+	e, rules := &c.enforcement, access.Rules()
 	if c.ended() || e.rules == rules {
 		return false, nil
 	}
@@ -166,14 +181,15 @@ func (c *Client) ownerAccess() *auth.Access {
 // install updates the router for subscriptions that the log has added, changed or removed.
 func (c *Client) install(filters []string) {
 	c.countMemory()
-	e, access := &c.enforcement, c.ownerAccess()
-	if current := c.connection(); current != nil {
-		access = current.access
-	}
+	e := &c.enforcement
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if c.ended() {
 		return
+	}
+	access := c.ownerAccess()
+	if current := c.connection(); current != nil {
+		access = current.access
 	}
 	if c.exceeds(access, filters) {
 		c.filtered.Store(true)
