@@ -27,12 +27,16 @@ func BenchmarkBans(b *testing.B) {
 		w.apply(all...)
 		b.Run("Check/"+name, func(b *testing.B) {
 			for b.Loop() {
-				w.Bans().Check("client-12345", "user", remote)
+				if err := w.Bans().Check("client-12345", "user", remote); err != nil {
+					b.Fatal(err)
+				}
 			}
 		})
 		b.Run("CheckNewest/"+name, func(b *testing.B) {
 			for b.Loop() {
-				w.bans.check(w.Bans().Generation(), "user", Credentials{ClientID: "client-12345", Peer: remote, Connected: true})
+				if err := w.bans.check(w.Bans().Generation(), "user", Credentials{ClientID: "client-12345", Peer: remote, Connected: true}); err != nil {
+					b.Fatal(err)
+				}
 			}
 		})
 		b.Run("Expired/"+name, func(b *testing.B) {
