@@ -72,6 +72,9 @@ type TopicRule struct {
 // ErrNextSource is the answer of an Authenticator to credentials of another kind than it verifies.
 var ErrNextSource = errors.New("the credentials are for another login source")
 
+// ErrOtherAudience is ErrNextSource for a genuine token.
+var ErrOtherAudience = fmt.Errorf("%w: the token has another audience", ErrNextSource)
+
 // ErrNoAnswer is wrapped by an Authenticator whose server cannot be reached or is silent. After several such errors the Authority
 // leaves the server alone for a moment. It must not be used for errors that a peer can cause with its credentials.
 var ErrNoAnswer = errors.New("no answer")

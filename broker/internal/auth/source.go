@@ -93,6 +93,9 @@ func (s *LoginSource) identify(ctx context.Context, t *attempt) (p Principal, er
 	default:
 		found = s.ask(ctx, t.authority, t.Credentials)
 	}
+	if s.config.Token != nil && (found.err == nil || errors.Is(found.err, ErrOtherAudience)) {
+		t.Token = true // it is valid somewhere, so no directory may get it as a password
+	}
 	if err = found.err; err == nil {
 		p, err = s.principalOf(t, found)
 	}

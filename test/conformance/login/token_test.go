@@ -221,6 +221,16 @@ func TestResumedSessionEndsAsExpired(t *testing.T) {
 	}
 }
 
+func TestGenuineTokenGoesToNoOtherServer(t *testing.T) {
+	p, s := startProvider(t), startWebService(t)
+	other := strings.Replace(p.source("other"), "audiences: [", "audiences: [other-", 1)
+	for _, source := range []string{other, p.source("idp")} {
+		b := start(t, source+"\n"+s.source(60))
+		b.expectLogin("any", p.token("root", time.Hour, "read:*/*"), badPassword)
+		b.expectTotal("turnstone_login_source_lookups_total", 0)
+	}
+}
+
 func TestSecretFileRotates(t *testing.T) {
 	secrets := []string{strings.Repeat("a", 32), strings.Repeat("b", 32)}
 	file := writeFile(t, "secret", secrets[0]+"\n")

@@ -138,7 +138,8 @@ func (s *Source) interpret(claims claimSet, sent string, now time.Time) (out aut
 		return out, auth.OpenRefusal("the token is not valid before %s", notBefore.UTC().Format(time.RFC3339))
 	case !s.config.AnyAudience && !slices.ContainsFunc(audiences, s.isAudience):
 		// Another source may have the same issuer and this audience.
-		return out, auth.UnknownUser("the token's audience is %.200q, and not one of %q", strings.Join(audiences, ", "), s.config.Audiences)
+		why := fmt.Sprintf("the token's audience is %.200q, and not one of %q", strings.Join(audiences, ", "), s.config.Audiences)
+		return out, &auth.Failure{Err: auth.ErrOtherAudience, Why: why}
 	}
 	if out.User, err = s.userOf(claims, sent); err != nil {
 		return out, err
