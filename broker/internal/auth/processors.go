@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"runtime"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Processors bound the public-key cryptography that peers cause before their login: TLS handshakes and the signatures of tokens. One
@@ -41,7 +43,7 @@ func (p *Processors) Enter(ctx context.Context, peer netip.Addr) (*Turn, error) 
 func (p *Processors) Return(ctx context.Context, peer netip.Addr) (*Turn, error) {
 	t, err := p.enter(ctx, peer, returner)
 	if err == nil {
-		t.overrun = time.AfterFunc(maxReturnTime, func() { p.all.leave(struct{}{}) })
+		t.overrun = crash.AfterFunc(maxReturnTime, func() { p.all.leave(struct{}{}) })
 	}
 	return t, err
 }
