@@ -71,7 +71,8 @@ func TestCostlyCertificatesDoNotStopNewHandshakes(t *testing.T) {
 		if workInTurn(t, p.Enter, 100, 0); time.Since(began) > (1+maxOvertakes)*maxReturnTime {
 			t.Errorf("a new handshake has waited for %v", time.Since(began))
 		}
-		if crowd.Wait(); len(p.all.byKey)+len(p.addresses.byKey) > 0 {
+		crowd.Wait()
+		if synctest.Wait(); len(p.all.byKey)+len(p.addresses.byKey) > 0 {
 			t.Error("a place was not given back")
 		}
 	})
