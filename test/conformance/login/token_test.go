@@ -224,10 +224,12 @@ func TestResumedSessionEndsAsExpired(t *testing.T) {
 func TestGenuineTokenGoesToNoOtherServer(t *testing.T) {
 	p, s := startProvider(t), startWebService(t)
 	other := strings.Replace(p.source("other"), "audiences: [", "audiences: [other-", 1)
-	for _, source := range []string{other, p.source("idp")} {
-		b := start(t, source+"\n"+s.source(60))
-		b.expectLogin("any", p.token("root", time.Hour, "read:*/*"), badPassword)
-		b.expectTotal("turnstone_login_source_lookups_total", 0)
+	for name, source := range map[string]string{"another audience": other, "an internal user": p.source("idp")} {
+		t.Run(name, func(t *testing.T) {
+			b := start(t, source+"\n"+s.source(60))
+			b.expectLogin("any", p.token("root", time.Hour, "read:*/*"), badPassword)
+			b.expectTotal("turnstone_login_source_lookups_total", 0)
+		})
 	}
 }
 
