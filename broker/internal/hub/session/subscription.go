@@ -18,7 +18,7 @@ import (
 // longer have is suspended: it stays with the session, without messages, and is in force again when the permission is restored.
 
 // enforcement has the state of a session's subscriptions: in force or suspended. A goroutine that does not act for the session's connection
-// reads the owner and the connection with mu held. Otherwise it could apply the rights of a former login after those of the present one.
+// reads the owner and the connection with mu held. Otherwise an earlier login's rights could replace the current login's rights.
 type enforcement struct {
 	mu        sync.Mutex          // held while the router is updated for the session's subscriptions
 	suspended map[string]struct{} // guarded by mu; nil for none

@@ -7,7 +7,7 @@ import "sync/atomic"
 // minSize is how many logins in progress are a crowd.
 const minSize = 128
 
-// The count is that of the process, as the garbage collector is.
+// The count is global, because the whole process has one garbage collector.
 var (
 	size     atomic.Int64
 	gathered = make(chan struct{}, 1) // if it is full, the earlier signal stands for both
