@@ -42,6 +42,7 @@ type Config struct {
 	Auth          Auth          `json:"auth,omitzero"`
 	MQTT          MQTT          `json:"mqtt,omitzero"`
 	AMQP          AMQP          `json:"amqp,omitzero"`
+	Links         Links         `json:"links,omitzero" live:"true"`
 	Limits        Limits        `json:"limits,omitzero" live:"true"`
 	Storage       Storage       `json:"storage,omitzero"`
 	Cluster       Cluster       `json:"cluster,omitzero"`

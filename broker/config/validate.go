@@ -58,6 +58,7 @@ func (c Config) Validate() error {
 			wrong("proxyProtocol.trustedNetworks: %q is no network such as 10.0.0.0/8", n)
 		}
 	}
+	c.Links.validate(&errs)
 	if p := c.WebSocket.Path; p != "" && p[0] != '/' {
 		wrong("webSocket.path: %q must begin with /", p)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Canonical returns the object's spec in the form that is compared: fields in the order of the spec type, unset ones gone,
-// passwords left out. Two specs that mean the same have the same canonical bytes. Unknown fields and kinds are errors.
+// passwords left out or hidden. Two specs that mean the same have the same canonical bytes. Unknown fields and kinds are errors.
 func (o Object) Canonical() ([]byte, error) {
 	if form := canonicalForms[o.Kind]; form != nil {
 		return form(o)
@@ -29,6 +29,7 @@ var canonicalForms = map[Kind]func(Object) ([]byte, error){
 	KindExchange:        canonical[ExchangeSpec],
 	KindQueue:           canonical[QueueSpec],
 	KindBinding:         canonical[BindingSpec],
+	KindLink:            canonical[LinkSpec],
 	KindGlobalParameter: canonical[GlobalParameterSpec],
 	KindBan:             canonical[BanSpec],
 }
@@ -38,8 +39,11 @@ func canonical[T any](o Object) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s, is := any(&spec).(*UserSpec); is { // passwords are never returned nor compared
+	switch s := any(&spec).(type) { // passwords are never returned nor compared
+	case *UserSpec:
 		s.Password, s.PasswordHash, s.Scram, s.NoPassword, s.OverlapSeconds, s.Previous = "", "", nil, false, 0, nil
+	case *LinkSpec:
+		s.HideSecrets()
 	}
 	return json.Marshal(spec)
 }

@@ -1,5 +1,5 @@
 // Package object holds the declarative objects of a broker: virtual hosts, exchanges, queues, bindings, users,
-// permissions and policies, as the admin API takes them, the catalogue stores them and the operator sends them.
+// permissions, policies and links, as the admin API takes them, the catalogue stores them and the operator sends them.
 //
 // It is plain data with JSON tags, equality and digests. It knows nothing of how an object is served.
 package object
@@ -30,13 +30,14 @@ const (
 	KindExchange       Kind = "Exchange"
 	KindQueue          Kind = "Queue"
 	KindBinding        Kind = "Binding"
+	KindLink           Kind = "Link"
 
 	KindGlobalParameter Kind = "GlobalParameter"
 	KindBan             Kind = "Ban"
 )
 
 // Kinds lists the kinds that Kubernetes has too, in dependency order.
-var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding}
+var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding, KindLink}
 
 // AllKinds lists every kind in dependency order.
 var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter, KindBan})

@@ -47,7 +47,7 @@ type policyKey struct {
 }
 
 // policyKeys are RabbitMQ's, as far as they have an effect here. Those without an argument determine how queues are stored
-// and placed, or are for exchanges.
+// and placed, or are for exchanges or links.
 var policyKeys = map[string]policyKey{
 	"message-ttl":             {"x-message-ttl", true},
 	"expires":                 {"x-expires", true},
@@ -70,6 +70,8 @@ var policyKeys = map[string]policyKey{
 	"queue-leader-locator":    {"x-queue-leader-locator", false},
 	"queue-master-locator":    {"x-queue-master-locator", false},
 	AlternateExchange:         {},
+	FederationUpstream:        {},
+	FederationUpstreamSet:     {},
 
 	// RabbitMQ's choice of replicas. Every member has a replica of every queue, so they are only stored.
 	"ha-mode": {}, "ha-params": {}, "ha-sync-mode": {}, "ha-sync-batch-size": {}, "ha-promote-on-shutdown": {}, "ha-promote-on-failure": {},

@@ -42,6 +42,7 @@ func (s *Server) managementRoutes() []route {
 		listRoute("consumers", m.Consumers, "queue", "connection", "sessions"),
 		listRoute("sessions", m.Sessions, "user"),
 		listRoute("retained", m.Retained, "filter", "truncate"),
+		listRoute("links", m.Links),
 		listRoute("objects", h.listObjects, "kind"),
 
 		{get, "/v1/queue", anyTag, named, call(withName("name", m.Queue))},

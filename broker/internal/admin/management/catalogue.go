@@ -37,24 +37,24 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 			return c.sees(k.VirtualHost)
 		case object.KindGlobalParameter:
 			return policymaker
-		case object.KindPolicy, object.KindOperatorPolicy:
+		case object.KindPolicy, object.KindOperatorPolicy, object.KindLink:
 			return policymaker && c.sees(k.VirtualHost)
 		}
 		return false
 	}
 }
 
-// shown returns an object as the caller may have it: only administrators get the hashes and keys of passwords.
+// shown returns an object as the caller may have it: only administrators get the hashes and keys of passwords, and the secrets of links.
 func (c *Caller) shown(o object.Object) object.Object {
-	if o.Kind != object.KindUser || c.Has(Administrator) {
+	if c.Has(Administrator) {
 		return o
 	}
 	return WithoutPasswords(o)
 }
 
-// WithoutPasswords returns an object without the fields from which a password could be guessed.
+// WithoutPasswords returns an object without the fields from which a password could be guessed, and with the secrets of a link hidden.
 func WithoutPasswords(o object.Object) object.Object {
-	if o.Kind != object.KindUser {
+	if o.Kind != object.KindUser && o.Kind != object.KindLink {
 		return o
 	}
 	spec, err := o.Canonical()
@@ -65,7 +65,7 @@ func WithoutPasswords(o object.Object) object.Object {
 }
 
 // Objects lists the objects of the catalogue, or those of Query.Kind. A caller without the tag Monitoring sees its own
-// user and permissions, the topology of its virtual hosts, and as a policymaker their policies and the global parameters.
+// user and permissions, the topology of its virtual hosts, and as a policymaker their policies, their links and the global parameters.
 func (s *Service) Objects(c *Caller, q Query) (List[object.Object], error) {
 	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
 		return List[object.Object]{}, err
@@ -116,8 +116,8 @@ func (s *Service) Object(c *Caller, k object.Key) (object.Object, error) {
 	return c.shown(o), nil
 }
 
-// Apply is hub.Hub.Apply for a caller. An administrator may make every change. A policymaker may change the policies of
-// its virtual hosts, with no owner or with AnyOwner. If one change is not permitted, none is made.
+// Apply is hub.Hub.Apply for a caller. An administrator may make every change. A policymaker may change the policies and links of
+// its virtual hosts, with no owner or with AnyOwner; its links act as itself. If one change is not permitted, none is made.
 func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []object.Change, o hub.ApplyOptions) ([]object.Result, error) {
 	if err := s.mayApply(c, owner, changes); err != nil { // without enter: the operator applies all the time, and reads no rates
 		return nil, err
@@ -161,11 +161,15 @@ func (s *Service) mayApply(c *Caller, owner string, changes []object.Change) err
 		return err
 	}
 	for _, change := range changes {
-		if change.Kind != object.KindPolicy || change.Adopt != "" || change.Ref != "" || owner != "" && owner != AnyOwner {
+		if change.Kind != object.KindPolicy && change.Kind != object.KindLink || change.Adopt != "" || change.Ref != "" || owner != "" && owner != AnyOwner {
 			return c.Require(Administrator)
 		}
 		v, access, err := s.connect(c, change.VirtualHost)
-		if err == nil && change.Delete == "" {
+		switch {
+		case err != nil || change.Delete != "":
+		case change.Kind == object.KindLink:
+			err = c.mayApplyLink(change.Object)
+		default:
 			err = v.MayApplyPolicy(access, change.Object)
 		}
 		if err != nil {

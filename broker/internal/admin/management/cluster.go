@@ -117,19 +117,19 @@ func (cl *Cluster) peerReports(ctx context.Context) ([]report, []client.Counters
 	defer r.mu.Unlock()
 	if time.Since(r.at) >= maxReportAge {
 		members, _ := cl.hub.Node().MemberNodes()
-		r.takeLocked(cl.askForReports(ctx), members)
+		r.takeLocked(cl.askPeers(ctx, peerRequest{Report: true}), members)
 	}
 	return r.latest, slices.Collect(maps.Values(r.counted))
 }
 
-// askForReports returns the responses of the peers. A node that cannot serve does not wait for them: its own state is urgent then.
-func (cl *Cluster) askForReports(ctx context.Context) [][]byte {
+// askPeers returns the responses of the peers. A node that cannot serve does not wait for them: its own state is urgent then.
+func (cl *Cluster) askPeers(ctx context.Context, r peerRequest) [][]byte {
 	if _, err := cl.hub.Node().Outage(); err != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout) // other requests use the result
 	defer cancel()
-	request, _ := json.Marshal(peerRequest{Report: true})
+	request, _ := json.Marshal(r)
 	responses, _ := cl.hub.Node().AskPeers(ctx, request) // a silent member is only missing
 	return responses
 }
@@ -159,10 +159,11 @@ func (s *Service) report() report {
 	return r
 }
 
-// A peerRequest is a request to the other nodes, as JSON: for their reports, or else to close connections.
+// A peerRequest is a request to the other nodes, as JSON: for their reports, for their links, or else to close connections.
 type peerRequest struct {
 	closeRequest
 	Report bool `json:"report,omitempty"`
+	Links  bool `json:"links,omitempty"`
 }
 
 // ServePeers responds to the management services of the other nodes, until ctx ends. A single node returns at once.
@@ -173,6 +174,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 		case json.Unmarshal(request, &r) != nil:
 		case r.Report:
 			response, _ = json.Marshal(s.report())
+		case r.Links:
+			response, _ = json.Marshal(s.options.Links())
 		default:
 			response, _ = json.Marshal(s.Cluster.closeHere(r.closeRequest))
 		}

@@ -24,6 +24,8 @@ type Options struct {
 	Name string
 	// Connections returns the authenticated connections of all protocols, in any order.
 	Connections func() []endpoint.Inspectable
+	// Links returns the status of the links that this node runs, without their specs.
+	Links func() []client.Link
 	// Node returns the resources that the hub does not know: listeners, files, disk, and the limit of the process's memory.
 	Node func() client.Node
 	// Memory returns the resident bytes of the process.
@@ -55,6 +57,9 @@ type Service struct {
 func New(o Options) *Service {
 	if o.Connections == nil {
 		o.Connections = func() []endpoint.Inspectable { return nil }
+	}
+	if o.Links == nil {
+		o.Links = func() []client.Link { return nil }
 	}
 	if o.Node == nil {
 		o.Node = func() client.Node { return client.Node{} }

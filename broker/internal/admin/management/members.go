@@ -20,6 +20,7 @@ type Cluster struct {
 	options *Options
 	hub     *hub.Hub
 	reports reports
+	links   peerLinks
 }
 
 var errSingleNode = errcode.Errorf(errcode.Precondition, "this node is not a member of a cluster: start it with a peer listener (--listen peer://HOST:PORT)")

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -19,6 +20,9 @@ func differences(before *object.Object, wanted object.Object) []object.Differenc
 	}
 	if wanted.Kind == object.KindUser && before != nil && Stored[object.UserSpec](before).PasswordHash != Stored[object.UserSpec](&wanted).PasswordHash {
 		out = append(out, object.Difference{Field: "password", Old: `"(one)"`, New: `"(another)"`})
+	}
+	if wanted.Kind == object.KindLink && before != nil && len(out) == 0 && !bytes.Equal(before.Spec, wanted.Spec) {
+		out = append(out, object.Difference{Field: "secrets", Old: `"(one)"`, New: `"(another)"`})
 	}
 	return out
 }

@@ -109,6 +109,8 @@ func check(o object.Object, strict Strictness) (object.Object, error) {
 		err = checked(&o, func(s *object.QueueSpec) error { return CheckQueue(*s, strict) })
 	case object.KindBinding:
 		err = checked(&o, checkBinding)
+	case object.KindLink:
+		err = checked(&o, checkLink)
 	case object.KindBan:
 		err = checked(&o, checkBan)
 	case object.KindGlobalParameter:

@@ -105,6 +105,8 @@ func (d *Draft) cascade(k object.Key) {
 		d.globals--
 	case object.KindBan:
 		d.bans--
+	case object.KindLink:
+		d.links--
 	}
 }
 

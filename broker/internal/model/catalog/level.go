@@ -18,6 +18,8 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		return feature.Parameters, "a global parameter"
 	case object.KindBan:
 		return feature.Parameters, "a ban"
+	case object.KindLink:
+		return feature.Parameters, "a link"
 	case object.KindVirtualHost:
 		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"

@@ -34,6 +34,9 @@ func checkPolicy(s *object.PolicySpec, operator bool) error {
 	if len(s.Definition) == 0 {
 		return errors.New("definition is empty: the policy would have no effect")
 	}
+	if s.Definition[object.FederationUpstream] != nil && s.Definition[object.FederationUpstreamSet] != nil {
+		return fmt.Errorf("definition: %s and %s are mutually exclusive", object.FederationUpstream, object.FederationUpstreamSet)
+	}
 	keys := object.PolicyKeys(operator)
 	for _, key := range slices.Sorted(maps.Keys(s.Definition)) {
 		if !slices.Contains(keys, key) {

@@ -19,7 +19,7 @@ const (
 	Forwarding Level = 2
 	// Claims adds the claims by which any node serves MQTT sessions and producers.
 	Claims Level = 3
-	// Parameters adds global parameters, bans, and the fields of other objects that catalog.LevelOf lists. From this level on, a
+	// Parameters adds global parameters, bans, links, and the fields of other objects that catalog.LevelOf lists. From this level on, a
 	// cluster counts only the bodies of messages in a queue's size, and extends leases while it is slowed down.
 	Parameters Level = 4
 

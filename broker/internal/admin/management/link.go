@@ -1,0 +1,109 @@
+package management
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+	"unsafe"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+type linkRow = *client.Link
+
+var linkTable = table[linkRow, client.Link]{
+	key: func(l linkRow) (string, string) { return l.VirtualHost, l.Name },
+	texts: map[string]func(linkRow) string{
+		"vhost": func(l linkRow) string { return l.VirtualHost },
+		"name":  func(l linkRow) string { return l.Name },
+		"node":  func(l linkRow) string { return l.Node },
+		"state": func(l linkRow) string { return string(l.State) },
+	},
+	numbers: map[string]func(linkRow) float64{
+		"moved": func(l linkRow) float64 { return float64(l.Moved) },
+		"rate":  func(l linkRow) float64 { return l.Rate },
+		"lag":   func(l linkRow) float64 { return float64(l.Lag) },
+	},
+	item:     func(l linkRow) client.Link { return *l },
+	rowBytes: unsafe.Sizeof(client.Link{}),
+}
+
+// Links lists the links with their status, whichever node runs them. It needs the tag Monitoring, or Policymaker in their virtual host.
+func (s *Service) Links(c *Caller, q Query) (List[client.Link], error) {
+	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
+		return List[client.Link]{}, err
+	}
+	all, _ := s.hub.Catalog().List("", object.KindLink)
+	var rows []linkRow
+	var running map[object.Key]client.Link
+	sees := c.seesObjects()
+	for _, o := range all {
+		if !selects(q.VirtualHost, o.VirtualHost) || !sees(o.Key) {
+			continue
+		}
+		if running == nil {
+			running = s.Cluster.runningLinks()
+		}
+		rows = append(rows, new(describeLink(o, running[o.Key])))
+	}
+	return linkTable.list(c, rows, q)
+}
+
+// describeLink joins a link with the status that a node has reported, unless that belongs to an earlier revision.
+func describeLink(o object.Object, l client.Link) client.Link {
+	spec := catalog.Stored[object.LinkSpec](&o)
+	spec.HideSecrets()
+	if l.Revision != o.Revision {
+		l = client.Link{LinkProgress: client.LinkProgress{State: client.LinkStarting}, Flows: []client.LinkFlow{}}
+	}
+	if spec.Paused {
+		l.State = client.LinkPaused
+	}
+	l.VirtualHost, l.Name, l.Owner, l.Revision, l.Spec = o.VirtualHost, o.Name, o.Owner, o.Revision, spec
+	return l
+}
+
+// peerLinks has the links that the other nodes run. Requests share them for maxReportAge.
+type peerLinks struct {
+	mu     sync.Mutex // held while the nodes are asked; guards all fields
+	at     time.Time
+	latest []client.Link
+}
+
+// runningLinks returns the status of the links on all nodes that respond.
+func (cl *Cluster) runningLinks() map[object.Key]client.Link {
+	p := &cl.links
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.at) >= maxReportAge {
+		p.latest = nil
+		for _, response := range cl.askPeers(context.Background(), peerRequest{Links: true}) {
+			var links []client.Link
+			if json.Unmarshal(response, &links) == nil { // an older version responds with something else
+				p.latest = append(p.latest, links...)
+			}
+		}
+		p.at = time.Now()
+	}
+	running := make(map[object.Key]client.Link)
+	for _, links := range [][]client.Link{p.latest, cl.options.Links()} {
+		for _, l := range links {
+			running[object.Key{Kind: object.KindLink, VirtualHost: l.VirtualHost, Name: l.Name}] = l
+		}
+	}
+	return running
+}
+
+// mayApplyLink returns an error unless a link acts as the caller, who is no administrator. The name of a user from a login source
+// proves nothing about the internal user of that name.
+func (c *Caller) mayApplyLink(o object.Object) error {
+	spec, err := object.Decode[object.LinkSpec](o)
+	if err != nil || spec.User == c.User() && c.access.ExternalSource() == nil {
+		return nil // the catalogue refuses an invalid spec
+	}
+	return errcode.Errorf(errcode.Refused, "user %q cannot make a link that acts as %q: only an administrator can, or that internal user", c.User(), spec.User)
+}

@@ -1,0 +1,77 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// maxLinks is how many links a broker may have.
+const maxLinks = 2000
+
+func checkLink(s *object.LinkSpec) error {
+	if err := cmp.Or(s.Check(), checkLinkEnd("source", &s.Source), checkLinkEnd("target", &s.Target)); err != nil {
+		return err
+	}
+	if err := CheckName(s.User); err != nil {
+		return fmt.Errorf("user %w", err)
+	}
+	for i, t := range s.Topics {
+		for _, filter := range []string{t.SourcePrefix + t.Filter, t.TargetPrefix + t.Filter} {
+			if err := topic.CheckFilter(filter, 0); err != nil {
+				return fmt.Errorf("topics[%d]: filter %.200q: %w", i, filter, err)
+			}
+		}
+	}
+	for _, set := range s.Federation.Sets {
+		if err := CheckName(set); err != nil {
+			return fmt.Errorf("federation.sets: a name %w", err)
+		}
+	}
+	slices.Sort(s.Federation.Sets)
+	s.Federation.Sets = slices.Compact(s.Federation.Sets)
+	if s.Selector != "" {
+		if _, err := selector.Compile(s.Selector, selector.DefaultLimits); err != nil {
+			return fmt.Errorf("selector: %w", err)
+		}
+	}
+	return nil
+}
+
+func checkLinkEnd(side string, e *object.LinkEnd) error {
+	for field, name := range map[string]string{"topic": e.Topic, "mqtt.stateTopic": e.MQTT.StateTopic} {
+		if err := topic.CheckName(name, 0); err != nil && name != "" {
+			return fmt.Errorf("%s.%s: %w", side, field, err)
+		}
+	}
+	if e.Speaks() != object.LinkLocal {
+		return nil // another broker has arguments of its own
+	}
+	if err := checkQueueArguments(e.QueueArguments, KeepUnknown); err != nil {
+		return fmt.Errorf("%s.queueArguments: %w", side, err)
+	}
+	return nil
+}
+
+// admitLink gives a valid link the stored secrets that it asks for, or returns why it cannot be stored now; nil for other kinds.
+func (d *Draft) admitLink(o *object.Object) error {
+	if o.Kind != object.KindLink {
+		return nil
+	}
+	var stored object.LinkSpec
+	if before := d.get(o.Key); before != nil {
+		stored = Stored[object.LinkSpec](before)
+	} else if d.links >= maxLinks {
+		return fmt.Errorf("the broker has %d links, which is the maximum: delete one", maxLinks)
+	}
+	s := Stored[object.LinkSpec](o)
+	if err := s.RestoreSecrets(stored); err != nil {
+		return err
+	}
+	o.Spec = encode(s)
+	return s.Check() // a new certificate may not fit the stored key
+}
