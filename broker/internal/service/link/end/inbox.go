@@ -1,0 +1,131 @@
+package end
+
+import (
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+)
+
+// maxInboxBytes is how many bytes of unsettled messages make an inbox full.
+const maxInboxBytes = 8 << 20
+
+// A Delivery is a message from a source. The message is Owned, and its properties are valid in its encoding.
+type Delivery struct {
+	Message *message.Message
+	Tag     uint64 // the source's own name for it
+	// Redelivered means that the source has delivered the message before.
+	Redelivered bool
+}
+
+// Size returns the memory for which the delivery counts.
+func (d Delivery) Size() int64 { return int64(d.Message.Size() + message.Overhead) }
+
+// An Inbox carries the deliveries of one Source to the engine, and counts them until they are settled. Its methods are safe for
+// concurrent use, and only AwaitRoom blocks.
+type Inbox struct {
+	limit   int
+	account *budget.Account
+	wake    Signal
+	room    Signal
+
+	mu        sync.Mutex // guards the rest
+	waiting   []Delivery
+	unsettled int
+	bytes     int64
+	full      bool
+	err       error
+}
+
+// NewInbox returns an inbox for a number of unsettled deliveries, whose memory counts in an account. It raises a signal when Take has news.
+func NewInbox(limit int, account *budget.Account, wake Signal) *Inbox {
+	return &Inbox{limit: limit, account: account, wake: wake, room: NewSignal()}
+}
+
+// Limit returns how many unsettled deliveries the source asks its peer for.
+func (in *Inbox) Limit() int { return in.limit }
+
+// Put adds deliveries. If it returns false, it has taken them all the same, and the source puts no more until there is room. A peer that
+// keeps to Limit fills an inbox only with large messages, or while the broker's memory is short.
+func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
+	var bytes int64
+	for _, d := range deliveries {
+		bytes += d.Size()
+	}
+	fits := in.account.Fits(bytes)
+	in.account.Add(bytes)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.waiting = append(in.waiting, deliveries...)
+	in.unsettled, in.bytes = in.unsettled+len(deliveries), in.bytes+bytes
+	in.full = in.full || !fits && in.unsettled > 0 || in.overLimitLocked()
+	in.wake.Raise()
+	return !in.full
+}
+
+func (in *Inbox) overLimitLocked() bool { return in.unsettled > in.limit || in.bytes >= maxInboxBytes }
+
+// HasRoom reports whether the source may call Put.
+func (in *Inbox) HasRoom() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return !in.full
+}
+
+// AwaitRoom waits until the source may call Put. It returns false if done is closed first. One goroutine at a time calls it.
+func (in *Inbox) AwaitRoom(done <-chan struct{}) bool {
+	for !in.HasRoom() {
+		select {
+		case <-in.room:
+		case <-done:
+			return false
+		}
+	}
+	return true
+}
+
+// Fail reports that the source has ended. The first error counts.
+func (in *Inbox) Fail(err error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.err == nil {
+		in.err = err
+	}
+	in.wake.Raise()
+}
+
+// Take returns the deliveries since its last call, and the error of Fail. The inbox continues with the memory of spare.
+func (in *Inbox) Take(spare []Delivery) ([]Delivery, error) {
+	clear(spare)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	taken := in.waiting
+	in.waiting = spare[:0]
+	return taken, in.err
+}
+
+// Release ends the count of deliveries that are settled, with the sum of their sizes.
+func (in *Inbox) Release(deliveries int, bytes int64) {
+	in.account.Add(-bytes)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.unsettled, in.bytes = in.unsettled-deliveries, in.bytes-bytes
+	if in.full && !in.overLimitLocked() && (in.unsettled == 0 || in.account.Fits(in.bytes)) {
+		in.full = false
+		in.room.Raise()
+	}
+}
+
+// A Signal wakes one goroutine, which receives from it. Signals that are raised meanwhile count as one.
+type Signal chan struct{}
+
+// NewSignal returns a signal that is not raised.
+func NewSignal() Signal { return make(Signal, 1) }
+
+// Raise raises the signal without blocking.
+func (s Signal) Raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
