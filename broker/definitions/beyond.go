@@ -16,6 +16,7 @@ var plugins = map[string]string{
 	object.ExchangeConsistentHash: "the plug-in rabbitmq_consistent_hash_exchange",
 	object.ExchangeRandom:         "the plug-in rabbitmq_random_exchange",
 	object.ExchangeDelayed:        "the plug-in rabbitmq_delayed_message_exchange",
+	object.ExchangeFederation:     "the plug-in rabbitmq_federation",
 	object.ExchangeLocalRandom:    "version 4",
 }
 

@@ -2,6 +2,7 @@ package object
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -17,7 +18,27 @@ const (
 	// ExchangeDelayed routes as an exchange of the type that its argument DelayedType names, but messages with a header
 	// DelayHeader only after so many milliseconds.
 	ExchangeDelayed = "x-delayed-message"
+	// ExchangeFederation gathers the messages for a downstream broker. It routes as a fanout exchange, except for the messages whose
+	// header ReceivedFrom lists FederationMaxHops brokers, or that downstream broker.
+	ExchangeFederation = "x-federation-upstream"
 )
+
+// The settings of an exchange of type ExchangeFederation.
+const (
+	FederationMaxHops         = "x-max-hops"         // argument
+	FederationDownstream      = "x-downstream-name"  // argument
+	FederationDownstreamVHost = "x-downstream-vhost" // argument
+	// ReceivedFrom is the header that lists the brokers which a federated message has left, the last one first.
+	ReceivedFrom = "x-received-from"
+)
+
+// HasVisited reports whether a list in the form of the header ReceivedFrom has a virtual host of a cluster.
+func HasVisited(list []any, cluster, vhost string) bool {
+	return slices.ContainsFunc(list, func(entry any) bool {
+		fields, _ := entry.(map[string]any)
+		return fields["cluster-name"] == cluster && fields["vhost"] == vhost
+	})
+}
 
 // The settings of an exchange of type ExchangeDelayed.
 const (
@@ -26,7 +47,7 @@ const (
 )
 
 // ExchangeTypes lists the types of exchanges, sorted.
-var ExchangeTypes = []string{ExchangeDirect, ExchangeFanout, ExchangeHeaders, ExchangeTopic, ExchangeConsistentHash, ExchangeDelayed, ExchangeLocalRandom, ExchangeRandom}
+var ExchangeTypes = []string{ExchangeDirect, ExchangeFanout, ExchangeHeaders, ExchangeTopic, ExchangeConsistentHash, ExchangeDelayed, ExchangeFederation, ExchangeLocalRandom, ExchangeRandom}
 
 // ExchangeArguments are the arguments with an effect on exchanges, each on those of a type that it is for.
 var ExchangeArguments = []string{AlternateExchange, DelayedType, HashHeader, HashProperty}

@@ -74,6 +74,7 @@ func (m *monitor) expose() {
 	m.Group(m.byProtocol())
 	m.Group(m.byLoginSource())
 	m.Group(m.byAuditCategory())
+	m.Group(m.byLink())
 	for _, r := range m.server.frontEnds {
 		for _, c := range r.Counters() {
 			m.Counter(c.Name, c.Help, c.Value.Load)

@@ -29,6 +29,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/ban"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -85,6 +86,7 @@ type Server struct {
 	directoryID string // also that of the cluster which the directory has founded
 	management  *management.Service
 	bans        *ban.Keeper
+	links       *link.Service
 	security    *dynsec.Service
 	admin       *httpapi.Server
 	api         switchHandler
@@ -247,6 +249,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.watchFiles,
 		s.startSys,
 		s.startBans,
+		s.startLinks,
 		s.startWatchdog,
 	} {
 		if err := step(ctx); err != nil {

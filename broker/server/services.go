@@ -3,7 +3,10 @@ package server
 import (
 	"context"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/sys"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // startSys starts the topics below $SYS.
@@ -17,6 +20,42 @@ func (s *Server) startSys(ctx context.Context) error {
 func (s *Server) startBans(ctx context.Context) error {
 	s.runServices(ctx, s.bans.Run)
 	return nil
+}
+
+// startLinks starts the links. They stop before the hub does, so that they settle what their targets have confirmed.
+func (s *Server) startLinks(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var running crash.Group
+	running.Go(func() { s.links.Run(ctx) }) // ends when ctx does
+	s.onStop(func() error {
+		cancel()
+		running.Wait()
+		return nil
+	})
+	return nil
+}
+
+// byLink returns the metrics of the links that this node runs.
+func (m *monitor) byLink() metrics.Group {
+	return metrics.Group{
+		Labels: []string{"vhost", "link"},
+		Metrics: []metrics.Metric{
+			{Name: "turnstone_link_retrying", Help: "1 while a link cannot reach an end, or its target refuses messages."},
+			{Name: "turnstone_link_paused", Help: "1 while a link is paused."},
+			{Name: "turnstone_link_lag_messages", Help: "Messages that a link has yet to move, as far as its source tells."},
+			{Name: "turnstone_link_last_error_seconds", Help: "When a link had its last error, in seconds since 1970; 0 without one."},
+			{Name: "turnstone_link_moved_total", Help: "Messages that the target of a link has confirmed.", Counts: true},
+			{Name: "turnstone_link_refused_total", Help: "Messages that a link has dead-lettered or dropped because its target refused them.", Counts: true},
+			{Name: "turnstone_link_looped_total", Help: "Messages that a link has not moved because they had passed maxHops links.", Counts: true},
+			{Name: "turnstone_link_errors_total", Help: "Failed attempts of a link.", Counts: true},
+		},
+		Read: func(emit metrics.Emit) {
+			for _, l := range m.server.links.Status() {
+				emit([]string{l.VirtualHost, l.Name}, metrics.OneIf(l.State == client.LinkRetrying), metrics.OneIf(l.State == client.LinkPaused),
+					float64(l.Lag), float64(max(l.ErrorAt.Unix(), 0)), float64(l.Moved), float64(l.Refused), float64(l.Looped), float64(l.Errors))
+			}
+		},
+	}
 }
 
 // runServices runs each service on a goroutine of its own, with a context that ends when the server stops.

@@ -33,5 +33,10 @@ func (v *VirtualHost) Claim(ctx context.Context, name string, o ClaimOptions) (*
 	return v.state.Claim(ctx, name, o)
 }
 
+// IsClaimed reports whether a node holds a claim, or this node contends for it. It is false on a standalone node.
+func (v *VirtualHost) IsClaimed(name string) bool {
+	return v.HasClaims() && v.state.IsClaimLogged(name)
+}
+
 // Holder is client.Host.Holder.
 func (v *VirtualHost) Holder(name string) uint64 { return v.state.Holder(name) }

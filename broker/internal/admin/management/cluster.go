@@ -54,11 +54,8 @@ type reports struct {
 
 // Name returns the global parameter with the name of the cluster. Without it, the cluster is named after its first node.
 func (cl *Cluster) Name() string {
-	if o, ok := cl.hub.Catalog().Get(object.Key{Kind: object.KindGlobalParameter, Name: object.ClusterName}); ok {
-		var name string
-		if spec, err := object.Decode[object.GlobalParameterSpec](o); err == nil && json.Unmarshal(spec.Value, &name) == nil {
-			return name
-		}
+	if name, ok := cl.hub.ClusterName(); ok {
+		return name
 	}
 	if all, _ := cl.hub.Node().MemberNodes(); len(all) > 0 {
 		return slices.Min(all)
@@ -164,6 +161,8 @@ type peerRequest struct {
 	closeRequest
 	Report bool `json:"report,omitempty"`
 	Links  bool `json:"links,omitempty"`
+	// Consumed asks whether a queue has consumers that want messages from its upstreams.
+	Consumed object.Key `json:"consumed,omitzero"`
 }
 
 // ServePeers responds to the management services of the other nodes, until ctx ends. A single node returns at once.
@@ -176,6 +175,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 			response, _ = json.Marshal(s.report())
 		case r.Links:
 			response, _ = json.Marshal(s.options.Links())
+		case r.Consumed.Name != "":
+			response, _ = json.Marshal(s.Cluster.isConsumedHere(r.Consumed))
 		default:
 			response, _ = json.Marshal(s.Cluster.closeHere(r.closeRequest))
 		}

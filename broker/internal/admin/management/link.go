@@ -3,11 +3,13 @@ package management
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -96,6 +98,22 @@ func (cl *Cluster) runningLinks() map[object.Key]client.Link {
 		}
 	}
 	return running
+}
+
+// IsConsumed reports whether a queue has a consumer on any node whose priority is not negative. The links of queue federation consume
+// with a negative priority, so two brokers that federate each other do not pass messages back and forth.
+func (cl *Cluster) IsConsumed(ctx context.Context, queue object.Key) bool {
+	return cl.isConsumedHere(queue) ||
+		slices.ContainsFunc(cl.askPeers(ctx, peerRequest{Consumed: queue}), func(response []byte) bool { return string(response) == "true" })
+}
+
+func (cl *Cluster) isConsumedHere(queue object.Key) bool {
+	v, err := cl.hub.VirtualHost(queue.VirtualHost)
+	if err != nil {
+		return false
+	}
+	q := v.Queues.Lookup(queue.Name)
+	return q != nil && slices.ContainsFunc(q.Consumers(), func(c hub.ConsumerInfo) bool { return c.Priority >= 0 })
 }
 
 // mayApplyLink returns an error unless a link acts as the caller, who is no administrator. The name of a user from a login source

@@ -350,8 +350,11 @@ func CheckExchange(s object.ExchangeSpec, strict Strictness) error {
 	if err := cmp.Or(checkHashing(s, strict), checkDelaying(s, strict)); err != nil {
 		return err
 	}
+	if hops, _, _ := s.Arguments.Int(object.FederationMaxHops); s.Type == object.ExchangeFederation && hops < 1 {
+		return fmt.Errorf("an exchange of type %s needs the argument %q, a number from 1", s.Type, object.FederationMaxHops)
+	}
 	for name := range s.Arguments {
-		if strict == RefuseUnknown && strings.HasPrefix(name, "x-") && name != object.DelayedType {
+		if strict == RefuseUnknown && strings.HasPrefix(name, "x-") && name != object.DelayedType && s.Type != object.ExchangeFederation {
 			return fmt.Errorf("argument %q of exchanges is not supported: leave it out", name)
 		}
 	}

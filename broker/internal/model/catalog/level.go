@@ -20,6 +20,10 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		return feature.Parameters, "a ban"
 	case object.KindLink:
 		return feature.Parameters, "a link"
+	case object.KindExchange:
+		if bytes.Contains(o.Spec, []byte(`"`+object.ExchangeFederation+`"`)) {
+			return feature.Parameters, "an exchange of type " + object.ExchangeFederation
+		}
 	case object.KindVirtualHost:
 		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"

@@ -31,6 +31,8 @@ func newIndex[T comparable](spec object.ExchangeSpec) index[T] {
 		return make(direct[T])
 	case object.ExchangeFanout:
 		return new(fanout[T])
+	case object.ExchangeFederation:
+		return newFederation[T](spec.Arguments)
 	case object.ExchangeTopic:
 		return new(topics[T])
 	case object.ExchangeHeaders:
@@ -53,7 +55,7 @@ func (x *exchange[T]) bindings() []*binding[T] {
 // byKey reports whether the key alone decides which bindings match.
 func (x *exchange[T]) byKey() bool {
 	switch x.spec.RoutesAs() {
-	case object.ExchangeHeaders, object.ExchangeRandom, object.ExchangeLocalRandom:
+	case object.ExchangeHeaders, object.ExchangeFederation, object.ExchangeRandom, object.ExchangeLocalRandom:
 		return false
 	case object.ExchangeConsistentHash:
 		h := x.index.(*hashed[T])

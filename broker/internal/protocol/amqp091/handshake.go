@@ -64,6 +64,7 @@ func (c *connection) serverProperties() frame.Table {
 		"product":           product,
 		"version":           version,
 		"turnstone_version": c.endpoint.Version,
+		"cluster_name":      c.endpoint.Hub.FederationName(),
 		"platform":          "Go",
 		"information":       "Licensed under the Apache License 2.0",
 		"capabilities": map[string]any{

@@ -1,8 +1,8 @@
 // Package inproc is the client for code inside the broker's process that publishes and receives messages on behalf of a user.
-// Package management uses it.
+// Management and links use it.
 //
 // The hub calls its clients back on the goroutines of queues, where nothing may block or call the hub. This package has those
-// callbacks, and offers blocking calls instead. Permissions, topic policies, rates and backpressure apply as for a connection.
+// callbacks, and offers blocking calls instead; a Stream and a Pipeline pass them on, for speed. Permissions, topic policies, rates and backpressure apply as for a connection.
 package inproc
 
 import (

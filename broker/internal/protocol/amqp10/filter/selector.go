@@ -15,6 +15,15 @@ const (
 	selectorSymbol = "apache.org:selector-filter:string"
 )
 
+// OfSelector returns the set that has only a message selector.
+func OfSelector(text string) (*Set, error) {
+	s, err := selector.Compile(text, selector.DefaultLimits)
+	if err != nil {
+		return nil, err
+	}
+	return &Set{selector: s}, nil
+}
+
 // addSelector adds a message selector. 3 §3.5.8/selector
 func (fs *Set) addSelector(v frame.Value) error {
 	text, isText := v.Bytes()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/roots"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 const (
@@ -88,8 +89,18 @@ func (d *Dialer) attempt(ctx context.Context, u *url.URL, subprotocol string, ha
 	if err != nil {
 		return err
 	}
-	keep := context.AfterFunc(ctx, func() { Abort(conn) })
-	if err = handshake(ctx, conn, u); !keep() {
+	finished, aborted := make(chan struct{}), make(chan bool, 1)
+	crash.Go(func() { // ends with the handshake or its context
+		select {
+		case <-finished:
+			aborted <- false
+		case <-ctx.Done():
+			Abort(conn)
+			aborted <- true
+		}
+	})
+	err = handshake(ctx, conn, u)
+	if close(finished); <-aborted {
 		return fmt.Errorf("the peer has not completed the handshake: %w", context.Cause(ctx))
 	}
 	if err != nil {

@@ -50,7 +50,8 @@ const (
 // A Target takes messages in their order. Its methods belong to one goroutine.
 type Target interface {
 	// Send sends messages of any encoding. The first message of a Target has the number 1 in its Outcomes, and each further one the
-	// next number, also if it is refused without being sent. Send may wait for the peer until ctx ends. It neither changes nor retains
+	// next number, also if it is refused without being sent. Send may wait for the peer until ctx, the same in each call, ends.
+	// It neither changes nor retains
 	// the messages, except for their Properties and Payload, which never change. After an error only Close follows.
 	Send(ctx context.Context, messages []*message.Message) error
 	// Close waits for no peer longer than CloseTimeout, and returns when the target's goroutines have ended.

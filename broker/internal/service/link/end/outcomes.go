@@ -58,6 +58,9 @@ func (o *Outcomes) Answer(number uint64, refusal error) { o.AnswerRange(number, 
 func (o *Outcomes) AnswerRange(from, to uint64, refusal error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.err != nil {
+		return
+	}
 	for n := max(from, o.taken+uint64(o.head)+1); n <= min(to, o.taken+uint64(len(o.pending))); n++ {
 		if a := &o.pending[n-o.taken-1]; !a.known {
 			*a = answer{refusal, true}
@@ -71,7 +74,7 @@ func (o *Outcomes) AnswerRange(from, to uint64, refusal error) {
 	}
 }
 
-// Fail reports that the target has ended. The first error counts.
+// Fail reports that the target has ended. The first error counts, and later answers do not.
 func (o *Outcomes) Fail(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

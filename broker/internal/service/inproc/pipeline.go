@@ -1,0 +1,62 @@
+package inproc
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+)
+
+// A Pipeline publishes batches without waiting for their confirmations, for a service that keeps many messages in flight. Its
+// messages have the numbers from 1 on.
+type Pipeline struct {
+	publisher *hub.Publisher
+	route     *hub.Route // of the last message, unless that had extra keys
+	exchange  string
+	key       string
+	added     uint64
+}
+
+// NewPipeline returns a pipeline for keys in the form of an encoding. Alarms and the user's rates slow it down until ctx ends.
+// OnConfirm gets the outcomes of all messages in their order. It must not block or call the hub.
+func (c *Client) NewPipeline(ctx context.Context, keys message.Encoding, onConfirm func(hub.Confirmation)) *Pipeline {
+	limiter := c.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: func(*message.Message) bool { return false }})
+	return &Pipeline{publisher: c.host.NewPublisher(hub.PublisherOptions{
+		Access: c.access, Encoding: keys, Ended: ctx.Done(), ReportsUnretained: true, RateLimiter: limiter, Confirmed: onConfirm,
+	})}
+}
+
+// Route returns the route of messages to an exchange, which is valid until the next call. An error refuses the next message.
+func (p *Pipeline) Route(exchange, key string, extraKeys []string) (r *hub.Route, err error) {
+	if p.publisher.MustWait() {
+		p.Flush()
+	}
+	if p.route != nil && exchange == p.exchange && key == p.key && len(extraKeys) == 0 {
+		r, err = p.publisher.RouteAgain(p.route)
+	} else {
+		r, err = p.publisher.RouteKeys([]byte(exchange), []byte(key), extraKeys)
+	}
+	if p.route, p.exchange, p.key = r, exchange, key; len(extraKeys) > 0 {
+		p.route = nil
+	}
+	return r, err
+}
+
+// Add adds the next message to the batch, and returns to how many queues it goes. The message's bytes must not change until Flush
+// has returned. After an error the caller calls Refuse.
+func (p *Pipeline) Add(r *hub.Route, m *message.Message, a router.Attributes) (queues int, err error) {
+	if queues, err = p.publisher.Publish(r, m, a, p.added+1); err == nil {
+		p.added++
+	}
+	return queues, err
+}
+
+// Refuse makes an error the outcome of the next message.
+func (p *Pipeline) Refuse(err error) {
+	p.added++
+	p.publisher.Refuse(p.added, err)
+}
+
+// Flush hands the batch to its queues, and waits while an alarm or a rate blocks the user's publishers.
+func (p *Pipeline) Flush() { p.publisher.Flush() }

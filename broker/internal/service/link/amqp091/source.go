@@ -1,0 +1,177 @@
+package amqp091
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A source consumes the end's queue.
+type source struct {
+	conn     *conn
+	inbox    *end.Inbox
+	tag      string
+	maxBytes int64
+
+	// These belong to the goroutine that reads.
+	awaited   frame.Type // of the next frame of a message; zero between messages
+	deliver   frame.BasicDeliver
+	encoded   []byte // the arguments of deliver
+	message   message.Message
+	size      int
+	keeper    message.Keeper
+	delivered []end.Delivery
+}
+
+// OpenSource implements end.End.
+func (e *End) OpenSource(ctx context.Context, inbox *end.Inbox) (_ end.Source, err error) {
+	s := &source{inbox: inbox, tag: frame.Shorten(e.Name()), maxBytes: e.MaxMessageBytes}
+	if s.conn, err = e.dial(ctx, s); err != nil {
+		return nil, err
+	}
+	if _, err = call[*frame.BasicQosOk](ctx, s.conn, &frame.BasicQos{PrefetchCount: uint16(inbox.Limit())}); err == nil {
+		_, err = call[*frame.BasicConsumeOk](ctx, s.conn, &frame.BasicConsume{Queue: e.queue, ConsumerTag: s.tag, Arguments: frame.NewTable(e.End.ConsumerArguments)})
+	}
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *source) fail(err error) { s.inbox.Fail(err) }
+
+func (s *source) handle(id frame.ID, f frame.Frame) (handled bool, err error) {
+	switch {
+	case s.awaited != 0 && f.Type != s.awaited:
+		return true, fmt.Errorf("the broker has sent a frame of type %v inside a message", f.Type)
+	case s.awaited == frame.TypeHeader:
+		return true, s.readHeader(f.Payload)
+	case s.awaited == frame.TypeBody:
+		return true, s.readBody(f.Payload)
+	case id == frame.BasicDeliverID:
+		s.awaited = frame.TypeHeader
+		return true, s.readDeliver(f.Payload)
+	case id == frame.BasicCancelID:
+		s.inbox.Fail(errors.New("the broker has cancelled the consumer: its queue was deleted, or has lost its node"))
+		return true, nil
+	case id == frame.BasicCancelOkID:
+		s.put() // Stop promises them
+	}
+	return false, nil
+}
+
+// readDeliver decodes a basic.deliver. Most differ from the one before only in their delivery tag, and need no new strings.
+func (s *source) readDeliver(arguments []byte) error {
+	const tagSize = 8
+	if len(s.encoded) > 0 && len(arguments) == len(s.encoded) {
+		at := 1 + int(s.encoded[0]) // behind the consumer tag
+		if copy(s.encoded[at:at+tagSize], arguments[at:]); bytes.Equal(arguments, s.encoded) {
+			s.deliver.DeliveryTag = binary.BigEndian.Uint64(arguments[at:])
+			return nil
+		}
+	}
+	s.encoded = append(s.encoded[:0], arguments...)
+	return s.deliver.Decode(arguments)
+}
+
+func (s *source) readHeader(payload []byte) error {
+	var h frame.ContentHeader
+	var summary frame.Summary
+	if err := h.Decode(payload); err != nil {
+		return err
+	}
+	if h.BodySize > uint64(s.maxBytes) {
+		return fmt.Errorf("the next message has %d bytes: raise limits.messageBytes, or remove the message at the source", h.BodySize)
+	}
+	if err := h.Properties.Scan(tableLimits, &summary); err != nil {
+		return fmt.Errorf("the next message has properties that cannot be read: %w", err)
+	}
+	m := &s.message
+	*m = message.Message{
+		Exchange: s.deliver.Exchange, Key: s.deliver.RoutingKey, Encoding: message.AMQP091, Priority: summary.Priority,
+		Properties: append(m.Properties[:0], h.Properties...),
+	}
+	if summary.DeliveryMode == frame.Persistent {
+		m.Durable, m.QoS = true, 1
+	}
+	if summary.Expiration != nil {
+		if ms, err := strconv.ParseInt(string(summary.Expiration), 10, 64); err == nil && ms >= 0 && ms <= object.MaxMillis {
+			m.Expiry = time.Now().UnixMilli() + ms
+		}
+	}
+	if s.size, s.awaited = int(h.BodySize), frame.TypeBody; s.size == 0 {
+		return s.readBody(nil)
+	}
+	return nil
+}
+
+func (s *source) readBody(part []byte) error {
+	m := &s.message
+	switch missing := s.size - len(m.Payload); {
+	case len(part) > missing:
+		return errors.New("the broker has sent more than the announced size of a message")
+	case len(part) == s.size:
+		m.Payload = part
+	default: // the buffer grows with what arrives
+		if m.Payload = append(m.Payload, part...); len(part) < missing {
+			return nil
+		}
+	}
+	more := 2 + len(s.delivered) // a read with many messages probably has more
+	s.delivered = append(s.delivered, end.Delivery{Message: s.keeper.Clone(m, more), Tag: s.deliver.DeliveryTag, Redelivered: s.deliver.Redelivered})
+	m.Payload, s.awaited = nil, 0
+	return nil
+}
+
+func (s *source) put() (hasRoom bool) {
+	if len(s.delivered) == 0 {
+		return true
+	}
+	hasRoom = s.inbox.Put(s.delivered...)
+	clear(s.delivered)
+	s.delivered = s.delivered[:0]
+	s.keeper.Done()
+	return hasRoom
+}
+
+func (s *source) endRead(done <-chan struct{}) {
+	if !s.put() {
+		s.inbox.AwaitRoom(done)
+	}
+}
+
+// Settle implements end.Source.
+func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) error {
+	last, multiple := tags[len(tags)-1], len(tags) > 1
+	if how == end.Reject {
+		s.conn.send(channel, &frame.BasicNack{DeliveryTag: last, Multiple: multiple})
+	} else {
+		s.conn.append(func(dst []byte) []byte {
+			return frame.AppendAck(dst, channel, &frame.BasicAck{DeliveryTag: last, Multiple: multiple})
+		})
+	}
+	return nil
+}
+
+// Stop implements end.Source.
+func (s *source) Stop(ctx context.Context) error {
+	if !s.inbox.HasRoom() {
+		return errors.New("the answer would wait behind messages that have no room")
+	}
+	s.conn.send(channel, &frame.BasicCancel{ConsumerTag: s.tag})
+	_, err := await[*frame.BasicCancelOk](ctx, s.conn)
+	return err
+}
+
+// Close implements end.Source.
+func (s *source) Close() { s.conn.close() }

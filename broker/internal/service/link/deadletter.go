@@ -1,0 +1,60 @@
+package link
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+)
+
+// headerRefusal has the reason for which a message is in a link's dead-letter queue.
+const headerRefusal = "x-link-error"
+
+// deadLetters puts messages into a link's dead-letter queue, one at a time.
+type deadLetters struct {
+	queue    end.End
+	target   end.Target // nil while closed
+	outcomes *end.Outcomes
+	wake     end.Signal
+}
+
+// put returns when the queue has confirmed a message. The message is durable there, and does not expire.
+func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) (err error) {
+	if d.target == nil {
+		d.wake = end.NewSignal()
+		d.outcomes = end.NewOutcomes(d.wake)
+		target, err := d.queue.OpenTarget(ctx, d.outcomes)
+		if err != nil {
+			return err
+		}
+		d.target = target
+	}
+	mapping.Edit(&m, func(b *frame.Basic) {
+		b.DeliveryMode, b.Expiration = frame.Persistent, nil
+		b.Headers = b.Headers.Without(mapping.HeaderHops).Without(headerRefusal).With(headerRefusal, shorten(reason))
+	})
+	m.Expiry = 0
+	d.outcomes.Expect(1)
+	for err = d.target.Send(ctx, []*message.Message{&m}); err == nil; {
+		var answers []error
+		if answers, err = d.outcomes.Take(nil); len(answers) > 0 {
+			return answers[0]
+		}
+		select {
+		case <-d.wake:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	d.close()
+	return err
+}
+
+func (d *deadLetters) close() {
+	if d.target != nil {
+		d.target.Close()
+		d.target = nil
+	}
+}

@@ -1,0 +1,24 @@
+package end
+
+import (
+	"cmp"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// SetTopic gives a message the key of a topic, in its own encoding.
+func SetTopic(m *message.Message, topic string) {
+	if m.Key = topic; m.Encoding != message.MQTT {
+		m.Key = m.Mapping.Key(topic)
+	}
+}
+
+// Exchange returns the exchange to which a target without a queue publishes a message. A message from an MQTT broker has no exchange,
+// and goes to the target's exchange of topics.
+func Exchange(e *object.LinkEnd, m *message.Message, ofTopics string) string {
+	if m.Encoding == message.MQTT {
+		return cmp.Or(e.Exchange, m.Exchange, ofTopics)
+	}
+	return cmp.Or(e.Exchange, m.Exchange)
+}

@@ -1,0 +1,137 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+const (
+	// drainTimeout is how long a flow that stops waits for the answers to what it has sent.
+	drainTimeout = 2 * time.Second
+	// countInterval is how often the source's queue is counted, while messages may wait there.
+	countInterval = time.Second
+	// silenceTimeout is how long a target may keep an answer before the status shows that.
+	silenceTimeout = 30 * time.Second
+)
+
+// A flow moves the messages of one source to one target. It has the state that outlasts a pump.
+type flow struct {
+	key      flowKey
+	spec     *object.LinkSpec
+	from, to end.End
+	prepare  prepareFunc
+	demand   demand  // nil for a flow that always moves
+	dead     end.End // takes refused messages; nil without a dead-letter queue
+	budget   *budget.Budget
+	logger   *slog.Logger
+	progress progress
+
+	stop     context.CancelCauseFunc
+	running  sync.WaitGroup
+	wake     end.Signal
+	stale    atomic.Bool  // the user's rights have changed since the source was checked
+	drained  atomic.Bool  // the source's queue was empty while nothing was in flight
+	finished atomic.Bool  // a flow of mode object.LinkOnce has moved its messages
+	answered atomic.Int64 // when the target last answered or began to owe an answer, in nanoseconds since 1970; zero while it owes nothing
+	// remaining is how many messages a flow of mode object.LinkOnce still moves; negative until that is known, and in other modes.
+	remaining int64
+}
+
+func (r *run) newFlow(key flowKey, from, to end.End) *flow {
+	f := &flow{key: key, spec: &r.spec, from: from, to: to, budget: r.Hub.Budget(), logger: r.Logger, wake: end.NewSignal(), remaining: -1}
+	if federated := key.exchange + key.queue; federated != "" {
+		f.logger = f.logger.With("federated", federated)
+	}
+	if r.spec.DeadLetterQueue != "" {
+		f.dead = r.localEnd(object.LinkEnd{Queue: r.spec.DeadLetterQueue})
+	}
+	if r.spec.MaxMessages > 0 {
+		f.remaining = r.spec.MaxMessages
+	}
+	f.progress.begin(f.logger)
+	return f
+}
+
+// start begins the flow's goroutines, which end after stop, or when ctx does.
+func (f *flow) start(ctx context.Context) {
+	ctx, f.stop = context.WithCancelCause(ctx)
+	// Messages are sent and settled in a context that outlasts the stop by drainTimeout.
+	draining, abort := context.WithCancel(context.WithoutCancel(ctx))
+	f.running.Go(func() {
+		defer crash.Contain(f)
+		defer abort()
+		for pause := (backoff{longest: f.spec.Retry()}); !f.pump(ctx, draining) && syncs.Sleep(pause.next(), ctx.Done()); {
+		}
+	})
+	f.running.Go(func() {
+		defer crash.Contain(f)
+		defer abort()
+		f.observe(ctx)
+		if !errors.Is(context.Cause(ctx), errLost) {
+			syncs.Sleep(drainTimeout, draining.Done())
+		}
+	})
+}
+
+// pump runs a pump to its end. It returns false after a panic.
+func (f *flow) pump(ctx, draining context.Context) (ended bool) {
+	defer crash.Contain(f)
+	p := newPump(f)
+	defer p.close()
+	p.run(ctx, draining)
+	return true
+}
+
+// Stop reports a panic. It implements crash.Owner.
+func (f *flow) Stop(cause error) {
+	crash.Log(f.logger, "link starts again because of an internal error; please report it", cause)
+	f.progress.fail(cause)
+}
+
+// A checker is a source in this broker. Check returns an error if the link's user may no longer read it.
+type checker interface{ Check() error }
+
+// recheck has the flow check its source before it takes further messages.
+func (f *flow) recheck() {
+	if _, ok := f.from.(checker); ok {
+		f.stale.Store(true)
+		f.wake.Raise()
+	}
+}
+
+// observe counts the source's queue and watches the target's answers, until ctx ends. A flow that keeps up costs its source no counts.
+func (f *flow) observe(ctx context.Context) {
+	queue, counts := f.from.(end.Queue)
+	for waiting := 1; syncs.Sleep(countInterval, ctx.Done()); {
+		if since := f.answered.Load(); since != 0 && time.Since(time.Unix(0, since)) >= silenceTimeout {
+			f.answered.CompareAndSwap(since, time.Now().UnixNano())
+			f.progress.fail(fmt.Errorf("the target has confirmed nothing for %v: it may block its publishers", silenceTimeout))
+		}
+		before := f.progress.snapshot()
+		if !counts || waiting+before.InFlight == 0 && before.State == client.LinkRunning && f.spec.Mode != object.LinkOnce {
+			continue
+		}
+		now, err := queue.Count(ctx)
+		if err != nil {
+			continue // the pump reports what is wrong with the source
+		}
+		waiting = now.Ready
+		f.progress.setReady(waiting)
+		if after := f.progress.snapshot(); waiting+before.InFlight+after.InFlight == 0 && before.Moved == after.Moved && after.State == client.LinkRunning {
+			f.drained.Store(true)
+			f.wake.Raise()
+		}
+	}
+}

@@ -1,0 +1,220 @@
+// Package link runs the links of the catalogue: shovels, bridges, federation and webhooks. Package server runs a Service on every node.
+//
+// A link runs on the one node that holds its claim. There it is a run, which has one flow for each direction, or for each federated
+// exchange and queue. A flow moves messages from an end.Source to an end.Target; pump.go has its invariants. The packages below this one
+// are the ends.
+package link
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+const (
+	// placeInterval is how often a node looks for links that no node runs.
+	placeInterval = 100 * time.Millisecond
+	// preferenceTimeout is how long such a link waits for the node that its name prefers. That spreads the links over the nodes.
+	preferenceTimeout = 500 * time.Millisecond
+	// sweepInterval is how often buffers without a link are looked for, beside after each change of the links.
+	sweepInterval = time.Minute
+	// claimPrefix begins the names of the links' claims. No client id has a zero.
+	claimPrefix = "link\x00"
+)
+
+// Options configure New. Hub, Logger and IsConsumed are needed.
+type Options struct {
+	Hub    *hub.Hub
+	Logger *slog.Logger
+	// IsConsumed reports whether a queue has a consumer on any node that is no link of queue federation.
+	IsConsumed func(ctx context.Context, queue object.Key) bool
+	// Network resolves names and connects; its Rules are not used. The zero value is the system's network.
+	Network dial.Guard
+}
+
+// A Service runs the links that fall to its node. Its methods are safe for concurrent use.
+type Service struct {
+	options Options
+	wake    end.Signal // a run has ended
+
+	// These belong to the goroutine of Run.
+	wanted  map[object.Key]*object.Object
+	waiting map[object.Key]time.Time // since when a link has had no holder
+	running crash.Group
+
+	mu   sync.Mutex // guards runs
+	runs map[object.Key]*run
+}
+
+// New returns a service, which runs nothing until Run.
+func New(o Options) *Service {
+	return &Service{options: o, wake: end.NewSignal(), waiting: make(map[object.Key]time.Time), runs: make(map[object.Key]*run)}
+}
+
+// The causes for which a run ends, beside the end of the broker.
+var (
+	errChanged = errors.New("the link was changed")
+	errDeleted = errors.New("the link was deleted")
+)
+
+// Run runs links until ctx ends, and returns when they have stopped.
+func (s *Service) Run(ctx context.Context) {
+	defer s.running.Wait()
+	changed, sweep := end.NewSignal(), end.NewSignal()
+	s.running.Go(func() { s.watch(ctx, changed) }) // ends when ctx does
+	s.running.Go(func() { s.sweep(ctx, sweep) })   // ends when ctx does
+	for {
+		var again <-chan time.Time
+		if elsewhere := s.place(ctx); elsewhere {
+			again = time.After(placeInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			s.load()
+			sweep.Raise()
+		case <-s.wake:
+		case <-again:
+		}
+	}
+}
+
+// watch raises a signal at first, and whenever a link has changed.
+func (s *Service) watch(ctx context.Context, changed end.Signal) {
+	const pause = 10 * time.Millisecond // many declarations of clients are read at once
+	objects := s.options.Hub.Catalog()
+	revision := objects.Revision()
+	for changed.Raise(); syncs.Sleep(pause, ctx.Done()); {
+		changes, err := objects.Changes(ctx, revision)
+		if err != nil {
+			revision = objects.Revision()
+		} else if len(changes) > 0 {
+			revision = changes[len(changes)-1].Revision
+		}
+		if err != nil || slices.ContainsFunc(changes, func(c catalog.Change) bool { return c.Object().Kind == object.KindLink }) {
+			changed.Raise()
+		}
+	}
+}
+
+func (s *Service) load() {
+	links, _ := s.options.Hub.Catalog().List("", object.KindLink)
+	s.wanted = make(map[object.Key]*object.Object, len(links))
+	for i := range links {
+		s.wanted[links[i].Key] = &links[i]
+	}
+	clear(s.waiting)
+}
+
+// place stops the runs whose links have changed, and starts those that no node has. It reports whether any link does not run here.
+func (s *Service) place(ctx context.Context) (elsewhere bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, r := range s.runs {
+		switch o := s.wanted[key]; {
+		case syncs.Closed(r.ended):
+			delete(s.runs, key)
+		case o == nil:
+			r.stop(errDeleted)
+		case o.Revision != r.object.Revision:
+			r.stop(errChanged)
+		}
+	}
+	_, online := s.options.Hub.Node().MemberNodes()
+	for key, o := range s.wanted {
+		if s.runs[key] != nil {
+			continue
+		}
+		v, err := s.options.Hub.VirtualHost(key.VirtualHost)
+		if elsewhere = true; err != nil || !v.HasLease() || v.IsClaimed(claimPrefix+key.Name) {
+			delete(s.waiting, key)
+			continue
+		}
+		if s.waiting[key].IsZero() {
+			s.waiting[key] = time.Now()
+		}
+		if len(online) < 2 || preferred(key, online) == s.options.Hub.Node().NodeName() || time.Since(s.waiting[key]) >= preferenceTimeout {
+			delete(s.waiting, key)
+			s.runs[key] = s.start(ctx, v, o)
+		}
+	}
+	return elsewhere
+}
+
+// preferred returns the node with the highest hash for a link. Each other link keeps its node when one node comes or goes.
+func preferred(link object.Key, nodes []string) string {
+	return slices.MaxFunc(nodes, func(a, b string) int {
+		return strings.Compare(object.SumOf([]byte(link.String()+a)).String(), object.SumOf([]byte(link.String()+b)).String())
+	})
+}
+
+// sweep deletes the buffers that no link needs, whenever a signal is raised and from time to time, until ctx ends.
+func (s *Service) sweep(ctx context.Context, now end.Signal) {
+	ticker := time.NewTicker(sweepInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-now:
+		case <-ticker.C:
+		}
+		if err := s.deleteUnusedBuffers(ctx); err != nil && ctx.Err() == nil {
+			s.options.Logger.Warn("cannot delete the queue of a former link", "error", err)
+		}
+	}
+}
+
+func (s *Service) deleteUnusedBuffers(ctx context.Context) error {
+	h := s.options.Hub
+	if !h.Node().IsMetadataLeader() {
+		return nil
+	}
+	buffers, _ := h.Catalog().List(local.Owner, object.KindQueue)
+	links, _ := h.Catalog().List("", object.KindLink) // afterwards, so it has the link of each buffer
+	used := make(map[object.Key]bool)
+	for i := range links {
+		spec := catalog.Stored[object.LinkSpec](&links[i])
+		for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
+			used[bufferOf(links[i].Key, &spec, d)] = true
+		}
+	}
+	var changes []object.Change
+	for _, o := range buffers {
+		if !used[o.Key] {
+			changes = append(changes, object.Change{Object: o, Delete: object.DeleteAlways})
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	_, err := h.Apply(ctx, local.Owner, changes, hub.ApplyOptions{})
+	return err
+}
+
+// Status returns the links that this node runs, without their specs.
+func (s *Service) Status() (links []client.Link) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.runs {
+		if l, holds := r.status(); holds {
+			links = append(links, l)
+		}
+	}
+	return links
+}

@@ -1,0 +1,159 @@
+// Package local is the end of a link in this broker. It reads and publishes through package inproc, with the rights of the link's user.
+//
+// A source without a queue of its own gathers the messages of its exchange or its topics in a durable queue, the buffer. So they wait
+// there while the link is paused, moves to another node, or cannot reach its target.
+package local
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Owner owns the buffers in the catalogue. Package link deletes those that no link needs.
+const Owner = "turnstone-links"
+
+// Options configure New.
+type Options struct {
+	end.Options
+	Hub *hub.Hub
+	// Access has the rights of the link's user in the end's virtual host.
+	Access *auth.Access
+	// Buffer is the name of the end's buffer; empty if it has none.
+	Buffer string
+	// SendsRetained means that a source of topics begins with their retained messages.
+	SendsRetained bool
+}
+
+// An End is a queue, an exchange or the topics of a virtual host. It implements end.End and end.Queue.
+type End struct {
+	Options
+	retainedSent atomic.Bool
+}
+
+// New returns an end in this broker.
+func New(o Options) *End { return &End{Options: o} }
+
+// Close implements end.End.
+func (e *End) Close() {}
+
+func (e *End) queue() string { return cmp.Or(e.Buffer, e.End.Queue) }
+
+// Declare implements end.Queue.
+func (e *End) Declare(ctx context.Context) error {
+	client, err := inproc.Connect(e.Hub, e.Access)
+	if err != nil || e.queue() == "" {
+		return err
+	}
+	v := client.Host()
+	d := hub.QueueDeclaration{Name: e.queue(), Passive: true}
+	q, err := v.Queues.Declare(ctx, e.Access, d)
+	if errcode.CodeOf(err) == errcode.NotFound && (!e.End.Predeclared || e.Buffer != "") {
+		d.Passive, d.Spec = false, object.QueueSpec{Durable: true, Arguments: e.End.QueueArguments}
+		q, err = v.Queues.Declare(ctx, e.Access, d)
+	}
+	if err != nil || e.Buffer == "" {
+		return err
+	}
+	if err := e.own(ctx, q); err != nil {
+		return err
+	}
+	return e.bind(ctx, v)
+}
+
+// own marks a queue as the link's buffer, and gives it the link's arguments.
+func (e *End) own(ctx context.Context, q *hub.Queue) error {
+	if err := e.Access.Configure(auth.OnQueue, e.Buffer); err != nil {
+		return err
+	}
+	spec := q.Spec()
+	for _, name := range []string{"x-dead-letter-exchange", "x-dead-letter-routing-key"} { // only a declaration checks the rights for these
+		if spec.Arguments[name] != e.End.QueueArguments[name] {
+			return fmt.Errorf("queue %q has another %s than the link asks for: delete the queue, and the link makes a new one", e.Buffer, name)
+		}
+	}
+	o, err := object.New(object.KindQueue, e.Access.VirtualHost(), e.Buffer, object.QueueSpec{Durable: true, Arguments: e.End.QueueArguments})
+	if err != nil {
+		return err
+	}
+	o.Ref = e.Link.String()
+	results, err := e.Hub.Apply(ctx, Owner, []object.Change{{Object: o, Adopt: object.AdoptUnowned}}, hub.ApplyOptions{})
+	if err == nil && results[0].Reason != "" {
+		err = fmt.Errorf("cannot use queue %q for the link: %s", e.Buffer, results[0].Message)
+	}
+	return err
+}
+
+// bind gives the buffer the bindings of the link, and no others.
+func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
+	var wanted []hub.Binding
+	if len(e.Filters) == 0 {
+		wanted = append(wanted, hub.Binding{Source: e.End.Exchange, Destination: e.Buffer, Key: e.End.RoutingKey})
+	}
+	for _, f := range e.Filters {
+		key := BindingKey(v.TopicMapping().Key(f.Filter))
+		wanted = append(wanted, hub.Binding{Source: e.Hub.Configuration().MQTT.Exchange, Destination: e.Buffer, Key: key})
+	}
+	for _, b := range v.Exchanges.BindingsOf(e.Buffer) {
+		if !slices.ContainsFunc(wanted, func(w hub.Binding) bool { return w.Source == b.Source && w.Key == b.Key }) {
+			if err := v.Exchanges.Unbind(ctx, e.Access, b); err != nil {
+				return err
+			}
+		}
+	}
+	for _, b := range wanted {
+		if err := v.Exchanges.Bind(ctx, e.Access, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// BindingKey returns the key of a binding that matches at least the topics of a filter, whose levels are words already.
+func BindingKey(filter string) string {
+	words := strings.Split(filter, ".")
+	for i, word := range words {
+		if word == "+" {
+			words[i] = "*"
+		}
+	}
+	return strings.Join(words, ".")
+}
+
+// Check returns an error if the link's user may no longer read the end's queue, or what its buffer is bound to.
+func (e *End) Check() error {
+	v, err := e.Hub.VirtualHost(e.Access.VirtualHost())
+	if err != nil {
+		return err
+	}
+	for _, b := range v.Exchanges.BindingsOf(e.Buffer) {
+		if err := v.Exchanges.MayRead(e.Access, b); err != nil {
+			return err
+		}
+	}
+	return e.Access.Read(auth.OnQueue, e.queue())
+}
+
+// Count implements end.Queue.
+func (e *End) Count(context.Context) (end.Counts, error) {
+	v, err := e.Hub.VirtualHost(e.Access.VirtualHost())
+	if err != nil {
+		return end.Counts{}, err
+	}
+	q, err := v.Queues.Find(e.Access, e.queue(), 0)
+	if err != nil {
+		return end.Counts{}, err
+	}
+	counts := q.Count()
+	return end.Counts{Ready: counts.Ready, Consumers: counts.Consumers}, nil
+}

@@ -1,0 +1,170 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp091"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A flowKey identifies a flow in its link.
+type flowKey struct {
+	direction       object.LinkDirection
+	exchange, queue string // the federated one
+}
+
+// A planner keeps the flows of a run as its spec asks.
+type planner interface {
+	// follow starts and stops flows. It is called from time to time, and returns why flows are missing.
+	follow(ctx context.Context) error
+}
+
+func (r *run) planner() planner {
+	if r.spec.Mode == object.LinkFederate {
+		return &federation{run: r}
+	}
+	return &directions{run: r}
+}
+
+// directions is the planner of a link with a source and a target.
+type directions struct {
+	*run
+	started bool
+}
+
+func (p *directions) follow(ctx context.Context) error {
+	if p.started {
+		return nil
+	}
+	source, err := p.newEnd(object.LinkForward)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	target, err := p.newEnd(object.LinkReverse)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	var flows []*flow
+	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
+		if reads(&p.spec, d) {
+			f := p.newFlow(flowKey{direction: d}, source, target)
+			if f.prepare, err = p.newPreparer(d); err != nil {
+				return err
+			}
+			flows = append(flows, f)
+		}
+		source, target = target, source
+	}
+	if p.spec.Mode == object.LinkFollowConsumers {
+		followConsumers(flows[0], flows[1])
+	}
+	for _, f := range flows {
+		p.startFlow(ctx, f)
+	}
+	p.started = true
+	return nil
+}
+
+// reads reports whether a link has a flow in a direction.
+func reads(s *object.LinkSpec, d object.LinkDirection) bool {
+	if len(s.Topics) > 0 {
+		return s.Goes(d)
+	}
+	return d == object.LinkForward || s.Mode == object.LinkFollowConsumers
+}
+
+// endsOf returns the end at which the messages of a direction begin, and the other end.
+func endsOf(s *object.LinkSpec, d object.LinkDirection) (from, to *object.LinkEnd) {
+	if d == object.LinkReverse {
+		return &s.Target, &s.Source
+	}
+	return &s.Source, &s.Target
+}
+
+func opposite(d object.LinkDirection) object.LinkDirection {
+	if d == object.LinkReverse {
+		return object.LinkForward
+	}
+	return object.LinkReverse
+}
+
+// prefixesOf returns the prefixes of a topic at the two ends of a direction.
+func prefixesOf(t object.LinkTopic, d object.LinkDirection) (from, to string) {
+	if d == object.LinkReverse {
+		return t.TargetPrefix, t.SourcePrefix
+	}
+	return t.SourcePrefix, t.TargetPrefix
+}
+
+// bufferOf returns the queue of this broker in which the messages of a direction gather; the zero key if it has none.
+func bufferOf(link object.Key, s *object.LinkSpec, d object.LinkDirection) object.Key {
+	from, _ := endsOf(s, d)
+	if !reads(s, d) || from.Speaks() != object.LinkLocal || from.Queue != "" {
+		return object.Key{}
+	}
+	const maxPlainName = 200
+	vhost, name := cmp.Or(from.VirtualHost, link.VirtualHost), link.Name
+	if vhost != link.VirtualHost || len(name) > maxPlainName {
+		name = link.Sum().String()
+	}
+	if d == object.LinkReverse {
+		return object.Key{Kind: object.KindQueue, VirtualHost: vhost, Name: "link-reverse:" + name}
+	}
+	return object.Key{Kind: object.KindQueue, VirtualHost: vhost, Name: "link:" + name}
+}
+
+// identity returns the end.Options.Identity of the end at which a direction begins.
+func (r *run) identity(d object.LinkDirection) string {
+	return "ts" + object.SumOf(fmt.Append(nil, r.Hub.Incarnation(), r.object.Key, d)).String()[:18]
+}
+
+// endOptions returns the options of an end at which a direction begins.
+func (r *run) endOptions(e *object.LinkEnd, d object.LinkDirection) (o end.Options, err error) {
+	o = end.Options{
+		Link: r.object.Key, Spec: &r.spec, End: e, Identity: r.identity(d), Writes: reads(&r.spec, opposite(d)),
+		MaxMessageBytes: r.Hub.Limits().MessageBytes, Logger: r.Logger,
+	}
+	for _, t := range r.spec.Topics {
+		if prefix, _ := prefixesOf(t, d); t.Goes(d) {
+			o.Filters = append(o.Filters, end.Filter{Filter: prefix + t.Filter, QoS: t.MaxQoS()})
+		}
+	}
+	if len(e.URLs) > 0 {
+		guard, rules := r.Network, r.rules
+		guard.Rules = func() dial.Rules { return rules }
+		o.Dialer, err = dial.New(e, &guard)
+	}
+	return o, err
+}
+
+// newEnd returns the end at which a direction begins.
+func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
+	e, other := endsOf(&r.spec, d)
+	o, err := r.endOptions(e, d)
+	if err != nil {
+		return nil, err
+	}
+	switch e.Speaks() {
+	case object.LinkLocal:
+		access, err := r.access.In(cmp.Or(e.VirtualHost, r.object.VirtualHost))
+		if err != nil {
+			return nil, err
+		}
+		retains := other.Speaks().IsMQTT() && !other.MQTT.NoRetain || other.Speaks() == object.LinkLocal && other.Queue+other.Exchange+other.RoutingKey == ""
+		return local.New(local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: bufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}), nil
+	case object.LinkAMQP091:
+		return amqp091.New(o), nil
+	}
+	return nil, fmt.Errorf("protocol %q does not exist", e.Speaks())
+}
+
+// localEnd returns a target in the link's virtual host that is no end of its spec.
+func (r *run) localEnd(e object.LinkEnd) *local.End {
+	o := end.Options{Link: r.object.Key, Spec: &r.spec, End: &e, Writes: true, Logger: r.Logger}
+	return local.New(local.Options{Options: o, Hub: r.Hub, Access: r.access})
+}

@@ -1,0 +1,438 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A pump is the goroutine that moves a flow's messages. Its invariants:
+//
+//   - A delivery is settled only when the target or the dead-letter queue has confirmed it, or the spec says to leave it out.
+//   - Deliveries are settled in their order. Messages are sent in that order, also when they are sent again.
+//   - The source is opened only while the target is open. When the target fails, the source stays open, and its messages wait in the
+//     window. Giving them back would count against the source queue's delivery limit with each attempt, and end in their loss.
+//   - After a refusal nothing is sent until all answers are in, and a pause has passed. Then the refused message goes alone.
+//
+// Each turn of run does all that can be done without waiting, for all messages at once.
+type pump struct {
+	*flow
+	window
+	account *budget.Account
+
+	declared bool
+	source   end.Source // nil while closed
+	inbox    *end.Inbox
+	stopped  bool // the source delivers no more, and closes when the window has nothing that can move
+	target   end.Target
+	outcomes *end.Outcomes
+	letters  *deadLetters
+
+	pause   backoff
+	retryAt time.Time // nothing is opened or sent before
+	failing bool      // the last attempt has failed
+	refused bool      // nothing is sent until all answers are in
+
+	wish     wish
+	askAt    time.Time
+	unasked  int // messages sent since the demand was asked
+	moved    int // messages confirmed since the progress was updated
+	inFlight int // as the progress has it
+
+	// Scratch.
+	deliveries []end.Delivery
+	batch      []*message.Message
+	answers    []error
+	tags       []uint64
+}
+
+const (
+	// askInterval is how often a flow asks its demand, and askHeldInterval how often while the answer is hold.
+	askInterval     = 250 * time.Millisecond
+	askHeldInterval = 10 * time.Millisecond
+	// trimTimeout is how long a pump without messages keeps the memory for them.
+	trimTimeout = 5 * time.Second
+)
+
+func newPump(f *flow) *pump {
+	p := &pump{flow: f, pause: backoff{longest: f.spec.Retry()}, letters: &deadLetters{queue: f.dead}}
+	if f.demand != nil || f.spec.Paused {
+		p.wish = release
+	}
+	return p
+}
+
+// run moves messages until ctx ends, and then settles those in flight until draining ends.
+func (p *pump) run(ctx, draining context.Context) {
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for stop := ctx.Done(); draining.Err() == nil; {
+		ending := ctx.Err() != nil || p.isDone()
+		p.takeAnswers(draining)
+		p.settle(draining)
+		if ending || p.wish == release {
+			p.stopSource(draining)
+		}
+		p.takeDeliveries()
+		if time.Now().After(p.retryAt) {
+			if !ending {
+				p.open(ctx)
+			}
+			p.send(draining)
+		}
+		if p.stopped && len(p.awaited) == 0 && len(p.settled()) == 0 {
+			p.closeSource()
+		}
+		if p.report(); ending && p.source == nil {
+			p.finished.Store(p.isDone())
+			return
+		}
+		if len(p.settled()) > 0 || !ending && p.isDone() {
+			continue
+		}
+		if ending {
+			stop = nil
+		}
+		timer.Reset(p.untilDue())
+		select {
+		case <-p.wake:
+		case <-timer.C:
+			p.trim()
+		case <-stop:
+		case <-draining.Done():
+		}
+	}
+}
+
+// untilDue returns the time until the pump has something to do that no end wakes it for.
+func (p *pump) untilDue() time.Duration {
+	switch wait := time.Until(p.retryAt); {
+	case wait > 0:
+		return wait
+	case p.demand != nil && p.target != nil:
+		return time.Until(p.askAt)
+	case !p.declared || !p.spec.Paused && (p.target == nil || p.source == nil):
+		return 0
+	case p.memory != nil:
+		return trimTimeout
+	}
+	return time.Hour
+}
+
+// trim frees the memory of a pump that has no messages.
+func (p *pump) trim() {
+	if len(p.entries) == 0 {
+		p.entries, p.memory, p.deliveries, p.batch, p.answers, p.tags = nil, nil, nil, nil, nil, nil
+	}
+}
+
+// isDone reports whether a flow of mode object.LinkOnce has taken its messages, and settled them.
+func (p *pump) isDone() bool {
+	return p.spec.Mode == object.LinkOnce && len(p.entries) == 0 && (p.remaining == 0 || p.spec.MaxMessages == 0 && p.drained.Load())
+}
+
+// fail records a failed attempt, and begins a pause.
+func (p *pump) fail(what string, err error) {
+	wait := p.pause.next()
+	if refusal, ok := errors.AsType[*end.Refusal](err); ok {
+		wait = max(wait, min(refusal.RetryAfter, time.Hour))
+	}
+	p.failing, p.retryAt = true, time.Now().Add(wait)
+	p.progress.fail(fmt.Errorf("%s: %w", what, err))
+}
+
+// open opens what is closed and wanted. A failure begins a pause.
+func (p *pump) open(ctx context.Context) {
+	what, err := "source", p.declare(ctx)
+	if err == nil && !p.spec.Paused {
+		if what, err = "target", p.openTarget(ctx); err == nil {
+			err = p.ask(ctx)
+		}
+	}
+	if err == nil && p.wish == move {
+		what, err = "source", p.openSource(ctx)
+	}
+	if p.demand != nil && p.source == nil {
+		p.demand.released()
+	}
+	switch {
+	case err != nil && ctx.Err() == nil:
+		p.fail(what, err)
+	case err == nil && len(p.entries) == 0:
+		p.failing = false
+	}
+}
+
+// declare makes the source's queue before the target is tried, so that messages gather there from the start.
+func (p *pump) declare(ctx context.Context) error {
+	queue, ok := p.from.(end.Queue)
+	if !ok || p.declared {
+		p.declared = true
+		return nil
+	}
+	err := queue.Declare(ctx)
+	if err == nil && p.spec.Mode == object.LinkOnce && p.remaining < 0 {
+		var counts end.Counts
+		if counts, err = queue.Count(ctx); err == nil {
+			p.remaining = int64(counts.Ready)
+		}
+	}
+	p.declared = err == nil
+	return err
+}
+
+func (p *pump) openTarget(ctx context.Context) (err error) {
+	if p.target != nil {
+		return nil
+	}
+	p.outcomes = end.NewOutcomes(p.wake)
+	target, err := p.to.OpenTarget(ctx, p.outcomes)
+	if err == nil {
+		p.target = target
+	}
+	return err
+}
+
+func (p *pump) ask(ctx context.Context) (err error) {
+	if p.demand == nil || time.Now().Before(p.askAt) && p.unasked < p.spec.InFlight() && (p.source != nil || p.wish != move) {
+		return nil
+	}
+	p.wish, err = p.demand.ask(ctx)
+	if p.askAt, p.unasked = time.Now().Add(askInterval), 0; p.wish == hold {
+		p.askAt = time.Now().Add(askHeldInterval)
+	}
+	if err != nil {
+		p.closeTarget() // its next opening declares a queue that was deleted
+	}
+	return err
+}
+
+func (p *pump) openSource(ctx context.Context) error {
+	if p.source != nil || p.remaining == 0 {
+		return nil
+	}
+	limit := p.spec.InFlight()
+	if p.remaining > 0 {
+		limit = int(min(int64(limit), p.remaining))
+	}
+	account := p.budget.Open(budget.Connections, p.spec.User)
+	inbox := end.NewInbox(limit, account, p.wake)
+	source, err := p.from.OpenSource(ctx, inbox)
+	if err != nil {
+		account.Close()
+		p.declared = false
+		return err
+	}
+	p.source, p.inbox, p.account = source, inbox, account
+	return nil
+}
+
+// stopSource ends the source's deliveries. Those that it has made are still sent, so that none counts as delivered twice.
+func (p *pump) stopSource(ctx context.Context) {
+	if p.source == nil || p.stopped {
+		return
+	}
+	if p.source.Stop(ctx) == nil {
+		p.takeDeliveries()
+	}
+	p.stopped = p.source != nil
+}
+
+func (p *pump) takeDeliveries() {
+	if p.source == nil || p.stopped {
+		return
+	}
+	var err error
+	if p.deliveries, err = p.inbox.Take(p.deliveries); err == nil && p.stale.Swap(false) {
+		err = p.from.(checker).Check()
+	}
+	if err != nil {
+		p.failSource(err)
+		return
+	}
+	loops := 0
+	for _, d := range p.deliveries {
+		if p.remaining == 0 {
+			break // the source gets the others back
+		}
+		e := p.add(d)
+		switch p.prepare(&e.message, d.Redelivered) {
+		case skip:
+			e.state = accepted
+			continue
+		case looped:
+			e.state = rejected
+			loops++
+		}
+		if p.remaining > 0 {
+			p.remaining--
+		}
+	}
+	if clear(p.deliveries); loops > 0 {
+		p.progress.update(func(c *client.LinkProgress) { c.Looped += uint64(loops) })
+	}
+}
+
+func (p *pump) send(ctx context.Context) {
+	if p.target == nil || p.wish == hold || p.refused {
+		return
+	}
+	if p.batch = p.appendUnsent(p.batch[:0]); len(p.batch) == 0 {
+		return
+	}
+	p.answered.CompareAndSwap(0, time.Now().UnixNano())
+	p.unasked += len(p.batch)
+	p.outcomes.Expect(len(p.batch))
+	p.report() // Send may take long
+	if err := p.target.Send(ctx, p.batch); err != nil {
+		p.outcomes.Fail(err)
+	}
+	clear(p.batch)
+}
+
+func (p *pump) takeAnswers(ctx context.Context) {
+	if p.target == nil {
+		return
+	}
+	var failure, first error
+	p.answers, failure = p.outcomes.Take(p.answers[:0])
+	if _, isRefusal := errors.AsType[*end.Refusal](failure); isRefusal && len(p.awaited) == len(p.answers)+1 {
+		p.answers = append(p.answers, failure) // no other message can have caused it
+	}
+	confirmed := p.answer(p.answers, func(e *entry, refusal error) {
+		if err := p.giveUp(ctx, e, refusal); err != nil && first == nil {
+			first = err
+		}
+	})
+	if p.moved += confirmed; len(p.answers) > 0 {
+		p.answered.Store(time.Now().UnixNano())
+	}
+	switch {
+	case failure != nil:
+		if _, isRefusal := errors.AsType[*end.Refusal](failure); isRefusal {
+			p.suspectAwaited()
+		}
+		p.closeTarget()
+		if ctx.Err() == nil {
+			p.fail("target", failure)
+		}
+	case first != nil && !p.refused:
+		p.refused = true
+		p.fail("target refuses a message", first)
+	case confirmed > 0 && !p.refused:
+		p.failing = false
+		p.pause.reset()
+	}
+	if len(p.awaited) == 0 {
+		if p.answered.Store(0); p.refused {
+			p.refused = false
+			p.retryFirst()
+		}
+	}
+}
+
+// giveUp counts a refusal of a message, and ends the message as the spec says if that was its last attempt. It returns an error if the
+// message must be sent again.
+func (p *pump) giveUp(ctx context.Context, e *entry, err error) error {
+	e.attempts++
+	refusal, _ := errors.AsType[*end.Refusal](err)
+	final := refusal != nil && refusal.Final
+	switch {
+	case !final && (p.spec.MaxAttempts == 0 || e.attempts < p.spec.MaxAttempts):
+		return err
+	case p.spec.DropRefused:
+		e.state = rejected
+	case p.dead == nil:
+		return fmt.Errorf("%w; the messages behind it wait until the link has a deadLetterQueue or dropRefused", err)
+	default:
+		if failed := p.letters.put(ctx, e.message, err); failed != nil {
+			return fmt.Errorf("%w; and the dead-letter queue does not take it: %w", err, failed)
+		}
+		e.state = accepted
+	}
+	p.progress.giveUp(err)
+	return nil
+}
+
+func (p *pump) settle(ctx context.Context) {
+	for done := p.settled(); len(done) > 0; done = p.settled() {
+		how, bytes := end.Accept, int64(0)
+		if done[0].state == rejected {
+			how = end.Reject
+		}
+		p.tags = p.tags[:0]
+		for i := range done {
+			p.tags, bytes = append(p.tags, done[i].tag), bytes+done[i].size
+		}
+		p.remove(len(done))
+		p.inbox.Release(len(p.tags), bytes)
+		if err := p.source.Settle(ctx, p.tags, how); err != nil {
+			p.failSource(err)
+		}
+	}
+}
+
+// report brings the flow's progress up to date.
+func (p *pump) report() {
+	if p.moved > 0 || p.inFlight != len(p.entries) || p.remaining >= 0 {
+		p.progress.update(func(c *client.LinkProgress) {
+			if c.Moved, c.InFlight = c.Moved+uint64(p.moved), len(p.entries); p.remaining >= 0 {
+				c.Remaining = new(p.remaining + int64(len(p.entries)))
+			}
+		})
+		p.moved, p.inFlight = 0, len(p.entries)
+	}
+	switch {
+	case p.failing:
+	case p.source != nil && p.target != nil:
+		p.progress.enter(client.LinkRunning)
+	case p.declared && p.wish != move && (p.target != nil || p.spec.Paused):
+		p.progress.enter(client.LinkIdle)
+	}
+}
+
+func (p *pump) failSource(err error) {
+	p.closeSource()
+	p.declared = false
+	p.fail("source", err)
+}
+
+// closeSource closes the source, which delivers the window's messages again.
+func (p *pump) closeSource() {
+	if p.source == nil {
+		return
+	}
+	if p.remaining >= 0 {
+		p.remaining += int64(len(p.entries))
+	}
+	source := p.source
+	p.source, p.stopped = nil, false
+	p.remove(len(p.entries))
+	defer p.account.Close()
+	if source.Close(); p.demand != nil {
+		p.demand.released()
+	}
+}
+
+func (p *pump) closeTarget() {
+	if target := p.target; target != nil {
+		p.target = nil
+		p.abandon()
+		p.answered.Store(0)
+		target.Close()
+	}
+}
+
+func (p *pump) close() {
+	defer p.letters.close()
+	defer p.closeTarget()
+	p.closeSource()
+	p.report()
+}

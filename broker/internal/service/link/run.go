@@ -1,0 +1,248 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+const (
+	// reviewInterval is how often a run checks its user, its allowed networks and its federated exchanges and queues.
+	reviewInterval = 250 * time.Millisecond
+	// removeTimeout bounds the removal of what a deleted link has kept at its peers.
+	removeTimeout = 5 * time.Second
+)
+
+// errLost ends a run whose claim another node may have. Its flows stop at once.
+var errLost = errors.New("this node has lost contact with the other members")
+
+// errRulesChanged starts a run's flows again, so that no connection outlasts the rule that allowed it.
+var errRulesChanged = errors.New("the allowed networks have changed")
+
+// A run is one revision of a link on this node, from the attempt at its claim until the release.
+type run struct {
+	Options
+	object *object.Object
+	spec   object.LinkSpec
+	host   *hub.VirtualHost
+	stop   context.CancelCauseFunc
+	ended  chan struct{}
+	own    progress // of what precedes the flows
+
+	// These belong to the run's goroutine, and do not change while it has flows.
+	access *auth.Access
+	rules  dial.Rules
+
+	mu    sync.Mutex // guards the rest
+	holds bool
+	flows map[flowKey]*flow
+}
+
+// start begins a run.
+func (s *Service) start(ctx context.Context, v *hub.VirtualHost, o *object.Object) *run {
+	r := &run{Options: s.options, object: o, spec: catalog.Stored[object.LinkSpec](o), host: v, ended: make(chan struct{}), flows: make(map[flowKey]*flow)}
+	r.Logger = r.Logger.With(slog.String("vhost", o.VirtualHost), slog.String("link", o.Name))
+	r.own.begin(r.Logger)
+	ctx, r.stop = context.WithCancelCause(ctx)
+	s.running.Go(func() { // ends when ctx does, or without the claim
+		defer s.wake.Raise()
+		defer close(r.ended)
+		defer r.stop(nil)
+		r.hold(ctx)
+	})
+	return r
+}
+
+// Stop fails the run after a panic. It implements crash.Owner.
+func (r *run) Stop(cause error) {
+	crash.Log(r.Logger, "link stops because of an internal error; please report it", cause)
+	r.own.fail(cause)
+}
+
+// hold serves the link under its claim until ctx ends.
+func (r *run) hold(ctx context.Context) {
+	claim, err := r.host.Claim(ctx, claimPrefix+r.object.Name, hub.ClaimOptions{Try: true, Yield: func(lost bool) {
+		if lost {
+			r.stop(errLost)
+		}
+	}})
+	if err != nil {
+		syncs.Sleep(placeInterval, ctx.Done()) // another node has it, or the cluster has no leader
+		return
+	}
+	defer claim.Release()
+	r.mu.Lock()
+	r.holds = true
+	r.mu.Unlock()
+	for pause := (backoff{longest: r.spec.Retry()}); ; {
+		if err := r.serve(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errRulesChanged) {
+			r.own.fail(err)
+		}
+		if !syncs.Sleep(pause.next(), ctx.Done()) {
+			return
+		}
+	}
+}
+
+// serve runs the link's flows until ctx ends, or something fails that they all need.
+func (r *run) serve(ctx context.Context) (err error) {
+	defer crash.Contain(r)
+	if r.access, err = r.login(); err != nil {
+		return err
+	}
+	r.rules = r.currentRules()
+	defer func() { r.stopFlows(context.Cause(ctx), func(flowKey) bool { return true }) }()
+	planner := r.planner()
+	for generation := uint64(0); ; {
+		if now := r.Hub.Authority().Generation(); now != generation {
+			if err := r.review(); err != nil {
+				return err
+			}
+			generation = now
+		}
+		r.own.settle(planner.follow(ctx))
+		if r.isFinished() {
+			return r.deleteLink(ctx)
+		}
+		if !syncs.Sleep(reviewInterval, ctx.Done()) {
+			return nil
+		}
+	}
+}
+
+// login returns the rights of the link's user.
+func (r *run) login() (*auth.Access, error) {
+	inquiry := r.Hub.Authority().Inquire(r.spec.User, r.object.VirtualHost, "")
+	if inquiry.Refused != nil {
+		return nil, fmt.Errorf("the link cannot act as user %q: %w", r.spec.User, inquiry.Refused)
+	}
+	access := r.Hub.Authority().AccessOf(inquiry.Access.Identity(), r.object.VirtualHost, "")
+	if access == nil {
+		return nil, fmt.Errorf("the link cannot act as user %q: there is no such internal user", r.spec.User)
+	}
+	return access, nil
+}
+
+func (r *run) currentRules() dial.Rules {
+	return dial.Rules{Networks: r.Hub.Configuration().Links.AllowedNetworks, Administrator: slices.Contains(r.access.Tags(), catalog.TagAdministrator)}
+}
+
+// review returns an error if the flows no longer have the user and the rules that they began with.
+func (r *run) review() error {
+	access, err := r.login()
+	if err != nil {
+		return err
+	}
+	if now := r.currentRules(); access.Identity() != r.access.Identity() || r.access.Revoked() ||
+		now.Administrator != r.rules.Administrator || !slices.Equal(now.Networks, r.rules.Networks) {
+		return errRulesChanged
+	}
+	for _, f := range r.currentFlows() {
+		f.recheck()
+	}
+	return nil
+}
+
+func (r *run) currentFlows() []*flow {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Values(r.flows))
+}
+
+func (r *run) startFlow(ctx context.Context, f *flow) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.flows[f.key] = f
+	f.start(ctx)
+}
+
+// stopFlows stops some flows and closes their ends. With the cause errDeleted it removes what they keep at their peers.
+func (r *run) stopFlows(cause error, which func(flowKey) bool) {
+	flows := slices.DeleteFunc(r.currentFlows(), func(f *flow) bool { return !which(f.key) })
+	ends := make(map[end.End]bool)
+	for _, f := range flows {
+		f.stop(cause)
+		ends[f.from], ends[f.to] = true, true
+	}
+	for _, f := range flows {
+		f.running.Wait()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
+	defer cancel()
+	for e := range ends {
+		if remover, ok := e.(end.Remover); ok && errors.Is(cause, errDeleted) {
+			if err := remover.Remove(ctx); err != nil {
+				r.Logger.Warn("cannot remove the link's queue or session at its peer: delete it there", "error", err)
+			}
+		}
+		e.Close()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range flows {
+		delete(r.flows, f.key)
+		r.own.inherit(f.progress.snapshot())
+	}
+}
+
+func (r *run) isFinished() bool {
+	return r.spec.Mode == object.LinkOnce && slices.ContainsFunc(r.currentFlows(), func(f *flow) bool { return f.finished.Load() })
+}
+
+// deleteLink deletes a link that has done its work, and waits for the end of the run. It must not move messages a second time.
+func (r *run) deleteLink(ctx context.Context) error {
+	gone := object.Change{Object: object.Object{Key: r.object.Key, ID: r.object.ID}, Delete: object.DeleteAlways}
+	for pause := (backoff{longest: r.spec.Retry()}); ; {
+		results, err := r.Hub.Apply(ctx, catalog.Anyone, []object.Change{gone}, hub.ApplyOptions{})
+		if err == nil && results[0].Reason != "" {
+			err = errors.New(results[0].Message)
+		}
+		if err == nil {
+			l, _ := r.status()
+			r.Logger.Info("link has moved its messages, and is deleted", "moved", l.Moved)
+			<-ctx.Done()
+			return nil
+		}
+		if r.own.fail(fmt.Errorf("cannot delete the finished link: %w", err)); !syncs.Sleep(pause.next(), ctx.Done()) {
+			return nil
+		}
+	}
+}
+
+// status returns the link's status, and whether this node holds its claim.
+func (r *run) status() (l client.Link, holds bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l = client.Link{
+		VirtualHost: r.object.VirtualHost, Name: r.object.Name, Revision: r.object.Revision, Node: r.Hub.Node().NodeName(),
+		LinkProgress: r.own.snapshot(), Flows: []client.LinkFlow{},
+	}
+	for key, f := range r.flows {
+		p := f.progress.snapshot()
+		l.Flows = append(l.Flows, client.LinkFlow{Direction: key.direction, Exchange: key.exchange, Queue: key.queue, LinkProgress: p})
+		include(&l.LinkProgress, p)
+	}
+	slices.SortFunc(l.Flows, func(a, b client.LinkFlow) int {
+		return cmp.Or(cmp.Compare(a.Direction, b.Direction), cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Exchange, b.Exchange))
+	})
+	if r.spec.Paused {
+		l.State = client.LinkPaused
+	}
+	return l, r.holds
+}
