@@ -63,6 +63,12 @@ func Start(t *testing.T, schemes []string, args ...string) *Process {
 		t.Parallel()
 		return &Process{t, StartCluster(t, schemes, args...)}
 	}
+	return StartAlone(t, schemes, args...)
+}
+
+// StartAlone is Start for a broker that is always a single node, such as the peer of the broker under test.
+func StartAlone(t *testing.T, schemes []string, args ...string) *Process {
+	t.Helper()
 	return &Process{t, startSingle(t, schemes, args)}
 }
 

@@ -81,7 +81,7 @@ func (p *pump) run(ctx, draining context.Context) {
 			p.stopSource(draining)
 		}
 		p.takeDeliveries()
-		if time.Now().After(p.retryAt) {
+		if !time.Now().Before(p.retryAt) {
 			if !ending {
 				p.open(ctx)
 			}

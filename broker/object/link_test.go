@@ -1,0 +1,72 @@
+package object
+
+import (
+	"strings"
+	"testing"
+)
+
+func linkOf(t *testing.T, spec string) LinkSpec {
+	t.Helper()
+	s, err := Decode[LinkSpec](Object{Spec: []byte(`{"user": "u", ` + spec + `}`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestLinksAreChecked(t *testing.T) {
+	const queue, remote = `"source": {"queue": "q"}, `, `"urls": ["amqp://h"], `
+	for spec, want := range map[string]string{
+		queue + `"target": {` + remote + `"queue": "q"}`:                                      "",
+		`"topics": [{"filter": "#", "direction": "both"}], "target": {"urls": ["wss://h/m"]}`: "",
+		`"mode": "federate", "source": {"urls": ["amqps://h/v"]}`:                             "",
+		queue + `"target": {"queue": "q"}`:                                                    "same queue",
+		queue + `"target": {"urls": ["amqp://u:hunter2@h"]}`:                                  "write username and password",
+		queue + `"target": {"urls": ["amqp://u:hunter2#@h"]}`:                                 "special characters escaped",
+		queue + `"target": {"urls": ["amqp://h", "mqtt://h"]}`:                                "scheme mqtt is not for",
+		queue + `"target": {"urls": ["mqtt://h"], "queue": "q"}`:                              "target.queue has no effect",
+		queue + `"target": {` + remote + `"tls": {"insecure": true}}`:                         "write amqps",
+		queue + `"target": {"urls": ["amqps://h"], "tls": {"ca": "/etc/ca.pem"}}`:             "not the name of a file",
+		queue + `"maxAttempts": 3`:                                                            "needs deadLetterQueue",
+		queue + `"set": {"properties": {"priority": 300}}`:                                    "priority",
+		`"source": {` + remote + `"queue": "q"}, "selector": "a = 1"`:                         "selector cannot",
+		`"source": {"urls": ["https://h"]}`:                                                   "only be a target",
+		`"target": {"queue": "q"}`:                                                            "exactly one",
+	} {
+		s := linkOf(t, spec)
+		if err := s.Check(); (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2")) {
+			t.Errorf("%s: got %v, want %q", spec, err, want)
+		}
+	}
+}
+
+func TestSecretsOfLinksStayWithTheirPeer(t *testing.T) {
+	const spec = `"source": {"queue": "q"}, "target": {"urls": ["https://h"], "password": "hunter2", "http": {"signingKey": "hunter2", "secrets": {"a": "hunter2"}}}`
+	stored := linkOf(t, spec)
+	o, _ := New(KindLink, "/", "l", stored)
+	if o.Spec, _ = o.Canonical(); strings.Contains(string(o.Spec), "hunter2") {
+		t.Fatalf("the canonical form is %s", o.Spec)
+	}
+	for name, change := range map[string]func(*LinkSpec){
+		"":     func(s *LinkSpec) { s.Paused = true },
+		"url":  func(s *LinkSpec) { s.Target.URLs = []string{"https://other"} },
+		"user": func(s *LinkSpec) { s.User = "other" },
+		"tls":  func(s *LinkSpec) { s.Target.TLS.Insecure = true },
+	} {
+		shown, _ := Decode[LinkSpec](o)
+		change(&shown)
+		if err := shown.RestoreSecrets(stored); (err == nil) != (name == "") || err == nil && shown.Target.HTTP.Secrets["a"] != "hunter2" {
+			t.Errorf("change of %q: %v, %v", name, err, shown.Target.Secrets())
+		}
+	}
+}
+
+func TestSetURLsMovesTheLogin(t *testing.T) {
+	var e LinkEnd
+	if err := e.SetURLs("https://a%40b:p%2Fw@h/x@y/${topic}", "https://other"); err != nil || e.Username != "a@b" || e.Password != "p/w" || e.URLs[0] != "https://h/x@y/${topic}" {
+		t.Errorf("got %+v, %v", e, err)
+	}
+	if err := e.SetURLs("amqp://a:1@h", "amqp://a:2@i"); err == nil {
+		t.Error("two passwords are accepted")
+	}
+}
