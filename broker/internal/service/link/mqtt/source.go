@@ -1,0 +1,331 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+)
+
+// The peer's acknowledgements and its PINGRESP come in one stream with its messages, and a client cannot pause only the messages. So
+// messages that the inbox does not take, because it is full or not yet there, become a burden in three steps:
+//
+//  1. They wait in a backlog, and the reader goes on.
+//  2. When the backlog is full, the reader waits, and TCP slows the peer down.
+//  3. When it has waited for stallTimeout while the target waits for acknowledgements, it sheds messages: two brokers that are linked
+//     in both directions could otherwise wait for each other for ever. Those of QoS 0 are lost. The first other one opens a gap,
+//     behind which nothing is delivered. Once all before the gap is settled, the connection ends, and the peer sends the rest again.
+const (
+	maxBacklogBytes = 4 << 20
+	stallTimeout    = 2 * time.Second
+)
+
+// subscribeID is the packet identifier of the only SUBSCRIBE.
+const subscribeID = firstID1 - 1
+
+var errGap = errors.New("messages were left with the peer while the link had no room for them: connecting again to get them")
+
+// reading is the reader's state for messages.
+type reading struct {
+	publish packet.Publish
+	topic   string // publish.Known
+	keeper  message.Keeper
+	count   uint64
+	batch   []end.Delivery // of the current read
+}
+
+// incoming is the state of the source.
+type incoming struct {
+	inbox        *end.Inbox // nil while no source is open
+	backlog      []end.Delivery
+	backlogBytes int64
+	unsettled    int // in the backlog and the inbox
+	shedding     bool
+	gap          bool
+	stopped      bool
+	subscribing  bool
+
+	waiting end.Signal // the backlog may have deliveries for the inbox
+	moved   end.Signal // the backlog is empty
+	opened  end.Signal // OpenSource may return
+}
+
+func newIncoming() incoming {
+	return incoming{waiting: end.NewSignal(), moved: end.NewSignal(), opened: end.NewSignal()}
+}
+
+// stop drops the backlog and all further messages. The peer keeps those of QoS 1 and 2.
+func (in *incoming) stop() {
+	in.stopped, in.backlog, in.backlogBytes = true, nil, 0
+	in.moved.Raise()
+}
+
+// A delivery's tag has a count above its QoS and its packet identifier.
+const (
+	tagQoSShift   = 16
+	tagCountShift = 18
+)
+
+func qosOf(tag uint64) uint8 { return uint8(tag >> tagQoSShift & 3) }
+
+func (c *connection) attachSource(inbox *end.Inbox) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isUsableLocked() {
+		return false
+	}
+	c.in.inbox = inbox
+	c.in.waiting.Raise()
+	return true
+}
+
+// subscribe waits for the SUBACK, unless that is stuck behind messages which the engine takes only after OpenSource has returned.
+func (c *connection) subscribe(ctx context.Context) error {
+	if c.client.version != packet.V5 && c.client.subscribed.Load() {
+		return nil // the peer would send its retained messages again [MQTT-3.8.4-3]
+	}
+	p := packet.Subscribe{PacketID: subscribeID}
+	for _, f := range c.client.Filters {
+		s := packet.Subscription{Filter: f.Filter, QoS: f.QoS}
+		if c.client.version == packet.V5 {
+			s.NoLocal, s.RetainAsPublished, s.RetainHandling = !strings.HasPrefix(f.Filter, "$share/"), true, 1 // [MQTT5-3.8.3-4]
+		}
+		p.Subscriptions = append(p.Subscriptions, s)
+	}
+	c.mu.Lock()
+	c.in.subscribing = true
+	c.mu.Unlock()
+	c.stream.Append(func(dst []byte) []byte { return p.Append(dst, c.client.version) })
+	ctx, cancel := context.WithTimeoutCause(ctx, 3*c.keepAlive, errors.New("the peer has not answered the subscription"))
+	defer cancel()
+	return c.stream.Await(ctx, c.in.opened)
+}
+
+func (c *connection) handleSuback(frame []byte) error {
+	var p packet.Suback
+	if err := p.Decode(frame, c.client.version); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.in.subscribing || p.PacketID != subscribeID || len(p.Reasons) != len(c.client.Filters) {
+		return errors.New("the peer has sent a SUBACK that fits no SUBSCRIBE")
+	}
+	for i, reason := range p.Reasons {
+		if reason >= packet.Failure {
+			return fmt.Errorf("the peer has refused the subscription to %.200q: %s", c.client.Filters[i].Filter, describe(reason, p.Properties))
+		}
+	}
+	c.in.subscribing = false
+	c.client.subscribed.Store(true)
+	c.in.opened.Raise()
+	return nil
+}
+
+func (c *connection) handlePublish(frame []byte) error {
+	r := &c.reading
+	p := &r.publish
+	if err := p.Decode(frame, c.client.version); err != nil {
+		return err
+	}
+	r.count++
+	tag := r.count<<tagCountShift | uint64(p.QoS)<<tagQoSShift | uint64(p.PacketID)
+	if len(c.client.Filters) == 0 { // the session has subscriptions from a time when the link read this end
+		return c.stream.Reply(func(dst []byte) []byte { return c.appendSettlement(dst, tag, packet.Success) })
+	}
+	if int64(len(p.Payload)) > c.client.MaxMessageBytes {
+		return fmt.Errorf("the peer has sent a message of %d bytes, the maximum is %d", len(p.Payload), c.client.MaxMessageBytes)
+	}
+	if _, ok := p.Properties.Get(packet.TopicAlias); ok { // [MQTT5-3.1.2-27]
+		return errors.New("the peer has sent a topic alias, although the link takes none")
+	}
+	if r.topic != string(p.Topic) {
+		r.topic, p.Known = string(p.Topic), append(p.Known[:0], p.Topic...)
+	}
+	m := message.Message{Encoding: message.MQTT, Key: r.topic, QoS: p.QoS, Durable: p.QoS > 0, Retain: p.Retain, Payload: p.Payload}
+	m.Properties = p.Properties.Keep(func(id packet.PropertyID, v packet.Value) bool {
+		switch id {
+		case packet.MessageExpiry:
+			m.Expiry = time.Now().UnixMilli() + 1000*int64(v.Number)
+			return false
+		case packet.PayloadFormat: // the broker stores no false claim of UTF-8, and a refusal would lose the message
+			return v.Number == 0 || utf8.Valid(p.Payload)
+		}
+		return id != packet.SubscriptionID
+	})
+	// The chunks of a read double in size, so that a lone message holds no spare memory.
+	r.batch = append(r.batch, end.Delivery{Message: r.keeper.Clone(&m, len(r.batch)+1), Tag: tag, Redelivered: p.Dup})
+	p.Topic, p.Properties, p.Payload = nil, nil, nil // they would keep a large read buffer alive
+	return nil
+}
+
+// handlePubrel completes any identifier, also one from an earlier connection. [MQTT-4.3.3-2]
+func (c *connection) handlePubrel(frame []byte) error {
+	var p packet.Pubrel
+	if err := p.Decode(frame, c.client.version); err != nil {
+		return err
+	}
+	return c.stream.Reply(func(dst []byte) []byte { return (&packet.Pubcomp{PacketID: p.PacketID}).Append(dst, c.client.version) })
+}
+
+// deliver hands the messages of a read over, and waits while the backlog is full.
+func (c *connection) deliver() error {
+	r := &c.reading
+	if len(r.batch) == 0 {
+		return nil
+	}
+	full := c.enqueue(r.batch)
+	clear(r.batch)
+	r.batch = r.batch[:0]
+	r.keeper.Done()
+	if full {
+		c.stream.Pause(c.awaitBacklog)
+	}
+	return c.stream.Err()
+}
+
+func (c *connection) enqueue(batch []end.Delivery) (full bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	in := &c.in
+	switch {
+	case in.stopped || in.gap:
+		return false
+	case in.shedding:
+		for _, d := range batch {
+			in.gap = in.gap || qosOf(d.Tag) > 0
+		}
+		in.shedding = c.out.inFlight() > 0
+		return !in.shedding && !in.gap
+	}
+	in.unsettled += len(batch)
+	if in.inbox != nil && len(in.backlog) == 0 && in.inbox.HasRoom() {
+		in.inbox.Put(batch...)
+		return false
+	}
+	in.backlog = append(in.backlog, batch...)
+	for _, d := range batch {
+		in.backlogBytes += d.Size()
+	}
+	in.waiting.Raise()
+	return in.backlogBytes >= maxBacklogBytes
+}
+
+// awaitBacklog waits until the backlog has room, or messages must be shed.
+func (c *connection) awaitBacklog() {
+	stall := time.NewTicker(stallTimeout)
+	defer stall.Stop()
+	for stalled := false; !c.mayRead(stalled); {
+		select {
+		case <-c.in.moved:
+			stalled = false
+		case <-stall.C:
+			stalled = true
+		case <-c.stream.Done():
+			return
+		}
+	}
+}
+
+func (c *connection) mayRead(stalled bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.in.backlogBytes < maxBacklogBytes {
+		return true
+	}
+	if c.in.inbox != nil && !c.in.inbox.HasRoom() {
+		c.in.opened.Raise() // the SUBACK is out of reach
+	}
+	if c.in.shedding = stalled && c.out.inFlight() > 0; c.in.shedding {
+		c.client.Logger.Warn("link has no room for the peer's messages, and skips them to read the acknowledgements of its other direction")
+	}
+	return c.in.shedding
+}
+
+// feed moves the backlog into the inbox whenever that has room.
+func (c *connection) feed() {
+	for {
+		select {
+		case <-c.in.waiting:
+		case <-c.stream.Done():
+			return
+		}
+		c.mu.Lock()
+		inbox := c.in.inbox
+		c.mu.Unlock()
+		if inbox != nil && inbox.AwaitRoom(c.stream.Done()) {
+			c.moveBacklog()
+		}
+	}
+}
+
+func (c *connection) moveBacklog() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	in := &c.in
+	if len(in.backlog) == 0 || in.inbox == nil {
+		return
+	}
+	in.inbox.Put(in.backlog...)
+	in.backlog, in.backlogBytes, in.shedding = nil, 0, false
+	in.moved.Raise()
+}
+
+// appendSettlement writes the PUBACK or the PUBREC of a delivery that needs one.
+func (c *connection) appendSettlement(dst []byte, tag uint64, reason packet.ReasonCode) []byte {
+	switch qosOf(tag) {
+	case 1:
+		return (&packet.Puback{PacketID: uint16(tag), Reason: reason}).Append(dst, c.client.version)
+	case 2:
+		return (&packet.Pubrec{PacketID: uint16(tag), Reason: reason}).Append(dst, c.client.version)
+	}
+	return dst
+}
+
+// A source is a connection as an end.Source.
+type source struct{ *connection }
+
+func (s source) Settle(_ context.Context, tags []uint64, how end.Settlement) error {
+	reason := packet.Success
+	if how == end.Reject {
+		reason = packet.Failure // version 3.1.1 has no reasons
+	}
+	err := s.stream.Reply(func(dst []byte) []byte {
+		for _, tag := range tags {
+			dst = s.appendSettlement(dst, tag, reason)
+		}
+		return dst
+	})
+	s.stream.Flush()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.in.unsettled -= len(tags); s.in.gap && s.in.unsettled == 0 && !s.in.stopped {
+		s.in.inbox.Fail(errGap)
+	}
+	if err != nil {
+		return err
+	}
+	return s.stream.Err()
+}
+
+// Stop keeps the subscriptions, so that the peer's session gathers the further messages.
+func (s source) Stop(context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.in.stop()
+	return nil
+}
+
+func (s source) Close() {
+	s.mu.Lock()
+	s.in.inbox = nil
+	s.in.stop()
+	s.mu.Unlock()
+	s.close()
+}
