@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -46,6 +47,11 @@ func checkLinkEnd(side string, e *object.LinkEnd) error {
 	for field, name := range map[string]string{"topic": e.Topic, "mqtt.stateTopic": e.MQTT.StateTopic} {
 		if err := topic.CheckName(name, 0); err != nil && name != "" {
 			return fmt.Errorf("%s.%s: %w", side, field, err)
+		}
+	}
+	if e.Speaks() == object.LinkHTTP {
+		if _, err := template.ParseWebhook(e); err != nil {
+			return fmt.Errorf("%s.%w", side, err)
 		}
 	}
 	if e.Speaks() != object.LinkLocal {
