@@ -147,7 +147,7 @@ func (in *Input) lookUp(path []string) value {
 // no tree, which could take many times the memory of the payload.
 func child(parent []byte, step string) []byte {
 	d := json.NewDecoder(bytes.NewReader(parent))
-	opening, _ := d.Token() //nolint:errcheck // nil is neither an object nor an array
+	opening, _ := d.Token() // nil is neither an object nor an array
 	if opening != json.Delim('{') && opening != json.Delim('[') {
 		return nil
 	}
@@ -155,7 +155,7 @@ func child(parent []byte, step string) []byte {
 	for i := 0; d.More(); i++ {
 		var name json.Token = strconv.Itoa(i)
 		if opening == json.Delim('{') {
-			name, _ = d.Token() //nolint:errcheck // Decode then fails
+			name, _ = d.Token() // Decode then fails
 		}
 		if d.Decode(&raw) != nil {
 			return nil

@@ -75,7 +75,7 @@ func (p *peer) serve(in *stream.Conn) {
 			if p.out <- b; b[4] == byte(frame.ProtocolSASL) {
 				p.send(&frame.SASLMechanisms{Mechanisms: []string{"PLAIN"}})
 			}
-		} else if code, body, _ := performative(b); code != 0 { //nolint:errcheck // zero after an error
+		} else if code, body, _ := performative(b); code != 0 { // zero after an error
 			got := frame.New(code)
 			if err := got.Decode(body, limits); err != nil {
 				p.Error(err)

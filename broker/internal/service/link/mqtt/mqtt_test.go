@@ -140,7 +140,7 @@ func (p *peer) deliveries() ([]end.Delivery, error) {
 // answers has a letter for each new answer: confirmed, retry or final.
 func (p *peer) answers() (letters string) {
 	synctest.Wait()
-	all, _ := p.outcomes.Take(nil) //nolint:errcheck // only the answers count
+	all, _ := p.outcomes.Take(nil) // only the answers count
 	for _, err := range all {
 		if r, ok := errors.AsType[*end.Refusal](err); ok && r.Final {
 			letters += "f"

@@ -104,7 +104,7 @@ func (h *hook) expect(requests ...string) {
 func TestStatusDecidesTheAnswer(t *testing.T) {
 	h := start(t, object.LinkEnd{URLs: []string{"/token"}}, func(w http.ResponseWriter, r *http.Request, body string) {
 		if body == "echo" {
-			conn, _, _ := http.NewResponseController(w).Hijack() //nolint:errcheck // HTTP/1.1 has it
+			conn, _, _ := http.NewResponseController(w).Hijack() // HTTP/1.1 has it
 			fmt.Fprintf(conn, "POST %s HTTP/1.1\r\n\r\n", r.RequestURI)
 			conn.Close() //nolint:errcheck // the test reads the other side
 			return
