@@ -67,6 +67,9 @@ func Beyond(file []byte) ([]client.Skipped, error) {
 	for _, p := range r.TopicPolicies {
 		say(fmt.Sprintf("topic policy %q in %q", p.Name, p.VirtualHost), "nothing limits these topics")
 	}
+	for _, l := range r.Links {
+		say(fmt.Sprintf("link %q in %q", l.Name, l.VirtualHost), "no shovel or upstream has its settings, so it moves no messages there")
+	}
 	for _, x := range r.Exchanges {
 		if plugin, ok := plugins[x.Type]; ok {
 			say(fmt.Sprintf("exchange %q in %q", x.Name, x.VirtualHost), "its type %s needs %s; without it the whole file is refused", x.Type, plugin)
@@ -93,8 +96,11 @@ func (p *policy) beyond(say func(subject, format string, args ...any)) {
 	}
 }
 
-// beyond reports the key of an operator policy that RabbitMQ has only in other policies.
+// beyond reports the plug-in of a link, and the key of an operator policy that RabbitMQ has only in other policies.
 func (p *parameter) beyond(say func(subject, format string, args ...any)) {
+	if plugin := map[string]string{Shovel: "rabbitmq_shovel", Upstream: "rabbitmq_federation"}[p.Component]; plugin != "" {
+		say(fmt.Sprintf("%s %q in %q", p.Component, p.Name, p.VirtualHost), "it needs the plug-in %s; without it the whole file is refused", plugin)
+	}
 	const key = "consumer-timeout"
 	var value policy
 	if p.Component == "operator_policy" && json.Unmarshal(p.Value, &value) == nil && value.Definition[key] != nil {

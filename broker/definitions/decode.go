@@ -86,6 +86,8 @@ func (r *reader) section(name string, value json.RawMessage) error {
 		return items(r, name, value, &r.Roles)
 	case "turnstone_topic_policies":
 		return items(r, name, value, &r.TopicPolicies)
+	case "turnstone_links":
+		return items(r, name, value, &r.Links)
 	case "queues":
 		return items(r, name, value, &r.Queues)
 	case "exchanges":

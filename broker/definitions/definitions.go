@@ -1,5 +1,5 @@
 // Package definitions reads and writes RabbitMQ's definitions.json: virtual hosts, users, permissions, policies, queues,
-// exchanges and bindings, as "rabbitmqctl export_definitions" and the management API of RabbitMQ 3 and 4 write them.
+// exchanges, bindings, shovels and upstreams, as "rabbitmqctl export_definitions" and the management API of RabbitMQ 3 and 4 write them.
 //
 // It is a pure conversion to and from objects. Items that cannot be imported are reported with the reason, never left out
 // silently. docs/migrate/definitions.md has the table.
@@ -50,6 +50,8 @@ type document struct {
 	Queues        []queue     `json:"queues,omitzero"`
 	Exchanges     []exchange  `json:"exchanges,omitzero"`
 	Bindings      []binding   `json:"bindings,omitzero"`
+	// Links are those that no parameter expresses; RabbitMQ passes them over.
+	Links []ownObject `json:"turnstone_links,omitempty"`
 	// Events and Mapping are this broker's own, and of the virtual host if the file is of one.
 	Events  []object.EventKind  `json:"turnstone_events,omitempty"`
 	Mapping object.TopicMapping `json:"turnstone_topic_mapping,omitempty"`
@@ -135,6 +137,8 @@ type parameter struct {
 	VirtualHost string          `json:"vhost,omitempty"`
 	Name        string          `json:"name"`
 	Value       json.RawMessage `json:"value"`
+	// User is the user of a link; RabbitMQ passes it over.
+	User string `json:"turnstone_user,omitempty"`
 }
 
 type policy struct {
@@ -148,7 +152,7 @@ type policy struct {
 	Own Pairs `json:"turnstone_definition,omitempty"`
 }
 
-// An ownObject is a role or a topic policy in its virtual host.
+// An ownObject is a role, a topic policy or a link in its virtual host.
 type ownObject struct {
 	VirtualHost string          `json:"vhost,omitempty"`
 	Name        string          `json:"name"`

@@ -63,7 +63,7 @@ func TestImport(t *testing.T) {
 		`bindings[2] of "dlx" to "events" in "tenants": Queue "events" in vhost "tenants" was not imported`,
 		`exchanges[1] "later" in "tenants": exchanges of type x-recent-history do not exist; there are [direct fanout headers topic x-consistent-hash x-delayed-message x-local-random x-random]`,
 		`global_parameters[1] "mqtt_default_vhosts": neither ports nor certificates choose a virtual host: clients name it in their user name, as VHOST:USER`,
-		`parameters[2] shovel "away" in "tenants": there are no shovels: the messages stay in the queue that they came from`,
+		`parameters[2] shovel "away" in "tenants": src-queue or src-exchange is required`,
 		`queues[1] "events" in "tenants": streams do not exist`,
 		`shards: the section is not known`,
 		`users[0] "alice" limits: users have no channel limit: limits.channels in the configuration applies to every connection`,

@@ -14,7 +14,8 @@ import (
 const product = "Turnstone"
 
 // Export writes objects as definitions, for version of this broker. With a virtual host, only its objects are written, in
-// the form of definitions of one virtual host. Hashes of passwords are written, since a user is of no use without.
+// the form of definitions of one virtual host. Hashes of passwords are written, since a user is of no use without,
+// and so are the secrets of links: an export is for administrators.
 func Export(objects []object.Object, vhost, version string) ([]byte, error) {
 	// Programs that read the file decide by this version which fields to expect.
 	d := document{RabbitVersion: "3.13.0", RabbitMQVersion: "3.13.0", ProductName: product, ProductVersion: version}
@@ -35,6 +36,9 @@ func Export(objects []object.Object, vhost, version string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+	}
+	if err := d.putLinks(objects, vhost); err != nil {
+		return nil, err
 	}
 	defaults := defaultTypes(objects)
 	for _, q := range d.Queues {

@@ -28,6 +28,9 @@ type Imported struct {
 	// restrictions are those of objects that the file lacks. Keep applies them to present objects.
 	restrictions []restriction
 	untyped      map[object.Key]bool // queues for which the file names no type
+	links        map[object.Key]parameterLink
+	// Caller is the user who imports the file, if any. Keep prefers it as the user of links.
+	Caller string
 }
 
 // Import reads definitions. With a virtual host, everything goes into this one, which is among the objects: Keep removes it
@@ -39,8 +42,8 @@ func Import(file []byte, vhost string) (*Imported, error) {
 	}
 	d := &r.document
 	i := &importer{
-		vhost: vhost, missing: make(map[object.Key]bool), hosts: make(map[string]bool), sessions: make(map[string]sessions),
-		out: Imported{into: vhost, foreign: d.ProductName != product, untyped: make(map[object.Key]bool)},
+		vhost: vhost, origin: d.OriginalHost, missing: make(map[object.Key]bool), hosts: make(map[string]bool), sessions: make(map[string]sessions),
+		out: Imported{into: vhost, foreign: d.ProductName != product, untyped: make(map[object.Key]bool), links: make(map[object.Key]parameterLink)},
 	}
 	for _, u := range r.unknown {
 		i.out.Skipped = append(i.out.Skipped, u.skipped())
@@ -57,11 +60,14 @@ func Import(file []byte, vhost string) (*Imported, error) {
 	}
 	i.document(d)
 	i.out.assignTypes(nil)
-	return i.sorted(), nil
+	out := i.sorted()
+	out.assignUsers(nil) // only Keep knows whether the broker lacks LinkUser
+	return out, nil
 }
 
 type importer struct {
 	vhost   string
+	origin  string // the virtual host of an export of one
 	out     Imported
 	missing map[object.Key]bool // exchanges and queues that are not taken over
 	hosts   map[string]bool     // that the file has
@@ -133,7 +139,21 @@ func (i *importer) document(d *document) {
 	for n, b := range d.Bindings {
 		i.binding(fmt.Sprintf("bindings[%d] of %q to %q in %q", n, b.Source, b.Destination, i.in(b.VirtualHost)), b)
 	}
+	i.links(d)
 	i.reportSessions()
+}
+
+// links takes over the links that are no parameters, and then the sets of upstreams.
+func (i *importer) links(d *document) {
+	for n, l := range d.Links {
+		delete(i.out.links, linkKey(i.in(l.VirtualHost), l.Name)) // it replaces a parameter of its name
+		i.add(fmt.Sprintf("turnstone_links[%d] %q in %q", n, l.Name, i.in(l.VirtualHost)), object.KindLink, i.in(l.VirtualHost), l.Name, l.Spec)
+	}
+	for n, p := range d.Parameters {
+		if p.Component == UpstreamSet {
+			i.upstreamSet(fmt.Sprintf("parameters[%d] %s %q in %q", n, p.Component, p.Name, i.in(p.VirtualHost)), p)
+		}
+	}
 }
 
 // permissions takes over permissions, each with the topic permissions that restrict it.

@@ -15,11 +15,13 @@ import (
 // whether a user is disabled, its texts and client ids, rates, events, and how topics become routing keys. Virtual hosts that the file creates
 // have RabbitMQ's mapping of topics, on which its bindings rely; so has the default one while unused reports that nothing is in it.
 //
-// A virtual host into which definitions go takes only their limits, if it is present.
+// A virtual host into which definitions go takes only their limits, if it is present. Links without a user get one; see LinkUsers.
 func (i *Imported) Keep(present []object.Object, unused func(vhost string) bool) {
 	i.keepHost(present)
 	i.restrictPresent(present)
 	i.assignTypes(present)
+	i.keepLinks(present)
+	i.insert(i.assignUsers(present))
 	if !i.foreign {
 		return
 	}

@@ -17,8 +17,6 @@ import (
 
 // without has the consequence of a missing component, or of a policy key that begins so and has no counterpart.
 var without = []struct{ begin, consequence string }{
-	{"shovel", "there are no shovels: the messages stay in the queue that they came from"},
-	{"federation", "there is no federation: nothing comes from other brokers"},
 	{"stream-", "streams do not exist"},
 	{"max-age", "streams do not exist"},
 }
@@ -56,6 +54,9 @@ func (i *importer) parameter(at string, p parameter) {
 				spec.MaxQueues, spec.NoQueues = limits.limit(maxQueues)
 			})
 		}
+	case Shovel, Upstream:
+		i.link(at, p, cmp.Or(p.VirtualHost, i.origin))
+	case UpstreamSet: // after the links
 	case "operator_policy":
 		var value policy
 		if err := json.Unmarshal(p.Value, &value); err != nil {
@@ -80,7 +81,7 @@ func (i *importer) policy(at string, kind object.Kind, p policy) {
 	if kind == object.KindOperatorPolicy && spec.ApplyTo == object.ApplyToAll {
 		spec.ApplyTo = object.ApplyToQueues // an operator can limit nothing else
 	}
-	// Keys that limit must not go with keys that have no effect here, such as federation.
+	// Keys that limit must not go with keys that have no effect here, such as those of streams.
 	known := object.PolicyKeys(kind == object.KindOperatorPolicy)
 	for _, key := range slices.Sorted(maps.Keys(spec.Definition)) {
 		if slices.Contains(known, key) {
@@ -158,6 +159,7 @@ func (d *document) deleteItems(in func(vhost string) bool) {
 	d.Bindings = slices.DeleteFunc(d.Bindings, func(b binding) bool { return in(b.VirtualHost) })
 	d.Policies = slices.DeleteFunc(d.Policies, func(p policy) bool { return in(p.VirtualHost) })
 	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameter) bool { return in(p.VirtualHost) })
+	d.Links = slices.DeleteFunc(d.Links, func(l ownObject) bool { return in(l.VirtualHost) })
 	d.Roles = slices.DeleteFunc(d.Roles, func(r ownObject) bool { return in(r.VirtualHost) })
 	d.TopicPolicies = slices.DeleteFunc(d.TopicPolicies, func(p ownObject) bool { return in(p.VirtualHost) })
 }

@@ -39,8 +39,8 @@ func TestRestrictions(t *testing.T) {
 			{"component": "operator_policy", "vhost": "/", "name": "op", "value": {"pattern": ".*", "apply-to": "queues", "definition": {"max-length-bytes": 1000, "dead-letter-exchange": "x"}}}],
 		"queues": [{"name": "q", "vhost": "full", "durable": true, "auto_delete": false, "arguments": {}}],
 		"policies": [
-			{"vhost": "/", "name": "ha", "pattern": ".*", "apply-to": "queues", "definition": {"federation-upstream": "a", "ha-mode": "all", "max-length": 3}},
-			{"vhost": "/", "name": "far", "pattern": ".*", "apply-to": "queues", "definition": {"federation-upstream": "a"}}]}`), "")
+			{"vhost": "/", "name": "ha", "pattern": ".*", "apply-to": "queues", "definition": {"max-age": "1D", "ha-mode": "all", "max-length": 3}},
+			{"vhost": "/", "name": "far", "pattern": ".*", "apply-to": "queues", "definition": {"max-age": "1D"}}]}`), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,8 +82,8 @@ func TestRestrictions(t *testing.T) {
 	want := []string{
 		`parameters[2] vhost-limits of "broken": want an object: without limits that can be read, the virtual host takes neither connections nor new queues`,
 		`parameters[3] operator_policy "op" in "/" dead-letter-exchange: operator policies have no such key: set it in a policy`,
-		`policies[0] "ha" in "/" federation-upstream: there is no federation: nothing comes from other brokers`,
-		`policies[1] "far" in "/" federation-upstream: there is no federation: nothing comes from other brokers`,
+		`policies[0] "ha" in "/" max-age: streams do not exist`,
+		`policies[1] "far" in "/" max-age: streams do not exist`,
 		`policies[1] "far" in "/": nothing is left of it, so that a policy of lower priority may apply to the same names`,
 		`users[1] "mute" limits: users have no channel limit: since it allows none, the user may not connect`,
 		`users[3] "odd" limits max-connections: want a whole number, not many: the limit allows nothing until you correct it`,

@@ -67,6 +67,7 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return failf(http.StatusBadRequest, "%v", err)
 	}
+	imported.Caller = callerOf(r).User()
 	usersBefore, _ := s.Hub.Catalog().Users()
 	report, err := management.Import(r.Context(), s.Hub, callerOf(r).Audit(), imported, options)
 	if err != nil {
