@@ -81,7 +81,7 @@ func (t Tool) commands() map[string]command {
 	case Diagnostics:
 		return merged(nodeCommands, checkCommands, listCommands)
 	}
-	return merged(nodeCommands, lifeCommands, listCommands, userCommands, topologyCommands)
+	return merged(nodeCommands, lifeCommands, listCommands, userCommands, topologyCommands, parameterCommands)
 }
 
 func merged(tables ...map[string]command) map[string]command {

@@ -211,7 +211,7 @@ func TestRabbitHoleNode(t *testing.T) {
 	b.status(204)(c.RebalanceQueues())
 }
 
-func TestRabbitHoleMissingFeatures(t *testing.T) {
+func TestRabbitHoleEmptyLists(t *testing.T) {
 	t.Parallel()
 	b := start(t)
 	c := b.client()
@@ -220,10 +220,26 @@ func TestRabbitHoleMissingFeatures(t *testing.T) {
 		count(c.ListStreamConnections())+count(c.ListStreamConnectionsIn("/"))+count(c.ListStreamPublishers())+count(c.ListStreamPublishersIn("/"))+
 		count(c.ListStreamPublishersToStream("/", "s"))+count(c.ListStreamConsumers())+count(c.ListStreamConsumersIn("/"))+
 		count(c.ListGlobalParameters())+count(c.ListDeprecatedFeatures())+count(c.ListDeprecatedFeaturesUsed()), 0)
+}
+
+func TestRabbitHoleLinks(t *testing.T) {
+	t.Parallel()
+	b := start(t)
+	c := b.client()
 	b.status(400)(c.DeclareShovel("/", "s", rabbithole.ShovelDefinition{}))
 	b.status(400)(c.PutFederationUpstream("/", "u", rabbithole.FederationDefinition{}))
-	b.status(404)(c.DeleteShovel("/", "s"))
-	b.status(404)(c.DeleteFederationUpstream("/", "u"))
+	shovel := rabbithole.ShovelDefinition{
+		SourceProtocol: "amqp091", SourceURI: rabbithole.URISet{"amqp://"}, SourceQueue: "a", SourcePrefetchCount: 10, AckMode: "on-confirm", ReconnectDelay: 1,
+		DestinationProtocol: "amqp091", DestinationURI: rabbithole.URISet{"amqp://"}, DestinationQueue: "b",
+	}
+	b.status(201)(c.DeclareShovel("/", "s", shovel))
+	equal(t, "shovel", process.Must(c.GetShovel("/", "s")).Definition, shovel)
+	equal(t, "status", process.Must(c.ListShovelStatus("/"))[0].Name, "s")
+	upstream := rabbithole.FederationDefinition{Uri: rabbithole.URISet{"amqp://far:secret@" + b.Address("amqp")}, MaxHops: 2, Expires: 1000, AckMode: "on-confirm", ReconnectDelay: 1}
+	b.status(201)(c.PutFederationUpstream("/", "u", upstream))
+	equal(t, "upstream", process.Must(c.GetFederationUpstream("/", "u")).Definition, upstream)
+	b.status(204)(c.DeleteShovel("/", "s"))
+	b.status(204)(c.DeleteFederationUpstream("/", "u"))
 }
 
 func TestRabbitHoleGlobalParameters(t *testing.T) {

@@ -107,7 +107,7 @@ func run(t *testing.T, args []string) (stdout, report string) {
 	cmd := broker.Command(args...)
 	var out, err bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &err
-	if failed := cmd.Run(); failed != nil && !strings.Contains(err.String(), "the import is incomplete") { // the file has shovels and streams
+	if failed := cmd.Run(); failed != nil && !strings.Contains(err.String(), "the import is incomplete") { // the file has streams
 		t.Fatalf("%v: %v\n%s%s", args, failed, out.String(), err.String())
 	}
 	if args[1] == "import" {

@@ -128,7 +128,7 @@ func (l *limitValues) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*map[string]integer)(l))
 }
 
-// The only runtime parameter has the limits of a virtual host.
+// One runtime parameter has the limits of a virtual host.
 
 func parameterOf(v client.VirtualHost) fields {
 	return fields{"component": "vhost-limits", "vhost": v.Name, "name": "limits", "value": definitions.HostLimits(v.Spec)}
@@ -155,8 +155,4 @@ func (c *catalogue) setParameter(r *request) error {
 	limits := map[string]integer{maxConnections: unlimited, maxQueues: unlimited}
 	maps.Copy(limits, given)
 	return r.stored(len(before) == 0 && r.Method == http.MethodPut, c.storeHostLimits(r, limits))
-}
-
-func refuseParameter(r *request) error {
-	return badRequest("parameters of component %.40q are not supported: the broker has no shovels, federation or other plug-ins", r.path["component"])
 }

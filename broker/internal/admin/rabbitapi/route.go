@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -27,6 +28,7 @@ func (a *API) table() []route {
 	userPolicies := policies{objects[object.PolicySpec]{c, object.KindPolicy, "name", policyOf}}
 	users := objects[object.UserSpec]{c, object.KindUser, "user", userOf}
 	globals := objects[object.GlobalParameterSpec]{c, object.KindGlobalParameter, "name", globalParameterOf}
+	shovels, upstreams := linkParameters{c, definitions.Shovel}, linkParameters{c, definitions.Upstream}
 	bindings, queues := pagedList(a.bindings, bindingOf, bindingSorts), pagedList(a.queues, a.queueOf, queueSorts)
 	exchanges := pagedList(a.service.Exchanges, exchangeOf, exchangeSorts)
 	return []route{
@@ -125,20 +127,24 @@ func (a *API) table() []route {
 		{path: "operator-policies/{vhost}", get: operatorPolicies.list},
 		{path: "operator-policies/{vhost}/{name}", get: operatorPolicies.get, put: operatorPolicies.put, delete: operatorPolicies.delete},
 
-		{path: "parameters", get: listOf(c.limitedHosts, parameterOf)},
-		{path: "parameters/vhost-limits", get: listOf(c.limitedHosts, parameterOf)},
-		{path: "parameters/vhost-limits/{vhost}", get: listOf(c.limitedHosts, parameterOf)},
+		{path: "parameters", get: listOf(c.parameters, unchanged)},
+		{path: "parameters/{component}", get: listOf(c.parameters, unchanged)},
+		{path: "parameters/{component}/{vhost}", get: listOf(c.parameters, unchanged)},
 		{path: "parameters/vhost-limits/{vhost}/limits", get: c.getParameter, put: c.setParameter, delete: c.setParameter},
-		{path: "parameters/{component}", get: a.emptyList},
-		{path: "parameters/{component}/{vhost}", get: a.emptyList},
+		{path: "parameters/shovel/{vhost}/{name}", get: shovels.get, put: shovels.put, delete: shovels.delete},
+		{path: "parameters/federation-upstream/{vhost}/{name}", get: upstreams.get, put: upstreams.put, delete: upstreams.delete},
+		{path: "parameters/federation-upstream-set/{vhost}/{name}", get: c.getUpstreamSet, put: c.putUpstreamSet, delete: c.deleteUpstreamSet},
 		{path: "parameters/{component}/{vhost}/{name}", get: notFound, put: refuseParameter, delete: notFound},
 		{path: "global-parameters", get: globals.list},
 		{path: "global-parameters/{name}", get: globals.get, put: c.putGlobalParameter, delete: globals.delete},
 
-		{path: "shovels", get: a.emptyList},
-		{path: "shovels/{vhost}", get: a.emptyList},
-		{path: "federation-links", get: a.emptyList},
-		{path: "federation-links/{vhost}", get: a.emptyList},
+		{path: "shovels", get: listOf(a.shovels, a.shovelOf)},
+		{path: "shovels/{vhost}", get: listOf(a.shovels, a.shovelOf)},
+		{path: "shovels/vhost/{vhost}/{name}", get: itemOf(a.findShovel, a.shovelOf), delete: shovels.delete},
+		{path: "shovels/vhost/{vhost}/{name}/restart", delete: shovels.restartShovel},
+		{path: "federation-links", get: listOf(a.federationLinks, unchanged)},
+		{path: "federation-links/{vhost}", get: listOf(a.federationLinks, unchanged)},
+
 		{path: "stream/connections", get: a.emptyList},
 		{path: "stream/connections/{vhost}", get: a.emptyList},
 		{path: "stream/publishers", get: a.emptyList},

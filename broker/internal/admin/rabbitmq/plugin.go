@@ -22,6 +22,9 @@ var builtIn = map[string]string{
 	"rabbitmq_management_agent": "", "rabbitmq_web_dispatch": "", "rabbitmq_amqp1_0": "", "rabbitmq_auth_mechanism_ssl": "",
 	"rabbitmq_consistent_hash_exchange": "", "rabbitmq_random_exchange": "", "rabbitmq_delayed_message_exchange": "",
 	"rabbitmq_auth_backend_oauth2": "", "rabbitmq_auth_backend_http": "", "rabbitmq_auth_backend_ldap": "", "rabbitmq_auth_backend_cache": "",
+	"rabbitmq_shovel": "", "rabbitmq_shovel_management": "", "rabbitmq_shovel_prometheus": "",
+	"rabbitmq_federation": "", "rabbitmq_federation_management": "", "rabbitmq_federation_prometheus": "",
+	"rabbitmq_federation_common": "", "rabbitmq_exchange_federation": "", "rabbitmq_queue_federation": "",
 }
 
 // BuiltIn reports whether the broker has the features of a plug-in, and returns the scheme of its listener, if it has one.

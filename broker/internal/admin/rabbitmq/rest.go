@@ -44,7 +44,7 @@ var harmless = []rule{
 	{"track_auth_attempt_source", "the log has the address of each failed login"},
 	{"ssl_cert_login_", "certificates replace no password"},
 	{"stomp.", noProtocol}, {"web_stomp.", noProtocol}, {"stream.", noProtocol},
-	{"shovel.", "there are no shovels"}, {"federation.", "there is no federation"},
+	{"shovel.", "each shovel has its own settings, such as src-predeclared"}, {"federation.", "each upstream has its own settings"},
 	{"mqtt.vhost", "MQTT clients are in the virtual host /, unless their user name is VHOST:USER"},
 	{"management.path_prefix", "the admin API and the web page have no prefix"},
 	{"management.cors", "web pages of other origins cannot call the admin API"},

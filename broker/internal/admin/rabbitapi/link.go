@@ -1,0 +1,118 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// links returns the status of a component's links in the path's virtual host.
+func (a *API) links(r *request, component string) ([]client.Link, error) {
+	l, err := a.service.Links(r.caller, r.scope())
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Collect(l.Items), func(l client.Link) bool { return definitions.ComponentOf(l.Spec) != component }), nil
+}
+
+// linkFields returns the fields that shovels and links of federation share.
+func (a *API) linkFields(l client.Link, p client.LinkProgress) fields {
+	out := fields{"vhost": l.VirtualHost, "node": a.options.Node, "timestamp": cmp.Or(p.Since, time.Now()).UTC().Format(time.DateTime)}
+	if l.Node != "" {
+		out["node"] = hub.NodeName(l.Node)
+	}
+	return out
+}
+
+func (a *API) shovels(r *request) ([]client.Link, error) { return a.links(r, definitions.Shovel) }
+
+func (a *API) findShovel(r *request) (client.Link, error) {
+	all, err := a.shovels(r)
+	if err != nil {
+		return client.Link{}, err
+	}
+	return find(slices.Values(all), func(l client.Link) bool { return l.Name == r.path["name"] })
+}
+
+func (a *API) shovelOf(l client.Link) fields {
+	out := a.linkFields(l, l.LinkProgress)
+	out["name"], out["type"], out["state"] = l.Name, "dynamic", "running"
+	out["forwarded"], out["pending"], out["remaining"], out["remaining_unacked"] = l.Moved, l.InFlight, "unlimited", "unlimited"
+	if l.Remaining != nil {
+		out["remaining"], out["remaining_unacked"] = *l.Remaining, *l.Remaining
+	}
+	switch l.State {
+	case client.LinkStarting:
+		out["state"] = "starting"
+	case client.LinkRetrying:
+		out["state"], out["reason"] = "terminated", l.Error
+	case client.LinkPaused:
+		out["state"], out["reason"] = "terminated", "paused"
+	default:
+		out["blocked_status"] = "running"
+	}
+	for side, e := range map[string]*object.LinkEnd{"src_": &l.Spec.Source, "dest_": &l.Spec.Target} {
+		out[side+"uri"], out[side+"protocol"] = definitions.LocationOf(l.VirtualHost, e), cmp.Or(e.Protocol, object.LinkAMQP091)
+		for name, value := range map[string]string{"queue": e.Queue, "exchange": e.Exchange, "exchange_key": e.RoutingKey, "address": e.Address} {
+			if value != "" {
+				out[side+name] = value
+			}
+		}
+	}
+	return out
+}
+
+// restartShovel pauses and resumes a link, whose node then starts it anew. A paused link stays paused.
+func (p linkParameters) restartShovel(r *request) error {
+	if err := p.service.MayApply(r.caller, linkKey(r)); err != nil {
+		return err
+	}
+	p.editing.Lock()
+	defer p.editing.Unlock()
+	l, err := p.find(r)
+	if err != nil || l.spec.Paused {
+		return r.done(err)
+	}
+	r.Request = r.WithContext(context.WithoutCancel(r.Context())) // a client that leaves must not leave the link paused
+	for _, l.spec.Paused = range []bool{true, false} {
+		if _, err := p.store(r, l.Key, l.spec); err != nil {
+			return err
+		}
+	}
+	return r.done(nil)
+}
+
+// federationLinks returns an item for each federated exchange or queue of each upstream.
+func (a *API) federationLinks(r *request) (all []fields, err error) {
+	upstreams, err := a.links(r, definitions.Upstream)
+	for _, l := range upstreams {
+		for _, f := range l.Flows {
+			kind, name, upstream := "exchange", f.Exchange, l.Spec.Source.Exchange
+			if f.Queue != "" {
+				kind, name, upstream = "queue", f.Queue, l.Spec.Source.Queue
+			}
+			out := a.linkFields(l, f.LinkProgress)
+			out["type"], out[kind], out["upstream_"+kind] = kind, name, cmp.Or(upstream, name)
+			out["upstream"], out["uri"], out["status"] = l.Name, l.Spec.Source.Location(), "running"
+			const idDigits = 8
+			out["id"] = object.Key{Kind: object.Kind(kind + " " + name), VirtualHost: l.VirtualHost, Name: l.Name}.Sum().String()[:idDigits]
+			switch f.State {
+			case client.LinkStarting:
+				out["status"] = "starting"
+			case client.LinkRetrying:
+				out["status"], out["error"] = "error", f.Error
+			case client.LinkPaused:
+				out["status"] = "shutdown"
+			default:
+			}
+			all = append(all, out)
+		}
+	}
+	return all, err
+}
