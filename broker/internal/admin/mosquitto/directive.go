@@ -19,6 +19,9 @@ type directive struct {
 
 func (d directive) String() string { return strings.TrimSpace(d.at + " " + d.name + " " + d.value) }
 
+// place returns the line and the name without the value, which may be a password.
+func (d directive) place() string { return d.at + " " + d.name }
+
 // word returns the first word of the value. Mosquitto reads no more of numbers, truth values and keywords, so a comment may follow them.
 func (d directive) word() string {
 	word, _, _ := strings.Cut(d.value, " ")

@@ -1,5 +1,5 @@
 // Package mosquitto reads the configuration of a Mosquitto with its password and ACL files, as mosquitto.conf(5) describes
-// them, and converts it to the configuration of this broker and the objects of its users. Options without a counterpart are
+// them, and converts it to the configuration of this broker and the objects of its users and bridges. Options without a counterpart are
 // reported with the consequence; where that is a restriction, nothing is allowed in its place. docs/migrate/mosquitto.md
 // has the table.
 package mosquitto
@@ -19,7 +19,7 @@ import (
 type Imported struct {
 	// Config has the keys that the configuration sets; the others are zero and mean their defaults.
 	Config config.Config
-	// Objects are users, their permissions and topic policies, in the order in which they can be applied.
+	// Objects are users, their permissions, topic policies and links, in the order in which they can be applied.
 	Objects []object.Object
 	// Dynamic are the objects in the file of dynamic security. Clients change them, so they must be imported only once.
 	Dynamic []object.Object
@@ -43,9 +43,6 @@ func Import(path string) (*Imported, error) {
 	for _, d := range lines {
 		i.directive(d)
 	}
-	for _, b := range i.bridges {
-		i.skip(b.at+b.address, "this broker opens no outgoing connections: configure the bridge on the other broker, or keep a Mosquitto that bridges to both")
-	}
 	if err := i.dynamicSecurity(); err != nil {
 		return nil, err
 	}
@@ -53,6 +50,7 @@ func Import(path string) (*Imported, error) {
 	if err := i.access(); err != nil {
 		return nil, err
 	}
+	i.links()
 	i.out.Unapplied = i.unapplied()
 	return &i.out, i.check()
 }
@@ -66,7 +64,7 @@ type importer struct {
 
 	listeners []*listener // the first is the default one, which is there only if options or the lack of others ask for it
 	open      []*listener // those that admit clients without a name, if others do not
-	bridges   []bridge
+	bridges   []*bridge
 
 	anonymous                      *bool // nil unless it is set
 	passwordFiles, accessFiles     []directive
@@ -82,9 +80,6 @@ type importer struct {
 	users                          map[string]*user
 	anonymousRules, patternRules   []rule
 }
-
-// A bridge is a connection to another broker.
-type bridge struct{ at, address string }
 
 // name returns the configuration's name for reports that concern no single line of it.
 func (i *importer) name() string { return filepath.Base(i.path) }

@@ -292,29 +292,3 @@ func (i *importer) pluginOption(d directive) bool {
 	}
 	return true
 }
-
-// bridgeOptions are those that only bridges have, beside those that begin as bridgePrefixes do.
-var (
-	bridgeOptions = []string{
-		"address", "addresses", "cleansession", "clientid", "idle_timeout", "keepalive_interval", "notification_topic", "notifications", "notifications_local_only",
-		"password", "restart_timeout", "round_robin", "start_type", "threshold", "topic", "try_private", "username",
-	}
-	bridgePrefixes = []string{"bridge_", "local_", "remote_"}
-)
-
-// bridgeOption reads an option of a bridge; false for other options.
-func (i *importer) bridgeOption(d directive) bool {
-	if d.name == "connection" {
-		i.bridges = append(i.bridges, bridge{at: d.String()})
-		return true
-	}
-	if !slices.Contains(bridgeOptions, d.name) && !slices.ContainsFunc(bridgePrefixes, func(p string) bool { return strings.HasPrefix(d.name, p) }) {
-		return false
-	}
-	if len(i.bridges) == 0 {
-		i.skip(d.String(), "it is for a bridge, and there is no connection before it")
-	} else if strings.HasPrefix(d.name, "address") {
-		i.bridges[len(i.bridges)-1].address = " to " + d.value
-	}
-	return true
-}
