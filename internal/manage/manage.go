@@ -62,7 +62,7 @@ type Broker struct {
 func (p Program) Commands() (all []*cobra.Command) {
 	for _, v := range []verb{
 		status(), queues(), exchanges(), bindings(), connections(), channels(), consumers(), sessions(), retained(),
-		vhosts(), users(), permissions(), roles(), bans(), policies(), topicPolicies(), members(), pub(), sub(), watch(),
+		vhosts(), users(), permissions(), roles(), bans(), policies(), topicPolicies(), links(), members(), pub(), sub(), watch(),
 	} {
 		all = append(all, p.command(v))
 	}
