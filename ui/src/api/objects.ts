@@ -1,4 +1,4 @@
-// Objects of the catalogue: users, permissions, roles, policies and virtual hosts.
+// Objects of the catalogue: users, permissions, roles, policies, links and virtual hosts.
 
 import { api, type Schema } from "./client";
 import type { ListQuery, Page } from "./page";
@@ -11,6 +11,7 @@ interface Specs {
   TopicPolicy: Schema["TopicPolicySpec"];
   Policy: Schema["PolicySpec"];
   OperatorPolicy: Schema["PolicySpec"];
+  Link: Schema["LinkSpec"];
   VirtualHost: Schema["VirtualHostSpec"];
 }
 

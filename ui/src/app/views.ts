@@ -13,6 +13,8 @@ import { Connections } from "../views/connections/Connections";
 import { Exchange } from "../views/exchanges/Exchange";
 import { Exchanges } from "../views/exchanges/Exchanges";
 import { Routes } from "../views/exchanges/Routes";
+import { Link } from "../views/links/Link";
+import { Links } from "../views/links/Links";
 import { Live } from "../views/mqtt/Live";
 import { Retained } from "../views/mqtt/Retained";
 import { Session } from "../views/mqtt/Session";
@@ -42,6 +44,8 @@ export const views: View[] = [
   { id: "exchanges", title: "Exchanges", component: Exchanges, group: "Messaging" },
   { id: "exchange", title: "Exchange", component: Exchange, parent: "exchanges" },
   { id: "routes", title: "Routes", component: Routes, group: "Messaging" },
+  { id: "links", title: "Links", component: Links, group: "Messaging", tags: ["policymaker", "monitoring"] },
+  { id: "link", title: "Link", component: Link, parent: "links", tags: ["policymaker", "monitoring"] },
   { id: "connections", title: "Connections", component: Connections, group: "Clients" },
   { id: "connection", title: "Connection", component: Connection, parent: "connections" },
   { id: "channels", title: "Channels", component: Channels, group: "Clients" },

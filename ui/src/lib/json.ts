@@ -9,7 +9,7 @@ declare global {
 }
 
 /** The fields of the admin API that hold users' values. The page shows and sends these, but does not calculate with them. */
-const tables = new Set(["headers", "arguments", "definition", "effective"]);
+const tables = new Set(["headers", "arguments", "definition", "effective", "queueArguments", "consumerArguments"]);
 
 /** parseExact is JSON.parse, but a large integer becomes an object that JSON.stringify writes with the same digits. */
 export function parseExact(text: string) {

@@ -57,6 +57,30 @@ scenario("a topic policy: create, edit and delete", async (tab) => {
   assert.equal(await object("TopicPolicy", "small"), undefined);
 });
 
+scenario("a link: create, edit, pause and delete", async (tab) => {
+  await tab.go("links");
+  const target = { urls: [process.env.BROKER], username: "app", password: "********" };
+  await tab.act("New link", {
+    Name: "hook",
+    "Target URLs": target.urls[0],
+    "Target user name": "app",
+    "Target password": "s3cret",
+    Settings: '{"topics": [{"filter": "unused/#"}]}',
+  });
+  await tab.row("unused/#").getByRole("link").click();
+  await tab.act("Pause");
+  await tab.button("Resume").waitFor();
+  await tab.act("Edit", { "Target user name": "other" });
+  assert.deepEqual((await object("Link", "hook")).spec, {
+    user: "admin",
+    target: { ...target, username: "other" },
+    topics: [{ filter: "unused/#" }],
+    paused: true,
+  });
+  await tab.act("Delete");
+  assert.equal(await object("Link", "hook"), undefined);
+});
+
 scenario("a policy: dry run, save, edit and delete", async (tab) => {
   await tab.go("policies");
   await tab.begin("New policy", { Name: "short", Pattern: "^notify", Definition: '{"max-length": 500}' });

@@ -27,6 +27,7 @@ const views = {
     await tab.button("Test").click();
     await tab.see("Reaches 2 queues");
   },
+  links: (tab) => tab.go("links"),
   connections: (tab) => tab.go("connections"),
   connection: async (tab) =>
     tab.go("connection", { id: (await list("connections")).find((c) => c.name === "warehouse").id }),
