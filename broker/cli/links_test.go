@@ -126,10 +126,11 @@ func TestComponentsOfParameters(t *testing.T) {
 	b.expect("root", "PUT", shovel+"u", b.shovel("amqp://"), 400, "different names")
 	b.expect("root", "PUT", upstream+"s", b.upstream(), 400, "different names")
 	b.expect("root", "PUT", "/api/parameters/shovel/none/s", b.shovel("amqp://"), 404, "vhost_not_found")
-	for _, path := range []string{shovel + "u", upstream + "s", "/api/shovels/vhost/%2F/u", set} {
+	for _, path := range []string{shovel + "u", upstream + "s", set} {
 		b.expect("root", "GET", path, "", 404, "")
 		b.expect("root", "DELETE", path, "", 404, "")
 	}
+	b.expect("root", "DELETE", "/api/shovels/vhost/%2F/u", "", 204, "") // and the upstream stays
 	b.expect("root", "PUT", set, `{"value": [{"upstream": "s"}]}`, 400, "does not exist")
 	b.expect("root", "PUT", set, `{"value": [{"upstream": "u"}]}`, 201, "")
 	b.expect("root", "PUT", upstream+"u", b.upstream(), 204, "")

@@ -233,11 +233,11 @@ func TestRabbitHoleLinks(t *testing.T) {
 		DestinationProtocol: "amqp091", DestinationURI: rabbithole.URISet{"amqp://"}, DestinationQueue: "b",
 	}
 	b.status(201)(c.DeclareShovel("/", "s", shovel))
-	equal(t, "shovel", process.Must(c.GetShovel("/", "s")).Definition, shovel)
+	equal(t, "shovel", fmt.Sprint(process.Must(c.GetShovel("/", "s")).Definition), fmt.Sprint(shovel))
 	equal(t, "status", process.Must(c.ListShovelStatus("/"))[0].Name, "s")
 	upstream := rabbithole.FederationDefinition{Uri: rabbithole.URISet{"amqp://far:secret@" + b.Address("amqp")}, MaxHops: 2, Expires: 1000, AckMode: "on-confirm", ReconnectDelay: 1}
 	b.status(201)(c.PutFederationUpstream("/", "u", upstream))
-	equal(t, "upstream", process.Must(c.GetFederationUpstream("/", "u")).Definition, upstream)
+	equal(t, "upstream", fmt.Sprint(process.Must(c.GetFederationUpstream("/", "u")).Definition), fmt.Sprint(upstream))
 	b.status(204)(c.DeleteShovel("/", "s"))
 	b.status(204)(c.DeleteFederationUpstream("/", "u"))
 }

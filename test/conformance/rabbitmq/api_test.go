@@ -26,7 +26,9 @@ func TestManagementAPI(t *testing.T) {
 	known := readDifferences(t)
 	for _, r := range readRequests(t) {
 		if r.awaited != "" {
-			theirs.await(r)
+			if theirs.await(r); r.awaitsBoth {
+				ours.await(r)
+			}
 			continue
 		}
 		want, got := theirs.call(r), ours.call(r)
@@ -65,6 +67,7 @@ type request struct {
 	user, method, path, body string
 	typesOnly                bool   // the values of the response are not compared
 	awaited                  string // a text of RabbitMQ's response; the request is not compared
+	awaitsBoth               bool   // the broker's response gets that text too
 }
 
 func readRequests(t *testing.T) (all []request) {
@@ -76,7 +79,7 @@ func readRequests(t *testing.T) (all []request) {
 		rest, typesOnly := strings.CutPrefix(line, "~ ")
 		words := append(strings.SplitN(rest, " ", 4), "")
 		r := request{line: line, user: words[0], method: words[1], path: words[2], body: words[3], typesOnly: typesOnly}
-		if r.method == "AWAIT" {
+		if r.awaitsBoth = r.method == "AWAIT-BOTH"; r.method == "AWAIT" || r.awaitsBoth {
 			r.method, r.body, r.awaited = http.MethodGet, "", r.body
 		}
 		all = append(all, r)
@@ -145,6 +148,6 @@ func (s *server) call(r request) response {
 func (s *server) await(r request) {
 	s.t.Helper()
 	if !eventually(s.t, broker.WaitTimeout, func() bool { return strings.Contains(s.call(r).body, r.awaited) }) {
-		s.t.Errorf("%s: RabbitMQ responds with %s", r.line, s.call(r).body)
+		s.t.Errorf("%s: the response is %s", r.line, s.call(r).body)
 	}
 }

@@ -3,12 +3,13 @@ package rabbitapi
 import (
 	"cmp"
 	"context"
+	"maps"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -23,21 +24,36 @@ func (a *API) links(r *request, component string) ([]client.Link, error) {
 
 // linkFields returns the fields that shovels and links of federation share.
 func (a *API) linkFields(l client.Link, p client.LinkProgress) fields {
-	out := fields{"vhost": l.VirtualHost, "node": a.options.Node, "timestamp": cmp.Or(p.Since, time.Now()).UTC().Format(time.DateTime)}
-	if l.Node != "" {
-		out["node"] = hub.NodeName(l.Node)
-	}
-	return out
+	return fields{"vhost": l.VirtualHost, "node": cmp.Or(l.Node, a.options.Node), "timestamp": cmp.Or(p.Since, time.Now()).UTC().Format(time.DateTime)}
 }
 
 func (a *API) shovels(r *request) ([]client.Link, error) { return a.links(r, definitions.Shovel) }
 
-func (a *API) findShovel(r *request) (client.Link, error) {
+// getShovel responds with the fields of a shovel's parameter, as RabbitMQ 4.2 does, and with its status. It has no secrets.
+func (a *API) getShovel(r *request) error {
 	all, err := a.shovels(r)
 	if err != nil {
-		return client.Link{}, err
+		return err
 	}
-	return find(slices.Values(all), func(l client.Link) bool { return l.Name == r.path["name"] })
+	l, err := find(slices.Values(all), func(l client.Link) bool { return l.Name == r.path["name"] })
+	if err != nil {
+		return err
+	}
+	out := a.shovelOf(l)
+	maps.Copy(out, linkParameterOf(r, link{linkKey(r), l.Spec}))
+	return r.reply(out)
+}
+
+// deleteShovel also succeeds for a shovel that does not exist, as in RabbitMQ.
+func (p linkParameters) deleteShovel(r *request) error {
+	if _, err := p.service.Object(r.caller, hostKey(r.path["vhost"])); err != nil {
+		return err
+	}
+	err := p.delete(r)
+	if err != nil && statusOf(err) == http.StatusNotFound {
+		return r.done(nil)
+	}
+	return err
 }
 
 func (a *API) shovelOf(l client.Link) fields {

@@ -140,7 +140,7 @@ func (a *API) table() []route {
 
 		{path: "shovels", get: listOf(a.shovels, a.shovelOf)},
 		{path: "shovels/{vhost}", get: listOf(a.shovels, a.shovelOf)},
-		{path: "shovels/vhost/{vhost}/{name}", get: itemOf(a.findShovel, a.shovelOf), delete: shovels.delete},
+		{path: "shovels/vhost/{vhost}/{name}", get: a.getShovel, delete: shovels.deleteShovel},
 		{path: "shovels/vhost/{vhost}/{name}/restart", delete: shovels.restartShovel},
 		{path: "federation-links", get: listOf(a.federationLinks, unchanged)},
 		{path: "federation-links/{vhost}", get: listOf(a.federationLinks, unchanged)},
