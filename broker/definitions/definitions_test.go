@@ -61,7 +61,7 @@ func TestImport(t *testing.T) {
 	want := []string{
 		`bindings[1] of "later" to "plain" in "tenants": Exchange "later" in vhost "tenants" was not imported`,
 		`bindings[2] of "dlx" to "events" in "tenants": Queue "events" in vhost "tenants" was not imported`,
-		`exchanges[1] "later" in "tenants": exchanges of type x-recent-history do not exist; there are [direct fanout headers topic x-consistent-hash x-delayed-message x-local-random x-random]`,
+		`exchanges[1] "later" in "tenants": exchanges of type x-recent-history do not exist; there are [direct fanout headers topic x-consistent-hash x-delayed-message x-federation-upstream x-local-random x-random]`,
 		`global_parameters[1] "mqtt_default_vhosts": neither ports nor certificates choose a virtual host: clients name it in their user name, as VHOST:USER`,
 		`parameters[2] shovel "away" in "tenants": src-queue or src-exchange is required`,
 		`queues[1] "events" in "tenants": streams do not exist`,
