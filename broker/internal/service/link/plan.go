@@ -6,9 +6,12 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp091"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/mqtt"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/webhook"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -159,8 +162,12 @@ func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 		return local.New(local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: bufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}), nil
 	case object.LinkAMQP091:
 		return amqp091.New(o), nil
+	case object.LinkAMQP10:
+		return amqp10.New(o), nil
+	case object.LinkMQTT311, object.LinkMQTT5:
+		return mqtt.New(o), nil
 	}
-	return nil, fmt.Errorf("protocol %q does not exist", e.Speaks())
+	return webhook.New(o)
 }
 
 // localEnd returns a target in the link's virtual host that is no end of its spec.
