@@ -10,7 +10,7 @@ import (
 var (
 	higherIsBetter = []figure{rate, cycles, declared, filled, drained, connected, subscribes, unsubscribes, stored, replayed, examined}
 	lowerIsBetter  = []figure{
-		cpu, examinedCPU, fillCPU, drainCPU, routedNowhere, routedAmong, peak, perQueue, perConnection, perSubscription, perRetained,
+		cpu, examinedCPU, fillCPU, drainCPU, routedNowhere, routedAmong, peak, perQueue, perLink, perConnection, perSubscription, perRetained,
 		restarted, medianPause,
 	}
 )

@@ -104,7 +104,12 @@ func (l *load) newConsumer(conn interface{ Interrupt() error }, closing func() e
 }
 
 // name is unlike that of any other run's queue or topic.
-func (l *load) name(n int) string { return fmt.Sprintf("bench-%08x-%d", l.run, n) }
+func (l *load) name(n int) string {
+	if l.work.links {
+		return linkedQueue
+	}
+	return fmt.Sprintf("bench-%08x-%d", l.run, n)
+}
 
 func (l *load) connectMQTT(s *site) error {
 	l.leaders = []int{0} // topics have no leader: nodes are counted from the first

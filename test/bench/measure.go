@@ -45,6 +45,7 @@ const (
 
 	connections     figure = "connections"
 	connected       figure = "connects/s"
+	perLink         figure = "KB per link"
 	perConnection   figure = "KB per connection"
 	subscribes      figure = "subscribes/s"
 	unsubscribes    figure = "unsubscribes/s"
@@ -59,7 +60,7 @@ const (
 )
 
 // order is that of the table.
-var order = []figure{rate, cycles, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perConnection, perSubscription, perRetained, written, restarted, medianPause, longestPause, clientCPU}
+var order = []figure{rate, cycles, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perLink, perConnection, perSubscription, perRetained, written, restarted, medianPause, longestPause, clientCPU}
 
 type figures map[figure]float64
 
@@ -70,6 +71,7 @@ type site struct {
 	cluster               *peer.Cluster     // nil unless the work has its own cluster
 	members               *loopback.Cluster // nil unless a work runs in the mode threeNodes
 	nodes                 []string          // the addresses of those members
+	downstream            *site             // has the consumers of a work with a link; nil for other works
 	meter                 meter             // the broker or the cluster; nil when it was not started here
 	profiles              string            // directory for the CPU profiles of a cluster's nodes; empty for none
 	address               string            // of the work's protocol

@@ -51,6 +51,9 @@ type build struct{ name, program string }
 // inModes returns the builds as contenders for a work, in each of the chosen modes.
 func (b *bench) inModes(w work) (all []contender) {
 	for _, m := range b.chosenModes {
+		if w.links && m != standalone {
+			continue
+		}
 		for _, of := range b.builds {
 			name := m.of(of.name)
 			all = append(all, contender{name, func(s *site) (figures, error) {
@@ -110,6 +113,9 @@ func (s *site) leaderOf(queue string) (int, error) {
 func (l *load) sites(s *site, n int) (publisher, consumer *site) {
 	if s.cluster != nil {
 		return l.clusterSites(s, n)
+	}
+	if s.downstream != nil {
+		return s, s.downstream
 	}
 	from, to := spread(n)
 	if len(l.leaders) > 0 {

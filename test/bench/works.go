@@ -27,6 +27,7 @@ type work struct {
 	inFlight              int    // MQTT: publishes that wait for their acknowledgement; zero is unconfirmed
 	fan                   bool   // every consumer gets every message
 	shared                bool   // MQTT: the consumers share one subscription
+	links                 bool   // a second broker pulls from the first with links
 
 	placement placement // of the clients on the nodes of a cluster; nil for a work on a single node
 	beside    []string  // clusters that are measured beside Turnstone's
@@ -112,6 +113,9 @@ func works(of scale) []work {
 		{name: "amqp-declare-10000", what: "10,000 durable queues declared by 10 clients", protocol: "amqp", count: 10_000, publishers: 10, measure: declare},
 		{name: "amqp-backlog", what: fmt.Sprintf("%d persistent messages without a consumer, then drained", of.backlog), protocol: "amqp", size: 256,
 			publishers: 1, consumers: 1, queues: 1, persistent: true, count: of.backlog, measure: backlogged},
+		{name: "link-256B", what: "persistent, confirms, manual ack; the consumer is on a second broker, which pulls the queue with a shovel", protocol: "amqp", size: 256,
+			publishers: 1, consumers: 1, queues: 1, persistent: true, links: true, measure: linked},
+		{name: "link-idle", what: "200 shovels that have moved one message each", protocol: "amqp", many: 200, links: true, measure: idleLinks},
 		{name: "amqp10-durable-64B", what: "unsettled, durable, 1 sender 1 receiver", protocol: amqp10Protocol, size: 64, publishers: 1, consumers: 1, queues: 1,
 			persistent: true, measure: throughput},
 		{name: "amqp10-settled-64B", what: "settled both ways, transient, 1 sender 1 receiver", protocol: amqp10Protocol, size: 64, publishers: 1, consumers: 1, queues: 1,

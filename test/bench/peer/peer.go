@@ -27,7 +27,9 @@ type Peer struct {
 	Protocols []string
 	command   func(dir string, ports map[string]int) *exec.Cmd
 	// before starts a process that the broker would otherwise leave behind as a daemon; nil when there is none.
-	before   func(ports map[string]int) *exec.Cmd
+	before func(ports map[string]int) *exec.Cmd
+	// define makes the broker of a command load the definitions in a file at its start; nil if it cannot.
+	define   func(cmd *exec.Cmd, dir, file string) error
 	restarts bool     // it can be killed and started again
 	lacks    []string // beginnings of the names of works that it cannot do, or that take it many times their length
 	only     []string // the same for the only works that it can do; nil for all
@@ -71,16 +73,34 @@ func Peers(tools map[string]string) []Peer {
 			return exec.Command(tools["mochi"], "-tcp", fmt.Sprintf("127.0.0.1:%d", ports["mqtt"]),
 				"-ws", fmt.Sprintf("127.0.0.1:%d", ports["dist"]), "-info", fmt.Sprintf("127.0.0.1:%d", ports["epmd"]))
 		}},
-		{Name: "rabbitmq", Protocols: []string{"amqp", "amqp10"}, lacks: []string{"amqp10-selector"}, command: rabbit.server, before: rabbit.epmd},
+		{Name: "rabbitmq", Protocols: []string{"amqp", "amqp10"}, lacks: []string{"amqp10-selector"}, command: rabbit.server, before: rabbit.epmd, define: defineRabbitMQ},
 	}
 }
 
 // Turnstone returns a build of the broker as a peer.
 func Turnstone(name, program string) Peer {
-	return Peer{Name: name, Protocols: []string{"mqtt", "amqp", "amqp10"}, restarts: true, command: func(dir string, ports map[string]int) *exec.Cmd {
+	return Peer{Name: name, Protocols: []string{"mqtt", "amqp", "amqp10"}, restarts: true, define: defineTurnstone, command: func(dir string, ports map[string]int) *exec.Cmd {
 		return exec.Command(program, "serve", "--data", filepath.Join(dir, "data"),
 			"--listen", fmt.Sprintf("mqtt://127.0.0.1:%d", ports["mqtt"]), "--listen", fmt.Sprintf("amqp://127.0.0.1:%d", ports["amqp"]))
 	}}
+}
+
+func defineTurnstone(cmd *exec.Cmd, _, file string) error {
+	cmd.Args = append(cmd.Args, "--definitions", file)
+	return nil
+}
+
+// StartAnother starts a second broker of the same kind, which loads a file of RabbitMQ's definitions.
+func (b *Broker) StartAnother(ctx context.Context, definitions []byte) (*Broker, error) {
+	p := b.peer
+	p.command = func(dir string, ports map[string]int) *exec.Cmd {
+		cmd, file := b.peer.command(dir, ports), filepath.Join(dir, "definitions.json")
+		if p.define == nil || os.WriteFile(file, definitions, 0o600) != nil || p.define(cmd, dir, file) != nil {
+			return exec.Command("false")
+		}
+		return cmd
+	}
+	return p.Start(ctx)
 }
 
 // TurnstoneMember is Turnstone as the only member of a cluster.

@@ -28,6 +28,14 @@ func (r rabbitMQ) server(dir string, ports map[string]int) *exec.Cmd {
 	return cmd
 }
 
+// defineRabbitMQ also enables shovels, which definitions may have.
+func defineRabbitMQ(cmd *exec.Cmd, dir, file string) error {
+	config := filepath.Join(dir, "rabbitmq.conf")
+	cmd.Env = append(cmd.Env, "RABBITMQ_CONFIG_FILE="+config) // the last value of a name counts
+	return errors.Join(os.WriteFile(filepath.Join(dir, "plugins"), []byte("[rabbitmq_shovel].\n"), 0o600),
+		os.WriteFile(config, []byte("definitions.import_backend = local_filesystem\ndefinitions.local.path = "+file+"\n"), 0o600))
+}
+
 // epmd is Erlang's port mapper. RabbitMQ starts one as a daemon if there is none, which would outlive it.
 func (r rabbitMQ) epmd(ports map[string]int) *exec.Cmd {
 	return exec.Command(filepath.Join(string(r), "epmd"), "-address", "127.0.0.1", "-port", strconv.Itoa(ports["epmd"]))
