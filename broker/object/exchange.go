@@ -50,7 +50,7 @@ const (
 var ExchangeTypes = []string{ExchangeDirect, ExchangeFanout, ExchangeHeaders, ExchangeTopic, ExchangeConsistentHash, ExchangeDelayed, ExchangeFederation, ExchangeLocalRandom, ExchangeRandom}
 
 // ExchangeArguments are the arguments with an effect on exchanges, each on those of a type that it is for.
-var ExchangeArguments = []string{AlternateExchange, DelayedType, HashHeader, HashProperty}
+var ExchangeArguments = []string{AlternateExchange, DelayedType, HashHeader, HashProperty, FederationMaxHops, FederationDownstream, FederationDownstreamVHost}
 
 // RoutesAs returns the type by which an exchange routes: for one that delays messages, that in its argument.
 func (s *ExchangeSpec) RoutesAs() string {

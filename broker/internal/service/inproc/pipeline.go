@@ -43,6 +43,9 @@ func (p *Pipeline) Route(exchange, key string, extraKeys []string) (r *hub.Route
 	return r, err
 }
 
+// MayWrite reports whether an exchange exists, and the user may publish to it with some key.
+func (p *Pipeline) MayWrite(exchange string) bool { return p.publisher.MayWrite(exchange) == nil }
+
 // Add adds the next message to the batch, and returns to how many queues it goes. The message's bytes must not change until Flush
 // has returned. After an error the caller calls Refuse.
 func (p *Pipeline) Add(r *hub.Route, m *message.Message, a router.Attributes) (queues int, err error) {

@@ -38,6 +38,9 @@ type preparer struct {
 	maxHops  int // zero for a link that moves messages only to consumers, and so makes no loop
 	changes  *changes
 	toMQTT   bool
+	// user is the only user id that the target takes in a message, unless anyUser is set. Consumers rely on their broker's check of it.
+	user    string
+	anyUser bool
 
 	// The properties of the last message before and after its hop. Most messages have the same ones.
 	encoding message.Encoding
@@ -55,7 +58,10 @@ type topicRule struct {
 func (r *run) newPreparer(d object.LinkDirection) (_ prepareFunc, err error) {
 	s := &r.spec
 	from, to := endsOf(s, d)
-	p := &preparer{toMQTT: to.Speaks().IsMQTT()}
+	p := &preparer{toMQTT: to.Speaks().IsMQTT(), user: to.Username}
+	if p.anyUser = p.toMQTT || to.Speaks() == object.LinkHTTP; to.Speaks() == object.LinkLocal {
+		p.user, p.anyUser = s.User, r.rules.Administrator
+	}
 	for _, t := range s.Topics {
 		if here, there := prefixesOf(t, d); t.Goes(d) {
 			p.topics = append(p.topics, topicRule{here + t.Filter, here, there, t.MaxQoS()})
@@ -85,6 +91,11 @@ func (p *preparer) prepare(m *message.Message, _ bool) verdict {
 	}
 	if p.maxHops > 0 && p.hop(m) > p.maxHops {
 		return looped
+	}
+	if !p.anyUser {
+		if user := mapping.UserID(m); len(user) > 0 && string(user) != p.user {
+			mapping.Edit(m, func(b *frame.Basic) { b.UserID = nil })
+		}
 	}
 	if p.changes != nil {
 		qos, retain := m.QoS, m.Retain

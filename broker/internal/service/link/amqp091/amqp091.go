@@ -8,20 +8,14 @@
 package amqp091
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"net"
-	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
-	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -53,105 +47,15 @@ func New(o end.Options) *End {
 	return e
 }
 
-// dial returns a connection with an open channel.
-func (e *End) dial(ctx context.Context, h handler) (c *conn, err error) {
-	err = e.Dialer.Dial(ctx, "amqp", func(ctx context.Context, socket net.Conn, u *url.URL) error {
-		gate := &gatedHandler{handler: h}
-		if h == nil {
-			c = start(socket, e.End.Heartbeat(), nil, e.Logger)
-		} else {
-			c = start(socket, e.End.Heartbeat(), gate, e.Logger)
-		}
-		if err := e.handshake(ctx, c, u); err != nil {
-			c.abort()
-			return err
-		}
-		if gate.open.Store(true); syncs.Closed(c.done) {
-			c.abort()
-			return c.err
-		}
-		return nil
-	})
-	if err != nil {
-		if c != nil {
-			c.abort()
-		}
-		return nil, err
-	}
-	e.peer.Store(&c.peer)
-	return c, nil
-}
-
-// A gatedHandler keeps the failure of a handshake from a handler, which the next URL may still serve.
-type gatedHandler struct {
-	handler
-	open atomic.Bool
-}
-
-func (g *gatedHandler) fail(err error) {
-	if g.open.Load() {
-		g.handler.fail(err)
-	}
-}
-
-// handshake logs in and opens the channel. §2.2.4
-func (e *End) handshake(ctx context.Context, c *conn, u *url.URL) error {
-	c.append(func(dst []byte) []byte { return append(dst, frame.ProtocolHeader...) })
-	greeting, err := await[*frame.ConnectionStart](ctx, c)
-	if err != nil {
-		return err
-	}
-	c.peer = peer{location: u.Scheme + "://" + u.Host, vhost: e.End.VirtualHost}
-	if strings.HasPrefix(u.Scheme, "amqp") && len(u.Path) > 1 {
-		c.peer.location, c.peer.vhost = c.peer.location+u.EscapedPath(), u.Path[1:]
-	}
-	c.peer.vhost = cmp.Or(c.peer.vhost, object.DefaultVirtualHost)
-	if name, ok := greeting.ServerProperties.Lookup("cluster_name"); ok && name.Kind == frame.LongString {
-		c.peer.cluster = frame.Shorten(string(name.Raw))
-	}
-	c.send(0, e.login())
-	tune, err := await[*frame.ConnectionTune](ctx, c)
-	if err != nil {
-		return err
-	}
-	if tune.FrameMax != 0 {
-		c.frameMax = int(min(max(tune.FrameMax, frame.MinMax), maxFrame))
-	}
-	c.append(func(dst []byte) []byte {
-		c.tuned = true
-		dst = frame.AppendMethod(dst, 0, &frame.ConnectionTuneOk{ChannelMax: channel, FrameMax: uint32(c.frameMax), Heartbeat: uint16(c.heartbeat / time.Second)})
-		return frame.AppendMethod(dst, 0, &frame.ConnectionOpen{VirtualHost: c.peer.vhost})
-	})
-	if _, err := await[*frame.ConnectionOpenOk](ctx, c); err != nil {
-		return err
-	}
-	_, err = call[*frame.ChannelOpenOk](ctx, c, &frame.ChannelOpen{})
-	return err
-}
-
-func (e *End) login() *frame.ConnectionStartOk {
-	m := &frame.ConnectionStartOk{Locale: "en_US", Mechanism: "EXTERNAL", ClientProperties: frame.NewTable(map[string]any{
-		"product": "Turnstone", "connection_name": e.Name(),
-		"capabilities": map[string]any{"authentication_failure_close": true, "basic.nack": true, "consumer_cancel_notify": true, "publisher_confirms": true},
-	})}
-	if user, password := e.End.Username, e.End.Password; user != "" || e.End.TLS.Certificate == "" {
-		if user == "" {
-			user, password = "guest", cmp.Or(password, "guest") // the defaults of an AMQP URI
-		}
-		m.Mechanism, m.Response = "PLAIN", []byte("\x00"+user+"\x00"+password)
-	}
-	return m
-}
-
 // controlled calls a function with the connection for declarations and counts.
 func (e *End) controlled(ctx context.Context, use func(*conn) error) (err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.control != nil && syncs.Closed(e.control.done) {
+	if e.control != nil && e.control.Err() != nil {
 		e.closeControlLocked()
 	}
 	if e.control == nil {
-		if e.control, err = e.dial(ctx, nil); err != nil {
+		if e.control, err = e.dial(ctx, callsOnly{}); err != nil {
 			return err
 		}
 		e.idle = crash.AfterFunc(controlIdleTimeout, e.Close)

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -144,9 +145,9 @@ func (s *source) put() (hasRoom bool) {
 	return hasRoom
 }
 
-func (s *source) endRead(done <-chan struct{}) {
+func (s *source) endRead(c *stream.Conn) {
 	if !s.put() {
-		s.inbox.AwaitRoom(done)
+		c.Pause(func() { s.inbox.AwaitRoom(c.Done()) })
 	}
 }
 
@@ -154,11 +155,9 @@ func (s *source) endRead(done <-chan struct{}) {
 func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) error {
 	last, multiple := tags[len(tags)-1], len(tags) > 1
 	if how == end.Reject {
-		s.conn.send(channel, &frame.BasicNack{DeliveryTag: last, Multiple: multiple})
+		s.conn.send(&frame.BasicNack{DeliveryTag: last, Multiple: multiple})
 	} else {
-		s.conn.append(func(dst []byte) []byte {
-			return frame.AppendAck(dst, channel, &frame.BasicAck{DeliveryTag: last, Multiple: multiple})
-		})
+		s.conn.send(&frame.BasicAck{DeliveryTag: last, Multiple: multiple})
 	}
 	return nil
 }
@@ -168,8 +167,7 @@ func (s *source) Stop(ctx context.Context) error {
 	if !s.inbox.HasRoom() {
 		return errors.New("the answer would wait behind messages that have no room")
 	}
-	s.conn.send(channel, &frame.BasicCancel{ConsumerTag: s.tag})
-	_, err := await[*frame.BasicCancelOk](ctx, s.conn)
+	_, err := call[*frame.BasicCancelOk](ctx, s.conn, &frame.BasicCancel{ConsumerTag: s.tag})
 	return err
 }
 

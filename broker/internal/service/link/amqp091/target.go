@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -56,7 +57,7 @@ func (t *target) fail(err error) {
 	t.outcomes.Fail(err)
 }
 
-func (t *target) endRead(<-chan struct{}) {}
+func (t *target) endRead(*stream.Conn) {}
 
 func (t *target) handle(id frame.ID, f frame.Frame) (handled bool, err error) {
 	switch id {
@@ -89,9 +90,10 @@ func (t *target) answer(tag uint64, multiple bool, refusal error) {
 	}
 }
 
-// Send implements end.Target.
+// Send implements end.Target. It does not wait for the socket: the messages in flight bound the output.
 func (t *target) Send(_ context.Context, messages []*message.Message) (err error) {
-	t.conn.append(func(dst []byte) []byte {
+	defer t.conn.Flush()
+	t.conn.Append(func(dst []byte) []byte {
 		for _, m := range messages {
 			if dst, err = t.appendMessage(dst, m); err != nil {
 				break
@@ -119,27 +121,16 @@ func (t *target) appendMessage(dst []byte, m *message.Message) ([]byte, error) {
 	return frame.AppendContent(frame.AppendPublish(dst, channel, &t.publish), channel, p, mapping.Payload(m), t.conn.frameMax), nil
 }
 
-// acceptable removes the user id of another user, which the peer would refuse. It also removes the header CC if the link chooses the
-// key, since the peer would route by it once more.
+// acceptable removes the header CC if the link chooses the key, since the peer would route by that header once more.
 func (t *target) acceptable(p frame.Properties) frame.Properties {
 	var b frame.Basic
-	if b.Decode(p) != nil {
-		return frame.NoProperties // a message of the broker's own can have none
-	}
-	foreign := b.UserID != nil && string(b.UserID) != t.end.Username
-	copies := false
-	if (t.end.Queue != "" || t.end.RoutingKey != "") && bytes.Contains(b.Headers, []byte("\x02CC")) {
-		_, copies = b.Headers.Lookup("CC")
-	}
-	if !foreign && !copies {
+	switch {
+	case len(p) == 0: // a message of the broker's own
+		return frame.NoProperties
+	case t.end.Queue+t.end.RoutingKey == "" || !bytes.Contains(p, []byte("\x02CC")) || b.Decode(p) != nil:
 		return p
 	}
-	if foreign {
-		b.UserID = nil
-	}
-	if copies {
-		b.Headers = b.Headers.Without("CC")
-	}
+	b.Headers = b.Headers.Without("CC")
 	return b.Append(nil)
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"sync"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
@@ -13,7 +12,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // An upstream keeps a queue at the other broker, which gets what is bound to the federated exchange here:
@@ -48,7 +46,7 @@ type Upstream struct {
 	down     Downstream
 	exchange string // at the peer
 
-	// The state at the peer. It belongs to Declare, and to the follower of an open source.
+	// The state at the peer. It belongs to Declare, and to the goroutine of an open source.
 	internal string
 	bound    map[string]object.BindingSpec // by name
 	version  uint64
@@ -175,7 +173,7 @@ func (u *Upstream) change(ctx context.Context, c *conn, wanted map[string]object
 	const perAnswer = 256 // changes; the peer answers only the last of them
 	sent := 0
 	send := func(m frame.Method) (err error) {
-		if c.send(channel, m); sent%perAnswer == perAnswer-1 {
+		if c.send(m); sent%perAnswer == perAnswer-1 {
 			_, err = call[*frame.ExchangeDeclareOk](ctx, c, &frame.ExchangeDeclare{Exchange: u.internal, Passive: true})
 		}
 		sent++
@@ -203,26 +201,15 @@ func (u *Upstream) change(ctx context.Context, c *conn, wanted map[string]object
 	return err
 }
 
-// A follower is a source that also sends the changes of the bindings upstream.
-type follower struct {
-	end.Source
-	stop    context.CancelFunc
-	running sync.WaitGroup
-}
-
-// OpenSource implements end.End. It follows a Declare.
+// OpenSource implements end.End. It follows a Declare. The source also sends the changes of the bindings upstream.
 func (u *Upstream) OpenSource(ctx context.Context, inbox *end.Inbox) (end.Source, error) {
 	s, err := u.End.OpenSource(ctx, inbox)
 	if err != nil {
 		return nil, err
 	}
-	f := &follower{Source: s}
-	ctx, f.stop = context.WithCancel(context.WithoutCancel(ctx))
-	f.running.Go(func() { // ends at Close
-		defer crash.Contain(s.(*source).conn)
-		inbox.Fail(u.follow(ctx))
-	})
-	return f, nil
+	c := s.(*source).conn
+	c.Spawn(func() { c.Stop(u.follow(c.Context())) })
+	return s, nil
 }
 
 // follow sends the changes of the bindings upstream until that fails or ctx ends. Listing them takes a tenth of its time at most.
@@ -242,12 +229,6 @@ func (u *Upstream) follow(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
-}
-
-func (f *follower) Close() {
-	f.stop()
-	f.running.Wait()
-	f.Source.Close()
 }
 
 // Forward adds the upstream broker to a message's header object.ReceivedFrom. It returns false for a message that has passed too many

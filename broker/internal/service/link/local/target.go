@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -57,10 +54,9 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 		t.pipeline = t.client.NewPipeline(ctx, keys, t.confirmed)
 	}
 	defer t.pipeline.Flush()
-	trusted := slices.Contains(t.end.Access.Tags(), catalog.TagAdministrator)
 	for _, m := range messages {
 		t.scratch = *m
-		if err := t.publish(&t.scratch, trusted); err != nil {
+		if err := t.publish(&t.scratch); err != nil {
 			return err
 		}
 	}
@@ -69,17 +65,15 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 }
 
 // publish adds a message to the batch, or refuses it. It fails if the target's queue is gone.
-func (t *target) publish(m *message.Message, trusted bool) error {
+func (t *target) publish(m *message.Message) error {
 	m.Mapping, m.Origin = t.host.TopicMapping(), 0
 	if len(t.end.Filters) > 0 {
 		m.Publisher = t.end.Identity // the link's own source skips it
 	}
-	if !trusted { // consumers rely on the broker's check of this property
-		if user := mapping.UserID(m); user != nil && string(user) != t.end.Access.User() {
-			mapping.Edit(m, func(b *frame.Basic) { b.UserID = nil })
-		}
-	}
 	route, attributes, err := t.route(m)
+	if t.byTopic && errcode.CodeOf(err) == errcode.Refused && t.pipeline.MayWrite(t.end.Hub.Configuration().MQTT.Exchange) {
+		err = errcode.Wrap(errcode.BadTopic, err.Error(), err) // the refusal concerns this topic alone
+	}
 	if err != nil {
 		t.pipeline.Refuse(err)
 		return nil

@@ -1,5 +1,5 @@
 // Package stream runs the connection of a link's end that speaks with one of our codecs. It cuts the input into frames, gathers the
-// output into few writes, sends heartbeats and notices a silent peer. The ends for MQTT and AMQP 1.0 call it.
+// output into few writes, sends heartbeats and notices a silent peer. The ends for MQTT and AMQP call it.
 //
 // The reader never waits for the writer, so a peer that reads only after it has written cannot block the connection.
 package stream
