@@ -188,7 +188,7 @@ step_fuzz() { ## every fuzz target, for ten seconds
 
 step_clients() { ## real clients, tools and the web page on one node, without the slowest tests
   client_libraries
-  in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm|QuorumRetries)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted,login}
+  in_test -short -p 3 -skip '^Test(Applications|ReconnectStorm|QuorumRetries)$' ./conformance/{management/...,amqp091,mqtt,amqp10,gettingstarted,login,link}
 }
 step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, and clients that reconnect while leaders are killed
   client_libraries
@@ -205,7 +205,7 @@ step_cluster-clients() { ## some of the clients' tests on three nodes
 }
 step_cluster-clients-long() { ## all of them
   client_libraries
-  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt,login} -args -conformance.cluster
+  in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt,login,link} -args -conformance.cluster
 }
 step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
   in_test ./health

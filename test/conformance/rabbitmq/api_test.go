@@ -92,6 +92,7 @@ type server struct {
 	t                *testing.T
 	http, amqp, mqtt string   // addresses
 	names            []string // pairs of a variable of requests.txt and its value
+	restart          func()   // kills RabbitMQ, and starts it again on the same data and ports
 }
 
 type response struct {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -47,27 +48,33 @@ default_pass = %s
 		"RABBITMQ_MNESIA_BASE="+dir+"/data", "RABBITMQ_LOG_BASE="+dir+"/log", "RABBITMQ_CONFIG_FILE="+dir+"/rabbitmq.conf",
 		"RABBITMQ_ENABLED_PLUGINS_FILE="+dir+"/plugins")
 	output := broker.Must(os.Create(filepath.Join(dir, "output")))
-	defer output.Close() //nolint:errcheck // the processes have their own descriptors
-	run := func(program string) {
+	t.Cleanup(func() { broker.Check(t, output.Close()) })
+	run := func(program string) (kill func()) {
 		cmd := exec.Command(filepath.Join(programs, program))
 		cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = env, output, output, &syscall.SysProcAttr{Setpgid: true}
 		broker.Check(t, cmd.Start())
-		t.Cleanup(func() {
+		kill = sync.OnceFunc(func() {
 			syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) //nolint:errcheck // it may have ended
 			cmd.Wait()                                      //nolint:errcheck // it was killed
 		})
+		t.Cleanup(kill)
+		return kill
 	}
 	run("epmd")
 	if !eventually(t, broker.WaitTimeout, func() bool { return listens(mapper) }) { // or RabbitMQ would start one that outlives the test
 		t.Fatalf("epmd does not start: %s", broker.Must(os.ReadFile(output.Name())))
 	}
-	run("rabbitmq-server")
-	s := &server{t: t, http: "127.0.0.1:" + web, amqp: "127.0.0.1:" + amqp}
-	if !eventually(t, startTimeout, func() bool {
-		return listens(amqp) && listens(web) && s.call(request{user: "admin", method: "GET", path: "health/checks/is-in-service"}).status == http.StatusOK
-	}) {
-		t.Fatalf("RabbitMQ does not start: %s", broker.Must(os.ReadFile(output.Name())))
+	s, kill := &server{t: t, http: "127.0.0.1:" + web, amqp: "127.0.0.1:" + amqp}, func() {}
+	s.restart = func() {
+		kill()
+		kill = run("rabbitmq-server")
+		if !eventually(t, startTimeout, func() bool {
+			return listens(amqp) && listens(web) && s.call(request{user: "admin", method: "GET", path: "health/checks/is-in-service"}).status == http.StatusOK
+		}) {
+			t.Fatalf("RabbitMQ does not start: %s", broker.Must(os.ReadFile(output.Name())))
+		}
 	}
+	s.restart()
 	return s
 }
 
