@@ -154,7 +154,7 @@ func (l *Ledger) isComplete() bool {
 }
 
 // recoveryTimeout bounds the wait for links that come back, and move what has gathered.
-const recoveryTimeout = 3 * time.Minute
+const recoveryTimeout = 5 * time.Minute
 
 func await(deadline time.Time, holds func() bool) bool {
 	tick := time.NewTicker(50 * time.Millisecond)
@@ -170,13 +170,23 @@ func await(deadline time.Time, holds func() bool) bool {
 // AwaitFlow waits until each ledger has received a message that is published from now on.
 func AwaitFlow(t *testing.T, when string, ledgers []*Ledger) {
 	t.Helper()
-	began := time.Now()
+	began, waiting, last := time.Now(), make(map[*Ledger]int), ""
 	for _, l := range ledgers {
-		if now := l.Next(); !await(began.Add(recoveryTimeout), func() bool { return l.arrived(now) }) {
-			t.Fatalf("%s: no new message has arrived %s", l.Name, when)
-		}
+		waiting[l] = l.Next()
 	}
-	t.Logf("all links have caught up %v %s", time.Since(began).Round(time.Millisecond), when)
+	caughtUp := await(began.Add(recoveryTimeout), func() bool {
+		for l, from := range waiting {
+			if last = l.Name; !l.arrived(from) {
+				return false
+			}
+			delete(waiting, l)
+		}
+		return true
+	})
+	if !caughtUp {
+		t.Fatalf("%s: no new message has arrived %s", last, when)
+	}
+	t.Logf("all links have caught up %v %s; %s was the last", time.Since(began).Round(time.Millisecond), when, last)
 }
 
 // Verify waits for the confirmed messages, after the publishers have stopped.

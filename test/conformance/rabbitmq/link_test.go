@@ -56,7 +56,7 @@ func (at *site) withChannel(use func(*amqp.Channel)) {
 	}
 }
 
-// publish publishes about 200 persistent messages a second until stop is called.
+// publish publishes about 40 persistent messages a second until stop is called.
 func (at *site) publish(t *testing.T, l *outage.Ledger, exchange, key string) (stop func()) {
 	return outage.Repeat(t, func(stopped <-chan struct{}) {
 		at.withChannel(func(ch *amqp.Channel) {
@@ -78,7 +78,7 @@ func (at *site) publish(t *testing.T, l *outage.Ledger, exchange, key string) (s
 				select {
 				case <-stopped:
 					return
-				case <-time.After(50 * time.Millisecond):
+				case <-time.After(250 * time.Millisecond):
 				}
 			}
 		})

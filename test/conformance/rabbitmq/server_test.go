@@ -67,6 +67,7 @@ default_pass = %s
 	s, kill := &server{t: t, http: "127.0.0.1:" + web, amqp: "127.0.0.1:" + amqp}, func() {}
 	s.restart = func() {
 		kill()
+		eventually(t, broker.WaitTimeout, func() bool { return !listens(amqp) && !listens(web) && !listens(distribution) }) // Erlang outlives its script
 		kill = run("rabbitmq-server")
 		if !eventually(t, startTimeout, func() bool {
 			return listens(amqp) && listens(web) && s.call(request{user: "admin", method: "GET", path: "health/checks/is-in-service"}).status == http.StatusOK
