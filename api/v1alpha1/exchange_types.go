@@ -35,7 +35,7 @@ type ExchangeSpec struct {
 	// Type of the exchange. An exchange of type x-delayed-message routes like one of delayedType, and delays messages by
 	// the milliseconds in their header x-delay.
 	// +kubebuilder:default=direct
-	// +kubebuilder:validation:Enum=direct;topic;fanout;headers;x-consistent-hash;x-random;x-local-random;x-delayed-message
+	// +kubebuilder:validation:Enum=direct;topic;fanout;headers;x-consistent-hash;x-random;x-local-random;x-delayed-message;x-federation-upstream
 	// +optional
 	Type string `json:"type,omitempty"`
 	// DelayedType is the routing type of an exchange of type x-delayed-message.

@@ -29,6 +29,7 @@ func AddToScheme(s *runtime.Scheme) error {
 		&User{}, &UserList{},
 		&Permission{}, &PermissionList{},
 		&Role{}, &RoleList{},
+		&Link{}, &LinkList{},
 	)
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil

@@ -60,6 +60,9 @@ type Configuration struct {
 	// Limits bound the resources that clients can use.
 	// +optional
 	Limits *Limits `json:"limits,omitempty"`
+	// Links configures the connections that links make to other systems.
+	// +optional
+	Links *LinksConfiguration `json:"links,omitempty"`
 	// Additional are keys of the broker's configuration file that have no field here, such as {limits: {tableDepth: 32}}. They override
 	// fields; keys set by the rest of the spec are refused.
 	// +kubebuilder:validation:Type=object
@@ -79,6 +82,17 @@ type ProxyProtocol struct {
 	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",message="must be a network such as 10.0.0.0/8 or fd00::/8"
 	// +listType=set
 	TrustedNetworks []string `json:"trustedNetworks"`
+}
+
+// LinksConfiguration configures the connections that links make to other systems.
+type LinksConfiguration struct {
+	// AllowedNetworks are the networks that links may reach; unset, all but link-local ones and the metadata services of clouds.
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=64
+	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be an address, or a network such as 10.0.0.0/8"
+	// +listType=set
+	// +optional
+	AllowedNetworks []string `json:"allowedNetworks,omitempty"`
 }
 
 // Audit configures the audit log.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,6 +103,15 @@ func (s *TopicPolicySpec) UnmarshalWith(data []byte, unmarshal func([]byte, any)
 }
 
 // UnmarshalJSON accepts sizes and durations as text.
+func (s *LinkSpec) UnmarshalJSON(data []byte) error { return s.UnmarshalWith(data, kubejson.Unmarshal) }
+
+// UnmarshalWith implements UnitDecoder.
+func (s *LinkSpec) UnmarshalWith(data []byte, unmarshal func([]byte, any) error) error {
+	type plain LinkSpec
+	return decodeUnits(data, (*plain)(s), unmarshal)
+}
+
+// UnmarshalJSON accepts sizes and durations as text.
 func (s *UserSpec) UnmarshalJSON(data []byte) error { return s.UnmarshalWith(data, kubejson.Unmarshal) }
 
 // UnmarshalWith implements UnitDecoder.
@@ -152,6 +162,9 @@ func normalized(data []byte) ([]byte, error) {
 	return json.Marshal(fields)
 }
 
+// userMaps are the fields whose keys the user chooses.
+var userMaps = []string{"arguments", "queueArguments", "consumerArguments", "headers", "properties"}
+
 // normalize rewrites every field that it can, and returns the error of another field if there is one.
 func normalize(fields map[string]any) (failed error) {
 	for name, value := range fields {
@@ -163,7 +176,7 @@ func normalize(fields map[string]any) (failed error) {
 				fields[name] = normal
 			}
 		case map[string]any:
-			if name == "arguments" { // the user chooses their names
+			if slices.Contains(userMaps, name) {
 				continue
 			}
 			// No schema checks additional. Its wrong values stay, and the operator reports them in the status.

@@ -54,6 +54,7 @@ func unitFields() (all []unitField) {
 func (f unitField) with(value any) *unstructured.Unstructured {
 	spec := map[string]string{
 		"MessageBroker": "{configuration: {flapping: {maxDisconnects: 1}}}",
+		"Link":          "{brokerRef: {name: b}, user: u}",
 		"TopicPolicy":   "{brokerRef: {name: b}, filter: a, queues: {pattern: a, maxLength: 1}}",
 	}[f.kind]
 	if spec == "" {

@@ -48,6 +48,28 @@ metadata:
         },
         {
           "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "kind": "Link",
+          "metadata": {
+            "name": "retry"
+          },
+          "spec": {
+            "brokerRef": {
+              "name": "broker"
+            },
+            "paused": true,
+            "source": {
+              "queue": "shop-retry"
+            },
+            "target": {
+              "exchange": "orders"
+            },
+            "userRef": {
+              "name": "shop"
+            }
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1alpha1",
           "kind": "OperatorPolicy",
           "metadata": {
             "name": "cap"
@@ -242,6 +264,19 @@ spec:
       displayName: Exchange
       kind: Exchange
       name: exchanges.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1alpha1
+    - description: 'Link moves messages between this broker and another system, or
+        within this broker: a shovel, a bridge of MQTT, an upstream of federation
+        or a webhook.'
+      displayName: Link
+      kind: Link
+      name: links.messaging.turnstone.dev
       statusDescriptors:
       - description: Current state of the object.
         displayName: Conditions
@@ -599,6 +634,7 @@ spec:
           resources:
           - bindings
           - exchanges
+          - links
           - messagebrokers
           - operatorpolicies
           - permissions
@@ -618,6 +654,7 @@ spec:
           resources:
           - bindings/status
           - exchanges/status
+          - links/status
           - messagebrokers/status
           - operatorpolicies/status
           - permissions/status

@@ -1,6 +1,7 @@
 resources:
 - bases/messaging.turnstone.dev_bindings.yaml
 - bases/messaging.turnstone.dev_exchanges.yaml
+- bases/messaging.turnstone.dev_links.yaml
 - bases/messaging.turnstone.dev_messagebrokers.yaml
 - bases/messaging.turnstone.dev_operatorpolicies.yaml
 - bases/messaging.turnstone.dev_permissions.yaml

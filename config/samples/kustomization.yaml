@@ -12,3 +12,4 @@ resources:
 - operatorpolicy.yaml
 - user.yaml
 - permission.yaml
+- link.yaml

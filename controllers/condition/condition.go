@@ -19,6 +19,8 @@ const (
 	Stalled     = "Stalled"
 	// Drifted is present while the broker's object differs from the spec, and the object's driftPolicy leaves it so.
 	Drifted = "Drifted"
+	// Running is a condition of Links.
+	Running = "Running" // the link moves the messages that come; absent while that is unknown
 )
 
 // The reasons of objects in a broker.
@@ -31,7 +33,7 @@ const (
 	Invalid           = "Invalid"           // the broker refuses it
 	Inequivalent      = "Inequivalent"      // it exists with properties that cannot be changed
 	ResourceConflict  = "ResourceConflict"  // it belongs to another owner
-	SecretNotFound    = "SecretNotFound"    // the password's Secret or key is missing
+	SecretNotFound    = "SecretNotFound"    // a Secret that it names, or its key, is missing
 	SecretNotShared   = "SecretNotShared"   // the Secret's owner has not allowed it to leave the namespace
 	DeletionBlocked   = "DeletionBlocked"   // its deletion would lose data
 	Planned           = "Planned"           // it is under plan: the operator changes nothing
@@ -40,6 +42,15 @@ const (
 	NamespaceNotAllowed = "NamespaceNotAllowed" // the MessageBroker does not allow its namespace
 	LoginSourceMissing  = "LoginSourceMissing"  // it names a service account, and the MessageBroker admits none
 	InvalidConnection   = "InvalidConnection"   // the connection Secret lacks valid connection data
+)
+
+// The reasons of Links. They go with the condition Running.
+const (
+	LinkRunning   = "LinkRunning"   // it moves messages, or is healthy and has none to take
+	LinkStarting  = "LinkStarting"  // it makes its first attempt to connect
+	LinkRetrying  = "LinkRetrying"  // an end cannot be reached or refuses messages; after 30 seconds Ready is False for this reason too
+	LinkPaused    = "LinkPaused"    // its spec.paused is set
+	LinkCompleted = "LinkCompleted" // its mode is once, and the broker has it no longer
 )
 
 // The reasons of brokers, beside BrokerUnavailable and Pending.

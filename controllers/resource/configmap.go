@@ -170,6 +170,9 @@ func choose(c *config.Config, u *v1alpha1.Configuration) error {
 	if err := overlay(&c.Auth.Flapping, u.Flapping); err != nil {
 		return fmt.Errorf("configuration.flapping: %w", err)
 	}
+	if u.Links != nil {
+		c.Links.AllowedNetworks = u.Links.AllowedNetworks
+	}
 	var files loginFiles
 	c.Auth.PageLogin, files = convertPageLogin(u)
 	return files.checkNames()

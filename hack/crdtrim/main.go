@@ -33,6 +33,8 @@ var embedded = []string{
 	"networkPolicy.adminFrom",
 	"networkPolicy.from",
 	"networkPolicy.loginServers",
+	"probes.readiness",
+	"probes.startup",
 	"restore.s3",
 	"routes.[].parentRefs",
 	"tls.listeners.[].secretRef",

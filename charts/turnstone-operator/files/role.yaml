@@ -136,6 +136,7 @@ rules:
   resources:
   - bindings
   - exchanges
+  - links
   - messagebrokers
   - operatorpolicies
   - permissions
@@ -155,6 +156,7 @@ rules:
   resources:
   - bindings/status
   - exchanges/status
+  - links/status
   - messagebrokers/status
   - operatorpolicies/status
   - permissions/status

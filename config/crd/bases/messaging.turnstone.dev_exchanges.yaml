@@ -208,6 +208,7 @@ spec:
                 - x-random
                 - x-local-random
                 - x-delayed-message
+                - x-federation-upstream
                 type: string
               vhost:
                 default: /

@@ -1035,6 +1035,21 @@ spec:
                         minimum: 1
                         type: integer
                     type: object
+                  links:
+                    description: Links configures the connections that links make to other systems.
+                    properties:
+                      allowedNetworks:
+                        description: AllowedNetworks are the networks that links may reach; unset, all but link-local ones and the metadata services of clouds.
+                        items:
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be an address, or a network such as 10.0.0.0/8
+                            rule: isCIDR(self) || isIP(self)
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: set
+                    type: object
                   logLevel:
                     description: LogLevel of the broker.
                     enum:
@@ -2016,13 +2031,11 @@ spec:
                     description: Readiness takes a pod that does not serve out of the Services; by default after 2 failures, 2 seconds apart.
                     properties:
                       failureThreshold:
-                        description: FailureThreshold is the number of failed attempts in a row after which the probe fails.
                         format: int32
                         maximum: 100000
                         minimum: 1
                         type: integer
                       periodSeconds:
-                        description: PeriodSeconds is the time between two attempts.
                         maximum: 3600
                         minimum: 1
                         pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
@@ -2031,7 +2044,6 @@ spec:
                         - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at least 1s, at most 3600s
                           rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''1s'') && v <= duration(''3600s''))'
                       timeoutSeconds:
-                        description: TimeoutSeconds is how long an attempt may take; unset, 2.
                         maximum: 3600
                         minimum: 1
                         pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
@@ -2044,13 +2056,11 @@ spec:
                     description: Startup waits for the admin listener of a new container; by default 60 times, every 2 seconds.
                     properties:
                       failureThreshold:
-                        description: FailureThreshold is the number of failed attempts in a row after which the probe fails.
                         format: int32
                         maximum: 100000
                         minimum: 1
                         type: integer
                       periodSeconds:
-                        description: PeriodSeconds is the time between two attempts.
                         maximum: 3600
                         minimum: 1
                         pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
@@ -2059,7 +2069,6 @@ spec:
                         - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at least 1s, at most 3600s
                           rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''1s'') && v <= duration(''3600s''))'
                       timeoutSeconds:
-                        description: TimeoutSeconds is how long an attempt may take; unset, 2.
                         maximum: 3600
                         minimum: 1
                         pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$

@@ -1,0 +1,18 @@
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  annotations:
+    messaging.turnstone.dev/plan: "true"
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  paused: true
+  source:
+    queue: shop-retry
+  target:
+    exchange: orders
+  userRef:
+    name: shop

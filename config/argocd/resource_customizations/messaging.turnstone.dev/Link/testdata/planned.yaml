@@ -1,0 +1,27 @@
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  annotations:
+    messaging.turnstone.dev/plan: "true"
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  paused: true
+  source:
+    queue: shop-retry
+  target:
+    exchange: orders
+  userRef:
+    name: shop
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: ""
+    observedGeneration: 1
+    reason: Synced
+    status: "True"
+    type: Ready
+  observedGeneration: 1

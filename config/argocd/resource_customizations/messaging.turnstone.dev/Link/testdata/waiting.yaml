@@ -1,0 +1,31 @@
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  paused: true
+  source:
+    queue: shop-retry
+  target:
+    exchange: orders
+  userRef:
+    name: shop
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: no answer
+    observedGeneration: 1
+    reason: BrokerUnavailable
+    status: "False"
+    type: Ready
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: no answer
+    observedGeneration: 1
+    reason: BrokerUnavailable
+    status: "True"
+    type: Reconciling
+  observedGeneration: 1
