@@ -93,12 +93,33 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 		return fmt.Sprintf("an OperatorPolicy is for namespaces with full access: %s", remedy)
 	}
 	if vhost := hostOf(o); !v.covers(vhost) {
-		return fmt.Sprintf("virtual host %q is not among those that this namespace may use (%s): %s", vhost, strings.ReplaceAll(v.hosts, separator, ", "), remedy)
+		return v.uncovered(vhost, remedy)
+	}
+	if l, ok := o.(*v1alpha1.Link); ok {
+		return v.refusesLink(l, remedy)
 	}
 	if !v.administrators && hostOf(o) == object.DefaultVirtualHost && mayGrantControl(o) {
 		return fmt.Sprintf(`in virtual host "/", assigned roles and rules for %s can give the right to manage users, which is for namespaces with administrators: %s`, controlLevel, remedy)
 	}
 	return ""
+}
+
+// refusesLink returns why a restricted namespace may not have a link in one of its virtual hosts. The link must act as a User of that
+// namespace, to which the namespace's limits have applied: applyUsersFirst sends it only after the broker has accepted that User.
+func (v verdict) refusesLink(l *v1alpha1.Link, remedy string) string {
+	if l.Spec.UserRef == nil {
+		return "a Link here may act only as a User of this namespace: name one in spec.userRef in place of spec.user"
+	}
+	for _, e := range []*v1alpha1.LinkEnd{&l.Spec.Source, &l.Spec.Target} {
+		if e.IsLocal() && e.VHost != "" && !v.covers(e.VHost) {
+			return v.uncovered(e.VHost, remedy)
+		}
+	}
+	return ""
+}
+
+func (v verdict) uncovered(vhost, remedy string) string {
+	return fmt.Sprintf("virtual host %q is not among those that this namespace may use (%s): %s", vhost, strings.ReplaceAll(v.hosts, separator, ", "), remedy)
 }
 
 // controlLevel is the first level of the topics of dynamic security. Only a role's rule that names it allows the commands.
@@ -137,6 +158,8 @@ func hostOf(o v1alpha1.Topology) string {
 	case *v1alpha1.Queue:
 		return o.Spec.VHost
 	case *v1alpha1.Binding:
+		return o.Spec.VHost
+	case *v1alpha1.Link:
 		return o.Spec.VHost
 	}
 	return ""

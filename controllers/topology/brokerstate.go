@@ -71,6 +71,9 @@ type reconcileState struct {
 	verifyAt   time.Time     // when the digests are compared again
 	depthsAt   time.Time     // when the queues are read again
 	changing   []*record     // queues whose statistics must be written, those that changed most first
+	knowsLinks bool          // its version has the kind
+	linksAt    time.Time     // when the links are read or written again
+	links      []linkReading // those that are not written yet
 }
 
 // reachability is the result of the last attempt to reach a broker.
@@ -398,6 +401,9 @@ func (x *index) due(m *brokerState, now time.Time) time.Duration {
 		next = append(next, m.next)
 	} else if m.state == reachable {
 		next = append(next, m.verifyAt, m.depthsAt)
+		if m.records[linkKind] > 0 {
+			next = append(next, m.linksAt)
+		}
 	}
 	if len(next) == 0 {
 		return 0

@@ -199,10 +199,15 @@ func (r *Reconciler) takesOverDeletion(s *scope, e *entry, result object.Result)
 	return true
 }
 
-// findPasswordConflicts compares the passwords of objects that share a user: they must be the same.
+// findPasswordConflicts compares the passwords of objects that share a user, and the secrets of those that share a link: they must be the same.
 func (s *scope) findPasswordConflicts() {
 	for _, e := range s.entries {
 		has := e.follows
+		if has != nil && e.link != nil && has.link != nil && !bytes.Equal(e.link, has.link) {
+			e.follows = nil
+			e.decide(condition.Stuck(condition.ResourceConflict, fmt.Sprintf("%s %s shares the same %s and is older, but its Secrets have other values: make them equal", has.kind.name, has.ref(), e.wanted.Key)))
+			continue
+		}
 		if has == nil || e.deleting || e.wanted.Kind != object.KindUser || !has.secret.given() || e.secret.same(has.secret) {
 			continue
 		}
@@ -213,7 +218,7 @@ func (s *scope) findPasswordConflicts() {
 	}
 }
 
-// awaitConflictingUsers delays Permissions whose userRef names a User in conflict: they would apply to the user of the
+// awaitConflictingUsers delays Permissions and Links whose userRef names a User in conflict: they would apply to the user of the
 // other owner, which may be in another namespace.
 func (s *scope) awaitConflictingUsers() {
 	conflicting := map[types.NamespacedName]bool{} // by this reconcile, which has not written their statuses yet
@@ -223,14 +228,13 @@ func (s *scope) awaitConflictingUsers() {
 		}
 	}
 	for _, e := range s.entries {
-		p, ok := e.object.(*v1alpha1.Permission)
-		if !ok || p.Spec.UserRef == nil || e.decided || e.deleting {
+		name, ok := e.userRef()
+		if !ok || e.decided {
 			continue
 		}
-		name := types.NamespacedName{Namespace: p.Namespace, Name: p.Spec.UserRef.Name}
 		ready := meta.FindStatusCondition(s.users[name].Status.Conditions, condition.Ready)
 		if conflicting[name] || ready != nil && ready.Reason == condition.ResourceConflict {
-			e.decide(condition.Waiting(condition.Missing, fmt.Sprintf("User %q is in conflict: user %q of the broker has another owner", name.Name, e.wanted.Name)))
+			e.decide(condition.Waiting(condition.Missing, fmt.Sprintf("User %q is in conflict: user %q of the broker has another owner", name.Name, s.users[name].NameInBroker())))
 		}
 	}
 }

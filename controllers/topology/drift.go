@@ -31,18 +31,34 @@ func (e *entry) differs(s *scope) bool {
 	if !e.given(s.incarnation) {
 		return true
 	}
-	switch e.object.Managed().DriftPolicy {
+	switch driftPolicyOf(e.object) {
 	case v1alpha1.DriftIgnore:
 		e.decide(condition.OK(condition.Synced, ""))
 		return false
 	case v1alpha1.DriftReport:
-		e.drift = difference(e.wanted, e.found, wantedFirst)
+		e.drift = e.driftText(wantedFirst)
 		e.decide(condition.Stuck(condition.Drifted, "changed in the broker, and spec.driftPolicy does not revert it: "+e.drift))
 		return false
 	}
-	e.drift = difference(e.wanted, e.found, brokerFirst)
+	e.drift = e.driftText(brokerFirst)
 	return true
 }
+
+// driftText returns the differences from the broker's object, without the values of Secrets.
+func (e *entry) driftText(o order) string {
+	if e.found == nil {
+		return difference(e.wanted, nil, o)
+	}
+	found := Conceal(e.object, *e.found)
+	text := difference(e.wanted, &found, o)
+	if text == recreated && e.secret.version != "" && e.link != nil {
+		return "a value differs that comes from a Secret"
+	}
+	return text
+}
+
+// recreated is the difference of two objects with equal fields.
+const recreated = "it was deleted there and recreated"
 
 // reportDrift sets the condition Drifted.
 func (e *entry) reportDrift(st *v1alpha1.TopologyStatus, generation int64) {
@@ -100,7 +116,7 @@ func difference(wanted object.Object, found *object.Object, o order) string {
 		}
 	}
 	if len(parts) == 0 {
-		return "it was deleted there and recreated"
+		return recreated
 	}
 	return namesIn(parts)
 }

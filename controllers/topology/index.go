@@ -8,7 +8,6 @@ import (
 	"unique"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -39,12 +38,14 @@ import (
 type index struct {
 	owner  string // the owner of the operator's objects in brokers
 	gather time.Duration
+	// onLinkChange is Options.OnLinkChange.
+	onLinkChange func(types.NamespacedName)
 
 	mu      sync.Mutex // guards everything below, and all records and broker states
 	queue   workqueue.TypedRateLimitingInterface[reconcile.Request]
 	records recordSet
 	brokers map[types.NamespacedName]*brokerState
-	// readers are the users that read a Secret, or whose binding it is; reads is the reverse.
+	// readers are the users and links that read a Secret, or whose binding it is; reads is the reverse.
 	readers map[types.NamespacedName]map[*record]struct{}
 	reads   map[*record][]types.NamespacedName
 	// standing counts records by their state.
@@ -200,12 +201,12 @@ func (x *index) put(kind int, o v1alpha1.Topology, epoch uint8) error {
 	if w.known {
 		fresh.key, fresh.wanted = w.Key.Sum(), w.sum
 	}
-	t := traits{vhost: w.VirtualHost, standing: metrics.StandingOf(string(k.name), o), drift: o.Managed().DriftPolicy}
+	t := traits{vhost: w.VirtualHost, standing: metrics.StandingOf(string(k.name), o), drift: driftPolicyOf(o)}
 	if a := o.Common().Applied; a != nil {
 		t.incarnation = a.Incarnation
 	}
 	fresh.traits = unique.Make(t)
-	broker, shown, secrets, user := brokerOf(o), shownBy(o), secretsOf(o), userOf(o)
+	broker, shown, secrets, user := brokerOf(o), shownBy(o), secretNames(o), userOf(o)
 	var err error
 	if fresh.packed, err = pack(o); err != nil {
 		return err
@@ -264,7 +265,7 @@ func (x *index) reading(r *record, names []string) {
 	}
 }
 
-// secretChanged marks users that depend on a Secret as dirty, and allows immediate calls of brokers that are reached
+// secretChanged marks users and links that depend on a Secret as dirty, and allows immediate calls of brokers that are reached
 // by it: an external one, or instance, whose own Secret it is then.
 func (x *index) secretChanged(namespace, name, instance string) {
 	x.mu.Lock()
@@ -289,7 +290,7 @@ func (x *index) secretChanged(namespace, name, instance string) {
 func settled(o v1alpha1.Topology) bool {
 	st := o.Common()
 	c := meta.FindStatusCondition(st.Conditions, condition.Ready)
-	return c != nil && c.Status == metav1.ConditionTrue && c.ObservedGeneration == o.GetGeneration() && (c.Message != "" || advice(o) == "") &&
+	return c != nil && isInBroker(*c) && c.ObservedGeneration == o.GetGeneration() && (c.Message != "" || advice(o) == "") &&
 		meta.FindStatusCondition(st.Conditions, condition.Drifted) == nil &&
 		controllerutil.ContainsFinalizer(o, Finalizer) && o.GetDeletionTimestamp().IsZero()
 }
@@ -308,8 +309,8 @@ func (x *index) add(r *record, shown queueStats) {
 	if r.id.kind == uint8(userKind) {
 		m.userChanged(userKey(r.namespace.Value(), r.name))
 	}
-	// A settled object is reconciled only when the broker turns out to have a different state. That state has no passwords.
-	if !r.settled || r.id.kind == uint8(userKind) || m.state != reachable && m.state != unknown || m.verified && m.have(r) != r.wanted {
+	// A settled object is reconciled only when the broker turns out to have a different state. That state has no secrets.
+	if !r.settled || hasSecrets(int(r.id.kind)) || m.state != reachable && m.state != unknown || m.verified && m.have(r) != r.wanted {
 		m.touch(r)
 	}
 	x.wake(m.key)
@@ -329,7 +330,8 @@ func (x *index) update(r, fresh *record) {
 		r.key, r.wanted = fresh.key, fresh.wanted
 		m.join(r)
 	}
-	if fresh.key != (object.Sum{}) { // otherwise its key is unknown now, and it keeps the old one until the next reconcile
+	// Without a key it keeps the old one until the next reconcile. The sum of a link depends on Secrets, which only a reconcile reads.
+	if fresh.key != (object.Sum{}) && (changed || int(r.id.kind) != linkKind) {
 		r.wanted = fresh.wanted
 	}
 	r.traits = fresh.traits
@@ -429,22 +431,22 @@ func (x *index) stateOfLocked(key types.NamespacedName) *brokerState {
 	return m
 }
 
-// userOf returns the userKey of the user that a permission names by its Kubernetes object; zero for none.
+// userOf returns the userKey of the user that a permission or a link names by its Kubernetes object; zero for none.
 func userOf(o v1alpha1.Topology) object.Sum {
-	if p, ok := o.(*v1alpha1.Permission); ok && p.Spec.UserRef != nil {
-		return userKey(p.Namespace, p.Spec.UserRef.Name)
+	if ref := userRefOf(o); ref != nil {
+		return userKey(o.GetNamespace(), ref.Name)
 	}
 	return object.Sum{}
 }
 
-// usersOf returns the user that a permission names by its Kubernetes object, if it is in the same broker.
+// usersOf returns the user that a permission or a link names by its Kubernetes object, if it is in the same broker.
 func (x *index) usersOf(o v1alpha1.Topology) map[types.NamespacedName]*v1alpha1.User {
-	p, ok := o.(*v1alpha1.Permission)
-	if !ok || p.Spec.UserRef == nil {
+	ref := userRefOf(o)
+	if ref == nil {
 		return nil
 	}
 	x.mu.Lock()
-	r := x.records.get(idOf(userKind, p.Namespace, p.Spec.UserRef.Name))
+	r := x.records.get(idOf(userKind, o.GetNamespace(), ref.Name))
 	x.mu.Unlock()
 	if r == nil || r.brokerState.key != brokerOf(o) {
 		return nil

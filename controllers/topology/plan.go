@@ -146,6 +146,7 @@ func planOf(e *entry, r object.Result) *v1alpha1.Plan {
 	const limit = 256 // as in the schema
 	for _, d := range r.Differences[:min(len(r.Differences), limit)] {
 		p.Changes = append(p.Changes, v1alpha1.PlannedChange{Field: d.Field, Old: d.Old, New: d.New})
+		e.concealChange(&p.Changes[len(p.Changes)-1])
 	}
 	return p
 }

@@ -3,13 +3,13 @@ package topology
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -53,7 +53,8 @@ type entry struct {
 	// missing is a missing Kubernetes object, as a key of brokerState.waiting; resend means that a password must be sent again.
 	missing object.Sum
 	resend  bool
-	secret  secret // of a user
+	secret  secret          // of a user; a link has only the version
+	link    json.RawMessage // the spec of a link with the values of its Secrets
 
 	// The decisions of the reconcile's steps.
 
@@ -142,9 +143,9 @@ func (e *entry) standing() int {
 	switch {
 	case c == nil:
 		return 0
-	case c.Status == metav1.ConditionTrue && e.object.Common().Applied != nil:
+	case isInBroker(*c) && e.object.Common().Applied != nil:
 		return -2
-	case c.Status == metav1.ConditionTrue:
+	case isInBroker(*c):
 		return -1
 	case c.Reason == condition.ResourceConflict:
 		return 1

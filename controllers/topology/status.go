@@ -107,7 +107,11 @@ func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error 
 	if e.state.Ready && e.state.Message == "" {
 		e.state.Message = advice(o)
 	}
-	condition.Set(&st.Conditions, o.GetGeneration(), e.state)
+	if e.state.Ready && before.Reason == condition.LinkRetrying && before.ObservedGeneration == o.GetGeneration() {
+		before.Reason, before.Message = e.state.Reason, e.state.Message // only a reading of the link ends that, and this is no event
+	} else {
+		condition.Set(&st.Conditions, o.GetGeneration(), e.state)
+	}
 	e.reportDrift(st, o.GetGeneration())
 	switch {
 	case e.follows != nil:
@@ -169,6 +173,13 @@ func (e *entry) details(o v1alpha1.Topology) {
 		o.Status.Username = o.NameInBroker()
 		o.Status.PasswordVersion = e.secret.version
 		o.Status.Binding = &v1alpha1.LocalReference{Name: CredentialsSecret(o.Name)}
+	case *v1alpha1.Link:
+		if e.state.Ready {
+			o.Status.SecretsVersion = e.secret.version
+		}
+		if !showsProgress(o) {
+			clearProgress(o)
+		}
 	}
 }
 

@@ -158,6 +158,7 @@ func (r *Reconciler) exchange(ctx context.Context, s *scope) error {
 	if err := r.protectRetainedUsers(ctx, s); err != nil {
 		return err
 	}
+	s.awaitLinkSupport()
 	s.awaitConflictingUsers()
 	doing, planned := apart(r.compare(s))
 	if err := r.applyUsersFirst(ctx, s, doing); err != nil {
@@ -175,7 +176,9 @@ func (r *Reconciler) compare(s *scope) []*entry {
 		}
 		have := r.index.has(s.brokerState, e)
 		switch {
-		case e.deleting, e.newPassword(), have == e.sum && e.resend:
+		case !e.deleting && have == (object.Sum{}) && isOnce(e.object) && e.given(s.incarnation): // not even new secrets start it again
+			e.decide(condition.OK(condition.Synced, ""))
+		case e.deleting, e.newSecrets(), have == e.sum && e.resend:
 			asked = append(asked, e)
 		case have == e.sum:
 			e.decide(condition.OK(condition.Synced, ""))
@@ -186,10 +189,15 @@ func (r *Reconciler) compare(s *scope) []*entry {
 	return asked
 }
 
-// newPassword reports whether a user's password must be sent: digests do not include it.
-func (e *entry) newPassword() bool {
-	u, ok := e.object.(*v1alpha1.User)
-	return ok && u.Status.PasswordVersion != e.secret.version
+// newSecrets reports whether a user's password or a link's secrets must be sent: digests do not include them.
+func (e *entry) newSecrets() bool {
+	switch o := e.object.(type) {
+	case *v1alpha1.User:
+		return o.Status.PasswordVersion != e.secret.version
+	case *v1alpha1.Link:
+		return o.Status.SecretsVersion != e.secret.version
+	}
+	return false
 }
 
 // apply sends differing entries, in batches, and handles the results.
@@ -279,7 +287,9 @@ func (e *entry) change() (c object.Change, ask bool, err error) {
 		return c, ask, nil
 	}
 	c.Adopt = e.adoption()
-	if e.secret != (secret{}) {
+	if e.link != nil {
+		c.Spec = e.link
+	} else if e.secret != (secret{}) {
 		c.Spec, err = e.withPassword()
 	}
 	return c, err == nil, err

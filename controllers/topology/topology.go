@@ -1,5 +1,5 @@
 // Package topology keeps the objects in brokers (virtual hosts, users, permissions, policies, exchanges, queues,
-// bindings) equal to their Kubernetes objects.
+// bindings, links) equal to their Kubernetes objects.
 //
 // There is one reconciler for all kinds, and its unit of work is a broker, not an object. The index (index.go) holds
 // all objects, fed by the API server (feed.go), and the known state of each broker, fed by its change stream
@@ -43,8 +43,8 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/metrics"
 )
 
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles,verbs=get;list;watch;patch
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status,verbs=patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links,verbs=get;list;watch;patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status,verbs=patch
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get;list;watch;create;patch
 
 // Finalizer holds an object until its resource in the broker is deleted or retained.
@@ -57,7 +57,7 @@ type Options struct {
 	Foreign *foreign.Secrets
 	// Gather is how long changes gather before a reconcile: many objects that come at once are one batch.
 	Gather time.Duration
-	// Refresh is how often depth and consumers of queues are read, passwords and plans checked, and digests compared
+	// Refresh is how often depth and consumers of queues and the states of links are read, passwords and plans checked, and digests compared
 	// besides the change stream.
 	Refresh time.Duration
 	// ReleaseAfter is how long the deletion of an object waits for a broker that does not answer.
@@ -66,11 +66,13 @@ type Options struct {
 	Owner string
 	// Concurrency is half of the maximum number of concurrent writes to the API server, for all brokers together.
 	Concurrency int
-	// QueueStatusWrites is how many statuses of queues are written in a second because depth, consumers or rates
+	// QueueStatusWrites is how many statuses of queues and links are written in a second because their statistics
 	// changed, for all brokers together.
 	QueueStatusWrites float64
 	// Namespaces are those whose objects are reconciled; none is all, and only then can Namespaces themselves be read and watched.
 	Namespaces []string
+	// OnLinkChange is called with a broker in which a link of any owner has changed. It must not block, and may be nil.
+	OnLinkChange func(broker types.NamespacedName)
 }
 
 // maxConcurrentReconciles is how many brokers are reconciled at a time. Each reconcile waits for its broker, so that one that does
@@ -104,6 +106,7 @@ func SetupWithManager(ctx context.Context, m ctrl.Manager, o Options) error {
 		}
 	}
 	x := newIndex(o.Owner, o.Gather)
+	x.onLinkChange = o.OnLinkChange
 	metrics.Lives(x.standings)
 	r := &Reconciler{
 		Client: m.GetClient(), live: m.GetAPIReader(), recorder: m.GetEventRecorder("turnstone-topology"), options: o,
@@ -179,6 +182,7 @@ var steps = []step{
 	decide((*scope).awaitLoginSource),
 	decide((*scope).translateObjects),
 	(*Reconciler).loadPasswords,
+	(*Reconciler).loadLinkSecrets,
 	decide((*scope).findPasswordConflicts),
 	(*Reconciler).addFinalizers,
 	decide((*scope).keepPredecessors),
@@ -198,7 +202,7 @@ var steps = []step{
 //  1. Find the broker. Stop if it has no objects; if it is paused, only report that.
 //  2. Check the permissions of the objects' namespaces.
 //  3. Run the steps: load and check the changed objects, apply them to the broker, write the results to Kubernetes.
-//  4. Record the outcome in the index, update queue statistics, and schedule the next reconcile.
+//  4. Record the outcome in the index, update the statistics of queues and links, and schedule the next reconcile.
 func (r *Reconciler) Reconcile(ctx context.Context, q ctrl.Request) (ctrl.Result, error) {
 	s := &scope{brokerState: r.index.stateOf(q.NamespacedName), owner: r.options.Owner}
 	if err := r.findBroker(ctx, q.NamespacedName, s); err != nil {
@@ -221,6 +225,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, q ctrl.Request) (ctrl.Result
 	if err := r.updateQueueStatistics(ctx, s); err != nil {
 		log.FromContext(ctx).Error(err, "cannot update statistics of queues")
 		s.brokerState.depthsAt = time.Now().Add(r.options.Refresh)
+	}
+	if err := r.updateLinkStatuses(ctx, s); err != nil {
+		log.FromContext(ctx).Error(err, "cannot update statuses of links")
 	}
 	return ctrl.Result{RequeueAfter: r.index.due(s.brokerState, time.Now())}, nil
 }

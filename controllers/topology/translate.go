@@ -40,6 +40,7 @@ var kinds = []kind{
 	{object.KindExchange, "exchanges", &v1alpha1.Exchange{}, &v1alpha1.ExchangeList{}, exchange},
 	{object.KindQueue, "queues", &v1alpha1.Queue{}, &v1alpha1.QueueList{}, queue},
 	{object.KindBinding, "bindings", &v1alpha1.Binding{}, &v1alpha1.BindingList{}, binding},
+	{object.KindLink, "links", &v1alpha1.Link{}, &v1alpha1.LinkList{}, link},
 }
 
 func virtualHost(o v1alpha1.Topology, _ *scope) (object.Object, error) {
@@ -271,7 +272,8 @@ type missingError struct {
 func (e *missingError) Error() string { return e.text }
 
 // Translate returns the object that a broker should have for a Kubernetes object, as the reconciler does, for other programs.
-// Users are those of the object's namespace by name: a Permission may name one. Defaults of the CRDs are set already.
+// Users are those of the object's namespace by name: a Permission or a Link may name one. Defaults of the CRDs are set already.
+// A Link has object.HiddenSecret for the values of its Secrets.
 func Translate(o v1alpha1.Topology, users map[string]*v1alpha1.User) (object.Object, error) {
 	for _, k := range kinds {
 		if reflect.TypeOf(k.sample) != reflect.TypeOf(o) {

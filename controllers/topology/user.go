@@ -441,11 +441,14 @@ func (e *entry) withPassword() (json.RawMessage, error) {
 	return json.Marshal(spec)
 }
 
-// secretsOf returns the Secrets that a user reads, and its binding.
-func secretsOf(o v1alpha1.Topology) (names []string) {
+// secretNames returns the Secrets that a user or a link reads, and a user's binding.
+func secretNames(o v1alpha1.Topology) (names []string) {
+	for _, ref := range SecretsOf(o) {
+		names = append(names, ref.Name)
+	}
 	u, ok := o.(*v1alpha1.User)
 	if !ok {
-		return nil
+		return names
 	}
 	names = append(names, CredentialsSecret(u.Name))
 	if ref := u.Spec.PasswordSecretRef; ref != nil {

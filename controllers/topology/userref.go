@@ -13,8 +13,8 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
-// applyUsersFirst is apply, but sends a Permission with userRef only after the broker has accepted its User. Until then a user of
-// that name may belong to another owner, and would get the permission.
+// applyUsersFirst is apply, but sends a Permission or a Link with userRef only after the broker has accepted its User. Until then a user of
+// that name may belong to another owner, and would get the permission, or lend its own to the link.
 func (r *Reconciler) applyUsersFirst(ctx context.Context, s *scope, differing []*entry) error {
 	var first, later []*entry
 	for _, e := range differing {
@@ -42,13 +42,24 @@ func (r *Reconciler) applyUsersFirst(ctx context.Context, s *scope, differing []
 	return r.apply(ctx, s, slices.DeleteFunc(later, func(e *entry) bool { return e.decided }))
 }
 
-// userRef returns the User that a Permission names, unless the Permission is being deleted.
+// userRef returns the User that an object names, unless the object is being deleted.
 func (e *entry) userRef() (types.NamespacedName, bool) {
-	p, ok := e.object.(*v1alpha1.Permission)
-	if !ok || p.Spec.UserRef == nil || e.deleting {
+	ref := userRefOf(e.object)
+	if ref == nil || e.deleting {
 		return types.NamespacedName{}, false
 	}
-	return types.NamespacedName{Namespace: p.Namespace, Name: p.Spec.UserRef.Name}, true
+	return types.NamespacedName{Namespace: e.object.GetNamespace(), Name: ref.Name}, true
+}
+
+// userRefOf returns the userRef of a Permission or a Link; nil for none.
+func userRefOf(o v1alpha1.Topology) *v1alpha1.LocalReference {
+	switch o := o.(type) {
+	case *v1alpha1.Permission:
+		return o.Spec.UserRef
+	case *v1alpha1.Link:
+		return o.Spec.UserRef
+	}
+	return nil
 }
 
 // wasAccepted reports whether the status of a User shows that the broker has accepted it.

@@ -33,6 +33,7 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 		m.proven = s.admin
 	}
 	s.revision = digests.Revision
+	_, m.knowsLinks = digests.Kinds[object.KindLink]
 	r.index.begin(m, digests.Incarnation)
 	s.incarnation = digests.Incarnation
 	for i, d := range r.index.differing(m, digests) {
@@ -223,6 +224,9 @@ func (x *index) observe(m *brokerState, e admin.Event) {
 	if kind < 0 {
 		return
 	}
+	if kind == linkKind && x.onLinkChange != nil {
+		x.onLinkChange(m.key)
+	}
 	key := o.Key.Sum()
 	var have object.Sum
 	if !e.Deleted && o.Owner == x.owner {
@@ -238,8 +242,8 @@ func (x *index) observe(m *brokerState, e admin.Event) {
 	} else {
 		o = nil
 	}
-	if first := m.byKey[key]; first != nil && kind == userKind && !first.taken && e.Revision > first.at && have == first.have && have == first.wanted {
-		first.resend = true // only its password can have changed
+	if first := m.byKey[key]; first != nil && hasSecrets(kind) && !first.taken && e.Revision > first.at && have == first.have && have == first.wanted {
+		first.resend = true // only its secrets can have changed
 		m.touch(first)
 	}
 	x.saw(m, kind, key, have, e.Revision, o)
@@ -285,6 +289,9 @@ func kindIndex(k object.Kind) int {
 
 // userKind is the index of users in kinds.
 var userKind = kindIndex(object.KindUser)
+
+// hasSecrets reports whether the objects of a kind have secrets, which digests do not include.
+func hasSecrets(kind int) bool { return kind == userKind || kind == linkKind }
 
 // needs returns the keys of the objects that must exist in the broker before an object.
 func needs(o object.Object) []object.Sum {
