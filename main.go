@@ -290,7 +290,7 @@ func addControllers(ctx context.Context, m ctrl.Manager, o options) error {
 	}
 	lives := topology.Options{
 		Connections: connections, Foreign: secrets, ReleaseAfter: o.deletionTimeout, Concurrency: o.workers, Owner: o.owner,
-		QueueStatusWrites: o.queueStatusWrites, Namespaces: list(o.namespaces),
+		QueueStatusWrites: o.queueStatusWrites, Namespaces: list(o.namespaces), OnLinkChange: brokers.LinksChanged,
 	}
 	if err := topology.SetupWithManager(ctx, m, lives); err != nil {
 		return fmt.Errorf("topology controller: %w", err)

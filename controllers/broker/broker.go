@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -26,6 +27,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -70,6 +72,7 @@ type Reconciler struct {
 	accepted   sync.Map
 	turn       turn
 	background background
+	queue      atomic.Pointer[requestQueue] // nil until the controller starts
 }
 
 // Failed reconciles are tried again after a second, then ever more rarely: an API server in trouble is not asked all the time.
@@ -100,7 +103,11 @@ func (r *Reconciler) Setup(ctx context.Context, m ctrl.Manager) error {
 			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](retryAfter, retryAtLast),
 		}).
 		For(&v1alpha1.MessageBroker{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
-		WatchesRawSource(r.Foreign.Source(handler.EnqueueRequestsFromMapFunc(r.bySecret)))
+		WatchesRawSource(r.Foreign.Source(handler.EnqueueRequestsFromMapFunc(r.bySecret))).
+		WatchesRawSource(source.Func(func(_ context.Context, q requestQueue) error {
+			r.queue.Store(&q)
+			return nil
+		}))
 	for _, child := range children() {
 		b = b.Watches(child, handler.EnqueueRequestsFromMapFunc(byInstance))
 	}

@@ -55,6 +55,7 @@ var steps = []step{
 	{"refresh of login files", refreshLoginFiles, []string{"configuration"}},
 	{"members", members, []string{"scale"}},
 	{"admin API", adminAPI, []string{"configuration", "members"}},
+	{"links policy", linksPolicy, []string{"spec", "access"}},
 	{"binding", binding, []string{"admin API"}},
 	{"monitoring", monitoring, []string{"admin API"}},
 	{"image", recordImage, []string{"statefulset", "admin API"}},

@@ -36,8 +36,9 @@ func accountName(b *v1alpha1.MessageBroker) string {
 	return b.Name
 }
 
-// NetworkPolicy allows connections of clients to the listeners only, and of the broker only for backups and logins. The admin
-// port is always open for the namespace of the operator; an empty one means that the operator runs outside of the cluster.
+// NetworkPolicy allows connections of clients to the listeners only, and of the broker only for backups and logins; LinksPolicy
+// adds the links. The admin port is always open for the namespace of the operator; an empty one means that the operator runs outside of
+// the cluster.
 func NetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
 	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, b.Name)}
 	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}

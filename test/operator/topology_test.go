@@ -98,7 +98,7 @@ func startOperatorWith(namespace string, p *pods, releaseAfter time.Duration, wr
 	Expect(err).NotTo(HaveOccurred())
 	Expect(b.Setup(ctx, m)).To(Succeed())
 	Expect(topology.SetupWithManager(ctx, m, topology.Options{
-		Connections: o.connections, Foreign: secrets, ReleaseAfter: releaseAfter, Namespaces: []string{namespace},
+		Connections: o.connections, Foreign: secrets, ReleaseAfter: releaseAfter, Namespaces: []string{namespace}, OnLinkChange: b.LinksChanged,
 	})).To(Succeed())
 	metrics.Build("test", "none")
 	Expect(metrics.Objects(m)).To(Succeed())

@@ -1,0 +1,46 @@
+package operator_test
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+)
+
+var _ = Describe("The NetworkPolicy of links", func() {
+	It("opens their ports in the allowed networks and closes them again, and no pod restarts", func(ctx SpecContext) {
+		n := newNamespace(ctx)
+		b, _ := startOperator(n, &pods{}, time.Minute).serving(ctx, n)
+		set := &appsv1.StatefulSet{}
+		Expect(api.Get(ctx, client.ObjectKeyFromObject(b), set)).To(Succeed())
+		l := &v1alpha1.Link{Spec: v1alpha1.LinkSpec{
+			BrokerRef: v1alpha1.BrokerReference{Name: b.Name}, User: "default", Paused: true, // so it connects to nothing
+			Source: v1alpha1.LinkEnd{Queue: "q"}, Target: v1alpha1.LinkEnd{URLs: []string{"amqps://far.invalid"}},
+		}}
+		l.Namespace, l.Name = n, "away"
+		Expect(api.Create(ctx, l)).To(Succeed())
+		policy := &networkingv1.NetworkPolicy{}
+		read := func() error { return api.Get(ctx, client.ObjectKey{Namespace: n, Name: b.Name + "-links"}, policy) }
+		Eventually(read, 10*time.Second).Should(Succeed())
+		Expect(policy.Spec.Egress[1].Ports).To(HaveExactElements(HaveField("Port.IntVal", BeEquivalentTo(5671))))
+
+		const networks = `{"spec":{"configuration":{"links":{"allowedNetworks":["192.0.2.0/24"]}}}}`
+		Expect(api.Patch(ctx, b, client.RawPatch(types.MergePatchType, []byte(networks)))).To(Succeed())
+		Eventually(func(g Gomega) []networkingv1.NetworkPolicyPeer {
+			g.Expect(read()).To(Succeed())
+			return policy.Spec.Egress[1].To
+		}).Should(HaveExactElements(HaveField("IPBlock.CIDR", "192.0.2.0/24")))
+		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"))
+
+		Expect(api.Delete(ctx, l)).To(Succeed())
+		Eventually(read, 10*time.Second).Should(MatchError(apierrors.IsNotFound, "not found"))
+		Expect(reread(ctx, set).Spec.Template).To(Equal(set.Spec.Template))
+	})
+})
