@@ -8,13 +8,16 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/difference"
+	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 
 // differing is one object that differs between Kubernetes and a broker.
@@ -112,7 +115,7 @@ func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.Mes
 		out = append(out, d)
 	}
 	for _, o := range list.Objects {
-		if _, left := has[o.Key]; left && o.Kind != object.KindBan {
+		if _, left := has[o.Key]; left && o.Kind != object.KindBan && !manifest.OfLink(o) {
 			out = append(out, leftOver(broker, o))
 		}
 	}
@@ -146,11 +149,13 @@ func diffObject(o v1alpha1.Topology, users map[string]*v1alpha1.User, has map[ob
 			d.Message = "its deletion is not finished"
 		}
 		return d, false, nil
+	case !ok && completed(o):
+		return d, true, nil
 	case !ok:
 		d.What = "missing"
 		return d, false, nil
 	}
-	if d.Fields, err = differences(there, wanted); err != nil {
+	if d.Fields, err = differences(topology.Conceal(o, there), wanted); err != nil {
 		return d, false, err
 	}
 	switch {
@@ -161,6 +166,12 @@ func diffObject(o v1alpha1.Topology, users map[string]*v1alpha1.User, has map[ob
 	}
 	d.What = "different"
 	return d, len(d.Fields) == 0 && d.Message == "", nil
+}
+
+// completed reports whether an object is a Link of mode once that has moved its messages, after which the broker has deleted it.
+func completed(o v1alpha1.Topology) bool {
+	c := meta.FindStatusCondition(o.Common().Conditions, condition.Running)
+	return c != nil && c.Reason == condition.LinkCompleted
 }
 
 // leftOver returns the difference for an object of the broker that Kubernetes does not have.

@@ -2,17 +2,21 @@ package plugin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/manage"
+	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 	"github.com/turnstone-mq/turnstone/plugin/rabbitmq"
 )
@@ -29,7 +33,7 @@ func (p *plugin) exportCommand() *cobra.Command {
 		Example: "  kubectl turnstone export broker > topology.yaml\n  kubectl turnstone export old --to new | kubectl apply -f -",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error {
-			_, b, a, err := p.reach(c.Context(), args[0])
+			kube, b, a, err := p.reach(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -42,7 +46,11 @@ func (p *plugin) exportCommand() *cobra.Command {
 			if withNamespace {
 				t.Namespace = b.Namespace
 			}
-			made, skipped := manifest.Export(p.wanted(list.Objects, vhost, unmanaged), t)
+			sources := p.wanted(list.Objects, vhost, unmanaged)
+			for i := range sources {
+				sources[i].Declared = declaredLink(c.Context(), kube, sources[i].Object)
+			}
+			made, skipped := manifest.Export(sources, t)
 			if err := manifest.Write(p.Out, made); err != nil {
 				return err
 			}
@@ -67,6 +75,16 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 		out = append(out, manifest.Source{Object: o})
 	}
 	return out
+}
+
+// declaredLink returns the Link that a broker's link belongs to; nil for other objects, and if it cannot be read.
+func declaredLink(ctx context.Context, c *cluster.Cluster, o object.Object) *v1alpha1.Link {
+	namespace, name, ok := strings.Cut(o.Ref, "/")
+	l := &v1alpha1.Link{}
+	if o.Kind != object.KindLink || !ok || c.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, l) != nil {
+		return nil
+	}
+	return l
 }
 
 // report prints the objects and fields that were skipped.

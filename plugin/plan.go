@@ -326,6 +326,9 @@ func ask(ctx context.Context, a *cluster.Admin, rows []*planned, users map[strin
 			continue
 		}
 		r.Object = r.wanted.Key.String()
+		if r.Action == "" && len(topology.SecretsOf(r.source)) > 0 { // compare decides
+			r.Action, r.Message = actionCreate, "the broker has not checked it, because a plan reads no Secrets"
+		}
 		if r.Action == "" {
 			asked = append(asked, r)
 			changes = append(changes, object.Change{Object: r.wanted})
@@ -386,10 +389,14 @@ func compare(ctx context.Context, a *cluster.Admin, rows []*planned) error {
 		if !ok || r.Action == actionUnchanged {
 			continue
 		}
-		if r.Fields, err = differences(o, r.wanted); err != nil {
+		if r.Fields, err = differences(topology.Conceal(r.source, o), r.wanted); err != nil {
 			return err
 		}
 		switch {
+		case r.Action == actionCreate && len(r.Fields) == 0 && o.Owner == topology.DefaultOwner && o.Ref == r.wanted.Ref: // see ask
+			r.Action, r.Message = actionUnchanged, ""
+		case r.Action == actionCreate:
+			r.Action = actionUpdate
 		case r.Action != actionRecreate:
 		case len(r.Fields) == 0: // such as 60s for 1m, or a user by its name for one by its object
 			r.Action = actionRefused

@@ -266,6 +266,33 @@ var _ = Describe("diff", func() {
 	})
 })
 
+var _ = Describe("A Link with Secrets", func() {
+	It("is compared, planned and exported without their values", func(ctx SpecContext) {
+		b := newBroker(ctx)
+		startOperator(b)
+		Expect(api.Create(ctx, &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "far", Labels: map[string]string{"messaging.turnstone.dev/shared": "true"}},
+			StringData: map[string]string{"uri": "amqp://s3cr3t:s3cr3t@s3cr3t.invalid"},
+		})).To(Succeed())
+		link := func(queue string) string { // paused, so it connects to nothing
+			return head("Link", "away") + "spec: {brokerRef: {name: broker}, user: default, paused: true, source: {queue: " + queue +
+				"}, target: {urlSecretRef: {name: far, key: uri}}}\n"
+		}
+		plan := func(text string) string {
+			return run(ctx, b.namespace, strings.NewReader(text), "plan", "-f", "-", "-o", "json", "--address", b.url).out
+		}
+		Expect(plan(link("a"))).To(ContainSubstring(`"action": "create"`))
+		apply(ctx, b.namespace, link("a"))
+		synced(ctx, b.namespace)
+		Expect(plan(link("a"))).To(ContainSubstring(`"action": "unchanged"`))
+		Expect(plan(link("b"))).To(And(ContainSubstring(`"action": "update"`), ContainSubstring("source.queue"), Not(ContainSubstring("s3cr3t"))))
+		Expect(b.ask(ctx, "diff", "broker").out).To(HavePrefix("1 object is in sync"))
+		r := b.ask(ctx, "export", "broker")
+		Expect(r.code).To(Equal(0), r.err)
+		Expect(r.out).To(And(ContainSubstring("name: far"), Not(ContainSubstring("s3cr3t"))))
+	})
+})
+
 var _ = Describe("export", func() {
 	It("gives another broker the same", func(ctx SpecContext) {
 		from, to := newBroker(ctx), newBroker(ctx)
@@ -323,7 +350,7 @@ var _ = Describe("import", func() {
 		Expect(r.err).To(MatchRegexp(`^\d+ manifests written, \d+ things to review\n$`))
 		said, err := os.ReadFile(report)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(string(said)).To(And(ContainSubstring("streams do not exist"), ContainSubstring("there are no shovels here")))
+		Expect(string(said)).To(And(ContainSubstring("streams do not exist"), ContainSubstring("it has no spec.uriSecret")))
 		names := make(map[string]bool)
 		for _, o := range parse(ns.Name, r.out) {
 			o.SetNamespace(ns.Name)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -25,17 +26,19 @@ type Target struct {
 type Source struct {
 	object.Object
 	At string
+	// Declared is the Kubernetes object of a link, whose references to Secrets are kept; nil for none.
+	Declared *v1alpha1.Link
 }
 
 // Export returns manifests for a broker's objects, in the order of keys. Objects that every broker has by default
 // are left out without a report; objects and fields that a manifest cannot have are reported as skipped. The
-// permissions of a user with a manifest refer to that, so that they wait for it.
+// permissions and links of a user with a manifest refer to that, so that they wait for it.
 func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admin.Skipped) {
 	sources = slices.DeleteFunc(slices.Clone(sources), func(s Source) bool {
 		if s.At != "" && s.Kind == object.KindUser && firstUser(s.Name) {
 			skipped = append(skipped, admin.Skipped{What: s.At, Why: "the operator gives every broker a user of this name with a password of its own: give this one another name"})
 		}
-		return builtIn(s.Object)
+		return builtIn(s.Object) || OfLink(s.Object)
 	})
 	slices.SortFunc(sources, func(a, b Source) int { return a.Compare(b.Key) })
 	subjects := make([]subject, len(sources))
@@ -45,7 +48,7 @@ func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admi
 	names := nameAll(subjects)
 	users := make(map[string]*v1alpha1.User) // by their names in the broker; they come before permissions
 	for i, s := range sources {
-		made, err := t.make(s.Object, names[i], users)
+		made, err := t.make(s, names[i], users)
 		if err != nil {
 			skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()), Why: err.Error()})
 			continue
@@ -53,12 +56,18 @@ func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admi
 		if u, ok := made.(*v1alpha1.User); ok {
 			users[s.Name] = u
 		}
+		if l, ok := made.(*v1alpha1.Link); ok {
+			if why := missingSecret(l, s); why != "" {
+				skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()) + " secrets", Why: why})
+			}
+		}
 		out = append(out, made)
 	}
 	return out, skipped
 }
 
-func (t Target) make(o object.Object, name string, users map[string]*v1alpha1.User) (v1alpha1.Topology, error) {
+func (t Target) make(s Source, name string, users map[string]*v1alpha1.User) (v1alpha1.Topology, error) {
+	o := s.Object
 	if name == "" {
 		return nil, fmt.Errorf("no Kubernetes object name can be derived from its name")
 	}
@@ -89,11 +98,20 @@ func (t Target) make(o object.Object, name string, users map[string]*v1alpha1.Us
 		p.Spec.User, p.Spec.UserRef = "", &v1alpha1.LocalReference{Name: u.Name}
 		byName[u.Name] = u
 	}
+	if l, ok := made.(*v1alpha1.Link); ok {
+		if u := users[l.Spec.User]; u != nil {
+			l.Spec.User, l.Spec.UserRef = "", &v1alpha1.LocalReference{Name: u.Name}
+			byName[u.Name] = u
+		}
+		if err := referToSecrets(l, s); err != nil {
+			return nil, err
+		}
+	}
 	back, err := topology.Translate(made, byName)
 	if err != nil {
 		return nil, err
 	}
-	return made, same(o, back)
+	return made, same(topology.Conceal(made, o), back)
 }
 
 // same returns an error with the difference between a manifest and its original.
@@ -121,6 +139,8 @@ func sameMeaning(o object.Object) object.Object {
 	switch o.Kind {
 	case object.KindVirtualHost:
 		return edited(o, func(s *object.VirtualHostSpec) { s.ProtectedFromDeletion = false })
+	case object.KindLink:
+		return edited(o, func(s *object.LinkSpec) { s.Federation.Sets = slices.Sorted(slices.Values(s.Federation.Sets)) })
 	case object.KindPolicy, object.KindOperatorPolicy:
 		return edited(o, func(s *object.PolicySpec) { s.ApplyTo = appliesTo(o.Kind, s.ApplyTo) })
 	}
@@ -175,5 +195,9 @@ func builtIn(o object.Object) bool {
 	}
 	return false
 }
+
+// OfLink reports whether a link has made an object for its own use, such as the queue in which it gathers messages. The owner of such
+// objects has the name of the links' user.
+func OfLink(o object.Object) bool { return o.Owner == definitions.LinkUser }
 
 func firstUser(name string) bool { return name == resource.AdminUser || name == resource.DefaultUser }

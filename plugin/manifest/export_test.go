@@ -83,6 +83,17 @@ func sample(t *testing.T) []object.Object {
 		make2(t, object.KindBinding, "/", "", object.BindingSpec{Source: "events", DestinationType: object.DestinationQueue, Destination: "orders", RoutingKey: "order.#"}),
 		make2(t, object.KindBinding, "/", "", object.BindingSpec{Source: "events", DestinationType: object.DestinationQueue, Destination: "orders", RoutingKey: "order.*"}),
 		make2(t, object.KindBinding, "/", "", object.BindingSpec{Source: "events", DestinationType: object.DestinationExchange, Destination: "EVENTS", Arguments: object.Arguments{"x-match": "any", "n": int64(1)}}),
+		make2(t, object.KindLink, "/", "bridge", object.LinkSpec{
+			User: "app", Target: object.LinkEnd{URLs: []string{"mqtts://far.example"}, Username: "near", TLS: object.LinkTLS{ServerName: "far"}, MQTT: object.LinkMQTT{ClientID: "id"}},
+			Topics: []object.LinkTopic{{Filter: "#", Direction: object.LinkBoth, QoS: new(uint8(0)), SourcePrefix: "a/"}}, Selector: "n > 1", Paused: true,
+			MaxInFlight: 5, MaxHops: 2, RetrySeconds: 9, MaxAttempts: 3, DeadLetterQueue: "dead", Set: object.LinkChanges{Headers: object.Arguments{"n": int64(1)}, Trace: true},
+		}),
+		make2(t, object.KindLink, "/", "Once", object.LinkSpec{
+			User: "admin", Mode: object.LinkOnce, MaxMessages: 7, DropRefused: true, Source: object.LinkEnd{Queue: "orders"}, Target: object.LinkEnd{VirtualHost: "Tenant A", Queue: "orders"},
+		}),
+		make2(t, object.KindLink, "/", "upstream", object.LinkSpec{
+			User: "app", Mode: object.LinkFederate, Source: object.LinkEnd{URLs: []string{"amqp://far.example/v"}}, Federation: object.LinkFederation{Sets: []string{"a", "b"}},
+		}),
 	}
 }
 
@@ -93,7 +104,7 @@ func TestSampleIsWhole(t *testing.T) {
 		object.KindPermission: reflect.TypeFor[object.PermissionSpec](), object.KindTopicPolicy: reflect.TypeFor[object.TopicPolicySpec](),
 		object.KindRole: reflect.TypeFor[object.RoleSpec](), object.KindPolicy: reflect.TypeFor[object.PolicySpec](), object.KindOperatorPolicy: reflect.TypeFor[object.PolicySpec](),
 		object.KindExchange: reflect.TypeFor[object.ExchangeSpec](), object.KindQueue: reflect.TypeFor[object.QueueSpec](),
-		object.KindBinding: reflect.TypeFor[object.BindingSpec](),
+		object.KindBinding: reflect.TypeFor[object.BindingSpec](), object.KindLink: reflect.TypeFor[object.LinkSpec](),
 	}
 	secret := []string{"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous"} // of a user: nothing that export writes
 	had := make(map[object.Kind]map[string]any)
@@ -124,6 +135,32 @@ func TestTopicPermissionsAloneGetNoManifest(t *testing.T) {
 	if made, skipped := Export(sources([]object.Object{alone}), Target{}); len(made) != 0 || len(skipped) != 1 {
 		t.Errorf("made %v, and skipped %v", made, skipped)
 	}
+}
+
+func TestLinksAreExportedWithoutSecrets(t *testing.T) {
+	const secret = "s3cr3t"
+	hook := make2(t, object.KindLink, "/", "hook", object.LinkSpec{
+		User: "app", Source: object.LinkEnd{
+			URLs: []string{"amqps://far.example"}, Queue: "q", Username: "u", Password: secret, TLS: object.LinkTLS{CA: secret, Certificate: secret, Key: secret},
+		},
+		Target: object.LinkEnd{URLs: []string{"https://hooks.example/" + secret}, HTTP: object.LinkWebhook{SigningKey: secret, Secrets: map[string]string{"token": secret}}},
+	})
+	far := object.LinkSpec{User: "app", Source: object.LinkEnd{Queue: "q"}, Target: object.LinkEnd{URLs: []string{"amqp://" + secret}, Username: secret, Password: secret}}
+	declared, orphan := make2(t, object.KindLink, "/", "declared", far), make2(t, object.KindLink, "/", "orphan", far)
+	declared.Ref, orphan.Ref = "n/declared", "n/orphan"
+	buffer := make2(t, object.KindQueue, "/", "buffer", object.QueueSpec{Durable: true})
+	buffer.Owner = "turnstone-links"
+	made, skipped := Export(append(sources([]object.Object{hook, orphan, buffer}), Source{Object: declared, Declared: &v1alpha1.Link{
+		Spec: v1alpha1.LinkSpec{Target: v1alpha1.LinkEnd{URLSecretRef: &v1alpha1.SecretKeyReference{Name: "own", Key: "uri"}}},
+	}}), Target{Broker: "broker"})
+	text, err := written(made)
+	for _, s := range skipped {
+		text = fmt.Appendf(text, "# %s: %s\n", s.What, s.Why)
+	}
+	if err != nil || len(made) != 3 || bytes.Contains(text, []byte(secret)) {
+		t.Errorf("%v\n%s", err, text)
+	}
+	golden.Equal(t, filepath.Join("testdata", "links.yaml"), text)
 }
 
 func sources(objects []object.Object) (out []Source) {
@@ -230,7 +267,7 @@ func TestNotExported(t *testing.T) {
 			t.Errorf("%s: %v, %+v", c.object.Key, made, skipped)
 		}
 	}
-	made, skipped := Export([]Source{{make2(t, object.KindUser, "", "admin", object.UserSpec{}), "users[0]"}}, Target{Broker: "b"})
+	made, skipped := Export([]Source{{Object: make2(t, object.KindUser, "", "admin", object.UserSpec{}), At: "users[0]"}}, Target{Broker: "b"})
 	if len(made) != 0 || len(skipped) != 1 || skipped[0].What != "users[0]" {
 		t.Errorf("admin of a file: %v %+v", made, skipped)
 	}
@@ -298,10 +335,10 @@ func written(objects []v1alpha1.Topology) ([]byte, error) {
 
 func TestServiceAccountsGetNoPassword(t *testing.T) {
 	o := make2(t, object.KindUser, "", v1alpha1.ServiceAccountUser("shop", "app"), object.UserSpec{})
-	if made, err := (Target{Namespace: "shop"}).make(o, "app", nil); err != nil || made.(*v1alpha1.User).Spec.ServiceAccountName != "app" {
+	if made, err := (Target{Namespace: "shop"}).make(Source{Object: o}, "app", nil); err != nil || made.(*v1alpha1.User).Spec.ServiceAccountName != "app" {
 		t.Errorf("in its own namespace: %+v, error %v", made, err)
 	}
-	if made, err := (Target{Namespace: "other"}).make(o, "app", nil); err == nil {
+	if made, err := (Target{Namespace: "other"}).make(Source{Object: o}, "app", nil); err == nil {
 		t.Errorf("in another namespace: %+v", made)
 	}
 }

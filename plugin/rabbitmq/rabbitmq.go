@@ -52,7 +52,7 @@ func Definitions(file []byte, vhost string, t manifest.Target) (Result, error) {
 		sources[i] = manifest.Source{Object: o, At: imported.At[i]}
 		r.password(sources[i])
 	}
-	made, skipped := manifest.Export(sources, t)
+	made, skipped := manifest.Export(append(sources, linkUser(imported.Objects)...), t)
 	r.Objects, r.Skipped = made, append(r.Skipped, skipped...)
 	return r, nil
 }

@@ -105,3 +105,12 @@ func written(objects []v1alpha1.Topology) ([]byte, error) {
 	err := manifest.Write(&b, objects)
 	return b.Bytes(), err
 }
+
+func TestParametersBecomeLinksWithTheirUser(t *testing.T) {
+	r, err := Definitions([]byte(`{"parameters": [{"component": "shovel", "vhost": "/", "name": "away",
+		"value": {"src-uri": "amqp://", "src-queue": "q", "dest-uri": "amqp://far:s3cr3t@far.example", "dest-queue": "q"}}]}`), "", manifest.Target{Broker: "b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	compare(t, "parameters.golden.yaml", r)
+}

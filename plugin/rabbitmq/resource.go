@@ -108,8 +108,6 @@ type policySpec struct {
 
 // untranslated are the kinds for which there is no equivalent.
 var untranslated = map[string]string{
-	"Federation":        "there is no federation here",
-	"Shovel":            "there are no shovels here",
 	"SchemaReplication": "there is no replication of schemas here",
 	"SuperStream":       "streams do not exist",
 	"RabbitmqCluster":   "a cluster of RabbitMQ is not translated: write a MessageBroker (config/samples/broker.yaml), and give its name with --broker",
@@ -123,7 +121,7 @@ func Resources(docs []manifest.Document, t manifest.Target) Result {
 	for _, d := range docs {
 		switch at := placeOf(d); {
 		case isSecret(d):
-			r.skip(at, "Secrets are not copied: Users refer to them, so keep this one in the namespace of its Users")
+			r.skip(at, "Secrets are not copied: Users and Links refer to them, so keep this one in their namespace")
 		case d.Group() != group:
 			r.skip(at, "%s is not an API of RabbitMQ", d.APIVersion)
 		case d.Kind != topicPermissionKind: // restrict has those
@@ -156,6 +154,9 @@ func (t *translation) skip(field, format string, args ...any) {
 func (t *translation) add(d manifest.Document) error {
 	if why, ok := untranslated[d.Kind]; ok {
 		return errors.New(why)
+	}
+	if kind, ok := linkKinds[d.Kind]; ok {
+		return t.addLink(d, kind)
 	}
 	switch d.Kind {
 	case "Queue":

@@ -377,3 +377,76 @@ spec:
   routingKey: order.*
   source: events
   vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  name: once
+spec:
+  brokerRef:
+    name: broker
+  dropRefused: true
+  maxMessages: 7
+  mode: once
+  name: Once
+  source:
+    queue: orders
+  target:
+    queue: orders
+    vhost: Tenant A
+  user: admin
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  name: bridge
+spec:
+  brokerRef:
+    name: broker
+  deadLetterQueue: dead
+  maxAttempts: 3
+  maxHops: 2
+  maxInFlight: 5
+  paused: true
+  retrySeconds: 9
+  selector: n > 1
+  set:
+    headers:
+      "n": 1
+    trace: true
+  target:
+    mqtt:
+      clientId: id
+    tls:
+      serverName: far
+    urls:
+    - mqtts://far.example
+    username: near
+  topics:
+  - direction: both
+    filter: '#'
+    qos: 0
+    sourcePrefix: a/
+  userRef:
+    name: app
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  name: upstream
+spec:
+  brokerRef:
+    name: broker
+  federation:
+    sets:
+    - a
+    - b
+  mode: federate
+  source:
+    urls:
+    - amqp://far.example/v
+  userRef:
+    name: app
+  vhost: /

@@ -147,9 +147,9 @@ spec:
 # shards: the section is not known
 # users[0] "alice" limits: users have no channel limit: limits.channels in the configuration applies to every connection
 # users[2] "older" password: the hash is damaged: it is not base64: the user has no password until you set one
-# parameters[2] shovel "away" in "tenants": there are no shovels: the messages stay in the queue that they came from
+# parameters[2] shovel "away" in "tenants": src-queue or src-exchange is required
 # global_parameters[1] "mqtt_default_vhosts": neither ports nor certificates choose a virtual host: clients name it in their user name, as VHOST:USER
-# exchanges[1] "later" in "tenants": exchanges of type x-recent-history do not exist; there are [direct fanout headers topic x-consistent-hash x-delayed-message x-local-random x-random]
+# exchanges[1] "later" in "tenants": exchanges of type x-recent-history do not exist; there are [direct fanout headers topic x-consistent-hash x-delayed-message x-federation-upstream x-local-random x-random]
 # queues[1] "events" in "tenants": streams do not exist
 # bindings[1] of "later" to "plain" in "tenants": Exchange "later" in vhost "tenants" was not imported
 # bindings[2] of "dlx" to "events" in "tenants": Queue "events" in vhost "tenants" was not imported

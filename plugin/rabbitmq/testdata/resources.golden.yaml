@@ -142,6 +142,7 @@ spec:
   brokerRef:
     name: rabbit
   definition:
+    federation-upstream-set: all
     max-length: 7
   pattern: ^orders
   priority: 2
@@ -183,17 +184,112 @@ spec:
   noConnections: true
   noQueues: true
   topicMapping: rabbitmq
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  name: away
+  namespace: shop
+spec:
+  brokerRef:
+    name: rabbit
+  maxInFlight: 50
+  name: orders away
+  set:
+    properties:
+      delivery_mode: 2
+    trace: true
+  source:
+    queue: orders
+    vhost: tenant
+  target:
+    exchange: imported
+    heartbeatSeconds: 5
+    urlSecretRef:
+      key: destUri
+      name: away-uris
+  userRef:
+    name: rabbit-links
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: User
+metadata:
+  name: rabbit-links
+  namespace: shop
+spec:
+  brokerRef:
+    name: rabbit
+  name: turnstone-links
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Permission
+metadata:
+  name: rabbit-links-8a5edab2
+  namespace: shop
+spec:
+  brokerRef:
+    name: rabbit
+  configure: .*
+  read: .*
+  userRef:
+    name: rabbit-links
+  vhost: /
+  write: .*
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Permission
+metadata:
+  name: rabbit-links-e9da86d3
+  namespace: shop
+spec:
+  brokerRef:
+    name: rabbit
+  configure: .*
+  read: .*
+  userRef:
+    name: rabbit-links
+  vhost: tenant
+  write: .*
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Link
+metadata:
+  name: near
+  namespace: shop
+spec:
+  brokerRef:
+    name: rabbit
+  maxHops: 2
+  maxInFlight: 10
+  mode: federate
+  source:
+    queueArguments:
+      x-expires: 3600000
+    urlSecretRef:
+      key: uri
+      name: near-uri
+  userRef:
+    name: rabbit-links
+  vhost: /
 # testdata/resources.yaml[0] Vhost tenants spec.tracing: it is stored without effect: there is no tracing of messages here
 # testdata/resources.yaml[1] Queue orders spec.rabbitmqClusterReference.namespace: an object lives in the namespace of its MessageBroker: apply it there
 # testdata/resources.yaml[2] Queue plain spec.colour: the field is not known
 # testdata/resources.yaml[3] Queue log: streams do not exist
 # testdata/resources.yaml[7] User app spec.limits.channels: users have no channel limit: limits.channels in the configuration applies to every connection
 # testdata/resources.yaml[8] User other name: RabbitMQ's operator gave the user a random name and password; this one is called "other", with credentials in Secret other-user-credentials
-# testdata/resources.yaml[10] Policy lim spec.definition.federation-upstream-set: the key is not known here; there are [alternate-exchange consumer-timeout dead-letter-exchange dead-letter-routing-key dead-letter-strategy delivery-limit durability expires group-buckets group-rebalance ha-mode ha-params ha-promote-on-failure ha-promote-on-shutdown ha-sync-batch-size ha-sync-mode initial-cluster-size last-value-key max-in-memory-bytes max-in-memory-length max-length max-length-bytes message-ttl overflow queue-leader-locator queue-master-locator queue-mode queue-version target-group-size]
 # testdata/resources.yaml[14] User locked name: RabbitMQ's operator gave the user a random name and password; this one is called "locked", with credentials in Secret locked-user-credentials
-# testdata/resources.yaml[16] Shovel away: there are no shovels here
-# testdata/resources.yaml[17] Federation near: there is no federation here
-# testdata/resources.yaml[18] SuperStream wide: streams do not exist
-# testdata/resources.yaml[19] RabbitmqCluster rabbit: a cluster of RabbitMQ is not translated: write a MessageBroker (config/samples/broker.yaml), and give its name with --broker
-# testdata/resources.yaml[20] Secret app-credentials: Secrets are not copied: Users refer to them, so keep this one in the namespace of its Users
+# testdata/resources.yaml[16] Shovel away spec.colour: the field is not known
+# testdata/resources.yaml[16] Shovel away spec: ack-mode no-ack becomes on-confirm: a link settles a message only after the target has confirmed it
+# testdata/resources.yaml[16] Shovel away spec.uriSecret: key destUri of Secret away-uris: the Link has the settings of its URIs as fields, and is not Ready until you remove their queries, and with AMQP 1.0 their paths
+# testdata/resources.yaml[16] Shovel away spec.uriSecret: the Link waits until Secret away-uris has the label messaging.turnstone.dev/shared=true
+# testdata/resources.yaml[16] Shovel away user: the link acts as "turnstone-links", a new user with all permissions in the link's virtual hosts: narrow them, or name another in spec.userRef
+# testdata/resources.yaml[17] Secret away-uris: Secrets are not copied: Users and Links refer to them, so keep this one in their namespace
+# testdata/resources.yaml[18] Shovel nowhere: it has no spec.uriSecret
+# testdata/resources.yaml[19] Federation near spec.uriSecret: Secret near-uri is not in the input, or cannot be read, so each end is taken for another broker: if a URI has a query or no host, import the Secret too
+# testdata/resources.yaml[19] Federation near spec.uriSecret: the Link waits until Secret near-uri has the label messaging.turnstone.dev/shared=true
+# testdata/resources.yaml[19] Federation near user: the link acts as "turnstone-links", a new user with all permissions in the link's virtual hosts: narrow them, or name another in spec.userRef
+# testdata/resources.yaml[20] SuperStream wide: streams do not exist
+# testdata/resources.yaml[21] RabbitmqCluster rabbit: a cluster of RabbitMQ is not translated: write a MessageBroker (config/samples/broker.yaml), and give its name with --broker
+# testdata/resources.yaml[22] Secret app-credentials: Secrets are not copied: Users and Links refer to them, so keep this one in their namespace
 # testdata/resources.yaml[13] TopicPermission lost: there is no Permission of user "lost" in vhost "tenants/a" that it restricts: add it to spec.topicPermissions of such a Permission

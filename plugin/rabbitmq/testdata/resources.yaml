@@ -94,12 +94,35 @@ spec: {name: closed, limits: {connections: 0, queues: 0}, rabbitmqClusterReferen
 apiVersion: rabbitmq.com/v1beta1
 kind: Shovel
 metadata: {name: away, namespace: shop}
+spec:
+  name: orders away
+  uriSecret: {name: away-uris}
+  srcQueue: orders
+  srcDeleteAfter: never
+  srcPrefetchCount: 50
+  destExchange: imported
+  destAddForwardHeaders: true
+  destPublishProperties: {delivery_mode: 2}
+  ackMode: no-ack
+  colour: red
+  rabbitmqClusterReference: {name: rabbit}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: away-uris, namespace: shop}
+stringData:
+  srcUri: amqp:///tenant
+  destUri: amqps://far:s3cr3t@one.example/v?heartbeat=5,amqps://far:s3cr3t@two.example/v?heartbeat=5
+---
+apiVersion: rabbitmq.com/v1beta1
+kind: Shovel
+metadata: {name: nowhere, namespace: shop}
 spec: {}
 ---
 apiVersion: rabbitmq.com/v1beta1
 kind: Federation
 metadata: {name: near, namespace: shop}
-spec: {}
+spec: {name: near, uriSecret: {name: near-uri}, expires: 3600000, maxHops: 2, prefetch-count: 10, rabbitmqClusterReference: {name: rabbit}}
 ---
 apiVersion: rabbitmq.com/v1alpha1
 kind: SuperStream
