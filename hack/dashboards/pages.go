@@ -20,6 +20,11 @@ func rate(metric string) string  { return `rate(` + metric + ours + `[$__rate_in
 
 const byPod = "{{namespace}}/{{pod}}"
 
+// perLink shows a figure for the links that have the highest.
+func perLink(expr string) []query {
+	return []query{{`topk(20, sum by (namespace, broker, vhost, link) (` + expr + `))`, "{{broker}} {{vhost}} {{link}}"}}
+}
+
 // highest returns the maximum of a gauge over the pods, by broker.
 func highest(metric string) string { return `max by (namespace, broker) (` + metric + ours + `)` }
 
@@ -78,6 +83,9 @@ var dashboards = []dashboard{
 			{`topk(20, sum by (namespace, broker, vhost, queue) (rate(turnstone_queue_published_total` + ours + `[$__rate_interval])))`, "{{broker}} {{vhost}} {{queue}}"}}},
 		{title: "Queues with messages and without consumers", unit: "none", big: true, help: "Needs /metrics/queues (perQueue of the chart).", queries: []query{
 			{`topk(20, turnstone_queue_ready` + ours + ` > 0 unless turnstone_queue_consumers` + ours + ` > 0)`, "{{broker}} {{vhost}} {{queue}}"}}},
+		{title: "Messages moved by links", unit: "cps", queries: perLink(rate("turnstone_link_moved_total"))},
+		{title: "Lag of links", unit: "none", help: "As far as their sources tell.", queries: perLink("turnstone_link_lag_messages" + ours)},
+		{title: "Retrying links", unit: "none", queries: perLink("turnstone_link_retrying" + ours + " > 0")},
 	}},
 	{file: "clients", title: "Clients", brokers: true, panels: []panel{
 		{title: "Connections", unit: "none", queries: one(total("turnstone_connections"))},

@@ -203,6 +203,13 @@ var _ = Describe("Monitoring", func() {
 		p := o.serve(ctx, b)
 		Eventually(allReady(ctx, all)).Should(BeEmpty())
 
+		l := &v1alpha1.Link{Spec: v1alpha1.LinkSpec{ // the metrics of links exist only while there is one
+			BrokerRef: v1alpha1.BrokerReference{Name: b.Name}, User: "default", Paused: true, Source: v1alpha1.LinkEnd{Queue: "a"}, Target: v1alpha1.LinkEnd{Queue: "b"},
+		}}
+		l.Namespace, l.Name = n, "measured"
+		Expect(api.Create(ctx, l)).To(Succeed())
+		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"))
+
 		change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) { s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", S3: store} })
 		Eventually(func() metav1.Condition { return note(reread(ctx, b), condition.BackupSucceeded) }).Should(because(metav1.ConditionFalse, condition.SecretNotFound))
 

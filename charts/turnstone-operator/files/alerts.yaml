@@ -54,6 +54,24 @@ groups:
     annotations:
       summary: "{{ $value | humanize }} messages wait in broker {{ $labels.namespace }}/{{ $labels.broker }}, and the number grows"
       description: Consumers are too slow or not connected.
+  - alert: TurnstoneLinkDown
+    # The series of a link move between pods with it, and can be missing for one scrape.
+    expr: max by (namespace, broker, vhost, link) (max_over_time(turnstone_link_retrying[1m])) == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: Link {{ $labels.link }} in virtual host {{ $labels.vhost }} of broker {{ $labels.namespace }}/{{ $labels.broker }} moves no messages
+      description: It cannot reach an end, or its target refuses messages.
+  - alert: TurnstoneLinkLagGrows
+    expr: >-
+      max by (namespace, broker, vhost, link) (turnstone_link_lag_messages) > 10000
+      and max by (namespace, broker, vhost, link) (turnstone_link_lag_messages) > max by (namespace, broker, vhost, link) (turnstone_link_lag_messages offset 10m)
+      unless max by (namespace, broker, vhost, link) (turnstone_link_paused + turnstone_link_retrying) > 0
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $value | humanize }} messages wait for link {{ $labels.link }} of broker {{ $labels.namespace }}/{{ $labels.broker }}, and the number grows"
+      description: The link runs, and is slower than the publishers at its source.
   - alert: TurnstoneQueueWithoutConsumers
     # The series of a queue move between pods with its leader, and can be missing for one scrape.
     expr: >-

@@ -114,6 +114,39 @@ tests:
       exp_annotations:
         summary: '260k messages wait in broker n/b, and the number grows'
         description: 'Consumers are too slow or not connected.'
+- name: TurnstoneLinkDown
+  interval: 1m
+  input_series:
+  # It moves to another pod, and fails there too.
+  - {series: 'turnstone_link_retrying{namespace="n",broker="b",pod="b-0",vhost="/",link="down"}', values: '1x2 stale'}
+  - {series: 'turnstone_link_retrying{namespace="n",broker="b",pod="b-1",vhost="/",link="down"}', values: '_x3 1x20'}
+  - {series: 'turnstone_link_retrying{namespace="n",broker="b",pod="b-0",vhost="/",link="brief"}', values: '0 1 1 0x20'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: TurnstoneLinkDown, exp_alerts: []}
+  - eval_time: 7m
+    alertname: TurnstoneLinkDown
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, vhost: /, link: down, severity: warning}
+      exp_annotations:
+        summary: 'Link down in virtual host / of broker n/b moves no messages'
+        description: 'It cannot reach an end, or its target refuses messages.'
+- name: TurnstoneLinkLagGrows
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_link_lag_messages{namespace="n",broker="b",pod="b-0",vhost="/",link="slow"}', values: '20000+1000x60'}
+  - {series: 'turnstone_link_lag_messages{namespace="n",broker="b",pod="b-0",vhost="/",link="draining"}', values: '90000-1000x60'}
+  - {series: 'turnstone_link_lag_messages{namespace="n",broker="b",pod="b-0",vhost="/",link="paused"}', values: '20000+1000x60'}
+  - {series: 'turnstone_link_paused{namespace="n",broker="b",pod="b-0",vhost="/",link="paused"}', values: '1x60'}
+  - {series: 'turnstone_link_retrying{namespace="n",broker="b",pod="b-0",vhost="/",link="paused"}', values: '0x60'}
+  alert_rule_test:
+  - {eval_time: 30m, alertname: TurnstoneLinkLagGrows, exp_alerts: []}
+  - eval_time: 50m
+    alertname: TurnstoneLinkLagGrows
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, vhost: /, link: slow, severity: warning}
+      exp_annotations:
+        summary: '70k messages wait for link slow of broker n/b, and the number grows'
+        description: 'The link runs, and is slower than the publishers at its source.'
 - name: TurnstoneQueueWithoutConsumers
   interval: 1m
   input_series:

@@ -210,6 +210,7 @@ rules:
   resources:
   - bindings
   - exchanges
+  - links
   - messagebrokers
   - operatorpolicies
   - permissions
@@ -229,6 +230,7 @@ rules:
   resources:
   - bindings/status
   - exchanges/status
+  - links/status
   - messagebrokers/status
   - operatorpolicies/status
   - permissions/status
@@ -304,6 +306,7 @@ rules:
   - exchanges
   - queues
   - bindings
+  - links
   verbs:
   - get
   - list
@@ -337,6 +340,7 @@ rules:
   - exchanges
   - queues
   - bindings
+  - links
   verbs:
   - create
   - update
@@ -689,6 +693,31 @@ spec:
       expr: sum by (namespace, broker) (turnstone_queue_messages_ready) > 100000 and
         sum by (namespace, broker) (turnstone_queue_messages_ready) > sum by (namespace,
         broker) (turnstone_queue_messages_ready offset 30m)
+      for: 30m
+      labels:
+        severity: warning
+    - alert: TurnstoneLinkDown
+      annotations:
+        description: It cannot reach an end, or its target refuses messages.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneLinkDown.md
+        summary: Link {{ $labels.link }} in virtual host {{ $labels.vhost }} of broker
+          {{ $labels.namespace }}/{{ $labels.broker }} moves no messages
+      expr: max by (namespace, broker, vhost, link) (max_over_time(turnstone_link_retrying[1m]))
+        == 1
+      for: 5m
+      labels:
+        severity: warning
+    - alert: TurnstoneLinkLagGrows
+      annotations:
+        description: The link runs, and is slower than the publishers at its source.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneLinkLagGrows.md
+        summary: '{{ $value | humanize }} messages wait for link {{ $labels.link }}
+          of broker {{ $labels.namespace }}/{{ $labels.broker }}, and the number grows'
+      expr: max by (namespace, broker, vhost, link) (turnstone_link_lag_messages)
+        > 10000 and max by (namespace, broker, vhost, link) (turnstone_link_lag_messages)
+        > max by (namespace, broker, vhost, link) (turnstone_link_lag_messages offset
+        10m) unless max by (namespace, broker, vhost, link) (turnstone_link_paused
+        + turnstone_link_retrying) > 0
       for: 30m
       labels:
         severity: warning

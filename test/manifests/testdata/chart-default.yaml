@@ -164,6 +164,7 @@ rules:
   resources:
   - bindings
   - exchanges
+  - links
   - messagebrokers
   - operatorpolicies
   - permissions
@@ -183,6 +184,7 @@ rules:
   resources:
   - bindings/status
   - exchanges/status
+  - links/status
   - messagebrokers/status
   - operatorpolicies/status
   - permissions/status
@@ -258,6 +260,7 @@ rules:
   - exchanges
   - queues
   - bindings
+  - links
   verbs:
   - get
   - list
@@ -291,6 +294,7 @@ rules:
   - exchanges
   - queues
   - bindings
+  - links
   verbs:
   - create
   - update

@@ -165,6 +165,7 @@ rules:
   resources:
   - bindings
   - exchanges
+  - links
   - messagebrokers
   - operatorpolicies
   - permissions
@@ -184,6 +185,7 @@ rules:
   resources:
   - bindings/status
   - exchanges/status
+  - links/status
   - messagebrokers/status
   - operatorpolicies/status
   - permissions/status
