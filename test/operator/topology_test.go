@@ -235,6 +235,9 @@ var _ = Describe("The operator", func() {
 		b.Namespace, b.Name = n, "broker"
 		o.serve(ctx, b)
 		Eventually(allReady(ctx, all)).Should(BeEmpty())
+		l := &v1alpha1.Link{}
+		l.Namespace, l.Name = n, "retry"
+		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"), "the state of a link follows its Ready")
 
 		o.stop()
 		again := startOperator(n, running, time.Minute)
