@@ -98,7 +98,7 @@ func startOperatorWith(namespace string, p *pods, releaseAfter time.Duration, wr
 	Expect(err).NotTo(HaveOccurred())
 	Expect(b.Setup(ctx, m)).To(Succeed())
 	Expect(topology.SetupWithManager(ctx, m, topology.Options{
-		Connections: o.connections, Foreign: secrets, ReleaseAfter: releaseAfter, Namespaces: []string{namespace},
+		Connections: o.connections, Foreign: secrets, ReleaseAfter: releaseAfter, Namespaces: []string{namespace}, OnLinkChange: b.LinksChanged,
 	})).To(Succeed())
 	metrics.Build("test", "none")
 	Expect(metrics.Objects(m)).To(Succeed())
@@ -235,6 +235,9 @@ var _ = Describe("The operator", func() {
 		b.Namespace, b.Name = n, "broker"
 		o.serve(ctx, b)
 		Eventually(allReady(ctx, all)).Should(BeEmpty())
+		l := &v1alpha1.Link{}
+		l.Namespace, l.Name = n, "retry"
+		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"), "the state of a link follows its Ready")
 
 		o.stop()
 		again := startOperator(n, running, time.Minute)
