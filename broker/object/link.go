@@ -11,7 +11,7 @@ import (
 // A LinkSpec moves messages from a source to a target, each of which is this broker or another system. A message is settled at the
 // source only after the target has confirmed it.
 type LinkSpec struct {
-	// User is the internal user with whose permissions the link acts in this broker.
+	// User is the internal user with whose permissions the link acts in this broker. Deleting the user pauses the link.
 	User string `json:"user"`
 	// Mode decides which messages move, and when; empty is LinkMove.
 	Mode   LinkMode `json:"mode,omitempty"`
@@ -43,6 +43,9 @@ type LinkSpec struct {
 	Set        LinkChanges    `json:"set,omitzero"`
 	Federation LinkFederation `json:"federation,omitzero"`
 }
+
+// LinkOwner owns the queues in which messages wait for links. The broker makes them, and deletes them with their links.
+const LinkOwner = "turnstone-links"
 
 // The defaults of a link.
 const (

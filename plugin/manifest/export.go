@@ -10,7 +10,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -198,6 +197,6 @@ func builtIn(o object.Object) bool {
 
 // OfLink reports whether a link has made an object for its own use, such as the queue in which it gathers messages. The owner of such
 // objects has the name of the links' user.
-func OfLink(o object.Object) bool { return o.Owner == definitions.LinkUser }
+func OfLink(o object.Object) bool { return o.Owner == object.LinkOwner }
 
 func firstUser(name string) bool { return name == resource.AdminUser || name == resource.DefaultUser }

@@ -103,6 +103,7 @@ var rules = []rule{{
 	in: append(inside("engine/record", "engine/checkpoint", "engine/shard/state", "engine/shard/dedup", "model/router", "model/queue", "model/retain",
 		"model/policy", "platform/schedule"), "broker/definitions"),
 	not: []string{"net", "os", "log", "math/rand", "io/fs"},
+	but: []string{"net/url"},
 	why: "a state machine has input and effects, no I/O and no chance, so that every replica computes the same",
 }, {
 	in:  []string{"broker/admin/client"},

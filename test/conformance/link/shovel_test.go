@@ -140,7 +140,7 @@ func TestALinkHasTheRightsOfItsUser(t *testing.T) {
 	here.put(object.KindPermission, "ann", `{"configure": "^ann", "write": ".*", "read": "^nothing"}`)
 	fails("own", "ann-b")
 	here.apply(object.Change{Object: object.Object{Key: object.Key{Kind: object.KindUser, Name: "ann"}}, Delete: object.DeleteAlways})
-	fails("own", `as user "ann"`)
+	here.awaitLink("own", "is paused, and cannot act as the next ann", func(l client.Link) bool { return l.Spec.Paused && strings.Contains(l.Error, `as user "ann"`) })
 }
 
 func TestMessagesFollowTheConsumers(t *testing.T) {

@@ -13,6 +13,9 @@ func (d *Draft) remove(c object.Change) object.Result {
 		return r
 	}
 	bindings := d.bindings(c.Key)
+	if c.Kind == object.KindUser {
+		d.pauseLinks(c.Name)
+	}
 	d.cascade(c.Key)
 	return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision, Toll: object.Toll{Bindings: bindings}}
 }

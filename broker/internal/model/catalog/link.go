@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -80,4 +81,31 @@ func (d *Draft) admitLink(o *object.Object) error {
 	}
 	o.Spec = encode(s)
 	return s.Check() // a new certificate may not fit the stored key
+}
+
+// pauseLinks pauses the links of a user who is deleted. They would otherwise act as whoever gets the name next, and deleting them would
+// delete the messages that wait for them.
+func (d *Draft) pauseLinks(user string) {
+	if d.links == 0 {
+		return
+	}
+	begin := append(append([]byte(`{"user":`), encode(user)...), ',') // of the stored form; it spares the decoding of all links
+	var keys []object.Key
+	for o := range d.byKind[object.KindLink] {
+		if bytes.HasPrefix(o.Spec, begin) {
+			keys = append(keys, o.Key)
+		}
+	}
+	slices.SortFunc(keys, object.Key.Compare)
+	for _, k := range keys {
+		now := d.get(k)
+		if now == nil {
+			continue
+		}
+		if s, paused := Stored[object.LinkSpec](now), *now; s.User == user && !s.Paused {
+			s.Paused = true
+			paused.Spec, paused.Revision, paused.ID = encode(s), 0, 0
+			d.put(paused, nil)
+		}
+	}
 }

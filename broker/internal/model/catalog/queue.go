@@ -41,7 +41,11 @@ var queueArguments = map[string]func(a object.Arguments, name string) error{
 	"x-initial-cluster-size":      whole(1, math.MaxInt64),
 	"x-max-in-memory-length":      whole(0, math.MaxInt64),
 	"x-max-in-memory-bytes":       whole(0, math.MaxInt64),
+	internalPurpose:               text,
 }
+
+// internalPurpose is the argument by which a downstream RabbitMQ marks the queue and the exchange of its federation.
+const internalPurpose = "x-internal-purpose"
 
 // streamArguments are arguments of streams, which the broker does not have.
 var streamArguments = []string{"x-max-age", "x-stream-filter-size-bytes", "x-stream-max-segment-size-bytes"}
