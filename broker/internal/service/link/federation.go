@@ -37,7 +37,7 @@ func (p *federation) follow(ctx context.Context) error {
 	}
 	wanted := p.selected()
 	p.seen, p.notTill, p.err = now, time.Now().Add(10*time.Since(began)), nil
-	p.stopFlows(errDeleted, func(key flowKey) bool { return !wanted[key] })
+	p.remove(p.stopFlows(func(key flowKey) bool { return !wanted[key] }))
 	flows := p.currentFlows()
 	for _, f := range flows {
 		delete(wanted, f.key)

@@ -37,10 +37,12 @@ type flow struct {
 	budget   *budget.Budget
 	logger   *slog.Logger
 	progress progress
+	opposite *flow // may share its connection with this one; nil for none
 
 	stop     context.CancelCauseFunc
 	running  sync.WaitGroup
 	wake     end.Signal
+	quiet    end.Signal   // raised when the flow stops and has nothing in flight
 	stale    atomic.Bool  // the user's rights have changed since the source was checked
 	drained  atomic.Bool  // the source's queue was empty while nothing was in flight
 	finished atomic.Bool  // a flow of mode object.LinkOnce has moved its messages
@@ -50,7 +52,7 @@ type flow struct {
 }
 
 func (r *run) newFlow(key flowKey, from, to end.End) *flow {
-	f := &flow{key: key, spec: &r.spec, from: from, to: to, budget: r.Hub.Budget(), logger: r.Logger, wake: end.NewSignal(), remaining: -1}
+	f := &flow{key: key, spec: &r.spec, from: from, to: to, budget: r.Hub.Budget(), logger: r.Logger, wake: end.NewSignal(), quiet: end.NewSignal(), remaining: -1}
 	if federated := key.exchange + key.queue; federated != "" {
 		f.logger = f.logger.With("federated", federated)
 	}
@@ -92,6 +94,18 @@ func (f *flow) pump(ctx, draining context.Context) (ended bool) {
 	defer p.close()
 	p.run(ctx, draining)
 	return true
+}
+
+// awaitOpposite keeps a flow that stops from closing a connection on which the opposite flow still settles.
+func (f *flow) awaitOpposite(ctx context.Context) {
+	if f.opposite == nil {
+		return
+	}
+	f.quiet.Raise()
+	select {
+	case <-f.opposite.quiet:
+	case <-ctx.Done():
+	}
 }
 
 // Stop reports a panic. It implements crash.Owner.

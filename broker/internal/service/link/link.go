@@ -20,7 +20,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
-	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -185,7 +184,7 @@ func (s *Service) deleteUnusedBuffers(ctx context.Context) error {
 	if !h.Node().IsMetadataLeader() {
 		return nil
 	}
-	buffers, _ := h.Catalog().List(local.Owner, object.KindQueue)
+	buffers, _ := h.Catalog().List(object.LinkOwner, object.KindQueue)
 	links, _ := h.Catalog().List("", object.KindLink) // afterwards, so it has the link of each buffer
 	used := make(map[object.Key]bool)
 	for i := range links {
@@ -203,7 +202,7 @@ func (s *Service) deleteUnusedBuffers(ctx context.Context) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	_, err := h.Apply(ctx, local.Owner, changes, hub.ApplyOptions{})
+	_, err := h.Apply(ctx, object.LinkOwner, changes, hub.ApplyOptions{})
 	return err
 }
 

@@ -63,6 +63,9 @@ func (p *directions) follow(ctx context.Context) error {
 		}
 		source, target = target, source
 	}
+	if len(flows) == 2 {
+		flows[0].opposite, flows[1].opposite = flows[1], flows[0]
+	}
 	if p.spec.Mode == object.LinkFollowConsumers {
 		followConsumers(flows[0], flows[1])
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -27,6 +28,7 @@ type pump struct {
 	window
 	account *budget.Account
 
+	stopping <-chan struct{}
 	declared bool
 	source   end.Source // nil while closed
 	inbox    *end.Inbox
@@ -73,7 +75,8 @@ func newPump(f *flow) *pump {
 func (p *pump) run(ctx, draining context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	for stop := ctx.Done(); draining.Err() == nil; {
+	p.stopping = ctx.Done()
+	for stop := p.stopping; draining.Err() == nil; {
 		ending := ctx.Err() != nil || p.isDone()
 		p.takeAnswers(draining)
 		p.settle(draining)
@@ -87,13 +90,16 @@ func (p *pump) run(ctx, draining context.Context) {
 			}
 			p.send(draining)
 		}
-		if p.stopped && len(p.awaited) == 0 && len(p.settled()) == 0 {
-			p.closeSource()
-		}
-		if p.report(); ending && p.source == nil {
+		quiet := p.source == nil || p.stopped && len(p.awaited) == 0 && len(p.settled()) == 0
+		if quiet && ending {
+			p.awaitOpposite(draining)
 			p.finished.Store(p.isDone())
 			return
 		}
+		if quiet {
+			p.closeSource()
+		}
+		p.report()
 		if len(p.settled()) > 0 || !ending && p.isDone() {
 			continue
 		}
@@ -140,6 +146,10 @@ func (p *pump) isDone() bool {
 
 // fail records a failed attempt, and begins a pause.
 func (p *pump) fail(what string, err error) {
+	if syncs.Closed(p.stopping) {
+		p.retryAt = time.Now().Add(drainTimeout)
+		return
+	}
 	wait := p.pause.next()
 	if refusal, ok := errors.AsType[*end.Refusal](err); ok {
 		wait = max(wait, min(refusal.RetryAfter, time.Hour))
@@ -163,9 +173,9 @@ func (p *pump) open(ctx context.Context) {
 		p.demand.released()
 	}
 	switch {
-	case err != nil && ctx.Err() == nil:
+	case err != nil:
 		p.fail(what, err)
-	case err == nil && len(p.entries) == 0:
+	case len(p.entries) == 0:
 		p.failing = false
 	}
 }
@@ -320,9 +330,7 @@ func (p *pump) takeAnswers(ctx context.Context) {
 			p.suspectAwaited()
 		}
 		p.closeTarget()
-		if ctx.Err() == nil {
-			p.fail("target", failure)
-		}
+		p.fail("target", failure)
 	case first != nil && !p.refused:
 		p.refused = true
 		p.fail("target refuses a message", first)

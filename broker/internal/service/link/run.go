@@ -25,7 +25,7 @@ import (
 const (
 	// reviewInterval is how often a run checks its user, its allowed networks and its federated exchanges and queues.
 	reviewInterval = 250 * time.Millisecond
-	// removeTimeout bounds the removal of what a deleted link has kept at its peers.
+	// removeTimeout bounds the removal of what one end of a deleted link has kept at its peer.
 	removeTimeout = 5 * time.Second
 )
 
@@ -48,6 +48,7 @@ type run struct {
 	// These belong to the run's goroutine, and do not change while it has flows.
 	access *auth.Access
 	rules  dial.Rules
+	ends   []end.End // of the flows that ran last
 
 	mu    sync.Mutex // guards the rest
 	holds bool
@@ -95,8 +96,11 @@ func (r *run) hold(ctx context.Context) {
 			r.own.fail(err)
 		}
 		if !syncs.Sleep(pause.next(), ctx.Done()) {
-			return
+			break
 		}
+	}
+	if errors.Is(context.Cause(ctx), errDeleted) {
+		r.remove(r.ends)
 	}
 }
 
@@ -107,7 +111,7 @@ func (r *run) serve(ctx context.Context) (err error) {
 		return err
 	}
 	r.rules = r.currentRules()
-	defer func() { r.stopFlows(context.Cause(ctx), func(flowKey) bool { return true }) }()
+	defer func() { r.ends = r.stopFlows(func(flowKey) bool { return true }) }()
 	planner := r.planner()
 	for generation := uint64(0); ; {
 		if now := r.Hub.Authority().Generation(); now != generation {
@@ -172,25 +176,18 @@ func (r *run) startFlow(ctx context.Context, f *flow) {
 	f.start(ctx)
 }
 
-// stopFlows stops some flows and closes their ends. With the cause errDeleted it removes what they keep at their peers.
-func (r *run) stopFlows(cause error, which func(flowKey) bool) {
+// stopFlows stops some flows, and returns their ends, which are closed.
+func (r *run) stopFlows(which func(flowKey) bool) (ends []end.End) {
 	flows := slices.DeleteFunc(r.currentFlows(), func(f *flow) bool { return !which(f.key) })
-	ends := make(map[end.End]bool)
 	for _, f := range flows {
-		f.stop(cause)
-		ends[f.from], ends[f.to] = true, true
+		if f.stop(nil); f.key.direction == object.LinkForward || f.opposite == nil {
+			ends = append(ends, f.from, f.to)
+		}
 	}
 	for _, f := range flows {
 		f.running.Wait()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
-	defer cancel()
-	for e := range ends {
-		if remover, ok := e.(end.Remover); ok && errors.Is(cause, errDeleted) {
-			if err := remover.Remove(ctx); err != nil {
-				r.Logger.Warn("cannot remove the link's queue or session at its peer: delete it there", "error", err)
-			}
-		}
+	for _, e := range ends {
 		e.Close()
 	}
 	r.mu.Lock()
@@ -198,6 +195,25 @@ func (r *run) stopFlows(cause error, which func(flowKey) bool) {
 	for _, f := range flows {
 		delete(r.flows, f.key)
 		r.own.inherit(f.progress.snapshot())
+	}
+	return ends
+}
+
+// remove deletes what ends have kept at their peers.
+func (r *run) remove(ends []end.End) {
+	defer crash.Contain(r)
+	for _, e := range ends {
+		remover, ok := e.(end.Remover)
+		if !ok {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
+		err := remover.Remove(ctx)
+		cancel()
+		if e.Close(); err != nil {
+			r.Logger.Warn("cannot remove the link's queues or session at its peer: delete them there", "error", err)
+			return
+		}
 	}
 }
 

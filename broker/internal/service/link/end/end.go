@@ -74,7 +74,7 @@ type Counts struct{ Ready, Consumers int }
 
 // A Remover is an End that keeps something at its peer for the link, such as a queue or a session.
 type Remover interface {
-	// Remove deletes that. It is called when the link is deleted, after the source and the target are closed.
+	// Remove deletes that. It is called when the link is deleted, after the End is closed, and Close follows once more.
 	Remove(context.Context) error
 }
 

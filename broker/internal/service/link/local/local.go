@@ -20,9 +20,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// Owner owns the buffers in the catalogue. Package link deletes those that no link needs.
-const Owner = "turnstone-links"
-
 // Options configure New.
 type Options struct {
 	end.Options
@@ -87,7 +84,7 @@ func (e *End) own(ctx context.Context, q *hub.Queue) error {
 		return err
 	}
 	o.Ref = e.Link.String()
-	results, err := e.Hub.Apply(ctx, Owner, []object.Change{{Object: o, Adopt: object.AdoptUnowned}}, hub.ApplyOptions{})
+	results, err := e.Hub.Apply(ctx, object.LinkOwner, []object.Change{{Object: o, Adopt: object.AdoptUnowned}}, hub.ApplyOptions{})
 	if err == nil && results[0].Reason != "" {
 		err = fmt.Errorf("cannot use queue %q for the link: %s", e.Buffer, results[0].Message)
 	}
