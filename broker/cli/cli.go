@@ -102,7 +102,7 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 		}
 		return manage.Usagef("name a command, such as serve, status or queues (see %s --help)", cmd.CommandPath())
 	}
-	root.AddCommand(serve(b, stderr), checkConfig(stdout, stderr), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
+	root.AddCommand(serve(b, stderr), checkConfig(stdout, stderr), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), migrateCommand(stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
 		checkDataCommand(stdout, stderr), peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
 	root.AddGroup(&cobra.Group{ID: "broker", Title: "Run and maintain a broker:"}, &cobra.Group{ID: "manage", Title: "Manage a running broker:"})
 	for _, c := range root.Commands() {
