@@ -1,0 +1,104 @@
+package link_test
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	paho "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/turnstone-mq/turnstone/test/conformance/process"
+)
+
+// The user of the Mosquitto in startOldMosquitto.
+const device, devicePassword = "pump", "the-secret-of-pump"
+
+// startOldMosquitto returns the address and the configuration file of a Mosquitto with one user.
+func startOldMosquitto(t *testing.T) (address, configuration string) {
+	const program = "/usr/sbin/mosquitto"
+	if _, err := os.Stat(program); err != nil {
+		t.Skip(err)
+	}
+	dir, free := t.TempDir(), process.Must(net.Listen("tcp", "127.0.0.1:0"))
+	check(t, free.Close())
+	configuration = filepath.Join(dir, "mosquitto.conf")
+	check(t, exec.Command("mosquitto_passwd", "-b", "-c", dir+"/passwords", device, devicePassword).Run())
+	check(t, os.WriteFile(configuration, fmt.Appendf(nil, "user root\nlistener %d 127.0.0.1\nsys_interval 1\npassword_file %s/passwords\n", free.Addr().(*net.TCPAddr).Port, dir), 0o600))
+	cmd := exec.CommandContext(t.Context(), program, "-c", configuration)
+	log := bufio.NewScanner(process.Must(cmd.StderrPipe()))
+	check(t, cmd.Start())
+	t.Cleanup(func() { cmd.Wait() }) //nolint:errcheck // it is killed
+	for log.Scan() && !strings.HasSuffix(log.Text(), "running") {
+	}
+	go func() { // ends with Mosquitto, which would block on a full pipe
+		for log.Scan() {
+		}
+	}()
+	return free.Addr().String(), configuration
+}
+
+func TestMigrationFromMosquitto(t *testing.T) {
+	t.Parallel()
+	old, configuration := startOldMosquitto(t)
+	b, _ := start(t)
+	migrate := func(want string, args ...string) {
+		t.Helper()
+		out, _ := process.Command(append([]string{
+			"migrate", "mosquitto", "mqtt://" + device + ":" + devicePassword + "@" + old, "--mosquitto-conf", configuration,
+			"--url", "http://" + b.address("http"), "--user", user + ":" + password, "--quiet-period", "200ms",
+		}, args...)...).CombinedOutput()
+		if t.Logf("migrate %v:\n%s", args, out); !strings.Contains(string(out), want) || strings.Contains(string(out), devicePassword) {
+			t.Fatalf("the output lacks %q, or has a password", want)
+		}
+	}
+	wait := func(token paho.Token) {
+		t.Helper()
+		if !token.WaitTimeout(process.WaitTimeout) {
+			t.Fatal("the broker does not answer")
+		}
+		check(t, token.Error())
+	}
+	connect := func(address, filter string) (paho.Client, <-chan string) {
+		c, got := paho.NewClient(paho.NewClientOptions().AddBroker("tcp://"+address).SetUsername(device).SetPassword(devicePassword)), make(chan string, 10)
+		wait(c.Connect())
+		t.Cleanup(func() { c.Disconnect(0) })
+		wait(c.Subscribe(filter, 1, func(_ paho.Client, m paho.Message) { got <- string(m.Payload()) }))
+		return c, got
+	}
+	expect := func(got <-chan string, want string) {
+		t.Helper()
+		if text := process.Receive(t, want, got); text != want {
+			t.Fatalf("got %q instead of %q", text, want)
+		}
+	}
+
+	stays, atOld := connect(old, "commands/#")
+	wait(stays.Publish("state/pump", 1, true, "retained"))
+	migrate("persistent sessions", "--dry-run")
+	migrate("joined by 1 link", "--detach")
+	migrate("the migration is undone", "--undo")
+	if users := process.Must(b.admin.Objects(t.Context(), "", "User")).Objects; len(users) != 1 {
+		t.Fatalf("got the users %v after the undo", users)
+	}
+
+	migrate("joined by 1 link", "--detach")
+	moved, atNew := connect(b.address("mqtt"), "state/#")
+	expect(atNew, "retained")
+	wait(moved.Publish("commands/pump", 1, false, "back"))
+	expect(atOld, "back")
+	wait(stays.Publish("state/valve", 1, true, "forth"))
+	for text := "retained"; text != "forth"; { // the second link has copied the retained message again
+		text = process.Receive(t, "forth", atNew)
+	}
+	stays.Disconnect(0)
+	migrate("can be switched off", "--finish")
+	if left := process.Must(b.admin.Objects(t.Context(), "turnstone-migrate", "")).Objects; len(left) > 0 {
+		t.Errorf("the migration still owns %v", left)
+	}
+	connect(b.address("mqtt"), "state/#") // the released user keeps its password
+}
