@@ -203,10 +203,13 @@ func (a *application) moveConsumer(to *server, work time.Duration) {
 	conn, ch := a.connect(to)
 	broker.Check(a, ch.Qos(20, 0, false))
 	deliveries, done := broker.Must(ch.Consume(a.queue, "worker", false, false, false, false, nil)), make(chan struct{})
+	var stopping atomic.Bool
 	go func() { // ends with the consumer
 		defer close(done)
 		for d := range deliveries {
-			time.Sleep(work)
+			if !stopping.Load() {
+				time.Sleep(work)
+			}
 			n := int(binary.BigEndian.Uint32(d.Body[252:]))
 			if a.seen = append(a.seen, make([]bool, max(n+1-len(a.seen), 0))...); a.seen[n] {
 				a.duplicates.Add(1)
@@ -218,6 +221,7 @@ func (a *application) moveConsumer(to *server, work time.Duration) {
 		}
 	}()
 	a.stopConsumer = func() {
+		stopping.Store(true)
 		broker.Check(a, ch.Cancel("worker", false))
 		<-done
 		broker.Check(a, ch.Close())
@@ -320,6 +324,7 @@ func (m *migration) finish() {
 	late.movePublisher(nil)
 	watch.await("created 2 objects, changed 1 link") // the shovel is still a client
 	m.ask("DELETE", "parameters/shovel/shop/archive", "")
+	m.ask("DELETE", "queues/shop/log", "")
 	watch.expect(0, "no client is left")
 	m.awaitAll(apps...)
 
@@ -386,7 +391,8 @@ func (m *migration) force() {
 		a.movePublisher(nil)
 	}
 	m.start("--detach").expect(0)
-	m.start("--finish").expect(1, `Queue "log" in vhost "shop" has 100 messages`)
+	// RabbitMQ takes up to 5 s to report the names of the links' connections.
+	m.start("--finish", "--quiet-period", "7s").expect(1, "it is a stream, which no link moves")
 	a.movePublisher(m.old)
 	a.publish(100)
 	m.start("--finish", "--force").expect(0, "may remain at the old broker")

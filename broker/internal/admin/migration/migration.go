@@ -234,7 +234,7 @@ type unreachableError struct{ error }
 func (e *unreachableError) Error() string { return "cannot reach the old broker: " + e.error.Error() }
 
 func (m *Migration) printf(format string, args ...any) {
-	fmt.Fprintln(m.Out, console.Visible(fmt.Sprintf(format, args...))) //nolint:errcheck // a migration goes on without a reader
+	fmt.Fprintln(m.Out, console.Visible(fmt.Sprintf(format, args...)))
 }
 
 // A note tells the operator of something that is not migrated, or that needs care.

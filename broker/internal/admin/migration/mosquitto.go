@@ -153,7 +153,7 @@ func (m *mosquittoBroker) stranded(ctx context.Context, admin *client.Client, _ 
 	}
 	return []note{{
 		"the retained messages of " + some(slices.Sorted(maps.Keys(missing))),
-		`Turnstone lacks them: set max_queued_messages to 0 at Mosquitto, type "turnstone links delete --force ` + linkPrefix + `mosquitto", and finish again`,
+		`Turnstone lacks them: restart Mosquitto with persistence and max_queued_messages 0, type "turnstone links delete --force ` + linkPrefix + `mosquitto", and finish again`,
 	}}, nil
 }
 

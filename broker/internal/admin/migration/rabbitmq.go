@@ -219,7 +219,10 @@ func (r *rabbitMQ) stranded(ctx context.Context, _ *client.Client, links []clien
 	var queues []rabbitQueue
 	err = r.get(ctx, pathDepths, &queues)
 	for _, q := range queues {
-		if key, n := queueKey(q.VHost, q.Name), q.Ready+q.Unacked; n > 0 && !linked[key] {
+		switch key, n := queueKey(q.VHost, q.Name), q.Ready+q.Unacked; {
+		case q.Type == "stream": // RabbitMQ may report no messages for a stream that has some
+			notes = append(notes, note{key.String(), "it is a stream, which no link moves: delete it at RabbitMQ when its messages are no longer needed"})
+		case n > 0 && !linked[key]:
 			notes = append(notes, note{fmt.Sprintf("%s has %s", key, amount(n, "message")), "no link moves them: consume them at RabbitMQ, or delete the queue there"})
 		}
 	}
