@@ -16,7 +16,7 @@ import (
 )
 
 // The user of the Mosquitto in startOldMosquitto.
-const device, devicePassword = "pump", "the-secret-of-pump"
+const oldUser, oldPassword = "pump", "the-secret-of-pump"
 
 // startOldMosquitto returns the address and the configuration file of a Mosquitto with one user.
 func startOldMosquitto(t *testing.T) (address, configuration string) {
@@ -27,7 +27,7 @@ func startOldMosquitto(t *testing.T) (address, configuration string) {
 	dir, free := t.TempDir(), process.Must(net.Listen("tcp", "127.0.0.1:0"))
 	check(t, free.Close())
 	configuration = filepath.Join(dir, "mosquitto.conf")
-	check(t, exec.Command("mosquitto_passwd", "-b", "-c", dir+"/passwords", device, devicePassword).Run())
+	check(t, exec.Command("mosquitto_passwd", "-b", "-c", dir+"/passwords", oldUser, oldPassword).Run())
 	check(t, os.WriteFile(configuration, fmt.Appendf(nil, "user root\nlistener %d 127.0.0.1\nsys_interval 1\npassword_file %s/passwords\n", free.Addr().(*net.TCPAddr).Port, dir), 0o600))
 	cmd := exec.CommandContext(t.Context(), program, "-c", configuration)
 	log := bufio.NewScanner(process.Must(cmd.StderrPipe()))
@@ -49,10 +49,10 @@ func TestMigrationFromMosquitto(t *testing.T) {
 	migrate := func(want string, args ...string) {
 		t.Helper()
 		out, _ := process.Command(append([]string{
-			"migrate", "mosquitto", "mqtt://" + device + ":" + devicePassword + "@" + old, "--mosquitto-conf", configuration,
+			"migrate", "mosquitto", "mqtt://" + oldUser + ":" + oldPassword + "@" + old, "--mosquitto-conf", configuration,
 			"--url", "http://" + b.address("http"), "--user", user + ":" + password, "--quiet-period", "200ms",
 		}, args...)...).CombinedOutput()
-		if t.Logf("migrate %v:\n%s", args, out); !strings.Contains(string(out), want) || strings.Contains(string(out), devicePassword) {
+		if t.Logf("migrate %v:\n%s", args, out); !strings.Contains(string(out), want) || strings.Contains(string(out), oldPassword) {
 			t.Fatalf("the output lacks %q, or has a password", want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestMigrationFromMosquitto(t *testing.T) {
 		check(t, token.Error())
 	}
 	connect := func(address, filter string) (paho.Client, <-chan string) {
-		c, got := paho.NewClient(paho.NewClientOptions().AddBroker("tcp://"+address).SetUsername(device).SetPassword(devicePassword)), make(chan string, 10)
+		c, got := paho.NewClient(paho.NewClientOptions().AddBroker("tcp://"+address).SetUsername(oldUser).SetPassword(oldPassword)), make(chan string, 10)
 		wait(c.Connect())
 		t.Cleanup(func() { c.Disconnect(0) })
 		wait(c.Subscribe(filter, 1, func(_ paho.Client, m paho.Message) { got <- string(m.Payload()) }))
