@@ -12,8 +12,10 @@ import (
 	"io"
 	"net"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 var errVersion = errors.New("the old broker refuses the version of MQTT")
@@ -77,7 +79,17 @@ func (p *probe) retained(ctx context.Context, filter string, each func(topic str
 
 // ask sends a packet, and calls a function for each packet up to the answer.
 func (p *probe) ask(ctx context.Context, request packet.Packet, answer packet.Type, each func(raw []byte) error) error {
-	defer context.AfterFunc(ctx, func() { p.conn.Close() })() //nolint:errcheck // it only ends the reads
+	answered := make(chan struct{})
+	defer close(answered)
+	crash.Go(func() { // ends with the answer, or when ctx does
+		select {
+		case <-answered:
+		case <-ctx.Done():
+			if !syncs.Closed(answered) {
+				p.conn.Close() //nolint:errcheck // it only ends the reads
+			}
+		}
+	})
 	_, err := p.conn.Write(request.Append(nil, p.version))
 	for raw := []byte{0}; err == nil && packet.TypeOf(raw) != answer; {
 		if raw, err = readPacket(p.in); err == nil {
