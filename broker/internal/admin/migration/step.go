@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -186,22 +184,14 @@ func (m *Migration) dissolve(ctx context.Context) error {
 	return m.applyAll(ctx, Owner, deletion(m.present.byKey[stateKey], object.DeleteAlways))
 }
 
-// removeLinks deletes the links, and after a pause their user. A link that loses its user first leaves its session at the old broker.
+// removeLinks deletes the links and their user.
 func (m *Migration) removeLinks(ctx context.Context) error {
-	const stopTimeout = 500 * time.Millisecond // in which the links learn of their deletion
-	var links, rest []object.Change
+	var changes []object.Change
 	for _, o := range m.present.owned(refTemporary) {
-		if o.Kind == object.KindLink {
-			links = append(links, deletion(o, object.DeleteAlways))
-		} else {
-			rest = append(rest, deletion(o, object.DeleteAlways))
-		}
+		changes = append(changes, deletion(o, object.DeleteAlways))
 	}
-	if err := m.applyAll(ctx, Owner, links...); err != nil {
-		return err
-	}
-	syncs.Sleep(stopTimeout, ctx.Done())
-	return m.applyAll(ctx, Owner, rest...)
+	slices.SortFunc(changes, func(a, b object.Change) int { return b.Compare(a.Key) }) // the links first, or they would be paused
+	return m.applyAll(ctx, Owner, changes...)
 }
 
 // removeImports deletes the imported objects as far as that loses nothing, and restores the default virtual host.
