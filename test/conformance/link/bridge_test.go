@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
@@ -67,7 +68,7 @@ func TestBridgesCarryTopicsBothWays(t *testing.T) {
 		p, q := c.protocol+"/", "site/"+c.protocol+"/"
 		near.publish(p+"old", "here", true)
 		seenFar := far.subscribe(q + "#")
-		here.link(c.protocol, client.LinkRunning, `"topics": [{"filter": "#", "direction": "both", "sourcePrefix": %q, "targetPrefix": %q}], "target": %s`,
+		here.link(c.protocol, client.LinkRunning, `"topics": [{"filter": "#", "direction": "both", "sourcePrefix": %q, "targetPrefix": %q}], "set": {"timestamp": true}, "target": %s`,
 			p, q, there.end(c.scheme, `"protocol": "`+c.protocol+`"`))
 		seenFar(q + "old=here")
 		seenNear := near.subscribe(p + "#")
@@ -129,4 +130,22 @@ func TestWebhooksPostEventsAndRetry(t *testing.T) {
 	if got := process.Receive(t, "an event", requests); !strings.HasPrefix(got, "/events {") || !strings.Contains(got, user) {
 		t.Errorf("got the request %s", got)
 	}
+}
+
+func TestAPauseMakesNoDuplicates(t *testing.T) {
+	var calls atomic.Int32
+	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		calls.Add(1)
+		<-time.After(10 * time.Millisecond) // a slow service
+	}))
+	defer service.Close()
+	here, _ := start(t)
+	here.put(object.KindQueue, "q", durable)
+	const messages, spec = 1000, `"source": {"queue": "q"}, "target": {"urls": [%q]}, "paused": %v`
+	here.publish("", "q", 0, messages)
+	here.link("l", client.LinkRunning, spec, service.URL, false)
+	here.awaitLink("l", "settles as it goes", func(l client.Link) bool { return l.Moved > 0 && l.Moved < messages })
+	here.link("l", client.LinkPaused, spec, service.URL, true)
+	here.awaitLink("l", "has stopped", func(l client.Link) bool { return l.Node != "" })
+	here.awaitQueue("q", messages-int(calls.Load()))
 }

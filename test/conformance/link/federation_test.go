@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
 // federate makes another broker the upstream of the exchanges and queues whose names begin with "fed".
@@ -93,4 +94,16 @@ func TestFederatedQueuesMoveOnlyToConsumers(t *testing.T) {
 	stop()
 	here.awaitLink("up", "is idle again", func(l client.Link) bool { return l.State == client.LinkIdle })
 	there.awaitLink("up", "has never taken the other link for a consumer", func(l client.Link) bool { return l.State == client.LinkIdle && l.Moved == 0 })
+}
+
+func TestARefusedBindingStopsNoOthers(t *testing.T) {
+	here, there := pair(t)
+	there.apply(object.Change{Object: process.Must(object.New(object.KindUser, "", "site", object.UserSpec{Password: password}))})
+	there.put(object.KindPermission, "site", `{"configure": ".*", "write": ".*", "read": ".*", "topicPermissions": [{"exchange": "fed", "write": ".*", "read": "^a"}]}`)
+	here.put(object.KindExchange, "fed", topicExchange)
+	here.bind("fed", "q", "a")
+	here.bind("fed", "q", "#")
+	here.put(object.KindPolicy, "fed", `{"pattern": "^fed", "definition": {"federation-upstream": "up"}}`)
+	here.link("up", client.LinkRunning, `"mode": "federate", "source": {"urls": ["amqp://%s"], "username": "site", "password": %q}`, there.address("amqp"), password)
+	there.awaitKeys("fed", "a")
 }

@@ -2,8 +2,12 @@ package link_test
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
+
+	"github.com/eclipse/paho.golang/paho"
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -135,6 +139,14 @@ func TestALinkHasTheRightsOfItsUser(t *testing.T) {
 	here.put(object.KindLink, "out", fmt.Sprintf(`{"user": "ann", "source": {"queue": "ann-a"}, "target": %s}`, there.end("amqp", `"queue": "q"`)))
 	fails("out", "links.allowedNetworks")
 
+	process.Must(here.channel().PublishWithDeferredConfirm("", "ann-a", false, false, amqp.Publishing{UserId: user})).Wait()
+	here.put(object.KindLink, "out", `{"user": "ann", "source": {"queue": "ann-a"}, "target": {"urls": ["http://`+there.address("http")+`"]}, "maxAttempts": 1, "deadLetterQueue": "ann-dead"}`)
+	here.awaitQueue("ann-dead", 1)
+	letters, _ := here.consume("ann-dead")
+	if m := process.Receive(t, "a dead letter", letters); m.UserId != "" {
+		t.Errorf("a link of ann has published as %q", m.UserId)
+	}
+
 	here.put(object.KindLink, "own", `{"user": "ann", "source": {"queue": "ann-b"}, "target": {"queue": "ann-c"}}`)
 	here.awaitLink("own", "runs", func(l client.Link) bool { return l.State == client.LinkRunning })
 	here.put(object.KindPermission, "ann", `{"configure": "^ann", "write": ".*", "read": "^nothing"}`)
@@ -157,4 +169,51 @@ func TestMessagesFollowTheConsumers(t *testing.T) {
 		t.Errorf("a message has got the headers %v", last.Headers)
 	}
 	here.awaitLink("l", "has moved each message once", func(l client.Link) bool { return l.Moved == 200 && l.Errors == 0 })
+}
+
+func TestAnUnreadableMessageCostsNoOthers(t *testing.T) {
+	here, there := pair(t, "--config", writeFile(t, "limits: {messageBytes: 1024}"))
+	for name, fields := range map[string]string{"amqp091": `"queue": "amqp091"`, "amqp10": `"protocol": "amqp10", "address": "/queues/amqp10"`} {
+		there.put(object.KindQueue, name, durable)
+		there.publish("", name, 0, 5)
+		process.Must(there.channel().PublishWithDeferredConfirm("", name, false, false, amqp.Publishing{Body: make([]byte, 300_000)})).Wait()
+		there.publish("", name, 5, 10)
+		const spec = `"source": %s, "target": {"queue": %q}, "dropRefused": %v`
+		here.link(name, client.LinkRetrying, spec, there.end("amqp", fields), name, false)
+		there.awaitQueue(name, 6)
+		here.awaitLink(name, "has moved what came before", func(l client.Link) bool {
+			return l.Moved == 5 && l.Errors == 1 && strings.Contains(l.Error, "limits.messageBytes")
+		})
+		here.link(name, client.LinkRunning, spec, there.end("amqp", fields), name, true)
+		messages, _ := here.consume(name)
+		expect(t, messages, 0, 10)
+		there.awaitQueue(name, 0)
+	}
+}
+
+func TestMessagesLeaveTheTimeToLiveOfTheirQueue(t *testing.T) {
+	here, _ := start(t)
+	here.link("l", client.LinkRunning, `"source": {"queue": "a", "queueArguments": {"x-message-ttl": 60000}}, "target": {"topic": "t"}`)
+	messages := make(chan *paho.Publish, 1)
+	c := paho.NewClient(paho.ClientConfig{Conn: process.Must(net.Dial("tcp", here.address("mqtt"))), OnPublishReceived: []func(paho.PublishReceived) (bool, error){
+		func(r paho.PublishReceived) (bool, error) { messages <- r.Packet; return true, nil },
+	}})
+	process.Must(c.Connect(t.Context(), &paho.Connect{CleanStart: true, Username: user, UsernameFlag: true, Password: []byte(password), PasswordFlag: true}))
+	defer c.Disconnect(new(paho.Disconnect)) //nolint:errcheck // the test is over
+	process.Must(c.Subscribe(t.Context(), &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: "t", QoS: 1}}}))
+	here.publish("", "a", 0, 1)
+	if expiry := process.Receive(t, "the message", messages).Properties.MessageExpiry; expiry != nil {
+		t.Errorf("the message expires in %d s", *expiry)
+	}
+}
+
+func TestAChangedLinkLosesItsFormerBinding(t *testing.T) {
+	here, there := pair(t)
+	for _, key := range []string{"old", "new"} {
+		here.link("l", client.LinkRunning, `"source": %s, "target": {"queue": "q"}`, there.end("amqp", `"exchange": "amq.direct", "routingKey": "`+key+`"`))
+	}
+	there.publish("amq.direct", "old", 0, 1)
+	there.publish("amq.direct", "new", 1, 2)
+	messages, _ := here.consume("q")
+	expect(t, messages, 1, 2)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -105,7 +106,7 @@ func (b *broker) awaitQueue(name string, messages int) {
 	b.await(func() error {
 		q, err := b.admin.Queue(b.Context(), "/", name)
 		if has := q.Queue.Ready + q.Queue.Unacked; (err != nil) != (messages < 0) || err == nil && has != messages {
-			return fmt.Errorf("queue %q has %d messages and not %d (%w)", name, has, messages, err)
+			return fmt.Errorf("queue %q has %d messages and not %d (%v)", name, has, messages, fmt.Sprint(err))
 		}
 		return nil
 	})
@@ -174,3 +175,9 @@ func expect(t *testing.T, messages <-chan amqp.Delivery, from, to int) (last amq
 }
 
 const durable = `{"durable": true}`
+
+func writeFile(t *testing.T, content string) string {
+	path := filepath.Join(t.TempDir(), "turnstone.yaml")
+	check(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}

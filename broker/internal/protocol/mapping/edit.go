@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"strconv"
+	"time"
 
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -63,7 +64,13 @@ func basicOf(p basic.Properties) (b basic.Basic) {
 func Edit(m *message.Message, change func(*basic.Basic)) {
 	key, properties, _ := AMQP091(m, nil, maxProperties)
 	b := basicOf(properties)
-	change(&b)
+	expiration := string(b.Expiration)
+	if change(&b); string(b.Expiration) != expiration {
+		m.Expiry = 0
+		if ms, err := strconv.ParseUint(string(b.Expiration), 10, 32); err == nil {
+			m.Expiry = time.Now().UnixMilli() + int64(ms)
+		}
+	}
 	m.Payload = Payload(m)
 	m.Encoding, m.Key, m.Properties, m.Retain = message.AMQP091, key, b.Append(nil), false
 	if m.Priority, m.Durable, m.QoS = b.Priority, b.DeliveryMode == basic.Persistent, 0; m.Durable {

@@ -15,6 +15,7 @@ const headerRefusal = "x-link-error"
 // deadLetters puts messages into a link's dead-letter queue, one at a time.
 type deadLetters struct {
 	queue    end.End
+	userIDs  userIDs
 	target   end.Target // nil while closed
 	outcomes *end.Outcomes
 	wake     end.Signal
@@ -35,7 +36,8 @@ func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) 
 		b.DeliveryMode, b.Expiration = frame.Persistent, nil
 		b.Headers = b.Headers.Without(mapping.HeaderHops).Without(headerRefusal).With(headerRefusal, shorten(reason))
 	})
-	m.Expiry = 0
+	m.Expiry = 0 // also one that no property shows
+	d.userIDs.restrict(&m)
 	d.outcomes.Expect(1)
 	for err = d.target.Send(ctx, []*message.Message{&m}); err == nil; {
 		var answers []error

@@ -18,8 +18,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// maxFederated is how many exchanges and queues one link federates. Each has connections of its own, and clients can declare them.
-const maxFederated = 1000
+// How many exchanges and queues one link federates, and all links of a node. Each has connections of its own, and clients can declare them.
+const (
+	maxFederated       = 1000
+	maxFederatedOnNode = 4 * maxFederated
+)
 
 // federation is the planner of a link of mode object.LinkFederate. It has a flow for each exchange and queue that a policy selects.
 type federation struct {
@@ -37,19 +40,19 @@ func (p *federation) follow(ctx context.Context) error {
 	}
 	wanted := p.selected()
 	p.seen, p.notTill, p.err = now, time.Now().Add(10*time.Since(began)), nil
-	p.remove(p.stopFlows(func(key flowKey) bool { return !wanted[key] }))
+	p.tidy(p.stopFlows(func(key flowKey) bool { return !wanted[key] }), nil)
 	flows := p.currentFlows()
 	for _, f := range flows {
 		delete(wanted, f.key)
 	}
 	room := maxFederated - len(flows)
 	for key := range wanted {
-		if room--; room < 0 {
-			p.err = fmt.Errorf("policies select more than %d exchanges and queues for the link: narrow their patterns", maxFederated)
-			break
-		}
 		f, err := p.newFederated(key)
+		if room--; p.federated.Add(1) > maxFederatedOnNode || room < 0 {
+			err = fmt.Errorf("policies select too many exchanges and queues: a link federates %d, and a node %d: narrow their patterns", maxFederated, maxFederatedOnNode)
+		}
 		if p.err = err; err != nil {
+			p.federated.Add(-1)
 			break
 		}
 		p.startFlow(ctx, f)

@@ -34,6 +34,7 @@ type flow struct {
 	prepare  prepareFunc
 	demand   demand  // nil for a flow that always moves
 	dead     end.End // takes refused messages; nil without a dead-letter queue
+	userIDs  userIDs // that it takes
 	budget   *budget.Budget
 	logger   *slog.Logger
 	progress progress
@@ -57,7 +58,7 @@ func (r *run) newFlow(key flowKey, from, to end.End) *flow {
 		f.logger = f.logger.With("federated", federated)
 	}
 	if r.spec.DeadLetterQueue != "" {
-		f.dead = r.localEnd(object.LinkEnd{Queue: r.spec.DeadLetterQueue})
+		f.dead, f.userIDs = r.localEnd(object.LinkEnd{Queue: r.spec.DeadLetterQueue}), r.userIDs()
 	}
 	if r.spec.MaxMessages > 0 {
 		f.remaining = r.spec.MaxMessages

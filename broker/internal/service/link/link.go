@@ -7,11 +7,11 @@ package link
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -47,8 +47,9 @@ type Options struct {
 
 // A Service runs the links that fall to its node. Its methods are safe for concurrent use.
 type Service struct {
-	options Options
-	wake    end.Signal // a run has ended
+	options   Options
+	wake      end.Signal   // a run has ended
+	federated atomic.Int64 // flows of all runs
 
 	// These belong to the goroutine of Run.
 	wanted  map[object.Key]*object.Object
@@ -64,11 +65,10 @@ func New(o Options) *Service {
 	return &Service{options: o, wake: end.NewSignal(), waiting: make(map[object.Key]time.Time), runs: make(map[object.Key]*run)}
 }
 
-// The causes for which a run ends, beside the end of the broker.
-var (
-	errChanged = errors.New("the link was changed")
-	errDeleted = errors.New("the link was deleted")
-)
+// A change is the cause for which a run ends when its link is changed or deleted.
+type change struct{ next *object.Object } // nil for a deletion
+
+func (change) Error() string { return "the link was changed" }
 
 // Run runs links until ctx ends, and returns when they have stopped.
 func (s *Service) Run(ctx context.Context) {
@@ -128,10 +128,8 @@ func (s *Service) place(ctx context.Context) (elsewhere bool) {
 		switch o := s.wanted[key]; {
 		case syncs.Closed(r.ended):
 			delete(s.runs, key)
-		case o == nil:
-			r.stop(errDeleted)
-		case o.Revision != r.object.Revision:
-			r.stop(errChanged)
+		case o == nil || o.Revision != r.object.Revision:
+			r.stop(change{o})
 		}
 	}
 	_, online := s.options.Hub.Node().MemberNodes()

@@ -38,9 +38,8 @@ type preparer struct {
 	maxHops  int // zero for a link that moves messages only to consumers, and so makes no loop
 	changes  *changes
 	toMQTT   bool
-	// user is the only user id that the target takes in a message, unless anyUser is set. Consumers rely on their broker's check of it.
-	user    string
-	anyUser bool
+	byTopic  bool // the target needs the topic, the QoS and the retain flag of an MQTT message
+	userIDs  userIDs
 
 	// The properties of the last message before and after its hop. Most messages have the same ones.
 	encoding message.Encoding
@@ -58,9 +57,12 @@ type topicRule struct {
 func (r *run) newPreparer(d object.LinkDirection) (_ prepareFunc, err error) {
 	s := &r.spec
 	from, to := endsOf(s, d)
-	p := &preparer{toMQTT: to.Speaks().IsMQTT(), user: to.Username}
-	if p.anyUser = p.toMQTT || to.Speaks() == object.LinkHTTP; to.Speaks() == object.LinkLocal {
-		p.user, p.anyUser = s.User, r.rules.Administrator
+	p := &preparer{toMQTT: to.Speaks().IsMQTT(), userIDs: userIDs{own: to.Username}}
+	switch to.Speaks() {
+	case object.LinkLocal:
+		p.userIDs, p.byTopic = r.userIDs(), to.Queue+to.Exchange+to.RoutingKey == ""
+	case object.LinkMQTT311, object.LinkMQTT5, object.LinkHTTP:
+		p.userIDs.all, p.byTopic = true, true
 	}
 	for _, t := range s.Topics {
 		if here, there := prefixesOf(t, d); t.Goes(d) {
@@ -92,18 +94,36 @@ func (p *preparer) prepare(m *message.Message, _ bool) verdict {
 	if p.maxHops > 0 && p.hop(m) > p.maxHops {
 		return looped
 	}
-	if !p.anyUser {
-		if user := mapping.UserID(m); len(user) > 0 && string(user) != p.user {
-			mapping.Edit(m, func(b *frame.Basic) { b.UserID = nil })
-		}
-	}
+	p.userIDs.restrict(m)
 	if p.changes != nil {
-		qos, retain := m.QoS, m.Retain
-		if mapping.Edit(m, p.changes.apply); p.toMQTT {
-			m.QoS, m.Retain = qos, retain
+		before := *m
+		if mapping.Edit(m, p.changes.apply); p.byTopic && before.Encoding == message.MQTT {
+			before.Properties, before.Expiry = mapping.AppendMQTT(nil, m), m.Expiry
+			*m = before
+		} else if p.toMQTT {
+			m.QoS = before.QoS
 		}
 	}
 	return send
+}
+
+// userIDs are the values of the property user-id that a link may publish. Consumers rely on their broker's check of it.
+type userIDs struct {
+	own string
+	all bool
+}
+
+// userIDs returns those for this broker. An administrator could log in as anyone.
+func (r *run) userIDs() userIDs { return userIDs{r.spec.User, r.rules.Administrator} }
+
+// restrict removes any other user id from a message.
+func (u userIDs) restrict(m *message.Message) {
+	if u.all {
+		return
+	}
+	if user := mapping.UserID(m); len(user) > 0 && string(user) != u.own {
+		mapping.Edit(m, func(b *frame.Basic) { b.UserID = nil })
+	}
 }
 
 func (p *preparer) selects(m *message.Message) bool {

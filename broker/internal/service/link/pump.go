@@ -40,6 +40,7 @@ type pump struct {
 	pause   backoff
 	retryAt time.Time // nothing is opened or sent before
 	failing bool      // the last attempt has failed
+	blocked bool      // the window has an unreadable message
 	refused bool      // nothing is sent until all answers are in
 
 	wish     wish
@@ -64,7 +65,7 @@ const (
 )
 
 func newPump(f *flow) *pump {
-	p := &pump{flow: f, pause: backoff{longest: f.spec.Retry()}, letters: &deadLetters{queue: f.dead}}
+	p := &pump{flow: f, pause: backoff{longest: f.spec.Retry()}, letters: &deadLetters{queue: f.dead, userIDs: f.userIDs}}
 	if f.demand != nil || f.spec.Paused {
 		p.wish = release
 	}
@@ -75,16 +76,22 @@ func newPump(f *flow) *pump {
 func (p *pump) run(ctx, draining context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+	defer p.settle(draining)
+	defer p.takeAnswers(draining)
+	var lastSend time.Time // of a pump that ends; it leaves time for the answers
 	p.stopping = ctx.Done()
 	for stop := p.stopping; draining.Err() == nil; {
 		ending := ctx.Err() != nil || p.isDone()
+		if ending && lastSend.IsZero() {
+			lastSend = time.Now().Add(drainTimeout / 2)
+		}
 		p.takeAnswers(draining)
 		p.settle(draining)
 		if ending || p.wish == release {
 			p.stopSource(draining)
 		}
 		p.takeDeliveries()
-		if !time.Now().Before(p.retryAt) {
+		if now := time.Now(); !now.Before(p.retryAt) && (!ending || now.Before(lastSend)) {
 			if !ending {
 				p.open(ctx)
 			}
@@ -103,10 +110,10 @@ func (p *pump) run(ctx, draining context.Context) {
 		if len(p.settled()) > 0 || !ending && p.isDone() {
 			continue
 		}
-		if ending {
+		if timer.Reset(p.untilDue()); ending {
 			stop = nil
+			timer.Stop()
 		}
-		timer.Reset(p.untilDue())
 		select {
 		case <-p.wake:
 		case <-timer.C:
@@ -141,7 +148,7 @@ func (p *pump) trim() {
 
 // isDone reports whether a flow of mode object.LinkOnce has taken its messages, and settled them.
 func (p *pump) isDone() bool {
-	return p.spec.Mode == object.LinkOnce && len(p.entries) == 0 && (p.remaining == 0 || p.spec.MaxMessages == 0 && p.drained.Load())
+	return p.spec.Mode == object.LinkOnce && !p.spec.Paused && len(p.entries) == 0 && (p.remaining == 0 || p.spec.MaxMessages == 0 && p.drained.Load())
 }
 
 // fail records a failed attempt, and begins a pause.
@@ -273,6 +280,10 @@ func (p *pump) takeDeliveries() {
 			break // the source gets the others back
 		}
 		e := p.add(d)
+		if d.Unreadable != nil {
+			p.refuseUnreadable(e, d.Unreadable)
+			continue
+		}
 		switch p.prepare(&e.message, d.Redelivered) {
 		case skip:
 			e.state = accepted
@@ -288,6 +299,17 @@ func (p *pump) takeDeliveries() {
 	if clear(p.deliveries); loops > 0 {
 		p.progress.update(func(c *client.LinkProgress) { c.Looped += uint64(loops) })
 	}
+}
+
+// refuseUnreadable rejects a message that the source could not take, or keeps it and all behind it until the link is changed.
+func (p *pump) refuseUnreadable(e *entry, why error) {
+	why = fmt.Errorf("a message of the source cannot be read: %w", why)
+	if e.state = rejected; p.spec.DropRefused {
+		p.progress.giveUp(why)
+		return
+	}
+	e.state, p.blocked = unreadable, true
+	p.progress.fail(fmt.Errorf("%w; the messages behind it wait until the link has dropRefused", why))
 }
 
 func (p *pump) send(ctx context.Context) {
@@ -398,7 +420,7 @@ func (p *pump) report() {
 		p.moved, p.inFlight = 0, len(p.entries)
 	}
 	switch {
-	case p.failing:
+	case p.failing || p.blocked:
 	case p.source != nil && p.target != nil:
 		p.progress.enter(client.LinkRunning)
 	case p.declared && p.wish != move && (p.target != nil || p.spec.Paused):
@@ -421,7 +443,7 @@ func (p *pump) closeSource() {
 		p.remaining += int64(len(p.entries))
 	}
 	source := p.source
-	p.source, p.stopped = nil, false
+	p.source, p.stopped, p.blocked = nil, false, false
 	p.remove(len(p.entries))
 	defer p.account.Close()
 	if source.Close(); p.demand != nil {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -33,22 +34,24 @@ const (
 var errLost = errors.New("this node has lost contact with the other members")
 
 // errRulesChanged starts a run's flows again, so that no connection outlasts the rule that allowed it.
-var errRulesChanged = errors.New("the allowed networks have changed")
+var errRulesChanged = errors.New("the configuration has changed")
 
 // A run is one revision of a link on this node, from the attempt at its claim until the release.
 type run struct {
 	Options
-	object *object.Object
-	spec   object.LinkSpec
-	host   *hub.VirtualHost
-	stop   context.CancelCauseFunc
-	ended  chan struct{}
-	own    progress // of what precedes the flows
+	object    *object.Object
+	spec      object.LinkSpec
+	host      *hub.VirtualHost
+	stop      context.CancelCauseFunc
+	ended     chan struct{}
+	federated *atomic.Int64 // the flows of federation on this node
+	own       progress      // of what precedes the flows
 
 	// These belong to the run's goroutine, and do not change while it has flows.
-	access *auth.Access
-	rules  dial.Rules
-	ends   []end.End // of the flows that ran last
+	access   *auth.Access
+	rules    dial.Rules
+	maxBytes int64     // of a message
+	ends     []end.End // of the flows that ran last
 
 	mu    sync.Mutex // guards the rest
 	holds bool
@@ -57,7 +60,7 @@ type run struct {
 
 // start begins a run.
 func (s *Service) start(ctx context.Context, v *hub.VirtualHost, o *object.Object) *run {
-	r := &run{Options: s.options, object: o, spec: catalog.Stored[object.LinkSpec](o), host: v, ended: make(chan struct{}), flows: make(map[flowKey]*flow)}
+	r := &run{Options: s.options, federated: &s.federated, object: o, spec: catalog.Stored[object.LinkSpec](o), host: v, ended: make(chan struct{}), flows: make(map[flowKey]*flow)}
 	r.Logger = r.Logger.With(slog.String("vhost", o.VirtualHost), slog.String("link", o.Name))
 	r.own.begin(r.Logger)
 	ctx, r.stop = context.WithCancelCause(ctx)
@@ -99,18 +102,23 @@ func (r *run) hold(ctx context.Context) {
 			break
 		}
 	}
-	if errors.Is(context.Cause(ctx), errDeleted) {
-		r.remove(r.ends)
+	if c, ok := errors.AsType[change](context.Cause(ctx)); ok {
+		if c.next == nil && r.access == nil && len(r.spec.Source.URLs)+len(r.spec.Target.URLs) > 0 {
+			r.Logger.Warn("link is deleted without a connection to its peer: delete its queue or session there, if it has one")
+		}
+		r.tidy(r.ends, c.next)
 	}
 }
 
 // serve runs the link's flows until ctx ends, or something fails that they all need.
-func (r *run) serve(ctx context.Context) (err error) {
+func (r *run) serve(ctx context.Context) error {
 	defer crash.Contain(r)
-	if r.access, err = r.login(); err != nil {
+	access, err := r.login()
+	if err != nil {
 		return err
 	}
-	r.rules = r.currentRules()
+	r.access = access
+	r.rules, r.maxBytes = r.currentRules(), r.Hub.Limits().MessageBytes
 	defer func() { r.ends = r.stopFlows(func(flowKey) bool { return true }) }()
 	planner := r.planner()
 	for generation := uint64(0); ; {
@@ -153,7 +161,7 @@ func (r *run) review() error {
 	if err != nil {
 		return err
 	}
-	if now := r.currentRules(); access.Identity() != r.access.Identity() || r.access.Revoked() ||
+	if now := r.currentRules(); access.Identity() != r.access.Identity() || r.access.Revoked() || r.Hub.Limits().MessageBytes != r.maxBytes ||
 		now.Administrator != r.rules.Administrator || !slices.Equal(now.Networks, r.rules.Networks) {
 		return errRulesChanged
 	}
@@ -193,25 +201,28 @@ func (r *run) stopFlows(which func(flowKey) bool) (ends []end.End) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range flows {
-		delete(r.flows, f.key)
+		if delete(r.flows, f.key); r.spec.Mode == object.LinkFederate {
+			r.federated.Add(-1)
+		}
 		r.own.inherit(f.progress.snapshot())
 	}
 	return ends
 }
 
-// remove deletes what ends have kept at their peers.
-func (r *run) remove(ends []end.End) {
+// tidy removes what ends have kept at their peers, as far as the link's next revision does not want it. Next is nil if there is none.
+func (r *run) tidy(ends []end.End, next *object.Object) {
 	defer crash.Contain(r)
 	for _, e := range ends {
-		remover, ok := e.(end.Remover)
-		if !ok {
-			continue
-		}
+		var err error
 		ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
-		err := remover.Remove(ctx)
+		if remover, ok := e.(end.Remover); ok && next == nil {
+			err = remover.Remove(ctx)
+		} else if reviser, ok := e.(end.Reviser); ok && next != nil {
+			err = reviser.Revise(ctx, new(catalog.Stored[object.LinkSpec](next)))
+		}
 		cancel()
 		if e.Close(); err != nil {
-			r.Logger.Warn("cannot remove the link's queues or session at its peer: delete them there", "error", err)
+			r.Logger.Warn("cannot remove the link's former queue, binding or session at its peer: delete it there", "error", err)
 			return
 		}
 	}

@@ -21,7 +21,8 @@ type entryState uint8
 const (
 	unsent entryState = iota
 	sent
-	accepted // by the target or the dead-letter queue, or skipped
+	unreadable // nothing behind it is sent or settled
+	accepted   // by the target or the dead-letter queue, or skipped
 	rejected
 )
 
@@ -54,10 +55,10 @@ func (w *window) add(d end.Delivery) *entry {
 func (w *window) appendUnsent(batch []*message.Message) []*message.Message {
 	for ; w.next < len(w.entries); w.next++ {
 		e, at := &w.entries[w.next], w.base+uint64(w.next)
-		if e.state != unsent {
+		if e.state != unsent && e.state != unreadable {
 			continue
 		}
-		if len(w.awaited) > 0 && w.awaited[0] < w.careful {
+		if e.state == unreadable || len(w.awaited) > 0 && w.awaited[0] < w.careful {
 			break
 		}
 		e.state, w.awaited, batch = sent, append(w.awaited, at), append(batch, &e.message)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -25,7 +26,7 @@ const controlIdleTimeout = 5 * time.Second
 // tableLimits bound the tables that a peer sends, as the defaults do for a client.
 var tableLimits = frame.Limits{Depth: 16, Entries: 4096}
 
-// An End is a queue or an exchange of another broker. It implements end.End, end.Queue and end.Remover.
+// An End is a queue or an exchange of another broker. It implements end.End, end.Queue, end.Remover and end.Reviser.
 type End struct {
 	end.Options
 	// queue is the end's own queue, or the one that gathers the messages of its exchange for the link.
@@ -121,6 +122,17 @@ func (e *End) Remove(ctx context.Context) error {
 	}
 	return e.controlled(ctx, func(c *conn) error {
 		_, err := call[*frame.QueueDeleteOk](ctx, c, &frame.QueueDelete{Queue: e.queue})
+		return err
+	})
+}
+
+// Revise implements end.Reviser: it unbinds the queue that gathers an exchange's messages, if the link then wants others.
+func (e *End) Revise(ctx context.Context, next *object.LinkSpec) error {
+	if !e.gathers || e.Spec.Mode == object.LinkFederate || next.Source.Exchange == e.End.Exchange && next.Source.RoutingKey == e.End.RoutingKey {
+		return nil
+	}
+	return e.controlled(ctx, func(c *conn) error {
+		_, err := call[*frame.QueueUnbindOk](ctx, c, &frame.QueueUnbind{Queue: e.queue, Exchange: e.End.Exchange, RoutingKey: e.End.RoutingKey})
 		return err
 	})
 }

@@ -22,21 +22,27 @@ type source struct {
 	inbox    *end.Inbox
 	tag      string
 	maxBytes int64
+	wanted   context.Context // ends with Stop and Close
+	stop     context.CancelFunc
 
 	// These belong to the goroutine that reads.
-	awaited   frame.Type // of the next frame of a message; zero between messages
-	deliver   frame.BasicDeliver
-	encoded   []byte // the arguments of deliver
-	message   message.Message
-	size      int
-	keeper    message.Keeper
-	delivered []end.Delivery
+	awaited    frame.Type // of the next frame of a message; zero between messages
+	deliver    frame.BasicDeliver
+	encoded    []byte // the arguments of deliver
+	message    message.Message
+	missing    uint64 // bytes of its body
+	unreadable error
+	discards   bool // the peer gets the further messages back at Close
+	keeper     message.Keeper
+	delivered  []end.Delivery
 }
 
 // OpenSource implements end.End.
 func (e *End) OpenSource(ctx context.Context, inbox *end.Inbox) (_ end.Source, err error) {
 	s := &source{inbox: inbox, tag: frame.Shorten(e.Name()), maxBytes: e.MaxMessageBytes}
+	s.wanted, s.stop = context.WithCancel(context.Background())
 	if s.conn, err = e.dial(ctx, s); err != nil {
+		s.stop()
 		return nil, err
 	}
 	if _, err = call[*frame.BasicQosOk](ctx, s.conn, &frame.BasicQos{PrefetchCount: uint16(inbox.Limit())}); err == nil {
@@ -91,11 +97,9 @@ func (s *source) readHeader(payload []byte) error {
 	if err := h.Decode(payload); err != nil {
 		return err
 	}
+	s.missing, s.awaited, s.unreadable = h.BodySize, frame.TypeBody, h.Properties.Scan(tableLimits, &summary)
 	if h.BodySize > uint64(s.maxBytes) {
-		return fmt.Errorf("the next message has %d bytes: raise limits.messageBytes, or remove the message at the source", h.BodySize)
-	}
-	if err := h.Properties.Scan(tableLimits, &summary); err != nil {
-		return fmt.Errorf("the next message has properties that cannot be read: %w", err)
+		s.unreadable = end.TooLarge(s.maxBytes)
 	}
 	m := &s.message
 	*m = message.Message{
@@ -110,44 +114,50 @@ func (s *source) readHeader(payload []byte) error {
 			m.Expiry = time.Now().UnixMilli() + ms
 		}
 	}
-	if s.size, s.awaited = int(h.BodySize), frame.TypeBody; s.size == 0 {
+	if s.missing == 0 {
 		return s.readBody(nil)
 	}
 	return nil
 }
 
 func (s *source) readBody(part []byte) error {
-	m := &s.message
-	switch missing := s.size - len(m.Payload); {
-	case len(part) > missing:
+	if uint64(len(part)) > s.missing {
 		return errors.New("the broker has sent more than the announced size of a message")
-	case len(part) == s.size:
-		m.Payload = part
-	default: // the buffer grows with what arrives
-		if m.Payload = append(m.Payload, part...); len(part) < missing {
-			return nil
-		}
 	}
-	more := 2 + len(s.delivered) // a read with many messages probably has more
-	s.delivered = append(s.delivered, end.Delivery{Message: s.keeper.Clone(m, more), Tag: s.deliver.DeliveryTag, Redelivered: s.deliver.Redelivered})
+	m := &s.message
+	switch s.missing -= uint64(len(part)); {
+	case s.unreadable != nil:
+	case s.missing == 0 && m.Payload == nil:
+		m.Payload = part
+	default:
+		m.Payload = append(m.Payload, part...) // the buffer grows with what arrives
+	}
+	if s.missing > 0 {
+		return nil
+	}
+	if s.unreadable != nil {
+		s.delivered = append(s.delivered, end.Unreadable(s.deliver.DeliveryTag, s.unreadable))
+	} else {
+		more := 1 + len(s.delivered) // a read with many messages probably has more
+		s.delivered = append(s.delivered, end.Delivery{Message: s.keeper.Clone(m, more), Tag: s.deliver.DeliveryTag, Redelivered: s.deliver.Redelivered})
+	}
 	m.Payload, s.awaited = nil, 0
 	return nil
 }
 
+// put hands the complete messages over.
 func (s *source) put() (hasRoom bool) {
-	if len(s.delivered) == 0 {
-		return true
-	}
-	hasRoom = s.inbox.Put(s.delivered...)
+	hasRoom = len(s.delivered) == 0 || s.discards || s.inbox.Put(s.delivered...)
 	clear(s.delivered)
 	s.delivered = s.delivered[:0]
 	s.keeper.Done()
 	return hasRoom
 }
 
+// endRead waits while the inbox is full. After Stop it discards the further messages instead, because the peer's answer is behind them.
 func (s *source) endRead(c *stream.Conn) {
 	if !s.put() {
-		c.Pause(func() { s.inbox.AwaitRoom(c.Done()) })
+		c.Pause(func() { s.discards = !s.inbox.AwaitRoom(s.wanted.Done()) })
 	}
 }
 
@@ -164,12 +174,13 @@ func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) er
 
 // Stop implements end.Source.
 func (s *source) Stop(ctx context.Context) error {
-	if !s.inbox.HasRoom() {
-		return errors.New("the answer would wait behind messages that have no room")
-	}
+	s.stop()
 	_, err := call[*frame.BasicCancelOk](ctx, s.conn, &frame.BasicCancel{ConsumerTag: s.tag})
 	return err
 }
 
 // Close implements end.Source.
-func (s *source) Close() { s.conn.close() }
+func (s *source) Close() {
+	s.stop()
+	s.conn.close()
+}

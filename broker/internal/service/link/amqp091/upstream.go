@@ -169,36 +169,41 @@ func (u *Upstream) onward(b object.BindingSpec) (_ object.BindingSpec, travels b
 }
 
 // change makes the bindings at the peer the wanted ones. New ones come first, so that a message for both an old and a new one is not missed.
+// Any client can bind a key that the peer refuses, so that is an error only if the peer has taken none.
 func (u *Upstream) change(ctx context.Context, c *conn, wanted map[string]object.BindingSpec) error {
-	const perAnswer = 256 // changes; the peer answers only the last of them
-	sent := 0
-	send := func(m frame.Method) (err error) {
-		if c.send(m); sent%perAnswer == perAnswer-1 {
-			_, err = call[*frame.ExchangeDeclareOk](ctx, c, &frame.ExchangeDeclare{Exchange: u.internal, Passive: true})
-		}
-		sent++
-		return err
-	}
-	if _, err := call[*frame.ExchangeDeclareOk](ctx, c, &frame.ExchangeDeclare{Exchange: u.internal, Passive: true}); err != nil {
-		return err
-	}
+	var refusal error
+	refused := 0
 	for name, b := range wanted {
-		if _, there := u.bound[name]; !there {
-			if err := send(&frame.ExchangeBind{Source: u.exchange, Destination: u.internal, RoutingKey: b.RoutingKey, Arguments: frame.NewTable(b.Arguments), NoWait: true}); err != nil {
-				return err
-			}
+		if _, there := u.bound[name]; there {
+			continue
+		}
+		_, err := call[*frame.ExchangeBindOk](ctx, c, &frame.ExchangeBind{Source: u.exchange, Destination: u.internal, RoutingKey: b.RoutingKey, Arguments: frame.NewTable(b.Arguments)})
+		if isRefusal(err) {
+			refusal, refused = err, refused+1
+		} else if err != nil {
+			return err
 		}
 	}
 	for name, b := range u.bound {
-		if _, stays := wanted[name]; !stays {
-			if err := send(&frame.ExchangeUnbind{Source: u.exchange, Destination: u.internal, RoutingKey: b.RoutingKey, Arguments: frame.NewTable(b.Arguments), NoWait: true}); err != nil {
-				return err
-			}
+		if _, stays := wanted[name]; stays {
+			continue
+		}
+		_, err := call[*frame.ExchangeUnbindOk](ctx, c, &frame.ExchangeUnbind{Source: u.exchange, Destination: u.internal, RoutingKey: b.RoutingKey, Arguments: frame.NewTable(b.Arguments)})
+		if err != nil && !isRefusal(err) {
+			return err
 		}
 	}
-	u.bound = wanted
-	_, err := call[*frame.ExchangeDeclareOk](ctx, c, &frame.ExchangeDeclare{Exchange: u.internal, Passive: true})
-	return err
+	if u.bound = wanted; refused == len(wanted) {
+		return refusal
+	}
+	if refused > 0 {
+		u.Logger.Warn("the upstream broker refuses bindings of a federated exchange, which get no messages from there", "exchange", u.down.Name, "bindings", refused, "error", refusal)
+	}
+	return nil
+}
+
+func isRefusal(err error) bool {
+	return hasCode(err, frame.AccessRefused) || hasCode(err, frame.PreconditionFailed)
 }
 
 // OpenSource implements end.End. It follows a Declare. The source also sends the changes of the bindings upstream.

@@ -196,14 +196,7 @@ func TestSourceKeepsTheBytesAndSettlesInRanges(t *testing.T) {
 
 func TestSourceFailsAtABadPeer(t *testing.T) {
 	for want, act := range map[string]func(*peer){
-		"without credit":  func(p *peer) { p.send(transfer(0, nil, false)); p.send(transfer(1, nil, false)) },
-		"invalid message": func(p *peer) { p.send(transfer(0, []byte{1, 2}, false)) },
-		"more than 1000":  func(p *peer) { p.send(transfer(0, frame.AppendData(nil, make([]byte, 1001)), false)) },
-		"more than 1000 bytes": func(p *peer) {
-			for range 5 {
-				p.send(transfer(0, make([]byte, 60_000), true))
-			}
-		},
+		"without credit":     func(p *peer) { p.send(transfer(0, nil, false)); p.send(transfer(1, nil, false)) },
 		"read from the peer": func(p *peer) { p.out <- []byte{0x7f, 0, 0, 0, 2, 0, 0, 0} },
 		"resource-deleted":   func(p *peer) { p.send(&frame.Detach{Error: &frame.Error{Condition: frame.ResourceDeleted}}) },
 		"silent":             func(*peer) { time.Sleep(30 * time.Second) },
@@ -217,6 +210,25 @@ func TestSourceFailsAtABadPeer(t *testing.T) {
 			p.require(err != nil && strings.Contains(err.Error(), want), err, want)
 		})
 	}
+}
+
+func TestBadMessagesAreUnreadable(t *testing.T) {
+	scripted(t, func(p *peer) {
+		inbox := end.NewInbox(4, nil, end.NewSignal())
+		defer must(p.OpenSource(p.Context(), inbox)).Close()
+		p.send(transfer(0, []byte{1, 2}, false))
+		p.send(transfer(1, frame.AppendData(nil, make([]byte, 1001)), false))
+		for i := range 6 {
+			p.send(transfer(2, make([]byte, 60_000), i < 5))
+		}
+		p.send(transfer(3, frame.AppendData(nil, []byte("good")), false))
+		synctest.Wait()
+		got := must(inbox.Take(nil))
+		p.require(len(got) == 4, got)
+		for i, d := range got {
+			p.require(d.Tag == uint64(i) && (d.Unreadable == nil) == (i == 3), d)
+		}
+	})
 }
 
 func TestRefusedAttachFailsTheOpen(t *testing.T) {

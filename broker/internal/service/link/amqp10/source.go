@@ -32,6 +32,7 @@ type source struct {
 	partial       bool   // the last transfer had "more"
 	tag           uint64 // of the current delivery
 	body          []byte // its earlier transfers
+	oversized     bool   // its transfers are discarded
 	scanned       frame.Message
 	exchange, key string // of the last message
 	keeper        message.Keeper
@@ -81,14 +82,17 @@ func (s *source) onTransfer(body []byte) error {
 		return err
 	}
 	if wanted, err := s.count(&t); err != nil || !wanted {
-		s.body = nil
+		s.body, s.oversized = nil, false
 		return err
 	}
 	if t.Settled {
 		s.tag |= tagSettled
 	}
-	if int64(len(s.body)+len(t.Payload))-maxHeadBytes > s.client.MaxMessageBytes {
-		return s.tooLarge()
+	if s.oversized || int64(len(s.body)+len(t.Payload))-maxHeadBytes > s.client.MaxMessageBytes {
+		if s.body, s.oversized = nil, t.More; !t.More {
+			s.batch = append(s.batch, end.Unreadable(s.tag, end.TooLarge(s.client.MaxMessageBytes)))
+		}
+		return nil
 	}
 	whole := t.Payload
 	if t.More || s.body != nil {
@@ -97,7 +101,10 @@ func (s *source) onTransfer(body []byte) error {
 		}
 		whole, s.body = s.body, nil
 	}
-	return s.receive(whole)
+	if err := s.receive(whole); err != nil {
+		s.batch = append(s.batch, end.Unreadable(s.tag, err))
+	}
+	return nil
 }
 
 // count applies a transfer to the state of the session and the link, and reports whether its bytes are wanted. 2 §2.6.14
@@ -128,15 +135,11 @@ func (s *source) count(t *frame.Transfer) (wanted bool, err error) {
 	return !t.Aborted, nil
 }
 
-func (s *source) tooLarge() error {
-	return fmt.Errorf("the peer has sent a message of more than %d bytes", s.client.MaxMessageBytes)
-}
-
-// receive adds a complete message to the batch.
+// receive adds a complete message to the batch, or returns why it cannot be read.
 func (s *source) receive(whole []byte) error {
 	scanned := &s.scanned
 	if err := scanned.Scan(whole, limits); err != nil {
-		return fmt.Errorf("the peer has sent an invalid message: %w", err)
+		return err
 	}
 	h := &scanned.Header
 	m := message.Message{Encoding: message.AMQP10, Durable: h.Durable, Priority: h.Priority, Expiry: section.Expiry(h, &scanned.Properties)}
@@ -145,7 +148,7 @@ func (s *source) receive(whole []byte) error {
 	}
 	m.Properties, m.Payload = section.Split(whole, &scanned.Sections)
 	if int64(len(m.Payload)) > s.client.MaxMessageBytes && int64(len(mapping.Payload(&m))) > s.client.MaxMessageBytes {
-		return s.tooLarge()
+		return end.TooLarge(s.client.MaxMessageBytes)
 	}
 	annotations := scanned.Sections.MessageAnnotations.Map()
 	exchange, _ := text(annotations, "x-exchange")

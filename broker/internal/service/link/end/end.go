@@ -78,6 +78,12 @@ type Remover interface {
 	Remove(context.Context) error
 }
 
+// A Reviser is an End that keeps something at its peer which a change of the link can make wrong, such as a binding.
+type Reviser interface {
+	// Revise removes what the link's next spec does not want. It is called like Remove.
+	Revise(ctx context.Context, next *object.LinkSpec) error
+}
+
 // Options are what every end is made of.
 type Options struct {
 	Link object.Key
@@ -91,7 +97,7 @@ type Options struct {
 	Writes bool
 	// Dialer connects to the end's URLs; nil for this broker.
 	Dialer *dial.Dialer
-	// MaxMessageBytes bounds the payload of a delivery. The source fails at a larger one, before it has read it.
+	// MaxMessageBytes bounds the payload of a delivery. A larger message is Unreadable, and the source does not keep its bytes.
 	MaxMessageBytes int64
 	Logger          *slog.Logger
 }

@@ -1,6 +1,7 @@
 package end
 
 import (
+	"fmt"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -16,6 +17,19 @@ type Delivery struct {
 	Tag     uint64 // the source's own name for it
 	// Redelivered means that the source has delivered the message before.
 	Redelivered bool
+	// Unreadable is why the source could not take the message, whose content is then missing; nil for all others.
+	Unreadable error
+}
+
+// Unreadable returns the delivery of a message that is too large or invalid. A source that ended its connection instead would give back
+// the messages around it with each attempt, until their delivery limit drops them.
+func Unreadable(tag uint64, why error) Delivery {
+	return Delivery{Message: new(message.Message), Tag: tag, Unreadable: why}
+}
+
+// TooLarge returns the reason for a message that is Unreadable because of Options.MaxMessageBytes.
+func TooLarge(maxBytes int64) error {
+	return fmt.Errorf("it has more than the %d bytes of limits.messageBytes", maxBytes)
 }
 
 // Size returns the memory for which the delivery counts.

@@ -21,8 +21,8 @@ func (r *Refusal) Unwrap() error { return r.Err }
 // Final returns a refusal that is final.
 func Final(err error) error { return &Refusal{Err: err, Final: true} }
 
-// ErrSkipped is the answer for a message that was not tried, because the target has refused an earlier one. It counts as no attempt.
-var ErrSkipped = errors.New("an earlier message was refused")
+// ErrSkipped is the answer for a message that was not tried, because earlier ones were refused or took long. It counts as no attempt.
+var ErrSkipped = errors.New("the message was not tried")
 
 // Outcomes carries the answers of one Target to the engine, in the order of the messages. The answers may come in any order, and the
 // first for a message counts. Answers for messages that were never sent are ignored. The methods are safe for concurrent use, and none blocks.

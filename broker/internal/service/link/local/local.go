@@ -152,5 +152,6 @@ func (e *End) Count(context.Context) (end.Counts, error) {
 		return end.Counts{}, err
 	}
 	counts := q.Count()
-	return end.Counts{Ready: counts.Ready, Consumers: counts.Consumers}, nil
+	_, err = q.Exists() // without a leader, the counts are those of a replica that may be behind
+	return end.Counts{Ready: counts.Ready, Consumers: counts.Consumers}, err
 }

@@ -104,8 +104,7 @@ func (s *source) settledRetained(n int) {
 
 func (s *source) deliver(ds []queue.Delivery) (hasRoom bool) {
 	for i := range ds {
-		m := s.keeper.Clone(ds[i].Message, len(ds)-i)
-		m.Expiry = ds[i].Expiry
+		m := s.keeper.Clone(ds[i].Message, len(ds)-i) // with its own expiry, and not that of the queue
 		s.scratch = append(s.scratch, end.Delivery{Message: m, Tag: ds[i].Tag, Redelivered: ds[i].Returned})
 	}
 	s.keeper.Done()

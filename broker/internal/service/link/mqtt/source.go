@@ -140,7 +140,8 @@ func (c *connection) handlePublish(frame []byte) error {
 		return c.stream.Reply(func(dst []byte) []byte { return c.appendSettlement(dst, tag, packet.Success) })
 	}
 	if int64(len(p.Payload)) > c.client.MaxMessageBytes {
-		return fmt.Errorf("the peer has sent a message of %d bytes, the maximum is %d", len(p.Payload), c.client.MaxMessageBytes)
+		r.batch = append(r.batch, end.Unreadable(tag, end.TooLarge(c.client.MaxMessageBytes)))
+		return nil
 	}
 	if _, ok := p.Properties.Get(packet.TopicAlias); ok { // [MQTT5-3.1.2-27]
 		return errors.New("the peer has sent a topic alias, although the link takes none")

@@ -52,16 +52,21 @@ func (s *service) OpenTarget(_ context.Context, outcomes *end.Outcomes) (end.Tar
 // Close is also the Close of the target.
 func (s *service) Close() { s.transport.CloseIdleConnections() }
 
+// sendTimeout is how long one Send goes on with requests. The engine settles the messages only when it has returned.
+const sendTimeout = 100 * time.Millisecond
+
 // A target is an end.Target.
 type target struct {
 	*service
 	outcomes *end.Outcomes
-	answered uint64 // the number of the last message that has its answer
+	answered uint64    // the number of the last message that has its answer
+	until    time.Time // the current Send begins no request later
 }
 
-// Send has answered all messages when it returns nil. Those behind a refused one are skipped.
+// Send has answered all messages when it returns nil. Those behind a refused one are skipped, and so are those left after sendTimeout.
 func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 	last := t.answered + uint64(len(messages))
+	t.until = time.Now().Add(sendTimeout)
 	t.sendAll(ctx, messages, max(t.End.HTTP.BatchSize, 1))
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -90,7 +95,9 @@ func (t *target) sendAll(ctx context.Context, messages []*message.Message, batch
 		case !t.sendAll(ctx, r.messages, 1): // one bad message must not take the others with it
 			return false
 		}
-		messages = messages[len(r.messages):]
+		if messages = messages[len(r.messages):]; len(messages) > 0 && time.Now().After(t.until) {
+			return false
+		}
 	}
 	return true
 }
