@@ -27,6 +27,7 @@ func TestLinksAreChecked(t *testing.T) {
 		queue + `"target": {"urls": ["mqtt://h"], "queue": "q"}`:                              "target.queue has no effect",
 		queue + `"target": {` + remote + `"tls": {"insecure": true}}`:                         "write amqps",
 		queue + `"target": {"urls": ["amqps://h"], "tls": {"ca": "/etc/ca.pem"}}`:             "not the name of a file",
+		queue + `"target": {"urls": ["amqp://u:12/hunter2@h"]}`:                               "behind its host",
 		queue + `"maxAttempts": 3`:                                                            "needs deadLetterQueue",
 		queue + `"set": {"properties": {"priority": 300}}`:                                    "priority",
 		`"source": {` + remote + `"queue": "q"}, "selector": "a = 1"`:                         "selector cannot",

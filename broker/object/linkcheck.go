@@ -211,6 +211,9 @@ func parseLinkURL(text string) (*url.URL, error) {
 	if err != nil || linkSchemes[u.Scheme] == nil || u.Hostname() == "" {
 		return nil, fmt.Errorf("a URL must have the form SCHEME://HOST[:PORT][/PATH], with special characters escaped and a scheme of %v", slices.Sorted(maps.Keys(linkSchemes)))
 	}
+	if _, rest, _ := strings.Cut(text, "://"); !strings.HasPrefix(u.Scheme, "http") && strings.Contains(rest[strings.IndexAny(rest+"/", "/?#"):], "@") {
+		return nil, errors.New("a URL has @ behind its host: escape it as %40, and / ? and # in a password as %2F, %3F and %23")
+	}
 	if port, err := strconv.ParseUint(LinkPort(u), 10, 16); err != nil || port == 0 {
 		return nil, errors.New("the port of a URL must be from 1 to 65535")
 	}

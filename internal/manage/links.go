@@ -108,7 +108,8 @@ func putLink() verb {
 	return verb{
 		use: "put LINK [SPEC]", short: "Create or replace a link", aliases: []string{"set", "declare", "add"},
 		long: "SPEC is an object in JSON or YAML, as in the admin API. The flags change it, and are enough for a simple link.\n" +
-			"An end without a URL is this broker. Other users of a machine can read a command line: put passwords into a --file.",
+			"An end without a URL is this broker. Other users of a machine can read a command line: put passwords into a --file.\n" +
+			"The link connects in the background: \"links show\" has its state and its last error.",
 		example: "  turnstone links put orders --queue orders --to amqp://app:secret@dc2.example.com --to-queue orders\n" +
 			"  turnstone links put cloud --topic 'plant/#' --to mqtts://mqtt.example.com\n  turnstone links put hook --file hook.yaml",
 		flags: func(set *pflag.FlagSet) {

@@ -217,3 +217,19 @@ func TestAChangedLinkLosesItsFormerBinding(t *testing.T) {
 	messages, _ := here.consume("q")
 	expect(t, messages, 1, 2)
 }
+
+func TestAMissingQueueIsAnError(t *testing.T) {
+	here, there := pair(t)
+	here.put(object.KindQueue, "q", durable)
+	here.publish("", "q", 0, 3)
+	for name, spec := range map[string]string{
+		"remote": `"source": {"queue": "q"}, "target": ` + there.end("amqp", ""),
+		"local":  `"source": {"queue": "q"}, "target": {"routingKey": "typo"}`,
+		"once":   `"mode": "once", "source": ` + there.end("amqp", `"queue": "typo"`) + `, "target": {"queue": "q"}`,
+	} {
+		here.link(name, client.LinkRetrying, "%s", spec)
+		here.awaitLink(name, "names the queue", func(l client.Link) bool { return l.Moved == 0 && strings.Contains(l.Error, "no queue") })
+		here.delete(object.KindLink, name)
+	}
+	here.awaitQueue("q", 3)
+}

@@ -83,5 +83,8 @@ func connectionError(err error) error {
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return fmt.Errorf("%w; check the old broker's host name, or give its certificate's authority with --old-ca", err)
 	}
+	if strings.Contains(err.Error(), `response "AMQP`) {
+		return errors.New("the URL has the port of AMQP: use that of RabbitMQ's management API, usually 15672")
+	}
 	return &unreachableError{err}
 }

@@ -79,7 +79,9 @@ func UnknownQueueArguments(a object.Arguments) []string {
 
 // UnknownExchangeArguments returns the names of those arguments that begin with x- and that exchanges do not know.
 func UnknownExchangeArguments(a object.Arguments) []string {
-	return unknown(a, func(name string) bool { return slices.Contains(object.ExchangeArguments, name) || name == internalPurpose })
+	return unknown(a, func(name string) bool {
+		return slices.Contains(object.ExchangeArguments, name) || name == internalPurpose
+	})
 }
 
 func unknown(a object.Arguments, known func(name string) bool) (names []string) {

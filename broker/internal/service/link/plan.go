@@ -143,7 +143,9 @@ func (r *run) endOptions(e *object.LinkEnd, d object.LinkDirection) (o end.Optio
 	if len(e.URLs) > 0 {
 		guard, rules := r.Network, r.rules
 		guard.Rules = func() dial.Rules { return rules }
-		o.Dialer, err = dial.New(e, &guard)
+		if o.Dialer, err = dial.New(e, &guard); err == nil {
+			o.Dialer.Logger = r.Logger
+		}
 	}
 	return o, err
 }
@@ -151,6 +153,10 @@ func (r *run) endOptions(e *object.LinkEnd, d object.LinkDirection) (o end.Optio
 // newEnd returns the end at which a direction begins.
 func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 	e, other := endsOf(&r.spec, d)
+	if r.spec.Mode == object.LinkOnce && d == object.LinkForward { // a misspelt queue would be declared, and count as moved
+		e = new(*e)
+		e.Predeclared = true
+	}
 	o, err := r.endOptions(e, d)
 	if err != nil {
 		return nil, err

@@ -98,7 +98,7 @@ func (c *conn) send(m frame.Method) {
 
 func frameSize(src []byte) (int, error) {
 	if bytes.HasPrefix(src, []byte("AMQP")) {
-		return 0, errors.New("the broker does not speak AMQP 0-9-1 at this address: set protocol")
+		return 0, errors.New("the broker does not speak AMQP 0-9-1 at this address: try protocol amqp10")
 	}
 	if size := frame.Size(src); size <= maxFrame {
 		return size, nil

@@ -42,7 +42,9 @@ func (e *End) handshake(c *conn, u *url.URL) error {
 		c.peer.cluster = frame.Shorten(string(name.Raw))
 	}
 	tune, err := exchange[*frame.ConnectionTune](c, frame.AppendMethod(nil, 0, e.login()))
-	if err != nil {
+	if err != nil && e.End.Username == "" && e.End.TLS.Certificate == "" {
+		return fmt.Errorf("the link has no username, and has tried guest: %w", err)
+	} else if err != nil {
 		return err
 	}
 	if tune.FrameMax != 0 {

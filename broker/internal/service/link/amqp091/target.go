@@ -72,7 +72,10 @@ func (t *target) handle(id frame.ID, f frame.Frame) (handled bool, err error) {
 			t.answer(m.DeliveryTag, m.Multiple, errNack)
 		}
 	case frame.BasicReturnID: // it comes before the message's basic.ack
-		err = fmt.Errorf("queue %q was deleted", t.end.Queue)
+		var m frame.BasicReturn
+		if err = m.Decode(f.Payload); err == nil {
+			err = end.NoQueue(m.RoutingKey)
+		}
 	default:
 		return false, nil
 	}
@@ -117,7 +120,7 @@ func (t *target) appendMessage(dst []byte, m *message.Message) ([]byte, error) {
 	}
 	t.publish.Exchange = append(t.publish.Exchange[:0], exchange...)
 	t.publish.RoutingKey = append(t.publish.RoutingKey[:0], cmp.Or(t.end.Queue, t.end.RoutingKey, key)...)
-	t.publish.Mandatory = t.end.Queue != ""
+	t.publish.Mandatory = exchange == ""
 	return frame.AppendContent(frame.AppendPublish(dst, channel, &t.publish), channel, p, mapping.Payload(m), t.conn.frameMax), nil
 }
 

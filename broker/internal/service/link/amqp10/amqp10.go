@@ -122,7 +122,7 @@ func (c *connection) logIn(hostname string) error {
 		return err
 	}
 	if outcome.Code != frame.SASLOk {
-		return fmt.Errorf("the peer has refused the login by %s: %v", login.Mechanism, outcome.Code)
+		return fmt.Errorf("the peer has refused the login by %s (%v): check username and password", login.Mechanism, outcome.Code)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 )
 
@@ -87,7 +88,8 @@ func (c *connection) handle(src []byte) error {
 	return ending(code, body)
 }
 
-// ending returns the error for a frame that ends the link, the session or the connection, or that has no place here.
+// ending returns the error for a frame that ends the link, the session or the connection, or that has no place here. The end
+// of a link or a session is a refusal, since peers answer so to a message that they cannot handle.
 func ending(code frame.Descriptor, body []byte) error {
 	p := frame.New(code)
 	if err := p.Decode(body, limits); err != nil {
@@ -95,9 +97,9 @@ func ending(code frame.Descriptor, body []byte) error {
 	}
 	switch p := p.(type) {
 	case *frame.Detach:
-		return fmt.Errorf("the peer has detached the link: %s", describe(p.Error))
+		return &end.Refusal{Err: fmt.Errorf("the peer has detached the link: %s", describe(p.Error))}
 	case *frame.End:
-		return fmt.Errorf("the peer has ended the session: %s", describe(p.Error))
+		return &end.Refusal{Err: fmt.Errorf("the peer has ended the session: %s", describe(p.Error))}
 	case *frame.Close:
 		return fmt.Errorf("the peer has closed the connection: %s", describe(p.Error))
 	}

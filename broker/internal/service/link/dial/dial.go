@@ -8,11 +8,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/coder/websocket"
@@ -31,6 +33,9 @@ const (
 
 // A Dialer connects to one end of a link. Its methods are safe for concurrent use.
 type Dialer struct {
+	// Logger learns when another URL takes over; it may be nil. It is set before the first Dial.
+	Logger *slog.Logger
+
 	guard *Guard
 	urls  []*url.URL
 	tls   *tls.Config
@@ -73,13 +78,36 @@ func (d *Dialer) Dial(ctx context.Context, subprotocol string, handshake func(co
 		if err != nil {
 			failures = append(failures, err.Error()+"; ")
 		}
+		address := d.urls[at].Scheme + "://" + d.urls[at].Host
 		if err = d.attempt(ctx, d.urls[at], subprotocol, handshake); err == nil {
-			d.next.Store(int32(at))
+			if d.next.Swap(int32(at)) != int32(at) && d.Logger != nil {
+				d.Logger.Warn("link uses another of its URLs", "url", address, "error", strings.TrimSuffix(strings.Join(failures, ""), "; "))
+			}
 			return nil
 		}
-		err = fmt.Errorf("connect to %s://%s: %w", d.urls[at].Scheme, d.urls[at].Host, err)
+		err = fmt.Errorf("connect to %s: %w%s", address, err, advice(err))
 	}
 	return fmt.Errorf("%s%w", strings.Join(failures, ""), err)
+}
+
+// advice returns what to change after a failed attempt, as the end of an error's text; empty if that is not known.
+func advice(err error) string {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return "; give its authority as tls.ca"
+	}
+	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+		return "; use that name in the URL, or as tls.serverName"
+	}
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return "; the port may have no TLS"
+	}
+	switch {
+	case strings.Contains(err.Error(), "tls: certificate required"): // the type of a received alert is not exported
+		return "; set tls.certificate and tls.key"
+	case errors.Is(err, syscall.ECONNRESET):
+		return "; check whether the port needs TLS, and the virtual host"
+	}
+	return ""
 }
 
 func (d *Dialer) attempt(ctx context.Context, u *url.URL, subprotocol string, handshake func(context.Context, net.Conn, *url.URL) error) error {

@@ -2,6 +2,7 @@ package end
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -21,4 +22,10 @@ func Exchange(e *object.LinkEnd, m *message.Message, ofTopics string) string {
 		return cmp.Or(e.Exchange, m.Exchange, ofTopics)
 	}
 	return cmp.Or(e.Exchange, m.Exchange)
+}
+
+// NoQueue returns the refusal of a message for the default exchange, whose key names no queue. It ends the target, whose next opening
+// declares a queue that was deleted.
+func NoQueue(name string) error {
+	return &Refusal{Err: fmt.Errorf("the target has no queue %q: declare it, or name it as target.queue", name)}
 }

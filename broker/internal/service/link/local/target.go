@@ -3,7 +3,6 @@ package local
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -64,7 +63,7 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 	return nil
 }
 
-// publish adds a message to the batch, or refuses it. It fails if the target's queue is gone.
+// publish adds a message to the batch, or refuses it. It fails if the message is for a queue that does not exist.
 func (t *target) publish(m *message.Message) error {
 	m.Mapping, m.Origin = t.host.TopicMapping(), 0
 	if len(t.end.Filters) > 0 {
@@ -81,8 +80,8 @@ func (t *target) publish(m *message.Message) error {
 	switch queues, err := t.pipeline.Add(route, m, attributes); {
 	case err != nil:
 		t.pipeline.Refuse(err)
-	case queues == 0 && t.end.End.Queue != "":
-		err = fmt.Errorf("queue %q was deleted", t.end.End.Queue)
+	case queues == 0 && route.Exchange == "":
+		err = end.NoQueue(route.Key)
 		t.outcomes.Fail(err) // before the confirmation, which then counts for nothing
 		return err
 	}
