@@ -216,6 +216,16 @@ func TestAChangedLinkLosesItsFormerBinding(t *testing.T) {
 	there.publish("amq.direct", "new", 1, 2)
 	messages, _ := here.consume("q")
 	expect(t, messages, 1, 2)
+
+	here.put(object.KindLink, "l", fmt.Sprintf(`{"user": %q, "source": %s, "paused": true}`, user, there.end("amqp", `"exchange": "amq.direct"`)))
+	here.delete(object.KindLink, "l") // before the change has started it again
+	there.await(func() error {
+		page, err := there.admin.ListQueues(t.Context(), client.Query{})
+		if err == nil && len(page.Items) > 0 {
+			err = fmt.Errorf("queue %q is left", page.Items[0].Name)
+		}
+		return err
+	})
 }
 
 func TestAMissingQueueIsAnError(t *testing.T) {

@@ -32,9 +32,10 @@ type flow struct {
 	spec     *object.LinkSpec
 	from, to end.End
 	prepare  prepareFunc
-	demand   demand  // nil for a flow that always moves
-	dead     end.End // takes refused messages; nil without a dead-letter queue
-	userIDs  userIDs // that it takes
+	mayAct   func() bool // precedes each connection and each batch
+	demand   demand      // nil for a flow that always moves
+	dead     end.End     // takes refused messages; nil without a dead-letter queue
+	userIDs  userIDs     // that it takes
 	budget   *budget.Budget
 	logger   *slog.Logger
 	progress progress
@@ -53,7 +54,7 @@ type flow struct {
 }
 
 func (r *run) newFlow(key flowKey, from, to end.End) *flow {
-	f := &flow{key: key, spec: &r.spec, from: from, to: to, budget: r.Hub.Budget(), logger: r.Logger, wake: end.NewSignal(), quiet: end.NewSignal(), remaining: -1}
+	f := &flow{key: key, spec: &r.spec, from: from, to: to, mayAct: r.mayAct, budget: r.Hub.Budget(), logger: r.Logger, wake: end.NewSignal(), quiet: end.NewSignal(), remaining: -1}
 	if federated := key.exchange + key.queue; federated != "" {
 		f.logger = f.logger.With("federated", federated)
 	}

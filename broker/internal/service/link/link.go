@@ -9,7 +9,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,10 +24,6 @@ import (
 )
 
 const (
-	// placeInterval is how often a node looks for links that no node runs.
-	placeInterval = 100 * time.Millisecond
-	// preferenceTimeout is how long such a link waits for the node that its name prefers. That spreads the links over the nodes.
-	preferenceTimeout = 500 * time.Millisecond
 	// sweepInterval is how often buffers without a link are looked for, beside after each change of the links.
 	sweepInterval = time.Minute
 	// claimPrefix begins the names of the links' claims. No client id has a zero.
@@ -52,9 +47,12 @@ type Service struct {
 	federated atomic.Int64 // flows of all runs
 
 	// These belong to the goroutine of Run.
-	wanted  map[object.Key]*object.Object
-	waiting map[object.Key]time.Time // since when a link has had no holder
-	running crash.Group
+	wanted   map[object.Key]*object.Object
+	waiting  map[object.Key]time.Time // since when a link has had no holder
+	retired  map[object.Key]retired
+	online   []string  // the members, when they were last looked at
+	spreadAt time.Time // when links return to their preferred nodes; zero if they have
+	running  crash.Group
 
 	mu   sync.Mutex // guards runs
 	runs map[object.Key]*run
@@ -62,7 +60,10 @@ type Service struct {
 
 // New returns a service, which runs nothing until Run.
 func New(o Options) *Service {
-	return &Service{options: o, wake: end.NewSignal(), waiting: make(map[object.Key]time.Time), runs: make(map[object.Key]*run)}
+	return &Service{
+		options: o, wake: end.NewSignal(),
+		waiting: make(map[object.Key]time.Time), retired: make(map[object.Key]retired), runs: make(map[object.Key]*run),
+	}
 }
 
 // A change is the cause for which a run ends when its link is changed or deleted.
@@ -80,6 +81,8 @@ func (s *Service) Run(ctx context.Context) {
 		var again <-chan time.Time
 		if elsewhere := s.place(ctx); elsewhere {
 			again = time.After(placeInterval)
+		} else if len(s.wanted) > 0 {
+			again = time.After(time.Second) // for the members that come and go
 		}
 		select {
 		case <-ctx.Done():
@@ -118,46 +121,6 @@ func (s *Service) load() {
 		s.wanted[links[i].Key] = &links[i]
 	}
 	clear(s.waiting)
-}
-
-// place stops the runs whose links have changed, and starts those that no node has. It reports whether any link does not run here.
-func (s *Service) place(ctx context.Context) (elsewhere bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for key, r := range s.runs {
-		switch o := s.wanted[key]; {
-		case syncs.Closed(r.ended):
-			delete(s.runs, key)
-		case o == nil || o.Revision != r.object.Revision:
-			r.stop(change{o})
-		}
-	}
-	_, online := s.options.Hub.Node().MemberNodes()
-	for key, o := range s.wanted {
-		if s.runs[key] != nil {
-			continue
-		}
-		v, err := s.options.Hub.VirtualHost(key.VirtualHost)
-		if elsewhere = true; err != nil || !v.HasLease() || v.IsClaimed(claimPrefix+key.Name) {
-			delete(s.waiting, key)
-			continue
-		}
-		if s.waiting[key].IsZero() {
-			s.waiting[key] = time.Now()
-		}
-		if len(online) < 2 || preferred(key, online) == s.options.Hub.Node().NodeName() || time.Since(s.waiting[key]) >= preferenceTimeout {
-			delete(s.waiting, key)
-			s.runs[key] = s.start(ctx, v, o)
-		}
-	}
-	return elsewhere
-}
-
-// preferred returns the node with the highest hash for a link. Each other link keeps its node when one node comes or goes.
-func preferred(link object.Key, nodes []string) string {
-	return slices.MaxFunc(nodes, func(a, b string) int {
-		return strings.Compare(object.SumOf([]byte(link.String()+a)).String(), object.SumOf([]byte(link.String()+b)).String())
-	})
 }
 
 // sweep deletes the buffers that no link needs, whenever a signal is raised and from time to time, until ctx ends.

@@ -153,7 +153,7 @@ func (r *run) endOptions(e *object.LinkEnd, d object.LinkDirection) (o end.Optio
 // newEnd returns the end at which a direction begins.
 func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 	e, other := endsOf(&r.spec, d)
-	if r.spec.Mode == object.LinkOnce && d == object.LinkForward { // a misspelt queue would be declared, and count as moved
+	if r.spec.Mode == object.LinkOnce && e.Queue != "" && d == object.LinkForward { // a misspelt queue would be declared, and count as moved
 		e = new(*e)
 		e.Predeclared = true
 	}

@@ -91,7 +91,7 @@ func (p *pump) run(ctx, draining context.Context) {
 			p.stopSource(draining)
 		}
 		p.takeDeliveries()
-		if now := time.Now(); !now.Before(p.retryAt) && (!ending || now.Before(lastSend)) {
+		if now := time.Now(); !now.Before(p.retryAt) && (!ending || now.Before(lastSend)) && p.mayAct() {
 			if !ending {
 				p.open(ctx)
 			}

@@ -173,7 +173,7 @@ func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 					memory := budget.New(func() int64 { return 1 << 30 })
 					f := &flow{
 						spec: &object.LinkSpec{MaxInFlight: m.limit, DropRefused: true}, from: m, to: m, wake: end.NewSignal(), remaining: -1,
-						budget: memory, logger: slog.New(slog.DiscardHandler), prepare: func(*message.Message, bool) verdict { return send },
+						mayAct: func() bool { return true }, budget: memory, logger: slog.New(slog.DiscardHandler), prepare: func(*message.Message, bool) verdict { return send },
 					}
 					f.progress.begin(f.logger)
 					f.start(t.Context())

@@ -52,6 +52,8 @@ type run struct {
 	rules    dial.Rules
 	maxBytes int64     // of a message
 	ends     []end.End // of the flows that ran last
+	removed  bool      // they have tidied up after the deletion of the link
+	claim    *hub.Claim
 
 	mu    sync.Mutex // guards the rest
 	holds bool
@@ -91,6 +93,7 @@ func (r *run) hold(ctx context.Context) {
 		return
 	}
 	defer claim.Release()
+	r.claim = claim
 	r.mu.Lock()
 	r.holds = true
 	r.mu.Unlock()
@@ -107,7 +110,18 @@ func (r *run) hold(ctx context.Context) {
 			r.Logger.Warn("link is deleted without a connection to its peer: delete its queue or session there, if it has one")
 		}
 		r.tidy(r.ends, c.next)
+		r.removed = c.next == nil && r.ends != nil
 	}
+}
+
+// mayAct reports whether no other node can have the link, and else stops the run. A process that was frozen learns of its lost
+// lease here before the claim tells it.
+func (r *run) mayAct() bool {
+	holds := r.host.HasLease() && r.claim.Err() == nil
+	if !holds {
+		r.stop(errLost)
+	}
+	return holds
 }
 
 // serve runs the link's flows until ctx ends, or something fails that they all need.

@@ -126,9 +126,15 @@ func (e *End) Remove(ctx context.Context) error {
 	})
 }
 
-// Revise implements end.Reviser: it unbinds the queue that gathers an exchange's messages, if the link then wants others.
+// Revise implements end.Reviser. It unbinds the queue that gathers an exchange's messages if the link then wants others, and deletes
+// it if the link then reads no exchange.
 func (e *End) Revise(ctx context.Context, next *object.LinkSpec) error {
-	if !e.gathers || e.Spec.Mode == object.LinkFederate || next.Source.Exchange == e.End.Exchange && next.Source.RoutingKey == e.End.RoutingKey {
+	switch from := &next.Source; {
+	case !e.gathers:
+		return nil
+	case from.Speaks() != object.LinkAMQP091 || from.Exchange == "" || next.Mode == object.LinkFederate:
+		return e.Remove(ctx)
+	case from.Exchange == e.End.Exchange && from.RoutingKey == e.End.RoutingKey:
 		return nil
 	}
 	return e.controlled(ctx, func(c *conn) error {

@@ -267,3 +267,11 @@ func (u *Upstream) Remove(ctx context.Context) error {
 	}
 	return u.End.Remove(ctx)
 }
+
+// Revise implements end.Reviser.
+func (u *Upstream) Revise(ctx context.Context, next *object.LinkSpec) error {
+	if next.Mode == object.LinkFederate && next.Source.Exchange == u.Spec.Source.Exchange {
+		return nil
+	}
+	return u.Remove(ctx)
+}

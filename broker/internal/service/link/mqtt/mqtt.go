@@ -90,6 +90,18 @@ func (c *client) connection(ctx context.Context, attach func(*connection) bool) 
 // Close has nothing to do: the connection has ended with the source or the target.
 func (c *client) Close() {}
 
+// Revise ends the session at the peer, if the link's next spec has no use for it.
+func (c *client) Revise(ctx context.Context, next *object.LinkSpec) error {
+	same := &next.Target
+	if c.End == &c.Spec.Source {
+		same = &next.Source
+	}
+	if same.Speaks().IsMQTT() && same.MQTT.ClientID == c.End.MQTT.ClientID {
+		return nil
+	}
+	return c.Remove(ctx)
+}
+
 // Remove ends the session at the peer.
 func (c *client) Remove(ctx context.Context) error {
 	if c.End.MQTT.CleanSession {
