@@ -85,9 +85,10 @@ func Turnstone(name, program string) Peer {
 	}}
 }
 
-func defineTurnstone(cmd *exec.Cmd, _, file string) error {
-	cmd.Args = append(cmd.Args, "--definitions", file)
-	return nil
+func defineTurnstone(cmd *exec.Cmd, dir, file string) error {
+	config := filepath.Join(dir, "turnstone.yaml")
+	cmd.Args = append(cmd.Args, "--config", config)
+	return os.WriteFile(config, fmt.Appendf(nil, "definitions: %q\n", file), 0o600)
 }
 
 // StartAnother starts a second broker of the same kind, which loads a file of RabbitMQ's definitions.
