@@ -29,7 +29,7 @@ linters:
   exclusions:
     rules:
       - linters: [unused]      # methods that are called through a generic interface
-        path: broker/internal/model/router/(binding|hash|headers|index|router)\.go
+        path: broker/internal/model/router/(binding|federation|hash|headers|index|router)\.go
       - linters: [nolintlint]  # only later versions check errors that come from channels
         source: '<-.*//nolint:errcheck'
 issues:

@@ -103,7 +103,7 @@ func TestRedirectsAreChecked(t *testing.T) {
 	defer transport.CloseIdleConnections()
 	response, err := (&http.Client{Transport: transport}).Get("http://peer.test/?to=http://inner.test/")
 	if err == nil {
-		response.Body.Close() //nolint:errcheck // the test fails
+		response.Body.Close()
 	}
 	if !errors.Is(err, ErrForbidden) {
 		t.Errorf("a request that is redirected: %v", err)
