@@ -12,11 +12,17 @@ type Link = Schema["Link"];
 type Spec = Schema["LinkSpec"];
 type Side = "source" | "target";
 
+function without(fields: object, ...names: string[]): object {
+  return Object.fromEntries(Object.entries(fields).filter(([name]) => !names.includes(name)));
+}
+
 /** settingsOf returns the part of a spec that has no fields in the form. */
-function settingsOf({ user: _, source, target, ...rest }: Spec): object {
-  const others = ({ urls: _u, username: _n, password: _p, queue: _q, ...end }: Schema["LinkEnd"] = {}) =>
-    Object.keys(end).length > 0 ? end : undefined;
-  return { ...rest, source: others(source), target: others(target) };
+function settingsOf(spec: Spec): object {
+  const others = (end: Schema["LinkEnd"] = {}) => {
+    const rest = without(end, "urls", "username", "password", "queue");
+    return Object.keys(rest).length > 0 ? rest : undefined;
+  };
+  return { ...without(spec, "user", "source", "target"), source: others(spec.source), target: others(spec.target) };
 }
 
 function endOf(values: Values, side: Side, settings: Schema["LinkEnd"] = {}): Schema["LinkEnd"] {
