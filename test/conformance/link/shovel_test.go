@@ -172,7 +172,7 @@ func TestMessagesFollowTheConsumers(t *testing.T) {
 }
 
 func TestAnUnreadableMessageCostsNoOthers(t *testing.T) {
-	here, there := pair(t, "--config", writeFile(t, "limits: {messageBytes: 1024}"))
+	here, there := pair(t, "--config", writeFile(t, "limits: {messageBytes: 1024}\n"))
 	for name, fields := range map[string]string{"amqp091": `"queue": "amqp091"`, "amqp10": `"protocol": "amqp10", "address": "/queues/amqp10"`} {
 		there.put(object.KindQueue, name, durable)
 		there.publish("", name, 0, 5)
