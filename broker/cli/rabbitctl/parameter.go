@@ -75,7 +75,7 @@ func clearParameter(ctx context.Context, c *call, args []string) error {
 // An item is an element of a list below /api.
 type item map[string]any
 
-// printItems prints some fields of a list's items: those of a virtual host, or all for an empty one.
+// printItems prints some fields of a list's items. A virtual host selects its items, and an empty name selects all.
 func (c *call) printItems(ctx context.Context, path, vhost string, names ...string) error {
 	var all, items []item
 	if err := c.request(ctx, http.MethodGet, path, nil, &all); err != nil {

@@ -13,7 +13,7 @@ import (
 
 func TestALinkContinuesOnAnotherNode(t *testing.T) {
 	if testing.Short() {
-		t.Skip("a cluster takes long to form")
+		t.Skip("the long tier runs it: a cluster takes long to form")
 	}
 	cluster := process.StartCluster(t, []string{"amqp"}, "--user", user+":"+password)
 	there := newBroker(t, process.StartAlone(t, schemes, "--user", user+":"+password).Address)

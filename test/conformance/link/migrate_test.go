@@ -22,7 +22,7 @@ const oldUser, oldPassword = "pump", "the-secret-of-pump"
 func startOldMosquitto(t *testing.T) (address, configuration string) {
 	const program = "/usr/sbin/mosquitto"
 	if _, err := os.Stat(program); err != nil {
-		t.Skip(err)
+		t.Skipf("this test needs the package mosquitto: %v", err)
 	}
 	dir, free := t.TempDir(), process.Must(net.Listen("tcp", "127.0.0.1:0"))
 	check(t, free.Close())

@@ -103,7 +103,7 @@ func relay(t *testing.T, l *outage.Ledger, from, to func() string) (stop func())
 // memory has, so a kill loses some by itself: the test then only checks that the bridges come back.
 func TestBridgesLoseNothing(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it waits for a cut")
+		t.Skip("the long tier runs it: the line stays cut for half a minute")
 	}
 	here, p := start(t)
 	address, restart := here.startMosquitto()

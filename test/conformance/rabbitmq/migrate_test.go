@@ -208,7 +208,7 @@ func (a *application) moveConsumer(to *server, work time.Duration) {
 		defer close(done)
 		for d := range deliveries {
 			if !stopping.Load() {
-				time.Sleep(work)
+				time.Sleep(work) // the application's work, which keeps a backlog
 			}
 			n := int(binary.BigEndian.Uint32(d.Body[252:]))
 			if a.seen = append(a.seen, make([]bool, max(n+1-len(a.seen), 0))...); a.seen[n] {
@@ -310,7 +310,7 @@ func (m *migration) finish() {
 		for _, a := range apps {
 			publishers.Go(func() { a.publish((share - a.confirmed) / (len(moves) - step)) })
 		}
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond) // paces the moves; no check depends on it
 		if publishers.Wait(); step == len(moves)/2 {
 			watch.kill()
 			watch = m.start()

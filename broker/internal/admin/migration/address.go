@@ -62,7 +62,7 @@ func (a Address) check(schemes, linkSchemes []string) (access, error) {
 	return c, nil
 }
 
-// end returns the old broker as the end of a link. Without authorities of its own, it keeps those of the present links.
+// end returns the old broker as the end of a link. If no authorities are given, it keeps the present links' authorities.
 func (a access) end(address string, present inventory) object.LinkEnd {
 	e := object.LinkEnd{URLs: []string{address}, Username: a.user, Password: a.password}
 	if scheme, _, _ := strings.Cut(address, ":"); !object.IsSecureLinkScheme(scheme) {
@@ -84,7 +84,7 @@ func connectionError(err error) error {
 		return fmt.Errorf("%w; check the old broker's host name, or give its certificate's authority with --old-ca", err)
 	}
 	if strings.Contains(err.Error(), `response "AMQP`) {
-		return errors.New("the URL has the port of AMQP: use that of RabbitMQ's management API, usually 15672")
+		return errors.New("the URL has the AMQP port: use RabbitMQ's management port, usually 15672")
 	}
 	return &unreachableError{err}
 }

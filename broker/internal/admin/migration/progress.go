@@ -49,7 +49,7 @@ type activity struct {
 
 type depth struct{ ready, unacked int }
 
-// An observation is the activity of the broker that is being left, with that of the links.
+// An observation is the old broker's activity, and the links' activity.
 type observation struct {
 	activity
 	side  side

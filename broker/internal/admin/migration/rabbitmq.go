@@ -60,7 +60,7 @@ func (r *rabbitMQ) get(ctx context.Context, path string, into any) error {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Errorf("RabbitMQ refuses the user %q: check the password, and that the user has the tag administrator", r.user)
 	default:
-		return fmt.Errorf("GET %s: %s; the URL must be that of RabbitMQ's management API, usually on port 15672", address, response.Status)
+		return fmt.Errorf("GET %s: %s; the URL must lead to RabbitMQ's management API, usually on port 15672", address, response.Status)
 	}
 	if err := json.NewDecoder(response.Body).Decode(into); err != nil {
 		return fmt.Errorf("GET %s: decode response: %w", address, err)
@@ -208,7 +208,7 @@ func rabbitActivity(overview rabbitOverview, connections []rabbitConnection, par
 	return a
 }
 
-// isOfLink reports whether the name of a connection is that of a migration's link.
+// isOfLink reports whether a connection's name belongs to a migration's link.
 func isOfLink(name string) bool { return strings.HasPrefix(name, "Link "+linkPrefix) }
 
 func (r *rabbitMQ) stranded(ctx context.Context, _ *client.Client, links []client.Link) (notes []note, err error) {

@@ -87,7 +87,7 @@ func (p linkParameters) get(r *request) error {
 	return r.reply(linkParameterOf(r, l))
 }
 
-// linkValue returns the field "value" of the body of a caller who may change the links in the path's virtual host.
+// linkValue returns the body's field "value", if the caller may change the links in the path's virtual host.
 func (c *catalogue) linkValue(r *request) (json.RawMessage, error) {
 	var body struct {
 		Value json.RawMessage `json:"value"`

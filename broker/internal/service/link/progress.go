@@ -138,7 +138,7 @@ func (p *progress) snapshot() client.LinkProgress {
 // severity orders the states, from the one that says least about a link.
 var severity = []client.LinkState{client.LinkIdle, client.LinkRunning, client.LinkStarting, client.LinkRetrying}
 
-// include adds the progress of a flow to that of its link.
+// include adds a flow's progress to its link's progress.
 func include(sum *client.LinkProgress, p client.LinkProgress) {
 	worse := slices.Index(severity, p.State) - slices.Index(severity, sum.State)
 	if p.Error != "" && (p.State == client.LinkRetrying && worse > 0 || p.ErrorAt.After(sum.ErrorAt) && (worse >= 0 || sum.State != client.LinkRetrying)) {

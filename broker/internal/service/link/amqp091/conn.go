@@ -84,7 +84,7 @@ func (c *conn) start(h handler, heartbeat time.Duration) {
 	})
 }
 
-// close says goodbye behind all that was sent, and returns when the goroutines have ended.
+// close sends connection.close after the pending frames, and returns when the goroutines have ended.
 func (c *conn) close() {
 	c.Finish(frame.AppendMethod(nil, 0, &frame.ConnectionClose{ReplyCode: uint16(frame.ReplySuccess), ReplyText: "link stops"}))
 	c.Close()

@@ -68,7 +68,7 @@ func New(e *object.LinkEnd, guard *Guard) (*Dialer, error) {
 	return d, nil
 }
 
-// Dial tries the URLs in turn, from the one that worked last, until a handshake succeeds. Subprotocol is that of WebSocket. The
+// Dial tries the URLs in turn, from the one that worked last, until a handshake succeeds. Subprotocol is the WebSocket subprotocol. The
 // handshake's context has a deadline, at which its connection is closed; so is the connection of a handshake that fails.
 func (d *Dialer) Dial(ctx context.Context, subprotocol string, handshake func(context.Context, net.Conn, *url.URL) error) error {
 	var failures []string

@@ -157,7 +157,7 @@ func (c *connection) failLocked(cause error) {
 
 func (c *connection) isUsableLocked() bool { return !c.closed && c.stream.Err() == nil }
 
-// close says goodbye, and returns when the connection's goroutines have ended.
+// close sends DISCONNECT, and returns when the connection's goroutines have ended.
 func (c *connection) close() {
 	c.mu.Lock()
 	if c.isUsableLocked() {

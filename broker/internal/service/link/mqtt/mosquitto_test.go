@@ -25,7 +25,7 @@ import (
 func startMosquitto(t *testing.T) string {
 	const program = "/usr/sbin/mosquitto"
 	if _, err := os.Stat(program); err != nil {
-		t.Skip(err)
+		t.Skipf("this test needs the package mosquitto: %v", err)
 	}
 	free := must(net.Listen("tcp", "127.0.0.1:0"))
 	address, config := free.Addr().(*net.TCPAddr), filepath.Join(t.TempDir(), "mosquitto.conf")

@@ -60,7 +60,7 @@ func newIncoming() incoming {
 	return incoming{waiting: end.NewSignal(), moved: end.NewSignal(), opened: end.NewSignal()}
 }
 
-// stop drops the backlog and all further messages. The peer keeps those of QoS 1 and 2.
+// stop drops the backlog and all further messages. The peer keeps the messages with QoS 1 and 2.
 func (in *incoming) stop() {
 	in.stopped, in.backlog, in.backlogBytes = true, nil, 0
 	in.moved.Raise()

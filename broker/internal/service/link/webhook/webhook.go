@@ -102,7 +102,7 @@ func (t *target) sendAll(ctx context.Context, messages []*message.Message, batch
 	return true
 }
 
-// answer answers the next messages.
+// answer records one outcome for the next messages.
 func (t *target) answer(messages int, refusal error) {
 	t.outcomes.AnswerRange(t.answered+1, t.answered+uint64(messages), refusal)
 	t.answered += uint64(messages)
