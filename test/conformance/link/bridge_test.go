@@ -132,6 +132,23 @@ func TestWebhooksPostEventsAndRetry(t *testing.T) {
 	}
 }
 
+// Both directions of a bridge share a connection, which the direction that is done first must leave to the other.
+func TestAPausedBridgeMakesNoDuplicates(t *testing.T) {
+	here, _ := start(t)
+	there, _ := start(t)
+	const messages, spec = 20_000, `"topics": [{"filter": "t/#", "direction": "both"}], "target": %s, "paused": %v`
+	there.put(object.KindQueue, "q", durable)
+	check(t, there.channel().QueueBind("q", "t.#", "amq.topic", false, nil))
+	here.link("l", client.LinkRunning, spec, there.end("mqtt", ""), false)
+	here.link("l", client.LinkPaused, spec, there.end("mqtt", ""), true)
+	here.publish("amq.topic", "t.a", 0, messages)
+	here.link("l", client.LinkRunning, spec, there.end("mqtt", ""), false)
+	here.link("l", client.LinkPaused, spec, there.end("mqtt", ""), true)
+	here.link("l", client.LinkRunning, spec, there.end("mqtt", ""), false)
+	deliveries, _ := there.consume("q")
+	expect(t, deliveries, 0, messages)
+}
+
 func TestAPauseMakesNoDuplicates(t *testing.T) {
 	var calls atomic.Int32
 	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {

@@ -1,12 +1,7 @@
 package link_test
 
 import (
-	"bufio"
-	"fmt"
-	"net"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,41 +10,18 @@ import (
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
-// The user of the Mosquitto in startOldMosquitto.
-const oldUser, oldPassword = "pump", "the-secret-of-pump"
-
-// startOldMosquitto returns the address and the configuration file of a Mosquitto with one user.
-func startOldMosquitto(t *testing.T) (address, configuration string) {
-	const program = "/usr/sbin/mosquitto"
-	if _, err := os.Stat(program); err != nil {
-		t.Skipf("this test needs the package mosquitto: %v", err)
-	}
-	dir, free := t.TempDir(), process.Must(net.Listen("tcp", "127.0.0.1:0"))
-	check(t, free.Close())
-	configuration = filepath.Join(dir, "mosquitto.conf")
-	check(t, exec.Command("mosquitto_passwd", "-b", "-c", dir+"/passwords", oldUser, oldPassword).Run())
-	check(t, os.WriteFile(configuration, fmt.Appendf(nil, "user root\nlistener %d 127.0.0.1\nsys_interval 1\npassword_file %s/passwords\n", free.Addr().(*net.TCPAddr).Port, dir), 0o600))
-	cmd := exec.CommandContext(t.Context(), program, "-c", configuration)
-	log := bufio.NewScanner(process.Must(cmd.StderrPipe()))
-	check(t, cmd.Start())
-	t.Cleanup(func() { cmd.Wait() }) //nolint:errcheck // it is killed
-	for log.Scan() && !strings.HasSuffix(log.Text(), "running") {
-	}
-	go func() { // ends with Mosquitto, which would block on a full pipe
-		for log.Scan() {
-		}
-	}()
-	return free.Addr().String(), configuration
-}
-
 func TestMigrationFromMosquitto(t *testing.T) {
 	t.Parallel()
-	old, configuration := startOldMosquitto(t)
+	const oldUser, oldPassword = "pump", "the-secret-of-pump"
 	b, _ := start(t)
+	m := b.newMosquitto()
+	check(t, exec.Command("mosquitto_passwd", "-b", "-c", m.dir+"/passwords", oldUser, oldPassword).Run())
+	m.start("sys_interval 1\npassword_file " + m.dir + "/passwords\n")
+	old := m.address
 	migrate := func(want string, args ...string) {
 		t.Helper()
 		out, _ := process.Command(append([]string{
-			"migrate", "mosquitto", "mqtt://" + oldUser + ":" + oldPassword + "@" + old, "--mosquitto-conf", configuration,
+			"migrate", "mosquitto", "mqtt://" + oldUser + ":" + oldPassword + "@" + old, "--mosquitto-conf", m.configuration,
 			"--url", "http://" + b.address("http"), "--user", user + ":" + password, "--quiet-period", "200ms",
 		}, args...)...).CombinedOutput()
 		if t.Logf("migrate %v:\n%s", args, out); !strings.Contains(string(out), want) || strings.Contains(string(out), oldPassword) {

@@ -19,34 +19,45 @@ import (
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
-// startMosquitto runs a Mosquitto that keeps all messages for absent clients. Restart ends it with a signal, and starts it again.
-func (b *broker) startMosquitto() (address string, restart func(syscall.Signal)) {
-	dir, free := b.TempDir(), process.Must(net.Listen("tcp", "127.0.0.1:0"))
-	address = free.Addr().String()
-	check(b, free.Close())
-	_, port, _ := net.SplitHostPort(address)
-	file := filepath.Join(dir, "mosquitto.conf")
-	check(b, os.WriteFile(file, fmt.Appendf(nil, "user root\nlistener %s 127.0.0.1\nallow_anonymous true\nmax_queued_messages 0\npersistence true\npersistence_location %s/\n", port, dir), 0o600))
-	stop := func(syscall.Signal) {}
-	restart = func(signal syscall.Signal) {
-		stop(signal)
-		cmd := exec.Command("/usr/sbin/mosquitto", "-c", file)
-		check(b, cmd.Start())
-		stop = func(signal syscall.Signal) {
-			check(b, cmd.Process.Signal(signal))
-			cmd.Wait() //nolint:errcheck // it has got a signal
-		}
-		b.await(func() error {
-			conn, err := net.Dial("tcp", address)
-			if err == nil {
-				err = conn.Close()
-			}
-			return err
-		})
+// A mosquitto is a Mosquitto that ends with the test.
+type mosquitto struct {
+	*broker
+	address, dir, configuration string
+	cmd                         *exec.Cmd
+}
+
+func (b *broker) newMosquitto() *mosquitto {
+	if _, err := os.Stat(mosquittoProgram); err != nil {
+		b.Skipf("this test needs the package mosquitto: %v", err)
 	}
-	restart(0)
-	b.Cleanup(func() { stop(syscall.SIGKILL) })
-	return address, restart
+	dir, free := b.TempDir(), process.Must(net.Listen("tcp", "127.0.0.1:0"))
+	check(b, free.Close())
+	return &mosquitto{broker: b, address: free.Addr().String(), dir: dir, configuration: filepath.Join(dir, "mosquitto.conf")}
+}
+
+const mosquittoProgram = "/usr/sbin/mosquitto"
+
+// start runs the Mosquitto with further lines of configuration, and waits for its listener.
+func (m *mosquitto) start(settings string) {
+	if m.cmd == nil {
+		m.Cleanup(func() { m.stop(syscall.SIGKILL) })
+	}
+	_, port, _ := net.SplitHostPort(m.address)
+	check(m, os.WriteFile(m.configuration, fmt.Appendf(nil, "user root\nlistener %s 127.0.0.1\n%s", port, settings), 0o600))
+	m.cmd = exec.Command(mosquittoProgram, "-c", m.configuration)
+	check(m, m.cmd.Start())
+	m.await(func() error {
+		conn, err := net.Dial("tcp", m.address)
+		if err == nil {
+			err = conn.Close()
+		}
+		return err
+	})
+}
+
+func (m *mosquitto) stop(signal syscall.Signal) {
+	check(m, m.cmd.Process.Signal(signal))
+	m.cmd.Wait() //nolint:errcheck // it has got a signal
 }
 
 // withClient calls a function with a client that has a persistent session, if the broker is there.
@@ -99,17 +110,20 @@ func relay(t *testing.T, l *outage.Ledger, from, to func() string) (stop func())
 	})
 }
 
-// TestBridgesLoseNothing kills either end of two-way bridges, and cuts the line between them. Mosquitto confirms messages that only its
-// memory has, so a kill loses some by itself: the test then only checks that the bridges come back.
+// TestBridgesLoseNothing kills either end of two-way bridges, and cuts the line between them.
 func TestBridgesLoseNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the long tier runs it: the line stays cut for half a minute")
 	}
 	here, p := start(t)
-	address, restart := here.startMosquitto()
+	there := here.newMosquitto()
+	keeping := "allow_anonymous true\nset_tcp_nodelay true\nmax_queued_messages 0\npersistence true\npersistence_location " + there.dir + "/\n"
+	// Mosquitto survives a kill only if it writes its whole store after each change, which is too slow for the backlog of a long cut.
+	storing := keeping + "autosave_interval 1\nautosave_on_changes true\n"
+	there.start(storing)
 	var ours atomic.Value
 	ours.Store(p.Address("mqtt"))
-	turnstone, mosquitto := func() string { return ours.Load().(string) }, func() string { return address }
+	turnstone, mosquitto := func() string { return ours.Load().(string) }, func() string { return there.address }
 	line := outage.NewLine(t, mosquitto)
 
 	var ledgers []*outage.Ledger
@@ -126,18 +140,13 @@ func TestBridgesLoseNothing(t *testing.T) {
 	p.Restart()
 	ours.Store(p.Address("mqtt"))
 	outage.AwaitFlow(t, "after a kill of Turnstone", ledgers)
-	restart(syscall.SIGTERM)
-	outage.AwaitFlow(t, "after a restart of Mosquitto", ledgers)
+	there.stop(syscall.SIGKILL)
+	there.start(keeping)
+	outage.AwaitFlow(t, "after a kill of Mosquitto", ledgers)
 	line.Cut(t)
 	outage.AwaitFlow(t, "after the cut", ledgers)
 	for _, stop := range stops {
 		stop()
 	}
 	outage.Verify(t, ledgers)
-
-	restart(syscall.SIGKILL)
-	after := []*outage.Ledger{outage.NewLedger("mqtt311/later"), outage.NewLedger("mqtt5/later")}
-	relay(t, after[0], turnstone, mosquitto)
-	relay(t, after[1], mosquitto, turnstone)
-	outage.AwaitFlow(t, "after a kill of Mosquitto", after)
 }

@@ -20,6 +20,7 @@ import (
 //   - Deliveries are settled in their order. Messages are sent in that order, also when they are sent again.
 //   - The source is opened only while the target is open. When the target fails, the source stays open, and its messages wait in the
 //     window. Giving them back would count against the source queue's delivery limit with each attempt, and end in their loss.
+//   - When a volatile source fails, its messages are still sent. It opens again after the last of them.
 //   - After a refusal nothing is sent until all answers are in, and a pause has passed. Then the refused message goes alone.
 //
 // Each turn of run does all that can be done without waiting, for all messages at once.
@@ -90,7 +91,7 @@ func (p *pump) run(ctx, draining context.Context) {
 		if ending || p.wish == release {
 			p.stopSource(draining)
 		}
-		p.takeDeliveries()
+		p.takeDeliveries(draining)
 		if now := time.Now(); !now.Before(p.retryAt) && (!ending || now.Before(lastSend)) && p.mayAct() {
 			if !ending {
 				p.open(ctx)
@@ -103,7 +104,7 @@ func (p *pump) run(ctx, draining context.Context) {
 			p.finished.Store(p.isDone())
 			return
 		}
-		if quiet {
+		if quiet && !p.hasOrphans() {
 			p.closeSource()
 		}
 		p.report()
@@ -257,12 +258,12 @@ func (p *pump) stopSource(ctx context.Context) {
 		return
 	}
 	if p.source.Stop(ctx) == nil {
-		p.takeDeliveries()
+		p.takeDeliveries(ctx)
 	}
 	p.stopped = p.source != nil
 }
 
-func (p *pump) takeDeliveries() {
+func (p *pump) takeDeliveries(ctx context.Context) {
 	if p.source == nil || p.stopped {
 		return
 	}
@@ -270,10 +271,16 @@ func (p *pump) takeDeliveries() {
 	if p.deliveries, err = p.inbox.Take(p.deliveries); err == nil && p.stale.Swap(false) {
 		err = p.from.(checker).Check()
 	}
-	if err != nil {
-		p.failSource(err)
-		return
+	if _, volatile := p.source.(end.Volatile); err == nil || volatile {
+		p.admit()
 	}
+	if err != nil {
+		p.failSource(ctx, err)
+	}
+}
+
+// admit moves the deliveries that were taken into the window.
+func (p *pump) admit() {
 	loops := 0
 	for _, d := range p.deliveries {
 		if p.remaining == 0 {
@@ -404,7 +411,7 @@ func (p *pump) settle(ctx context.Context) {
 		p.remove(len(done))
 		p.inbox.Release(len(p.tags), bytes)
 		if err := p.source.Settle(ctx, p.tags, how); err != nil {
-			p.failSource(err)
+			p.failSource(ctx, err)
 		}
 	}
 }
@@ -420,7 +427,7 @@ func (p *pump) report() {
 		p.moved, p.inFlight = 0, len(p.entries)
 	}
 	switch {
-	case p.failing || p.blocked:
+	case p.failing || p.blocked || p.hasOrphans():
 	case p.source != nil && p.target != nil:
 		p.progress.enter(client.LinkRunning)
 	case p.declared && p.wish != move && (p.target != nil || p.spec.Paused):
@@ -428,10 +435,29 @@ func (p *pump) report() {
 	}
 }
 
-func (p *pump) failSource(err error) {
-	p.closeSource()
+func (p *pump) failSource(ctx context.Context, err error) {
+	if source, volatile := p.source.(end.Volatile); volatile && source.Stop(ctx) == nil {
+		p.deliveries, _ = p.inbox.Take(p.deliveries) // the failure is known
+		p.admit()
+		p.source, p.stopped = gone{}, true
+		source.Close()
+	} else {
+		p.closeSource()
+	}
 	p.declared = false
 	p.fail("source", err)
+}
+
+// gone stands in for a volatile source that has failed, while its messages are sent.
+type gone struct{}
+
+func (gone) Settle(context.Context, []uint64, end.Settlement) error { return nil }
+func (gone) Stop(context.Context) error                             { return nil }
+func (gone) Close()                                                 {}
+
+// hasOrphans reports whether the window has messages that can still be sent, and whose source is gone.
+func (p *pump) hasOrphans() bool {
+	return p.source == gone{} && len(p.entries) > 0 && p.entries[0].state != unreadable
 }
 
 // closeSource closes the source, which delivers the window's messages again.

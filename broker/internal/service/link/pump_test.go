@@ -38,6 +38,7 @@ type model struct {
 	unanswered  []transfer
 	stored      []int // at the target, in the order of their first arrival
 	poison      int   // the target closes its connection for this message
+	forgets     bool  // the source does not deliver its unsettled messages again
 }
 
 type transfer struct {
@@ -47,6 +48,10 @@ type transfer struct {
 
 type modelSource struct{ *model }
 
+type forgetfulSource struct{ modelSource }
+
+func (forgetfulSource) IsVolatile() {}
+
 type modelTarget struct{ *model }
 
 func (m *model) Close() {}
@@ -55,7 +60,9 @@ func (m *model) OpenSource(_ context.Context, inbox *end.Inbox) (end.Source, err
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.inbox = inbox
-	m.sourceOpens++
+	if m.sourceOpens++; m.forgets {
+		return forgetfulSource{modelSource{m}}, nil
+	}
 	return modelSource{m}, nil
 }
 
@@ -86,7 +93,10 @@ func (s modelSource) Stop(context.Context) error {
 func (s modelSource) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.inbox, s.ready, s.held = nil, slices.Concat(s.held, s.ready), nil
+	if !s.forgets {
+		s.ready = slices.Concat(s.held, s.ready)
+	}
+	s.inbox, s.held = nil, nil
 }
 
 func (m *model) OpenTarget(_ context.Context, outcomes *end.Outcomes) (end.Target, error) {
@@ -161,12 +171,12 @@ func (m *model) isEmpty() bool {
 
 func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 	const messages = 300
-	for _, faults := range [][]string{{"target"}, {"full"}, {"source", "target"}, {"source", "target", "full"}} {
+	for _, faults := range [][]string{{"target"}, {"full"}, {"source", "target"}, {"source", "target", "full"}, {"source", "target", "forgetting"}} {
 		t.Run(fmt.Sprint(faults), func(t *testing.T) {
 			random := seed.Rand(t)
 			for range 10 {
 				synctest.Test(t, func(t *testing.T) {
-					m := &model{T: t, random: random, limit: 1 + random.IntN(20), poison: random.IntN(messages)}
+					m := &model{T: t, random: random, limit: 1 + random.IntN(20), poison: random.IntN(messages), forgets: slices.Contains(faults, "forgetting")}
 					for n := range messages {
 						m.ready = append(m.ready, n)
 					}
@@ -177,7 +187,7 @@ func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 					}
 					f.progress.begin(f.logger)
 					f.start(t.Context())
-					for steps := 0; !m.isEmpty() && steps < 100*messages; steps++ {
+					for steps := 0; (!m.isEmpty() || memory.Used() > 0) && steps < 100*messages; steps++ {
 						m.step(faults)
 						time.Sleep(100 * time.Millisecond) // of the bubble's clock
 					}

@@ -37,6 +37,14 @@ type Source interface {
 	Close()
 }
 
+// A Volatile is a Source whose peer may not deliver again what was unsettled when the connection failed. The engine then still sends
+// what it has received, at the price of duplicates.
+type Volatile interface {
+	Source
+	// IsVolatile only marks the type.
+	IsVolatile()
+}
+
 // A Settlement is the end of a delivery at its source.
 type Settlement uint8
 
@@ -51,8 +59,8 @@ const (
 type Target interface {
 	// Send sends messages of any encoding. The first message of a Target has the number 1 in its Outcomes, and each further one the
 	// next number, also if it is refused without being sent. Send may wait for the peer until ctx, the same in each call, ends.
-	// It neither changes nor retains
-	// the messages, except for their Properties and Payload, which never change. After an error only Close follows.
+	// It neither changes nor retains the messages, except for their Properties and Payload, which never change. After an error only
+	// Close follows.
 	Send(ctx context.Context, messages []*message.Message) error
 	// Close waits for no peer longer than CloseTimeout, and returns when the target's goroutines have ended.
 	Close()

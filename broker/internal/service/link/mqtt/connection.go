@@ -125,6 +125,7 @@ func (c *connection) handle(frame []byte) (err error) {
 		err = c.handleAck(t, frame)
 	case packet.TypePingresp:
 	case packet.TypeDisconnect:
+		c.enqueue(c.reading.batch)
 		var p packet.Disconnect
 		p.Decode(frame, c.client.version) //nolint:errcheck // the connection ends in any case
 		return fmt.Errorf("the peer has ended the connection: %s", describe(p.Reason, p.Properties))

@@ -296,6 +296,20 @@ func TestSilentPeerIsNoticedWhileTheInboxIsFull(t *testing.T) {
 	}
 }
 
+func TestReceivedMessagesOutliveTheConnection(t *testing.T) {
+	scripted(t, packet.V5, object.LinkMQTT{}, func(p *peer) {
+		source := p.source(1).(end.Volatile)
+		defer source.Close()
+		one := &packet.Publish{Topic: []byte("a")}
+		p.send(one, one, one) // the third waits in the backlog
+		must(p.conn.Write(new(packet.Disconnect).Append(one.Append(nil, p.version), p.version)))
+		synctest.Wait()
+		p.require(source.Stop(p.Context()) == nil)
+		got, err := p.deliveries()
+		p.require(len(got) == 4 && err != nil, got, err)
+	})
+}
+
 func TestBridgeFlagIsLeftOutOnlyForOneDirection(t *testing.T) {
 	scripted(t, packet.V311, object.LinkMQTT{}, func(p *peer) {
 		p.refuseBridge = true

@@ -60,8 +60,11 @@ func newIncoming() incoming {
 	return incoming{waiting: end.NewSignal(), moved: end.NewSignal(), opened: end.NewSignal()}
 }
 
-// stop drops the backlog and all further messages. The peer keeps the messages with QoS 1 and 2.
+// stop hands the backlog over, and drops all further messages. The peer keeps those with QoS 1 and 2.
 func (in *incoming) stop() {
+	if in.inbox != nil && len(in.backlog) > 0 {
+		in.inbox.Put(in.backlog...)
+	}
 	in.stopped, in.backlog, in.backlogBytes = true, nil, 0
 	in.moved.Raise()
 }
@@ -291,6 +294,9 @@ func (c *connection) appendSettlement(dst []byte, tag uint64, reason packet.Reas
 
 // A source is a connection as an end.Source.
 type source struct{ *connection }
+
+// IsVolatile implements end.Volatile. No peer repeats a message of QoS 0 or of a clean session, and Mosquitto forwards before it stores.
+func (source) IsVolatile() {}
 
 func (s source) Settle(_ context.Context, tags []uint64, how end.Settlement) error {
 	reason := packet.Success
