@@ -43,24 +43,52 @@ func (b bothBrokers) Usage() (peer.Usage, error) {
 	return sum, errors.Join(first, second)
 }
 
-// linked is throughput for publishers at the site's broker, and consumers at a second one that pulls their queue with a link.
-func linked(s *site, w work) (_ figures, err error) {
+// withLink measures while a second broker pulls the site's queue with a link. The site's consumers connect to that broker.
+func (s *site) withLink(measure func() error) (err error) {
 	second, err := s.broker.StartAnother(s.ctx, shovels(s.address, linkedQueue))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, second.Stop()) }()
 	downstream := *s
-	downstream.address = second.Address(w.protocol)
+	downstream.address = second.Address("amqp")
 	c, err := downstream.amqp()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := errors.Join(c.Declare(linkedQueue, true, ""), c.Close()); err != nil {
-		return nil, err
+		return err
 	}
 	s.downstream, s.meter = &downstream, bothBrokers{s.broker, second}
-	return throughput(s, w)
+	return measure()
+}
+
+// linked is throughput through a link.
+func linked(s *site, w work) (f figures, err error) {
+	err = s.withLink(func() (err error) {
+		f, err = throughput(s, w)
+		return err
+	})
+	return f, err
+}
+
+// linkedBacklog measures how fast a link moves a full queue to a consumer, where no publisher holds it back.
+func linkedBacklog(s *site, w work) (figures, error) {
+	w.consumers = 0
+	l, err := newLoad(s, w)
+	if err == nil {
+		err = fillUp(s, l, figures{})
+	}
+	f := figures{}
+	if err == nil {
+		err = s.withLink(func() error {
+			s.downstream.meter = s.meter
+			err := drainAll(s.downstream, l, f)
+			_, stopped := l.stop()
+			return errors.Join(err, stopped)
+		})
+	}
+	return f, err
 }
 
 // idleLinks measures the memory of a second broker with links that move nothing, beside one without links. Each link has two queues.

@@ -115,6 +115,8 @@ func works(of scale) []work {
 			publishers: 1, consumers: 1, queues: 1, persistent: true, count: of.backlog, measure: backlogged},
 		{name: "link-256B", what: "persistent, confirms, manual ack; the consumer is on a second broker, which pulls the queue with a shovel", protocol: "amqp", size: 256,
 			publishers: 1, consumers: 1, queues: 1, persistent: true, links: true, measure: linked},
+		{name: "link-backlog", what: "the same for 200,000 messages that wait before the shovel starts", protocol: "amqp", size: 256,
+			publishers: 1, consumers: 1, queues: 1, persistent: true, links: true, count: 200_000, measure: linkedBacklog},
 		{name: "link-idle", what: "200 shovels that have moved one message each", protocol: "amqp", many: 200, links: true, measure: idleLinks},
 		{name: "amqp10-durable-64B", what: "unsettled, durable, 1 sender 1 receiver", protocol: amqp10Protocol, size: 64, publishers: 1, consumers: 1, queues: 1,
 			persistent: true, measure: throughput},
