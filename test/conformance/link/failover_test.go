@@ -3,6 +3,7 @@ package link_test
 import (
 	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,6 +16,15 @@ func TestALinkContinuesOnAnotherNode(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the long tier runs it: a cluster takes long to form")
 	}
+	const inOrder = true
+	t.Run("kill", func(t *testing.T) { failOver(t, inOrder, (*loopback.Node).Kill, (*loopback.Node).Start) })
+	t.Run("freeze", func(t *testing.T) {
+		failOver(t, !inOrder, func(n *loopback.Node) { check(t, n.Signal(syscall.SIGSTOP)) }, func(n *loopback.Node) error { return n.Signal(syscall.SIGCONT) })
+	})
+}
+
+// failOver takes a link's node away while messages move, and brings it back.
+func failOver(t *testing.T, ordered bool, lose func(*loopback.Node), restore func(*loopback.Node) error) {
 	cluster := process.StartCluster(t, []string{"amqp"}, "--user", user+":"+password)
 	there := newBroker(t, process.StartAlone(t, schemes, "--user", user+":"+password).Address)
 	here := newBroker(t, cluster.Nodes[0].Address)
@@ -25,20 +35,21 @@ func TestALinkContinuesOnAnotherNode(t *testing.T) {
 
 	const messages = 20_000
 	there.publish("", "q", 0, messages/2)
-	cluster.Nodes[lost].Kill()
-	killed := time.Now()
+	lose(cluster.Nodes[lost])
+	lostAt := time.Now()
 	there.publish("", "q", messages/2, messages)
 	l := here.awaitLink("l", "runs on another node", func(l client.Link) bool { return l.State == client.LinkRunning && l.Node != first })
-	t.Logf("the link runs on node %s %v after the kill", l.Node, l.Since.Sub(killed).Round(time.Millisecond))
-	check(t, cluster.Nodes[lost].Start())
+	t.Logf("the link runs on node %s %v after the loss", l.Node, l.Since.Sub(lostAt).Round(time.Millisecond))
+	check(t, restore(cluster.Nodes[lost]))
 
 	deliveries, _ := here.consume("q")
-	for next := 0; next < messages; { // messages in flight come again
-		switch n, _ := strconv.Atoi(string(process.Receive(t, "a message", deliveries).Body)); {
-		case n == next:
-			next++
-		case n > next:
-			t.Fatalf("message %d has come before %d", n, next)
+	for seen := make(map[int]bool); len(seen) < messages; { // messages in flight come again, and those of a frozen node late
+		n, _ := strconv.Atoi(string(process.Receive(t, "a message", deliveries).Body))
+		if ordered && n > len(seen) {
+			t.Fatalf("message %d has come before %d", n, len(seen))
 		}
+		seen[n] = true
 	}
+	here.patience = time.Minute
+	here.awaitLink("l", "is back on its preferred node", func(l client.Link) bool { return l.State == client.LinkRunning && l.Node == first })
 }

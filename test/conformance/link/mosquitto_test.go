@@ -118,7 +118,7 @@ func TestBridgesLoseNothing(t *testing.T) {
 	here, p := start(t)
 	there := here.newMosquitto()
 	keeping := "allow_anonymous true\nset_tcp_nodelay true\nmax_queued_messages 0\npersistence true\npersistence_location " + there.dir + "/\n"
-	// Mosquitto survives a kill only if it writes its whole store after each change, which is too slow for the backlog of a long cut.
+	// Mosquitto survives a kill only if it sends at once, and writes its whole store after each change. That is too slow for a long cut.
 	storing := keeping + "autosave_interval 1\nautosave_on_changes true\n"
 	there.start(storing)
 	var ours atomic.Value

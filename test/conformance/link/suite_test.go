@@ -30,8 +30,9 @@ var schemes = []string{"amqp", "mqtt", "ws", "http"}
 // A broker is a Turnstone, alone or as a cluster.
 type broker struct {
 	*testing.T
-	address func(scheme string) string
-	admin   *client.Client
+	address  func(scheme string) string
+	admin    *client.Client
+	patience time.Duration // of await
 }
 
 func start(t *testing.T, args ...string) (*broker, *process.Process) {
@@ -43,7 +44,7 @@ func start(t *testing.T, args ...string) (*broker, *process.Process) {
 func newBroker(t *testing.T, address func(string) string) *broker {
 	admin := process.Must(client.New(client.Options{URL: "http://" + address("http"), User: user, Password: password}))
 	t.Cleanup(admin.Close)
-	return &broker{T: t, address: address, admin: admin}
+	return &broker{T: t, address: address, admin: admin, patience: process.WaitTimeout}
 }
 
 // end returns the broker as the end of a link, in JSON, with further fields.
@@ -115,7 +116,7 @@ func (b *broker) awaitQueue(name string, messages int) {
 // await calls a function until it succeeds.
 func (b *broker) await(try func() error) {
 	b.Helper()
-	ctx, cancel := context.WithTimeout(b.Context(), process.WaitTimeout)
+	ctx, cancel := context.WithTimeout(b.Context(), b.patience)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

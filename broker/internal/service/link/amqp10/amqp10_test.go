@@ -231,6 +231,21 @@ func TestBadMessagesAreUnreadable(t *testing.T) {
 	})
 }
 
+// The engine then sends one message at a time, to find the cause.
+func TestAnEndedSessionOrLinkIsARefusal(t *testing.T) {
+	for _, last := range []frame.Performative{&frame.End{}, &frame.Detach{}} {
+		scripted(t, func(p *peer) {
+			outcomes := end.NewOutcomes(end.NewSignal())
+			defer must(p.OpenTarget(p.Context(), outcomes)).Close()
+			p.send(last)
+			synctest.Wait()
+			_, err := outcomes.Take(nil)
+			_, isRefusal := errors.AsType[*end.Refusal](err)
+			p.require(isRefusal, err)
+		})
+	}
+}
+
 func TestRefusedAttachFailsTheOpen(t *testing.T) {
 	scripted(t, func(p *peer) {
 		p.refuses = true
