@@ -66,16 +66,17 @@ func (l *Line) carry(t *testing.T, near net.Conn, to string) {
 	for _, way := range [][2]net.Conn{{near, far}, {far, near}} {
 		go func() { // ends when its connection is closed
 			io.Copy(lossy{way[1], isDead}, way[0]) //nolint:errcheck // either end may fail
+			// One end of a dead connection does not learn that the other has given up.
+			if !isDead() {
+				way[1].(*net.TCPConn).CloseWrite() //nolint:errcheck // the same
+			}
 			ended <- struct{}{}
 		}()
 	}
-	for range 2 { // one end of a dead connection does not learn that the other has given up
+	for range 2 { // what a broker has sent before its end still arrives
 		select {
 		case <-ended:
 		case <-t.Context().Done():
-		}
-		if !isDead() {
-			return
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (s *service) OpenSource(context.Context, *end.Inbox) (end.Source, error) {
 
 // OpenTarget does not connect: the first request does.
 func (s *service) OpenTarget(_ context.Context, outcomes *end.Outcomes) (end.Target, error) {
-	return &target{service: s, outcomes: outcomes}, nil
+	return &target{service: s, outcomes: outcomes, now: time.Now}, nil
 }
 
 // Close is also the Close of the target.
@@ -59,6 +59,7 @@ const sendTimeout = 100 * time.Millisecond
 type target struct {
 	*service
 	outcomes *end.Outcomes
+	now      func() time.Time
 	answered uint64    // the number of the last message that has its answer
 	until    time.Time // the current Send begins no request later
 }
@@ -66,7 +67,7 @@ type target struct {
 // Send has answered all messages when it returns nil. Those behind a refused one are skipped, and so are those left after sendTimeout.
 func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 	last := t.answered + uint64(len(messages))
-	t.until = time.Now().Add(sendTimeout)
+	t.until = t.now().Add(sendTimeout)
 	t.sendAll(ctx, messages, max(t.End.HTTP.BatchSize, 1))
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -95,7 +96,7 @@ func (t *target) sendAll(ctx context.Context, messages []*message.Message, batch
 		case !t.sendAll(ctx, r.messages, 1): // one bad message must not take the others with it
 			return false
 		}
-		if messages = messages[len(r.messages):]; len(messages) > 0 && time.Now().After(t.until) {
+		if messages = messages[len(r.messages):]; len(messages) > 0 && t.now().After(t.until) {
 			return false
 		}
 	}

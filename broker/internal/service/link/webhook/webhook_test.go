@@ -58,6 +58,7 @@ func start(t *testing.T, e object.LinkEnd, answer func(w http.ResponseWriter, r 
 	dialer := must(dial.New(&e, &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }}))
 	service := must(New(end.Options{End: &e, Dialer: dialer, Logger: slog.New(slog.DiscardHandler)}))
 	h.target = must(service.OpenTarget(t.Context(), h.outcomes))
+	h.target.(*target).now = func() time.Time { return time.Time{} } // a slow machine skips no request
 	t.Cleanup(h.target.Close)
 	return h
 }
