@@ -50,7 +50,7 @@ const (
 	LinkStarting  = "LinkStarting"  // it makes its first attempt to connect
 	LinkRetrying  = "LinkRetrying"  // an end cannot be reached or refuses messages; after 30 seconds Ready is False for this reason too
 	LinkPaused    = "LinkPaused"    // its spec.paused is set
-	LinkCompleted = "LinkCompleted" // its mode is once, and the broker has it no longer
+	LinkCompleted = "LinkCompleted" // the link has mode once, and has deleted itself in the broker
 )
 
 // The reasons of brokers, beside BrokerUnavailable and Pending.

@@ -103,7 +103,7 @@ func SecretsOf(o v1alpha1.Topology) (refs []v1alpha1.SecretKeyReference) {
 }
 
 // Conceal returns a broker's object without the values that its Kubernetes object takes from Secrets. The result can be shown, and
-// compared with that of Translate.
+// compared with the result of Translate.
 func Conceal(o v1alpha1.Topology, there object.Object) object.Object {
 	l, ok := o.(*v1alpha1.Link)
 	if !ok {

@@ -272,7 +272,7 @@ type missingError struct {
 func (e *missingError) Error() string { return e.text }
 
 // Translate returns the object that a broker should have for a Kubernetes object, as the reconciler does, for other programs.
-// Users are those of the object's namespace by name: a Permission or a Link may name one. Defaults of the CRDs are set already.
+// The map has the Users of the object's namespace by name, for a Permission or a Link that names a User. The CRDs' defaults must be set.
 // A Link has object.HiddenSecret for the values of its Secrets.
 func Translate(o v1alpha1.Topology, users map[string]*v1alpha1.User) (object.Object, error) {
 	for _, k := range kinds {

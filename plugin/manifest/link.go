@@ -94,7 +94,7 @@ func (e secretEnd) refer(out *v1alpha1.LinkEnd) {
 	}
 }
 
-// mayHaveToken reports whether a URL has a query, or is that of a web service with a path.
+// mayHaveToken reports whether a URL has a query, or is a web service's URL with a path.
 func mayHaveToken(text string) bool {
 	u, err := url.Parse(text)
 	return err != nil || u.RawQuery != "" || strings.HasPrefix(u.Scheme, "http") && len(u.Path) > 1

@@ -28,7 +28,7 @@ var (
 	migrateSeed     = flag.Uint64("migrate.seed", 1, "seed of the order in which TestMigration moves the clients")
 )
 
-// appPassword is that of the user "app", which only RabbitMQ is told.
+// appPassword is the password of the user "app". The test gives it only to RabbitMQ.
 const appPassword = "the-secret-of-app"
 
 // A migration is a RabbitMQ with the virtual host "shop", and the Turnstone that replaces it.

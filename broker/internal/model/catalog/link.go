@@ -83,8 +83,8 @@ func (d *Draft) admitLink(o *object.Object) error {
 	return s.Check() // a new certificate may not fit the stored key
 }
 
-// pauseLinks pauses the links of a user who is deleted. They would otherwise act as whoever gets the name next, and deleting them would
-// delete the messages that wait for them.
+// pauseLinks pauses the links of a deleted user. A running link would act as the next user with the same name, and deleting the link
+// would delete its waiting messages.
 func (d *Draft) pauseLinks(user string) {
 	if d.links == 0 {
 		return
