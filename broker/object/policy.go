@@ -46,7 +46,7 @@ type policyKey struct {
 	limit    bool   // a number of which the lowest counts
 }
 
-// policyKeys are RabbitMQ's, as far as they have an effect here. Those without an argument determine how queues are stored
+// policyKeys are RabbitMQ's, as far as they have an effect here, and Turnstone's own. Those without an argument determine how queues are stored
 // and placed, or are for exchanges or links.
 var policyKeys = map[string]policyKey{
 	"message-ttl":             {"x-message-ttl", true},
@@ -69,6 +69,16 @@ var policyKeys = map[string]policyKey{
 	"queue-version":           {"x-queue-version", false},
 	"queue-leader-locator":    {"x-queue-leader-locator", false},
 	"queue-master-locator":    {"x-queue-master-locator", false},
+	"lock-duration":           {LockDuration, false},
+	"delayed-retry-type":      {DelayedRetryType, false},
+	"delayed-retry-min":       {DelayedRetryMin, false},
+	"delayed-retry-max":       {DelayedRetryMax, false},
+	"scheduling":              {Scheduling, false},
+	"duplicate-window":        {DuplicateWindow, false},
+	"dead-letter-queue":       {DeadLetterQueue, false},
+	"dead-letter-expired":     {DeadLetterExpired, false},
+	"forward-exchange":        {ForwardExchange, false},
+	"forward-routing-key":     {ForwardRoutingKey, false},
 	AlternateExchange:         {},
 	FederationUpstream:        {},
 	FederationUpstreamSet:     {},
@@ -88,14 +98,14 @@ func PolicyArgument(key string) (name string, limit bool) {
 	return k.argument, k.limit
 }
 
-// ChangesInPlace reports whether an argument of a queue can change while the queue lives: those that a policy can set.
+// ChangesInPlace reports whether an argument of a queue can change while the queue lives: those that a policy can set, and Metadata.
 func ChangesInPlace(argument string) bool {
 	for _, k := range policyKeys {
 		if k.argument == argument && argument != "" {
 			return true
 		}
 	}
-	return false
+	return argument == Metadata
 }
 
 // PolicyKeys returns the keys that a policy's definition can have, sorted; an operator policy has fewer.

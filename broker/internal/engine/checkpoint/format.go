@@ -16,7 +16,7 @@ type section func(*coder)
 const requiredSections = 7
 
 // sectionsAt has the number of sections at each feature level. A version refuses a file with more than its own level has.
-var sectionsAt = [feature.Supported + 1]int{feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24}
+var sectionsAt = [feature.Supported + 1]int{feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24, feature.Locks: 24}
 
 // sections returns the sections in the order of the file, each with its elements, their fields and their order. A new
 // section goes to the end.

@@ -29,6 +29,18 @@ var queueArguments = map[string]func(a object.Arguments, name string) error{
 	"x-group-rebalance":         truth,
 	"x-last-value-key":          named,
 	object.Durability:           oneOf("always", "interval", "none"),
+	object.LockDuration:         whole(0, object.MaxMillis), // 0 is no lock
+	object.DelayedRetryType:     oneOf(object.DelayedRetryTypes...),
+	object.DelayedRetryMin:      whole(0, object.MaxMillis),
+	object.DelayedRetryMax:      whole(0, object.MaxMillis),
+	object.Scheduling:           truth,
+	object.ExclusiveGroups:      truth,
+	object.DuplicateWindow:      whole(0, object.MaxMillis), // 0 is no detection
+	object.DeadLetterQueue:      truth,
+	object.DeadLetterExpired:    truth,
+	object.ForwardExchange:      text,
+	object.ForwardRoutingKey:    text,
+	object.Metadata:             table,
 
 	// Arguments of RabbitMQ's clients about the storage and placement of a queue: every queue here behaves as the
 	// best value asks, so the broker accepts and ignores them. See docs/protocols/amqp091.md.
@@ -129,6 +141,13 @@ func named(a object.Arguments, name string) error {
 		return fmt.Errorf("argument %q must not be empty", name)
 	}
 	return text(a, name)
+}
+
+func table(a object.Arguments, name string) error {
+	if _, ok := a[name].(map[string]any); !ok {
+		return fmt.Errorf("argument %q must be a table", name)
+	}
+	return nil
 }
 
 func truth(a object.Arguments, name string) error {

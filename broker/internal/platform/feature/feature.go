@@ -22,9 +22,12 @@ const (
 	// Parameters adds global parameters, bans, links, and the fields of other objects that catalog.LevelOf lists. From this level on, a
 	// cluster counts only the bodies of messages in a queue's size, and extends leases while it is slowed down.
 	Parameters Level = 4
+	// Locks adds the records and requests of work queues: locks, retries, deferral, schedules, the states of groups, duplicate detection
+	// and sub-queues. It also adds bindings with filters, and shared access keys.
+	Locks Level = 5
 
 	// Supported is the highest level that this program reads.
-	Supported = Parameters
+	Supported = Locks
 )
 
 // Readable is the highest level that this process opens and reports to its peers. Only a build with the tag faults lowers it,

@@ -1,0 +1,42 @@
+package object
+
+// The arguments of queues whose messages are units of work. Durations are in milliseconds. docs/operate/work-queues.md describes them.
+const (
+	// LockDuration is how long a consumer has a message before it returns to the queue, unless its lock is renewed.
+	LockDuration = "x-lock-duration"
+	// DelayedRetryType is one of DelayedRetryTypes. A returned message waits DelayedRetryMin for each time that it has come back,
+	// and at most DelayedRetryMax.
+	DelayedRetryType = "x-delayed-retry-type"
+	DelayedRetryMin  = "x-delayed-retry-min"
+	DelayedRetryMax  = "x-delayed-retry-max"
+	// Scheduling lets messages that name a later time wait in the queue, where they can be listed and cancelled.
+	Scheduling = "x-scheduling"
+	// ExclusiveGroups gives each group of messages to one consumer at a time, and stores a state for it.
+	ExclusiveGroups = "x-exclusive-groups"
+	// DuplicateWindow is for how long the queue drops messages with the ID of an earlier message.
+	DuplicateWindow = "x-duplicate-window"
+	// DeadLetterQueue gives the queue a sub-queue for its dead letters, whose name ends with DeadLetterSuffix.
+	DeadLetterQueue = "x-dead-letter-queue"
+	// DeadLetterExpired set to false drops expired messages, which are otherwise dead letters.
+	DeadLetterExpired = "x-dead-letter-expired"
+	// ForwardExchange has the queue pass its messages on to an exchange, with ForwardRoutingKey or else with their own keys.
+	ForwardExchange   = "x-forward-exchange"
+	ForwardRoutingKey = "x-forward-routing-key"
+)
+
+// Metadata is an argument of queues and exchanges that the broker only stores: a table for the use of clients.
+const Metadata = "x-metadata"
+
+// DeadLetterSuffix follows the name of a queue in the name of its sub-queue.
+const DeadLetterSuffix = "/$DeadLetterQueue"
+
+// The values of DelayedRetryType. A failed delivery is one that raises the delivery count of its message.
+const (
+	RetryDisabled = "disabled"
+	RetryAll      = "all"
+	RetryFailed   = "failed"
+	RetryReturned = "returned"
+)
+
+// DelayedRetryTypes lists them.
+var DelayedRetryTypes = []string{RetryDisabled, RetryAll, RetryFailed, RetryReturned}
